@@ -147,10 +147,7 @@ void kv__query_drop_held(struct kv__conn *c)
 static bool must_wait(struct kv__query *q, size_t bytes)
 {
     if (kv__flow_may_answer(q->conn, bytes)) {
-        if (bytes > KV_SMALL_ANSWER) {
-            q->server->turn_bytes += bytes;
-            clock_arm(q->server->clock, &q->server->turn, 0);
-        }
+        if (bytes > KV_SMALL_ANSWER) kv__flow_took(q->conn, bytes);
         return false;
     }
     q->want = max_u64(q->want, bytes);
@@ -187,8 +184,7 @@ static void execute(struct kv__query *q, bool lease)
         return;
     }
     if (seeks_on(q, &s->res)) {
-        s->turn_bytes += KV_TURN_BYTES / KV_TURN_SEEKS;
-        clock_arm(s->clock, &s->turn, 0);
+        kv__flow_took(q->conn, KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
     } else if (s->res.npieces) {
         kv__query_payload(q, &s->res);
@@ -209,24 +205,18 @@ static bool has_turn(const struct kv__query *q)
     return kv__flow_may_answer(q->conn, bytes);
 }
 
-/* The first that this turn has no room for: the next one begins with its connection. */
-static void wait_for_turn(struct kv__query *q, bool first)
+static void wait_for_turn(struct kv__query *q)
 {
-    struct kv_server *s = q->server;
-    if (first && s->starved) {
-        list_remove(&s->conns);
-        list_push_back(&q->conn->link, &s->conns);
-    }
+    kv__flow_next(q->conn);
     hold(q);
 }
 
 static void may_read(struct node_read *r, int err, bool lease)
 {
     struct kv__query *q = r->arg;
-    bool first = !q->server->starved;
     if (!q->conn->conn) kv__query_drop(q);
     else if (err) send_away(q);
-    else if (!has_turn(q)) wait_for_turn(q, first);
+    else if (!has_turn(q)) wait_for_turn(q);
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
     else if (q->op.code == KV_TXN && q->applied) kv__txn_fill(q);
     else if (q->op.code == KV_TXN) kv__txn_compare(q, lease);
@@ -269,7 +259,8 @@ void kv__query_start(struct kv__query *q)
         return;
     }
     /* What gets free while others wait is for the connections in turn (kv__flow_release), not for who happens to ask. */
-    if (list_empty(&c->held) && !s->starved && has_room(q, cost_of(q))) begin(q);
+    bool in_turn = !s->starved || s->alone == q;
+    if (list_empty(&c->held) && in_turn && has_room(q, cost_of(q))) begin(q);
     else hold(q);
 }
 

@@ -163,10 +163,34 @@ bool kv__flow_may_answer(struct kv__conn *c, size_t bytes)
     return !much_unsent(s, reads ? 2 * s->unsent_max : s->unsent_max);
 }
 
-/* Those that were left over go on where the last turn ended, so that each has its turn. */
+/* A part of what the loop's turn has for large answers went to this connection. */
+void kv__flow_took(struct kv__conn *c, size_t bytes)
+{
+    struct kv_server *s = c->server;
+    s->turn_bytes += bytes;
+    c->turn = s->turns;
+    clock_arm(s->clock, &s->turn, 0);
+}
+
+/* A query of this connection found nothing left. The first such one decides where the next turn begins: with it, or, if it had
+ * something of this turn already, behind it. */
+void kv__flow_next(struct kv__conn *c)
+{
+    struct kv_server *s = c->server;
+    if (s->placed || s->turn_bytes <= KV_TURN_BYTES) return;
+    s->placed = true;
+    list_remove(&s->conns);
+    if (c->turn == s->turns) list_push_front(&c->link, &s->conns);
+    else list_push_back(&c->link, &s->conns);
+}
+
+/* Those that were left over go on where the last turn ended, so that each has its turn. One whose query needs more room than is
+ * free keeps its place until there is so much. */
 void kv__flow_release(struct kv_server *s)
 {
     s->turn_bytes = 0;
+    s->turns++;
+    s->placed = false;
     if (!s->starved) return;
     s->starved = false;
     struct kv__conn *last = NULL;
@@ -177,7 +201,12 @@ void kv__flow_release(struct kv_server *s)
         list_remove(&c->link);
         list_push_back(&s->conns, &c->link);
         c->refs++;
+        size_t before = s->reads_bytes;
         kv__query_release_held(c);
+        if (c->conn && s->starved && s->reads_bytes == before) {
+            list_remove(&c->link);
+            list_push_front(&s->conns, &c->link);
+        }
         if (c == last && c->refs == 1) last = NULL;
         kv__conn_unref(c);
     }

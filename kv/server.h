@@ -60,6 +60,7 @@ struct kv__conn {
     bool releasing;
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
+    uint64_t turn;                          /* the last one in which it got a large answer */
     uint64_t offered, taken, taken_at;      /* bytes sent; bytes gone to the kernel, and when that last rose */
 };
 
@@ -177,6 +178,8 @@ struct kv_server {
     size_t reads_bytes;
     bool starved;                           /* queries are held because of it, or of: */
     size_t turn_bytes;                      /* large answers made in this turn */
+    uint64_t turns;                         /* its number */
+    bool placed;                            /* it is known with which connection the next one begins */
 
     struct list watching;                   /* connections that have watches */
     uint32_t nwatches;
@@ -212,6 +215,8 @@ void kv__flow_closed(struct kv__conn *c);
 void kv__flow_ease(struct kv__conn *c);                 /* is it to be read from again? */
 bool kv__flow_unread(struct kv__conn *c, uint64_t now); /* once a second: does it take nothing any more? */
 void kv__flow_turn(struct kv_server *s);                /* are all? */
+void kv__flow_took(struct kv__conn *c, size_t bytes);
+void kv__flow_next(struct kv__conn *c);
 void kv__flow_release(struct kv_server *s);             /* a turn ends: held queries go on in the next */
 /* Is there room for an answer of so many bytes among the unsent ones? */
 bool kv__flow_may_answer(struct kv__conn *c, size_t bytes);

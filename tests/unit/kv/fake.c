@@ -255,7 +255,11 @@ static int op_send(struct conn *c, uint8_t type, const struct slice *v, unsigned
     return 0;
 }
 
-static size_t op_queued(struct conn *c) { return of(c)->peer ? of(c)->peer->inbox_bytes : 0; }
+static size_t op_queued(struct conn *c)
+{
+    size_t sent = of(c)->peer ? of(c)->peer->inbox_bytes : 0, kernel = of(c)->f->kernel_bytes;
+    return sent > kernel ? sent - kernel : 0;
+}
 
 static void op_pause(struct conn *c, bool on)
 {

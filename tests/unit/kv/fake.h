@@ -28,6 +28,7 @@ struct fake {
     struct heap timers, events;
     struct prng rng;
     uint64_t delay_min, delay_max;
+    size_t kernel_bytes;        /* sent and not read, and yet not queued here */
     struct fake_listener listeners[8];
     unsigned nlisteners;
     struct list conns;

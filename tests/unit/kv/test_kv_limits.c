@@ -828,9 +828,12 @@ static void readers_share(void **state)
     static char big[1024 * 1024];
     struct kv_client *c[MANY + 1];
     unsigned width[MANY + 1], answers[MANY + 1];
-    for (int small = 0; small < 2; small++) {
+    static const char *const kinds[] = {"large values", "large reads", "small values"};
+    for (int kind = 0; kind < 3; kind++) {
+        bool small = kind == 2;
         struct world *w = world_new(33);
         w->f.delay_min = w->f.delay_max = 10 * NS_PER_US;
+        w->f.kernel_bytes = 64 * MIB; /* they read as fast as it is sent */
         struct sync last = {0};
         struct kv_op put = op_put("k", "small");
         if (!small) put.data = slice_of(big, sizeof big);
@@ -839,13 +842,14 @@ static void readers_share(void **state)
             width[i] = i == MANY ? 1 : small ? 1500 : 40;
         }
         assert_int_equal(call(w, c[0], &last, put), 0);
-        ask_until(w, c, MANY + 1, width, op_get("k"), small ? 200000 : 400, answers);
+        struct kv_op read = {.code = KV_READ, .ino = last.reply.attr.ino, .len = sizeof big};
+        ask_until(w, c, MANY + 1, width, kind == 1 ? read : op_get("k"), small ? 200000 : 400, answers);
         unsigned least = UINT32_MAX, most = 0;
         for (unsigned i = 0; i < MANY; i++) {
             if (answers[i] < least) least = answers[i];
             if (answers[i] > most) most = answers[i];
         }
-        print_message("%s: %u to %u answers, %u to who has one question at a time\n", small ? "small" : "large", least, most, answers[MANY]);
+        print_message("%s: %u to %u answers, %u to who has one question at a time\n", kinds[kind], least, most, answers[MANY]);
         assert_true(least >= most / 4);
         assert_true(answers[MANY] >= most / width[0] / 4);
         buf_free(&last.data);
