@@ -438,7 +438,8 @@ void raft__gc_fired(struct timer *t)
     if (g->ready || g->victim != SEG_NONE) more |= compact_step(log);
     raft__seg_housekeep(log);
     uint64_t now = clock_now(log->clock);
-    g->rest_ns = log_tight(log) ? 0 : 9 * (now - begun);    /* a TiB has so many segments that looking at them takes ms */
+    /* A TiB has so many segments that looking at them takes ms. (The machine may also have slept.) */
+    g->rest_ns = log_tight(log) ? 0 : min_u64(9 * (now - begun), RETRY_NS);
     if (more) {
         raft__gc_wake(log);
     } else if (!g->armed && max_u64(log->spare_retry_at, g->retry_at) > now) {
