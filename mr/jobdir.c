@@ -480,8 +480,9 @@ int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct
     if (rc == -ENOENT) rc = -ESTALE;
     if (rc == 0 && state_of(path, &(struct names){.token = true, .epoch = epoch + 1}) == JOB_DONE) rc = -EALREADY;
     if (rc == 0) {
+        uint64_t ino = mr__jobdir_inode(path, to);
         *out = jobdir_of(path, name, epoch + 1);
-        rc = open_own(out, mr__jobdir_inode(path, to));
+        rc = ino ? open_own(out, ino) : -ESTALE; /* we stood still, and it was taken from us: no journal may name no token */
     }
     if (rc == 0) rc = mr__sync_dir(path);
     mr__step_point("coordinator");

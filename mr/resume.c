@@ -179,6 +179,7 @@ static void replay(void *arg, const struct journal_entry *e)
     struct run *r = p->run;
     struct counters c = {0};
 
+    beat(p);
     if (e->kind != JOURNAL_DONE || e->task >= (e->phase == SCHED_MAP ? r->plan.splits_n : r->job.reducers)) return;
     if (!mr__counters_decode(e->counters, &c)) return;
     struct restored *t = &r->restored[e->phase][e->task];
