@@ -28,14 +28,17 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "io/huge.h"
 #include "io/io_priv.h"
 
 #define FILES_MAX 256u
 #define BUCKETS   256u
-#define ZERO_STEP (1u * MIB)
+#define ZERO_STEP (IO_HUGE_PAGE / 2)
 #define IDLE_STEP (64u * KIB)
 #define REST      1 /* times as long as the step took */
 #define REST_MIN  (200 * NS_PER_US)
+#define STAGE_MIN (16u * KIB) /* smaller writes have too few pieces to be worth a huge page */
+#define STAGE_MAX (3 * IO_HUGE_PAGE)
 #define LOCK_NAME "lock"
 
 struct file {
@@ -57,6 +60,8 @@ struct io__files {
     uint64_t names;
     uint64_t made, made_synced;
     atomic_bool no_direct;
+    uint8_t *stage; /* STAGE_MAX bytes, of the LOG lane's thread */
+    uint8_t *zeros; /* IO_HUGE_PAGE bytes, never written to */
 };
 
 /* ---- the cache --------------------------------------------------------------------------------------------------- */
@@ -258,14 +263,22 @@ static int write_all(int fd, const void *p, size_t n, uint64_t off)
     return 0;
 }
 
+/* The bytes of a write, in as few pieces of physical memory as is worth it (huge.h). */
+static uint8_t *staged(struct io__files *f, const struct disk_io *io)
+{
+    if (io->lane != DISK_LANE_LOG || io->n < STAGE_MIN || io->n > STAGE_MAX) return io->p;
+    return memcpy(f->stage, io->p, io->n);
+}
+
 /* 0, -errno, or 1: this filesystem cannot (or an odd rest remains), write *all of it* the other way. */
 static int write_direct(struct io__files *f, struct file *file, const struct disk_io *io)
 {
     int fd = direct_fd(f, file);
     size_t at = 0;
     if (fd < 0) return 1;
+    uint8_t *p = staged(f, io);
     while (at < io->n) {
-        struct iovec v = {(uint8_t *)io->p + at, io->n - at};
+        struct iovec v = {p + at, io->n - at};
         ssize_t r = pwritev2(fd, &v, 1, (off_t)(io->off + at), RWF_DSYNC);
         if (r < 0 && errno == EINTR) continue;
         if (r < 0 && (errno == EINVAL || errno == EOPNOTSUPP)) atomic_store(&f->no_direct, true);
@@ -332,14 +345,11 @@ static int write_zeros(struct io__files *f, struct file *file, uint64_t from, ui
 {
     bool idle = io->lane == DISK_LANE_IDLE;
     uint64_t start = (from + DISK_BLOCK - 1) / DISK_BLOCK * DISK_BLOCK; /* up to there the filesystem has zeros */
-    void *zeros = aligned_alloc(DISK_BLOCK, ZERO_STEP);
     int err = 0, fd = direct_fd(f, file);
-    check(zeros);
-    memset(zeros, 0, ZERO_STEP);
     for (uint64_t at = start; at < to && !err;) {
         uint64_t begin = uv_hrtime();
         size_t n = (size_t)min_u64(idle ? IDLE_STEP : ZERO_STEP, to - at);
-        err = write_all(fd >= 0 && n % DISK_BLOCK == 0 ? fd : file->fd, zeros, n, at);
+        err = write_all(fd >= 0 && n % DISK_BLOCK == 0 ? fd : file->fd, f->zeros, n, at);
         if (err == -EINVAL && fd >= 0) {
             atomic_store(&f->no_direct, true);
             fd = -1;
@@ -349,7 +359,6 @@ static int write_zeros(struct io__files *f, struct file *file, uint64_t from, ui
         at += n;
         if (idle && at < to && !atomic_load(&io->urgent)) rest(f, begin);
     }
-    free(zeros);
     return err;
 }
 
@@ -554,6 +563,8 @@ int io__files_open(const char *dir, struct io__files **out, struct buf *why)
     struct io__files *f = xcalloc(1, sizeof(*f));
     f->dir = fd;
     f->lock = lock;
+    f->stage = io__huge_alloc(STAGE_MAX);
+    f->zeros = io__huge_alloc(IO_HUGE_PAGE);
     f->made = 1; /* who knows what a process before us left unsynced */
     check(uv_mutex_init(&f->mutex) == 0 && uv_cond_init(&f->hurried) == 0);
     for (unsigned i = 0; i < BUCKETS; i++) list_init(&f->buckets[i]);
@@ -571,6 +582,8 @@ void io__files_close(struct io__files *f)
     }
     uv_cond_destroy(&f->hurried);
     uv_mutex_destroy(&f->mutex);
+    io__huge_free(f->stage, STAGE_MAX);
+    io__huge_free(f->zeros, IO_HUGE_PAGE);
     close(f->lock);
     close(f->dir);
     free(f);

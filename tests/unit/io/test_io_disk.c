@@ -131,6 +131,29 @@ static void test_write_and_read(void **state)
     free(q);
 }
 
+/* Of some sizes the LOG lane writes a copy (io/huge.h): of none a byte of an earlier write, or of another lane's. */
+static void test_durable_writes_of_all_sizes(void **state)
+{
+    enum { MOST = 6 * MIB / DISK_BLOCK + 1 };
+    static const uint32_t blocks[] = {MOST, MOST - 1, 513, 512, 4, 3};
+    static const char *const names[] = {"log", "bulk"};
+    uint8_t *p[2] = {pages(MOST), pages(MOST)}, *q = pages(MOST);
+    for (size_t i = 0; i < sizeof blocks / sizeof *blocks; i++) {
+        uint32_t n = blocks[i] * DISK_BLOCK;
+        struct op o[2];
+        for (unsigned k = 0; k < 2; k++) fill(p[k], n, 2 * i + k + 1);
+        for (unsigned k = 0; k < 2; k++) submit(&o[k], DISK_WRITE, k ? DISK_LANE_BULK : DISK_LANE_LOG, names[k], 0, p[k], n, true);
+        for (unsigned k = 0; k < 2; k++) {
+            assert_int_equal(finish(&o[k]), n);
+            assert_int_equal(disk_load(disk, names[k], 0, q, n), n);
+            assert_memory_equal(p[k], q, n);
+        }
+    }
+    free(p[0]);
+    free(p[1]);
+    free(q);
+}
+
 static void test_what_is_missing(void **state)
 {
     uint8_t b[10];
@@ -565,6 +588,7 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(test_write_and_read),
+        T(test_durable_writes_of_all_sizes),
         T(test_what_is_missing),
         T(test_try_read),
         T(test_alloc),
