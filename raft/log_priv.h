@@ -18,6 +18,7 @@
 #define PAGE_DATA 4084u                 /* of a page, between its tag (8) and its CRC (4) */
 #define BATCH_HEAD 48u
 #define RECORD_HEAD 40u
+#define BATCH_BYTES_LARGE (128u * KIB)  /* from here on zeros written beforehand cost more than they save */
 #define BATCH_BYTES_MAX (4u * MIB)      /* one write, unless a single entry is larger */
 #define READ_BYTES_MAX (1u * MIB)
 #define CKPT_UNWRITTEN_MAX (4u * MIB)
@@ -340,6 +341,7 @@ struct writer {
     uint64_t durable;                   /* entries up to it are on disk */
     uint64_t dur_seg, dur_seq;          /* the newest durable batch */
     uint64_t started;
+    uint64_t mean_bytes;                /* of a batch, on average of the last ones */
     struct batch batch;
     struct batch_head head;
     struct flight *v;

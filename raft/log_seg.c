@@ -1,7 +1,8 @@
 /* log_seg.c - segment files: where fresh ones come from and where spent ones go.
  *
  * A fresh segment is a spare renamed (pre-written, so that writes in place change no file system metadata) or, with no
- * spare ready, a file allocated on the spot. A spent one becomes a spare under its old number, or is removed where
+ * spare ready or for large batches, a file allocated on the spot.
+ * A spent one becomes a spare under its old number, or is removed where
  * there are spares enough: a checkpoint sets several free at once, and what is removed then has to be made, and written
  * twice, soon after. Numbers only rise and a spare's number is that of its former life, so the next number is above all
  * that any stale page was sealed with. Where the disk is full the spares are the reserve from which deletions can still
@@ -270,8 +271,8 @@ static void taken(struct disk_io *io, int64_t result)
     if (result < 0 && !t->spare) {
         log->file_bytes -= io->off;
         raft__remove_file(log, io->name, 0);
-        if (result == -ENOSPC && t->kind == PAGE_PAYLOAD && raft__spares_ready(log) > 1) {
-            t->spare = true;            /* moving live bytes together is what makes space */
+        if (result == -ENOSPC && raft__spares_ready(log) > (t->kind == PAGE_PAYLOAD ? 1 : 0)) {
+            t->spare = true;            /* moving live bytes together is what makes space; the last one is the log's */
             take_submit(t, io->lane);
             return;
         }
@@ -286,6 +287,14 @@ static void taken(struct disk_io *io, int64_t result)
     t->done(log, 0, s->slot);
 }
 
+/* One of the configured spares has to be made anew when it is taken, so its bytes are written twice. That pays for small batches,
+ * each of which would cost a write of file system metadata; and on a tight disk they are the space that there is. */
+static bool takes_spare(const struct log *log, enum page_kind kind)
+{
+    if (raft__spares_ready(log) > log->cfg.spare_segments) return true;
+    return kind == PAGE_LOG && (log->w.mean_bytes < BATCH_BYTES_LARGE || log_tight(log));
+}
+
 void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,
                     void (*done)(struct log *log, int err, uint32_t slot))
 {
@@ -295,7 +304,7 @@ void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, en
     t->done = done;
     t->busy = true;
     t->io.done = taken;
-    t->spare = kind == PAGE_LOG || raft__spares_ready(log) > log->cfg.spare_segments;
+    t->spare = takes_spare(log, kind);
     take_submit(t, lane);
 }
 

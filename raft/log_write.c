@@ -109,6 +109,7 @@ static void written(struct disk_io *io, int64_t result)
     w->dur_seq = w->head.seq;
     w->prev_seg = w->dur_seg;
     w->seq++;
+    w->mean_bytes = (7 * w->mean_bytes + io->n) / 8;
     w->busy = false;
     log->sync_ns[log->syncs++ % SYNC_RING] = (uint32_t)min_u64(now - w->started, UINT32_MAX);
     log->batches++;

@@ -247,6 +247,46 @@ static void test_no_space_at_all(void **state)
     rig_free(r);
 }
 
+/* Entries of `len` bytes, each a batch and durable without delay, until the log has begun `segments` more segments. Returns how
+ * many of these were spares. */
+static uint64_t spares_taken(struct rig *r, uint32_t len, unsigned segments)
+{
+    uint64_t renames = sim_disk_ops(r->disk, DISK_RENAME);
+    while (segments) {
+        uint64_t seg = r->log->w.dur_seg;
+        rig_append_version(r, r->term, len, RAFT_COMMAND);
+        rig_run(r, RETRY_NS / 4);
+        assert_int_equal(r->durable, r->last);
+        segments -= r->log->w.dur_seg != seg;
+    }
+    return sim_disk_ops(r->disk, DISK_RENAME) - renames;
+}
+
+/* Each spare that is taken is made anew, of zeros. Large batches leave them to small ones, until there is no other space. */
+static void test_large_batches_leave_the_spares(void **state)
+{
+    struct rig *r = rig_new(15);
+    struct disk *door = sim_disk_door(r->disk);
+    struct disk_ops ops = *door->ops;
+    ops.space = plenty;
+    door->ops = &ops;
+    r->cfg.segment_bytes = MIB;
+    r->cfg.spare_segments = 2;
+    assert_int_equal(rig_open(r), 0);
+    rig_settle(r);
+    spares_taken(r, 300000, 3);
+    assert_int_equal(spares_taken(r, 300000, 5), 0);
+    spares_taken(r, 20000, 1);
+    assert_int_equal(spares_taken(r, 20000, 3), 3);
+    spares_taken(r, 300000, 3);
+    sim_disk_capacity(r->disk, sim_disk_used(r->disk));
+    assert_int_equal(spares_taken(r, 300000, 2), 2);
+    sim_disk_crash(r->disk);
+    log_close(r->log);
+    assert_int_equal(rig_open(r), 0);
+    rig_free(r);
+}
+
 static void count_line(void *arg, enum trace_level level, const char *text) { ++*(unsigned *)arg; }
 
 /* That there is no space is said once, not at each try: the disk may stay full for days, and what is said lies on it, too. */
@@ -314,6 +354,7 @@ int main(void)
         cmocka_unit_test(test_remove_error),  cmocka_unit_test(test_lost_write),        cmocka_unit_test(test_misdirected_write),
         cmocka_unit_test(test_disk_full),     cmocka_unit_test(test_no_space_at_all),   cmocka_unit_test(test_checkpoint_without_space),
         cmocka_unit_test(test_quota),         cmocka_unit_test(test_denied_with_many_spares),
+        cmocka_unit_test(test_large_batches_leave_the_spares),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
