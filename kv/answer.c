@@ -100,13 +100,18 @@ static void send_away(struct kv__query *q)
 
 /* ---- holding ---- */
 
-static bool has_room(struct kv__query *q, size_t cost)
+/* What gets free while others wait is for the connections in turn (kv__flow_release), not for who happens to ask. Two do not wait
+ * for their turn: a connection's only query if it is small, and the one that all changes are waiting for. */
+static bool may_begin(struct kv__query *q)
 {
     struct kv__conn *c = q->conn;
     struct kv_server *s = q->server;
+    size_t cost = cost_of(q);
+    bool modest = !c->busy && cost <= KV_SMALL_ANSWER;
+    if (s->starved && !modest && s->alone != q) return false;
     if (!kv__flow_may_answer(c, cost)) return false;
     if (c->busy && c->busy + cost > KV_CONN_BYTES) return false;
-    if (s->reads_bytes && s->reads_bytes + cost > KV_READS_BYTES) {
+    if (s->reads_bytes && s->reads_bytes + cost > KV_READS_BYTES + (modest ? KV_MODEST_BYTES : 0)) {
         s->starved = true;
         return false;
     }
@@ -258,9 +263,7 @@ void kv__query_start(struct kv__query *q)
         send_away(q);
         return;
     }
-    /* What gets free while others wait is for the connections in turn (kv__flow_release), not for who happens to ask. */
-    bool in_turn = !s->starved || s->alone == q;
-    if (list_empty(&c->held) && in_turn && has_room(q, cost_of(q))) begin(q);
+    if (list_empty(&c->held) && may_begin(q)) begin(q);
     else hold(q);
 }
 
@@ -268,9 +271,9 @@ void kv__query_release_held(struct kv__conn *c)
 {
     if (c->releasing) return;       /* dropping a query releases others, too: not one inside the other */
     c->releasing = true;
-    while (c->conn && !c->server->starved && !list_empty(&c->held)) {
+    while (c->conn && !list_empty(&c->held)) {
         struct kv__query *q = container_of(c->held.next, struct kv__query, link);
-        if (!has_room(q, cost_of(q))) break;
+        if (!may_begin(q)) break;
         list_remove(&q->link);
         if (q->server->leading) begin(q);
         else send_away(q);

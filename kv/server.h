@@ -23,6 +23,7 @@
 #define KV_UNREAD_NS (30 * NS_PER_S)        /* with that much unsent and nothing taken for so long it does not read */
 #define KV_WRITES_BYTES (128u * MIB)        /* changes of all connections under way before they are paused */
 #define KV_READS_BYTES (256u * MIB)         /* answers of all connections being gathered */
+#define KV_MODEST_BYTES (16u * MIB)         /* and so many more for connections that ask for one small answer */
 #define KV_UNSENT_BYTES (256u * MIB)        /* unsent answers of all connections beyond which only small ones go out */
 #define KV_SMALL_ANSWER (64u * 1024)
 #define KV_PROVEN_BYTES (16u * MIB)         /* more than what the system may buffer for one that does not read */

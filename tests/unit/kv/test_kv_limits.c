@@ -794,17 +794,20 @@ static void ask_again(struct kv_call *call, const struct kv_reply *reply)
     if (asking) kv_call(a->c, &a->call);
 }
 
-/* `width` calls at a time of each client, until there are so many answers in all. answers[i]: those to client i. */
-static void ask_until(struct world *w, struct kv_client **c, unsigned n, const unsigned *width, struct kv_op op, unsigned total, unsigned *answers)
+/* `width` calls at a time of each client, until there are so many answers in all. The last client asks `last`, the others `op`.
+ * answers[i]: those to client i. */
+static void ask_until(struct world *w, struct kv_client **c, unsigned n, const unsigned *width, struct kv_op op, struct kv_op last,
+                      unsigned total, unsigned *answers)
 {
-    struct asker *askers[32];
+    struct asker **askers = xcalloc(n, sizeof *askers);
     unsigned sum = 0;
     asking = true;
     for (unsigned i = 0; i < n; i++) {
         askers[i] = xcalloc(width[i], sizeof *askers[i]);
         answers[i] = 0;
         for (unsigned k = 0; k < width[i]; k++) {
-            askers[i][k] = (struct asker){.call = {.op = op, .done = ask_again, .arg = &askers[i][k]}, .c = c[i], .answers = &answers[i]};
+            askers[i][k] = (struct asker){
+                .call = {.op = i + 1 < n ? op : last, .done = ask_again, .arg = &askers[i][k]}, .c = c[i], .answers = &answers[i]};
             kv_call(c[i], &askers[i][k].call);
         }
     }
@@ -819,6 +822,7 @@ static void ask_until(struct world *w, struct kv_client **c, unsigned n, const u
     asking = false;
     for (unsigned i = 0; i < n; i++) kv_client_free(c[i]);
     for (unsigned i = 0; i < n; i++) free(askers[i]);
+    free(askers);
 }
 
 /* Whoever reads much, or has very many questions at a time, keeps nobody else from an answer. */
@@ -843,7 +847,8 @@ static void readers_share(void **state)
         }
         assert_int_equal(call(w, c[0], &last, put), 0);
         struct kv_op read = {.code = KV_READ, .ino = last.reply.attr.ino, .len = sizeof big};
-        ask_until(w, c, MANY + 1, width, kind == 1 ? read : op_get("k"), small ? 200000 : 400, answers);
+        struct kv_op op = kind == 1 ? read : op_get("k");
+        ask_until(w, c, MANY + 1, width, op, op, small ? 200000 : 400, answers);
         unsigned least = UINT32_MAX, most = 0;
         for (unsigned i = 0; i < MANY; i++) {
             if (answers[i] < least) least = answers[i];
@@ -855,6 +860,33 @@ static void readers_share(void **state)
         buf_free(&last.data);
         world_free(w);
     }
+}
+
+/* Large readers want many times the room that there is, and wait in turn. Who asks for little does not wait with them. */
+static void small_queries_pass_a_crowd(void **state)
+{
+    enum { CROWD = 200, TOTAL = 600 };
+    static char big[1024 * 1024];
+    struct kv_client *c[CROWD + 1];
+    unsigned width[CROWD + 1], answers[CROWD + 1];
+    struct world *w = world_new(34);
+    w->f.delay_min = w->f.delay_max = 10 * NS_PER_US;
+    w->f.kernel_bytes = 64 * MIB;
+    for (unsigned i = 0; i <= CROWD; i++) {
+        c[i] = client(w, i + 1, false);
+        width[i] = i == CROWD ? 1 : 16;
+    }
+    struct sync last = {0};
+    struct kv_op put = op_put("k", "");
+    put.data = slice_of(big, sizeof big);
+    assert_int_equal(call(w, c[0], &last, put), 0);
+    struct kv_op read = {.code = KV_READ, .ino = last.reply.attr.ino, .len = sizeof big};
+    struct kv_op stat = {.code = KV_GETATTR, .ino = read.ino};
+    ask_until(w, c, CROWD + 1, width, read, stat, TOTAL, answers);
+    print_message("%u of %u answers are small\n", answers[CROWD], TOTAL);
+    assert_in_range(answers[CROWD], TOTAL / 30, TOTAL / 2);
+    buf_free(&last.data);
+    world_free(w);
 }
 
 /* Of many large queries that a client has under way at any time, each has its turn. */
@@ -1398,6 +1430,7 @@ int main(void)
         cmocka_unit_test(a_crowd_that_asks),
         cmocka_unit_test(many_large_answers),
         cmocka_unit_test(readers_share),
+        cmocka_unit_test(small_queries_pass_a_crowd),
         cmocka_unit_test(large_queries_in_turn),
         cmocka_unit_test(a_client_that_does_not_read),
         cmocka_unit_test(full_disk),
