@@ -236,6 +236,7 @@ static int replace(struct job *j, uint64_t old, uint64_t id, const char *addr)
     if (code) return code;
     if (!is_member(j, old)) {
         say(j, old, slice_str("no member any more"));
+        if (j->learner && !is_voter(j, id)) say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
         return EXIT_OK;
     }
     return ask(j, KV_ADMIN_REMOVE, old, NULL, "removed");

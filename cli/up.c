@@ -255,6 +255,15 @@ static int wait_for_nodes(const char *dir, const struct cluster *cluster, pid_t 
     return code;
 }
 
+/* Voters or not: an emptied node that is alone in its list is no member of anything. */
+static bool all_unformed(const struct cluster_facts *f)
+{
+    char standing[64];
+    for (unsigned i = 0; i < f->n; i++)
+        if (!f->nodes[i].answered || strcmp(facts_value(&f->nodes[i], "standing", standing, sizeof standing), "unformed")) return false;
+    return true;
+}
+
 /* Nothing served in time: says whether nobody leads or who leads does not answer, and what each node says of itself. */
 static int tell_unserved(const char *dir, const struct cluster *cluster, uint64_t wait_ms, int err)
 {
@@ -271,8 +280,10 @@ static int tell_unserved(const char *dir, const struct cluster *cluster, uint64_
         fail(EXIT_UNREACHABLE,
              "the nodes have elected no leader within %llu s; their logs are in %s/log (more time: --wait)", s, dir);
     status_table(stderr, &f);
-    if (f.empty && f.empty == f.voters && f.voters == cluster->n)
-        fail(EXIT_UNREACHABLE, "no node has any data. If there has never been any: touch %s/new, and run this again", dir);
+    if (all_unformed(&f))
+        fail(EXIT_UNREACHABLE,
+             "no node has any data. If there has never been any: quorumfs down --dir %s, touch %s/new, and run this again",
+             dir, dir);
     facts_free(&f);
     return EXIT_UNREACHABLE;
 }

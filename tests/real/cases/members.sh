@@ -38,6 +38,7 @@ node 4 --join "$(addr 1)"
 m add 4="$(addr 4)" --learner
 expect "1:voter 2:voter 3:voter 4:learner"
 m list --json | grep -q '"seat": "learner"' || die "the list does not show a learner"
+m replace 8 4="$(addr 4)" | grep "stays a learner" > /dev/null || die "a repeated replacement does not tell that 4 has no vote"
 m promote 4
 expect "1:voter 2:voter 3:voter 4:voter"
 m promote 4 | grep -q "so already" || die "promoting twice is not told"

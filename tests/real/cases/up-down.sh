@@ -61,6 +61,9 @@ down
 say "a first start that was cut off before the node had written anything is gone on with"
 D=$WORK/early M=$D/mnt
 q up --dir "$D" --nodes 1 --no-mount > /dev/null; q down --dir "$D" > /dev/null
-rm -r "$D/n1"; mkdir "$D/n1"; touch "$D/new"
+rm -r "$D/n1"; mkdir "$D/n1"
+! q up --dir "$D" --wait 5s > /dev/null 2> "$WORK/err" || die "an emptied node formed the cluster anew"
+grep -qF "quorumfs down --dir $D, touch $D/new" "$WORK/err" || die "no advice: $(cat "$WORK/err")"
+q down --dir "$D" > /dev/null; touch "$D/new"
 q up --dir "$D" --wait 20s > /dev/null || die "it waits for others"
 down
