@@ -16,7 +16,8 @@ static unsigned any(struct sim_nemesis *m) { return (unsigned)prng_below(&m->rng
 
 /* ---- ends of faults ---- */
 
-/* As a supervisor and an operator would: what the server says has to be done is done. */
+/* As a supervisor and an operator would: what the server says has to be done is done. But that a disk lies nobody could know:
+ * emptying it leaves that fault out (nemesis.h). */
 static void start_again(struct sim_event *e)
 {
     struct lasting *l = e->arg;

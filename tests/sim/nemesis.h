@@ -4,7 +4,12 @@
  * A budget keeps it repairable: lost disks, and disks that may hold damage, are at most as many at a time as leave a
  * majority of voters without; where members change, in each configuration that a server knows. A server that ends itself,
  * or does not start, because of its disk is started again as a supervisor would; where it says that its directory has to be
- * emptied, that is done. */
+ * emptied, that is done.
+ *
+ * Left out: a start from a disk whose last durable write to a file was stale or misdirected (sim_disk_lies()). Such a disk is
+ * emptied first, which no operator would know to do. It may look just as if the write had never been asked for, so the server
+ * breaks a promise without knowing: no Raft is safe against that in general. What can be mended is `last_write_lost` in
+ * test_sim_damage.c. */
 #ifndef QFS_TESTS_SIM_NEMESIS_H
 #define QFS_TESTS_SIM_NEMESIS_H
 

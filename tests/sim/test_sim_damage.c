@@ -1138,6 +1138,68 @@ static void other_history(uint64_t seed)
     sim_cluster_free(c);
 }
 
+static bool is_fenced(void *arg)
+{
+    struct sim_server *s = arg;
+    struct node_status st;
+    sim_status(s->cluster, s->at, &st);
+    return st.raft.standing == RAFT_FENCED;
+}
+
+static bool refilled(void *arg) { return !is_fenced(arg) && scene_caught_up(arg); }
+
+/* The last write that a follower has acknowledged never happened, and it starts again from that disk, which the swarm would
+ * empty (nemesis.h). A while later `meta` tells of the write. At once nothing does, but the leader remembers, and has it fenced. */
+static void last_write_lost(uint64_t seed)
+{
+    static uint8_t bytes[20000];
+    struct sim_options o = scene_options(seed, "last write lost");
+    struct sim_cluster *c = sim_cluster_new(&o);
+    struct node_status had, has;
+    struct series calls;
+    memset(bytes, 'a', sizeof bytes);
+    struct slice value = slice_of(bytes, prng_between(&c->rng, 2000, sizeof bytes));
+    series_begin(c, &calls);
+    series_run(c, &calls, KV_PUT, value, 1, 1);
+    sim_sleep(c, 1000);
+    unsigned l = (unsigned)sim_leader(c);
+    struct sim_server *s = &c->servers[(l + 1) % 3], *other = &c->servers[(l + 2) % 3];
+    bool later = seed % 3 == 0;
+    s->suspect = later;
+    sim_disk_hang(other->disk, true); /* so the answer rests on the write that is lost */
+    sim_disk_fault(s->disk, SIM_DISK_LOST, 1u << DISK_WRITE, 1, 0);
+    sim_disk_fault_only(s->disk, "seg-");
+    memset(bytes, 'b', sizeof bytes);
+    series_run(c, &calls, KV_PUT, value, 1, 1);
+    series_end(c, &calls);
+    sim_disk_hang(other->disk, false);
+    if (later) sim_sleep(c, 200);
+    if (!sim_disk_lies(s->disk)) sim_fail(c, "no write was acknowledged and lost");
+    sim_status(c, s->at, &had);
+    sim_server_end(c, s->at, seed % 2 ? SIM_POWER_CUT : SIM_KILLED);
+    sim_server_start(c, s->at);
+    sim_status(c, s->at, &has);
+    if (has.raft.last >= had.raft.last) sim_fail(c, "server %u lacks nothing", s->at + 1);
+    if (is_fenced(s) != later) sim_fail(c, "server %u comes up as %s", s->at + 1, raft_standing_name(has.raft.standing));
+    if (!sim_wait(c, is_fenced, s, 10000)) sim_fail(c, "the leader does not notice what server %u forgot", s->at + 1);
+    if (!sim_wait(c, refilled, s, 10000)) sim_fail(c, "server %u is not refilled", s->at + 1);
+    sim_sleep(c, 200);
+    /* It is on its disk now, and it counts again. */
+    sim_server_end(c, l, SIM_KILLED);
+    sim_server_end(c, s->at, SIM_POWER_CUT);
+    sim_server_start(c, s->at);
+    sim_status(c, s->at, &has);
+    if (has.raft.last < had.raft.last) sim_fail(c, "server %u lacks it again", s->at + 1);
+    scene_put(c, "after", bytes, (uint32_t)value.n);
+    sim_sleep(c, 1000);
+    struct wanted w = {.s = s, .bytes = bytes};
+    struct fs fs = {.map = kv_server_map(s->kv)};
+    fs_all_ranges(&fs, scene_must_have, s);
+    fs_all_ranges(&fs, must_be_own, &w);
+    sim_cluster_free(c);
+}
+
+static void test_last_write_lost(void **state) { sim_seeds(1, 12, last_write_lost); }
 static void test_other_history(void **state) { sim_seeds(1, 6, other_history); }
 static void test_scattered(void **state) { sim_seeds(1, 12, scattered); }
 static void test_not_yet_known(void **state) { sim_seeds(1, 6, not_yet_known); }
@@ -1185,6 +1247,7 @@ int main(void)
         cmocka_unit_test(test_returns),
         cmocka_unit_test(test_rotten_image),
         cmocka_unit_test(test_never_committed),
+        cmocka_unit_test(test_last_write_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
