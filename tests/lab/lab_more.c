@@ -201,7 +201,9 @@ static void linearizable(const struct lab_test *t, uint64_t seed)
     o.net.delay_max = 27 * NS_PER_MS;
     o.net.lossy_first = o.net.lossy_last = RAFT_FRAME_MSG;
     o.net.loss_percent = 10;
-    o.net.reset_ppm = 10000;
+    o.net.reset_first = 64; /* kv's frames, as in host_unreliable() */
+    o.net.reset_last = 127;
+    o.net.reset_ppm = 100000;
     snprintf(o.text, sizeof o.text, "7 servers, 15 clients, all machines lose their power, camps");
     struct sim_load_options lo = {.clients = 15, .width = 1, .think_ms = 30, .read_percent = 40, .ttl_ms = 60000, .single_keys = true};
     struct sim_linear_sums sums = {0};
