@@ -63,6 +63,7 @@ static void answered(struct host *h, struct reader *r, bool offer)
         q->yes = get_u8(r);
         if (offer) q->index = get_u64(r);
         q->term = get_u64(r);
+        if (!offer) q->server->voter = get_u8(r);
         q->done = true;
         list_remove(&q->link);
         flow_wake(q->flow);
@@ -165,18 +166,6 @@ void control_begin(struct server *s)
 
 void control_end(struct server *s) { clock_disarm(s->host->clock, &s->redial); }
 
-void control_wait(struct server *s)
-{
-    struct host *h = s->host;
-    if (h->opt.integers) {
-        if (!host_wait(h, is_up, s, START_NS / NS_PER_MS)) host_fail(h, "server %u does not listen", s->at);
-        return;
-    }
-    struct buf text = {0};
-    ask_status(s, &text);
-    buf_free(&text);
-}
-
 /* ---- asking ---- */
 
 static bool ask(struct server *s, uint8_t type, const uint64_t *command, uint64_t *index, uint64_t *term)
@@ -214,7 +203,7 @@ bool host_leads(struct host *h, unsigned i, uint64_t *term)
     uint64_t index;
     *term = 0;
     if (!s->child) return false;
-    control_wait(s);
+    if (!host_wait(h, is_up, s, START_NS / NS_PER_MS)) host_fail(h, "server %u does not listen", s->at);
     return ask(s, CTL_STATE, NULL, &index, term);
 }
 
@@ -234,6 +223,28 @@ static uint64_t number(struct host *h, const char *text, const char *key)
     const char *v = field(text, key);
     if (!v) host_fail(h, "the status of a node has no line '%s'", key);
     return strtoull(v, NULL, 10);
+}
+
+static bool is_voter(void *arg)
+{
+    struct server *s = arg;
+    if (s->host->opt.integers) {
+        uint64_t term;
+        host_leads(s->host, s->at, &term);
+        return s->voter;
+    }
+    struct buf text = {0};
+    ask_status(s, &text);
+    put_u8(&text, 0);
+    const char *standing = field((const char *)text.p, "standing");
+    s->voter = standing && strncmp(standing, "voter\n", 6) == 0;
+    buf_free(&text);
+    return s->voter;
+}
+
+void control_wait_voter(struct server *s)
+{
+    if (!host_wait(s->host, is_voter, s, START_NS / NS_PER_MS)) host_fail(s->host, "no cluster forms: server %u is no voter", s->at);
 }
 
 uint64_t host_settle_ms(struct host *h) { return 10000; }

@@ -36,7 +36,8 @@ struct host *host_new(const struct host_options *o)
     proxy_init(h);
     for (unsigned i = 0; i < o->n; i++) server_init(h, i);
     for (unsigned i = 0; i < o->n; i++) process_start(&h->servers[i]);
-    for (unsigned i = 0; i < o->n; i++) control_wait(&h->servers[i]);
+    /* The labs' clusters exist when a title begins. Ours does once all its empty servers have met. */
+    for (unsigned i = 0; i < o->n; i++) control_wait_voter(&h->servers[i]);
     host_unreliable(h, o->unreliable);
     for (unsigned i = 0; i < o->n; i++) h->servers[i].rpcs = 0; /* of processes that waited for the others to come up */
     h->begun = host_now(h);

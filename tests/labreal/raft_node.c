@@ -117,6 +117,7 @@ static void on_state(struct member *m, uint64_t request)
     put_u64(&b, request);
     put_u8(&b, st.raft.role == RAFT_LEADER);
     put_u64(&b, st.raft.term);
+    put_u8(&b, st.raft.standing == RAFT_VOTER);
     struct slice v = buf_slice(&b);
     conn_send(m->watcher, CTL_STATE_RESP, &v, 1);
     buf_free(&b);

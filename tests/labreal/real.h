@@ -35,6 +35,7 @@ struct server {
     char addr[40]; /* where it listens */
     struct conn *control;
     bool control_up;
+    bool voter; /* as it said last */
     struct timer redial;
     uint64_t told; /* visible index applied last, in this life */
     uint64_t ever; /* in any life */
@@ -47,7 +48,7 @@ struct host {
     struct net *net;
     struct clock *clock;
     struct prng rng;
-    uint64_t begun; /* when all servers were up */
+    uint64_t begun; /* when the cluster had formed */
     struct timer limit;
     struct server servers[LAB_SERVERS_MAX];
     struct applied applied;
@@ -106,7 +107,7 @@ void process_show_logs(struct host *h);
 
 void control_begin(struct server *s); /* its process has been started: connects as soon as it listens */
 void control_end(struct server *s);
-void control_wait(struct server *s); /* until it listens */
+void control_wait_voter(struct server *s); /* until it listens, and has met the others */
 
 /* Titles of the labs' later editions, here only (lab_later.c). */
 extern const struct lab_test lab_later_tests[];
