@@ -58,21 +58,43 @@ static void bring_back(struct cluster *c)
         if (!c->servers[i].kv) start(c, i);
 }
 
-/* Changes small and large, checkpoints and compaction, a follower that needs a snapshot, each one started again. */
-static void live(struct cluster *c)
+/* What a server has done, in all its starts. */
+struct deeds {
+    uint64_t checkpoint, compactions, moved_bytes, installed;
+};
+
+/* Only a life without a failure asks for deeds: to ask is a call of the disk, which might be the k-th. */
+static void end(struct cluster *c, unsigned i, struct deeds *deeds)
 {
+    if (deeds) {
+        struct node_status st;
+        node_status(kv_server_node(c->servers[i].kv), &st);
+        if (!st.snapshots_installed) deeds[i].checkpoint = st.checkpoint_index; /* one of its own */
+        deeds[i].compactions += st.log.compactions;
+        deeds[i].moved_bytes += st.log.moved_bytes;
+        deeds[i].installed += st.snapshots_installed;
+    }
+    server_kill(c, i);
+}
+
+/* Changes small and large, checkpoints and compaction, a follower that needs a snapshot, each one started again. */
+static void live(struct cluster *c, struct deeds *deeds)
+{
+    for (unsigned i = 0; i < SERVERS; i++) start(c, i);
+    pass(c, 700);
+    bring_back(c);
     for (unsigned k = 0; k < 6; k++) (void)!put(c, k);
     bring_back(c);
     int l = leader(c);
     unsigned behind = l == 0 ? 1 : 0;
-    server_kill(c, behind);
+    end(c, behind, deeds);
     for (unsigned round = 0; round < 2; round++)
         for (unsigned k = 0; k < 10; k++) (void)!put(c, k);
     bring_back(c);
     pass(c, 300);
     bring_back(c);
     for (unsigned i = 0; i < SERVERS; i++) {
-        server_kill(c, i);
+        end(c, i, deeds);
         (void)!put(c, i);
         bring_back(c);
     }
@@ -85,10 +107,7 @@ static bool one(unsigned server, enum what what, uint64_t k)
 {
     struct cluster *c = cluster_new(1, NULL);
     arm(c, server, what, k);
-    for (unsigned i = 0; i < SERVERS; i++) start(c, i);
-    pass(c, 700);
-    bring_back(c);
-    live(c);
+    live(c, NULL);
     bool was = came(c, server, what);
     fail_nth(c, server, COUNT_NONE, 0);
     sim_disk_fault(c->servers[server].disk, SIM_DISK_ERROR, 0, 0, 0);
@@ -131,6 +150,25 @@ static void every(enum what what)
     assert_true(seed || tried > 10);
 }
 
+/* Each life is this one until its failure comes: what does not happen here meets none. */
+static void test_life(void **state)
+{
+    struct cluster *c = cluster_new(1, NULL);
+    struct deeds deeds[SERVERS] = {0};
+    unsigned checkpointed = 0, compacted = 0, installed = 0;
+    live(c, deeds);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        checkpointed += deeds[i].checkpoint > 0;
+        compacted += deeds[i].compactions > 0 && deeds[i].moved_bytes > 0;
+        installed += deeds[i].installed > 0;
+    }
+    print_message("    servers that wrote checkpoints: %u, compacted: %u, installed: %u\n", checkpointed, compacted, installed);
+    assert_true(checkpointed >= 2); /* the leader and a follower */
+    assert_true(compacted >= 2);
+    assert_true(installed >= 1);
+    cluster_free(c);
+}
+
 static void test_send(void **state) { every(SEND); }
 static void test_load(void **state) { every(LOAD); }
 static void test_disk(void **state) { every(DISK_EIO); }
@@ -141,6 +179,7 @@ static void test_alloc(void **state) { every(ALLOC); }
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_life),
         cmocka_unit_test(test_send),        cmocka_unit_test(test_load),     cmocka_unit_test(test_disk),
         cmocka_unit_test(test_short_write), cmocka_unit_test(test_no_space), cmocka_unit_test(test_alloc),
     };
