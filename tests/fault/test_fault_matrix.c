@@ -10,12 +10,12 @@
 
 enum fault { FLIP, ZEROS, OLD, UNREADABLE, FAULTS };
 enum kind { META, SEG, PAY, SPARE, CKPT, KINDS };
-enum outcome { UNNOTICED, REPAIRED, FENCED, REFUSED, STOPPED, OUTCOMES };
+enum outcome { UNNOTICED, REPAIRED, FENCED, REFUSED, NOT_APPLIED, OUTCOMES };
 
 static const char *const fault_names[] = {"bit flip", "zeros", "old version", "EIO"};
 static const char *const prefixes[] = {"meta", "seg-", "pay-", "free-", "ckpt-"};
 static const char *const outcome_names[] = {"no effect", "repaired", "fenced, caught up", "refused, emptied",
-                                            "stopped itself"};
+                                            "not applied"};
 
 #define BASES          3u                    /* pasts, by seed */
 #define LONGEST_NS_MAX (5 * 300 * NS_PER_MS) /* of a call: a few election timeouts, as leaders are killed */
@@ -139,10 +139,18 @@ static bool make_old(struct sim_disk *d, const struct where *w)
         if (memcmp(now, then, DISK_BLOCK) == 0) continue;
         return sim_disk_replace(d, w->file->name, w->block, times[i], name);
     }
-    return true; /* it never was anything else */
+    return false; /* it never was anything else */
 }
 
-/* False: there is no such block any more. */
+static bool make_zeros(struct sim_disk *d, const struct where *w)
+{
+    static const uint8_t zeros[DISK_BLOCK];
+    uint8_t now[DISK_BLOCK] = {0};
+    disk_load(sim_disk_door(d), w->file->name, w->block * DISK_BLOCK, now, DISK_BLOCK);
+    return memcmp(now, zeros, DISK_BLOCK) != 0 && sim_disk_replace(d, w->file->name, w->block, d, "no such file");
+}
+
+/* False: there is no such block any more, or it would be as it is. */
 static bool damage(struct cluster *c, const struct where *w)
 {
     struct sim_disk *d = c->servers[w->node].disk;
@@ -151,7 +159,7 @@ static bool damage(struct cluster *c, const struct where *w)
     case FLIP:
         return sim_disk_flip(d, w->file->name, w->block * DISK_BLOCK + h % DISK_BLOCK, (uint8_t)(1u << (h >> 32) % 8));
     case ZEROS:
-        return sim_disk_replace(d, w->file->name, w->block, d, "no such file");
+        return make_zeros(d, w);
     case OLD:
         return make_old(d, w);
     case UNREADABLE:
@@ -193,13 +201,19 @@ static void must_be_alike(struct cluster *c, const char *when)
     if (!pass_until(c, alike, 30000)) fail_msg("not alike %s", when);
 }
 
+static void none_stopped(const struct cluster *c)
+{
+    for (unsigned i = 0; i < SERVERS; i++)
+        if (c->servers[i].ends) fail_msg("case %llu: server %u stopped itself", (unsigned long long)cases, i + 1);
+}
+
 /* It leads, and answers from its own disk. */
 static enum outcome made_to_answer(struct cluster *c, unsigned i, enum outcome so_far)
 {
     struct node_status st;
     lead(c, i);
     check_all(c);
-    if (!c->servers[i].kv) return STOPPED;
+    none_stopped(c);
     node_status(kv_server_node(c->servers[i].kv), &st);
     return so_far == UNNOTICED && st.repairs ? REPAIRED : so_far;
 }
@@ -222,6 +236,7 @@ static void check_undamaged(struct cluster *c, unsigned i)
 
 static void end_case(struct cluster *c, bool running)
 {
+    none_stopped(c);
     if (getenv("QFS_FIGURES"))
         fprintf(stderr, "  the longest call: %llu ms\n", (unsigned long long)(c->longest_ns / NS_PER_MS));
     longest_ns[running] = max_u64(longest_ns[running], c->longest_ns);
@@ -231,7 +246,11 @@ static void end_case(struct cluster *c, bool running)
 static enum outcome at_rest(const struct where *w)
 {
     struct cluster *c = revive(cases);
-    assert_true(damage(c, w));
+    if (!damage(c, w)) {
+        assert_true(w->fault == ZEROS || w->fault == OLD);
+        cluster_free(c);
+        return NOT_APPLIED;
+    }
     for (unsigned i = 0; i < SERVERS; i++)
         if (i != w->node) assert_int_equal(server_start(c, i), 0);
     enum outcome o = start_damaged(c, w->node);
@@ -240,7 +259,6 @@ static enum outcome at_rest(const struct where *w)
     if (o == REFUSED) empty_and_start(c, w->node);
     must_be_alike(c, "with the damaged one");
     o = made_to_answer(c, w->node, o);
-    assert_int_not_equal(o, STOPPED);
     check_undamaged(c, w->node);
     end_case(c, false);
     return o;
@@ -253,12 +271,11 @@ static enum outcome while_it_runs(const struct where *w)
     pass(c, 1); /* what is known to be committed is applied; soon payload will have moved elsewhere */
     if (!damage(c, w)) {
         cluster_free(c);
-        return UNNOTICED;
+        return NOT_APPLIED;
     }
     enum outcome o = made_to_answer(c, w->node, UNNOTICED);
     for (unsigned k = 0; k < KEYS; k += 2) assert_true(put(c, k) >= 0);
     pass(c, 300);
-    if (!c->servers[w->node].kv) o = STOPPED;
     server_kill(c, w->node);
     enum outcome again = start_damaged(c, w->node);
     check_all(c);
