@@ -17,6 +17,8 @@ static const struct ex_bounds usual[] = {
     {.terms = 2, .entries = 2, .swift = true, .reads = 1},
     {.terms = 2, .entries = 2},
     {.terms = 2, .entries = 3, .swift = true, .changes = 1},
+    {.terms = 2, .entries = 2, .swift = true, .transfers = 1},
+    {.terms = 2, .entries = 1, .prevote = true},
 };
 
 static bool search(const struct ex_bounds *b, uint64_t max)
@@ -41,7 +43,8 @@ static bool search(const struct ex_bounds *b, uint64_t max)
         printf("VIOLATION: nobody was elected, or nothing committed: the search does not work\n");
         return false;
     }
-    return !o.violation;
+    if (!o.violation && !o.complete) printf("the search was given up: what lies beyond these states is not known\n");
+    return o.complete;
 }
 
 static int usage(const char *program)
