@@ -7,7 +7,8 @@
  *   partial   begins a frame of BYTES, sends a quarter of it and stays
  *
  * Prints "ready" when all have greeted and done what they can do (put: when one in ten is answered) and "done" when each
- * call is answered, goes on until stdin ends, then prints what it saw: "acks A replies R refused F closed C". */
+ * call is answered, goes on until stdin ends, then prints what it saw: "acks A replies R refused F closed C errors E".
+ * Errors are those of the replies that tell of one. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +33,7 @@ struct client {
 };
 
 static enum mode mode;
-static unsigned total, calls_each, acks, replies, refused, closed, left_to_ack;
+static unsigned total, calls_each, acks, replies, refused, closed, errors, left_to_ack;
 static size_t bytes_each;
 static struct client *clients;
 static struct buf frame;
@@ -159,6 +160,7 @@ static void take(struct client *c, uint8_t type, struct slice payload)
         if (kv_reply_decode(KV_SESSION_OPEN, slice_sub(payload, 9, payload.n - 9), &r) == 0) c->session = r.off;
         send_some(c);
     } else if (type == KV_FRAME_REPLY) {
+        if (kv_reply_decode(mode == PUT ? KV_PUT : KV_GET, slice_sub(payload, 9, payload.n - 9), &r) || r.status < 0) errors++;
         if (++replies == total * calls_each) say("done");
     }
 }
@@ -256,6 +258,6 @@ int main(int argc, char **argv)
         said = true;
         say("ready");
     }
-    printf("acks %u replies %u refused %u closed %u\n", acks, replies, refused, closed);
+    printf("acks %u replies %u refused %u closed %u errors %u\n", acks, replies, refused, closed, errors);
     return 0;
 }

@@ -39,7 +39,8 @@ for n in 1 2 3; do [ $n = "$down_node" ] || { kill -9 "$(pid_of $n)"; sleep 0.2;
 agree; (cd "$M/keep" && sha256sum -c --quiet "$WORK/sums") || die "kept files after restarts"
 say "an emptied disk comes back by itself"
 e=$(follower); kill -9 "$(pid_of "$e")"; rm -rf "$D/n$e"; start "$e"; agree
-[ "$(field "$e" standing)" = voter ] || until_ok 10 test "$(field "$e" standing)" = voter
+votes() { [ "$(field "$e" standing)" = voter ]; }
+until_ok 10 votes
 kill -9 "$(pid_of "$(leader)")"; until_ok 20 kv put last one
 (cd "$M/keep" && sha256sum -c --quiet "$WORK/sums") || die "kept files at the end"
 for n in 1 2 3; do kill -0 "$(pid_of $n)" 2>/dev/null || start $n; done; agree

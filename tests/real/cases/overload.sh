@@ -41,6 +41,9 @@ settled() {
 }
 # answered: every call of the crowd is, so all its bytes have been here
 answered() { until_ok 300 grep -q done "$WORK/crowd.out"; }
+# succeeded CALLS: of the crowd that is gone, so many were answered, none with an error
+succeeded() { grep -q " replies $1 .* errors 0$" "$WORK/crowd.out" || die "not all $1 calls have succeeded"; }
+few_clients() { [ "$(field "$L" clients)" -lt 100 ]; }
 normal() {
     until_ok 60 kv put "normal/$1" "v$1"; [ "$(kv get "normal/$1")" = "v$1" ] || die "a normal client reads something else"
     kill -0 "$pid" || die "the node did not live through it"
@@ -58,7 +61,7 @@ c=0; kv watch --timeout 2s 2>"$WORK/err" || c=$?; [ $c = 3 ] && grep -q "serves 
 [ "$(field "$L" clients)" -eq 16384 ] || die "$(field "$L" clients) clients"
 exec 8>&-; wait $more; cat "$WORK/crowd2.out"; grep -q "acks 638[0-9] .*refused 61[0-9] " "$WORK/crowd2.out" || die "not all of the rest were refused"
 below 300000 "16,384 clients"; gone; grep -q "acks 10000 replies 10000 refused 0" "$WORK/crowd.out" || die "the first ten thousand"
-until_ok 30 test "$(field "$L" clients)" -lt 100
+succeeded 10000; until_ok 30 few_clients
 
 kv put big @"$WORK/big"
 say "five hundred that ask for 10 MiB each and never read"
@@ -70,11 +73,11 @@ say "a thousand that each begin a call of 4 MiB and never finish it"
 crowd partial 1000 1 4000000; normal 3; settled; below 400000 "1000 unfinished calls"; gone
 
 say "three thousand large calls, 1.2 GB, pipelined, faster than they can be done"
-crowd put 500 6 400000; normal 4; answered; below 900000 "3000 large calls"; gone
+crowd put 500 6 400000; normal 4; answered; below 900000 "3000 large calls"; gone; succeeded 3000
 agree
 
 say "a dead follower, while 1 GB is put"
 f=$(follower); kill_node "$f"
-crowd put 20 50 1000000; normal 5; answered; below 500000 "a dead follower"; gone
+crowd put 20 50 1000000; normal 5; answered; below 500000 "a dead follower"; gone; succeeded 1000
 start "$f"; agree
 for n in 1 2 3; do kill "$(pid_of $n)"; done; wait
