@@ -6,6 +6,7 @@ A mutant is tests/mutants/NAME.patch: a line that tells the bug, a line 'Caught 
 names them, in the order in which they are tried), perhaps 'Quick: yes', then a unified diff. It is applied to a copy of the
 source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A patch that
 does not apply, a program that does not exist or a mutant that does not compile ends the run: the museum is out of date.
+All patches have to apply, also those that are not run.
 
 Caught is a mutant only if a program ends with the words of a check, an assertion or a checker, which are shown; it may use
 --seconds (default 600) of one core. Afterwards the tree as it is must pass what caught them, with as many seeds.
@@ -225,10 +226,10 @@ def main():
         die("no such mutant")
     start = time.monotonic()
     sync_tree()
+    stale = [m.name for m in every if m.patch("--dry-run", "--force").returncode]
+    if stale:
+        die(f"patches that do not apply any more, make them anew: {', '.join(stale)}")
     known = programs()
-    for m in every:
-        if m not in mutants and m.patch("--dry-run").returncode:
-            print(f"{m.name}: the patch does not apply any more: make it anew", flush=True)
     for m in mutants:
         for p, _ in m.programs:
             if p not in known:
