@@ -181,6 +181,25 @@ static void test_lease_counts_from_sending(void **state)
     rig_free(g);
 }
 
+/* [10] The usual drift hides in the margin. Clocks that may differ by a fifth take 30 of the 150 ms, besides it. */
+static void test_lease_is_shorter_by_the_drift(void **state)
+{
+    struct raft_recovered from = {.hard = {2, 0, RAFT_VOTER, 0}, .first = 1};
+    struct rig *g = rig_new_from(3, &from);
+    (void)state;
+    raft_free(g->r);
+    g->config.lease_reads = true;
+    g->config.drift_ppm = 200000;
+    g->r = raft_new(&g->config, &from);
+    rig_start(g);
+    rig_elect(g, 1);
+    uint64_t sent = rig_round(g, 2);
+    rig_ack(g, 2, 1, sent);
+    assert_true(raft_lease_valid(g->r, sent + 110 * RIG_MS));
+    assert_false(raft_lease_valid(g->r, sent + 111 * RIG_MS));
+    rig_free(g);
+}
+
 /* Who was started with a shorter election timeout than the leader elects another one earlier. */
 static void test_lease_is_as_short_as_the_others_hold_still(void **state)
 {
@@ -391,6 +410,7 @@ int main(void)
         cmocka_unit_test(test_many_reads),
         cmocka_unit_test(test_reads_fail_without_leadership),
         cmocka_unit_test(test_lease_counts_from_sending),
+        cmocka_unit_test(test_lease_is_shorter_by_the_drift),
         cmocka_unit_test(test_lease_is_as_short_as_the_others_hold_still),
         cmocka_unit_test(test_lease_read_also_answers_waiting_ones),
         cmocka_unit_test(test_no_lease_when_off),
