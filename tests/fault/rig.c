@@ -235,6 +235,7 @@ static void on_fatal(void *arg, int err, const char *text)
 static struct node_config config_of(struct cluster *c, unsigned i)
 {
     struct node_config nc = {.id = i + 1, .nmembers = SERVERS, .lease_reads = true, .checkpoint_bytes = 10 * KIB};
+    if (c->keep_log) nc.checkpoint_bytes = 1024 * MIB;
     for (unsigned k = 0; k < SERVERS; k++) {
         nc.members[k].id = k + 1;
         address(nc.members[k].addr, k);

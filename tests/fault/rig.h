@@ -71,6 +71,7 @@ struct cluster {
     uint32_t versions[KEYS]; /* acknowledged last; 0: none */
     uint32_t maybe[KEYS];    /* the newest that was ever asked for: it may be there, too */
     uint64_t longest_ns;     /* that a call has waited for its answer */
+    bool keep_log;           /* servers that start from now on write no checkpoint */
     /* the failure to come */
     enum countdown what;
     unsigned victim;

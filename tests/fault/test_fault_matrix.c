@@ -17,7 +17,7 @@ static const char *const prefixes[] = {"meta", "seg-", "pay-", "free-", "ckpt-"}
 static const char *const outcome_names[] = {"no effect", "repaired", "fenced, caught up", "refused, emptied",
                                             "not applied"};
 
-#define BASES          3u                    /* pasts, by seed */
+#define BASES          4u                    /* pasts, by seed; the last with a long log */
 #define LONGEST_NS_MAX (5 * 300 * NS_PER_MS) /* of a call: a few election timeouts, as leaders are killed */
 
 static struct sim_disk *base[SERVERS], *before[SERVERS], *long_before[SERVERS]; /* the same disks at three times */
@@ -68,8 +68,19 @@ static void keep(struct cluster *c, struct sim_disk **copies)
     }
 }
 
+/* Several segments of entries behind the last checkpoint, each of which a start needs. */
+static void lengthen_log(struct cluster *c)
+{
+    c->keep_log = true;
+    for (unsigned i = 0; i < SERVERS; i++) server_kill(c, i);
+    start_all(c);
+    for (unsigned k = 0; k < KEYS; k += 2) assert_true(put(c, k) >= 0);
+    assert_true(pass_until(c, alike, 10000));
+    pass(c, 500);
+}
+
 /* A past with checkpoints, compaction and moved payload on each, at rest in the end. */
-static void make_base(uint64_t seed)
+static void make_base(uint64_t seed, bool long_log)
 {
     struct cluster *c = origin = cluster_new(seed, NULL);
     bool all = false;
@@ -87,6 +98,7 @@ static void make_base(uint64_t seed)
         all = true;
         for (unsigned i = 0; i < SERVERS; i++) all &= has_payload(c->servers[i].disk);
     }
+    if (long_log) lengthen_log(c);
     for (unsigned i = 0; i < SERVERS; i++) {
         server_kill(c, i);
         assert_true(has_payload(c->servers[i].disk));
@@ -321,7 +333,7 @@ static void every_base(bool running)
     bool slow = getenv("QFS_SLOW") != NULL;
     cases = running ? 1000000 : 0;
     for (unsigned b = 0; b < (slow ? 1 : BASES); b++) {
-        make_base(70 + b);
+        make_base(70 + b, b == BASES - 1);
         each_case(running, slow ? 17 : 1);
         drop_base();
     }
@@ -359,7 +371,8 @@ static void test_at_rest(void **state)
                          sum(false, SPARE, REFUSED),
                      0);
     assert_int_equal(sum(false, PAY, FENCED) + sum(false, SPARE, FENCED) + sum(false, META, FENCED), 0);
-    assert_true(sum(false, SEG, FENCED) > 0 && sum(false, PAY, REPAIRED) > 0 && sum(false, CKPT, REFUSED) > 0);
+    assert_true(sum(false, SEG, FENCED) >= KEYS / 2 * SERVERS * FAULTS); /* each entry of the long log, at least */
+    assert_true(sum(false, PAY, REPAIRED) > 0 && sum(false, CKPT, REFUSED) > 0);
 }
 
 static void test_while_it_runs(void **state)
