@@ -36,9 +36,9 @@ def kv(path):
         if "ours" not in by:
             continue
         med = {p: statistics.median(float(r[4]) for r in rs) for p, rs in by.items()}
-        r = by["ours"][-1]
+        p50, p99, flushes, kib = (statistics.median(float(r[i]) for r in by["ours"]) for i in (5, 6, 9, 10))
         ratio = lambda p: f"{med['ours'] / med[p]:.2f}" if med.get(p) else "-"
-        print(f"| {key[0]} {key[1]} B, {key[2]} clients | {med['ours']:,.0f} ({r[5]} / {r[6]}) | {ratio('etcd')} | {ratio('raft')} | {ratio('redis')} | {r[9]}, {r[10]} |")
+        print(f"| {key[0]} {key[1]} B, {key[2]} clients | {med['ours']:,.0f} ({p50:.0f} / {p99:.0f}) | {ratio('etcd')} | {ratio('raft')} | {ratio('redis')} | {flushes:.3f}, {kib:.2f} |")
 
 
 fs(sys.argv[2], sys.argv[3:]) if sys.argv[1] == "fs" else kv(sys.argv[2])
