@@ -48,6 +48,14 @@ static size_t cost_of(const struct kv__query *q)
     return KV_SMALL_ANSWER;
 }
 
+/* The same after a look at the value that a get asks for, which is worth its time where room is short. */
+static size_t true_cost_of(const struct kv__query *q)
+{
+    struct fs_attr attr;
+    if (q->op.code != KV_GET || fs_walk(&q->server->store->fs, q->op.name, &attr)) return cost_of(q);
+    return max_u64(cost_of(q), min_u64(attr.size, KV_DATA_MAX));
+}
+
 void kv__query_pause(struct kv__query *q)
 {
     struct kv_server *s = q->server;
@@ -107,7 +115,8 @@ static bool may_begin(struct kv__query *q)
     struct kv__conn *c = q->conn;
     struct kv_server *s = q->server;
     size_t cost = cost_of(q);
-    bool modest = !c->busy && cost <= KV_SMALL_ANSWER;
+    bool scarce = s->starved || s->reads_bytes + cost > KV_READS_BYTES;
+    bool modest = scarce && !c->busy && true_cost_of(q) <= KV_SMALL_ANSWER;
     if (s->starved && !modest && s->alone != q) return false;
     if (!kv__flow_may_answer(c, cost)) return false;
     if (c->busy && c->busy + cost > KV_CONN_BYTES) return false;
@@ -203,9 +212,7 @@ static bool has_turn(const struct kv__query *q)
 {
     const struct kv_server *s = q->server;
     size_t bytes = max_u64(q->want, q->cost);
-    struct fs_attr attr;
-    if (q->op.code == KV_GET && s->turn_bytes > KV_TURN_BYTES && !fs_walk(&s->store->fs, q->op.name, &attr))
-        bytes = max_u64(bytes, min_u64(attr.size, KV_DATA_MAX));
+    if (s->turn_bytes > KV_TURN_BYTES) bytes = max_u64(bytes, true_cost_of(q));
     if (q->op.code == KV_SEEK && s->turn_bytes > KV_TURN_BYTES) bytes = KV_SMALL_ANSWER + 1;
     return kv__flow_may_answer(q->conn, bytes);
 }

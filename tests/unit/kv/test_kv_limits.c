@@ -862,30 +862,50 @@ static void readers_share(void **state)
     }
 }
 
-/* Large readers want many times the room that there is, and wait in turn. Who asks for little does not wait with them. */
-static void small_queries_pass_a_crowd(void **state)
+/* A crowd asks for a value of 1 MiB by `theirs`, `each` calls at a time, more than there is room for; one more client asks about it
+ * by `own`, one call at a time. Returns how many of `total` answers go to that one. */
+static unsigned beside_a_crowd(struct world *w, enum kv_code theirs, unsigned each, enum kv_code own, unsigned total)
 {
-    enum { CROWD = 200, TOTAL = 600 };
+    enum { CROWD = 300 };
     static char big[1024 * 1024];
     struct kv_client *c[CROWD + 1];
     unsigned width[CROWD + 1], answers[CROWD + 1];
-    struct world *w = world_new(34);
     w->f.delay_min = w->f.delay_max = 10 * NS_PER_US;
     w->f.kernel_bytes = 64 * MIB;
     for (unsigned i = 0; i <= CROWD; i++) {
         c[i] = client(w, i + 1, false);
-        width[i] = i == CROWD ? 1 : 16;
+        width[i] = i == CROWD ? 1 : each;
     }
     struct sync last = {0};
     struct kv_op put = op_put("k", "");
     put.data = slice_of(big, sizeof big);
     assert_int_equal(call(w, c[0], &last, put), 0);
-    struct kv_op read = {.code = KV_READ, .ino = last.reply.attr.ino, .len = sizeof big};
-    struct kv_op stat = {.code = KV_GETATTR, .ino = read.ino};
-    ask_until(w, c, CROWD + 1, width, read, stat, TOTAL, answers);
-    print_message("%u of %u answers are small\n", answers[CROWD], TOTAL);
-    assert_in_range(answers[CROWD], TOTAL / 30, TOTAL / 2);
+    struct kv_op ops[] = {
+        [KV_GET] = op_get("k"),
+        [KV_READ] = {.code = KV_READ, .ino = last.reply.attr.ino, .len = sizeof big},
+        [KV_GETATTR] = {.code = KV_GETATTR, .ino = last.reply.attr.ino},
+    };
+    ask_until(w, c, CROWD + 1, width, ops[theirs], ops[own], total, answers);
+    print_message("%u of %u answers\n", answers[CROWD], total);
     buf_free(&last.data);
+    return answers[CROWD];
+}
+
+/* Large readers wait in turn. Who asks for little does not wait with them. */
+static void small_queries_pass_a_crowd(void **state)
+{
+    struct world *w = world_new(34);
+    assert_in_range(beside_a_crowd(w, KV_READ, 16, KV_GETATTR, 600), 20, 300);
+    world_free(w);
+}
+
+/* A get does not tell how large its value is. Large ones that wait for the disk do not take the room kept for small queries. */
+static void large_gets_are_no_small_queries(void **state)
+{
+    struct world *w = world_new(35);
+    w->c->payload_late = 100;
+    w->c->late_delay = 200 * MS;
+    assert_in_range(beside_a_crowd(w, KV_GET, 1, KV_READ, 3000), 7, 30); /* its share is 10 */
     world_free(w);
 }
 
@@ -1431,6 +1451,7 @@ int main(void)
         cmocka_unit_test(many_large_answers),
         cmocka_unit_test(readers_share),
         cmocka_unit_test(small_queries_pass_a_crowd),
+        cmocka_unit_test(large_gets_are_no_small_queries),
         cmocka_unit_test(large_queries_in_turn),
         cmocka_unit_test(a_client_that_does_not_read),
         cmocka_unit_test(full_disk),
