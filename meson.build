@@ -29,18 +29,11 @@ subdir('kv')
 subdir('io')
 subdir('mount')
 subdir('mr')
+subdir('sim')
 subdir('cli')
 
-# The simulator is part of the tests, and `quorumfs sim` runs it.
-sim_deps = []
-if get_option('tests')
-  subdir('tests/sim')
-  subdir('tests/lab')
-  sim_deps = [lab_dep, declare_dependency(compile_args: '-DQFS_SIM')]
-endif
-
 quorumfs = executable('quorumfs', cli_sources,
-  dependencies: [mount_dep, mr_dep, kv_dep, io_dep, jansson, sim_deps],
+  dependencies: [mount_dep, mr_dep, kv_dep, io_dep, jansson, lab_dep],
   include_directories: root, install: true, export_dynamic: true)
 meson.add_install_script('sh', '-c', 'ln -sf ../bin/quorumfs "$DESTDIR$MESON_INSTALL_PREFIX/sbin/mount.quorumfs" 2>/dev/null || true')
 

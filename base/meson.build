@@ -1,4 +1,17 @@
-base_sources = files('buf.c', 'check.c', 'crc.c', 'cursor.c', 'err.c', 'frame.c', 'hash.c', 'heap.c',
-  'omap.c', 'omap_iter.c', 'omap_page.c', 'prng.c', 'trace.c')
+base_sources = files(
+  'buf.c',
+  'check.c',
+  'crc.c',
+  'cursor.c',
+  'err.c',
+  'frame.c',
+  'hash.c',
+  'heap.c',
+  'omap.c',
+  'omap_iter.c',
+  'omap_page.c',
+  'prng.c',
+  'trace.c',
+)
 base_lib = static_library('qfs_base', base_sources, include_directories: root, dependencies: [])
 base_dep = declare_dependency(link_with: base_lib, include_directories: root, dependencies: [])

@@ -1,6 +1,6 @@
 /* bench_store.c [OPS [FILES]] - what one change costs where it is applied: the store alone, without disk or network.
  * Prints nanoseconds an operation; under `valgrind --tool=callgrind` its instruction counts are the same each time. */
-#include "kv/store.h"
+#include "kv/store/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,1 +1,21 @@
-cli_sources = files('main.c', 'util.c', 'cluster.c', 'node.c', 'mount.c', 'up.c', 'status.c', 'facts.c', 'member.c', 'recover.c', 'kv.c', 'kv_list.c', 'kv_print.c', 'kv_txn.c', 'kv_watch.c', 'mr.c', 'mr_format.c', 'mr_lab.c', 'sim.c')
+cli_sources = files(
+  'cluster.c',
+  'facts.c',
+  'kv.c',
+  'kv_list.c',
+  'kv_print.c',
+  'kv_txn.c',
+  'kv_watch.c',
+  'main.c',
+  'member.c',
+  'mount.c',
+  'mr.c',
+  'mr_format.c',
+  'mr_lab.c',
+  'node.c',
+  'recover.c',
+  'sim.c',
+  'status.c',
+  'up.c',
+  'util.c',
+)

@@ -1,24 +1,14 @@
 /* sim.c - `quorumfs sim`: whole clusters of this very code in virtual time, under faults drawn from a seed, or the lab
- * tests by their titles. The simulator is part of the tests (tests/sim, tests/lab); a build without tests has none. */
+ * tests by their titles. */
 #include "cli/cli.h"
-
-#ifndef QFS_SIM
-
-int cmd_sim(int argc, char **argv)
-{
-    return fail(EXIT_FAILED, "this program was built without its simulator (meson option tests=false); build it with "
-                             "-Dtests=true to have `quorumfs sim`");
-}
-
-#else
 
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "tests/lab/run.h"
-#include "tests/sim/swarm.h"
+#include "sim/lab/run.h"
+#include "sim/swarm.h"
 
 #define CAMPAIGN 100u /* runs from which on each kind of fault has to have happened */
 
@@ -194,5 +184,3 @@ int cmd_sim(int argc, char **argv)
     if (lists) return list();
     return a.lab || a.title ? run_titles(&a) : run_swarms(&a);
 }
-
-#endif

@@ -1,5 +1,20 @@
-io_sources = files('addr.c', 'clock.c', 'conn.c', 'disk.c', 'disk_files.c', 'grant.c', 'huge.c', 'loop.c', 'net.c', 'process.c', 'signal.c',
-  'spin.c', 'trace.c', 'watch.c', 'work.c')
+io_sources = files(
+  'addr.c',
+  'clock.c',
+  'conn.c',
+  'disk.c',
+  'disk_files.c',
+  'grant.c',
+  'huge.c',
+  'loop.c',
+  'net.c',
+  'process.c',
+  'signal.c',
+  'spin.c',
+  'trace.c',
+  'watch.c',
+  'work.c',
+)
 io_lib = static_library('qfs_io', io_sources, include_directories: root, dependencies: [base_dep, libuv, threads])
 io_dep = declare_dependency(link_with: io_lib, include_directories: root, dependencies: [base_dep, libuv, threads])
 executable('bench_io', '../bench/bench_io.c', dependencies: io_dep, build_by_default: false)

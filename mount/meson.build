@@ -1,4 +1,17 @@
-mount_sources = files('dir.c', 'node.c', 'notify.c', 'ops.c', 'ops_attr.c', 'ops_dir.c', 'ops_file.c', 'ops_name.c',
-  'owed.c', 'place.c', 'reply.c', 'request.c', 'session.c')
+mount_sources = files(
+  'dir.c',
+  'node.c',
+  'notify.c',
+  'ops.c',
+  'ops_attr.c',
+  'ops_dir.c',
+  'ops_file.c',
+  'ops_name.c',
+  'owed.c',
+  'place.c',
+  'reply.c',
+  'request.c',
+  'session.c',
+)
 mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [kv_dep, fuse3, threads])
 mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [kv_dep, fuse3, threads])

@@ -1,7 +1,38 @@
-raft_sources = files('node.c', 'node_digest.c', 'node_fetch.c', 'node_members.c', 'node_peer.c', 'node_snap.c')
-raft_sources += files('step.c', 'election.c', 'standing.c', 'replicate.c', 'follow.c', 'progress.c', 'read.c', 'snapshot.c',
-  'transfer.c', 'terms.c', 'status.c', 'msg.c', 'member.c', 'members.c', 'slow.c')
-raft_sources += files('log.c', 'log_open.c', 'log_page.c', 'log_place.c', 'log_seg.c', 'log_meta.c', 'log_write.c', 'log_read.c',
-  'log_pay.c', 'log_gc.c', 'log_ckpt.c', 'log_image.c', 'log_scan.c')
+raft_sources = files(
+  'core/election.c',
+  'core/follow.c',
+  'core/member.c',
+  'core/members.c',
+  'core/msg.c',
+  'core/progress.c',
+  'core/read.c',
+  'core/replicate.c',
+  'core/slow.c',
+  'core/snapshot.c',
+  'core/standing.c',
+  'core/status.c',
+  'core/step.c',
+  'core/terms.c',
+  'core/transfer.c',
+  'log/log.c',
+  'log/log_ckpt.c',
+  'log/log_gc.c',
+  'log/log_image.c',
+  'log/log_meta.c',
+  'log/log_open.c',
+  'log/log_page.c',
+  'log/log_pay.c',
+  'log/log_place.c',
+  'log/log_read.c',
+  'log/log_scan.c',
+  'log/log_seg.c',
+  'log/log_write.c',
+  'node/node.c',
+  'node/node_digest.c',
+  'node/node_fetch.c',
+  'node/node_members.c',
+  'node/node_peer.c',
+  'node/node_snap.c',
+)
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])
 raft_dep = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: [base_dep])

@@ -3,8 +3,8 @@
 #ifndef QFS_RAFT_H
 #define QFS_RAFT_H
 
-#include "raft/core.h"
-#include "raft/log.h"
+#include "raft/core/core.h"
+#include "raft/log/log.h"
 
 /* Frame types of raft/ (base/frame.h). */
 enum {

@@ -2,6 +2,8 @@
 foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr']
   subdir('unit' / d)
 endforeach
+subdir('sim')
+subdir('lab')
 subdir('labreal')
 subdir('fuzz')
 subdir('fault')

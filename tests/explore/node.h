@@ -12,7 +12,7 @@
 #ifndef QFS_TESTS_EXPLORE_NODE_H
 #define QFS_TESTS_EXPLORE_NODE_H
 
-#include "raft/core_priv.h"
+#include "raft/core/core_priv.h"
 
 #define EX_NODES 3u
 #define EX_LOG   5u /* entries of the longest log */

@@ -17,8 +17,8 @@
 #include <cmocka.h>
 
 #include "kv/kv.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/net.h"
+#include "sim/disk.h"
+#include "sim/net.h"
 
 #define SERVERS 3u
 #define KEYS    20u

@@ -1,7 +1,7 @@
 /* fuzz_client.c - a client and what may come from servers: frames of any type and bytes in any order, well-formed
  * answers with contents of any kind among them, redirects in circles, connections that break. Every call is answered
  * exactly once, at the latest by its deadline. */
-#include "kv/client.h"
+#include "kv/client/client.h"
 #include "tests/fuzz/fuzz_ops.h"
 #include "tests/unit/kv/fake.h"
 

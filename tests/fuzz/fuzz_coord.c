@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/coord.h"
-#include "mr/jobdir.h"
-#include "mr/owner.h"
+#include "mr/coordinator/coord.h"
+#include "mr/job/jobdir.h"
+#include "mr/job/owner.h"
 #include "tests/fuzz/fuzz_job.h"
 
 #define WORKERS 3u

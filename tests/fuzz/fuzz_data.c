@@ -4,8 +4,8 @@
 #include <zstd.h>
 
 #include "mr/apps/words.h"
-#include "mr/lab.h"
-#include "mr/unpack.h"
+#include "mr/lab/lab.h"
+#include "mr/task/unpack.h"
 #include "mr/util.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -3,8 +3,8 @@
 #ifndef QFS_TESTS_FUZZ_JOB_H
 #define QFS_TESTS_FUZZ_JOB_H
 
-#include "mr/msg.h"
-#include "mr/task.h"
+#include "mr/job/msg.h"
+#include "mr/task/task.h"
 #include "mr/util.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/mr/fake_io.h"

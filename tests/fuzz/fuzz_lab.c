@@ -4,7 +4,7 @@
  * Tasks that are given must exist, and a master that says so has the merged result. */
 #include <sys/stat.h>
 
-#include "mr/lab.h"
+#include "mr/lab/lab.h"
 #include "tests/fuzz/fuzz_job.h"
 
 #define INPUTS  2u

@@ -8,9 +8,9 @@
  * sealed page gets its checksum, with those of the records and checkpoint blocks in it. */
 #include <stdio.h>
 
-#include "raft/log_priv.h"
+#include "raft/log/log_priv.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/sim/disk.h"
+#include "sim/disk.h"
 #include "tests/unit/kv/fake.h"
 
 #define FILES_MAX 16u

@@ -7,14 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/chainfile.h"
-#include "mr/job.h"
-#include "mr/jobfile.h"
-#include "mr/journal.h"
-#include "mr/shuffle.h"
-#include "mr/task.h"
+#include "mr/coordinator/chainfile.h"
+#include "mr/job/job.h"
+#include "mr/job/jobfile.h"
+#include "mr/job/journal.h"
+#include "mr/shuffle/shuffle.h"
+#include "mr/task/task.h"
 #include "mr/util.h"
-#include "mr/worker.h"
+#include "mr/worker/worker.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { JOB, TASK, RESULT, COUNTERS, RUN, JOBFILE, JOURNAL, GATHER, CHAINFILE, KINDS };

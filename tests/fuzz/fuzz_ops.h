@@ -3,7 +3,7 @@
 #ifndef QFS_TESTS_FUZZ_OPS_H
 #define QFS_TESTS_FUZZ_OPS_H
 
-#include "kv/wire.h"
+#include "kv/proto/wire.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char *const fuzz_names[] = {"a", "b", "dir", "a/b", "dir/a", "dir/sub/deep", "user.x", ""};

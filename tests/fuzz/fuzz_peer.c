@@ -2,9 +2,9 @@
  * frames of any type and bytes on either connection, raft messages and snapshot blocks of any contents, payload
  * requests and answers, connections that break; with a crash and a restart now and then. The node may find that it
  * cannot go on and say so; it never crashes. */
-#include "raft/node_priv.h"
+#include "raft/node/node_priv.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/sim/disk.h"
+#include "sim/disk.h"
 #include "tests/unit/kv/fake.h"
 
 #define PEERS 2u

@@ -4,7 +4,7 @@
  * over. */
 #include <stdio.h>
 
-#include "kv/server.h"
+#include "kv/server/server.h"
 #include "tests/fuzz/fuzz_ops.h"
 #include "tests/unit/kv/fake_node.h"
 

@@ -7,8 +7,8 @@
  * crash. Any blocks at all: the same. */
 #include <stdio.h>
 
-#include "kv/query.h"
-#include "kv/store.h"
+#include "kv/store/query.h"
+#include "kv/store/store.h"
 #include "tests/fuzz/fuzz_ops.h"
 
 #define ENTRIES_MAX 200u

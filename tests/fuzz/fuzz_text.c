@@ -7,7 +7,7 @@
 
 #include "cli/kv.h"
 #include "io/io_priv.h"
-#include "kv/wire.h"
+#include "kv/proto/wire.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { CLUSTER, LIST, ADDRESS, NUMBERS, STATUS, TXN, KINDS };

@@ -1,8 +1,8 @@
 /* fuzz_wire.c - decoders of single messages: frames, raft messages, operations, replies, greetings, batches, directory
  * entries. What decodes is encoded again, and must be the same bytes, or the same value where numbers may be longer
  * than need be. */
-#include "kv/wire.h"
-#include "raft/core_priv.h"
+#include "kv/proto/wire.h"
+#include "raft/core/core_priv.h"
 #include "tests/fuzz/fuzz.h"
 
 enum {

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/estate.h"
-#include "mr/shuffle.h"
+#include "mr/worker/estate.h"
+#include "mr/shuffle/shuffle.h"
 #include "tests/fuzz/fuzz_job.h"
 
 #define PARTS   3u

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "tests/lab/run.h"
-#include "tests/sim/report.h"
+#include "sim/lab/run.h"
+#include "sim/report.h"
 
 int main(int argc, char **argv)
 {

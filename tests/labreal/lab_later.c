@@ -6,7 +6,7 @@
  * linearizable. Changes that went through the log in one entry have one index; any order of theirs will do. */
 #include <stdio.h>
 
-#include "tests/lab/raft_lab.h"
+#include "sim/lab/raft_lab.h"
 #include "tests/labreal/real.h"
 
 #define CLIENTS_MAX 15u

@@ -17,7 +17,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "kv/wire.h"
+#include "kv/proto/wire.h"
 #include "tests/labreal/real.h"
 
 #define PORT 20000u /* below the ports that the kernel gives to dialling sockets */

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "io/io.h"
-#include "raft/node_priv.h"
+#include "raft/node/node_priv.h"
 #include "tests/labreal/control.h"
-#include "tests/sim/integers.h"
+#include "sim/integers.h"
 
 struct member {
     struct io_loop *loop;

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "io/io.h"
-#include "tests/lab/lab.h"
+#include "sim/lab/lab.h"
 
 #define CLERK_PLACE 8u /* places of the network: servers from 0, clerks from here */
 #define CLERKS_MAX  24u

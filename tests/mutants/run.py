@@ -19,7 +19,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 HERE = os.path.join(TOP, "tests", "mutants")
 WORK = os.path.join(TOP, "build-mutants")
 TREE, BUILD = os.path.join(WORK, "tree"), os.path.join(WORK, "tree", "build")
-COPIED = ["base", "raft", "fs", "kv", "io", "mount", "mr", "cli", "bench", "tests", "meson.build", "meson_options.txt"]
+COPIED = ["base", "raft", "fs", "kv", "io", "mount", "mr", "sim", "cli", "bench", "tests", "meson.build", "meson_options.txt"]
 
 # What says that a check, an assertion or a checker spoke, and what it said.
 SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*"]

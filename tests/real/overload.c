@@ -18,7 +18,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "kv/wire.h"
+#include "kv/proto/wire.h"
 
 enum mode { HELLO, GET, UNREAD, PUT, PARTIAL };
 

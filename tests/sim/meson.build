@@ -1,21 +1,7 @@
-# The simulator's world: time and network for all processes of a cluster.
-sim_lib = static_library('qfs_sim', 'clock.c', 'net.c', include_directories: root, dependencies: base_dep)
-sim_dep = declare_dependency(link_with: sim_lib, include_directories: root, dependencies: base_dep)
-
 foreach name : ['clock', 'net']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_dep, cmocka]),
     suite: 'unit', timeout: 300)
 endforeach
-
-# Only this file is made anew with each commit.
-commit_c = vcs_tag(command: ['git', 'describe', '--always', '--dirty', '--abbrev=12', '--exclude=*'],
-  input: 'commit.c.in', output: 'commit.c', replace_string: '@COMMIT@', fallback: 'unknown')
-
-# Clusters of production code in that world.
-sim_cluster_lib = static_library('qfs_sim_cluster', 'report.c', commit_c, 'disk.c', 'cluster.c', 'box.c', 'integers.c', 'agree.c', 'story.c',
-  'check_log.c', 'check_history.c', 'check_reasons.c', 'linear.c', 'workload.c', 'watchers.c', 'faults.c', 'nemesis.c', 'nemesis_disk.c', 'nemesis_members.c', 'swarm.c', 'scene.c',
-  include_directories: root, dependencies: [sim_dep, kv_dep])
-sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, dependencies: [sim_dep, kv_dep])
 
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "tests/sim/clock.h"
+#include "sim/clock.h"
 
 static struct sim_world *w;
 static int order[2000], fired;

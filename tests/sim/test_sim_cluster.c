@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "tests/sim/scene.h"
-#include "tests/sim/swarm.h"
+#include "sim/scene.h"
+#include "sim/swarm.h"
 
 #define SEEDS      150u
 #define CHURNS     40u

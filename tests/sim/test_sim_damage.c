@@ -8,11 +8,11 @@
 
 #include <cmocka.h>
 
-#include "kv/server.h"
-#include "raft/core_priv.h"
-#include "raft/node_priv.h"
-#include "tests/sim/scene.h"
-#include "tests/sim/swarm.h"
+#include "kv/server/server.h"
+#include "raft/core/core_priv.h"
+#include "raft/node/node_priv.h"
+#include "sim/scene.h"
+#include "sim/swarm.h"
 
 #define EVERY  24u /* blocks from one bad one to the next */
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "tests/sim/linear.h"
+#include "sim/linear.h"
 
 #define NEVER UINT64_MAX
 

@@ -8,10 +8,10 @@
 
 #include <cmocka.h>
 
-#include "raft/core_priv.h"
-#include "raft/node_priv.h"
-#include "tests/sim/agree.h"
-#include "tests/sim/check_log.h"
+#include "raft/core/core_priv.h"
+#include "raft/node/node_priv.h"
+#include "sim/agree.h"
+#include "sim/check_log.h"
 
 #define SEEDS 60u
 

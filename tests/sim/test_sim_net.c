@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "tests/sim/net.h"
+#include "sim/net.h"
 
 static struct sim_world *w;
 static struct sim_net *net;

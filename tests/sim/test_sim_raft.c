@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "raft/node_priv.h"
-#include "tests/sim/agree.h"
-#include "tests/sim/check_log.h"
+#include "raft/node/node_priv.h"
+#include "sim/agree.h"
+#include "sim/check_log.h"
 
 #define SEEDS 120u
 

@@ -8,10 +8,10 @@
 
 #include <cmocka.h>
 
-#include "kv/server.h"
-#include "raft/node_priv.h"
-#include "tests/sim/scene.h"
-#include "tests/sim/swarm.h"
+#include "kv/server/server.h"
+#include "raft/node/node_priv.h"
+#include "sim/scene.h"
+#include "sim/swarm.h"
 
 /* A follower's disk is smaller than those of the others, and full. When enough has been deleted it is a replica again. (Its own
  * checkpoint waited for entries that waited for space, and kept it from taking a snapshot.) */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "fake.h"
-#include "kv/client.h"
+#include "kv/client/client.h"
 
 #define MS NS_PER_MS
 #define S NS_PER_S

@@ -1,5 +1,5 @@
 /* Group commit: the rules by themselves, then how many entries closed loops of clients need. */
-#include "kv/group.h"
+#include "kv/server/group.h"
 
 #include <stdio.h>
 

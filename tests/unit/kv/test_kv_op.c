@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "kv/wire.h"
+#include "kv/proto/wire.h"
 
 static const enum kv_code CODES[] = {
 #define X(name, num, kind, args, reply) KV_##name,

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "kv/client.h"
+#include "kv/client/client.h"
 #include "world.h"
 
 static void all_kinds_of_calls(void **state)

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "kv/query.h"
-#include "kv/store.h"
+#include "kv/store/query.h"
+#include "kv/store/store.h"
 
 /* ---- a store, and a log of what it said ---- */
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "kv/txn.h"
+#include "kv/proto/txn.h"
 #include "world.h"
 
 #define KEYS 6u

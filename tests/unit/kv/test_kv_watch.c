@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "kv/client.h"
+#include "kv/client/client.h"
 #include "world.h"
 
 /* ---- the history ---- */

@@ -3,7 +3,7 @@
 #define QFS_TESTS_KV_WORLD_H
 
 #include "fake_node.h"
-#include "kv/server.h"
+#include "kv/server/server.h"
 #include "rig.h"
 
 #define MS NS_PER_MS

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "kv/query.h"
+#include "kv/store/query.h"
 
 #define PARTIES 8
 #define CODES 80

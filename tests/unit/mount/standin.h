@@ -4,7 +4,7 @@
 #ifndef QFS_TEST_STANDIN_H
 #define QFS_TEST_STANDIN_H
 
-#include "kv/store.h"
+#include "kv/store/store.h"
 #include "mount/mount.h"
 
 struct standin;

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 
 #include "mr/mr.h"
-#include "mr/owner.h"
+#include "mr/job/owner.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define MAP  "echo $MR_TASK >> ran; tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'"

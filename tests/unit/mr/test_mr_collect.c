@@ -1,7 +1,7 @@
 /* The collector: whatever the budget, the fold and the combiner, the run file holds the right pairs in the right order.
  */
-#include "mr/collect.h"
-#include "mr/shuffle.h"
+#include "mr/shuffle/collect.h"
+#include "mr/shuffle/shuffle.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define PARTS 4

@@ -3,9 +3,9 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "mr/shuffle.h"
-#include "mr/split.h"
-#include "mr/unpack.h"
+#include "mr/shuffle/shuffle.h"
+#include "mr/task/split.h"
+#include "mr/task/unpack.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct slice str(const char *s) { return slice_str(s); }

@@ -1,9 +1,9 @@
 /* The journal and a job's description: what is written is read, a torn or damaged end is as if it had not been written,
  * garbage is refused; paths under another mount point. */
-#include "mr/chainfile.h"
-#include "mr/heavy.h"
-#include "mr/jobfile.h"
-#include "mr/journal.h"
+#include "mr/coordinator/chainfile.h"
+#include "mr/job/heavy.h"
+#include "mr/job/jobfile.h"
+#include "mr/job/journal.h"
 #include "tests/unit/mr/test_mr.h"
 
 struct got {

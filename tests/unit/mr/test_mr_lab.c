@@ -1,5 +1,5 @@
 /* The lab's JSON: what is written is read back, what Go writes is read, everything else is refused. */
-#include "mr/lab.h"
+#include "mr/lab/lab.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct buf key, value;

@@ -9,10 +9,10 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "mr/estate.h"
-#include "mr/output.h"
-#include "mr/owner.h"
-#include "mr/workdir.h"
+#include "mr/worker/estate.h"
+#include "mr/job/output.h"
+#include "mr/job/owner.h"
+#include "mr/worker/workdir.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct buf why;

@@ -2,15 +2,15 @@
  */
 #include <sys/syscall.h>
 
-#include "mr/estate.h"
-#include "mr/fetch.h"
-#include "mr/jobdir.h"
-#include "mr/msg.h"
-#include "mr/resume.h"
-#include "mr/scribe.h"
-#include "mr/shuffle.h"
-#include "mr/task.h"
-#include "mr/workdir.h"
+#include "mr/worker/estate.h"
+#include "mr/worker/fetch.h"
+#include "mr/job/jobdir.h"
+#include "mr/job/msg.h"
+#include "mr/coordinator/resume.h"
+#include "mr/coordinator/scribe.h"
+#include "mr/shuffle/shuffle.h"
+#include "mr/task/task.h"
+#include "mr/worker/workdir.h"
 #include "tests/unit/mr/fake_io.h"
 #include "tests/unit/mr/test_mr.h"
 

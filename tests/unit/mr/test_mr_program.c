@@ -2,10 +2,10 @@
  */
 #include <signal.h>
 
-#include "mr/collect.h"
-#include "mr/program.h"
-#include "mr/shuffle.h"
-#include "mr/split.h"
+#include "mr/shuffle/collect.h"
+#include "mr/task/program.h"
+#include "mr/shuffle/shuffle.h"
+#include "mr/task/split.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct counters counters;

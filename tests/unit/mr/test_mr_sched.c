@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "mr/face.h"
-#include "mr/sched.h"
+#include "mr/coordinator/face.h"
+#include "mr/coordinator/sched.h"
 
 #define S NS_PER_S
 

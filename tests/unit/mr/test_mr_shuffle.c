@@ -2,7 +2,7 @@
  * many sources keep the order of equal keys, also in several passes. */
 #include <sys/resource.h>
 
-#include "mr/shuffle.h"
+#include "mr/shuffle/shuffle.h"
 #include "tests/unit/mr/test_mr.h"
 
 struct pair {

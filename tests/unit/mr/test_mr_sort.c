@@ -1,7 +1,7 @@
 /* Sorting entries: against qsort() on keys of few letters (long common beginnings, zeros), on sorted, reversed and
  * adversarial orders; and the two functions that place a key. */
-#include "mr/sort.h"
-#include "mr/sorted.h"
+#include "mr/shuffle/sort.h"
+#include "mr/shuffle/sorted.h"
 #include "tests/unit/mr/test_mr.h"
 
 static int by_all(const void *x, const void *y)

@@ -1,7 +1,7 @@
 /* Commands as filters: no deadlock however input and output interleave, lines whole, every way to end told apart. */
 #include <signal.h>
 
-#include "mr/stream.h"
+#include "mr/task/stream.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct buf got;

@@ -1,6 +1,6 @@
 /* The folding table against a list that is searched: keys of all lengths, tags, growth, clearing, overflow. */
-#include "mr/arena.h"
-#include "mr/table.h"
+#include "mr/shuffle/arena.h"
+#include "mr/shuffle/table.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define KEYS 600

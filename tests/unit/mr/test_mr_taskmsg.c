@@ -3,9 +3,9 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "mr/coord.h"
-#include "mr/msg.h"
-#include "mr/task.h"
+#include "mr/coordinator/coord.h"
+#include "mr/job/msg.h"
+#include "mr/task/task.h"
 #include "tests/unit/mr/test_mr.h"
 
 /* ---- decoders, so that the garbage test can go through all ---- */

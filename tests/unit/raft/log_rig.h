@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "raft/log_priv.h"
-#include "tests/sim/disk.h"
+#include "raft/log/log_priv.h"
+#include "sim/disk.h"
 
 #ifndef RIG_INDEX_MAX
 #define RIG_INDEX_MAX 20000u

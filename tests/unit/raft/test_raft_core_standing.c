@@ -2,7 +2,7 @@
  * forgotten promises [18 of the known bugs]. */
 #include "core_rig.h"
 
-#include "raft/core_priv.h"
+#include "raft/core/core_priv.h"
 
 static struct rig *node(uint32_t n, enum raft_standing standing)
 {

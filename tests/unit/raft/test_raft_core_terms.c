@@ -1,7 +1,7 @@
 /* The term runs against a plain array, with random appends, truncations, trims, resets and recoveries. */
 #include "core_rig.h"
 
-#include "raft/core_priv.h"
+#include "raft/core/core_priv.h"
 
 #define MAX 2000
 

@@ -1,7 +1,7 @@
 /* The log under a random life: appends, truncations, checkpoints, installs, repairs, with crashes between any two steps. What
  * was reported durable is there afterwards, nothing is invented, and every byte the state refers to reads back. QFS_SEED runs
  * one seed, QFS_SEEDS says how many. */
-#include "raft/core_priv.h"
+#include "raft/core/core_priv.h"
 #include "tests/unit/raft/log_life.h"
 
 static void live(uint64_t seed, uint32_t steps, uint64_t *sum)

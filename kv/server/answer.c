@@ -1,0 +1,431 @@
+/* answer.c - queries: each waits until the node says that its state may be read, is executed on the map, and gets the
+ * bytes that are in the log filled in. Under a valid leader lease, with the bytes in memory, all of it happens in the
+ * loop turn in which the query came.
+ *
+ * The lease is looked at again after the map was read: the process may have stood still in between. What is read from
+ * the log afterwards is immutable, so it needs no further check; but if compaction took the bytes away meanwhile (the
+ * file was overwritten), the query starts again. Bytes that no node has any more are EIO.
+ *
+ * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
+#include "kv/server/server.h"
+
+#include <stdlib.h>
+
+#define FREE_QUERIES_MAX 1024u
+
+/* ---- life of a query ---- */
+
+struct kv__query *kv__query_new(struct kv__conn *c, const struct kv__call *call, struct slice op)
+{
+    struct kv_server *s = c->server;
+    struct list *l = op.n <= KV_QUERY_INLINE ? list_pop_front(&s->free_queries) : NULL;
+    struct kv__query *q;
+    if (l) {
+        q = container_of(l, struct kv__query, link);
+        s->nfree_queries--;
+    } else {
+        q = xmalloc(sizeof *q + max_u64(op.n, KV_QUERY_INLINE));
+    }
+    *q = (struct kv__query){.server = s, .conn = c, .call = *call, .order = ++s->nasked, .nbytes = op.n};
+    list_init(&q->link);
+    list_init(&q->read.link);
+    memcpy(q->bytes, op.p, op.n);
+    check(kv_op_decode(slice_of(q->bytes, q->nbytes), &q->op) == 0);
+    kv__conn_begin(c, q->nbytes);
+    return q;
+}
+
+/* Bytes of the answer: an estimate, until it has turned out to be larger. */
+static size_t cost_of(const struct kv__query *q)
+{
+    if (q->want) return q->want;
+    if (q->op.code == KV_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
+    if (q->op.code == KV_SESSIONS) return KV_PAGE_MAX;
+    if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
+    if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;
+    if (q->op.code == KV_CAS) return q->op.name2.n + 1;
+    if (q->op.code == KV_TXN) return q->nbytes;
+    return KV_SMALL_ANSWER;
+}
+
+/* The same after a look at the value that a get asks for, which is worth its time where room is short. */
+static size_t true_cost_of(const struct kv__query *q)
+{
+    struct fs_attr attr;
+    if (q->op.code != KV_GET || fs_walk(&q->server->store->fs, q->op.name, &attr)) return cost_of(q);
+    return max_u64(cost_of(q), min_u64(attr.size, KV_DATA_MAX));
+}
+
+void kv__query_pause(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    list_remove(&q->link);
+    q->conn->busy -= q->cost;
+    s->reads_bytes -= q->cost;
+    q->cost = 0;
+    if (s->starved) clock_arm(s->clock, &s->turn, 0);
+}
+
+static void destroy(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    kv__result_free(&q->res);
+    free(q->reads);
+    buf_free(&q->kept);
+    if (q->nbytes > KV_QUERY_INLINE || s->nfree_queries >= FREE_QUERIES_MAX) {
+        free(q);
+        return;
+    }
+    list_push_back(&s->free_queries, &q->link);
+    s->nfree_queries++;
+}
+
+void kv__query_drop(struct kv__query *q)
+{
+    struct kv__conn *c = q->conn;
+    size_t nbytes = q->nbytes;
+    check(q->reading == 0);
+    kv__propose_yield(q);
+    kv__query_pause(q);
+    destroy(q);
+    c->refs++;
+    kv__conn_end(c, nbytes);
+    kv__query_release_held(c);
+    kv__conn_unref(c);
+}
+
+void kv__query_answer(struct kv__query *q, const struct kv_reply *reply)
+{
+    kv__send_reply(q->conn, q->call.id, q->op.code, reply);
+    kv__query_drop(q);
+}
+
+static void send_away(struct kv__query *q)
+{
+    kv__send_redirect(q->conn, q->call.id);
+    kv__query_drop(q);
+}
+
+/* ---- holding ---- */
+
+/* What gets free while others wait is for the connections in turn (kv__flow_release), not for who happens to ask. Two do not wait
+ * for their turn: a connection's only query if it is small, and the one that all changes are waiting for. */
+static bool may_begin(struct kv__query *q)
+{
+    struct kv__conn *c = q->conn;
+    struct kv_server *s = q->server;
+    size_t cost = cost_of(q);
+    bool scarce = s->starved || s->reads_bytes + cost > KV_READS_BYTES;
+    bool modest = scarce && !c->busy && true_cost_of(q) <= KV_SMALL_ANSWER;
+    if (s->starved && !modest && s->alone != q) return false;
+    if (!kv__flow_may_answer(c, cost)) return false;
+    if (c->busy && c->busy + cost > KV_CONN_BYTES) return false;
+    if (s->reads_bytes && s->reads_bytes + cost > KV_READS_BYTES + (modest ? KV_MODEST_BYTES : 0)) {
+        s->starved = true;
+        return false;
+    }
+    return true;
+}
+
+static uint64_t order_of(const struct list *l) { return container_of(l, struct kv__query, link)->order; }
+
+/* Many may be started for whom there turns out to be no room. Were they to stand behind the others again, some would never
+ * have their turn. */
+static void hold(struct kv__query *q)
+{
+    struct list *held = &q->conn->held, *behind = held;
+    kv__propose_yield(q);
+    kv__query_pause(q);
+    if (!list_empty(held) && order_of(held->prev) > q->order)
+        for (behind = held->next; order_of(behind) < q->order;) behind = behind->next;
+    list_push_back(behind, &q->link);
+}
+
+/* They have waited longest. */
+void kv__query_release_absent(struct kv__conn *c)
+{
+    while (!list_empty(&c->absent)) {
+        struct list *l = c->absent.prev;
+        list_remove(l);
+        list_push_front(&c->held, l);
+    }
+}
+
+void kv__query_drop_held(struct kv__conn *c)
+{
+    kv__query_release_absent(c);
+    for (struct list *l; (l = list_pop_front(&c->held));) kv__query_drop(container_of(l, struct kv__query, link));
+}
+
+/* Its answer turns out to be of that size, and there is no room for it among the unsent ones. */
+static bool must_wait(struct kv__query *q, size_t bytes)
+{
+    if (kv__flow_may_answer(q->conn, bytes)) {
+        if (bytes > KV_SMALL_ANSWER) kv__flow_took(q->conn, bytes);
+        return false;
+    }
+    q->want = max_u64(q->want, bytes);
+    hold(q);
+    return true;
+}
+
+/* ---- reading the state ---- */
+
+/* A file of very many extents is looked through in several turns; if it was cut meanwhile, from the beginning. */
+static bool seeks_on(struct kv__query *q, const struct kv__result *res)
+{
+    struct kv_op first;
+    if (q->op.code != KV_SEEK) return false;
+    check(kv_op_decode(slice_of(q->bytes, q->nbytes), &first) == 0);
+    bool cut = res->reply.status == -ENXIO && q->op.off != first.off;
+    if (cut) q->op = first;
+    else if (res->more) q->op.off = res->reply.off;
+    return cut || res->more;
+}
+
+static void execute(struct kv__query *q, bool lease)
+{
+    struct kv_server *s = q->server;
+    struct kv_statfs disk = {0};
+    if (q->op.code == KV_STATFS) {
+        struct node_status st;
+        node_status(s->node, &st);
+        disk = (struct kv_statfs){.total = st.disk_total, .avail = node_room(s->node)};
+    }
+    kv__query(s->store, &q->op, &disk, &s->res);
+    if (lease && !node_read_valid(s->node)) {
+        node_read(s->node, &q->read);
+        return;
+    }
+    if (seeks_on(q, &s->res)) {
+        kv__flow_took(q->conn, KV_TURN_BYTES / KV_TURN_SEEKS);
+        kv__query_again(q);
+    } else if (s->res.npieces) {
+        kv__query_payload(q, &s->res);
+    } else if (!must_wait(q, s->res.data.n)) {
+        kv__query_answer(q, &s->res.reply);
+    }
+}
+
+/* Is there room for its answer? Where a turn has made many large ones, that is found out before the work. */
+static bool has_turn(const struct kv__query *q)
+{
+    const struct kv_server *s = q->server;
+    size_t bytes = max_u64(q->want, q->cost);
+    if (s->turn_bytes > KV_TURN_BYTES) bytes = max_u64(bytes, true_cost_of(q));
+    if (q->op.code == KV_SEEK && s->turn_bytes > KV_TURN_BYTES) bytes = KV_SMALL_ANSWER + 1;
+    return kv__flow_may_answer(q->conn, bytes);
+}
+
+static void wait_for_turn(struct kv__query *q)
+{
+    kv__flow_next(q->conn);
+    hold(q);
+}
+
+static void may_read(struct node_read *r, int err, bool lease)
+{
+    struct kv__query *q = r->arg;
+    if (!q->conn->conn) kv__query_drop(q);
+    else if (err) send_away(q);
+    else if (!has_turn(q)) wait_for_turn(q);
+    else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
+    else if (q->op.code == KV_TXN && q->applied) kv__txn_fill(q);
+    else if (q->op.code == KV_TXN) kv__txn_compare(q, lease);
+    else execute(q, lease);
+}
+
+void kv__query_again(struct kv__query *q)
+{
+    q->read = (struct node_read){.done = may_read, .arg = q};
+    list_init(&q->read.link);
+    node_read(q->server->node, &q->read);
+}
+
+static void take_room(struct kv__query *q, size_t cost)
+{
+    q->conn->busy += cost;
+    q->server->reads_bytes += cost;
+    q->cost += cost;
+}
+
+static void begin(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    take_room(q, cost_of(q));
+    list_push_back(&s->queries, &q->link);
+    kv__query_again(q);
+}
+
+void kv__query_start(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    struct kv__conn *c = q->conn;
+    check(q->cost == 0 && list_empty(&q->link));
+    if (!c->conn) {
+        kv__query_drop(q);
+        return;
+    }
+    if (!s->leading) {
+        send_away(q);
+        return;
+    }
+    if (list_empty(&c->held) && may_begin(q)) begin(q);
+    else hold(q);
+}
+
+void kv__query_release_held(struct kv__conn *c)
+{
+    if (c->releasing) return;       /* dropping a query releases others, too: not one inside the other */
+    c->releasing = true;
+    while (c->conn && !list_empty(&c->held)) {
+        struct kv__query *q = container_of(c->held.next, struct kv__query, link);
+        if (!may_begin(q)) break;
+        list_remove(&q->link);
+        if (q->server->leading) begin(q);
+        else send_away(q);
+    }
+    c->releasing = false;
+    kv__flow_ease(c);
+}
+
+/* ---- bytes out of the log ---- */
+
+static void tell_unreadable(const struct kv__query *q, const struct kv__result *res, int err)
+{
+    trace_error(q->server->trace, "%s: file bytes cannot be read: %s", kv_code_name(q->op.code), err_text(err));
+    if (err != QE_GONE || q->read_bad >= res->npieces) return;
+    const struct kv__piece *p = &res->pieces[q->read_bad];
+    if (q->op.code == KV_READ) kv__lost_read(q->server, q->op.ino, q->op.off + p->at, p);
+    if (q->op.code == KV_GET) kv__lost_read(q->server, res->reply.attr.ino, p->at, p);
+}
+
+static void payload_done(struct kv__query *q, struct kv__result *res, int err)
+{
+    if (!q->conn->conn) {
+        kv__query_drop(q);
+        return;
+    }
+    bool settled = q->op.code == KV_TXN && q->applied, died = err && kv__piece_died(q, &res->pieces[q->read_bad]);
+    /* Rotten or missing here, and no peer to ask: the tick tries again; others go on. */
+    if (err == -ENOTCONN && !died) {
+        struct kv__conn *c = q->conn;
+        kv__propose_yield(q);
+        kv__query_pause(q);
+        kv__result_free(&q->res);
+        list_push_back(&c->absent, &q->link);
+        c->refs++;
+        kv__query_release_held(c);
+        kv__conn_unref(c);
+        return;
+    }
+    /* What has died is not lost: the file has other bytes now. */
+    if (err && (++q->tries < KV_READ_TRIES || (died && !settled))) {
+        kv__query_again(q);
+        return;
+    }
+    if (q->op.code == KV_CAS) {
+        kv__cas_bytes(q, res, err);
+        return;
+    }
+    if (q->op.code == KV_TXN && (err || !q->applied)) {
+        kv__txn_bytes(q, res, err);
+        return;
+    }
+    if (err) {
+        tell_unreadable(q, res, err);
+        res->reply = (struct kv_reply){.status = -EIO, .index = res->reply.index};
+    }
+    kv__query_answer(q, &res->reply);
+}
+
+/* Fills in the next portion of the pieces. Those that would wait for the disk, how many it returns, are the first of it then; if
+ * there is a next portion, so does the last one, so that the loop gets its turn. */
+static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
+{
+    uint32_t left = 0, most = KV_READ_PIECES << 2 * min_u64(q->tries, KV_READ_GROWS);
+    uint32_t end = (uint32_t)min_u64(res->npieces, (uint64_t)q->passed + most);
+    q->portion = q->passed;
+    q->passed = end;
+    for (uint32_t i = q->portion; i < end; i++) {
+        const struct kv__piece p = res->pieces[i];
+        bool later = i + 1 == end && end < res->npieces;
+        if (later || node_try_payload(q->server->node, p.index, p.off, p.len, res->data.p + p.at))
+            res->pieces[q->portion + left++] = p;
+    }
+    return left;
+}
+
+static void begin_reads(struct kv__query *q, uint32_t n);
+
+static void piece_read(struct log_read *r, int err)
+{
+    struct kv__query *q = r->arg;
+    if (err && !q->read_err) {
+        q->read_err = err;
+        q->read_bad = q->portion + (uint32_t)(r - q->reads);
+    }
+    if (--q->reading > 0) return;
+    free(q->reads);
+    q->reads = NULL;
+    uint32_t n = q->read_err || !q->conn->conn ? 0 : next_portion(q, &q->res);
+    if (n) begin_reads(q, n);
+    else payload_done(q, &q->res, q->read_err);
+}
+
+static void begin_reads(struct kv__query *q, uint32_t n)
+{
+    struct kv_server *s = q->server;
+    q->reads = xcalloc(n, sizeof *q->reads);
+    q->reading = n;
+    q->read_err = 0;
+    struct log_read *reads = q->reads;
+    for (uint32_t i = 0; i < n; i++) {
+        const struct kv__piece *p = &q->res.pieces[q->portion + i];
+        reads[i] = (struct log_read){
+            .index = p->index, .off = p->off, .n = p->len, .p = q->res.data.p + p->at, .done = piece_read, .arg = q};
+    }
+    for (uint32_t i = 0; i < n; i++) node_payload(s->node, &reads[i]);
+}
+
+/* Some pieces wait for the disk: the buffer goes over to the query until they are all there. */
+static void read_later(struct kv__query *q, struct kv__result *res, uint32_t n)
+{
+    if (res != &q->res) {
+        kv__result_free(&q->res);
+        q->res = *res;
+        *res = (struct kv__result){0};
+    }
+    begin_reads(q, n);
+}
+
+/* The answer is of this size. False: there is no room for it now. */
+static bool fits(struct kv__query *q, size_t bytes)
+{
+    if (bytes <= q->cost) return true;
+    q->want = bytes;
+    if (q->conn->busy > q->cost && q->conn->busy - q->cost + bytes > KV_CONN_BYTES) return false;
+    take_room(q, bytes - q->cost);
+    return true;
+}
+
+void kv__query_payload(struct kv__query *q, struct kv__result *res)
+{
+    if (must_wait(q, res->data.n)) return;
+    q->passed = 0;
+    uint32_t left = next_portion(q, res);
+    if (left == 0) payload_done(q, res, 0);
+    else if (fits(q, res->data.n)) read_later(q, res, left);
+    else hold(q);
+}
+
+void kv__query_free_all(struct kv_server *s)
+{
+    for (struct list *l; (l = list_pop_front(&s->queries));) {
+        struct kv__query *q = container_of(l, struct kv__query, link);
+        q->reading = 0;
+        kv__query_drop(q);
+    }
+    for (struct list *l; (l = list_pop_front(&s->free_queries));) free(container_of(l, struct kv__query, link));
+    kv__result_free(&s->res);
+}

@@ -1,0 +1,158 @@
+/* jobfile.c - see jobfile.h. "QFSMRJOB", u32 version, u32 CRC32C of the rest, the rest. */
+#include "mr/job/jobfile.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "mr/util.h"
+
+#define VERSION 2u
+
+static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'J', 'O', 'B'};
+
+static void put_plan(struct buf *b, const struct plan *p)
+{
+    put_u32(b, (uint32_t)p->files_n);
+    for (size_t i = 0; i < p->files_n; i++) {
+        put_slice32(b, slice_str(p->files[i].path));
+        put_u64(b, p->files[i].size);
+        put_i64(b, p->files[i].mtime_ns);
+    }
+    put_u32(b, (uint32_t)p->splits_n);
+    for (size_t i = 0; i < p->splits_n; i++) {
+        put_u32(b, p->splits[i].file);
+        put_u64(b, p->splits[i].off);
+        put_u64(b, p->splits[i].len);
+    }
+    put_u64(b, p->bytes);
+}
+
+void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
+{
+    struct buf job = {0};
+    put_bytes(b, slice_of(magic, sizeof magic));
+    put_u32(b, VERSION);
+    size_t at = b->n;
+    put_u32(b, 0);
+    mr__job_encode(&job, &f->job);
+    put_slice32(b, buf_slice(&job));
+    put_plan(b, &f->plan);
+    put_slice32(b, slice_str(f->rerun ? f->rerun : ""));
+    put_u32(b, f->attempts);
+    put_u8(b, f->replace);
+    store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
+    buf_free(&job);
+}
+
+static char *get_text(struct reader *r)
+{
+    struct slice s = get_slice32(r);
+    if (s.n && memchr(s.p, 0, s.n)) r->bad = true;
+    return mr__str(r->bad ? (struct slice){0} : s);
+}
+
+static void get_files(struct reader *r, struct plan *p)
+{
+    uint32_t n = get_u32(r);
+    if (n > reader_left(r) / 20) r->bad = true;
+    p->files = xcalloc(r->bad ? 1 : (size_t)n + 1, sizeof *p->files);
+    while (!r->bad && p->files_n < n) {
+        struct input_file *f = &p->files[p->files_n++];
+        f->path = get_text(r);
+        f->size = get_u64(r);
+        f->mtime_ns = get_i64(r);
+    }
+}
+
+static void get_splits(struct reader *r, struct plan *p)
+{
+    uint32_t n = get_u32(r);
+    if (n > reader_left(r) / 20) r->bad = true;
+    p->splits = xcalloc(r->bad ? 1 : (size_t)n + 1, sizeof *p->splits);
+    while (!r->bad && p->splits_n < n) {
+        struct split *s = &p->splits[p->splits_n++];
+        s->file = get_u32(r);
+        s->off = get_u64(r);
+        s->len = get_u64(r);
+        if (r->bad || s->file >= p->files_n || s->off > p->files[s->file].size ||
+            s->len > p->files[s->file].size - s->off)
+            r->bad = true;
+    }
+}
+
+int mr__jobfile_decode(struct slice in, struct jobfile *out)
+{
+    struct reader r = reader_of(in);
+    struct slice mark = get_bytes(&r, sizeof magic);
+    uint32_t version = get_u32(&r), crc = get_u32(&r);
+
+    *out = (struct jobfile){0};
+    if (r.bad || memcmp(mark.p, magic, sizeof magic) != 0) return QE_CORRUPT;
+    if (version != VERSION) return QE_VERSION;
+    if (crc32c(0, r.p, reader_left(&r)) != crc) return QE_CORRUPT;
+    if (mr__job_decode(get_slice32(&r), &out->job) < 0) r.bad = true;
+    get_files(&r, &out->plan);
+    get_splits(&r, &out->plan);
+    out->plan.bytes = get_u64(&r);
+    out->rerun = get_text(&r);
+    out->attempts = get_u32(&r);
+    out->replace = get_u8(&r) != 0;
+    if (reader_done(&r) && out->attempts > 0) return 0;
+    mr__jobfile_free(out);
+    return QE_CORRUPT;
+}
+
+void mr__jobfile_free(struct jobfile *f)
+{
+    mr__job_free(&f->job);
+    mr__plan_free(&f->plan);
+    free(f->rerun);
+    *f = (struct jobfile){0};
+}
+
+char *mr__job_home(const struct job *j)
+{
+    return mr__strf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
+}
+
+/* Bytes of `path` that name its mount point, if that is known. */
+static size_t mount_point(const char *path, bool *known)
+{
+    char *name = mr__strf("%s", path);
+    size_t n = strlen(name);
+    struct statx st;
+
+    while (n && (*known = statx(AT_FDCWD, name, AT_STATX_DONT_SYNC, 0, &st) == 0) &&
+           !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT)) {
+        while (n && name[--n] != '/') continue;
+        name[n] = 0;
+    }
+    free(name);
+    return n < strlen(path) ? n : 0;
+}
+
+struct moved mr__moved(const char *from, const char *to)
+{
+    struct moved m = {from, to, strlen(from), strlen(to), true};
+    if (strcmp(from, to) == 0) return m;
+    size_t root = mount_point(to, &m.known);
+    while (m.from_n && m.to_n > root && from[m.from_n - 1] == to[m.to_n - 1]) m.from_n--, m.to_n--;
+    /* Whole names only. */
+    while (from[m.from_n] && from[m.from_n] != '/') m.from_n++, m.to_n++;
+    return m;
+}
+
+char *mr__repath(const char *path, const struct moved *m)
+{
+    if (strncmp(path, m->from, m->from_n) != 0 || (path[m->from_n] && path[m->from_n] != '/'))
+        return mr__strf("%s", path);
+    return mr__strf("%.*s%s", (int)m->to_n, m->to, path + m->from_n);
+}
+
+void mr__repath_in(char **path, const struct moved *m)
+{
+    char *now = *path ? mr__repath(*path, m) : NULL;
+    free(*path);
+    *path = now;
+}

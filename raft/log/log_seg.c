@@ -1,0 +1,398 @@
+/* log_seg.c - segment files: where fresh ones come from and where spent ones go.
+ *
+ * A fresh segment is a spare renamed (pre-written, so that writes in place change no file system metadata) or, with no
+ * spare ready or for large batches, a file allocated on the spot.
+ * A spent one becomes a spare under its old number, or is removed where
+ * there are spares enough: a checkpoint sets several free at once, and what is removed then has to be made, and written
+ * twice, soon after. Numbers only rise and a spare's number is that of its former life, so the next number is above all
+ * that any stale page was sealed with. Where the disk is full the spares are the reserve from which deletions can still
+ * be logged.
+ *
+ * Full is a disk that tells of too little space, and one that gives none, whatever it tells: quotas do not show there.
+ */
+#include <stdio.h>
+
+#include "raft/log/log_priv.h"
+
+struct seg_op {
+    struct disk_io io;
+    struct list link;
+    struct log *log;
+    uint64_t no, bytes, image;  /* image: bytes of a checkpoint that goes */
+    void (*end)(struct seg_op *op, int64_t result);
+};
+
+void raft__seg_name(char *out, enum page_kind kind, uint64_t no)
+{
+    const char *prefix = kind == PAGE_LOG ? "seg" : kind == PAGE_PAYLOAD ? "pay" : "free";
+    snprintf(out, DISK_NAME_MAX, "%s-%016llx", prefix, (unsigned long long)no);
+}
+
+struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uint32_t pages)
+{
+    uint32_t slot = 0;
+    while (slot < log->nseg && log->seg[slot]) slot++;
+    if (slot == log->nseg) {
+        if (log->nseg == log->seg_cap) {
+            log->seg_cap = log->seg_cap ? log->seg_cap * 2 : 16;
+            log->seg = xrealloc(log->seg, log->seg_cap * sizeof(struct seg *));
+        }
+        log->nseg++;
+    }
+    struct seg *s = xcalloc(1, sizeof *s);
+    *s = (struct seg){.no = no, .kind = kind, .slot = slot, .pages = pages, .lo = 1, .hi = 0};
+    log->seg[slot] = s;
+    return s;
+}
+
+struct seg *raft__seg_by_no(const struct log *log, enum page_kind kind, uint64_t no)
+{
+    for (uint32_t i = 0; i < log->nseg; i++)
+        if (log->seg[i] && log->seg[i]->no == no && log->seg[i]->kind == kind) return log->seg[i];
+    return NULL;
+}
+
+void raft__segs_drop(struct log *log)
+{
+    for (struct list *l; (l = list_pop_front(&log->ops));) free(container_of(l, struct seg_op, link));
+    for (uint32_t i = 0; i < log->nseg; i++) free(log->seg[i]);
+    free(log->seg);
+    free(log->spares);
+}
+
+/* ---- operations in the background ---- */
+
+static void op_done(struct disk_io *io, int64_t result)
+{
+    struct seg_op *op = container_of(io, struct seg_op, io);
+    struct log *log = op->log;
+    list_remove(&op->link);
+    if (!raft__submitted(log)) {
+        op->end(op, result);
+        raft__space_check(log);
+        raft__gc_wake(log);
+        raft__log_wake(log);
+    }
+    free(op);
+}
+
+static struct seg_op *op_new(struct log *log, enum disk_op what, void (*end)(struct seg_op *op, int64_t result))
+{
+    struct seg_op *op = xcalloc(1, sizeof *op);
+    op->log = log;
+    op->end = end;
+    op->io = (struct disk_io){.op = what, .lane = DISK_LANE_BULK, .done = op_done};
+    list_push_back(&log->ops, &op->link);
+    return op;
+}
+
+/* log_open() leaves its operations to the loop's first turn: a start that fails has nothing under way. */
+static void op_submit(struct seg_op *op)
+{
+    if (op->log->started) raft__submit(op->log, &op->io);
+}
+
+void raft__log_start(struct log *log)
+{
+    if (log->started) return;
+    log->started = true;
+    list_for_each(l, &log->ops) op_submit(container_of(l, struct seg_op, link));
+}
+
+static void removed(struct seg_op *op, int64_t result)
+{
+    if (result < 0 && result != -ENOENT)
+        trace_warn(op->log->trace, "log: cannot remove %s: %s", op->io.name, err_text((int)result));
+    op->log->file_bytes -= op->bytes;
+    op->log->images_leaving -= op->image;
+}
+
+void raft__remove_file(struct log *log, const char *name, uint64_t image)
+{
+    struct seg_op *op = op_new(log, DISK_REMOVE, removed);
+    op->image = image;
+    log->images_leaving += image;
+    snprintf(op->io.name, sizeof op->io.name, "%s", name);
+    op_submit(op);
+}
+
+static void synced(struct seg_op *op, int64_t result)
+{
+    if (result < 0) raft__log_fail(op->log, (int)result, "syncing what was recovered");
+}
+
+void raft__sync_file(struct log *log, const char *name)
+{
+    struct seg_op *op = op_new(log, DISK_SYNC, synced);
+    snprintf(op->io.name, sizeof op->io.name, "%s", name);
+    op_submit(op);
+}
+
+/* How large the next checkpoint may be, less what is written of it. */
+static uint64_t next_image(const struct log *log)
+{
+    const struct image *im = raft__image_newest(log);
+    uint64_t bytes = log->state;
+    if (im) bytes = im->pages * PAGE_BYTES + log->state - min_u64(log->state, im->state);
+    bytes = bytes / 4 * 5;
+    return bytes - min_u64(bytes, raft__ckpt_bytes(log));
+}
+
+bool raft__space_is_ckpts(const struct log *log)
+{
+    const struct seg_take *w = &log->w.take, *p = &log->pay.take;
+    uint64_t total, avail, coming = (uint64_t)(log->making != NULL) + (w->busy && !w->spare) + (p->busy && !p->spare);
+    if (raft__installing(log) || disk_space(log->disk, &total, &avail)) return false;
+    return avail / max_u64(log->cfg.sharers, 1) < (1 + coming) * log->cfg.segment_bytes + next_image(log);
+}
+
+/* ---- spares ---- */
+
+void raft__spare_add(struct log *log, uint64_t no, uint32_t pages, bool ready)
+{
+    if (log->nspares == log->spares_cap) {
+        log->spares_cap = log->spares_cap ? log->spares_cap * 2 : 8;
+        log->spares = xrealloc(log->spares, log->spares_cap * sizeof *log->spares);
+    }
+    log->spares[log->nspares++] = (struct spare){.no = no, .pages = pages, .ready = ready};
+}
+
+static struct spare *spare_by_no(struct log *log, uint64_t no)
+{
+    for (size_t i = 0; i < log->nspares; i++)
+        if (log->spares[i].no == no) return &log->spares[i];
+    return NULL;
+}
+
+static struct spare *spare_any_ready(struct log *log)
+{
+    for (size_t i = 0; i < log->nspares; i++)
+        if (log->spares[i].ready) return &log->spares[i];
+    return NULL;
+}
+
+static void spare_forget(struct log *log, struct spare *s) { *s = log->spares[--log->nspares]; }
+
+uint32_t raft__spares_ready(const struct log *log)
+{
+    uint32_t n = 0;
+    for (size_t i = 0; i < log->nspares; i++) n += log->spares[i].ready;
+    return n;
+}
+
+static void spare_ready(struct seg_op *op, int64_t result)
+{
+    struct log *log = op->log;
+    struct spare *s = spare_by_no(log, op->no);
+    bool told = log->denied && result == -ENOSPC;
+    check(s && !s->ready);
+    if (op->io.op == DISK_ALLOC) {
+        log->making = NULL;
+        log->denied = result == -ENOSPC || (log->denied && log->nspares <= log->cfg.spare_segments);
+    }
+    if (result == 0) {
+        s->ready = true;
+        log->w.nospace = false;         /* entries may have waited for it */
+        return;
+    }
+    spare_forget(log, s);
+    if (op->io.op == DISK_ALLOC || result == -ENOSPC) { /* what was made of it goes again, or what it was */
+        if (!told) trace_warn(log->trace, "log: no space for a spare segment: %s", err_text((int)result));
+        log->spare_retry_at = clock_now(log->clock) + 10 * RETRY_NS;
+        log->file_bytes -= op->bytes;
+        raft__remove_file(log, op->io.name, 0);
+        return;
+    }
+    raft__log_fail(log, (int)result, "renaming a spent log segment");
+}
+
+static void spare_make(struct log *log)
+{
+    struct seg_op *op = op_new(log, DISK_ALLOC, spare_ready);
+    op->no = log->next_no++;
+    op->bytes = log->cfg.segment_bytes;
+    if (raft__spares_ready(log)) op->io.lane = DISK_LANE_IDLE;
+    op->io.durable = true;
+    op->io.off = op->bytes;
+    raft__seg_name(op->io.name, 0, op->no);
+    raft__spare_add(log, op->no, log->cfg.segment_bytes / PAGE_BYTES, false);
+    log->making = op;
+    log->file_bytes += op->bytes;
+    op_submit(op);
+}
+
+/* Those beyond the configured number go while the disk is tight. */
+static void spare_give_back(struct log *log)
+{
+    struct spare *s = spare_any_ready(log);
+    struct seg_op *op = op_new(log, DISK_REMOVE, removed);
+    op->bytes = (uint64_t)s->pages * PAGE_BYTES;
+    raft__seg_name(op->io.name, 0, s->no);
+    spare_forget(log, s);
+    op_submit(op);
+}
+
+/* ---- taking ---- */
+
+static void take_submit(struct seg_take *t, enum disk_lane lane)
+{
+    struct log *log = t->log;
+    struct spare *spare = spare_any_ready(log);
+    t->spare = t->spare && spare;
+    t->io = (struct disk_io){.op = t->spare ? DISK_RENAME : DISK_ALLOC, .lane = lane, .done = t->io.done};
+    t->no = log->next_no++;
+    t->pages = log->cfg.segment_bytes / PAGE_BYTES;
+    if (t->spare) {
+        t->was = spare->no;
+        t->pages = spare->pages;
+        raft__seg_name(t->io.name, 0, spare->no);
+        raft__seg_name(t->io.to, t->kind, t->no);
+        spare_forget(log, spare);
+    } else {
+        raft__seg_name(t->io.name, t->kind, t->no);
+        t->io.off = (uint64_t)t->pages * PAGE_BYTES;
+        log->file_bytes += t->io.off;
+    }
+    raft__submit(log, &t->io);
+}
+
+static void taken(struct disk_io *io, int64_t result)
+{
+    struct seg_take *t = container_of(io, struct seg_take, io);
+    struct log *log = t->log;
+    if (raft__submitted(log)) return;
+    if (result < 0 && result != -ENOSPC && t->spare) {
+        raft__log_fail(log, (int)result, "renaming a spare log segment");
+        return;
+    }
+    log->denied |= result == -ENOSPC;
+    if (result < 0 && t->spare) raft__spare_add(log, t->was, t->pages, true);   /* none for the directory: another name may do */
+    raft__space_check(log);
+    if (result < 0 && !t->spare) {
+        log->file_bytes -= io->off;
+        raft__remove_file(log, io->name, 0);
+        if (result == -ENOSPC && raft__spares_ready(log) > (t->kind == PAGE_PAYLOAD ? 1 : 0)) {
+            t->spare = true;            /* moving live bytes together is what makes space; the last one is the log's */
+            take_submit(t, io->lane);
+            return;
+        }
+    }
+    t->busy = false;
+    if (result < 0) {
+        t->done(log, (int)result, SEG_NONE);
+        return;
+    }
+    struct seg *s = raft__seg_add(log, t->kind, t->no, t->pages);
+    raft__gc_wake(log);                 /* to top up the spares */
+    t->done(log, 0, s->slot);
+}
+
+/* One of the configured spares has to be made anew when it is taken, so its bytes are written twice. That pays for small batches,
+ * each of which would cost a write of file system metadata; and on a tight disk they are the space that there is. */
+static bool takes_spare(const struct log *log, enum page_kind kind)
+{
+    if (raft__spares_ready(log) > log->cfg.spare_segments) return true;
+    return kind == PAGE_LOG && (log->w.mean_bytes < BATCH_BYTES_LARGE || log_tight(log));
+}
+
+void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,
+                    void (*done)(struct log *log, int err, uint32_t slot))
+{
+    check(!t->busy);
+    t->log = log;
+    t->kind = kind;
+    t->done = done;
+    t->busy = true;
+    t->io.done = taken;
+    t->spare = takes_spare(log, kind);
+    take_submit(t, lane);
+}
+
+/* ---- freeing ---- */
+
+static bool needed(const struct log *log, const struct seg *s)
+{
+    const struct image *im = raft__image_newest(log);
+    if (!log->gc.ready || !s->sealed || s->npieces || s->readers || s->pins || s->slot == log->gc.victim) return true;
+    if (s->kind == PAGE_PAYLOAD) return false;
+    if (s->orphan) return !log->meta.exists || log->meta.rewrites > 0;     /* the finding is on disk first */
+    return !im || s->no >= im->scan_seg;
+}
+
+void raft__seg_maybe_free(struct log *log, struct seg *s)
+{
+    if (log->failed || needed(log, s)) return;
+    uint32_t enough = log_tight(log) ? log->cfg.spare_segments : (uint32_t)max_u64(log->cfg.spare_segments, log->cfg.spare_keep);
+    bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < enough;
+    struct seg_op *op = op_new(log, keep ? DISK_RENAME : DISK_REMOVE, keep ? spare_ready : removed);
+    raft__seg_name(op->io.name, s->kind, s->no);
+    op->bytes = (uint64_t)s->pages * PAGE_BYTES;
+    if (keep) {
+        op->no = s->no;
+        raft__seg_name(op->io.to, 0, s->no);
+        raft__spare_add(log, s->no, s->pages, false);
+    }
+    log->seg[s->slot] = NULL;           /* nothing refers to it; its number is never used again */
+    free(s);
+    op_submit(op);
+}
+
+/* Would one more checkpoint set a segment free? */
+static bool ckpt_frees(const struct log *log)
+{
+    const struct image *im = raft__image_newest(log);
+    if (log->ckpt || log->applied <= raft__ckpt_index(log)) return false;
+    return !im || log->w.seg == SEG_NONE || raft__seg_at(log, log->w.seg)->no > im->scan_seg;
+}
+
+void raft__seg_housekeep(struct log *log)
+{
+    for (uint32_t i = 0; i < log->nseg; i++)
+        if (log->seg[i]) raft__seg_maybe_free(log, log->seg[i]);
+    if (log->making && raft__spares_ready(log) == 0) atomic_store(&log->making->io.urgent, true);
+    if (!log->meta.exists || log->making || log->failed) return;
+    if (log_tight(log) && raft__spares_ready(log) > log->cfg.spare_segments) spare_give_back(log);
+    /* Denied before, one more than there are shows that there is space again. */
+    if ((log->nspares >= log->cfg.spare_segments && !log->denied) || clock_now(log->clock) < log->spare_retry_at) return;
+    if (!raft__space_is_ckpts(log)) {
+        spare_make(log);
+    } else if (raft__spares_ready(log) == 0 && ckpt_frees(log) && log->cfg.cb.starved) {
+        log->cfg.cb.starved(log->cfg.cb.arg);
+    }
+}
+
+void raft__space_check(struct log *log)
+{
+    uint64_t total, avail;
+    log->space_at = clock_now(log->clock);
+    if (disk_space(log->disk, &total, &avail)) return;
+    avail /= max_u64(log->cfg.sharers, 1);
+    /* Room for three segments (the last that took values stays, and may be nearly empty), the spares that are yet to be made, and the
+     * next checkpoint beside the present one. */
+    uint64_t spares = log->cfg.spare_segments - min_u64(raft__spares_ready(log), log->cfg.spare_segments);
+    uint64_t next = next_image(log);
+    /* What of it is being written takes its space already, and the one that it replaces leaves some as soon as it is gone. */
+    next -= min_u64(next, log->images_leaving);
+    uint64_t need = (3 + spares) * log->cfg.segment_bytes + next;
+    if (log->room == 0) need += log->cfg.segment_bytes;
+    bool tight = log_tight(log), full = avail < need || log->denied;
+    log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
+    if (log_tight(log) && !tight) raft__gc_wake(log);
+}
+
+bool log_disk_full(const struct log *log) { return log->room == 0; }
+bool log_tight(const struct log *log) { return log->room < LOG_ENTRY_MAX || clock_now(log->clock) < log->tight_until; }
+
+uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
+{
+    uint64_t total, avail, need = bytes + ranges * RECORD_HEAD;
+    if (disk_space(log->disk, &total, &avail)) return 0;
+    avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */
+    return need - min_u64(need, avail);
+}
+
+uint64_t log_room(struct log *log)
+{
+    if (clock_now(log->clock) >= log->space_at + SPACE_NS) raft__space_check(log); /* others may use the disk, too */
+    return log->room;
+}
