@@ -9,6 +9,7 @@ cli_sources = files(
   'main.c',
   'member.c',
   'mount.c',
+  'mount_options.c',
   'mr.c',
   'mr_format.c',
   'mr_lab.c',

@@ -1,7 +1,7 @@
 /* mount.c - `quorumfs mount` and mount.quorumfs: one mount process. It goes into the background once the mount serves.
  */
 #include "cli/cli.h"
-#include "mount/mount.h"
+#include "cli/mount_options.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -16,19 +16,17 @@ static const char help[] =
     "unmount with `umount MOUNTPOINT` (or fusermount3 -u); where the cluster does not answer, `umount -f -l` (or "
     "fusermount3 -u -z).\n"
     "Also works as `mount -t quorumfs CLUSTER MOUNTPOINT`.\n"
-    "  -o OPTIONS       comma-separated: ro, rw, noexec, soft (fail with ETIMEDOUT instead of waiting for ever),\n"
-    "                   timeout=TIME (for soft, default 30s), allow_other (default as root), private (not allow_other),\n"
-    "                   wait=TIME (how long to wait for the cluster at the start, default 60s); what mount(8) and fstab\n"
-    "                   add is accepted\n"
+    "  -o OPTIONS       comma-separated mount options, listed below\n"
     "  -f               stay in the foreground\n"
     "  --log FILE       where warnings go (default: nowhere in the background, stderr with -f)\n"
     "  --pidfile FILE   locked by the mount process as long as it lives\n"
-    "  --trace          log every request\n";
+    "  --trace          log every request\n"
+    "\nMount options:\n";
 
 struct args {
-    const char *cluster_spec, *mountpoint, *log, *pidfile;
-    bool foreground, trace, readonly, noexec, soft, private_mount, allow_other;
-    uint64_t timeout_ms, wait_ms;
+    const char *cluster_spec, *mountpoint, *pidfile;
+    bool foreground, trace;
+    struct mount_config config;
 };
 
 struct process {
@@ -43,49 +41,17 @@ struct process {
     const struct args *args;
 };
 
-static int parse_mount_options(struct args *a, char *list)
-{
-    static const char *const ignored[] = {
-        "rw",      "nofail",   "_netdev",    "auto",        "noauto",   "user",     "users", "nouser",
-        "nosuid",  "suid",     "nodev",      "dev",         "defaults", "async",    "sync",  "dirsync",
-        "noatime", "relatime", "nodiratime", "strictatime", "lazytime", "iversion", "mand",  "silent"};
-    char *save = NULL;
-    for (char *o = strtok_r(list, ",", &save); o; o = strtok_r(NULL, ",", &save)) {
-        bool known = strncmp(o, "x-", 2) == 0 || strncmp(o, "comment=", 8) == 0 || strncmp(o, "user=", 5) == 0;
-        for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) known |= !strcmp(o, ignored[i]);
-        if (known) continue;
-        if (!strcmp(o, "ro"))
-            a->readonly = true;
-        else if (!strcmp(o, "noexec") || !strcmp(o, "exec"))
-            a->noexec = *o == 'n';
-        else if (!strcmp(o, "soft"))
-            a->soft = true;
-        else if (!strcmp(o, "hard"))
-            a->soft = false;
-        else if (!strcmp(o, "allow_other"))
-            a->allow_other = true;
-        else if (!strcmp(o, "private"))
-            a->private_mount = true;
-        else if (!strncmp(o, "timeout=", 8) && parse_ms(o + 8, &a->timeout_ms) && a->timeout_ms)
-            continue;
-        else if (!strncmp(o, "wait=", 5) && parse_ms(o + 5, &a->wait_ms))
-            continue;
-        else
-            return usage_error("mount", "-o %s: there is no such option", o);
-    }
-    return 0;
-}
-
 static int parse_args(struct args *a, int argc, char **argv)
 {
     static const struct option options[] = {
         {"log", 1, 0, 'l'}, {"pidfile", 1, 0, 'p'}, {"trace", 0, 0, 't'}, {"help", 0, 0, 'h'}, {0}};
-    *a = (struct args){.timeout_ms = 30000, .wait_ms = 60000};
+    *a = (struct args){0};
+    mount_config_init(&a->config);
     for (int c; (c = getopt_long(argc, argv, "o:fnvs", options, NULL)) != -1;) {
         int err = 0;
         switch (c) {
         case 'o':
-            err = parse_mount_options(a, optarg);
+            err = mount_config_parse(&a->config, optarg, false);
             break;
         case 'f':
             a->foreground = true;
@@ -95,7 +61,7 @@ static int parse_args(struct args *a, int argc, char **argv)
         case 's':
             break; /* mount(8) may pass them on */
         case 'l':
-            a->log = optarg;
+            a->config.log = optarg;
             break;
         case 'p':
             a->pidfile = optarg;
@@ -105,6 +71,7 @@ static int parse_args(struct args *a, int argc, char **argv)
             break;
         case 'h':
             fputs(help, stdout);
+            mount_config_help(stdout);
             exit(EXIT_OK);
         default:
             return usage_option("mount");
@@ -160,7 +127,7 @@ static void cluster_answered(struct kv_call *call, const struct kv_reply *reply)
         snprintf(text, sizeof text,
                  "quorumfs: no answer from the cluster %s within %llu s (%s): are its nodes running? (quorumfs status "
                  "-C %s)%s%s\n",
-                 p->args->cluster_spec, (unsigned long long)(p->args->wait_ms / 1000), err_text(reply->status),
+                 p->args->cluster_spec, (unsigned long long)(p->args->config.wait_ms / 1000), err_text(reply->status),
                  p->args->cluster_spec, refusal[0] ? "\nquorumfs: the last that answered refused: " : "", refusal);
         daemon_ready(EXIT_UNREACHABLE, text);
         p->code = EXIT_UNREACHABLE;
@@ -173,14 +140,11 @@ static void cluster_answered(struct kv_call *call, const struct kv_reply *reply)
         return;
     }
     struct buf why = {0};
-    struct mount_options o = {.mountpoint = p->args->mountpoint,
-                              .allow_other = p->args->allow_other || (geteuid() == 0 && !p->args->private_mount),
-                              .readonly = p->args->readonly,
-                              .noexec = p->args->noexec,
-                              .debug = p->args->trace,
-                              .soft_timeout_ms = p->args->soft ? p->args->timeout_ms : 0,
-                              .fsname = p->args->cluster_spec,
-                              .trace = &p->trace};
+    struct mount_options o = p->args->config.mount;
+    o.mountpoint = p->args->mountpoint;
+    o.debug = p->args->trace;
+    o.fsname = p->args->cluster_spec;
+    o.trace = &p->trace;
     int err = mount_new(io_clock(p->loop), &o, &p->mount, &why);
     if (err) {
         char text[1024];
@@ -229,7 +193,7 @@ static int serve(const struct args *a, const struct cluster *cluster)
                                       .arg = &p};
     p.client = kv_client_new(io_net(p.loop), io_clock(p.loop), &config);
     p.probe = (struct kv_call){.op = {.code = KV_GETATTR, .ino = FS_ROOT_INO}, .done = cluster_answered, .arg = &p};
-    p.probe.deadline = clock_now(io_clock(p.loop)) + a->wait_ms * NS_PER_MS;
+    p.probe.deadline = clock_now(io_clock(p.loop)) + a->config.wait_ms * NS_PER_MS;
     kv_call(p.client, &p.probe);
     io_on_signal(p.loop, SIGTERM, on_signal, &p);
     io_on_signal(p.loop, SIGINT, on_signal, &p);
@@ -254,7 +218,7 @@ int cmd_mount(int argc, char **argv)
     if (point) a.mountpoint = point;
     int lock = -1;
     if (!a.foreground) {
-        int err = daemonize(a.log);
+        int err = daemonize(a.config.log);
         if (err) return fail(EXIT_FAILED, "cannot go into the background: %s", err_text(err));
     }
     if (a.pidfile) {
