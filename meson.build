@@ -32,8 +32,9 @@ subdir('mr')
 subdir('sim')
 subdir('cli')
 
+quorumfs_deps = [mount_dep, mr_dep, kv_dep, io_dep, jansson, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
-  dependencies: [mount_dep, mr_dep, kv_dep, io_dep, jansson, lab_dep],
+  dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)
 meson.add_install_script('sh', '-c', 'ln -sf ../bin/quorumfs "$DESTDIR$MESON_INSTALL_PREFIX/sbin/mount.quorumfs" 2>/dev/null || true')
 

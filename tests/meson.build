@@ -1,3 +1,5 @@
+subdir('failpoint')
+
 # Unit tests: one folder a source folder, one program a file (tests/unit/<folder>/meson.build).
 foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr']
   subdir('unit' / d)
@@ -13,7 +15,7 @@ subdir('explore')
 executable('overload', 'real/overload.c', dependencies: kv_dep, include_directories: root)
 
 test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], suite: 'tidy',
-  depends: [base_lib, raft_lib, fs_lib, kv_lib])
+  depends: quorumfs)
 
 # The bug museum: those mutants that are caught within seconds (scripts/mutants: all).
 test('mutants', find_program('mutants/run.py'), args: ['--quick'], suite: 'mutants', timeout: 600)

@@ -1,8 +1,6 @@
 /* owner.c - see owner.h. A pid says nothing without the boot, its namespace and the time at which the process began. */
 #include "mr/job/owner.h"
 
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -54,24 +52,4 @@ bool mr__owner_dead(const char *text)
     return dead;
 }
 
-void mr__step_point(const char *who)
-{
-    static unsigned long steps;
-    const char *plan = getenv("QFS_MR_STOP");
-    size_t n = strlen(who);
-    char *end, path[512];
-
-    if (!plan || strncmp(plan, who, n) != 0 || plan[n] != ':') return;
-    unsigned long at = strtoul(plan + n + 1, &end, 10);
-    if (++steps != at || *end != ':') return;
-    snprintf(path, sizeof path, "%s", end + 1);
-    char *freeze = strstr(path, ":freeze"), *hang = strstr(path, ":hang");
-    if (freeze) *freeze = 0;
-    if (hang) *hang = 0;
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    if (fd < 0) return;
-    close(fd);
-    while (hang && access(path, F_OK) == 0) usleep(1000);
-    if (hang) return;
-    raise(freeze ? SIGSTOP : SIGKILL);
-}
+__attribute__((weak)) void mr__step_point(const char *who) {}

@@ -9,10 +9,8 @@ char *mr__owner_text(void);
 /* True only if it is certain: a process of this very boot and pid namespace that is gone. NULL and nonsense: false. */
 bool mr__owner_dead(const char *text);
 
-/* The coordinator and workers call this before each step that others can see the effect of. It does nothing, unless
- * the environment says QFS_MR_STOP=WHO:K:FILE[:freeze|:hang]: the first process of that kind to come to its K-th step
- * makes FILE and is killed by SIGKILL (freeze: SIGSTOP; hang: the thread waits until FILE is gone) there. For tests of
- * "killed at any step". */
+/* The coordinator and workers call this before each step that others can see the effect of. It does nothing in the
+ * product. Tests replace it with the failpoint in tests/failpoint/step_point.c. */
 void mr__step_point(const char *who);
 
 #endif

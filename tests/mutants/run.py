@@ -19,7 +19,9 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 HERE = os.path.join(TOP, "tests", "mutants")
 WORK = os.path.join(TOP, "build-mutants")
 TREE, BUILD = os.path.join(WORK, "tree"), os.path.join(WORK, "tree", "build")
-COPIED = ["base", "raft", "fs", "kv", "io", "mount", "mr", "sim", "cli", "bench", "tests", "meson.build", "meson_options.txt"]
+# Everything at the top of the checkout, except build directories and the data of a running cluster.
+COPIED = [n for n in sorted(os.listdir(TOP)) if not n.startswith((".", "build")) and not n.endswith(".d") and
+          not any(os.path.exists(os.path.join(TOP, n, sign)) for sign in ("build.ninja", "mnt"))]
 
 # What says that a check, an assertion or a checker spoke, and what it said.
 SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*"]

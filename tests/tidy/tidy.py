@@ -3,19 +3,14 @@
 must not land. Prints each slip as file:line: text."""
 import os, re, subprocess, sys
 
+import layers
+
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = sys.argv[1]
-FOLDERS = ["base", "raft", "fs", "kv", "io", "mount", "mr", "cli"]
+FOLDERS = list(layers.FOLDERS)
 
-# Who may include whom (DESIGN section 1). A folder is entered only through the header named after it.
-MAY = {
-    "base": set(), "raft": {"base"}, "fs": {"base"}, "kv": {"base", "raft", "fs"}, "io": {"base"},
-    "mount": {"base", "raft", "fs", "kv"}, "mr": {"base", "io"}, "cli": {"base", "raft", "fs", "kv", "io", "mount", "mr"},
-}
-# System headers that belong to one folder only.
-ONLY = {"uv.h": "io", "fuse_lowlevel.h": "mount", "fuse.h": "mount", "fuse_opt.h": "mount", "jansson.h": "cli"}
 # What the pure archives may leave undefined: no clock, no system call, no hidden state.
-PURE = ["base", "raft", "fs", "kv"]
+PURE = [f for f in layers.PURE.split() if os.path.isdir(os.path.join(TOP, f))]
 ALLOWED = set("""memcpy memmove memset memcmp memchr memrchr memmem strlen strcmp strncmp strchr strrchr strnlen strerror strerrordesc_np strerrorname_np
     malloc calloc realloc free abort qsort bsearch snprintf vsnprintf __snprintf_chk __vsnprintf_chk __memcpy_chk __memmove_chk __memset_chk
     __stack_chk_fail _GLOBAL_OFFSET_TABLE_ __cpu_model __cpu_indicator_init __assert_fail fprintf __fprintf_chk fputs fflush stderr fwrite
@@ -51,18 +46,36 @@ def check_file(top, path):
 
 
 def check_include(top, path, i, kind, target):
-    if kind == "<":
-        owner = ONLY.get(os.path.basename(target))
-        if owner and top in FOLDERS and top != owner:
-            slip(path, i, f"<{target}> belongs to {owner}/")
+    if top not in FOLDERS:
         return
     folder, _, name = target.partition("/")
-    if folder not in FOLDERS or top not in FOLDERS or folder == top:
+    if kind == "<":
+        owners = layers.LIBRARIES.get(os.path.basename(target), top)
+        if top not in owners.split():
+            slip(path, i, f"<{target}> may be included only in: {owners}")
+    elif folder == top:
+        check_sibling(top, path, i, name)
+    elif not name:                      # a file in the same folder
         return
-    if folder not in MAY[top]:
-        slip(path, i, f"{top}/ may not include {folder}/")
-    elif name != f"{folder}.h":
-        slip(path, i, f"{folder}/ has one door, {folder}/{folder}.h")
+    elif folder not in layers.FOLDERS[top].split():
+        slip(path, i, f"{top}/ may not include {folder}/ (tests/tidy/layers.py)")
+    elif name != f"{folder}.h" and folder not in layers.PRIVATE.get(top, "").split():
+        slip(path, i, f"{target} is private; include {folder}/{folder}.h")
+
+
+def check_sibling(top, path, i, name):
+    here, there = os.path.relpath(os.path.dirname(path), TOP), os.path.dirname(name) or "."
+    if here not in (top, f"{top}/{there}") and not {there, name} & set(layers.SUBFOLDERS.get(here, "").split()):
+        slip(path, i, f"{here}/ may not include {top}/{name} (tests/tidy/layers.py)")
+
+
+def check_product():
+    for folder in set(os.listdir(TOP)) - {*FOLDERS, "tests", "bench"}:
+        if os.path.exists(f"{TOP}/{folder}/meson.build") and any(n.endswith(".c") for n in os.listdir(f"{TOP}/{folder}")):
+            slips.append(f"{folder}/ has no row in tests/tidy/layers.py")
+    with open(f"{BUILD}/quorumfs", "rb") as f:
+        if b"QFS_MR_STOP" in f.read():
+            slips.append("quorumfs contains the failpoint QFS_MR_STOP")
 
 
 def undefined(folder):
@@ -111,6 +124,7 @@ for top, path in sources():
     n += 1
 assert n > 40, "hardly any source was found: this check does not work"
 check_pure()
+check_product()
 print("\n".join(slips))
 print(f"{n} files, {len(slips)} slips")
 sys.exit(1 if slips else 0)

@@ -45,7 +45,7 @@ rm -f "$HOLD"
 for k in 13 14 15 16 17 18 19 20 21 22 23; do
     r=; [ $((k % 2)) = 1 ] || { mkdir "$M/k$k"; echo old > "$M/k$k/old"; r=--replace; }
     f=; [ $((k % 3)) = 0 ] && f=:freeze
-    (QFS_MR_STOP="coordinator:$k:$WORK/stopped$k$f" "$QFS" mr run --app wc --input "$M/in/1" --output "$M/k$k" $r --workers 1 --worker-timeout 1 \
+    (QFS_MR_STOP="coordinator:$k:$WORK/stopped$k$f" "$(dirname "$QFS")/tests/failpoint/quorumfs-failpoints" mr run --app wc --input "$M/in/1" --output "$M/k$k" $r --workers 1 --worker-timeout 1 \
         --workdir "$WORK/w1" > "$WORK/k$k.log" 2>&1; echo $? > "$WORK/k$k.code") & eval j$k=$!
 done
 stopped=0

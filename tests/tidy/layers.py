@@ -1,0 +1,54 @@
+"""The include table, which tidy.py enforces. Add a row for each new folder or sub-folder."""
+
+# The top-level folders that each top-level folder may include. It must use their public header, FOLDER/FOLDER.h.
+FOLDERS = {
+    "base": "",
+    "raft": "base",
+    "fs": "base",
+    "kv": "base raft fs",
+    "cache": "base raft fs kv",
+    "io": "base",
+    "mount": "base raft fs kv cache",
+    "mr": "base io",
+    "sim": "base raft fs kv cache",
+    "verify": "base io",
+    "cli": "base raft fs kv cache io mount mr sim verify",
+}
+
+# These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
+PURE = "base raft fs kv cache"
+
+# The folders whose private headers a folder may include. The simulator's checkers inspect internal state.
+PRIVATE = {
+    "sim": "raft fs kv cache",
+    "cli": "sim",
+}
+
+# What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
+# files directly in the top-level folder.
+SUBFOLDERS = {
+    "raft/core": "",
+    "raft/log": "core",
+    "raft/node": ". core log",
+    "kv/proto": ". store/query.h",
+    "kv/store": ". proto",
+    "kv/client": ". proto",
+    "kv/server": ". proto store",
+    "mr/apps": ".",
+    "mr/shuffle": ". job",
+    "mr/job": ". shuffle task coordinator/sched.h worker/workdir.h",
+    "mr/task": ". apps job shuffle coordinator/sched.h lab/lab.h",
+    "mr/worker": ". job shuffle task coordinator/chain.h",
+    "mr/coordinator": ". job shuffle task worker",
+    "mr/lab": ". job shuffle task worker",
+    "sim/lab": ".",
+}
+
+# The only folders that may include each library header. Pure folders may call no library at all.
+LIBRARIES = {
+    "uv.h": "io",
+    "fuse.h": "mount",
+    "fuse_lowlevel.h": "mount",
+    "fuse_opt.h": "mount",
+    "jansson.h": " ".join(folder for folder in FOLDERS if folder not in PURE.split()),
+}
