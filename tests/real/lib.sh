@@ -28,7 +28,22 @@ cleanup() {
 }
 trap cleanup EXIT
 
-up() { q up --dir "$D" "$@"; }
+# MOUNT_OPTIONS=writeback runs a case in write-back mode. up, mount_at and second_mount apply it.
+MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
+case $MOUNT_OPTIONS in "" | writeback) ;; *) die "MOUNT_OPTIONS must be empty or writeback" ;; esac
+writeback() { [ "$MOUNT_OPTIONS" = writeback ]; }
+mount_at() { q mount ${MOUNT_OPTIONS:+-o "$MOUNT_OPTIONS"} "$@"; }
+# sized USUAL LONG prints LONG under scripts/test --long, and USUAL otherwise.
+sized() { if [ "${TIER:-}" = long ]; then echo "$2"; else echo "$1"; fi; }
+# must_fail COMMAND... replaces `! COMMAND`, whose result `set -e` ignores.
+must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
+
+up() {
+    case " $* " in
+    *" --no-mount "*) q up --dir "$D" "$@" ;;
+    *) q up --dir "$D" ${MOUNT_OPTIONS:+--writeback} "$@" ;;
+    esac
+}
 down() { q down --dir "$D"; }
 pid_of() { cat "$D/n$1/lock"; }
 kv() { q kv -C "$D" "$@"; }
@@ -61,7 +76,7 @@ node() {
     until_ok 20 sh -c "'$QFS' status -C '$(addr "$n")' | grep -Eq '^$n .* (unformed|fenced|voter) '"    # it listens
 }
 end() { p=$(pid_of "$1"); kill -9 "$p"; wait "$p" 2>/dev/null || true; }
-second_mount() { mkdir -p "$WORK/m2"; q mount --pidfile "$WORK/m2.pid" --log "$WORK/m2.log" "$D" "$WORK/m2"; }
+second_mount() { mkdir -p "$WORK/m2"; mount_at --pidfile "$WORK/m2.pid" --log "$WORK/m2.log" "$D" "$WORK/m2"; }
 # field NODE KEY: a value of the node's status
 field() {
     q status -C "$C" --json | python3 -c 'import json, sys

@@ -1,0 +1,112 @@
+"""Lists the tests of each kind, and decides which of them a run includes."""
+import glob
+import os
+import re
+import subprocess
+import sys
+
+from . import TOP
+from .execute import Test
+
+TIERS = ("quick", "default", "long")
+CASE_LIMIT = 600
+LINT_LIMIT = 1800
+FUZZ_SECONDS = 60
+FUZZ = os.path.join(TOP, "scripts", "fuzz")
+# A simulated crash abandons pending disk requests, as a real crash does, so these programs get no leak check.
+SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
+
+
+class Selection:
+    """A tier and, optionally, names. A test that is named runs whatever its tier is."""
+
+    def __init__(self, tier, words):
+        self.tier, self.words = tier, words
+        self.unmatched = set(words)
+        self.left_out = set()
+
+    def includes(self, name, tier):
+        if self.words:
+            matched = {word for word in self.words if re.search(re.escape(word).replace(r"\$", "$"), name)}
+            self.unmatched -= matched
+            return bool(matched)
+        if TIERS.index(tier) > TIERS.index(self.tier):
+            self.left_out.add(name)
+            return False
+        return True
+
+
+def suites(test):
+    return {suite.rpartition(":")[2] for suite in test["suite"]}
+
+
+def program_tier(test):
+    if "long" in suites(test):
+        return "long"
+    return "default" if suites(test) & {"slow", "mutants"} else "quick"
+
+
+def program(build, test, selection):
+    env = dict(test["env"])
+    if build.sanitized or selection.tier != "long":
+        env["QFS_SLOW"] = "1"
+    if build.sanitized:
+        env["UBSAN_OPTIONS"] = "halt_on_error=1:print_stacktrace=1"
+        if test["name"].startswith(SIMULATES_CRASHES):
+            env["ASAN_OPTIONS"] = "detect_leaks=0"
+    return Test(label(build, test), test["cmd"], os.path.join(build.path, f"test-{test['name']}.log"),
+                max(test["timeout"], 60) * 2, env, test["workdir"] or TOP, build.targets_of(test),
+                alone=not test["is_parallel"])
+
+
+def label(build, test):
+    return f"{'asan' if build.sanitized else 'unit'}/{test['name']}"
+
+
+def programs(build, selection, wanted):
+    """The selected meson tests for whose suites wanted() is true."""
+    return [program(build, test, selection) for test in build.tests
+            if wanted(suites(test)) and selection.includes(label(build, test), program_tier(test))]
+
+
+def case_variants(path, headers):
+    """Yields (name, tier, environment) for each run of a case."""
+    name = os.path.splitext(os.path.basename(path))[0]
+    tier, writeback = headers.get("tier", "default"), headers.get("writeback", "no")
+    if tier not in TIERS or writeback not in ("yes", "no", "long"):
+        sys.exit(f"test: {path}: 'tier' must be quick, default or long, and 'writeback' must be yes, no or long")
+    yield name, tier, {}
+    if writeback != "no":
+        yield name + "-writeback", "long" if "long" in (tier, writeback) else "default", {"MOUNT_OPTIONS": "writeback"}
+
+
+def cases(build, selection, base):
+    """Yields the selected cases of tests/real. Each needs quorumfs and the build targets that its text mentions."""
+    common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
+              "PATH": "/usr/sbin:/sbin:" + os.environ["PATH"], "BOOKS": os.environ.get("BOOKS", "/nonexistent")}
+    tools = build.tools()
+    for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
+        with open(path, errors="replace") as f:
+            text = f.read()
+        headers = dict(re.findall(r"^# (limit|tier|alone|show|writeback): (\S+)$", text, re.M))
+        targets = ("quorumfs", *(tool for tool in tools if os.path.basename(tool) in text))
+        for name, tier, env in case_variants(path, headers):
+            if selection.includes("real/" + name, tier):
+                work = os.path.join(base, name)
+                yield Test("real/" + name, [path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
+                           {**common, **env, "WORK": work, "TMPDIR": work}, work, targets, scratch=True,
+                           alone=headers.get("alone") == "yes", show=headers.get("show") == "yes")
+
+
+def lint(build, selection):
+    if selection.includes("lint", "default"):
+        yield Test("lint", [os.path.join(TOP, "scripts", "lint"), "--build-dir", build.path],
+                   os.path.join(build.path, "lint.log"), LINT_LIMIT)
+
+
+def fuzzers(selection):
+    for name in subprocess.check_output([FUZZ, "--list"], text=True).split():
+        if selection.includes("fuzz/" + name, "long"):
+            yield Test("fuzz/" + name, [FUZZ, name, str(FUZZ_SECONDS)],
+                       os.path.join(TOP, "build-fuzz", f"test-{name}.log"), CASE_LIMIT, {"FUZZ_FRESH": "1"},
+                       targets=(name,), expect=r"number_of_executed_units: \d{3,}")
