@@ -68,6 +68,7 @@ struct fs {
     uint64_t freed;
     bool first_rules;                 /* of the first version: few bytes that are written are an extent of their own, in the
                                        * log, and a key that is put belongs to ctx->uid */
+    bool extended;                    /* the rules of batch 3 are in force; replicated, and never cleared once it is set */
 };
 
 /* An empty filesystem: the root directory (mode 0755, owned by 0:0) and the counters. For a map without rows. */

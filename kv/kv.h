@@ -14,7 +14,8 @@
 #define KV_DATA_MAX (4u * 1024 * 1024)      /* of one operation; larger values go through a mount */
 #define KV_WINDOW 1024u                     /* unanswered changes of one session */
 #define KV_RELEASE_MAX 16384u               /* inos of one RELEASE */
-#define KV_VERSION 4u
+#define KV_VERSION 5u
+#define KV_VERSION_LEGACY 4u                /* the client protocol of 0.1.0 */
 
 /* Argument fields. */
 enum {
@@ -237,6 +238,9 @@ void kv_client_free(struct kv_client *c);
 /* Answers what is under way, closes the session and calls done; gives up at the deadline (ns of the clock). */
 void kv_client_close(struct kv_client *c, uint64_t deadline, void (*done)(void *arg), void *arg);
 uint64_t kv_client_session(const struct kv_client *c);          /* 0: none open */
+/* Returns true once a leader has reported that the cluster uses the extended formats. Until the cluster does, operations
+ * that 0.1.0 does not have fail with -EOPNOTSUPP. The value is known when the first reply arrives and never reverts. */
+bool kv_client_extended(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */
 const char *kv_client_refusal(const struct kv_client *c);
 

@@ -18,6 +18,7 @@ kv_sources = files(
   'server/server.c',
   'server/status.c',
   'server/txn_leader.c',
+  'server/upgrade.c',
   'server/watch.c',
   'store/changes.c',
   'store/exec.c',

@@ -30,6 +30,7 @@ raft_sources = files(
   'node/node.c',
   'node/node_digest.c',
   'node/node_fetch.c',
+  'node/node_formats.c',
   'node/node_members.c',
   'node/node_peer.c',
   'node/node_snap.c',

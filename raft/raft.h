@@ -144,6 +144,17 @@ uint64_t node_members_index(const struct node *n);
 /* The configuration in effect, with the addresses in use. */
 uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MAX]);
 
+/* What this node knows about the extended formats, which 0.1.0 cannot read. */
+struct node_formats {
+    bool extended;                      /* node_extend() was called, possibly before a restart */
+    bool all_support;                   /* every member is connected and supports them */
+    bool some_outdated;                 /* a member ran 0.1.0 when it last answered */
+    bool caught_up;                     /* this node leads and has applied all entries of earlier terms */
+};
+struct node_formats node_formats(const struct node *n);
+/* Records that the cluster uses the extended formats. This cannot be undone. */
+void node_extend(struct node *n);
+
 struct node_status {
     struct raft_status raft;
     struct log_stats log;

@@ -216,10 +216,24 @@ static bool must_ask_first(const struct kv_client *c, const struct kv__ccall *q)
 
 static void keep_session(struct kv_client *c);
 
+/* A node that runs 0.1.0 closes the connection on an unknown operation, so the call fails here instead. The floor of later
+ * changes skips its number, if it has one. */
+static bool fail_unsupported(struct kv_client *c, struct kv__ccall *q)
+{
+    if (c->protocol.version != KV_VERSION_LEGACY || kv__legacy_op(q->code)) return false;
+    q->err = -EOPNOTSUPP;
+    q->sent = false;
+    list_remove(&q->link);
+    list_push_back(&c->failed, &q->link);
+    clock_arm(c->clock, &c->turn, 0);
+    return true;
+}
+
 static void pump_lane(struct kv_client *c, struct kv__lane *lane)
 {
     while (!list_empty(&lane->queue) && conn_queued(c->conn) <= KV_CLIENT_SEND_HIGH) {
         struct kv__ccall *q = first_of(&lane->queue);
+        if (fail_unsupported(c, q)) continue;
         if (lane == &c->lane) {
             if (must_ask_first(c, q)) return keep_session(c);
             if (!number(c, q)) return;

@@ -71,6 +71,10 @@ struct kv_client {
     struct conn *conn;
     char target[ADDR_MAX];
     uint64_t node;                          /* whom we are connected to */
+    struct {
+        uint32_t version;                   /* the client protocol of this connection */
+        bool extended;                      /* see kv_client_extended() */
+    } protocol;
     uint32_t tries, waits;                  /* since the last answer: connections that were of no use, waits */
     uint32_t hops;                          /* redirects followed since the last wait */
     char refusal[ADDR_MAX + 256];           /* what the last node that refused said; empty since the last answer */

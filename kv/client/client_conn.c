@@ -96,6 +96,7 @@ static void dial(struct kv_client *c)
     memcpy(c->target, to, strlen(to) + 1);
     c->hint[0] = 0;
     c->state = LINK_DIAL;
+    c->protocol.version = KV_VERSION;
     c->conn = net_dial(c->net, c->target, &link_cb, c);
     conn_patient(c->conn);
     clock_arm(c->clock, &c->retry, clock_now(c->clock) + KV_DIAL_NS);
@@ -187,7 +188,7 @@ static uint64_t give_up_at(const struct kv_client *c)
 
 static void greet(struct kv_client *c)
 {
-    struct kv__hello h = {.version = KV_VERSION, .cluster = c->cluster, .session = c->session};
+    struct kv__hello h = {.version = c->protocol.version, .cluster = c->cluster, .session = c->session};
     buf_clear(&c->out);
     kv__hello_encode(&h, &c->out);
     struct slice v = buf_slice(&c->out);
@@ -278,7 +279,7 @@ static const char *leader_addr(const struct kv__ack *a)
 static void on_ack(struct kv_client *c, struct slice payload)
 {
     struct kv__ack a;
-    if (kv__ack_decode(payload, &a) || a.version != KV_VERSION ||
+    if (kv__ack_decode(payload, &a) || a.version != c->protocol.version ||
         (c->cluster && a.cluster && c->cluster != a.cluster)) {
         trace_warn(c->trace, "client: %s is not a node of this cluster, or of another version", c->target);
         next(c, false);
@@ -293,6 +294,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
         redirected(c, a.leader, leader_addr(&a));
         return;
     }
+    if (a.extended) c->protocol.extended = true;
     if (c->state != LINK_DIAL) return;
     /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
     if (a.cluster) c->cluster = a.cluster;
@@ -315,11 +317,24 @@ static void on_redirect(struct kv_client *c, struct slice payload)
     redirected(c, leader, text);
 }
 
+/* A node that runs 0.1.0 refuses the current protocol and closes the connection. */
+static void redial_legacy(struct kv_client *c)
+{
+    memcpy(c->hint, c->target, sizeof c->hint);
+    drop(c);
+    dial(c);
+    c->protocol.version = KV_VERSION_LEGACY;
+}
+
 static void on_refused(struct kv_client *c, struct slice payload)
 {
     int err;
     struct slice text;
     if (kv__refused_decode(payload, &err, &text) == 0) {
+        if (err == QE_VERSION && c->protocol.version == KV_VERSION) {
+            redial_legacy(c);
+            return;
+        }
         trace_warn(c->trace, "client: %s refuses: %.*s (%s)", c->target, (int)text.n, (const char *)text.p,
                    err_text(err));
         snprintf(c->refusal, sizeof c->refusal, "%s: %.*s", c->target, (int)min_u64(text.n, 200), (const char *)text.p);
@@ -386,5 +401,7 @@ void kv__link_init(struct kv_client *c)
     shuffle(c);
     c->patience = KV_PATIENCE_NS;
 }
+
+bool kv_client_extended(const struct kv_client *c) { return c->protocol.extended; }
 
 void kv__link_close(struct kv_client *c) { drop(c); }

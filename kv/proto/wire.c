@@ -8,6 +8,12 @@
 
 #define BATCH_CAP_MIN 4096u
 
+bool kv__legacy_op(enum kv_code code)
+{
+    return (code >= KV_LOOKUP && code <= KV_OWED) || (code >= KV_MKNOD && code <= KV_RELEASE) || code == KV_GET ||
+           code == KV_LIST || (code >= KV_PUT && code <= KV_TXN) || (code >= KV_SESSION_OPEN && code <= KV_SESSIONS);
+}
+
 /* ---- frames ---- */
 
 void kv__hello_encode(const struct kv__hello *h, struct buf *out)
@@ -38,6 +44,7 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out)
         put_u64(out, a->members[i].id);
         put_slice16(out, slice_str(a->members[i].addr));
     }
+    if (a->version > KV_VERSION_LEGACY) put_u8(out, a->extended);
 }
 
 int kv__ack_decode(struct slice in, struct kv__ack *a)
@@ -55,6 +62,9 @@ int kv__ack_decode(struct slice in, struct kv__ack *a)
         if (r.bad || addr.n == 0 || addr.n >= ADDR_MAX || memchr(addr.p, 0, addr.n)) return QE_FRAME;
         memcpy(a->members[i].addr, addr.p, addr.n);
     }
+    uint8_t extended = a->version > KV_VERSION_LEGACY ? get_u8(&r) : 0;
+    if (extended > 1) return QE_FRAME;
+    a->extended = extended;
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 
@@ -268,6 +278,8 @@ void kv__batch_stamp(struct kv__batch *b, int64_t wall, uint64_t cluster)
     store_u64(p + 9, cluster);
     store_u32(p + 17, b->n);
 }
+
+void kv__batch_set_version(struct kv__batch *b, uint8_t version) { b->blob->p[0] = version; }
 
 void kv__batch_fit(struct kv__batch *b)
 {

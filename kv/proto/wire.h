@@ -11,7 +11,7 @@
 enum {
     KV_FRAME_HELLO = 64,        /* u32 version, u64 cluster (0: not known), u64 session (0: none). Also a ping */
     KV_FRAME_HELLO_ACK,         /* also at any time, when the members have changed: u32 version, u64 cluster, u64 node,
-                                 * u64 leader (0: unknown), u8 n, n x (u64 id, text address) */
+                                 * u64 leader (0: unknown), u8 n, n x (u64 id, text address); from version 5, u8 extended */
     KV_FRAME_REFUSED,           /* i32 error, text: the server will not serve this connection and closes it */
     KV_FRAME_CALL,              /* u64 call, u8 flags, u64 session, u64 seq, u64 floor, op */
     KV_FRAME_REPLY,             /* u64 call, u8 code, reply */
@@ -43,6 +43,7 @@ struct kv__ack {
     uint64_t cluster, node, leader;
     uint32_t n;
     struct raft_member members[RAFT_PEERS_MAX];
+    bool extended;
 };
 
 struct kv__call {
@@ -98,9 +99,10 @@ int kv__refused_decode(struct slice in, int *err, struct slice *text);
  *
  * What an entry does is settled when it is proposed: after an upgrade one node replays what another has applied before. So who
  * changes what any change does to the state raises the version, and leaves what entries of older ones do as it was
- * (kv__store_apply). A node that does not know the version stops; NODE_WIRE_VERSION, raised with it, keeps it from getting
+ * (kv__store_apply). A node that does not know the version stops; the negotiation in kv/server/upgrade.h keeps it from getting
  * there. */
-#define KV_BATCH_VERSION 2u
+#define KV_BATCH_VERSION 3u
+#define KV_BATCH_VERSION_LEGACY 2u      /* the newest that 0.1.0 reads */
 #define KV_BATCH_HEAD 21u
 #define KV_RECORD_HEAD 28u
 #define KV_REFUSAL_BYTES 5u
@@ -120,6 +122,7 @@ struct kv__batch {
 void kv__batch_add(struct kv__batch *b, const struct kv__record *r);
 void kv__batch_refuse(struct kv__batch *b, const struct kv__record *r, int err);      /* r->op is not used */
 void kv__batch_stamp(struct kv__batch *b, int64_t wall, uint64_t cluster);  /* while the blob is not shared */
+void kv__batch_set_version(struct kv__batch *b, uint8_t version);           /* after kv__batch_stamp() */
 void kv__batch_fit(struct kv__batch *b);                    /* gives back memory that growing took too much */
 void kv__batch_free(struct kv__batch *b);
 int kv__batch_open(struct slice entry, int64_t *wall, uint64_t *cluster, uint32_t *n, struct reader *r);
@@ -133,6 +136,7 @@ struct kv_op_info {
     unsigned args, reply;
 };
 const struct kv_op_info *kv__op_info(unsigned code);        /* NULL: no such code */
+bool kv__legacy_op(enum kv_code code);                      /* true if 0.1.0 has this operation (wire.c) */
 size_t kv__op_size(const struct kv_op *op);
 /* All of a reply but the bytes of its data, which follow on the wire. */
 void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct buf *out);

@@ -15,6 +15,7 @@
  * leader looks at the clock every KV_TICK_NS; where it has not, it stood still (a machine that slept), and nobody could
  * have renewed anything with it. The same holds while changes are under way and none is applied. */
 #include "kv/server/server.h"
+#include "kv/server/upgrade.h"
 
 #include <stdlib.h>
 
@@ -47,6 +48,7 @@ static void stamp(struct kv_server *s, struct kv__pending *p)
     bool sure = s->behind && mono - s->behind >= BEHIND_NS;
     s->wall = sure || now > last ? fs_time_after(last, now) : last + 1;
     kv__batch_stamp(&p->batch, s->wall, kv__cluster_now(s));
+    kv__batch_set_version(&p->batch, kv__batch_version(s));
 }
 
 /* ---- batches ---- */
@@ -196,7 +198,7 @@ static void propose_end(struct kv_server *s, uint64_t session)
 /* One entry frees no more than another one can make, so the next follows at once, behind the changes that wait. */
 static void propose_sweep(struct kv_server *s)
 {
-    if (s->leading && !s->sweeping && fs_unswept(&s->store->fs)) propose_end(s, 0);
+    if (s->leading && !s->sweeping && (fs_unswept(&s->store->fs) || kv__upgrade_due(s))) propose_end(s, 0);
 }
 
 /* Signs of life may wait in a connection that is not read from, or behind a large frame that is still coming. */

@@ -11,6 +11,7 @@
  * How much may be under way is kv/flow.c's matter; here: a connection that does not take its answers is closed after
  * a while, and more clients than there is room for are told so and closed. */
 #include "kv/server/server.h"
+#include "kv/server/upgrade.h"
 
 #include <stdlib.h>
 
@@ -123,8 +124,9 @@ static void send_ack(struct kv__conn *c)
 {
     struct kv_server *s = c->server;
     struct kv__ack a = {
-        .version = KV_VERSION, .cluster = node_cluster(s->node), .node = s->config.node.id, .leader = s->leader};
+        .version = c->version, .cluster = node_cluster(s->node), .node = s->config.node.id, .leader = s->leader};
     a.n = node_members(s->node, a.members);
+    a.extended = c->knows_extended = kv__extended(s);
     kv__ack_encode(&a, kv__out(c));
     kv__send_out(c, KV_FRAME_HELLO_ACK);
 }
@@ -132,12 +134,14 @@ static void send_ack(struct kv__conn *c)
 /* A client that stays connected would else know only who was a member when it came. */
 void kv__tell_members(struct kv_server *s)
 {
-    if (node_members_index(s->node) == s->members_index) return;
+    bool changed = node_members_index(s->node) != s->members_index, extended = kv__extended(s);
+    if (!changed && extended == s->announced_extended) return;
+    s->announced_extended = extended;
     s->members_index = node_members_index(s->node);
     list_for_each_safe(l, next, &s->conns)
     {
         struct kv__conn *c = container_of(l, struct kv__conn, link);
-        if (!c->greeted || !c->conn) continue;
+        if (!c->greeted || !c->conn || (!changed && c->knows_extended == extended)) continue;
         c->refs++;
         send_ack(c);
         kv__conn_unref(c);
@@ -181,12 +185,14 @@ static void on_hello(struct kv__conn *c, struct slice payload)
         kv__conn_refuse(c, QE_FRAME, "its greeting cannot be decoded");
         return;
     }
-    if (h.version != KV_VERSION) kv__conn_refuse(c, QE_VERSION, "client and server speak different protocol versions");
+    if (h.version != KV_VERSION && h.version != KV_VERSION_LEGACY)
+        kv__conn_refuse(c, QE_VERSION, "client and server speak different protocol versions");
     else if (h.cluster && cluster && h.cluster != cluster)
         kv__conn_refuse(c, QE_CLUSTER, "this node belongs to another cluster");
     if (!c->conn || !become_client(c)) return;
     c->session = h.session;
     c->greeted = true;
+    c->version = h.version;
     send_ack(c);
 }
 
@@ -229,6 +235,20 @@ static bool forbidden(const struct kv_op *op)
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }
 
+/* A change is refused through the log, because an earlier attempt with the same number may have been executed. */
+static void refuse_call(struct kv__conn *c, const struct kv__call *call, enum kv_code code, int err)
+{
+    if (kv_is_change(code) && call->seq) kv__propose_refusal(c->server, c, call, code, err, NULL);
+    else kv__send_reply(c, call->id, code, &(struct kv_reply){.status = err, .index = c->server->store->as_of});
+}
+
+/* A new leader may have the switch to the extended formats in its log without having applied it: the client retries. */
+static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum kv_code code)
+{
+    if (node_formats(c->server->node).caught_up) refuse_call(c, call, code, -EOPNOTSUPP);
+    else kv__send_redirect(c, call->id);
+}
+
 static void on_call(struct kv__conn *c, struct slice payload)
 {
     struct kv_server *s = c->server;
@@ -242,6 +262,7 @@ static void on_call(struct kv__conn *c, struct slice payload)
     }
     if (call.session) c->session = call.session;
     if (!s->leading || c->away) kv__send_redirect(c, call.id);
+    else if (!kv__legacy_op(op.code) && !kv__extended(s)) on_unsupported(c, &call, op.code);
     else if (kv_is_change(op.code)) on_change(c, &call, &op, bytes);
     else kv__query_start(kv__query_new(c, &call, bytes));
 }
@@ -309,6 +330,7 @@ void kv__serve_accept(void *arg, struct conn *conn)
     struct kv_server *s = arg;
     struct kv__conn *c = xcalloc(1, sizeof *c);
     *c = (struct kv__conn){.server = s, .conn = conn, .refs = 1, .since = clock_now(s->clock)};
+    c->version = KV_VERSION_LEGACY;
     list_init(&c->held);
     list_init(&c->absent);
     list_init(&c->watches);

@@ -24,6 +24,7 @@ static void sm_applied(void *arg, uint64_t index)
 {
     struct kv_server *s = arg;
     s->store->as_of = index;
+    if (s->store->fs.extended) node_extend(s->node);
     kv__admin_soon(s);
     kv__tell_members(s);
     if (!list_empty(&s->queue)) kv__propose_flush(s);
@@ -106,6 +107,7 @@ static void tick_fired(struct timer *t)
 {
     struct kv_server *s = t->arg;
     clock_arm(s->clock, t, clock_now(s->clock) + KV_TICK_NS);
+    if (s->store->fs.extended) node_extend(s->node); /* a snapshot may have set it */
     kv__serve_tick(s);
     kv__lost_tick(s);
     kv__propose_tick(s);

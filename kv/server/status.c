@@ -1,5 +1,6 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
+#include "kv/server/upgrade.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -109,6 +110,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     struct node_status st;
     node_status(s->node, &st);
     line(out, "version %s", QFS_VERSION);
+    line(out, "formats %s", kv__extended(s) ? "extended" : "0.1.0");
     number(out, "id", s->config.node.id);
     line(out, "addr %s", s->config.listen);
     consensus(s, &st, out);

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 #define SNAP_MAGIC 0x53534651u      /* "QFSS" */
-#define SNAP_VERSION 3u
+#define SNAP_VERSION 4u
+#define SNAP_VERSION_LEGACY 3u       /* written until the store is extended, because 0.1.0 must read it */
 #define SNAP_VERSION_OLDEST 2u       /* is read, too: its inodes have no flag 16 */
 #define SNAP_HEADER_BYTES 24u
 #define ROW_HEAD 6u
@@ -20,12 +21,14 @@ struct snap {
     struct omap *map;
     struct omap_iter it;
     bool begun;
+    uint32_t version;
 };
 
 void *kv__snap_begin(struct kv__store *st)
 {
     struct snap *sn = xcalloc(1, sizeof *sn);
     sn->map = omap_snapshot(st->map);
+    sn->version = st->fs.extended ? SNAP_VERSION : SNAP_VERSION_LEGACY;
     return sn;
 }
 
@@ -44,7 +47,7 @@ int kv__snap_next(void *snap, struct buf *block)
         sn->begun = true;
         omap_seek(&sn->it, sn->map, slice_of("", 1));     /* one zero byte: the lowest key there can be */
         put_u32(block, SNAP_MAGIC);
-        put_u32(block, SNAP_VERSION);
+        put_u32(block, sn->version);
         put_u64(block, omap_count(sn->map));
         put_u64(block, omap_digest(sn->map));
         return 1;

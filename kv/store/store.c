@@ -83,20 +83,24 @@ uint64_t kv__store_digest(const struct kv__store *st) { return omap_digest(st->m
 
 /* ---- the store's own row ---- */
 
+#define STATE_BYTES 32u /* an extended store appends one byte: its batch version */
+
 static void save_state(struct kv__store *st)
 {
-    uint8_t row[32];
+    uint8_t row[STATE_BYTES + 1];
     store_u64(row, (uint64_t)st->wall);
     store_u64(row + 8, st->cluster);
     store_u64(row + 16, st->sessions);
     store_u64(row + 24, st->mounts);
-    omap_put(st->map, KV_ROW_STATE, slice_of(row, sizeof row));
+    row[STATE_BYTES] = KV_BATCH_VERSION;
+    omap_put(st->map, KV_ROW_STATE, slice_of(row, STATE_BYTES + st->fs.extended));
 }
 
 void kv__store_load_state(struct kv__store *st)
 {
     struct slice row;
-    st->born = omap_get(st->map, KV_ROW_STATE, &row) && row.n == 32;
+    st->born = omap_get(st->map, KV_ROW_STATE, &row) && row.n >= STATE_BYTES;
+    st->fs.extended = st->born && row.n > STATE_BYTES;
     st->wall = st->born ? (int64_t)load_u64(row.p) : 0;
     st->cluster = st->born ? load_u64(row.p + 8) : 0;
     st->sessions = st->born ? load_u64(row.p + 16) : 0;
@@ -285,6 +289,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     bool first = entry.p[0] == 1; /* version */
     st->wall = first && wall <= st->wall ? st->wall + 1 : fs_time_after(st->wall, wall);
     st->fs.first_rules = first;
+    if (entry.p[0] > KV_BATCH_VERSION_LEGACY) st->fs.extended = true;
     st->cluster = max_u64(cluster, st->cluster);
     if (!st->born) be_born(st);
     kv__history_open(&st->history, index);

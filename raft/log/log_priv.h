@@ -299,6 +299,7 @@ void raft__ckpt_drop(struct log *log);
 /* ---- meta: log_meta.c ---- */
 
 struct meta {
+    bool extended;                  /* see log_set_extended() */
     uint64_t seq;                       /* of the newest write */
     bool exists, busy, want, told;      /* told: the write under way was asked for by log_set_hard */
     bool ask;

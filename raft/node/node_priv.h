@@ -7,6 +7,8 @@
 #include "raft/raft.h"
 
 #define NODE_WIRE_VERSION 8u
+#define NODE_WIRE_EXTENDED 9u           /* in HELLO_ACK after node_extend(), so that 0.1.0 refuses the connection */
+#define NODE_CAPABILITIES "+extended"   /* in the address field of HELLO_ACK, which 0.1.0 ignores */
 #define NODE_PEERS (2 * RAFT_PEERS_MAX)  /* members, and guests: nodes whose configuration this node does not share */
 #define NODE_DEFERRED_MAX 64            /* messages that wait for entries from disk, per peer */
 #define NODE_INFLIGHT_BYTES (32u * MIB) /* proposed and not applied, at the leader */
@@ -64,6 +66,7 @@ struct peer {
     unsigned dialled;                   /* which of them */
     struct conn *out, *in;              /* we dial `out` and send on it; the peer's own messages come on `in` */
     bool up;                            /* out: HELLO was answered */
+    bool outdated;                      /* its last HELLO_ACK came from 0.1.0 */
     uint64_t up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
     uint64_t ousted_at;                 /* see oust() */

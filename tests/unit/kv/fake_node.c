@@ -306,6 +306,13 @@ void node_transfer(struct node *n, uint64_t to)
 
 uint64_t node_cluster(const struct node *n) { return 4711; }
 
+struct node_formats node_formats(const struct node *n)
+{
+    return (struct node_formats){.all_support = !n->c->outdated, .some_outdated = n->c->outdated, .caught_up = true};
+}
+
+void node_extend(struct node *n) {}
+
 void node_status(struct node *n, struct node_status *out)
 {
     *out = (struct node_status){
