@@ -1,5 +1,7 @@
 mount_sources = files(
   'dir.c',
+  'handle.c',
+  'init.c',
   'node.c',
   'notify.c',
   'ops.c',

@@ -13,6 +13,7 @@ struct mount_options {
     const char *mountpoint;
     bool allow_other;                  /* the default as root */
     bool readonly, noexec;
+    bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */
     const char *fsname;                /* what /proc/mounts shows as source, with type fuse.quorumfs */

@@ -33,7 +33,7 @@ static void dir_unref(struct dir *d)
     if (--d->refs) return;
     check(list_empty(&d->waiters) && !d->busy);
     list_remove(&d->link);
-    if (d->asking_up) kv_cancel(d->m->client, &d->up);
+    if (d->asking_up) mount__call_cancel(d->m, &d->up);
     dir__window_free(&d->window);
     free(d);
 }
@@ -75,8 +75,8 @@ static bool needs_up(struct request *r)
     d->asking_up = true;
     const struct kv_op op = {.code = KV_LOOKUP, .ino = d->ino, .name = slice_str("..")};
     d->up = (struct kv_call){.op = op, .deadline = mount__deadline(d->m), .done = on_up, .arg = d};
-    kv_call(d->m->client, &d->up);
-    return true;
+    mount__call(d->m, &d->up);
+    return d->asking_up;
 }
 
 /* ---- pages ---- */
@@ -179,10 +179,10 @@ static void step(struct request *r)
     struct dir *d = r->dir;
     struct dir_window *w = &d->window;
     uint64_t next = next_of(r);
+    bool up = needs_up(r);      /* first: an immediate answer runs the other waiters */
     if (d->busy) return mount__park(r, &d->waiters);
     if (r->flag || next < w->first) dir__window_reset(w);
     r->flag = false;
-    bool up = needs_up(r);
     if (next >= dir__window_end(w) && !w->ended) return ask_page(r);
     if (up) return mount__park(r, &d->waiters);
     reply_from_window(r);

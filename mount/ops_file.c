@@ -1,10 +1,7 @@
 /* ops_file.c - open files: open, create, release, read, write, fallocate, lseek, copy_file_range.
  *
  * An OPEN asks the leader for the inode, which confirms that it is there and says whether the kernel's pages are
- * current (node.c); with O_TRUNC the question is the truncation itself. Writers with O_APPEND go around the page cache,
- * because the offset is chosen where the write is applied. Others do not, though the kernel ignores replies about a file
- * while one of them makes it longer: before Linux 6.14, mappings on this mount may miss what goes around the cache, and
- * LMDB writes in one way and reads in the other. A handle is its node: nothing else belongs to an open file.
+ * current (node.c); with O_TRUNC the question is the truncation itself.
  *
  * CREATE may find a file that another mount has made since the kernel looked. The kernel takes any file that CREATE
  * returns for its own and checks no permissions, so they are checked here; a refusal is ESTALE, which makes the kernel
@@ -36,17 +33,16 @@ static void node_close(struct mount *m, struct node *n)
     mount__node_settle(m, n);
 }
 
-static void handle_close(struct mount *m, struct node *n)
+static void handle_close(struct mount *m, struct handle *h)
 {
-    check(n->handles > 0);
-    n->handles--;
+    struct node *n = h->node;
+    mount__handle_free(h);
     node_close(m, n);
 }
 
 /* ---- open ---- */
 
 static bool writes(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
-static bool appends(int flags) { return (flags & O_APPEND) && writes(flags); }
 
 /* A change of contents by others than root takes the set-id bits away. The kernel leaves that to us where it leaves
  * truncation to us, and for writes around its page cache. */
@@ -60,12 +56,10 @@ static void send_truncation(struct request *r)
     mount__send(r);
 }
 
-static void hand_out(struct request *r, const struct fs_attr *attr)
+static struct handle *hand_out(struct request *r, const struct fs_attr *attr)
 {
-    r->node->handles++;
-    r->fi.fh = (uint64_t)(uintptr_t)r->node;
     r->fi.keep_cache = mount__node_opened(r->node, attr);
-    r->fi.direct_io = appends(r->fi.flags);
+    return mount__handle_new(r->m, r->node, &r->fi);
 }
 
 static void send_open(struct request *r);
@@ -108,9 +102,9 @@ static void finish_open(struct request *r, const struct kv_reply *reply)
         node_close(m, n);
         return mount__reply_err(r, -ESTALE);
     }
-    hand_out(r, &reply->attr);
+    struct handle *h = hand_out(r, &reply->attr);
     if (r->fi.flags & O_TRUNC) mount__node_cut(m, n->ino, 0);
-    if (!mount__reply_open(r)) handle_close(m, n);
+    if (!mount__reply_open(r)) handle_close(m, h);
 }
 
 static void finish_sure(struct request *r, const struct kv_reply *reply)
@@ -161,7 +155,7 @@ void mount__opens_go_on(struct mount *m)
 
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    handle_close(fuse_req_userdata(req), (struct node *)(uintptr_t)fi->fh);
+    handle_close(fuse_req_userdata(req), mount__handle_of(fi));
     mount__answer_err(req, 0);
 }
 
@@ -196,8 +190,8 @@ static void finish_created(struct request *r, const struct kv_reply *reply)
         return mount__reply_stale(r, reply->status);
     }
     mount__node_tell(m, &reply->attr, TELL_ENTRY);
-    hand_out(r, &reply->attr);
-    if (!mount__reply_create(r, &reply->attr)) handle_close(m, n);
+    struct handle *h = hand_out(r, &reply->attr);
+    if (!mount__reply_create(r, &reply->attr)) handle_close(m, h);
 }
 
 static void finish_create(struct request *r, const struct kv_reply *reply)
@@ -266,7 +260,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     if (!r) return;
     r->size = min_u64(size, KV_DATA_MAX);
     r->serial = changes_of(r->m, ino);
-    r->flag = fi->flags & O_DIRECT || appends(fi->flags);       /* around the page cache: then the kernel keeps its size */
+    r->flag = fi->lock_owner != 0;       /* around the page cache: then the kernel keeps its size */
     r->call.op.off = (uint64_t)off;
     r->call.op.len = r->size;
     mount__send(r);

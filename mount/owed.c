@@ -81,7 +81,7 @@ void mount__owed_go_on(struct mount *m)
     if (o->give.n == 0) return round_end(m);
     o->call = (struct kv_call){.op = {.code = KV_RELEASE, .data = buf_slice(&o->give)}, .done = on_given, .arg = m};
     o->calling = true;
-    kv_call(m->client, &o->call);
+    mount__call(m, &o->call);
 }
 
 static void on_answer(struct kv_call *call, const struct kv_reply *reply)
@@ -113,7 +113,7 @@ static void ask(struct mount *m)
     o->call = (struct kv_call){.op = {.code = KV_OWED, .ino = o->after, .off = kv_client_session(m->client)},
                                .done = on_answer, .arg = m};
     o->calling = true;
-    kv_call(m->client, &o->call);
+    mount__call(m, &o->call);
 }
 
 static void on_timer(struct timer *t)
@@ -169,7 +169,7 @@ void mount__owed_free(struct mount *m)
 {
     struct owed *o = &m->owed;
     clock_disarm(m->clock, &o->timer);
-    if (o->calling) kv_cancel(m->client, &o->call);
+    if (o->calling) mount__call_cancel(m, &o->call);
     clock_disarm(m->clock, &o->timer);
     buf_free(&o->give);
 }

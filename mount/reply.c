@@ -2,7 +2,7 @@
  * line), so does what the kernel would misread: ENOSYS switches an operation off for good, codes from 512 on are its
  * own.
  *
- * Everything is told with timeout 0: the kernel asks again each time (DESIGN section 6, stage 1). A reply can fail only
+ * Everything is told with timeout 0: the kernel asks again each time. A reply can fail only
  * because nobody waits any more; for OPEN and CREATE that matters, as no RELEASE will come. */
 #include "mount/state.h"
 
@@ -35,9 +35,17 @@ static struct stat stat_of(const struct fs_attr *a)
                          .st_ctim = time_of(a->ctime)};
 }
 
-static struct fuse_entry_param entry_of(const struct fs_attr *a)
+/* Seconds for which the kernel may reuse the name and the attributes in a reply. */
+struct timeouts {
+    double entry, attr;
+};
+
+static struct timeouts timeouts_of(const struct request *r, const struct fs_attr *a) { return (struct timeouts){0}; }
+
+static struct fuse_entry_param entry_of(const struct request *r, const struct fs_attr *a)
 {
-    return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(a)};
+    struct timeouts t = timeouts_of(r, a);
+    return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(a), .attr_timeout = t.attr, .entry_timeout = t.entry};
 }
 
 /* ---- of requests ---- */
@@ -52,14 +60,15 @@ void mount__reply_stale(struct request *r, int status) { mount__reply_err(r, sta
 
 void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 {
-    struct fuse_entry_param e = entry_of(attr);
+    struct fuse_entry_param e = entry_of(r, attr);
     fuse_reply_entry(r->req, &e);
     mount__end(r);
 }
 
 void mount__reply_attr(struct request *r, const struct fs_attr *attr)
 {
-    mount__answer_attr(r->req, attr);
+    struct stat st = stat_of(attr);
+    fuse_reply_attr(r->req, &st, timeouts_of(r, attr).attr);
     mount__end(r);
 }
 
@@ -82,7 +91,7 @@ bool mount__reply_open(struct request *r)
 
 bool mount__reply_create(struct request *r, const struct fs_attr *attr)
 {
-    struct fuse_entry_param e = entry_of(attr);
+    struct fuse_entry_param e = entry_of(r, attr);
     bool wanted = fuse_reply_create(r->req, &e, &r->fi) == 0;
     mount__end(r);
     return wanted;

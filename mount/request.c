@@ -111,6 +111,10 @@ uint64_t mount__deadline(const struct mount *m)
     return m->soft_timeout_ms ? clock_now(m->clock) + m->soft_timeout_ms * NS_PER_MS : 0;
 }
 
+void mount__call(struct mount *m, struct kv_call *call) { kv_call(m->client, call); }
+
+void mount__call_cancel(struct mount *m, struct kv_call *call) { kv_cancel(m->client, call); }
+
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;
@@ -118,7 +122,7 @@ void mount__send(struct request *r)
     r->call.done = on_done;
     r->call.arg = r;
     r->call.deadline = mount__deadline(m);
-    kv_call(m->client, &r->call);
+    mount__call(m, &r->call);
 }
 
 void mount__park(struct request *r, struct list *where)
@@ -131,7 +135,7 @@ void mount__cancel(struct request *r)
 {
     const struct kv_reply gone = {.status = -EINTR};
     switch (r->phase) {
-    case REQUEST_CALL: kv_cancel(r->m->client, &r->call); break;
+    case REQUEST_CALL: mount__call_cancel(r->m, &r->call); break;
     case REQUEST_PARKED:
         list_remove(&r->parked);
         r->finish(r, &gone);
@@ -148,6 +152,7 @@ void mount__requests_init(struct mount *m)
     list_init(&m->hurry);
     list_init(&m->creates);
     list_init(&m->dirs);
+    list_init(&m->handles);
     m->hurry_timer = (struct timer){.fire = on_hurry, .arg = m};
 }
 

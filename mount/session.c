@@ -36,28 +36,6 @@ __attribute__((format(printf, 2, 0))) static void on_fuse_log(enum fuse_log_leve
 
 /* ---- mounting ---- */
 
-void mount__op_init(void *mount, struct fuse_conn_info *conn)
-{
-    struct mount *m = mount;
-    /* Not among them: POSIX_LOCKS and FLOCK_LOCKS (ops.c), WRITEBACK_CACHE (the kernel's write buffer cannot be
-     * revoked), HANDLE_KILLPRIV (the kernel takes set-id bits away by SETATTR), SPLICE (data is in memory here as it
-     * is), POSIX_ACL, READDIRPLUS (ops_dir.c). */
-    const unsigned wanted = FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_EXPORT_SUPPORT |
-                            FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS;
-    conn->want = wanted & conn->capable;
-    conn->max_write = MOUNT_IO_MAX;
-    conn->max_read = MOUNT_IO_MAX;
-    conn->max_readahead = MOUNT_IO_MAX;
-    conn->max_background = 128;
-    conn->congestion_threshold = 96;
-    conn->time_gran = 1;
-    m->inited = true;
-    if (!(conn->capable & FUSE_CAP_AUTO_INVAL_DATA)) {
-        trace_error(m->trace, "mount: this kernel's FUSE is too old (no AUTO_INVAL_DATA): changes would not be seen");
-        fuse_session_exit(m->se);
-    }
-}
-
 static int make_args(const struct mount_options *o, struct fuse_args *args)
 {
     char *opts = NULL, max_read[32], fsname[1024];
@@ -90,6 +68,7 @@ static int open_session(struct mount *m, const struct mount_options *o, struct b
     }
     int fd = fuse_session_fd(m->se), flags = fcntl(fd, F_GETFL);
     check(flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0);
+    check(mount__init_intercept(m) == 0);
     err = 0;
 out:
     fuse_opt_free_args(&args);
@@ -115,6 +94,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->device = mount__place_device(m->point);
     m->clock = clock;
     m->trace = o->trace;
+    m->strict = o->strict;
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;
@@ -201,6 +181,7 @@ void mount_free(struct mount *m)
     if (m->unmounting) pthread_join(m->unmounter, NULL);
     mount__notify_free(m);
     mount__dirs_free(m);
+    mount__handles_free(m);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
     fuse_session_unmount(m->se);

@@ -49,6 +49,27 @@ struct nodes {
 /* Which reply tells attributes; they differ in what the kernel makes of them. */
 enum tell { TELL_ENTRY, TELL_GETATTR, TELL_SETATTR };
 
+/* ---- open files (handle.c) ---- */
+
+struct handle {
+    struct list link;                 /* mount.handles */
+    struct node *node;
+};
+
+/* Valid for regular files only: the fh of a directory is a struct dir. */
+static inline struct handle *mount__handle_of(const struct fuse_file_info *fi)
+{
+    return (struct handle *)(uintptr_t)fi->fh;
+}
+
+/* ---- the INIT exchange (init.c) ---- */
+
+struct kernel_features {
+    uint64_t offered;                 /* protocol flags of the INIT request */
+    uint64_t init_unique;             /* id of the INIT request until it is answered */
+    bool direct_mmap;                 /* direct_io handles support MAP_SHARED */
+};
+
 /* ---- directory streams (dir.c) ---- */
 
 struct dir;
@@ -117,6 +138,9 @@ struct mount {
     struct kv_client *client;
     const struct trace *trace;
     bool debug, dead, inited, tuned;
+    bool strict;
+    struct kernel_features kernel;
+    struct list handles;
     uint64_t soft_timeout_ms;
     char *point;                      /* absolute */
     dev_t device;                     /* of the mount */
@@ -142,6 +166,14 @@ dev_t mount__place_device(const char *point);
 void mount__place_unmount(const char *point, dev_t device, bool abort);
 void mount__place_readahead(const char *point, unsigned kib);
 void mount__say(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* init.c. Call it after mounting and before reading the first request. Returns 0 or a negative errno. */
+int mount__init_intercept(struct mount *m);
+
+/* handle.c. mount__handle_new() sets fi->fh and fi->direct_io. */
+struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse_file_info *fi);
+void mount__handle_free(struct handle *h);
+void mount__handles_free(struct mount *m);
 
 /* ops.c and its parts: one function a FUSE operation */
 extern const struct fuse_lowlevel_ops mount__ops;
@@ -187,7 +219,11 @@ void mount__dirs_free(struct mount *m);
 /* request.c. mount__begin() returns NULL where the caller is gone already (it has replied then). */
 struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
                              void (*finish)(struct request *r, const struct kv_reply *reply));
+/* Every cluster operation goes through mount__send() or, without a request, mount__call(). Both may run the completion
+ * callback before they return, so the caller must not use the request afterwards. */
 void mount__send(struct request *r);
+void mount__call(struct mount *m, struct kv_call *call);
+void mount__call_cancel(struct mount *m, struct kv_call *call);
 uint64_t mount__deadline(const struct mount *m);        /* of a call that begins now; 0: none */
 void mount__park(struct request *r, struct list *where);
 void mount__end(struct request *r);                     /* after the reply */

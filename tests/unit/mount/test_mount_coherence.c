@@ -197,22 +197,25 @@ static void test_chmod_after_a_reply_that_was_ignored(void **state)
 
 static void test_unchanged_pages_stay(void **state)
 {
-    char *big = calloc(1, 300000), *got = malloc(300000);
-    put_file(0, "cached", big, 300000);
-    expect_file(0, "cached", big, 300000);
+    put_file(0, "cached", "aaaa", 4);
+    int fd = open(on(0, "cached"), O_RDONLY);
+    char *map = mmap(NULL, 4, PROT_READ, MAP_SHARED, fd, 0);
+    struct stat st;
+    assert_ptr_not_equal(map, MAP_FAILED);
+    ok(fstat(fd, &st));
+    assert_memory_equal(map, "aaaa", 4);
     uint64_t before = standin_count(s, 0, KV_READ);
     for (int i = 0; i < 10; i++) {
-        struct stat st;
-        expect_file(0, "cached", big, 300000);
-        ok(stat(on(1, "cached"), &st));
         ok(chmod(on(1, "cached"), 0600));
+        ok(close(open(on(0, "cached"), O_RDONLY)));
+        assert_memory_equal(map, "aaaa", 4);
     }
     assert_int_equal(standin_count(s, 0, KV_READ), before);
-    put_file(1, "cached", big, 300000);
-    expect_file(0, "cached", big, 300000);
-    assert_true(standin_count(s, 0, KV_READ) > before);
-    free(big);
-    free(got);
+    put_file(1, "cached", "bbbb", 4);
+    ok(fstat(fd, &st));
+    assert_memory_equal(map, "bbbb", 4);
+    munmap(map, 4);
+    close(fd);
 }
 
 /* ---- mappings: what the last open or read saw ---- */
