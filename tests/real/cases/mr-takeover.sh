@@ -57,7 +57,7 @@ for k in 13 14 15 16 17 18 19 20 21 22 23; do
     q mr run --resume "$m2/k$k" --workers 1 --workdir "$WORK/w2" > "$WORK/r$k.log" 2>&1 || { cat "$WORK/r$k.log"; die "resume after step $k"; }
     [ "$(cat "$M/k$k/part-00000" | wc -l)" = 2 ] && [ ! -e "$M/k$k/old" ] || die "the output after step $k"
     listing "$M/k$k" > "$WORK/before"; stat -c %i "$M"/k$k/* >> "$WORK/before"
-    for p in $(pgrep -f "^$QFS mr run --app wc --input $M/in/1 --output $M/k$k " || true); do kill -CONT "$p"; done
+    for p in $(pgrep -f "/quorumfs-failpoints mr run --app wc --input $M/in/1 --output $M/k$k " || true); do kill -CONT "$p"; done
     eval wait \$j$k || true
     listing "$M/k$k" > "$WORK/after"; stat -c %i "$M"/k$k/* >> "$WORK/after"
     cmp "$WORK/before" "$WORK/after" || die "step $k: the frozen one changed something"
