@@ -23,6 +23,7 @@ int cmd_down(int argc, char **argv);
 int cmd_status(int argc, char **argv);
 int cmd_node(int argc, char **argv);
 int cmd_mount(int argc, char **argv);
+int cmd_mount_helper(int argc, char **argv);
 int cmd_kv(int argc, char **argv);
 int cmd_mr(int argc, char **argv);
 int cmd_member(int argc, char **argv);

@@ -50,7 +50,8 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     const char *base = strrchr(argv[0], '/');
     base = base ? base + 1 : argv[0];
-    if (strcmp(base, "mount.quorumfs") == 0) return cmd_mount(argc, argv);
+    if (strcmp(base, "mount.quorumfs") == 0 || strcmp(base, "mount.fuse.quorumfs") == 0)
+        return cmd_mount_helper(argc, argv);
     if (argc < 2) {
         print_help(stderr);
         return EXIT_USAGE;
@@ -65,6 +66,8 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         if (!strcmp(argv[1], commands[i].name)) return commands[i].run(argc - 1, argv + 1);
+    /* Without an installed helper, mount.fuse3 runs "quorumfs CLUSTER MOUNTPOINT -o OPTIONS". */
+    if (argc == 5 && strpbrk(argv[1], ":/") && !strcmp(argv[3], "-o")) return cmd_mount_helper(argc, argv);
     fprintf(stderr, "quorumfs: there is no command '%s'\n\n", argv[1]);
     print_help(stderr);
     return EXIT_USAGE;

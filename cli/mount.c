@@ -1,245 +1,128 @@
-/* mount.c - `quorumfs mount` and mount.quorumfs: one mount process. It goes into the background once the mount serves.
- */
-#include "cli/cli.h"
-#include "cli/mount_options.h"
-
+/* mount.c - the command lines of `quorumfs mount` and of the mount(8) helper. */
 #include <getopt.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/mount_process.h"
+#include "cli/mount_record.h"
+
 static const char help[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER MOUNTPOINT\n"
+    "       mount -t quorumfs [-o OPTIONS] CLUSTER MOUNTPOINT\n"
     "\n"
-    "Mounts a cluster. CLUSTER is HOST:PORT,HOST:PORT,... or a directory made by `quorumfs up`. Returns when the mount "
-    "serves;\n"
-    "unmount with `umount MOUNTPOINT` (or fusermount3 -u); where the cluster does not answer, `umount -f -l` (or "
-    "fusermount3 -u -z).\n"
-    "Also works as `mount -t quorumfs CLUSTER MOUNTPOINT`.\n"
+    "Mounts a cluster and returns when the mount is ready. CLUSTER is a list HOST:PORT,HOST:PORT,...\n"
+    "or a directory made by `quorumfs up`. Unmount with umount(8), or as an ordinary user with fusermount3(1).\n"
+    "\n"
     "  -o OPTIONS       comma-separated mount options, listed below\n"
-    "  -f               stay in the foreground\n"
-    "  --log FILE       where warnings go (default: nowhere in the background, stderr with -f)\n"
-    "  --pidfile FILE   locked by the mount process as long as it lives\n"
+    "  -f               stay in the foreground (as mount.quorumfs: only check the arguments)\n"
+    "  -s               warn about unknown mount options instead of failing\n"
+    "  -v               print what is being mounted\n"
+    "  --log FILE       append log messages to FILE (default: syslog, or stderr in the foreground)\n"
+    "  --pidfile FILE   write the process id to FILE and keep it locked until the process exits\n"
     "  --trace          log every request\n"
-    "\nMount options:\n";
+    "\n"
+    "Mount options:\n";
 
-struct args {
-    const char *cluster_spec, *mountpoint, *pidfile;
-    bool foreground, trace;
-    struct mount_config config;
-};
+static const char short_options[] = "o:fnvst:h";
+static const struct option long_options[] = {
+    {"log", 1, 0, 'l'}, {"pidfile", 1, 0, 'p'}, {"trace", 0, 0, 'T'}, {"help", 0, 0, 'h'}, {0}};
 
-struct process {
-    struct io_loop *loop;
-    struct kv_client *client;
-    struct mount *mount;
-    struct io_watch *watch;
-    struct trace trace;
-    struct kv_call probe;
-    bool serving, closing;
-    int code;
-    const struct args *args;
-};
-
-static int parse_args(struct args *a, int argc, char **argv)
+static int take_option(struct mount_args *a, int option)
 {
-    static const struct option options[] = {
-        {"log", 1, 0, 'l'}, {"pidfile", 1, 0, 'p'}, {"trace", 0, 0, 't'}, {"help", 0, 0, 'h'}, {0}};
-    *a = (struct args){0};
-    mount_config_init(&a->config);
-    for (int c; (c = getopt_long(argc, argv, "o:fnvs", options, NULL)) != -1;) {
-        int err = 0;
-        switch (c) {
-        case 'o':
-            err = mount_config_parse(&a->config, optarg, false);
-            break;
-        case 'f':
-            a->foreground = true;
-            break;
-        case 'n':
-        case 'v':
-        case 's':
-            break; /* mount(8) may pass them on */
-        case 'l':
-            a->config.log = optarg;
-            break;
-        case 'p':
-            a->pidfile = optarg;
-            break;
-        case 't':
-            a->trace = true;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            mount_config_help(stdout);
-            exit(EXIT_OK);
-        default:
-            return usage_option("mount");
-        }
-        if (err) return err;
+    switch (option) {
+    case 'o':
+        return mount_config_parse(&a->config, optarg, a->sloppy);
+    case 'f':
+        *(a->helper ? &a->dry_run : &a->foreground) = true;
+        return 0;
+    case 'n': /* Do not write /etc/mtab, which is never written anyway. */
+    case 's':
+        return 0;
+    case 't':
+        if (strcmp(optarg, "quorumfs") == 0 || strcmp(optarg, MOUNT_TYPE) == 0) return 0;
+        return usage_error("mount", "the filesystem type must be quorumfs or " MOUNT_TYPE ", not '%s'", optarg);
+    case 'v':
+        a->verbose = true;
+        return 0;
+    case 'l':
+        a->config.log = optarg;
+        return 0;
+    case 'p':
+        a->pidfile = optarg;
+        return 0;
+    case 'T':
+        a->config.mount.debug = true;
+        return 0;
+    case 'h':
+        fputs(help, stdout);
+        mount_config_help(stdout);
+        exit(EXIT_OK);
+    default:
+        return usage_option("mount");
     }
-    if (argc - optind != 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are needed");
+}
+
+static int parse_args(struct mount_args *a, int argc, char **argv)
+{
+    /* The first pass looks for -s, which also applies to the option lists before it. */
+    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
+        if (c == '?') return usage_option("mount");
+        a->sloppy |= c == 's';
+    }
+    optind = 0;
+    mount_config_init(&a->config, a->helper);
+    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
+        int code = take_option(a, c);
+        if (code) return code;
+    }
+    if (argc - optind < 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are required");
+    if (argc - optind > 2) return usage_error("mount", "unexpected argument '%s'", argv[optind + 2]);
+    if (a->foreground && a->config.retry_in_background) return usage_error("mount", "-f and -o bg cannot be combined");
+    if (a->config.remount && (a->foreground || a->pidfile || a->config.mount.debug))
+        return usage_error("mount", "-f, --pidfile and --trace do not apply to -o remount");
     a->cluster_spec = argv[optind];
-    a->mountpoint = argv[optind + 1];
-    return 0;
+    a->config.mount.mountpoint = argv[optind + 1];
+    return mount_config_finish(&a->config);
 }
 
-/* ---- the running process ---- */
-
-static void client_closed(void *arg)
+static int remount(const struct mount_args *a)
 {
-    struct process *p = arg;
-    io_loop_stop(p->loop);
+    const char *point = a->config.mount.mountpoint;
+    dev_t device = mount_device(point);
+    if (!device) return fail(EXIT_FAILED, "cannot remount %s: no quorumfs is mounted there", point);
+    char *running = mount_record_read(MOUNT_RECORDS_SYSTEM, device);
+    int code = mount_config_check_remount(&a->config, running);
+    free(running);
+    if (code || a->dry_run) return code;
+    int err = mount_change_flags(&a->config.mount);
+    if (err == -EBUSY) return fail(EXIT_FAILED, "cannot remount %s: close the files that are open for writing", point);
+    if (err == -EPERM) return fail(EXIT_FAILED, "cannot remount %s: only root can remount", point);
+    return err ? fail(EXIT_FAILED, "cannot remount %s: %s", point, err_text(err)) : EXIT_OK;
 }
 
-static void finish(struct process *p)
+static int run(bool helper, int argc, char **argv)
 {
-    if (p->closing) return;
-    p->closing = true;
-    if (p->watch) io_watch_stop(p->watch);
-    p->watch = NULL;
-    struct clock *clock = io_clock(p->loop);
-    kv_client_close(p->client, clock_now(clock) + 2 * NS_PER_S, client_closed, p);
-}
-
-static void fuse_readable(void *arg)
-{
-    struct process *p = arg;
-    if (!mount_ready(p->mount)) finish(p);
-}
-
-static void on_signal(void *arg, int signum)
-{
-    struct process *p = arg;
-    if (!p->serving)
-        io_loop_stop(p->loop);
-    else
-        mount_unmount(p->mount);
-}
-
-/* The cluster has answered: from here on the mount serves. */
-static void cluster_answered(struct kv_call *call, const struct kv_reply *reply)
-{
-    struct process *p = call->arg;
-    if (reply->status < 0) {
-        char text[9000];
-        const char *refusal = kv_client_refusal(p->client);
-        snprintf(text, sizeof text,
-                 "quorumfs: no answer from the cluster %s within %llu s (%s): are its nodes running? (quorumfs status "
-                 "-C %s)%s%s\n",
-                 p->args->cluster_spec, (unsigned long long)(p->args->config.wait_ms / 1000), err_text(reply->status),
-                 p->args->cluster_spec, refusal[0] ? "\nquorumfs: the last that answered refused: " : "", refusal);
-        daemon_ready(EXIT_UNREACHABLE, text);
-        p->code = EXIT_UNREACHABLE;
-        io_loop_stop(p->loop);
-        return;
-    }
-    if (!daemon_awaited()) { /* a mount that nobody expects any more would hide what is in the directory by now */
-        p->code = EXIT_FAILED;
-        io_loop_stop(p->loop);
-        return;
-    }
-    struct buf why = {0};
-    struct mount_options o = p->args->config.mount;
-    o.mountpoint = p->args->mountpoint;
-    o.debug = p->args->trace;
-    o.fsname = p->args->cluster_spec;
-    o.trace = &p->trace;
-    int err = mount_new(io_clock(p->loop), &o, &p->mount, &why);
-    if (err) {
-        char text[1024];
-        snprintf(text, sizeof text, "quorumfs: cannot mount at %s: %.*s\n", p->args->mountpoint, (int)why.n, why.p);
-        daemon_ready(EXIT_FAILED, text);
-        p->code = EXIT_FAILED;
-        buf_free(&why);
-        io_loop_stop(p->loop);
-        return;
-    }
-    mount_start(p->mount, p->client);
-    p->watch = io_watch_readable(p->loop, mount_fd(p->mount), fuse_readable, p);
-    p->serving = true;
-    daemon_ready(EXIT_OK, NULL);
-}
-
-static void lost(void *arg)
-{
-    struct process *p = arg;
-    if (p->mount) mount_session_lost(p->mount);
-}
-
-static void owed(void *arg)
-{
-    struct process *p = arg;
-    if (p->mount) mount_owed(p->mount);
-}
-
-static int serve(const struct args *a, const struct cluster *cluster)
-{
-    struct process p = {.args = a, .loop = io_loop_new()};
-    char name[512], host[128] = "?";
-    const char *addrs[RAFT_PEERS_MAX];
-    io_trace_fd(&p.trace, STDERR_FILENO, a->trace ? TRACE_DEBUG : TRACE_INFO);
-    gethostname(host, sizeof host - 1);
-    snprintf(name, sizeof name, "%s:%s", host, a->mountpoint);
-    for (unsigned i = 0; i < cluster->n; i++) addrs[i] = cluster->members[i].addr;
-    struct kv_client_config config = {.addrs = addrs,
-                                      .naddrs = cluster->n,
-                                      .name = name,
-                                      .mount = true,
-                                      .seed = io_random(),
-                                      .trace = &p.trace,
-                                      .session_lost = lost,
-                                      .owed = owed,
-                                      .arg = &p};
-    p.client = kv_client_new(io_net(p.loop), io_clock(p.loop), &config);
-    p.probe = (struct kv_call){.op = {.code = KV_GETATTR, .ino = FS_ROOT_INO}, .done = cluster_answered, .arg = &p};
-    p.probe.deadline = clock_now(io_clock(p.loop)) + a->config.wait_ms * NS_PER_MS;
-    kv_call(p.client, &p.probe);
-    io_on_signal(p.loop, SIGTERM, on_signal, &p);
-    io_on_signal(p.loop, SIGINT, on_signal, &p);
-    io_loop_run(p.loop);
-    if (p.watch) io_watch_stop(p.watch);
-    if (p.mount) mount_free(p.mount);
-    kv_client_free(p.client);
-    io_loop_free(p.loop);
-    return p.code;
-}
-
-int cmd_mount(int argc, char **argv)
-{
-    struct args a;
-    struct cluster cluster;
+    struct mount_args a = {.helper = helper};
+    struct mount_options *o = &a.config.mount;
+    struct cluster cluster = {0};
     int code = parse_args(&a, argc, argv);
+    if (!code && !a.config.remount) code = cluster_parse("mount", a.cluster_spec, &cluster);
     if (code) return code;
-    code = cluster_parse("mount", a.cluster_spec, &cluster);
-    if (code) return code;
-    char *point = mount_point(a.mountpoint);
-    if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", a.mountpoint, err_text(-errno));
-    if (point) a.mountpoint = point;
-    int lock = -1;
-    if (!a.foreground) {
-        int err = daemonize(a.config.log);
-        if (err) return fail(EXIT_FAILED, "cannot go into the background: %s", err_text(err));
-    }
-    if (a.pidfile) {
-        pid_t holder = 0;
-        lock = pidfile_lock(a.pidfile, &holder);
-        if (lock < 0) {
-            char text[4400];
-            if (lock == QE_BUSY)
-                snprintf(text, sizeof text, "quorumfs: a mount process with pid file %s runs already (pid %d)\n",
-                         a.pidfile, (int)holder);
-            else
-                snprintf(text, sizeof text, "quorumfs: pid file %s: %s\n", a.pidfile, err_text(lock));
-            daemon_ready(EXIT_FAILED, text);
-            free(point);
-            return EXIT_FAILED;
-        }
-    }
-    /* Relative paths are done with. What is mounted where we were called must not stay busy. */
-    if (!a.foreground && point && chdir("/")) fail(EXIT_FAILED, "cannot leave the directory: %s", err_text(-errno));
-    code = serve(&a, &cluster);
+    char *point = mount_point(o->mountpoint);
+    if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", o->mountpoint, err_text(-errno));
+    if (point) o->mountpoint = point;
+    o->fsname = cluster.dir[0] && a.cluster_spec[0] != '/' ? cluster.dir : a.cluster_spec;
+    if (a.verbose)
+        dprintf(STDOUT_FILENO, "quorumfs: %s %s at %s\n", a.dry_run ? "would mount" : "mounting", o->fsname,
+                o->mountpoint);
+    if (a.config.remount)
+        code = remount(&a);
+    else if (!a.dry_run)
+        code = mount_process_run(&a, &cluster);
     free(point);
-    if (lock >= 0) close(lock);
     return code;
 }
+
+int cmd_mount(int argc, char **argv) { return run(false, argc, argv); }
+
+int cmd_mount_helper(int argc, char **argv) { return run(true, argc, argv) ? EXIT_MOUNT_FAILURE : EXIT_OK; }

@@ -2,12 +2,15 @@
 #include "cli/mount_options.h"
 
 #include <fnmatch.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
 #define DEFAULT_WAIT_MS    60000
+#define BACKGROUND_WAIT_MS 2000
 
 /* How an option is stored. The comments give the type of the field. */
 enum option_kind {
@@ -22,7 +25,7 @@ struct option_row {
     const char *name; /* "NAME" or "NAME=PLACEHOLDER" */
     enum option_kind kind;
     size_t offset;
-    const char *help; /* NULL for an alias, or for the opposite of a documented option */
+    const char *help; /* NULL if --help does not list the option */
 };
 
 #define FIELD(member) offsetof(struct mount_config, member)
@@ -32,6 +35,18 @@ static const struct option_row options[] = {
     {"rw", OPTION_OFF, FIELD(mount.readonly), "mount read-write (default)"},
     {"noexec", OPTION_ON, FIELD(mount.noexec), "do not allow programs to be executed"},
     {"exec", OPTION_OFF, FIELD(mount.noexec), NULL},
+    {"suid", OPTION_ON, FIELD(mount.suid), "honour set-user-id and set-group-id bits (root only)"},
+    {"nosuid", OPTION_OFF, FIELD(mount.suid), "ignore those bits (default, except through mount(8))"},
+    {"dev", OPTION_ON, FIELD(mount.dev), "allow device files to be opened (root only)"},
+    {"nodev", OPTION_OFF, FIELD(mount.dev), "refuse to open device files (default, except through mount(8))"},
+    {"nosymfollow", OPTION_ON, FIELD(mount.nosymfollow), "do not follow symbolic links (root only)"},
+    {"symfollow", OPTION_OFF, FIELD(mount.nosymfollow), NULL},
+    {"sync", OPTION_ON, FIELD(mount.sync), NULL},
+    {"async", OPTION_OFF, FIELD(mount.sync), NULL},
+    {"dirsync", OPTION_ON, FIELD(mount.dirsync), NULL},
+    {"noatime", OPTION_ON, FIELD(mount.noatime), NULL},
+    {"atime", OPTION_OFF, FIELD(mount.noatime), NULL},
+    {"remount", OPTION_ON, FIELD(remount), "change the flags above on an existing mount (root only)"},
     {"allow_other", OPTION_ON, FIELD(mount.allow_other), "let other users access the mount (default for root)"},
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
@@ -39,22 +54,34 @@ static const struct option_row options[] = {
     {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
     {"wait=TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for the cluster when mounting (default 60s)"},
+    {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
+    {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
     {"log=FILE", OPTION_PATH, FIELD(log), "append log messages to FILE"},
 };
 
 #define OPTION_COUNT (sizeof options / sizeof *options)
+_Static_assert(OPTION_COUNT <= 64, "mount_config.given has one bit for each row");
 
-/* Options that mount(8) passes on although they need no action from the helper. */
+/* Options that need no action, as extended shell patterns. */
 static bool needs_no_action(const char *option)
 {
-    static const char *const patterns[] = {"defaults", "auto",       "noauto", "nofail", "_netdev",  "user",
-                                           "user=*",   "users",      "nouser", "owner",  "group",    "comment=*",
-                                           "[xX]-*",   "silent",     "loud",   "*atime", "lazytime", "nolazytime",
-                                           "iversion", "noiversion", "mand",   "nomand", "suid",     "nosuid",
-                                           "dev",      "nodev",      "sync",   "async",  "dirsync"};
+    static const char *const patterns[] = {
+        /* These are addressed to mount(8) or systemd. */
+        "@(defaults|auto|noauto|nofail|_netdev|user|user=*|users|nouser|owner|group|comment=*|[xX]-*|silent|loud)",
+        /* These generic flags have no meaning for FUSE. */
+        "?(no)@(relatime|strictatime|diratime|lazytime|iversion|mand)",
+        /* This is always on. */
+        "default_permissions",
+    };
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-        if (fnmatch(patterns[i], option, 0) == 0) return true;
+        if (fnmatch(patterns[i], option, FNM_EXTMATCH) == 0) return true;
     return false;
+}
+
+/* For a remount, mount(8) passes back what the kernel lists for the mount. */
+static bool is_listed_by_kernel(const char *option)
+{
+    return fnmatch("@(user_id|group_id|max_read)=*", option, FNM_EXTMATCH) == 0;
 }
 
 static const struct option_row *find_row(const char *option)
@@ -90,17 +117,24 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
 {
     const struct option_row *row = find_row(option);
     if (!row && needs_no_action(option)) return 0;
+    if (!row && is_listed_by_kernel(option)) {
+        config->remount_only = option;
+        return 0;
+    }
     if (!row && sloppy) return fail(0, "ignoring the unknown mount option '%s'", option);
     if (!row) return usage_error("mount", "-o %s: there is no such option", option);
+    config->given |= UINT64_C(1) << (row - options);
     const char *equals = strchr(option, '=');
     const char *expected = store(config, row, equals ? equals + 1 : NULL);
     return expected ? usage_error("mount", "-o %s: this option takes %s", option, expected) : 0;
 }
 
-void mount_config_init(struct mount_config *config)
+void mount_config_init(struct mount_config *config, bool helper)
 {
     *config = (struct mount_config){.timeout_ms = DEFAULT_TIMEOUT_MS, .wait_ms = DEFAULT_WAIT_MS};
     config->mount.allow_other = geteuid() == 0;
+    /* mount(8) removes suid and dev from the list. It expresses them by omitting nosuid and nodev. */
+    config->mount.suid = config->mount.dev = helper && geteuid() == 0;
 }
 
 int mount_config_parse(struct mount_config *config, char *list, bool sloppy)
@@ -110,8 +144,76 @@ int mount_config_parse(struct mount_config *config, char *list, bool sloppy)
         int code = apply(config, option, sloppy);
         if (code) return code;
     }
+    return 0;
+}
+
+static bool is_given(const struct mount_config *config, const struct option_row *row)
+{
+    return (config->given >> (row - options)) & 1;
+}
+
+int mount_config_finish(struct mount_config *config)
+{
+    struct mount_options *o = &config->mount;
+    if (config->remount_only && !config->remount)
+        return usage_error("mount", "-o %s: this value cannot be set", config->remount_only);
     if (config->timeout_ms == 0) return usage_error("mount", "-o timeout must be greater than 0");
-    config->mount.soft_timeout_ms = config->soft ? config->timeout_ms : 0;
+    /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
+    if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
+        fail(0, "warning: -o timeout has no effect without -o soft");
+    if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))
+        return usage_error("mount", "only root can use the options suid, dev and nosymfollow");
+    if (config->retry_in_background && !is_given(config, find_row("wait"))) config->wait_ms = BACKGROUND_WAIT_MS;
+    o->soft_timeout_ms = config->soft ? config->timeout_ms : 0;
+    return 0;
+}
+
+/* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
+static bool is_fixed(const struct option_row *row)
+{
+    static const size_t others[] = {
+        FIELD(mount.readonly), FIELD(mount.noexec),  FIELD(mount.suid), FIELD(mount.dev), FIELD(mount.nosymfollow),
+        FIELD(mount.sync),     FIELD(mount.noatime), FIELD(remount),    FIELD(wait_ms),   FIELD(retry_in_background)};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (row->offset == others[i]) return false;
+    return true;
+}
+
+/* Formats "\nNAME VALUE\n". The first newline lets a search match whole lines only. */
+static void describe(const struct mount_config *config, const struct option_row *row, char line[PATH_MAX])
+{
+    const void *field = (const char *)config + row->offset;
+    int length = (int)strcspn(row->name, "=");
+    if (row->kind == OPTION_PATH) {
+        const char *path = *(const char *const *)field;
+        snprintf(line, PATH_MAX, "\n%.*s %s\n", length, row->name, path ? path : "");
+    } else if (row->kind == OPTION_ON || row->kind == OPTION_OFF) {
+        snprintf(line, PATH_MAX, "\n%.*s %d\n", length, row->name, *(const bool *)field == (row->kind == OPTION_ON));
+    } else {
+        snprintf(line, PATH_MAX, "\n%.*s %" PRIu64 "\n", length, row->name, *(const uint64_t *)field);
+    }
+}
+
+void mount_config_fixed(const struct mount_config *config, struct buf *out)
+{
+    char line[PATH_MAX];
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        describe(config, &options[i], line);
+        if (is_fixed(&options[i])) buf_append(out, line + 1, strlen(line + 1));
+    }
+}
+
+int mount_config_check_remount(const struct mount_config *config, const char *running)
+{
+    char line[PATH_MAX];
+    for (const struct option_row *row = options; row < options + OPTION_COUNT; row++) {
+        if (!is_given(config, row) || !is_fixed(row)) continue;
+        describe(config, row, line);
+        if (!running)
+            fail(0, "warning: a remount leaves -o %s unchanged", row->name);
+        else if (!strstr(running, line))
+            return fail(EXIT_FAILED, "a remount cannot change -o %s; unmount and mount again", row->name);
+    }
     return 0;
 }
 

@@ -17,15 +17,28 @@ struct mount_config {
     bool soft;
     bool retry_in_background;
     bool remount;
+    const char *remount_only; /* a given option that is valid only with remount */
+    uint64_t given;           /* bit N is set if the option in row N of the table was given */
 };
 
-/* Sets the defaults for the calling user. */
-void mount_config_init(struct mount_config *config);
+/* Sets the defaults for the calling user. `helper` is true if mount(8) supplies the options. */
+void mount_config_init(struct mount_config *config, bool helper);
 
 /* Applies a comma-separated list; of two contradictory options the later one wins. The list is split in place, and
  * `config` keeps pointers into it. With `sloppy`, an unknown option is only a warning. Returns 0, or prints the error
  * and returns EXIT_USAGE. */
 int mount_config_parse(struct mount_config *config, char *list, bool sloppy);
+
+/* Checks the combination of options after the last list was applied. Returns 0, or prints the error and returns
+ * EXIT_USAGE. */
+int mount_config_finish(struct mount_config *config);
+
+/* Appends a line "NAME VALUE" for each option that a remount cannot change. */
+void mount_config_fixed(const struct mount_config *config, struct buf *out);
+
+/* Refuses a remount that asks for another value of such an option. `running` is the record of the mount
+ * (mount_record.h), or NULL if it has none. Returns 0, or prints the error and returns EXIT_FAILED. */
+int mount_config_check_remount(const struct mount_config *config, const char *running);
 
 /* Prints one line for each documented option. */
 void mount_config_help(FILE *to);

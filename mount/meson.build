@@ -1,4 +1,5 @@
 mount_sources = files(
+  'attach.c',
   'dir.c',
   'handle.c',
   'init.c',

@@ -7,13 +7,17 @@
 #ifndef QFS_MOUNT_H
 #define QFS_MOUNT_H
 
+#include <sys/types.h>
+
 #include "kv/kv.h"
+
+#define MOUNT_TYPE "fuse.quorumfs"
 
 struct mount_options {
     const char *mountpoint;
     bool allow_other;                  /* the default as root */
-    bool readonly, noexec;
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
+    bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync, noatime;
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */
     const char *fsname;                /* what /proc/mounts shows as source, with type fuse.quorumfs */
@@ -29,6 +33,10 @@ char *mount_point(const char *path);
 int mount_ask(const char *point, unsigned ms);
 /* Is anything mounted exactly there, by the kernel's table? The path itself is not asked. */
 bool mount_is_at(const char *point);
+/* The device of the quorumfs mounted exactly there, or 0. It does not wait for the mount process. */
+dev_t mount_device(const char *point);
+/* Replaces the kernel flags of the mount at options->mountpoint. Returns 0 or a negative errno. */
+int mount_change_flags(const struct mount_options *options);
 
 /* Mounts (a dead mount of ours at the same place is unmounted first). The client is the caller's and must have been
  * made with config.mount. 0, or a negative errno with a text in `why` that says what to do. */

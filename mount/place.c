@@ -23,7 +23,6 @@
 #define DEVICE "/dev/fuse"
 #define HELPER "fusermount3"
 #define CONFIG "/etc/fuse.conf"
-#define OUR_TYPE "fuse.quorumfs"
 #define STACK_MAX 16
 #define ASK_MS 5000u    /* the kernel itself answers for a dead one */
 
@@ -80,6 +79,13 @@ dev_t mount__place_device(const char *point)
     return makedev(st.stx_dev_major, st.stx_dev_minor);
 }
 
+dev_t mount_device(const char *point)
+{
+    char type[64];
+    type_at(point, type, sizeof type);
+    return strcmp(type, MOUNT_TYPE) == 0 ? mount__place_device(point) : 0;
+}
+
 /* abort: end the connection first, whoever uses it. If this mount is gone from there, another one may be in its place. */
 void mount__place_unmount(const char *point, dev_t device, bool abort)
 {
@@ -115,20 +121,20 @@ static int repair(const char *point, char *type, size_t n, struct buf *why)
         type_at(point, type, n);
         int err = type[0] ? mount_ask(point, ASK_MS) : 0;
         if (err == -ETIMEDOUT) {
-            mount__say(why, "what is mounted there does not answer; if it is not needed: %s %s",
+            mount__say(why, "the filesystem mounted there does not answer; to remove it, run: %s %s",
                        geteuid() ? "fusermount3 -u -z" : "umount -f -l", point);
             return -EBUSY;
         }
         if (!is_dead(-err)) return 0;
-        if (strcmp(type, OUR_TYPE) != 0) {
-            mount__say(why, "a dead mount of type '%s' is there, which is not ours to remove: umount -l %s", type,
+        if (strcmp(type, MOUNT_TYPE) != 0) {
+            mount__say(why, "a dead mount of type '%s' is in the way; to remove it, run: umount -l %s", type,
                        point);
             return -EBUSY;
         }
         if (umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 || run_helper(point)) continue;
         break;
     }
-    mount__say(why, "a dead mount is there and could not be removed; as its owner or root: fusermount3 -u -z %s",
+    mount__say(why, "a dead mount could not be removed; as its owner or root, run: fusermount3 -u -z %s",
                point);
     return -EBUSY;
 }
@@ -141,15 +147,15 @@ static int check_point(const char *point, struct buf *why)
     if (err) return err;
     if (stat(point, &st) != 0) {
         err = -errno;
-        mount__say(why, "%s", err == -ENOENT ? "there is no such directory; make it first (mkdir)" : err_text(err));
+        mount__say(why, "%s", err == -ENOENT ? "the directory does not exist; create it with mkdir" : err_text(err));
         return err;
     }
     if (!S_ISDIR(st.st_mode)) {
         mount__say(why, "it is not a directory");
         return -ENOTDIR;
     }
-    if (strcmp(type, OUR_TYPE) == 0) {
-        mount__say(why, "a quorumfs is mounted there already; unmount it first: %s %s",
+    if (strcmp(type, MOUNT_TYPE) == 0) {
+        mount__say(why, "a quorumfs is already mounted there; unmount it first: %s %s",
                    geteuid() ? "fusermount3 -u" : "umount", point);
         return -EBUSY;
     }
@@ -161,7 +167,7 @@ static int check_device(struct buf *why)
     if (access(DEVICE, R_OK | W_OK) == 0) return 0;
     int err = -errno;
     if (err == -ENOENT || err == -ENODEV || err == -ENXIO) {
-        mount__say(why, "%s is missing: load the kernel's FUSE (modprobe fuse), or give the container the device "
+        mount__say(why, "%s is missing: load the FUSE module (modprobe fuse), or give the container the device "
                    "(--device %s --cap-add SYS_ADMIN)", DEVICE, DEVICE);
     } else {
         mount__say(why, DEVICE ": %s; its permissions should be 0666", err_text(err));
@@ -203,12 +209,12 @@ static int check_user(const struct mount_options *o, struct buf *why)
 {
     if (geteuid() == 0) return 0;
     if (!in_path(HELPER)) {
-        mount__say(why, "%s is missing, which mounts for ordinary users: install the package fuse3, or mount as root",
+        mount__say(why, "ordinary users need %s to mount: install the package fuse3, or mount as root",
                    HELPER);
         return -ENOENT;
     }
     if (o->allow_other && !others_allowed()) {
-        mount__say(why, "allow_other needs the line user_allow_other in " CONFIG " (or leave the option away)");
+        mount__say(why, "allow_other needs the line user_allow_other in " CONFIG "; add it or omit the option");
         return -EPERM;
     }
     return 0;
@@ -233,7 +239,7 @@ int mount__place_prepare(const struct mount_options *o, char **point, struct buf
         int err = -errno;
         if (is_dead(-err)) *point = strdup(o->mountpoint);
         if (!*point) {
-            mount__say(why, "%s", err == -ENOENT ? "there is no such directory; make it first (mkdir)" : err_text(err));
+            mount__say(why, "%s", err == -ENOENT ? "the directory does not exist; create it with mkdir" : err_text(err));
             return err;
         }
     }
@@ -253,9 +259,9 @@ void mount__place_explain(const struct mount_options *o, const char *log, struct
         mount__say(why, "%.*s", (int)n, log);
     }
     if (geteuid() == 0) {
-        mount__say(why, " (in a container it needs --device " DEVICE " --cap-add SYS_ADMIN)");
-    } else {
-        mount__say(why, " (" HELPER " must be set-user-id root, and the mount point yours)");
+        mount__say(why, " (a container needs --device " DEVICE " --cap-add SYS_ADMIN)");
+    } else if (n == 0 || strstr(log, "not permitted")) {
+        mount__say(why, " (" HELPER " must be set-user-id root, and you must own the mount point)");
     }
 }
 
@@ -265,18 +271,11 @@ void mount__place_explain(const struct mount_options *o, const char *log, struct
  * does not work it is only slower. */
 void mount__place_readahead(const char *point, unsigned kib)
 {
-    char line[8192], device[32] = "", dir[PATH_MAX], path[96];
-    FILE *f = geteuid() == 0 ? fopen("/proc/self/mountinfo", "re") : NULL;
-    if (!f) return;
-    while (fgets(line, sizeof line, f)) {
-        char dev[32];
-        if (sscanf(line, "%*d %*d %31s %*s %4095s", dev, dir) == 2 && strcmp(dir, point) == 0)
-            memcpy(device, dev, sizeof device);
-    }
-    fclose(f);
-    if (!device[0]) return;
-    snprintf(path, sizeof path, "/sys/class/bdi/%s/read_ahead_kb", device);
-    f = fopen(path, "we");
+    char path[96];
+    dev_t device = geteuid() == 0 ? mount_device(point) : 0;
+    if (!device) return;
+    snprintf(path, sizeof path, "/sys/class/bdi/%u:%u/read_ahead_kb", major(device), minor(device));
+    FILE *f = fopen(path, "we");
     if (!f) return;
     fprintf(f, "%u\n", kib);
     fclose(f);

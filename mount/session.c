@@ -44,8 +44,7 @@ static int make_args(const struct mount_options *o, struct fuse_args *args)
     int bad = fuse_opt_add_opt(&opts, "default_permissions,subtype=quorumfs");
     bad |= fuse_opt_add_opt(&opts, max_read) | fuse_opt_add_opt_escaped(&opts, fsname);
     if (o->allow_other) bad |= fuse_opt_add_opt(&opts, "allow_other");
-    if (o->readonly) bad |= fuse_opt_add_opt(&opts, "ro");
-    if (o->noexec) bad |= fuse_opt_add_opt(&opts, "noexec");
+    bad |= mount__attach_options(o, &opts);
     bad |= fuse_opt_add_arg(args, "quorumfs") | fuse_opt_add_arg(args, "-o") | fuse_opt_add_arg(args, opts);
     free(opts);
     return bad ? -ENOMEM : 0;
@@ -59,9 +58,8 @@ static int open_session(struct mount *m, const struct mount_options *o, struct b
     m->se = fuse_session_new(&args, &mount__ops, sizeof mount__ops, m);
     err = -EINVAL;
     if (!m->se) goto out;
-    errno = 0;
-    if (fuse_session_mount(m->se, m->point) != 0) {
-        err = errno ? -errno : -EPERM;
+    err = mount__attach(m->se, m->point, o);
+    if (err) {
         fuse_session_destroy(m->se);
         m->se = NULL;
         goto out;

@@ -159,6 +159,11 @@ struct mount {
     bool unmounting;
 };
 
+/* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or a
+ * negative errno after writing the reason to the libfuse log. */
+int mount__attach_options(const struct mount_options *o, char **list);
+int mount__attach(struct fuse_session *se, const char *point, const struct mount_options *o);
+
 /* place.c: the mount point */
 int mount__place_prepare(const struct mount_options *o, char **point, struct buf *why);
 void mount__place_explain(const struct mount_options *o, const char *log, struct buf *why);

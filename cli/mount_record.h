@@ -1,0 +1,34 @@
+/* mount_record.h - files through which other commands find running mount processes.
+ *
+ * A mount process can outlive its mount, because it may still have changes to send. `quorumfs down` and the shutdown
+ * service use the records to wait for it, and a remount uses them to look up the options in force.
+ *
+ * A record is a locked pid file named MAJOR:MINOR.PID after the device of the mount, and closing.PID once the kernel
+ * has released the device. The lines after the pid are those of mount_config_fixed(). */
+#ifndef QFS_CLI_MOUNT_RECORD_H
+#define QFS_CLI_MOUNT_RECORD_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "base/base.h"
+
+#define MOUNT_RECORDS_SYSTEM  "/run/quorumfs-mounts" /* for the mounts of root */
+#define MOUNT_RECORDS_CLUSTER "mounts"               /* in the directory of a cluster made by `up` */
+
+struct mount_record {
+    char path[PATH_MAX]; /* "" if there is no record; the functions below then do nothing */
+    int fd;
+};
+
+/* Returns 0 or a negative errno. */
+int mount_record_create(struct mount_record *record, const char *dir, dev_t device, struct slice options);
+void mount_record_mark_closing(struct mount_record *record);
+void mount_record_remove(struct mount_record *record);
+
+/* Returns the text of the record for a device, for the caller to free, or NULL. */
+char *mount_record_read(const char *dir, dev_t device);
+/* Finds the record of a running process that is no longer mounted. Returns false if there is none. */
+bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX]);
+
+#endif
