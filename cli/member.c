@@ -194,6 +194,10 @@ static int check_candidate(struct job *j, uint64_t id, const char *addr)
                     "the node at %s belongs to another cluster (%s, this one is %s): start it with an empty data "
                     "directory",
                     addr, v, ours);
+    } else if (!status_value(buf_slice(&text), "formats", v, sizeof v) &&
+               strcmp(facts_value(&j->f.nodes[j->f.leader], "formats", ours, sizeof ours), "extended") == 0) {
+        code = fail(EXIT_FAILED, "the node at %s runs quorumfs 0.1.0, which cannot read the formats that this cluster "
+                                 "uses; upgrade it first", addr);
     }
     buf_free(&text);
     return code;

@@ -6,7 +6,7 @@
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 mkdir -p "$D" "$M"
-tar -xJf "$TOP/tests/real/old/0.1.0.tar.xz" -C "$D"
+tar -xJf "$TOP/tests/real/old/${FIXTURE:-0.1.0}.tar.xz" -C "$D"
 for i in 1 2 3; do node $i --cluster "$list"; done
 agree
 q mount --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"

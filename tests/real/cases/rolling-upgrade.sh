@@ -1,0 +1,108 @@
+#!/usr/bin/env bash
+# limit: 400
+# Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
+# shellcheck source=tests/real/lib.sh
+. "$TOP/tests/real/lib.sh"
+OLD=$("$TOP/tests/real/old/build.sh")
+NEW=$QFS
+C=$(addr 1),$(addr 2),$(addr 3)
+options=(--cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 256K --checkpoint 64K --trail 16K --eager)
+
+# writer FILE: appends consecutive numbers until it is told to stop, then records the last one.
+writer() {
+    local count=0
+    until [ -e "$WORK/stop" ]; do
+        count=$((count + 1))
+        echo "$count" >>"$1"
+    done
+    echo "$count" >"$WORK/$(basename "$1").count"
+}
+lines() { q kv -C "$C" get "$1" | wc -l; }
+has_lines() { [ "$(lines "$1")" -ge "$2" ]; }
+both_progress() { for file in old new; do until_ok 60 has_lines $file $(($(lines $file) + 100)); done; }
+is() { [ "$(field "$1" "$2")" = "$3" ]; }
+stop() {
+    local pid
+    pid=$(pid_of "$1")
+    kill "$pid"
+    wait "$pid"
+}
+restart() {
+    stop "$1"
+    QFS=$2 node "$1" "${options[@]}"
+    both_progress
+}
+lead() {
+    until_ok 30 q transfer -C "$C" "$1"
+    both_progress
+}
+
+for i in 1 2 3; do QFS=$OLD node $i "${options[@]}" --new; done
+mkdir -p "$M" "$WORK/m2"
+"$OLD" mount --pidfile "$WORK/m.pid" --log "$D/log/old-mount" "$C" "$M"
+q mount --pidfile "$WORK/m2.pid" --log "$D/log/new-mount" "$C" "$WORK/m2"
+touch "$M/old" "$M/new"
+writer "$M/old" &
+old_writer=$!
+writer "$WORK/m2/new" &
+new_writer=$!
+both_progress
+
+say "an upgraded node follows, leads, and can still be downgraded"
+restart 1 "$NEW"
+lead 1
+restart 1 "$OLD"
+restart 1 "$NEW"
+restart 2 "$NEW"
+lead 2
+
+say "an absent member holds the switch back, and 0.1.0 installs a snapshot from an upgraded leader"
+stop 3
+rm -r "$D/n3"
+trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
+until_ok 60 trimmed
+both_progress
+is 2 formats 0.1.0 || die "the formats changed while a member was absent"
+QFS=$OLD node 3 "${options[@]}"
+until_ok 60 is 3 standing voter
+[ "$(field 3 snapshots_installed)" -ge 1 ] || die "node 3 needed no snapshot"
+lead 3
+kill -STOP $old_writer $new_writer
+agree
+kill -CONT $old_writer $new_writer
+
+say "the last upgrade switches the formats"
+restart 3 "$NEW"
+for i in 1 2 3; do until_ok 30 is $i formats extended; done
+both_progress
+touch "$WORK/stop"
+wait $old_writer || die "a write through the 0.1.0 mount failed"
+wait $new_writer || die "a write through the current mount failed"
+for file in old new; do
+    for mount in "$M" "$WORK/m2"; do seq "$(cat "$WORK/$file.count")" | cmp - "$mount/$file"; done
+done
+agree
+
+say "0.1.0 refuses the upgraded data directory and leaves it unchanged"
+stop 3
+checksums() { find "$D/n3" -type f ! -name lock -exec cksum {} + | sort; }
+before=$(checksums)
+must_fail timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)" 2>"$WORK/err"
+grep -q "meta: a format version this program does not know" "$WORK/err" || die "$(cat "$WORK/err")"
+[ "$before" = "$(checksums)" ] || die "0.1.0 changed the data directory"
+
+say "0.1.0 can neither replace a member nor be added"
+mv "$D/n3" "$D/saved"
+QFS=$OLD node 3 "${options[@]}"
+until_ok 20 grep -q "member 3 .* runs quorumfs 0.1.0" "$D/log/n1"
+until_ok 20 grep -q "a format version this program does not know" "$D/log/n3"
+is 3 last 0 || die "the 0.1.0 node received entries"
+stop 3
+rm -r "$D/n3"
+mv "$D/saved" "$D/n3"
+node 3 "${options[@]}"
+QFS=$OLD node 4 --join "$C"
+must_fail q member add "4=$(addr 4)" -C "$C" --timeout 5s 2>"$WORK/err"
+grep -q "runs quorumfs 0.1.0" "$WORK/err" || die "$(cat "$WORK/err")"
+agree
+umount "$M" "$WORK/m2"
