@@ -90,10 +90,11 @@ static int check_extents(struct checker *c, const struct inode *n)
     uint64_t blocks = 0;
     int got = fs__extent_first(&i, c->fs->map, n->contents, 0, &e);
     for (; got > 0; got = fs__extent_next(&i, &e)) {
-        if (fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data behind its end", INO(n->a.ino));
+        if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data behind its end", INO(n->a.ino));
         blocks += fs__blocks(e.len);
         c->extents++;
-        if (e.inlined) continue;
+        if (e.reserved) c->found.reserved += e.len;
+        if (!fs__extent_in_log(&e)) continue;
         struct border b[2] = {{e.loc.index, e.loc.off, 1}, {e.loc.index, (uint64_t)e.loc.off + e.len, -1}};
         buf_append(&c->borders, b, sizeof(b));
     }
@@ -280,6 +281,8 @@ static int check_counters(struct checker *c)
         return wrong(c, "the counters say %llu files, %llu directories, %llu blocks; there are %llu, %llu, %llu",
                      INO(is->files), INO(is->dirs), INO(is->blocks), INO(must->files), INO(must->dirs),
                      INO(must->blocks));
+    if (is->reserved != must->reserved)
+        return wrong(c, "the counters say %llu bytes are reserved; there are %llu", INO(is->reserved), INO(must->reserved));
     if (is->next_ino < must->next_ino) return wrong(c, "the next inode number is in use");
     return 0;
 }

@@ -6,6 +6,7 @@
  * extent points there. */
 #include "fs/data.h"
 
+#include "fs/protect.h"
 #include "fs/session.h"
 
 #define FEW_BYTES 32u       /* take no more room in the map than their place in the log would */
@@ -58,7 +59,7 @@ static int plan_inline(struct data *d, const struct fs *fs, uint64_t off, struct
     if (err) return err;
     uint64_t end = 0;
     if (d->plan.old.n) end = fs__extent_end(&d->plan.old.v[d->plan.old.n - 1]);
-    if (end > FS_INLINE_MAX) return -EUCLEAN;           /* longer than the file */
+    if (end > FS_INLINE_MAX && !d->plan.old.v[d->plan.old.n - 1].reserved) return -EUCLEAN;           /* longer than the file */
     if (keeps_log(&d->plan, off, off + data.n)) {
         fs__plan_free(&d->plan);
         return 0;
@@ -110,6 +111,7 @@ int fs__data_plan_copy(struct data *d, const struct fs *fs, uint64_t contents, u
     struct extent e;
     int got = fs__extent_first(&i, fs->map, contents, off, &e);
     for (; got > 0 && e.off < off + len; got = fs__extent_next(&i, &e)) {
+        if (e.reserved && !d->leaves) continue;
         struct extent part = fs__extent_part(&e, off, off + len);
         part.off = part.off - off + to_off;
         int err = fs__plan_add(&d->plan, fs->map, &part, true);
@@ -138,7 +140,8 @@ static bool most_inside(const struct omap *map, uint64_t contents, uint64_t lo, 
 int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64_t hi)
 {
     uint64_t contents = d->inode.contents;
-    bool any = lo < d->inode.a.size, much = fs->freed > PIECES_MAX || d->inode.a.blocks > PIECES_MAX;
+    bool any = lo < d->inode.a.size || (lo < hi && d->counters.reserved && d->inode.a.blocks);
+    bool much = fs->freed > PIECES_MAX || d->inode.a.blocks > PIECES_MAX;
     d->leaves = any && much && most_inside(fs->map, contents, lo, hi) && fs__must_wait(fs, &d->inode);
     if (any && !d->leaves) return fs__plan_init(&d->plan, fs->map, contents, lo, hi);
     d->plan = fs__plan_blank(contents, 0, FS_SIZE_MAX);
@@ -159,6 +162,7 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
 {
     if (data.n == 0 || data.n > FS_INLINE_MAX || !fs__extent_swap(fs->map, n, data)) return false;
     n->a.size = data.n;
+    fs__strip_on_write(fs, ctx, n);
     fs__touch_data(n, ctx->now);
     fs__inode_put(fs->map, n);
     return true;
@@ -170,11 +174,13 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     d->plan.contents = d->inode.contents;
     fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
     d->inode.a.size = size;
+    fs__strip_on_write(fs, ctx, &d->inode);
     fs__touch_data(&d->inode, ctx->now);
 }
 
 void fs__data_store(struct data *d, struct fs *fs)
 {
     fs__inode_put(fs->map, &d->inode);
-    if (d->counters.blocks != d->blocks_before) fs__counters_put(fs->map, &d->counters);
+    if (d->counters.blocks != d->blocks_before || d->plan.reserved_come || d->plan.reserved_gone || d->leaves)
+        fs__counters_put(fs->map, &d->counters);
 }

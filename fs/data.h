@@ -12,6 +12,11 @@ struct data {
     bool leaves;                     /* its contents: see fs__leave_contents */
 };
 
+static inline int fs__range_check(uint64_t off, uint64_t len)
+{
+    return off > FS_SIZE_MAX || len > FS_SIZE_MAX - off ? -EFBIG : 0;
+}
+
 /* The file and the counters, with an empty plan. As fs__regular_get. */
 int fs__data_init(struct data *d, const struct fs *fs, uint64_t ino);
 /* The same for a regular file whose inode is at hand. */
@@ -23,7 +28,8 @@ int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struc
 /* Plans that nothing is left in [lo, hi). What is too much to free at once leaves the file, and the rest is copied, if that is
  * less. */
 int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64_t hi);
-/* Adds the extents of [off, off + len) of other contents to the plan, moved to `to_off`, and checks it. */
+/* Adds the extents of [off, off + len) of other contents to the plan, moved to `to_off`, and checks it. Reserved
+ * extents are included only with d->leaves, when the file keeps its own. */
 int fs__data_plan_copy(struct data *d, const struct fs *fs, uint64_t contents, uint64_t off, uint64_t to_off, uint64_t len);
 /* Plans that data is all there is. */
 int fs__data_plan_replace(struct data *d, const struct fs *fs, struct slice data, struct fs_loc loc);

@@ -12,7 +12,7 @@
 #include "fs/payload.h"
 #include "fs/varint.h"
 
-enum { EXTENT_INLINE = 0, EXTENT_LOG = 1 };
+enum { EXTENT_INLINE = 0, EXTENT_LOG = 1, EXTENT_RESERVED = 2 };
 
 #define EXTENT_ROW_MAX (1u + (FS_INLINE_MAX > 3 * VARINT_MAX ? FS_INLINE_MAX : 3 * VARINT_MAX))
 
@@ -27,6 +27,11 @@ static int extent_decode(struct slice key, struct slice row, struct extent *e)
         e->bytes = r.p;
         e->len = (uint32_t)min_u64(reader_left(&r), UINT32_MAX);
         if (r.bad || e->len > FS_INLINE_MAX) return -EUCLEAN;
+    } else if (kind == EXTENT_RESERVED) {
+        uint64_t len = varint_get(&r);
+        if (!reader_done(&r) || len > UINT32_MAX) return -EUCLEAN;
+        e->reserved = true;
+        e->len = (uint32_t)len;
     } else {
         uint64_t len = varint_get(&r);
         e->loc.index = varint_get(&r);
@@ -41,11 +46,13 @@ static int extent_decode(struct slice key, struct slice row, struct extent *e)
 static struct slice extent_encode(const struct extent *e, const uint8_t *bytes, uint8_t row[EXTENT_ROW_MAX])
 {
     uint8_t *p = row + 1;
-    row[0] = e->inlined ? EXTENT_INLINE : EXTENT_LOG;
+    row[0] = e->inlined ? EXTENT_INLINE : e->reserved ? EXTENT_RESERVED : EXTENT_LOG;
     if (e->inlined) {
         check(e->len <= FS_INLINE_MAX);
         memcpy(p, bytes, e->len);
         p += e->len;
+    } else if (e->reserved) {
+        p = varint_put(p, e->len);
     } else {
         p = varint_put(p, e->len);
         p = varint_put(p, e->loc.index);
@@ -126,7 +133,7 @@ static bool some_of(const struct fs *fs, uint64_t contents, struct fs_extent_at 
     int got = fs__extent_first(&i, fs->map, contents, at->off, &e);
     for (; got > 0 && *max; got = fs__extent_next(&i, &e), --*max) {
         struct extent part = fs__extent_part(&e, at->off, UINT64_MAX);
-        if (!e.inlined && !emit(ctx, at->ino, part.off, part.loc, part.len)) return true;
+        if (fs__extent_in_log(&e) && !emit(ctx, at->ino, part.off, part.loc, part.len)) return true;
         at->off = fs__extent_end(&e);
     }
     return got > 0;
@@ -194,7 +201,8 @@ static struct extent planned(struct plan *p, const struct extent *e)
 static int plan_old(struct plan *p, const struct omap *map, const struct extent *found)
 {
     struct extent e = planned(p, found);
-    if (!e.inlined) {
+    if (e.reserved) p->reserved_gone += fs__extent_part(&e, p->lo, p->hi).len;
+    if (fs__extent_in_log(&e)) {
         struct extent cut = fs__extent_part(&e, p->lo, p->hi);
         if (fs__payload_check(map, cut.loc, cut.len, true) != 0) return -EUCLEAN;
     }
@@ -228,7 +236,8 @@ int fs__plan_init(struct plan *p, const struct omap *map, uint64_t contents, uin
 int fs__plan_add(struct plan *p, const struct omap *map, const struct extent *e, bool live)
 {
     check(e->off >= p->lo && fs__extent_end(e) <= p->hi && e->len > 0);
-    if (!e->inlined) {
+    if (e->reserved) p->reserved_come += e->len;
+    if (fs__extent_in_log(e)) {
         int err = fs__payload_check(map, e->loc, e->len, live);
         if (err) return err;
     }
@@ -249,7 +258,7 @@ void fs__plan_free(struct plan *p)
 
 int fs__plan_check(const struct plan *p, const struct inode *n, const struct counters *c)
 {
-    return n->a.blocks < p->blocks_gone || c->blocks < n->a.blocks ? -EUCLEAN : 0;
+    return n->a.blocks < p->blocks_gone || c->blocks < n->a.blocks || c->reserved < p->reserved_gone ? -EUCLEAN : 0;
 }
 
 /* Will a row at that place be put? `add` ascends, and so do the questions: *next is where the search goes on. */
@@ -267,12 +276,12 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
     check(n->contents == p->contents && fs__plan_check(p, n, c) == 0);
     /* New references first: payload that is on both sides never dies in between. */
     for (size_t i = 0; i < p->add.n; i++)
-        if (!p->add.v[i].inlined) fs__payload_adjust(fs, p->add.v[i].loc, p->add.v[i].len, 1);
+        if (fs__extent_in_log(&p->add.v[i])) fs__payload_adjust(fs, p->add.v[i].loc, p->add.v[i].len, 1);
     for (size_t i = 0, next = 0; i < p->old.n; i++) {
         struct key k;
         if (!put_again(p, p->old.v[i].off, &next))
             check(omap_del(fs->map, fs__key_pair(&k, ROW_EXTENT, p->contents, p->old.v[i].off)));
-        if (p->old.v[i].inlined) continue;
+        if (!fs__extent_in_log(&p->old.v[i])) continue;
         struct extent cut = fs__extent_part(&p->old.v[i], p->lo, p->hi);
         fs__payload_adjust(fs, cut.loc, cut.len, -1);
     }
@@ -280,5 +289,6 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
     for (size_t i = 0; i < p->add.n; i++) extent_put(fs->map, p->contents, &p->add.v[i], fs__plan_bytes(p, &p->add.v[i]));
     n->a.blocks = n->a.blocks - p->blocks_gone + p->blocks_come;
     c->blocks = c->blocks - p->blocks_gone + p->blocks_come;
+    c->reserved = c->reserved - p->reserved_gone + p->reserved_come;
     fs->freed += p->old.n + p->add.n;
 }

@@ -8,11 +8,13 @@ struct extent {
     uint64_t off;            /* in the file */
     uint32_t len;
     bool inlined;
+    bool reserved;           /* space from fallocate: it has no bytes and reads as zeros */
     struct fs_loc loc;       /* where the log has it; not of an inlined one */
     const uint8_t *bytes;    /* of an inlined one */
 };
 
 static inline uint64_t fs__extent_end(const struct extent *e) { return e->off + e->len; }
+static inline bool fs__extent_in_log(const struct extent *e) { return !e->inlined && !e->reserved; }
 /* The part of *e inside [lo, hi), which must overlap it. */
 struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi);
 
@@ -47,6 +49,7 @@ struct plan {
     struct extents add;          /* new ones, inside */
     struct buf bytes;            /* of all inlined ones: `bytes` is NULL in a plan, loc.off the place in here */
     uint64_t blocks_gone, blocks_come;
+    uint64_t reserved_gone, reserved_come;      /* bytes */
 };
 
 /* A plan for a range that is known to be empty. */

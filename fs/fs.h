@@ -18,22 +18,36 @@
 #define FS_SYMLINK_MAX 4095u
 #define FS_XATTR_NAME_MAX 255u
 #define FS_XATTR_VALUE_MAX (64u * 1024)
-#define FS_XATTR_MAX 256u             /* attributes of one inode: they all go with it, in one step */
+#define FS_XATTR_MAX 2048u            /* attributes of one inode: they all go with it, in one step */
+#define FS_XATTR_MAX_LEGACY 256u      /* the limit without fs.extended */
+#define FS_XATTR_ACL_ACCESS "system.posix_acl_access"
+#define FS_XATTR_ACL_DEFAULT "system.posix_acl_default"
+#define FS_XATTR_CAPABILITY "security.capability"
+#define FS_ACL_BYTES_MAX 4096u        /* 511 entries: FUSE reads an ACL into one page */
 #define FS_XATTR_LIST_MAX (64u * 1024)  /* of names that can be listed; Linux lists no more, either */
 #define FS_SIZE_MAX ((uint64_t)1 << 62)
 #define FS_INLINE_MAX 256u            /* a file of at most this many bytes has no payload in the log */
 #define FS_LINK_MAX 65000u
 #define FS_KEY_MAX 4095u              /* a key/value key, that is a path without the leading slash */
 
+/* Inode flags, as in chattr(1). An operation that a protecting flag forbids fails with EPERM. */
+enum {
+    FS_FLAG_IMMUTABLE = 1, FS_FLAG_APPEND = 2, FS_FLAG_NODUMP = 4, FS_FLAG_NOATIME = 8,
+    FS_FLAGS_PROTECTING = FS_FLAG_IMMUTABLE | FS_FLAG_APPEND,
+    FS_FLAGS_INHERITED = FS_FLAG_NODUMP | FS_FLAG_NOATIME,
+    FS_FLAGS_ALL = FS_FLAGS_PROTECTING | FS_FLAGS_INHERITED,
+};
+
 struct fs_attr {
     uint64_t ino;
     uint32_t mode;                    /* type and permissions, as in struct stat */
     uint32_t nlink, uid, gid;
     uint64_t rdev;
-    uint64_t size, blocks;            /* bytes (of a directory: entries); 512-byte units of data really held */
+    uint64_t size, blocks;            /* bytes (of a directory: entries); 512-byte units of data held or reserved */
     int64_t atime, mtime, ctime, btime;    /* ns since 1970 */
     uint64_t version;                 /* rises with every change of the contents (for a directory: of its entries) */
     bool has_xattr;
+    uint8_t flags;                    /* FS_FLAG_* */
 };
 
 /* Where a payload's first byte lies: entry `index` of the log, byte `off` of it. */
@@ -50,12 +64,22 @@ static inline int64_t fs_time_after(int64_t last, int64_t now)
     return now > last || (uint64_t)last - (uint64_t)now > FS_AHEAD_MAX ? now : last + (last < INT64_MAX);
 }
 
+/* The process that requested a change. It is all zero for key/value clients, for mounts of 0.1.0 and without fs.extended;
+ * no umask is applied then, and set-id bits are left alone. */
+struct fs_caller {
+    bool known;
+    bool keeps_setid;                 /* it has CAP_FSETID */
+    uint16_t umask;                   /* applies to a new object unless its directory has a default ACL */
+    uint32_t uid, gid;                /* gid is the group of the changed file if the process is a member of it */
+};
+
 /* What every change needs to know about its circumstances, all of it from the log. */
 struct fs_ctx {
     int64_t now;                      /* wall time of the entry, ns. ctime of an object rises by fs_time_after(); a change of
                                        * contents sets mtime to the new ctime */
     uint64_t session;                 /* who asks; 0: nobody (a tool without open files) */
     uint32_t uid, gid;                /* owner of what is created */
+    struct fs_caller caller;
 };
 
 struct fs {
@@ -103,6 +127,12 @@ struct fs_usage {
     uint64_t files, dirs, bytes;      /* inodes of each kind (files: all that are no directory); sum of blocks * 512 */
 };
 void fs_usage(const struct fs *fs, struct fs_usage *out);
+/* Returns the bytes that fallocate has reserved and that have not been written yet. They are part of fs_usage.bytes. */
+uint64_t fs_reserved(const struct fs *fs);
+/* Returns how many bytes of the range are neither written nor reserved, or an error. */
+int64_t fs_unallocated(const struct fs *fs, uint64_t ino, uint64_t off, uint64_t len);
+/* Returns EPERM if the inode flags forbid open(2) with these O_* flags. */
+int fs_may_open(const struct fs_attr *attr, int open_flags);
 
 /* ---- changing: *out (where given, may be NULL) is the object's attributes afterwards ---- */
 /* Regular files, directories, FIFOs, sockets, devices; symlinks with `target`. */
@@ -112,6 +142,9 @@ int fs_mknod(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct sl
  * open that has looked before does not get here with them, and looks again. */
 int fs_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name, uint32_t mode, bool excl,
               struct fs_attr *out, bool *created);
+/* open(O_TMPFILE): creates a file without a name, which ctx->session holds until fs_release. Unless excl is set, that
+ * session can give it a name with fs_link. */
+int fs_tmpfile(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, uint32_t mode, bool excl, struct fs_attr *out);
 int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t parent, struct slice name,
             struct fs_attr *out);
 /* held: the asking session has the file open. A regular file whose last name goes lives on, nameless, while a mount
@@ -120,6 +153,7 @@ int fs_unlink(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct s
 int fs_rmdir(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
 #define FS_RENAME_NOREPLACE 1u
 #define FS_RENAME_EXCHANGE 2u
+#define FS_RENAME_WHITEOUT 4u         /* leaves a character device 0:0, owned by ctx->caller, under the old name */
 /* held: as in fs_unlink, for the file that is replaced. */
 int fs_rename(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name, uint64_t to_parent,
               struct slice to_name, uint32_t flags, bool held);
@@ -131,6 +165,9 @@ enum {
 };
 int fs_setattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mask, const struct fs_attr *in,
                struct fs_attr *out);
+/* Replaces the FS_FLAG_* of a file or directory. EPERM if that would change a flag that is not in `permitted`. */
+int fs_setflags(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t flags, uint32_t permitted,
+                struct fs_attr *out);
 /* Writes data at off, or, with append, at the file's end; *at (may be NULL) is where. The bytes are in the log at loc
  * (index and offset; -EINVAL if they reach beyond 4 GiB of the entry). */
 int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,

@@ -2,14 +2,16 @@
  *
  * Inode row: u8 flags, mode, nlink, uid, gid, size, blocks, version, u64 btime (little-endian), then as zigzag
  * differences atime - btime, mtime - btime, ctime - mtime; then rdev if FLAG_RDEV, parent if FLAG_PARENT, contents if
- * FLAG_CONTENTS. A fresh small file takes about 30 bytes. Whatever does not decode to a sensible inode is -EUCLEAN. */
+ * FLAG_CONTENTS, u8 FS_FLAG_* if FLAG_CHATTR.
+ * A fresh small file takes about 30 bytes. Whatever does not decode to a sensible inode is -EUCLEAN. */
 #include "fs/inode.h"
 
 #include "fs/varint.h"
 
-enum { FLAG_IMPLICIT = 1, FLAG_XATTR = 2, FLAG_RDEV = 4, FLAG_PARENT = 8, FLAG_CONTENTS = 16, FLAGS_ALL = 31 };
+enum { FLAG_IMPLICIT = 1, FLAG_XATTR = 2, FLAG_RDEV = 4, FLAG_PARENT = 8, FLAG_CONTENTS = 16, FLAG_CHATTR = 32,
+       FLAG_LINKABLE = 64, FLAGS_ALL = 127 };
 
-#define INODE_ROW_MAX (1u + 8u + 13u * VARINT_MAX)
+#define INODE_ROW_MAX (2u + 8u + 13u * VARINT_MAX)
 
 static bool known_type(uint32_t mode)
 {
@@ -35,6 +37,7 @@ static bool sensible(const struct inode *n, uint8_t flags)
     if (!known_type(n->a.mode) || n->a.mode > 0177777 || n->a.size > FS_SIZE_MAX) return false;
     if (fs__is_dir(n) != (n->parent != 0) || (flags & ~FLAGS_ALL)) return false;
     if (flags & FLAG_CONTENTS && (!fs__is_regular(n) || n->contents == n->a.ino)) return false;
+    if (n->a.flags & ~FS_FLAGS_ALL || (flags & FLAG_CHATTR && !n->a.flags) || (n->linkable && n->a.nlink)) return false;
     return fs__is_dir(n) ? n->a.nlink >= 2 : !n->implicit;
 }
 
@@ -57,6 +60,8 @@ static int inode_decode(struct slice row, uint64_t ino, struct inode *n)
     if (flags & FLAG_RDEV) n->a.rdev = varint_get(&r);
     if (flags & FLAG_PARENT) n->parent = varint_get(&r);
     if (flags & FLAG_CONTENTS) n->contents = varint_get(&r);
+    if (flags & FLAG_CHATTR) n->a.flags = get_u8(&r);
+    n->linkable = flags & FLAG_LINKABLE;
     n->a.has_xattr = flags & FLAG_XATTR;
     n->implicit = flags & FLAG_IMPLICIT;
     return reader_done(&r) && sensible(n, flags) ? 0 : -EUCLEAN;
@@ -78,7 +83,8 @@ void fs__inode_put(struct omap *map, const struct inode *n)
     uint8_t row[INODE_ROW_MAX], *p = row + 1;
     row[0] = (uint8_t)((n->implicit ? FLAG_IMPLICIT : 0) | (n->a.has_xattr ? FLAG_XATTR : 0) |
                        (n->a.rdev ? FLAG_RDEV : 0) | (n->parent ? FLAG_PARENT : 0) |
-                       (n->contents != n->a.ino ? FLAG_CONTENTS : 0));
+                       (n->contents != n->a.ino ? FLAG_CONTENTS : 0) | (n->a.flags ? FLAG_CHATTR : 0) |
+                       (n->linkable ? FLAG_LINKABLE : 0));
     check(sensible(n, row[0]));
     p = varint_put(p, n->a.mode);
     p = varint_put(p, n->a.nlink);
@@ -94,6 +100,7 @@ void fs__inode_put(struct omap *map, const struct inode *n)
     if (n->a.rdev) p = varint_put(p, n->a.rdev);
     if (n->parent) p = varint_put(p, n->parent);
     if (n->contents != n->a.ino) p = varint_put(p, n->contents);
+    if (n->a.flags) *p++ = n->a.flags;
     struct key k;
     omap_put_at(map, fs__key_id(&k, ROW_INODE, n->a.ino), slice_of(row, (size_t)(p - row)), &n->spot);
 }
@@ -109,6 +116,7 @@ int fs__counters_get(const struct omap *map, struct counters *out)
     c.files = varint_get(&r);
     c.dirs = varint_get(&r);
     c.blocks = varint_get(&r);
+    if (reader_left(&r) && (c.reserved = varint_get(&r)) == 0) return -EUCLEAN;
     /* Far from the end of the numbers: nothing that is counted up has to look for an overflow. */
     bool sane = c.next_ino > FS_ROOT_INO && c.dirs > 0 && (c.next_ino | c.files | c.dirs | c.blocks) >> 62 == 0;
     if (!reader_done(&r) || !sane) return -EUCLEAN;
@@ -118,11 +126,12 @@ int fs__counters_get(const struct omap *map, struct counters *out)
 
 void fs__counters_put(struct omap *map, const struct counters *c)
 {
-    uint8_t row[4 * VARINT_MAX];
+    uint8_t row[5 * VARINT_MAX];
     uint8_t *p = varint_put(row, c->next_ino);
     p = varint_put(p, c->files);
     p = varint_put(p, c->dirs);
     p = varint_put(p, c->blocks);
+    if (c->reserved) p = varint_put(p, c->reserved);
     struct key k;
     omap_put(map, fs__key_counters(&k), slice_of(row, (size_t)(p - row)));
 }
@@ -165,6 +174,7 @@ void fs__inode_init(struct inode *n, struct counters *c, const struct fs_ctx *ct
                               .rdev = S_ISCHR(mode) || S_ISBLK(mode) ? rdev : 0, .atime = ctx->now, .mtime = ctx->now,
                               .ctime = ctx->now, .btime = ctx->now, .version = 1}};
     n->contents = n->a.ino;
+    if (S_ISREG(mode) || S_ISDIR(mode)) n->a.flags = parent->a.flags & FS_FLAGS_INHERITED;
     if (parent->a.mode & S_ISGID) n->a.gid = parent->a.gid;
     if (!S_ISDIR(mode)) {
         c->files++;

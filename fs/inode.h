@@ -12,12 +12,14 @@ struct inode {
     struct fs_attr a;        /* a.size of a directory: its entries */
     uint64_t parent;         /* of a directory; the root is its own parent. Else 0 */
     bool implicit;           /* a directory that only a put has made */
+    bool linkable;           /* made by fs_tmpfile and not linked yet */
     uint64_t contents;       /* the number its extents are found by: its own until it was emptied by fs__leave_contents */
     struct omap_spot spot;   /* of its row, if it was read */
 };
 
 struct counters {
     uint64_t next_ino, files, dirs, blocks;
+    uint64_t reserved;       /* bytes in reserved extents */
 };
 
 /* 0, -ENOENT or -EUCLEAN. */

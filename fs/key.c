@@ -9,7 +9,7 @@
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry
- *   g                        next ino, files, dirs, blocks                     counters of the whole filesystem
+ *   g                        next ino, files, dirs, blocks[, reserved]         counters of the whole filesystem
  *   i | ino                  see fs/inode.c                                    inode
  *   l | ino                  bytes                                             target of a symbolic link
  *   m | session              empty                                             a mount session: it may have files open
@@ -21,7 +21,7 @@
  *                                                                              refer to each of them
  *   q | session | ino        empty                                             the row `o`, found by session
  *   x | contents | offset    u8 0, bytes; or u8 1, len, index, off             extent of a file: bytes held right here,
- *                                                                              or where the log holds them
+ *                            or u8 2, len                                      where the log holds them, or reserved space
  *
  * Rows of other kinds belong to kv/ ('s', 'r' and what it may add) and are not looked at.
  *

@@ -1,4 +1,5 @@
 fs_sources = files(
+  'acl.c',
   'check.c',
   'data.c',
   'dirent.c',
@@ -8,6 +9,7 @@ fs_sources = files(
   'list.c',
   'op_attr.c',
   'op_create.c',
+  'op_fallocate.c',
   'op_lookup.c',
   'op_read.c',
   'op_rename.c',
@@ -17,7 +19,9 @@ fs_sources = files(
   'path.c',
   'paths.c',
   'payload.c',
+  'protect.c',
   'session.c',
+  'xattr.c',
 )
 fs_lib = static_library('qfs_fs', fs_sources, include_directories: root, dependencies: [base_dep])
 fs_dep = declare_dependency(link_with: fs_lib, include_directories: root, dependencies: [base_dep])

@@ -1,7 +1,10 @@
 /* op_create.c - new names: mknod and its kin, open(O_CREAT), link. */
 #include "fs/dirent.h"
 
+#include "fs/acl.h"
 #include "fs/create.h"
+#include "fs/protect.h"
+#include "fs/session.h"
 
 /* A name that is to be made. "." and ".." are always there. */
 static int check_new_name(struct slice name)
@@ -16,6 +19,7 @@ int fs__creation_init(struct creation *c, const struct fs *fs, const struct inod
     const struct inode child = {.a.mode = mode};
     *c = (struct creation){.dir = *dir};
     int err = fs__counters_get(fs->map, &c->counters);
+    if (!err) err = fs__may_append(dir);
     return err ? err : fs__dir_may_gain(dir, &child);
 }
 
@@ -23,6 +27,7 @@ void fs__creation_apply(struct creation *c, struct fs *fs, const struct fs_ctx *
                         uint64_t rdev)
 {
     fs__inode_init(&c->child, &c->counters, ctx, &c->dir, mode, rdev);
+    fs__acl_inherit(fs, ctx, &c->dir, &c->child);
     fs__dirent_put(fs->map, c->dir.a.ino, name, &c->child);
     fs__dir_gain(&c->dir, &c->child);
     fs__touch_data(&c->dir, ctx->now);
@@ -119,6 +124,26 @@ int fs_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct s
     return 0;
 }
 
+int fs_tmpfile(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, uint32_t mode, bool excl, struct fs_attr *out)
+{
+    struct inode dir;
+    struct creation c;
+    if (!fs->extended) return -EOPNOTSUPP;
+    if (!ctx->session) return -EINVAL;
+    int err = fs__dir_get(fs->map, parent, &dir);
+    if (!err) err = fs__creation_init(&c, fs, &dir, S_IFREG);
+    if (err) return err;
+    fs__inode_init(&c.child, &c.counters, ctx, &dir, S_IFREG | (mode & 07777), 0);
+    fs__acl_inherit(fs, ctx, &dir, &c.child);
+    c.child.a.nlink = 0;
+    c.child.linkable = !excl;
+    fs__inode_put(fs->map, &c.child);
+    fs__counters_put(fs->map, &c.counters);
+    fs__orphan_hold(fs->map, ctx->session, c.child.a.ino);
+    fs__attr_out(&c.child, out);
+    return 0;
+}
+
 int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t parent, struct slice name,
             struct fs_attr *out)
 {
@@ -130,11 +155,13 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (err) return err;
     err = fs__dirent_get(fs->map, parent, name, &e);
     if (err != -ENOENT) return err ? err : -EEXIST;
-    if (fs__is_dir(&n)) return -EPERM;
-    if (n.a.nlink == 0) return -ENOENT;
+    if (fs__is_dir(&n) || fs__may_append(&dir) || fs__may_modify(&n)) return -EPERM;
+    if (n.a.nlink == 0 && !n.linkable) return -ENOENT;
     if (n.a.nlink >= FS_LINK_MAX) return -EMLINK;
     err = fs__dir_may_gain(&dir, &n);
     if (err) return err;
+    if (n.linkable && !fs__orphan_adopt(fs->map, ctx->session, ino)) return -ENOENT;
+    n.linkable = false;
     fs__dirent_put(fs->map, parent, name, &n);
     fs__dir_gain(&dir, &n);
     fs__touch_data(&dir, ctx->now);

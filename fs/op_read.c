@@ -41,6 +41,7 @@ int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
     struct extent e;
     int got = fs__extent_first(&i, fs->map, n.contents, off, &e);
     for (; got > 0 && e.off < r.end; got = fs__extent_next(&i, &e)) {
+        if (e.reserved) continue;
         emit_hole(&r, e.off);
         emit_extent(&r, &e);
         if (r.pos == r.end) break;
@@ -60,9 +61,10 @@ int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool
     struct extent_iter i;
     struct extent e;
     int got = fs__extent_first(&i, fs->map, n.contents, off, &e);
+    while (!hole && got > 0 && e.reserved) got = fs__extent_next(&i, &e);
     if (got < 0) return got;
     if (!hole) return got == 0 || max_u64(off, e.off) >= n.a.size ? -ENXIO : (int64_t)max_u64(off, e.off);
-    for (unsigned seen = 0; got > 0 && e.off <= off; got = fs__extent_next(&i, &e)) {
+    for (unsigned seen = 0; got > 0 && e.off <= off && !e.reserved; got = fs__extent_next(&i, &e)) {
         if (more && seen++ == FS_SEEK_MAX) {
             *more = true;
             break;

@@ -2,7 +2,9 @@
  *
  * Everything that takes part is loaded and judged before anything is changed, in the order in which Linux judges it, so
  * that the same error wins. Where both names are in one directory there is one struct for it (m->to == m->from). */
+#include "fs/create.h"
 #include "fs/dirent.h"
+#include "fs/protect.h"
 #include "fs/session.h"
 
 struct move {
@@ -62,6 +64,13 @@ static int check_types(const struct move *m)
     if (!fs__is_dir(&m->source)) return fs__is_dir(&m->target) ? -EISDIR : 0;
     if (!fs__is_dir(&m->target)) return -ENOTDIR;
     return m->target.a.size ? -ENOTEMPTY : 0;
+}
+
+static int check_protection(const struct move *m)
+{
+    int err = fs__may_unlink(m->from, &m->source);
+    if (err) return err;
+    return m->replaces ? fs__may_unlink(m->to, &m->target) : fs__may_append(m->to);
 }
 
 static int check_counts(const struct move *m)
@@ -129,18 +138,37 @@ static int apply_move(struct move *m, struct fs *fs, const struct fs_ctx *ctx, b
     return 0;
 }
 
+/* Moves the source and leaves a whiteout, the character device 0:0, under its old name. */
+static int apply_whiteout(struct move *m, struct fs *fs, const struct fs_ctx *ctx, bool held)
+{
+    struct creation c;
+    struct fs_ctx owner = *ctx;
+    owner.uid = ctx->caller.uid;
+    owner.gid = ctx->caller.gid;
+    int err = fs__creation_init(&c, fs, m->from, S_IFCHR);
+    if (!err) err = apply_move(m, fs, ctx, held);
+    if (err) return err;
+    check(fs__creation_init(&c, fs, m->from, S_IFCHR) == 0);    /* the move changed the directory and the counters */
+    fs__creation_apply(&c, fs, &owner, m->name, S_IFCHR, 0);
+    fs__creation_store(&c, fs);
+    return 0;
+}
+
 int fs_rename(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name, uint64_t to_parent,
               struct slice to_name, uint32_t flags, bool held)
 {
     struct move m = {.name = name, .to_name = to_name};
-    int err = check_names(name, to_name, flags);
+    bool whiteout = fs->extended && flags & FS_RENAME_WHITEOUT && !(flags & FS_RENAME_EXCHANGE);
+    int err = check_names(name, to_name, whiteout ? flags & ~FS_RENAME_WHITEOUT : flags);
     if (!err) err = load(&m, fs->map, parent, to_parent, flags);
     if (!err) err = check_loops(&m, fs->map);
     if (err) return err;
     if (m.replaces && m.source.a.ino == m.target.a.ino) return 0;
-    err = check_types(&m);
+    err = check_protection(&m);
+    if (!err) err = check_types(&m);
     if (!err) err = check_counts(&m);
     if (err) return err;
+    if (whiteout) return apply_whiteout(&m, fs, ctx, held);
     if (!m.exchange) return apply_move(&m, fs, ctx, held);
     apply_exchange(&m, fs, ctx);
     return 0;

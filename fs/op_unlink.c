@@ -1,5 +1,6 @@
 /* op_unlink.c - names that go: unlink and rmdir. */
 #include "fs/dirent.h"
+#include "fs/protect.h"
 #include "fs/remove.h"
 
 int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struct slice name, struct inode *child,
@@ -7,6 +8,7 @@ int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struc
 {
     struct unname u;
     int err = fs__dir_may_lose(dir, child);
+    if (!err) err = fs__may_unlink(dir, child);
     if (err) return err;
     err = fs__unname_init(&u, fs, ctx, held, child);
     if (!err) {
@@ -40,6 +42,7 @@ int fs_rmdir(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct sl
     if (!err && fs__is_dotdot(name)) err = -ENOTEMPTY;
     if (!err) err = fs__dir_get(fs->map, parent, &dir);
     if (!err) err = fs__child_get(fs->map, parent, name, &child);
+    if (!err) err = fs__may_unlink(&dir, &child);
     if (err) return err;
     if (!fs__is_dir(&child)) return -ENOTDIR;
     if (child.a.size != 0) return -ENOTEMPTY;

@@ -1,6 +1,8 @@
 /* op_xattr.c - extended attributes. A flag in the inode says that there are some, so that objects without any pay
  * nothing. */
-#include "fs/inode.h"
+#include "fs/acl.h"
+#include "fs/protect.h"
+#include "fs/xattr.h"
 
 enum { XATTR_MUST_CREATE = 1, XATTR_MUST_REPLACE = 2 };      /* as in setxattr(2) */
 
@@ -13,11 +15,10 @@ static int check_name(struct slice name)
 int fs_getxattr(const struct fs *fs, uint64_t ino, struct slice name, struct slice *value)
 {
     struct inode n;
-    struct key k;
     int err = check_name(name);
     if (!err) err = fs__inode_get(fs->map, ino, &n);
     if (err) return err;
-    return n.a.has_xattr && omap_get(fs->map, fs__key_name(&k, ROW_XATTR, ino, name), value) ? 0 : -ENODATA;
+    return fs__xattr_get(fs->map, &n, name, value) ? 0 : -ENODATA;
 }
 
 int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names)
@@ -36,31 +37,36 @@ int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names)
     return 0;
 }
 
-static bool has_most(const struct omap *map, uint64_t ino)
+static bool has_most(const struct fs *fs, uint64_t ino)
 {
     struct omap_iter it;
-    unsigned n = 0;
-    for (bool ok = fs__seek_rows(&it, map, ROW_XATTR, ino); ok && n < FS_XATTR_MAX; ok = fs__next_row(&it, ROW_XATTR, ino)) n++;
-    return n == FS_XATTR_MAX;
+    unsigned n = 0, max = fs->extended ? FS_XATTR_MAX : FS_XATTR_MAX_LEGACY;
+    for (bool ok = fs__seek_rows(&it, fs->map, ROW_XATTR, ino); ok && n < max; ok = fs__next_row(&it, ROW_XATTR, ino)) n++;
+    return n == max;
+}
+
+static int set_plain(struct fs *fs, struct inode *n, struct slice name, struct slice value, uint32_t flags)
+{
+    struct slice old;
+    bool exists = fs__xattr_get(fs->map, n, name, &old);
+    if (exists && (flags & XATTR_MUST_CREATE)) return -EEXIST;
+    if (!exists && (flags & XATTR_MUST_REPLACE)) return -ENODATA;
+    if (!exists && has_most(fs, n->a.ino)) return -ENOSPC;
+    fs__xattr_put(fs->map, n, name, value);
+    return 0;
 }
 
 int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct slice name, struct slice value,
                 uint32_t flags)
 {
     struct inode n;
-    struct key k;
-    struct slice old;
     if (flags & ~(uint32_t)(XATTR_MUST_CREATE | XATTR_MUST_REPLACE)) return -EINVAL;
     int err = check_name(name);
     if (!err && value.n > FS_XATTR_VALUE_MAX) err = -E2BIG;
     if (!err) err = fs__inode_get(fs->map, ino, &n);
+    if (!err) err = fs__may_modify(&n);
+    if (!err) err = fs__is_acl(fs, name) ? fs__acl_set(fs, ctx, &n, name, value) : set_plain(fs, &n, name, value, flags);
     if (err) return err;
-    bool exists = omap_get(fs->map, fs__key_name(&k, ROW_XATTR, ino, name), &old);
-    if (exists && (flags & XATTR_MUST_CREATE)) return -EEXIST;
-    if (!exists && (flags & XATTR_MUST_REPLACE)) return -ENODATA;
-    if (!exists && has_most(fs->map, ino)) return -ENOSPC;
-    omap_put(fs->map, fs__key_name(&k, ROW_XATTR, ino, name), value);
-    n.a.has_xattr = true;
     n.implicit = false;
     fs__touch_attr(&n, ctx->now);
     fs__inode_put(fs->map, &n);
@@ -70,13 +76,13 @@ int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct sl
 int fs_removexattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct slice name)
 {
     struct inode n;
-    struct key k;
-    struct omap_iter it;
+    /* The kernel may remove a file's capabilities by this call before it appends to the file. */
+    bool capability = slice_eq(name, slice_str(FS_XATTR_CAPABILITY));
     int err = check_name(name);
     if (!err) err = fs__inode_get(fs->map, ino, &n);
+    if (!err) err = capability ? fs__may_append(&n) : fs__may_modify(&n);
     if (err) return err;
-    if (!omap_del(fs->map, fs__key_name(&k, ROW_XATTR, ino, name))) return -ENODATA;
-    n.a.has_xattr = fs__seek_rows(&it, fs->map, ROW_XATTR, ino);
+    if (!fs__xattr_del(fs->map, &n, name)) return fs__is_acl(fs, name) ? 0 : -ENODATA;
     fs__touch_attr(&n, ctx->now);
     fs__inode_put(fs->map, &n);
     return 0;

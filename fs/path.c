@@ -6,10 +6,12 @@
 #include "fs/data.h"
 #include "fs/dirent.h"
 #include "fs/payload.h"
+#include "fs/protect.h"
 #include "fs/remove.h"
 
-#define FILE_MODE (S_IFREG | 0644u)
-#define DIR_MODE (S_IFDIR | 0755u)
+#define FILE_MODE (S_IFREG | 0666u)
+#define DIR_MODE (S_IFDIR | 0777u)
+#define KEY_UMASK 022u
 
 /* Takes the next name off a path; the path is empty afterwards if it was the last one. */
 static struct slice take_name(struct slice *path)
@@ -106,6 +108,7 @@ static int put_new(struct fs *fs, const struct fs_ctx *by, struct spot *s, struc
     struct creation c;
     struct data d = {0};
     struct fs_ctx owner = *by, *ctx = &owner;
+    owner.caller.umask = KEY_UMASK;
     int err = dir_of(s, fs->map, &dir);
     if (!err && !fs->first_rules) {
         owner.uid = dir.a.uid;
@@ -158,6 +161,7 @@ int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct sli
     if (err) return err;
     if (!s.exists) return put_new(fs, ctx, &s, data, loc, out);
     err = must_be_file(&s.child);
+    if (!err) err = fs__may_modify(&s.child);
     return err ? err : put_over(fs, ctx, &s.child, data, loc, out);
 }
 

@@ -4,7 +4,7 @@
 
 #include "fs/session.h"
 
-/* `child` is what `name` in `dir` names; if a directory, it is empty. 0 or -EUCLEAN. *dir is as stored afterwards. */
+/* `child` is what `name` in `dir` names; if a directory, it is empty. 0, -EPERM or -EUCLEAN. *dir is as stored afterwards. */
 int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struct slice name, struct inode *child,
                bool held);
 

@@ -79,6 +79,16 @@ static void owe(struct omap *map, uint64_t session, uint64_t ino)
     omap_put(map, fs__key_pair(&k, ROW_OWING, session, ino), (struct slice){0});
 }
 
+void fs__orphan_hold(struct omap *map, uint64_t session, uint64_t ino) { owe(map, session, ino); }
+
+bool fs__orphan_adopt(struct omap *map, uint64_t session, uint64_t ino)
+{
+    struct key k;
+    if (!session || !omap_del(map, fs__key_pair(&k, ROW_OWED, ino, session))) return false;
+    omap_del(map, fs__key_pair(&k, ROW_OWING, session, ino));
+    return true;
+}
+
 static void owe_all(struct omap *map, const struct fs_ctx *ctx, bool held, uint64_t ino)
 {
     struct omap_iter it;

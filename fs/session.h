@@ -25,6 +25,11 @@ int fs__unname_init(struct unname *u, const struct fs *fs, const struct fs_ctx *
 void fs__unname_apply(struct unname *u, struct fs *fs, const struct fs_ctx *ctx, bool held);
 void fs__unname_free(struct unname *u);
 
+/* Keeps a new file that has no name until the session releases it. */
+void fs__orphan_hold(struct omap *map, uint64_t session, uint64_t ino);
+/* Undoes fs__orphan_hold, because the file is getting a name. Returns false if the session does not hold the file. */
+bool fs__orphan_adopt(struct omap *map, uint64_t session, uint64_t ino);
+
 /* Has n too many extents to free them now, or has this entry of the log done enough? */
 bool fs__must_wait(const struct fs *fs, const struct inode *n);
 /* Empties n, in memory, at no cost: a new file without a name takes its extents over, and fs_sweep frees that. Stores the

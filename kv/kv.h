@@ -55,6 +55,8 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(SETXATTR, 26, KV_CHANGE, A_INO | A_NAME | A_DATA | A_FLAGS, 0)                                                             \
     X(REMOVEXATTR, 27, KV_CHANGE, A_INO | A_NAME, 0)                                                                             \
     X(RELEASE, 28, KV_CHANGE, A_DATA, 0)                             /* u64 inos: fs_release of each */                           \
+    X(TMPFILE, 29, KV_CHANGE, A_INO | A_MODE | A_OWNER | A_FLAGS, R_ATTR)  /* INO: the directory; FLAGS 1: excl */               \
+    X(SETFLAGS, 30, KV_CHANGE, A_INO | A_FLAGS | A_MODE, R_ATTR)     /* FLAGS FS_FLAG_*; MODE: the flags that may change */      \
     /* key/value: NAME is the key */                                                                                             \
     X(GET, 40, KV_QUERY, A_NAME, R_ATTR | R_DATA)                    /* EFBIG above KV_DATA_MAX */                                \
     /* prefix NAME, from NAME2 (included), before DATA (empty: no end), <= LEN keys; as READDIR. An entry of mode 0 is no key: */  \
@@ -87,6 +89,7 @@ struct kv_op {
     uint32_t flags, mode, uid, gid;
     int64_t atime, mtime;
     struct slice name, name2, data;
+    struct fs_caller caller;            /* optional with any code; requires kv_client_extended() */
 };
 
 struct kv_reply {

@@ -16,6 +16,7 @@ kv_sources = files(
   'server/propose.c',
   'server/serve.c',
   'server/server.c',
+  'server/space.c',
   'server/status.c',
   'server/txn_leader.c',
   'server/upgrade.c',

@@ -4,17 +4,23 @@
  * len, rdev; u32 flags, mode; u32 uid, gid; i64 atime, mtime; u32 length + bytes of name, name2, data. A reply is i32
  * status, u64 index and, where status >= 0, the row's reply fields: attributes, u64 off, u32 length + bytes of data.
  *
+ * If the code has CODE_HAS_CALLER set, a struct fs_caller precedes the fields: u8 keeps_setid, u16 umask, u32 uid, gid.
+ * In a reply's own attributes, but not in those inside its data, the first byte also carries the inode flags.
+ *
  * Attributes are kept small (they are stored with every remembered answer and sent with every directory entry):
  * numbers as LEB128, times as differences to ctime.
  *
  * Decoders take bytes from anywhere: what does not fit exactly is QE_FRAME. */
 #include "kv/proto/wire.h"
 
+enum { CODE_HAS_CALLER = 0x80, CALLER_BYTES = 11 };
+
 static const struct kv_op_info OPS[] = {
 #define X(name, num, kind, args, reply) [num] = {#name, kind, args, reply},
     KV_OPS(X)
 #undef X
 };
+_Static_assert(sizeof OPS / sizeof *OPS <= CODE_HAS_CALLER, "an operation code has seven bits");
 
 const struct kv_op_info *kv__op_info(unsigned code)
 {
@@ -36,6 +42,25 @@ bool kv_is_change(enum kv_code code)
 
 /* ---- operations ---- */
 
+static void put_caller(struct buf *out, const struct fs_caller *caller)
+{
+    put_u8(out, caller->keeps_setid);
+    put_u16(out, caller->umask);
+    put_u32(out, caller->uid);
+    put_u32(out, caller->gid);
+}
+
+static void get_caller(struct reader *r, struct fs_caller *caller)
+{
+    uint8_t keeps_setid = get_u8(r);
+    if (keeps_setid > 1) r->bad = true;
+    caller->known = true;
+    caller->keeps_setid = keeps_setid;
+    caller->umask = get_u16(r);
+    caller->uid = get_u32(r);
+    caller->gid = get_u32(r);
+}
+
 size_t kv__op_size(const struct kv_op *op)
 {
     const struct kv_op_info *info = kv__op_info(op->code);
@@ -43,6 +68,7 @@ size_t kv__op_size(const struct kv_op *op)
     unsigned a = info->args;
     size_t u64s = (size_t)__builtin_popcount(a & (A_INO | A_INO2 | A_OFF | A_OFF2 | A_LEN | A_RDEV | A_OWNER));
     size_t n = 1 + 8 * u64s + 4 * (size_t)__builtin_popcount(a & (A_FLAGS | A_MODE));
+    if (op->caller.known) n += CALLER_BYTES;
     if (a & A_TIMES) n += 16;
     if (a & A_NAME) n += 4 + op->name.n;
     if (a & A_NAME2) n += 4 + op->name2.n;
@@ -57,7 +83,8 @@ void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
     unsigned a = info->args;
     size_t begin = out->n;
     buf_reserve(out, kv__op_size(op));
-    put_u8(out, (uint8_t)op->code);
+    put_u8(out, (uint8_t)(op->code | (op->caller.known ? CODE_HAS_CALLER : 0)));
+    if (op->caller.known) put_caller(out, &op->caller);
     if (a & A_INO) put_u64(out, op->ino);
     if (a & A_INO2) put_u64(out, op->ino2);
     if (a & A_OFF) put_u64(out, op->off);
@@ -83,11 +110,12 @@ void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
 int kv_op_decode(struct slice in, struct kv_op *out)
 {
     struct reader r = reader_of(in);
-    unsigned code = get_u8(&r);
+    unsigned first = get_u8(&r), code = first & ~(unsigned)CODE_HAS_CALLER;
     const struct kv_op_info *info = kv__op_info(code);
     if (!info) return QE_FRAME;
     unsigned a = info->args;
     *out = (struct kv_op){.code = (enum kv_code)code};
+    if (first & CODE_HAS_CALLER) get_caller(&r, &out->caller);
     if (a & A_INO) out->ino = get_u64(&r);
     if (a & A_INO2) out->ino2 = get_u64(&r);
     if (a & A_OFF) out->off = get_u64(&r);
@@ -145,11 +173,11 @@ static int64_t time_at(int64_t base, uint64_t apart)
     return (int64_t)((uint64_t)base + d);
 }
 
-void kv__attr_encode(const struct fs_attr *a, struct buf *out)
+static void attr_encode(const struct fs_attr *a, uint8_t flags, struct buf *out)
 {
     buf_reserve(out, KV_ATTR_BYTES_MAX);
     uint8_t *begin = out->p + out->n, *p = begin;
-    *p++ = a->has_xattr;
+    *p++ = (uint8_t)(flags << 1 | a->has_xattr);
     store_u64(p, (uint64_t)a->ctime);
     p = store_varint(p + 8, a->ino);
     p = store_varint(p, a->mode);
@@ -166,9 +194,13 @@ void kv__attr_encode(const struct fs_attr *a, struct buf *out)
     out->n += (size_t)(p - begin);
 }
 
+void kv__attr_encode(const struct fs_attr *a, struct buf *out) { attr_encode(a, 0, out); }
+
 void kv__attr_decode(struct reader *r, struct fs_attr *a)
 {
-    a->has_xattr = get_u8(r) != 0;
+    uint8_t first = get_u8(r);
+    a->has_xattr = first & 1;
+    a->flags = first >> 1;
     a->ctime = get_i64(r);
     a->ino = get_varint(r);
     a->mode = (uint32_t)get_varint(r);
@@ -193,7 +225,7 @@ void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct b
     put_u32(out, (uint32_t)r->status);
     put_u64(out, r->index);
     if (r->status < 0) return;
-    if (info->reply & R_ATTR) kv__attr_encode(&r->attr, out);
+    if (info->reply & R_ATTR) attr_encode(&r->attr, r->attr.flags, out);
     if (info->reply & R_OFF) put_u64(out, r->off);
     if (info->reply & R_DATA) put_u32(out, (uint32_t)r->data.n);
 }

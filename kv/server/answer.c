@@ -8,6 +8,7 @@
  *
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
 #include "kv/server/server.h"
+#include "kv/server/space.h"
 
 #include <stdlib.h>
 
@@ -190,7 +191,7 @@ static void execute(struct kv__query *q, bool lease)
     if (q->op.code == KV_STATFS) {
         struct node_status st;
         node_status(s->node, &st);
-        disk = (struct kv_statfs){.total = st.disk_total, .avail = node_room(s->node)};
+        disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_available(s)};
     }
     kv__query(s->store, &q->op, &disk, &s->res);
     if (lease && !node_read_valid(s->node)) {

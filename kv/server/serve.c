@@ -11,6 +11,7 @@
  * How much may be under way is kv/flow.c's matter; here: a connection that does not take its answers is closed after
  * a while, and more clients than there is room for are told so and closed. */
 #include "kv/server/server.h"
+#include "kv/server/space.h"
 #include "kv/server/upgrade.h"
 
 #include <stdlib.h>
@@ -100,7 +101,9 @@ void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const st
     struct buf *out = kv__out(c);
     put_u64(out, id);
     put_u8(out, (uint8_t)code);
-    kv__reply_encode_head(code, reply, out);
+    struct kv_reply head = *reply;
+    if (c->version == KV_VERSION_LEGACY) head.attr.flags = 0;
+    kv__reply_encode_head(code, &head, out);
     struct slice v[2] = {buf_slice(out), reply->data};
     bool data = reply->status >= 0 && kv__op_info(code)->reply & R_DATA && reply->data.n;
     if (data && out->n + reply->data.n > FRAME_PAYLOAD_MAX) { /* no reason to hang up: it would only be asked again */
@@ -219,8 +222,7 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     struct kv_server *s = c->server;
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
     bool compares = op->code == KV_CAS || op->code == KV_TXN;
-    bool full = node_disk_full(s->node, kv__flow_bytes(s) + bytes.n);
-    int refusal = full ? kv__full_disk_error(s->store, op) : 0;
+    int refusal = kv__space_admit(s, op, bytes.n);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
     if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
     else kv__propose(s, c, call, op, bytes, q);
@@ -262,7 +264,7 @@ static void on_call(struct kv__conn *c, struct slice payload)
     }
     if (call.session) c->session = call.session;
     if (!s->leading || c->away) kv__send_redirect(c, call.id);
-    else if (!kv__legacy_op(op.code) && !kv__extended(s)) on_unsupported(c, &call, op.code);
+    else if ((!kv__legacy_op(op.code) || op.caller.known) && !kv__extended(s)) on_unsupported(c, &call, op.code);
     else if (kv_is_change(op.code)) on_change(c, &call, &op, bytes);
     else kv__query_start(kv__query_new(c, &call, bytes));
 }

@@ -11,7 +11,8 @@
 
 static struct fs_ctx context(const struct kv__store *st, const struct kv_op *op)
 {
-    return (struct fs_ctx){.now = st->wall, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid};
+    return (struct fs_ctx){.now = st->wall, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid,
+                           .caller = op->caller};
 }
 
 static struct fs_loc place(uint64_t index, const uint8_t *entry, struct slice data)
@@ -129,6 +130,8 @@ static bool execute(struct kv__store *st, const struct kv_op *op, uint64_t index
     case KV_COPY_RANGE: err = copy_range(st, &ctx, op, r); break;
     case KV_SETXATTR: err = fs_setxattr(fs, &ctx, op->ino, op->name, op->data, op->flags); break;
     case KV_REMOVEXATTR: err = fs_removexattr(fs, &ctx, op->ino, op->name); break;
+    case KV_TMPFILE: err = fs_tmpfile(fs, &ctx, op->ino, op->mode, op->flags & 1, &r->attr); break;
+    case KV_SETFLAGS: err = fs_setflags(fs, &ctx, op->ino, op->flags, op->mode, &r->attr); break;
     case KV_RELEASE: err = release(st, &ctx, op->data); break;
     case KV_PUT: err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr); break;
     case KV_APPEND: err = fs_append(fs, &ctx, op->name, op->data, loc, &r->attr); break;
@@ -171,6 +174,7 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
     struct fs_attr attr;
     switch (op->code) {
     case KV_MKNOD:
+    case KV_TMPFILE:
     case KV_LINK:
     case KV_WRITE:
     case KV_COPY_RANGE:

@@ -1,0 +1,115 @@
+/* acl.c - POSIX ACLs. The value is a u32 version followed by entries of u16 tag, u16 permissions and u32 id. */
+#include "fs/acl.h"
+
+#include "fs/protect.h"
+#include "fs/xattr.h"
+
+enum { ACL_VERSION = 2, HEADER_BYTES = 4, ENTRY_BYTES = 8, PERMISSIONS_AT = 2, RWX = 7 };
+enum { TAG_OWNER = 1, TAG_USER = 2, TAG_OWNING_GROUP = 4, TAG_GROUP = 8, TAG_MASK = 16, TAG_OTHER = 32 };
+enum { TAGS_REQUIRED = TAG_OWNER | TAG_OWNING_GROUP | TAG_OTHER, TAGS_NAMED = TAG_USER | TAG_GROUP };
+/* The permission classes, in the order of their bits in a mode. */
+enum { CLASS_OTHER, CLASS_GROUP, CLASS_OWNER, CLASSES };
+enum { CLASS_BITS = 3 };
+
+struct acl {
+    uint8_t bytes[FS_ACL_BYTES_MAX];
+    size_t size;
+    unsigned tags;            /* union of the tags of all entries */
+    size_t class_at[CLASSES]; /* offset of the permissions that correspond to each class of the mode */
+};
+
+/* Entries are sorted by tag, and only those for named users and groups may repeat. */
+static bool may_follow(unsigned previous, unsigned tag)
+{
+    if (tag > TAG_OTHER || (tag & (tag - 1))) return false;
+    return tag > previous || (tag == previous && (tag & TAGS_NAMED));
+}
+
+static int parse(struct slice value, struct acl *acl)
+{
+    if (value.n > FS_ACL_BYTES_MAX) return -E2BIG;
+    if (value.n % ENTRY_BYTES != HEADER_BYTES || load_u32(value.p) != ACL_VERSION) return -EINVAL;
+    *acl = (struct acl){.size = value.n};
+    memcpy(acl->bytes, value.p, value.n);
+    unsigned previous = 0;
+    for (size_t at = HEADER_BYTES; at < value.n; at += ENTRY_BYTES) {
+        unsigned tag = load_u16(value.p + at);
+        size_t permissions = at + PERMISSIONS_AT;
+        if (!may_follow(previous, tag) || load_u16(value.p + permissions) > RWX) return -EINVAL;
+        if (tag == TAG_OWNER) acl->class_at[CLASS_OWNER] = permissions;
+        if (tag == TAG_OWNING_GROUP || tag == TAG_MASK) acl->class_at[CLASS_GROUP] = permissions;
+        if (tag == TAG_OTHER) acl->class_at[CLASS_OTHER] = permissions;
+        acl->tags |= tag;
+        previous = tag;
+    }
+    unsigned required = TAGS_REQUIRED | (acl->tags & TAGS_NAMED ? TAG_MASK : 0);
+    return (acl->tags & required) == required ? 0 : -EINVAL;
+}
+
+/* Batches 1 and 2 could store any value under an ACL's name. A malformed value counts as absent. */
+static bool load(const struct fs *fs, const struct inode *n, const char *name, struct acl *acl)
+{
+    struct slice value;
+    return fs->extended && fs__xattr_get(fs->map, n, slice_str(name), &value) && parse(value, acl) == 0;
+}
+
+static uint32_t permission_bits(const struct acl *acl)
+{
+    uint32_t bits = 0;
+    for (unsigned i = 0; i < CLASSES; i++) bits |= (uint32_t)acl->bytes[acl->class_at[i]] << (i * CLASS_BITS);
+    return bits;
+}
+
+/* Makes `acl` the access ACL of `n`, with the permissions of the three classes taken from its mode. */
+static void store_access(struct fs *fs, struct inode *n, struct acl *acl)
+{
+    if (acl->tags == TAGS_REQUIRED) {
+        fs__xattr_del(fs->map, n, slice_str(FS_XATTR_ACL_ACCESS));
+        return;
+    }
+    for (unsigned i = 0; i < CLASSES; i++) acl->bytes[acl->class_at[i]] = (n->a.mode >> (i * CLASS_BITS)) & RWX;
+    fs__xattr_put(fs->map, n, slice_str(FS_XATTR_ACL_ACCESS), slice_of(acl->bytes, acl->size));
+}
+
+bool fs__is_acl(const struct fs *fs, struct slice name)
+{
+    return fs->extended &&
+           (slice_eq(name, slice_str(FS_XATTR_ACL_ACCESS)) || slice_eq(name, slice_str(FS_XATTR_ACL_DEFAULT)));
+}
+
+int fs__acl_set(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, struct slice name, struct slice value)
+{
+    struct acl acl;
+    if (S_ISLNK(n->a.mode)) return -EOPNOTSUPP;
+    int err = parse(value, &acl);
+    if (err) return err;
+    if (slice_eq(name, slice_str(FS_XATTR_ACL_DEFAULT))) {
+        if (!fs__is_dir(n)) return -EACCES;
+        fs__xattr_put(fs->map, n, name, value);
+        return 0;
+    }
+    n->a.mode = (n->a.mode & ~(uint32_t)ACCESSPERMS) | permission_bits(&acl);
+    if (!fs__may_keep_setgid(ctx, n)) n->a.mode &= ~(uint32_t)S_ISGID;
+    store_access(fs, n, &acl);
+    return 0;
+}
+
+void fs__acl_chmod(struct fs *fs, struct inode *n)
+{
+    struct acl acl;
+    if (load(fs, n, FS_XATTR_ACL_ACCESS, &acl)) store_access(fs, n, &acl);
+}
+
+void fs__acl_inherit(struct fs *fs, const struct fs_ctx *ctx, const struct inode *dir, struct inode *child)
+{
+    struct acl acl;
+    if (S_ISLNK(child->a.mode)) return;
+    if (!load(fs, dir, FS_XATTR_ACL_DEFAULT, &acl)) {
+        child->a.mode &= ~(uint32_t)(ctx->caller.umask & ACCESSPERMS);
+        return;
+    }
+    if (fs__is_dir(child))
+        fs__xattr_put(fs->map, child, slice_str(FS_XATTR_ACL_DEFAULT), slice_of(acl.bytes, acl.size));
+    child->a.mode &= ~(uint32_t)ACCESSPERMS | permission_bits(&acl);
+    store_access(fs, child, &acl);
+}

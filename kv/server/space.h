@@ -1,0 +1,15 @@
+/* space.h - the leader's decision whether a change fits on the disks.
+ *
+ * Space that fallocate has reserved is free on the disks, but only writes to allocated ranges may use it. */
+#ifndef QFS_KV_SERVER_SPACE_H
+#define QFS_KV_SERVER_SPACE_H
+
+#include "kv/server/server.h"
+
+/* Returns the bytes that new files can still use. */
+uint64_t kv__space_available(struct kv_server *s);
+
+/* Returns -ENOSPC if the change must be refused, otherwise 0. `bytes` is its encoded size. */
+int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes);
+
+#endif
