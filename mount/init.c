@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
+#define OPCODE_TMPFILE            51u                 /* Linux 6.1 */
 #define BACKGROUND_MAX            128u
 #define BACKGROUND_CONGESTED      96u
 
@@ -19,7 +20,8 @@
 
 /* Capabilities requested through libfuse. WRITEBACK_CACHE is absent because the kernel's write buffer cannot be
  * revoked, and SPLICE because the data is already in memory. ops_dir.c explains why READDIRPLUS is absent. */
-static const unsigned capabilities = FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_EXPORT_SUPPORT |
+static const unsigned capabilities = FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_IOCTL_DIR |
+                                     FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_EXPORT_SUPPORT |
                                      FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS |
                                      FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
 
@@ -50,11 +52,18 @@ static void patch_reply(struct kernel_features *kernel, const struct iovec *iov,
     init->flags2 |= (uint32_t)(flags >> 32);
 }
 
+/* libfuse before 3.17 rejects TMPFILE. That request has the layout of CREATE, and its open flags tell the two apart. */
+static void relabel_tmpfile(struct fuse_in_header *header)
+{
+    if (!MOUNT_LIBFUSE_HAS_TMPFILE && header->opcode == OPCODE_TMPFILE) header->opcode = FUSE_CREATE;
+}
+
 static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
 {
     struct mount *m = mount;
     ssize_t n = read(fd, buffer, size);
     if (n > 0 && !m->inited) record_offer(&m->kernel, buffer, (size_t)n);
+    if (n >= (ssize_t)sizeof(struct fuse_in_header)) relabel_tmpfile(buffer);
     return n;
 }
 

@@ -1,5 +1,6 @@
 mount_sources = files(
   'attach.c',
+  'caller.c',
   'dir.c',
   'handle.c',
   'init.c',
@@ -9,7 +10,9 @@ mount_sources = files(
   'ops_attr.c',
   'ops_dir.c',
   'ops_file.c',
+  'ops_ioctl.c',
   'ops_name.c',
+  'ops_xattr.c',
   'owed.c',
   'place.c',
   'reply.c',

@@ -146,8 +146,15 @@ static void remember(struct node *n, struct told t)
 }
 
 /* Call it with every attr that is told. True (for GETATTR only): drop the pages first. */
+static void record_seen(struct node *n, const struct fs_attr *attr)
+{
+    n->seen.mode = attr->mode;
+    n->seen.gid = attr->gid;
+}
+
 bool mount__node_tell(struct mount *m, const struct fs_attr *attr, enum tell how)
 {
+    record_seen(mount__node_get(m, attr->ino), attr);
     if (S_ISDIR(attr->mode)) mount__node_get(m, attr->ino)->dir = *attr;
     if (!S_ISREG(attr->mode)) return false;
     struct node *n = mount__node_get(m, attr->ino);

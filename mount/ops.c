@@ -6,7 +6,7 @@
  *  - fsync, fsyncdir: for the same reason all is durable on a majority already (the kernel writes out mappings first).
  *  - access: permissions are the kernel's, by default_permissions.
  *  - getlk, setlk, flock: locks are kept by the kernel, for this mount only; they do not reach other mounts (stage 1).
- *  - write_buf, bmap, ioctl, poll, retrieve: there is nothing of the kind. */
+ *  - write_buf, bmap, poll, retrieve: there is nothing of the kind. */
 #include "mount/state.h"
 
 const struct fuse_lowlevel_ops mount__ops = {
@@ -28,6 +28,10 @@ const struct fuse_lowlevel_ops mount__ops = {
     .getxattr = mount__op_getxattr,
     .listxattr = mount__op_listxattr,
     .removexattr = mount__op_removexattr,
+    .ioctl = mount__op_ioctl,
+#if MOUNT_LIBFUSE_HAS_TMPFILE
+    .tmpfile = mount__op_tmpfile,
+#endif
     .open = mount__op_open,
     .create = mount__op_create,
     .release = mount__op_release,

@@ -6,7 +6,7 @@
  * CREATE may find a file that another mount has made since the kernel looked. The kernel takes any file that CREATE
  * returns for its own and checks no permissions, so they are checked here; a refusal is ESTALE, which makes the kernel
  * look the name up again and judge by itself. */
-#include "mount/state.h"
+#include "mount/caller.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -44,9 +44,11 @@ static void handle_close(struct mount *m, struct handle *h)
 
 static bool writes(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
 
-/* A change of contents by others than root takes the set-id bits away. The kernel leaves that to us where it leaves
- * truncation to us, and for writes around its page cache. */
-static uint32_t set_no_ids(const struct request *r) { return fuse_req_ctx(r->req)->uid ? FS_SET_NO_IDS : 0; }
+/* A cluster that is not upgraded yet does not know the caller, so the mount asks it to clear the set-id bits. */
+static uint32_t set_no_ids(const struct request *r)
+{
+    return fuse_req_ctx(r->req)->uid && !kv_client_extended(r->m->client) ? FS_SET_NO_IDS : 0;
+}
 
 /* A file that has lost its name meanwhile is no longer to be had, unless it is open here, and must stay as it is. */
 static void send_truncation(struct request *r)
@@ -93,9 +95,10 @@ static void finish_open(struct request *r, const struct kv_reply *reply)
 {
     struct mount *m = r->m;
     struct node *n = r->node;
-    if (reply->status < 0) {
+    int err = reply->status < 0 ? reply->status : fs_may_open(&reply->attr, r->fi.flags);
+    if (err) {
         node_close(m, n);
-        return mount__reply_stale(r, reply->status);
+        return mount__reply_stale(r, err);
     }
     if (reply->attr.nlink == 0 && !n->handles && !n->owed) {
         if (ask_owed(r)) return;
@@ -161,23 +164,15 @@ void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 /* ---- create ---- */
 
-static bool is_member(fuse_req_t req, uint32_t gid)
-{
-    gid_t groups[256];
-    if (fuse_req_ctx(req)->gid == gid) return true;
-    int n = fuse_req_getgroups(req, 256, groups);
-    for (int i = 0; i < n && i < 256; i++)
-        if (groups[i] == gid) return true;
-    return false;
-}
-
 static bool may_open(struct request *r, const struct fs_attr *attr)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(r->req);
     int flags = r->fi.flags;
+    bool acl_may_apply = attr->has_xattr && ctx->uid != 0 && ctx->uid != attr->uid;
+    if (acl_may_apply || fs_may_open(attr, flags)) return false;
     uint32_t want = (flags & O_ACCMODE) != O_WRONLY ? 4 : 0;
     if (writes(flags) || flags & O_TRUNC) want |= 2;
-    unsigned shift = ctx->uid == attr->uid ? 6 : is_member(r->req, attr->gid) ? 3 : 0;
+    unsigned shift = ctx->uid == attr->uid ? 6 : mount__caller_in_group(r->req, attr->gid) ? 3 : 0;
     return ctx->uid == 0 || (attr->mode >> shift & want) == want;
 }
 
@@ -197,7 +192,7 @@ static void finish_created(struct request *r, const struct kv_reply *reply)
 static void finish_create(struct request *r, const struct kv_reply *reply)
 {
     struct mount *m = r->m;
-    bool is_new = reply->off == 1;
+    bool unnamed = r->call.op.code == KV_TMPFILE, is_new = unnamed || reply->off == 1;
     list_remove(&r->creating);
     m->opens--;
     if (reply->status < 0) {
@@ -205,6 +200,7 @@ static void finish_create(struct request *r, const struct kv_reply *reply)
         return mount__owed_go_on(m);
     }
     r->node = mount__node_get(m, reply->attr.ino);
+    if (unnamed) r->node->owed = true;
     node_open(m, r->node);
     r->finish = finish_created;
     if (!is_new && !may_open(r, &reply->attr)) {
@@ -221,7 +217,8 @@ static void finish_create(struct request *r, const struct kv_reply *reply)
 void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
-    struct request *r = mount__begin(req, KV_CREATE, parent, finish_create);
+    bool unnamed = (fi->flags & O_TMPFILE) == O_TMPFILE;
+    struct request *r = mount__begin(req, unnamed ? KV_TMPFILE : KV_CREATE, parent, finish_create);
     if (!r) return;
     struct mount *m = r->m;
     r->fi = *fi;
@@ -234,6 +231,11 @@ void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     list_push_back(&m->creates, &r->creating);
     m->opens++;
     mount__send(r);
+}
+
+void mount__op_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file_info *fi)
+{
+    mount__op_create(req, parent, "", mode, fi);
 }
 
 /* ---- contents ---- */

@@ -46,7 +46,6 @@ void mount__op_readlink(fuse_req_t req, fuse_ino_t ino)
     if (r) mount__send(r);
 }
 
-/* The kernel has applied the umask. */
 static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev, const char *target)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);

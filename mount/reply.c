@@ -121,18 +121,25 @@ void mount__reply_xattr(struct request *r, struct slice value)
     mount__end(r);
 }
 
+void mount__reply_ioctl(struct request *r, struct slice out)
+{
+    fuse_reply_ioctl(r->req, 0, out.p, out.n);
+    mount__end(r);
+}
+
 void mount__reply_lseek(struct request *r, uint64_t off)
 {
     fuse_reply_lseek(r->req, (off_t)off);
     mount__end(r);
 }
 
+/* The size is what the files use plus what they can still use: other data on the nodes' disks is not part of it. */
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s)
 {
     uint64_t inodes = s->used.files + s->used.dirs, room = s->avail / BLOCK;
     struct statvfs v = {.f_bsize = BLOCK,
                         .f_frsize = BLOCK,
-                        .f_blocks = s->total / BLOCK,
+                        .f_blocks = (s->used.bytes + BLOCK - 1) / BLOCK + room,
                         .f_bfree = room,
                         .f_bavail = room,
                         .f_files = inodes + room,

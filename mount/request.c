@@ -4,7 +4,7 @@
  * expects to be harmless for file operations (timers, SIGCHLD, a runtime's own). So: a thread that is about to die is
  * let go at once; for any other the operation gets HURRY_NS to complete, which it does unless the cluster is out of
  * reach, and only then fails with EINTR. That a given-up change may still happen is the contract of kv_cancel(). */
-#include "mount/state.h"
+#include "mount/caller.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -119,6 +119,7 @@ void mount__send(struct request *r)
 {
     struct mount *m = r->m;
     r->phase = REQUEST_CALL;
+    mount__caller_describe(r);
     r->call.done = on_done;
     r->call.arg = r;
     r->call.deadline = mount__deadline(m);

@@ -14,6 +14,7 @@
 
 #include "mount/mount.h"
 
+#define MOUNT_LIBFUSE_HAS_TMPFILE (FUSE_VERSION >= FUSE_MAKE_VERSION(3, 17))
 #define MOUNT_IO_MAX (1u * 1024 * 1024)     /* of one READ or WRITE */
 
 /* ---- inodes (node.c): regular files and directories ---- */
@@ -35,6 +36,9 @@ struct node {
     uint64_t changes;                 /* times that the kernel got attributes, or made some by itself */
     uint64_t opens;                   /* handles, and OPENs under way */
     uint64_t handles;
+    struct {
+        uint32_t mode, gid;
+    } seen;                           /* from the last attribute reply; for caller.c */
     bool owed;                        /* nameless: the last close gives an answer */
     struct fs_attr dir;               /* of a directory: what was told last. All else here is about regular files */
 };
@@ -202,6 +206,9 @@ void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
 void mount__op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
 void mount__op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
+void mount__op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, void *arg, struct fuse_file_info *fi,
+                     unsigned flags, const void *in, size_t in_size, size_t out_size);
+void mount__op_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file_info *fi);
 void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi);
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
@@ -247,6 +254,7 @@ bool mount__reply_create(struct request *r, const struct fs_attr *attr);
 void mount__reply_data(struct request *r, struct slice data);
 void mount__reply_count(struct request *r, size_t n);                    /* of WRITE, COPY_FILE_RANGE */
 void mount__reply_xattr(struct request *r, struct slice value);          /* r->size: the caller's room, 0: a question */
+void mount__reply_ioctl(struct request *r, struct slice out);
 void mount__reply_lseek(struct request *r, uint64_t off);
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
 void mount__answer_err(fuse_req_t req, int status);

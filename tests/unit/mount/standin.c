@@ -289,6 +289,8 @@ static void finish_with(struct kv_call *call, int status)
 
 void kv_cancel(struct kv_client *c, struct kv_call *call) { finish_with(call, -EINTR); }
 
+bool kv_client_extended(const struct kv_client *c) { return true; }
+
 uint64_t kv_client_session(const struct kv_client *c) { return c->session; }
 
 /* ---- the loop ---- */

@@ -92,7 +92,7 @@ static void test_names(void **state)
     fails(renameat2(AT_FDCWD, at("n2"), AT_FDCWD, at("n3"), RENAME_NOREPLACE), EEXIST);
     ok(renameat2(AT_FDCWD, at("n2"), AT_FDCWD, at("n3"), RENAME_EXCHANGE));
     expect("n3", "1", 1);
-    fails(renameat2(AT_FDCWD, at("n2"), AT_FDCWD, at("n9"), RENAME_WHITEOUT), EINVAL);
+    fails(renameat2(AT_FDCWD, at("n2"), AT_FDCWD, at("n9"), RENAME_WHITEOUT | RENAME_EXCHANGE), EINVAL);
     ok(mkdir(at("dir"), 0755));
     fails(mkdir(at("dir"), 0755), EEXIST);
     fails(unlink(at("dir")), EISDIR);
@@ -138,7 +138,7 @@ static void test_xattr(void **state)
     assert_int_equal(n, sizeof("user.one") + sizeof("trusted.two"));
     assert_int_equal(listxattr(p, buf, sizeof buf), n);
     fails(listxattr(p, buf, 3), ERANGE);
-    fails(setxattr(p, "system.posix_acl_access", "\2\0\0\0", 4, 0), EOPNOTSUPP);
+    fails(setxattr(p, "system.unknown", "\2\0\0\0", 4, 0), EOPNOTSUPP);
     fails(setxattr(p, "security.capability", "\1\0\0\2", 4, 0), EINVAL);      /* the kernel: malformed */
     fails(getxattr(p, "security.capability", buf, sizeof buf), ENODATA);
     ok(removexattr(p, "user.one"));
@@ -151,7 +151,9 @@ static void test_xattr(void **state)
     ok(removexattr(p, "user.big"));
     free(big);
     uint64_t before = standin_count(s, 0, KV_GETXATTR);
-    put("x", "no round trip for security.capability", 37);
+    int fd = open(at("fresh"), O_WRONLY | O_CREAT | O_TRUNC, 0644);
+    assert_int_equal(write(fd, "no round trip for security.capability", 37), 37);
+    close(fd);
     assert_int_equal(standin_count(s, 0, KV_GETXATTR), before);
 }
 
@@ -184,7 +186,8 @@ static void test_space(void **state)
     close(to);
     ok(statvfs(at(""), &v));
     assert_int_equal(v.f_namemax, 255);
-    assert_int_equal(v.f_blocks * v.f_frsize, 1u << 30);
+    assert_int_equal(v.f_bavail * v.f_frsize, 1u << 29);
+    assert_in_range((v.f_blocks - v.f_bfree) * v.f_frsize, 12 * MIB, 64 * MIB);
 }
 
 static void test_append(void **state)

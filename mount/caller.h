@@ -1,0 +1,16 @@
+/* caller.h - the credentials of the process behind a request. */
+#ifndef QFS_MOUNT_CALLER_H
+#define QFS_MOUNT_CALLER_H
+
+#include "mount/state.h"
+
+/* Fills in op.caller of the request's operation if the operation depends on it. For a cluster that is not upgraded
+ * yet, applies the umask to op.mode instead. */
+void mount__caller_describe(struct request *r);
+
+/* Both read /proc, so they are for rare cases. If the process is not visible there, only its primary group counts, and
+ * root has every capability. `capability` is a CAP_* number. */
+bool mount__caller_in_group(fuse_req_t req, uint32_t gid);
+bool mount__caller_capable(fuse_req_t req, unsigned capability);
+
+#endif
