@@ -9,6 +9,7 @@
 #define QFS_KV_H
 
 #include "fs/fs.h"
+#include "kv/lock/lock.h"
 #include "raft/raft.h"
 
 #define KV_DATA_MAX (4u * 1024 * 1024)      /* of one operation; larger values go through a mount */
@@ -69,6 +70,14 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(CAS, 51, KV_CHANGE, A_NAME | A_NAME2 | A_DATA | A_FLAGS | A_INO | A_OFF, R_ATTR)                                           \
     /* all or nothing: DATA is kv_txn_encode's; OFF: enum kv_txn_branch, DATA: kv_txn_next's */                                   \
     X(TXN, 52, KV_CHANGE, A_DATA, R_OFF | R_DATA)                                                                                \
+    /* file locks: kv/lock/table.h has the records and results in DATA */                                                        \
+    X(LOCK, 70, KV_CHANGE, A_INO | A_MODE | A_FLAGS | A_DATA, R_DATA)  /* MODE: enum lock_action; FLAGS 1: delegate */           \
+    X(LOCK_RETURN, 71, KV_CHANGE, A_INO | A_FLAGS | A_DATA, R_DATA)  /* FLAGS 1: the table was never delegated */                \
+    X(LOCK_RECALL, 72, KV_CHANGE, 0, 0)                              /* recalls all delegations */                               \
+    X(LOCK_EVICT, 73, KV_CHANGE, A_INO, 0)                           /* leader only: ends session INO */                         \
+    /* the notices of session OFF; FLAGS 1: wait up to a second for notices whose digest is not OFF2 */                          \
+    X(LOCK_POLL, 74, KV_QUERY, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA)                                                         \
+    X(LOCK_LIST, 75, KV_QUERY, A_INO | A_OFF, R_OFF | R_DATA)        /* from record OFF of file INO; reply OFF 1: end */         \
     /* sessions */                                                                                                               \
     /* NAME: text for people; FLAGS 1: a mount; LEN: ttl ms; OFF2: nonce */                                                      \
     X(SESSION_OPEN, 60, KV_CHANGE, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF)                                                     \

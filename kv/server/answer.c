@@ -7,6 +7,7 @@
  * file was overwritten), the query starts again. Bytes that no node has any more are EIO.
  *
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
+#include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 
@@ -41,7 +42,7 @@ static size_t cost_of(const struct kv__query *q)
 {
     if (q->want) return q->want;
     if (q->op.code == KV_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
-    if (q->op.code == KV_SESSIONS) return KV_PAGE_MAX;
+    if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
     if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;
     if (q->op.code == KV_CAS) return q->op.name2.n + 1;
@@ -198,6 +199,7 @@ static void execute(struct kv__query *q, bool lease)
         node_read(s->node, &q->read);
         return;
     }
+    if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &s->res.reply)) return;
     if (seeks_on(q, &s->res)) {
         kv__flow_took(q->conn, KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);

@@ -105,6 +105,8 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
         break;
     case KV_RENAME:
     case KV_FALLOCATE:
+    case KV_LOCK_RECALL:
+    case KV_LOCK_EVICT:
     case KV_SESSION_CLOSE:
     case KV_SESSION_EXPIRE: work = KV_DEAR_CHANGE; break;
     case KV_UNLINK: rows = s->store->mounts; break;
@@ -180,6 +182,14 @@ void kv__propose_refusal(struct kv_server *s, struct kv__conn *c, const struct k
     struct kv__waiter w = {.conn = c, .id = call->id, .code = code, .cas = cas};
     enqueue(s, &rec, NULL, err, &w);
     if (!cas) kv__conn_begin(c, 0);
+}
+
+void kv__propose_own(struct kv_server *s, const struct kv_op *op)
+{
+    struct buf bytes = {0};
+    kv_op_encode(op, &bytes, NULL);
+    enqueue(s, &(struct kv__record){.op = buf_slice(&bytes)}, op, 0, &(struct kv__waiter){.code = op->code});
+    buf_free(&bytes);
 }
 
 static void propose_end(struct kv_server *s, uint64_t session)

@@ -6,6 +6,7 @@
  * Failures: what the disk or the state's digest makes impossible comes as fatal() and stops the process. A leader
  * that is deposed sends all who wait to the new one. Recovery that fails is reported by kv_server_new with a text for
  * the user. */
+#include "kv/server/locks.h"
 #include "kv/server/server.h"
 
 #include <stdio.h>
@@ -29,6 +30,7 @@ static void sm_applied(void *arg, uint64_t index)
     kv__tell_members(s);
     if (!list_empty(&s->queue)) kv__propose_flush(s);
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
+    kv__locks_wake(s);
     kv__flow_turn(s);
 }
 
@@ -74,6 +76,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
+        kv__locks_reset(s);
     }
     kv__admin_soon(s);
     if (!leads && s->stopping) clock_arm(s->clock, &s->stop_timer, 0);
@@ -110,6 +113,7 @@ static void tick_fired(struct timer *t)
     if (s->store->fs.extended) node_extend(s->node); /* a snapshot may have set it */
     kv__serve_tick(s);
     kv__lost_tick(s);
+    kv__locks_tick(s);
     kv__propose_tick(s);
 }
 
@@ -213,6 +217,7 @@ void kv_server_free(struct kv_server *s)
     kv__propose_free(s);
     kv__query_free_all(s);
     kv__lost_free(s);
+    kv__locks_reset(s);
     kv__missing_free(s);
     check(list_empty(&s->conns));
     clock_disarm(s->clock, &s->turn);

@@ -192,6 +192,7 @@ struct kv_server {
     uint64_t watch_wait;                    /* until those whose connections are full are looked at again */
     uint64_t members_index;                 /* of the configuration that clients were told */
     bool announced_extended;                /* clients have been sent the switch to the extended formats */
+    struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
     struct kv__lost lost;
     struct kv__missing missing;
     struct list admins;                     /* requests of admin.c that wait */
@@ -245,6 +246,7 @@ void kv__propose(struct kv_server *s, struct kv__conn *c, const struct kv__call 
                  struct slice bytes, struct kv__query *cas);
 void kv__propose_refusal(struct kv_server *s, struct kv__conn *c, const struct kv__call *call, enum kv_code code,
                          int err, struct kv__query *cas);
+void kv__propose_own(struct kv_server *s, const struct kv_op *op);  /* a change without a session or a reply */
 void kv__propose_tick(struct kv_server *s);
 void kv__propose_yield(struct kv__query *q);            /* nobody waits for it any more */
 void kv__propose_flush(struct kv_server *s);

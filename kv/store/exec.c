@@ -5,6 +5,7 @@
  * because the bytes are in the log. It comes back undecided; the leader compares (kv/cas.c) and proposes again with
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
 #include "kv/store/changes.h"
+#include "kv/store/locks.h"
 #include "kv/proto/txn.h"
 
 #include <stdlib.h>
@@ -141,6 +142,9 @@ static bool execute(struct kv__store *st, const struct kv_op *op, uint64_t index
         if (!err && !undecided) err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr);
         break;
     case KV_TXN: return kv__txn_exec(st, op, &ctx, index, entry, r);
+    case KV_LOCK:
+    case KV_LOCK_RETURN:
+    case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;
     default: break;
     }

@@ -1,6 +1,7 @@
 /* query.c - answers queries from the map. File bytes that are in the log are left as gaps, named by pieces, for the
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
+#include "kv/store/locks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -218,6 +219,8 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LISTXATTR: err = listxattr(st, op, res); break;
     case KV_STATFS: err = statfs_numbers(st, disk, res); break;
     case KV_OWED: err = owed(st, op, res); break;
+    case KV_LOCK_POLL: err = kv__locks_poll(st, op, res); break;
+    case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;
     case KV_GET: err = get(st, op, res); break;
     case KV_LIST: err = list(st, op, res); break;
     case KV_SESSIONS: err = sessions_text(st, res); break;

@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "kv/store/store.h"
+#include "kv/store/locks.h"
 
 #include <stdlib.h>
 
@@ -138,6 +139,7 @@ static void session_ends(struct kv__store *st)
     if (s->mount) {
         st->mounts--;
         fs_session_del(&st->fs, s->id);
+        kv__locks_end_session(st, s->id);
     }
     s->id = 0;
 }
@@ -262,6 +264,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     if (kv_op_decode(rec->op, &op) || !kv_is_change(op.code)) return QE_FRAME;
     struct kv_reply reply = {.index = index};
     switch (op.code) {
+    case KV_LOCK_EVICT:
+        if (select_session(st, op.ino)) session_ends(st);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
     case KV_SESSION_OPEN:
         reply.status = session_open(st, &op, index, pos, &reply.off);
         answer(st, pos, op.code, &reply);

@@ -40,6 +40,7 @@ struct kv__store {
     struct buf draft;           /* the answer of a transaction (kv/txn.h) */
     uint64_t live_index;        /* what cb.live is to hear next: an entry has many pieces, and they come together */
     int64_t live_delta;
+    bool lock_notices;          /* a lock poll may have news; not part of the state */
     bool holding;
     struct buf held;            /* what was not yet said to cb.live: u64 index, i64 delta each */
     struct kv__history history; /* what happened to keys lately; not part of the state */

@@ -223,6 +223,7 @@ static void damaged_frames(void **state)
     assert_true(refused > 200);
     struct raw r;
     struct kv_op forbidden[] = {{.code = KV_SESSION_EXPIRE, .ino = 1},
+                                {.code = KV_LOCK_EVICT, .ino = 1},
                                 {.code = KV_CAS, .name = slice_str("k"), .flags = 2}};
     for (unsigned i = 0; i < 2; i++) {
         raw_client(w, &r, "n1");

@@ -1,0 +1,118 @@
+/* client.h - the state of a mount's lock client, shared by client.c (entry points), request.c (the life of one
+ * request), file.c (where a file's requests are executed) and poll.c (notices and the lease). */
+#ifndef QFS_KV_LOCK_CLIENT_H
+#define QFS_KV_LOCK_CLIENT_H
+
+#include "kv/lock/table.h"
+
+struct lock_request {
+    struct list link; /* in file->requests */
+    struct lock_file *file;
+    struct kv_lock_call *call; /* NULL if nobody waits for the result */
+    struct kv_lock lock;       /* its session is 0, as in all records inside a mount */
+    uint64_t handle;
+    enum lock_action action; /* the next or the latest step */
+    bool ready;              /* that step has yet to be executed */
+    bool enqueued;           /* the table has it as a waiter, or has granted it without the caller knowing */
+    bool granted;            /* a notice has arrived */
+    bool refused;            /* a lock of another mount has refused it once */
+    bool closing;            /* an unlock that applies only while `handle` is the holder's handle */
+    uint64_t not_before;
+    uint64_t submitted_at, enqueued_at, interrupted_at;
+};
+
+/* An owner that has been told that it holds a lock on the file. */
+struct lock_holder {
+    struct list link;
+    struct kv_lock owner;
+    uint64_t handle;
+};
+
+enum lock_location {
+    LOCK_IN_STORE,
+    LOCK_IN_MOUNT,    /* under a delegation */
+    LOCK_UNPUBLISHED, /* in the mount, because the cluster does not support locks yet */
+};
+
+struct lock_file {
+    struct list link;      /* in locks->files */
+    struct list busy_link; /* in locks->busy while the file has requests */
+    struct kv_locks *locks;
+    uint64_t ino, used_at;
+    struct list requests, holders;
+    struct timer timer;
+    enum lock_location location;
+    struct lock_table table; /* empty while the location is LOCK_IN_STORE */
+    struct {
+        bool recalled;
+        uint64_t since;
+        uint64_t backoff, not_before; /* for asking for the next one */
+    } delegation;
+    /* At most one operation per file is in flight, so replies describe the table in order. */
+    struct {
+        bool active;
+        struct kv_call call;
+        struct buf data;
+        struct lock_request *request; /* NULL while the table is being returned */
+        uint64_t backoff, not_before; /* for repeating it */
+    } rpc;
+};
+
+struct kv_locks {
+    struct kv_locks_config config;
+    struct omap *index; /* inode number to struct lock_file pointer */
+    struct list files, busy;
+    uint64_t next_id, holders;
+    struct {
+        bool active;
+        struct kv_call call;
+        struct timer retry;
+        uint64_t sent_at, heard_at, digest, lease_until;
+    } poll;
+};
+
+static inline uint64_t kv__locks_now(const struct kv_locks *locks) { return clock_now(locks->config.clock); }
+
+static inline bool kv__locks_leased(const struct kv_locks *locks)
+{
+    return kv__locks_now(locks) < locks->poll.lease_until;
+}
+
+static inline struct lock_request *kv__lock_request_of(struct list *link)
+{
+    return container_of(link, struct lock_request, link);
+}
+
+/* request.c. Any function that takes a request may free it. */
+struct lock_request *kv__lock_request_new(struct lock_file *file, enum lock_action action, const struct kv_lock *lock);
+void kv__lock_request_finish(struct lock_request *request, int status);
+void kv__lock_request_abandon(struct lock_request *request, int status);
+/* Acts on a grant, a signal or the passing of time. */
+void kv__lock_request_review(struct lock_request *request);
+/* Returns the action to execute now. */
+enum lock_action kv__lock_request_action(const struct lock_request *request);
+void kv__lock_request_result(struct lock_request *request, const struct lock_result *result);
+/* Starts again after the table was lost with the session. */
+void kv__lock_request_restart(struct lock_request *request);
+void kv__lock_mark_granted(struct lock_file *file, uint64_t id);
+struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const struct kv_lock *owner);
+void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder);
+
+/* file.c */
+struct lock_file *kv__lock_file_find(const struct kv_locks *locks, uint64_t ino);
+struct lock_file *kv__lock_file_new(struct kv_locks *locks, uint64_t ino);
+/* Does all that is possible now and arms the file's timer. It never frees a file. */
+void kv__lock_file_run(struct lock_file *file);
+/* Cancels the operation in flight, which the store may still execute unless the session has ended. */
+void kv__lock_file_cancel(struct lock_file *file);
+/* Fails the file's requests with -EIO and frees it. */
+void kv__lock_file_free(struct lock_file *file);
+
+/* poll.c */
+void kv__lock_poll_init(struct kv_locks *locks);
+/* Polls for as long as the client has files. */
+void kv__lock_poll_start(struct kv_locks *locks);
+/* Cancels the poll and ends the lease. */
+void kv__lock_poll_stop(struct kv_locks *locks);
+
+#endif

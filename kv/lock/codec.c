@@ -1,0 +1,84 @@
+/* codec.c - the encoding of lock records in rows, operations and replies. See docs/FORMATS.md. */
+#include "kv/lock/table.h"
+
+void kv__lock_encode(const struct kv_lock *lock, struct buf *out)
+{
+    put_u64(out, lock->session);
+    put_u64(out, lock->owner);
+    put_u64(out, lock->first);
+    put_u64(out, lock->last);
+    put_u64(out, lock->id);
+    put_u32(out, lock->pid);
+    put_u8(out, (uint8_t)lock->kind);
+    put_u8(out, (uint8_t)lock->type);
+    put_u8(out, (uint8_t)lock->state);
+}
+
+bool kv__lock_decode(struct reader *r, struct kv_lock *out)
+{
+    out->session = get_u64(r);
+    out->owner = get_u64(r);
+    out->first = get_u64(r);
+    out->last = get_u64(r);
+    out->id = get_u64(r);
+    out->pid = get_u32(r);
+    out->kind = get_u8(r);
+    out->type = get_u8(r);
+    out->state = get_u8(r);
+    if (out->first > out->last || out->last > KV_LOCK_EOF) r->bad = true;
+    if (out->kind > KV_LOCK_FLOCK || out->type > KV_LOCK_EXCLUSIVE || out->state > KV_LOCK_RECALLED) r->bad = true;
+    return !r->bad;
+}
+
+void kv__lock_table_encode(const struct lock_table *table, struct buf *out)
+{
+    for (size_t i = 0; i < table->n; i++) kv__lock_encode(&table->v[i], out);
+}
+
+bool kv__lock_table_decode(struct slice in, struct lock_table *table)
+{
+    struct reader r = reader_of(in);
+    struct kv_lock lock;
+    while (reader_left(&r) && kv__lock_decode(&r, &lock)) kv__lock_append(table, &lock);
+    return reader_done(&r);
+}
+
+void kv__lock_result_encode(const struct lock_result *result, const struct lock_table *records, struct buf *out)
+{
+    put_u8(out, (uint8_t)result->outcome);
+    put_u8(out, result->holds);
+    put_u8(out, result->shared);
+    put_u8(out, result->delegated);
+    if (result->outcome == LOCK_CONFLICT) kv__lock_encode(&result->conflict, out);
+    kv__lock_table_encode(records, out);
+}
+
+bool kv__lock_result_decode(struct slice in, struct lock_result *result, struct lock_table *records)
+{
+    struct reader r = reader_of(in);
+    *result = (struct lock_result){.outcome = get_u8(&r)};
+    result->holds = get_u8(&r);
+    result->shared = get_u8(&r);
+    result->delegated = get_u8(&r);
+    if (result->outcome == LOCK_CONFLICT) kv__lock_decode(&r, &result->conflict);
+    if (r.bad || result->outcome > LOCK_RECALLING) return false;
+    return kv__lock_table_decode(get_bytes(&r, reader_left(&r)), records);
+}
+
+void kv__lock_entry_encode(const struct kv_lock_entry *entry, struct buf *out)
+{
+    put_u64(out, entry->ino);
+    kv__lock_encode(&entry->lock, out);
+    put_slice16(out, entry->path);
+    put_slice16(out, entry->mount);
+}
+
+bool kv_lock_entry_next(struct reader *r, struct kv_lock_entry *out)
+{
+    if (r->bad || !reader_left(r)) return false;
+    out->ino = get_u64(r);
+    kv__lock_decode(r, &out->lock);
+    out->path = get_slice16(r);
+    out->mount = get_slice16(r);
+    return !r->bad;
+}

@@ -1,0 +1,315 @@
+/* file.c - executes a file's lock requests where its table is: in the store, or in this mount under a delegation.
+ *
+ * The deadlock search needs a whole cycle in one place. A mount therefore never has waiters for range locks in the
+ * store and in its own tables at the same time: it returns those tables first. */
+#include "kv/lock/client.h"
+
+#include <stdlib.h>
+
+#define IDLE_NS          (10 * NS_PER_S)   /* an unused delegation is returned */
+#define REVIEW_NS        (250 * NS_PER_MS) /* between checks of the time limits of requests */
+#define BACKOFF_MIN_NS   NS_PER_S          /* after contention, the mount asks for no delegation */
+#define BACKOFF_MAX_NS   (8 * NS_PER_S)
+#define RETRY_MIN_NS     NS_PER_MS /* before an operation is repeated */
+#define RETRY_MAX_NS     (200 * NS_PER_MS)
+#define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
+
+static uint64_t doubled(uint64_t value, uint64_t low, uint64_t high) { return min_u64(max_u64(2 * value, low), high); }
+
+static bool has_many_files(const struct kv_locks *locks) { return omap_count(locks->index) > CACHED_FILES_MAX; }
+
+static struct lock_file *busy_file_of(struct list *link) { return container_of(link, struct lock_file, busy_link); }
+
+/* ---- replies from the store ---- */
+
+static void postpone_delegation(struct lock_file *file)
+{
+    file->delegation.not_before = kv__locks_now(file->locks) + max_u64(file->delegation.backoff, BACKOFF_MIN_NS);
+}
+
+static void retry_later(struct lock_file *file)
+{
+    file->rpc.backoff = doubled(file->rpc.backoff, RETRY_MIN_NS, RETRY_MAX_NS);
+    file->rpc.not_before = kv__locks_now(file->locks) + file->rpc.backoff;
+}
+
+static void on_returned(struct lock_file *file)
+{
+    bool brief = kv__locks_now(file->locks) < file->delegation.since + BACKOFF_MIN_NS;
+    file->delegation.backoff = brief ? doubled(file->delegation.backoff, BACKOFF_MIN_NS, BACKOFF_MAX_NS) : 0;
+    if (file->delegation.recalled) postpone_delegation(file);
+    file->location = LOCK_IN_STORE;
+    kv__lock_table_free(&file->table);
+}
+
+/* Takes in grants and, with a delegation, the table. */
+static void accept_records(struct lock_file *file, const struct lock_table *records)
+{
+    for (size_t i = 0; i < records->n; i++) {
+        struct kv_lock lock = records->v[i];
+        lock.session = 0;
+        if (lock.state == KV_LOCK_GRANTED)
+            kv__lock_mark_granted(file, lock.id);
+        else
+            kv__lock_append(&file->table, &lock);
+    }
+}
+
+static void on_result(struct lock_file *file, struct lock_request *request, struct lock_result *result)
+{
+    if (result->outcome == LOCK_RECALLING)
+        retry_later(file);
+    else
+        file->rpc.backoff = 0;
+    if (result->shared) postpone_delegation(file);
+    if (result->delegated) {
+        file->location = LOCK_IN_MOUNT;
+        file->delegation.since = kv__locks_now(file->locks);
+    }
+    if (result->conflict.session == kv_client_session(file->locks->config.client)) result->conflict.session = 0;
+    if (request)
+        kv__lock_request_result(request, result);
+    else if (result->outcome == LOCK_DONE)
+        on_returned(file);
+}
+
+/* The operation had no effect. Everything that releases state is repeated until it succeeds or the session ends. */
+static void on_error(struct lock_file *file, struct lock_request *request, int err)
+{
+    bool optional = request && !request->enqueued && request->lock.type != KV_LOCK_NONE;
+    if (optional && err == -EOPNOTSUPP)
+        file->location = LOCK_UNPUBLISHED;
+    else if (optional && err != QE_SESSION)
+        kv__lock_request_finish(request, err);
+    else
+        retry_later(file);
+}
+
+static void on_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct lock_file *file = call->arg;
+    struct lock_request *request = file->rpc.request;
+    struct lock_table records = {0};
+    struct lock_result result;
+    if (!file->rpc.active) return;
+    file->rpc.active = false;
+    file->rpc.request = NULL;
+    if (reply->status >= 0 && kv__lock_result_decode(reply->data, &result, &records)) {
+        accept_records(file, &records);
+        on_result(file, request, &result);
+        kv__lock_poll_start(file->locks);
+    } else {
+        on_error(file, request, reply->status < 0 ? reply->status : QE_FRAME);
+    }
+    kv__lock_table_free(&records);
+    kv__lock_file_run(file);
+}
+
+/* ---- operations on the store ---- */
+
+static void send_op(struct lock_file *file, struct kv_op op, const struct lock_table *records)
+{
+    const struct kv_locks_config *config = &file->locks->config;
+    check(!file->rpc.active);
+    buf_clear(&file->rpc.data);
+    kv__lock_table_encode(records, &file->rpc.data);
+    op.ino = file->ino;
+    op.data = buf_slice(&file->rpc.data);
+    file->rpc.active = true;
+    file->rpc.call = (struct kv_call){.op = op, .done = on_reply, .arg = file};
+    config->send(config->arg, &file->rpc.call);
+}
+
+void kv__lock_file_cancel(struct lock_file *file)
+{
+    if (!file->rpc.active) return;
+    file->rpc.active = false;
+    file->rpc.request = NULL;
+    file->locks->config.cancel(file->locks->config.arg, &file->rpc.call);
+}
+
+static void return_table(struct lock_file *file)
+{
+    send_op(file, (struct kv_op){.code = KV_LOCK_RETURN, .flags = file->location == LOCK_UNPUBLISHED}, &file->table);
+}
+
+static bool may_wait_for_range(const struct lock_request *request)
+{
+    return request->lock.kind == KV_LOCK_RANGE && (request->action == LOCK_WAIT || request->enqueued);
+}
+
+static bool has_range_waiter(const struct lock_file *file)
+{
+    list_for_each(l, &file->requests)
+    {
+        if (may_wait_for_range(kv__lock_request_of(l))) return true;
+    }
+    return false;
+}
+
+static bool is_local(const struct lock_file *file) { return file->location != LOCK_IN_STORE && !file->rpc.active; }
+
+static void return_range_waiters(struct kv_locks *locks)
+{
+    list_for_each(l, &locks->busy)
+    {
+        struct lock_file *file = busy_file_of(l);
+        if (file->location == LOCK_IN_MOUNT && is_local(file) && has_range_waiter(file)) return_table(file);
+    }
+}
+
+static void execute_in_store(struct lock_file *file, struct lock_request *request)
+{
+    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks);
+    struct kv_op op = {.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = delegate};
+    if (may_wait_for_range(request)) return_range_waiters(file->locks);
+    file->delegation.recalled = false;
+    file->rpc.request = request;
+    send_op(file, op, &(struct lock_table){.v = &request->lock, .n = 1});
+}
+
+/* ---- operations in the mount ---- */
+
+static void visit_waiters(void *arg, uint64_t session, struct lock_search *search)
+{
+    struct kv_locks *locks = arg;
+    list_for_each(l, &locks->busy) kv__lock_follow(search, &busy_file_of(l)->table);
+}
+
+static void execute_in_mount(struct lock_file *file, struct lock_request *request)
+{
+    const struct lock_graph graph = {.visit = visit_waiters, .arg = file->locks};
+    struct lock_table grants = {0};
+    struct lock_result result =
+        kv__lock_execute(&file->table, kv__lock_request_action(request), &request->lock, &graph);
+    kv__lock_take_grants(&file->table, 0, &grants);
+    accept_records(file, &grants);
+    kv__lock_table_free(&grants);
+    kv__lock_request_result(request, &result);
+}
+
+static bool must_wait_in_store(const struct lock_file *file, const struct lock_request *request)
+{
+    if (request->enqueued || !may_wait_for_range(request) || !kv__lock_blocker(&file->table, &request->lock))
+        return false;
+    list_for_each(l, &file->locks->busy)
+    {
+        if (!is_local(busy_file_of(l)) && has_range_waiter(busy_file_of(l))) return true;
+    }
+    return false;
+}
+
+/* ---- scheduling ---- */
+
+static bool is_idle(const struct lock_file *file, uint64_t now)
+{
+    return list_empty(&file->requests) && (now >= file->used_at + IDLE_NS || has_many_files(file->locks));
+}
+
+static bool is_unused(const struct lock_file *file)
+{
+    return list_empty(&file->requests) && list_empty(&file->holders) && !file->rpc.active &&
+           file->location != LOCK_IN_MOUNT;
+}
+
+static bool must_return(const struct lock_file *file, const struct lock_request *next, uint64_t now)
+{
+    if (file->location == LOCK_IN_STORE) return false;
+    if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
+    if (file->delegation.recalled) return true;
+    if (next) return must_wait_in_store(file, next);
+    return list_empty(&file->requests) && now >= file->used_at + IDLE_NS;
+}
+
+static struct lock_request *next_request(const struct lock_file *file, uint64_t now)
+{
+    list_for_each(l, &file->requests)
+    {
+        struct lock_request *request = kv__lock_request_of(l);
+        if (request->ready && request->not_before <= now) return request;
+    }
+    return NULL;
+}
+
+/* Returns whether another step may be possible. */
+static bool step(struct lock_file *file, uint64_t now)
+{
+    list_for_each_safe(l, next, &file->requests) kv__lock_request_review(kv__lock_request_of(l));
+    if (file->rpc.active || now < file->rpc.not_before) return false;
+    struct lock_request *request = next_request(file, now);
+    if (must_return(file, request, now)) {
+        return_table(file);
+        return false;
+    }
+    if (!request || (file->location == LOCK_IN_MOUNT && !kv__locks_leased(file->locks))) return false;
+    if (file->location == LOCK_IN_STORE)
+        execute_in_store(file, request);
+    else
+        execute_in_mount(file, request);
+    return true;
+}
+
+static uint64_t next_wakeup(const struct lock_file *file, uint64_t now)
+{
+    if (is_unused(file) && is_idle(file, now)) return now;
+    bool quiet = list_empty(&file->requests) && file->location != LOCK_UNPUBLISHED;
+    uint64_t at = now + (quiet ? IDLE_NS : REVIEW_NS);
+    if (file->rpc.not_before > now) at = min_u64(at, file->rpc.not_before);
+    list_for_each(l, &file->requests)
+    {
+        uint64_t not_before = kv__lock_request_of(l)->not_before;
+        if (not_before > now) at = min_u64(at, not_before);
+    }
+    return at;
+}
+
+void kv__lock_file_run(struct lock_file *file)
+{
+    uint64_t now = kv__locks_now(file->locks);
+    while (step(file, now)) continue;
+    clock_arm(file->locks->config.clock, &file->timer, next_wakeup(file, now));
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct lock_file *file = timer->arg;
+    if (is_unused(file) && is_idle(file, kv__locks_now(file->locks)))
+        kv__lock_file_free(file);
+    else
+        kv__lock_file_run(file);
+}
+
+/* ---- the set of files ---- */
+
+struct lock_file *kv__lock_file_find(const struct kv_locks *locks, uint64_t ino)
+{
+    struct slice value;
+    void *file = NULL;
+    if (omap_get(locks->index, slice_of(&ino, sizeof ino), &value)) memcpy(&file, value.p, sizeof file);
+    return file;
+}
+
+struct lock_file *kv__lock_file_new(struct kv_locks *locks, uint64_t ino)
+{
+    struct lock_file *file = xmalloc(sizeof *file);
+    *file = (struct lock_file){.locks = locks, .ino = ino, .timer = {.fire = on_timer, .arg = file}};
+    list_init(&file->busy_link);
+    list_init(&file->requests);
+    list_init(&file->holders);
+    list_push_back(&locks->files, &file->link);
+    omap_put(locks->index, slice_of(&ino, sizeof ino), slice_of(&file, sizeof(void *)));
+    return file;
+}
+
+void kv__lock_file_free(struct lock_file *file)
+{
+    kv__lock_file_cancel(file);
+    list_for_each_safe(l, next, &file->requests) kv__lock_request_finish(kv__lock_request_of(l), -EIO);
+    list_for_each_safe(l, next, &file->holders) kv__lock_holder_free(file, container_of(l, struct lock_holder, link));
+    clock_disarm(file->locks->config.clock, &file->timer);
+    omap_del(file->locks->index, slice_of(&file->ino, sizeof file->ino));
+    list_remove(&file->link);
+    kv__lock_table_free(&file->table);
+    buf_free(&file->rpc.data);
+    free(file);
+}

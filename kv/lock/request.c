@@ -1,0 +1,262 @@
+/* request.c - the life of one lock request in a mount, and the record of which owners hold locks. */
+#include "kv/lock/client.h"
+
+#include <stdlib.h>
+
+/* A waiter defers to earlier waiters for this long. Without a limit, nested shared locks could deadlock. */
+#define DEFER_NS (10 * NS_PER_S)
+/* A signal does not interrupt a request that is merely on its way, unless the cluster takes this long. */
+#define SIGNAL_GRACE_NS NS_PER_S
+/* The kernel reports the last close of a file after close(2) has returned, so the release of a flock or OFD lock
+ * may still be on its way from another mount. A refused request is therefore tried once more after this delay. */
+#define FLOCK_RECHECK_NS (20 * NS_PER_MS)
+#define RANGE_RECHECK_NS (2 * NS_PER_MS)
+/* A healthy leader answers a poll within this time. */
+#define POLL_PERIOD_NS (2 * NS_PER_S)
+
+/* ---- holders ---- */
+
+struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const struct kv_lock *owner)
+{
+    list_for_each(l, &file->holders)
+    {
+        struct lock_holder *holder = container_of(l, struct lock_holder, link);
+        if (kv__lock_same_owner(&holder->owner, owner)) return holder;
+    }
+    return NULL;
+}
+
+void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder)
+{
+    list_remove(&holder->link);
+    free(holder);
+    file->locks->holders--;
+}
+
+static void record_holder(const struct lock_request *request)
+{
+    struct lock_file *file = request->file;
+    struct lock_holder *holder = kv__lock_holder_find(file, &request->lock);
+    if (!holder) {
+        holder = xcalloc(1, sizeof *holder);
+        list_push_back(&file->holders, &holder->link);
+        file->locks->holders++;
+    }
+    holder->owner = request->lock;
+    holder->handle = request->handle;
+}
+
+/* ---- beginning and end ---- */
+
+struct lock_request *kv__lock_request_new(struct lock_file *file, enum lock_action action, const struct kv_lock *lock)
+{
+    struct kv_locks *locks = file->locks;
+    struct lock_request *request = xmalloc(sizeof *request);
+    file->used_at = kv__locks_now(locks);
+    *request = (struct lock_request){
+        .file = file, .lock = *lock, .action = action, .ready = true, .submitted_at = file->used_at};
+    request->lock.id = ++locks->next_id;
+    if (list_empty(&file->requests)) list_push_back(&locks->busy, &file->busy_link);
+    list_push_back(&file->requests, &request->link);
+    return request;
+}
+
+static void reply(struct lock_request *request, int status)
+{
+    struct kv_lock_call *call = request->call;
+    if (!call) return;
+    request->call = NULL;
+    call->priv = NULL;
+    call->done(call, status);
+}
+
+void kv__lock_request_finish(struct lock_request *request, int status)
+{
+    struct lock_file *file = request->file;
+    check(file->rpc.request != request);
+    reply(request, status);
+    list_remove(&request->link);
+    if (list_empty(&file->requests)) list_remove(&file->busy_link);
+    free(request);
+}
+
+void kv__lock_request_restart(struct lock_request *request)
+{
+    if (!request->call || request->interrupted_at) {
+        kv__lock_request_finish(request, -EINTR);
+        return;
+    }
+    if (request->enqueued) request->action = LOCK_WAIT;
+    request->enqueued = request->granted = false;
+    request->ready = true;
+}
+
+/* ---- cancellation ---- */
+
+static bool acquires(const struct lock_request *request)
+{
+    return request->action != LOCK_TEST && request->lock.type != KV_LOCK_NONE;
+}
+
+/* Returns whether releasing all locks of the owner would undo this request and nothing else. */
+static bool can_withdraw(const struct lock_request *request)
+{
+    const struct lock_file *file = request->file;
+    list_for_each(l, &file->requests)
+    {
+        const struct lock_request *other = kv__lock_request_of(l);
+        bool started = other->enqueued || other == file->rpc.request;
+        if (other != request && started && kv__lock_same_owner(&other->lock, &request->lock)) return false;
+    }
+    return !kv__lock_holder_find(file, &request->lock);
+}
+
+/* The cancellation goes first, so that it cannot release a lock that the owner requests next. */
+static void schedule_cancel(struct lock_request *request)
+{
+    request->action = LOCK_CANCEL;
+    request->ready = request->enqueued = true;
+    list_remove(&request->link);
+    list_push_front(&request->file->requests, &request->link);
+}
+
+void kv__lock_request_abandon(struct lock_request *request, int status)
+{
+    reply(request, status);
+    if (request == request->file->rpc.request || request->lock.type == KV_LOCK_NONE) return;
+    if (request->enqueued)
+        schedule_cancel(request);
+    else
+        kv__lock_request_finish(request, status);
+}
+
+enum lock_action kv__lock_request_action(const struct lock_request *request)
+{
+    return request->action == LOCK_CANCEL && can_withdraw(request) ? LOCK_WITHDRAW : request->action;
+}
+
+/* EINTR promises that the lock was not taken. If the request cannot be undone, only the table can tell. */
+static void handle_signal(struct lock_request *request, uint64_t now)
+{
+    bool in_flight = request == request->file->rpc.request;
+    if (!request->enqueued && now < request->interrupted_at + SIGNAL_GRACE_NS) return;
+    if ((!request->enqueued && !in_flight) || can_withdraw(request))
+        kv__lock_request_abandon(request, -EINTR);
+    else if (!in_flight)
+        schedule_cancel(request);
+}
+
+/* ---- progress ---- */
+
+/* Time spent waiting for another owner does not count while the cluster responds. */
+static bool timed_out(const struct lock_request *request, uint64_t now)
+{
+    uint64_t since = request->submitted_at;
+    if (!request->call->timeout || request->file->location == LOCK_UNPUBLISHED) return false;
+    if (acquires(request) && request->call->wait)
+        since = max_u64(since, request->file->locks->poll.heard_at + POLL_PERIOD_NS);
+    return now >= since + request->call->timeout;
+}
+
+/* The owner may have unlocked, and locked again through another handle, while this request was queued. */
+static bool is_obsolete(const struct lock_request *request)
+{
+    if (!request->closing || request == request->file->rpc.request) return false;
+    const struct lock_holder *holder = kv__lock_holder_find(request->file, &request->lock);
+    return !holder || holder->handle != request->handle;
+}
+
+void kv__lock_request_review(struct lock_request *request)
+{
+    uint64_t now = kv__locks_now(request->file->locks);
+    if (!request->call) {
+        if (is_obsolete(request)) kv__lock_request_finish(request, 0);
+        return;
+    }
+    /* A reply in flight may describe the table before the grant, so it is processed first. */
+    if (request->granted && !request->file->rpc.active) {
+        record_holder(request);
+        kv__lock_request_finish(request, 0);
+    } else if (timed_out(request, now)) {
+        kv__lock_request_abandon(request, -ETIMEDOUT);
+    } else if (request->interrupted_at) {
+        handle_signal(request, now);
+    } else if (request->enqueued && request->action == LOCK_WAIT && now >= request->enqueued_at + DEFER_NS) {
+        request->action = LOCK_OVERTAKE;
+        request->ready = true;
+    }
+}
+
+void kv__lock_mark_granted(struct lock_file *file, uint64_t id)
+{
+    list_for_each(l, &file->requests)
+    {
+        struct lock_request *request = kv__lock_request_of(l);
+        if (request->lock.id == id) request->granted = true;
+    }
+}
+
+static void on_done(struct lock_request *request, bool holds)
+{
+    if (acquires(request) && !request->call && can_withdraw(request)) {
+        schedule_cancel(request);
+        return;
+    }
+    if (request->call && acquires(request) && holds) record_holder(request);
+    if (request->call && request->action == LOCK_TEST) request->call->lock.type = KV_LOCK_NONE;
+    kv__lock_request_finish(request, 0);
+}
+
+static void on_conflict(struct lock_request *request, const struct kv_lock *conflict)
+{
+    bool remote = conflict->session != 0;
+    if (request->call && remote && !request->refused) {
+        uint64_t delay = conflict->kind == KV_LOCK_FLOCK ? FLOCK_RECHECK_NS : RANGE_RECHECK_NS;
+        request->refused = true;
+        request->not_before = kv__locks_now(request->file->locks) + delay;
+        return;
+    }
+    if (request->call && request->action == LOCK_TEST) {
+        request->call->lock = *conflict;
+        if (remote) request->call->lock.pid = 0;
+    }
+    kv__lock_request_finish(request, request->action == LOCK_TEST ? 0 : -EAGAIN);
+}
+
+static void on_queued(struct lock_request *request)
+{
+    request->enqueued = true;
+    request->enqueued_at = kv__locks_now(request->file->locks);
+    request->ready = false;
+    if (!request->call) schedule_cancel(request);
+}
+
+void kv__lock_request_result(struct lock_request *request, const struct lock_result *result)
+{
+    struct lock_holder *holder = kv__lock_holder_find(request->file, &request->lock);
+    if (holder && !result->holds) kv__lock_holder_free(request->file, holder);
+    switch (result->outcome) {
+    case LOCK_DONE:
+        on_done(request, result->holds);
+        break;
+    case LOCK_CONFLICT:
+        on_conflict(request, &result->conflict);
+        break;
+    case LOCK_QUEUED:
+        on_queued(request);
+        break;
+    case LOCK_CANCELLED:
+        kv__lock_request_finish(request, -EINTR);
+        break;
+    case LOCK_DEADLOCK:
+        kv__lock_request_finish(request, -EDEADLK);
+        break;
+    case LOCK_FULL:
+        kv__lock_request_finish(request, -ENOLCK);
+        break;
+    case LOCK_RECALLING:
+        /* Another mount has the table, so an abandoned request has left nothing to undo. */
+        if (!request->call) kv__lock_request_finish(request, 0);
+        break;
+    }
+}

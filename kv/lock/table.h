@@ -1,0 +1,93 @@
+/* table.h - the lock table of one file. The store and a mount that holds a delegation run this same code. */
+#ifndef QFS_KV_LOCK_TABLE_H
+#define QFS_KV_LOCK_TABLE_H
+
+#include "kv/kv.h"
+
+#define LOCK_RECORD_BYTES 47U
+#define LOCK_SEARCH_MAX   256U /* owners that one deadlock search visits */
+
+/* A zeroed table is empty. Waiters are in arrival order. The held ranges of one owner never overlap. */
+struct lock_table {
+    struct kv_lock *v;
+    size_t n, cap;
+};
+
+enum lock_action {
+    LOCK_SET,      /* lock or unlock without waiting */
+    LOCK_WAIT,     /* lock, or join the queue */
+    LOCK_TEST,     /* find a conflicting lock */
+    LOCK_OVERTAKE, /* waiter `id` stops deferring to earlier waiters */
+    LOCK_CANCEL,   /* remove waiter `id`; the outcome is LOCK_DONE if it already has its lock */
+    LOCK_WITHDRAW, /* remove waiter `id` and all locks of its owner */
+};
+
+enum lock_outcome {
+    LOCK_DONE,
+    LOCK_CONFLICT,
+    LOCK_QUEUED,
+    LOCK_CANCELLED,
+    LOCK_DEADLOCK,
+    LOCK_FULL,
+    LOCK_RECALLING, /* from the store only: another mount has the table, so the request must be repeated */
+};
+
+struct lock_result {
+    enum lock_outcome outcome;
+    bool holds;              /* the owner has a lock on the file afterwards */
+    bool shared;             /* from the store only: other mounts use the file */
+    bool delegated;          /* from the store only: the reply carries the table */
+    struct kv_lock conflict; /* valid for LOCK_CONFLICT */
+};
+
+/* Gives the deadlock search access to other files. visit() must call kv__lock_follow() for each table in which
+ * `session` has waiters. */
+struct lock_search;
+struct lock_graph {
+    void (*visit)(void *arg, uint64_t session, struct lock_search *search);
+    void *arg;
+};
+
+static inline bool kv__lock_waits(const struct kv_lock *lock)
+{
+    return lock->state == KV_LOCK_WAITING || lock->state == KV_LOCK_OVERTAKING;
+}
+
+static inline bool kv__lock_same_owner(const struct kv_lock *a, const struct kv_lock *b)
+{
+    return a->owner == b->owner && a->session == b->session && a->kind == b->kind;
+}
+
+static inline bool kv__lock_conflicts(const struct kv_lock *a, const struct kv_lock *b)
+{
+    return a->first <= b->last && b->first <= a->last && a->kind == b->kind && !kv__lock_same_owner(a, b) &&
+           (a->type == KV_LOCK_EXCLUSIVE || b->type == KV_LOCK_EXCLUSIVE);
+}
+
+/* table.c */
+void kv__lock_table_free(struct lock_table *table);
+void kv__lock_append(struct lock_table *table, const struct kv_lock *lock);
+/* Returns the conflicting held lock with the lowest offset, or NULL. */
+const struct kv_lock *kv__lock_blocker(const struct lock_table *table, const struct kv_lock *request);
+/* Executes one request, then grants the locks of the waiters that can proceed. */
+struct lock_result kv__lock_execute(struct lock_table *table, enum lock_action action, const struct kv_lock *request,
+                                    const struct lock_graph *graph);
+/* Moves the session's GRANTED notices to `out`. */
+void kv__lock_take_grants(struct lock_table *table, uint64_t session, struct lock_table *out);
+/* Removes the session's records, then grants the locks of the waiters that can proceed. */
+void kv__lock_remove_session(struct lock_table *table, uint64_t session);
+
+/* deadlock.c */
+bool kv__lock_deadlocks(const struct lock_table *table, const struct kv_lock *request, const struct lock_graph *graph);
+void kv__lock_follow(struct lock_search *search, const struct lock_table *table);
+
+/* codec.c. Decoders return false for malformed input. Records are appended to the given table. */
+void kv__lock_encode(const struct kv_lock *lock, struct buf *out);
+bool kv__lock_decode(struct reader *r, struct kv_lock *out);
+void kv__lock_table_encode(const struct lock_table *table, struct buf *out);
+bool kv__lock_table_decode(struct slice in, struct lock_table *table);
+void kv__lock_result_encode(const struct lock_result *result, const struct lock_table *records, struct buf *out);
+bool kv__lock_result_decode(struct slice in, struct lock_result *result, struct lock_table *records);
+void kv__lock_entry_encode(const struct kv_lock_entry *entry, struct buf *out);
+
+#endif

@@ -1,0 +1,17 @@
+/* locks.h - the leader's part of file locking: long polls, and the eviction of silent mounts. */
+#ifndef QFS_KV_SERVER_LOCKS_H
+#define QFS_KV_SERVER_LOCKS_H
+
+#include "kv/server/server.h"
+
+/* Takes an executed KV_LOCK_POLL as a sign of life. Returns true if the query was parked; it is then executed again
+ * when there is news, or at the next tick. */
+bool kv__locks_park(struct kv__query *q, const struct kv_reply *reply);
+/* Resumes the parked polls for which the applied entries have produced news. */
+void kv__locks_wake(struct kv_server *s);
+/* Evicts the mounts that block others and have been silent for KV_LOCK_SILENCE_S. */
+void kv__locks_tick(struct kv_server *s);
+/* Forgets all silences. Call it when leadership ends and before the server is freed. */
+void kv__locks_reset(struct kv_server *s);
+
+#endif
