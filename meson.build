@@ -18,6 +18,7 @@ fuse3 = dependency('fuse3', version: '>=3.14')
 jansson = dependency('jansson')
 zlib = dependency('zlib')
 zstd = dependency('libzstd')
+microhttpd = dependency('libmicrohttpd', version: '>=0.9.71')
 cmocka = dependency('cmocka', required: get_option('tests'))
 threads = dependency('threads')
 
@@ -32,7 +33,7 @@ subdir('mr')
 subdir('sim')
 subdir('cli')
 
-quorumfs_deps = [mount_dep, mr_dep, kv_dep, io_dep, jansson, lab_dep]
+quorumfs_deps = [mount_dep, mr_dep, kv_dep, io_dep, jansson, microhttpd, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

@@ -102,6 +102,16 @@ struct cluster_facts {
 };
 /* Asks the nodes of `cluster` and, through them, all members. */
 void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *out);
+/* The same, with each node's status text supplied by a function that returns 0 or a negative error. */
+struct facts_source {
+    int (*status)(void *arg, const char *addr, struct buf *text);
+    void *arg;
+};
+void facts_collect(const struct facts_source *source, const struct cluster *cluster, struct cluster_facts *out);
+/* Values in a node's status. A missing number is 0, and a missing text is "-". */
+uint64_t facts_number(const struct node_facts *n, const char *key);
+bool facts_is(const struct node_facts *n, const char *key, const char *value);
+void facts_each_line(const struct node_facts *n, void (*line)(void *ctx, const char *key, const char *val), void *ctx);
 void facts_free(struct cluster_facts *f);
 /* Without a leader: which voters are there, and what is missing. The caller frees it. */
 char *facts_missing(const struct cluster_facts *f);

@@ -15,11 +15,33 @@ const char *facts_value(const struct node_facts *n, const char *key, char *buf, 
     return n->answered && status_value(buf_slice(&n->text), key, buf, size) ? buf : "-";
 }
 
-static uint64_t number(const struct node_facts *n, const char *key)
+uint64_t facts_number(const struct node_facts *n, const char *key)
 {
     char text[64];
     uint64_t v;
     return parse_u64(facts_value(n, key, text, sizeof text), &v) ? v : 0;
+}
+
+bool facts_is(const struct node_facts *n, const char *key, const char *value)
+{
+    char text[64];
+    return strcmp(facts_value(n, key, text, sizeof text), value) == 0;
+}
+
+void facts_each_line(const struct node_facts *n, void (*line)(void *ctx, const char *key, const char *val), void *ctx)
+{
+    struct slice text = buf_slice(&n->text);
+    if (text.n == 0) return;
+    char *copy = xmalloc(text.n + 1), *save = NULL;
+    memcpy(copy, text.p, text.n);
+    copy[text.n] = 0;
+    for (char *l = strtok_r(copy, "\n", &save); l; l = strtok_r(NULL, "\n", &save)) {
+        char *sp = strchr(l, ' ');
+        if (!sp) continue;
+        *sp = 0;
+        line(ctx, l, sp + 1);
+    }
+    free(copy);
 }
 
 /* One that answered rather than one of the same number that did not: the address of that is wrong or old. */
@@ -39,28 +61,28 @@ static struct node_facts *take_place(struct cluster_facts *f)
     return n;
 }
 
-static void ask(struct io_loop *loop, struct node_facts *n, const struct raft_member *m)
+static void ask(const struct facts_source *source, struct node_facts *n, const struct raft_member *m)
 {
     buf_free(&n->text);
     n->member = *m;
-    n->answered = cli_node_status(loop, m->addr, ASK_MS, &n->text) == 0;
+    n->answered = source->status(source->arg, m->addr, &n->text) == 0;
 }
 
 /* Whoever is at an address that the user gave. */
-static void ask_named(struct io_loop *loop, struct cluster_facts *f, const struct raft_member *m, bool guessed)
+static void ask_named(const struct facts_source *source, struct cluster_facts *f, const struct raft_member *m, bool guessed)
 {
     struct node_facts *n = take_place(f);
     if (!n) return;
-    ask(loop, n, m);
-    uint64_t id = number(n, "id");
+    ask(source, n, m);
+    uint64_t id = facts_number(n, "id");
     if (id || guessed) n->member.id = id;
 }
 
 /* This member, by a node's words. */
-static void ask_member(struct io_loop *loop, struct node_facts *n, const struct raft_member *m)
+static void ask_member(const struct facts_source *source, struct node_facts *n, const struct raft_member *m)
 {
-    ask(loop, n, m);
-    uint64_t id = number(n, "id");
+    ask(source, n, m);
+    uint64_t id = facts_number(n, "id");
     n->instead = id != m->id ? id : 0;
     if (n->instead) n->answered = false;
 }
@@ -84,7 +106,7 @@ static int best_of(const struct cluster_facts *f, int who, bool leads)
         const struct node_facts *n = &f->nodes[i];
         if (who >= 0 && is_stranger(n, &f->nodes[who])) continue;
         if (!n->answered || (leads && strcmp(facts_value(n, "role", role, sizeof role), "leader") != 0)) continue;
-        uint64_t v = number(n, leads ? "term" : "members_index");
+        uint64_t v = facts_number(n, leads ? "term" : "members_index");
         if (best < 0 || v > most) {
             most = v;
             best = (int)i;
@@ -107,20 +129,20 @@ static bool parse_member(const char *line, struct raft_member *m, char seat[16],
     return true;
 }
 
-static void take_member(struct io_loop *loop, struct cluster_facts *f, const char *line, bool leads)
+static void take_member(const struct facts_source *source, struct cluster_facts *f, const char *line, bool leads)
 {
     struct raft_member m;
     char seat[16];
     bool fenced;
     if (!parse_member(line, &m, seat, &fenced)) return;
     struct node_facts *n = facts_find(f, m.id);
-    if (n && !n->answered && strcmp(n->member.addr, m.addr) != 0) ask_member(loop, n, &m); /* it was moved */
+    if (n && !n->answered && strcmp(n->member.addr, m.addr) != 0) ask_member(source, n, &m); /* it was moved */
     for (unsigned i = 0; !n && i < f->n; i++) /* asked already */
         if (!f->nodes[i].answered && strcmp(f->nodes[i].member.addr, m.addr) == 0) n = &f->nodes[i];
     if (!n) {
         n = take_place(f);
         if (!n) return;
-        ask_member(loop, n, &m);
+        ask_member(source, n, &m);
     }
     n->member = m;
     n->is_member = true;
@@ -141,7 +163,7 @@ static void take_peer(struct cluster_facts *f, const char *line)
     n->silent = strcmp(heard, "silent") == 0;
 }
 
-static void take_words(struct io_loop *loop, struct cluster_facts *f, int of, bool leads)
+static void take_words(const struct facts_source *source, struct cluster_facts *f, int of, bool leads)
 {
     struct slice text = buf_slice(&f->nodes[of].text);
     for (int pass = 0; pass < 2; pass++) {
@@ -149,7 +171,7 @@ static void take_words(struct io_loop *loop, struct cluster_facts *f, int of, bo
         memcpy(copy, text.p, text.n);
         copy[text.n] = 0;
         for (char *l = strtok_r(copy, "\n", &save); l; l = strtok_r(NULL, "\n", &save)) {
-            if (pass == 0) take_member(loop, f, l, leads);
+            if (pass == 0) take_member(source, f, l, leads);
             else if (leads) take_peer(f, l);
         }
         free(copy);
@@ -184,10 +206,10 @@ static void count(struct cluster_facts *f, int who)
     }
 }
 
-void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *f)
+void facts_collect(const struct facts_source *source, const struct cluster *cluster, struct cluster_facts *f)
 {
     *f = (struct cluster_facts){.leader = -1};
-    for (unsigned i = 0; i < cluster->n; i++) ask_named(loop, f, &cluster->members[i], cluster->guessed);
+    for (unsigned i = 0; i < cluster->n; i++) ask_named(source, f, &cluster->members[i], cluster->guessed);
     int who = -1, leads;
     for (unsigned hops = 0; hops < HOPS_MAX; hops++) {
         leads = best_of(f, who, true);
@@ -195,7 +217,7 @@ void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct clust
         if (next == who) break;
         who = next;
         forget_words(f);
-        take_words(loop, f, who, leads >= 0);   /* asks nodes that were not named: one may know better */
+        take_words(source, f, who, leads >= 0);   /* asks nodes that were not named: one may know better */
     }
     for (unsigned i = f->n; i-- > 0;) {
         if (!is_nobody(f, &f->nodes[i], leads >= 0)) continue;
@@ -205,6 +227,13 @@ void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct clust
     }
     count(f, who);
     f->leader = leads >= 0 && f->sound + f->fenced > f->voters / 2 ? who : -1;
+}
+
+static int ask_and_wait(void *loop, const char *addr, struct buf *text) { return cli_node_status(loop, addr, ASK_MS, text); }
+
+void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *f)
+{
+    facts_collect(&(struct facts_source){.status = ask_and_wait, .arg = loop}, cluster, f);
 }
 
 /* ", "-separated behind `title`: those voters that do not answer, or that answer with this standing. */
@@ -229,7 +258,7 @@ static bool all_blank(const struct cluster_facts *f)
         const struct node_facts *n = &f->nodes[i];
         if (!n->votes) continue;
         const char *name = facts_value(n, "cluster", text, sizeof text);
-        if (name[strspn(name, "0-")] || number(n, "applied")) return false;
+        if (name[strspn(name, "0-")] || facts_number(n, "applied")) return false;
     }
     return true;
 }
@@ -241,15 +270,15 @@ char *facts_missing(const struct cluster_facts *f)
     FILE *to = open_memstream(&text, &size);
     check(to);
     if (f->empty && !f->sound && !f->fenced) {
-        fprintf(to, "%u of %u voters answer, and have no data yet: a new cluster needs all of them once", f->empty, f->voters);
+        fprintf(to, "%u of %u voters answer and have no data yet; a new cluster forms only when all of them run", f->empty, f->voters);
         name_voters(to, f, "; missing: ", NULL);
     } else if (f->fenced == f->voters && all_blank(f)) {
-        fprintf(to, "all %u voters answer, none has any data, and each believes to have lost some (one was started with an old "
-                    "directory?). No data is lost by this: stop all, empty their data directories, start them again", f->voters);
+        fprintf(to, "all %u voters are empty but fenced, probably because one was started with an old data "
+                    "directory. They hold no data, so stop them, empty their data directories and start them again", f->voters);
     } else {
         fprintf(to, "%u of %u voters answer, %u are needed", f->sound, f->voters, f->voters / 2 + 1);
         name_voters(to, f, "; missing: ", NULL);
-        name_voters(to, f, "; not counted, for the disk was lost or damaged: ", "fenced");
+        name_voters(to, f, "; not counted, because the disk was lost or damaged: ", "fenced");
     }
     check(fclose(to) == 0);
     return text;

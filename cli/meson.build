@@ -1,5 +1,6 @@
 cli_sources = files(
   'cluster.c',
+  'down.c',
   'facts.c',
   'kv.c',
   'kv_list.c',
@@ -23,3 +24,4 @@ cli_sources = files(
   'up.c',
   'util.c',
 )
+subdir('monitor')

@@ -1,5 +1,6 @@
 /* node.c - `quorumfs node`: one member process. */
 #include "cli/cli.h"
+#include "cli/monitor/monitor.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -30,12 +31,14 @@ static const char help[] =
     "  --eager           makes it at that size even where the checkpoint is the larger of the two\n"
     "  --trail SIZE      log kept behind a checkpoint for followers that lag, default 32M\n"
     "  --segment SIZE    size of a log segment, default 16M\n"
+    "  --http ADDR       serve /metrics, /health and a status page on HOST:PORT\n"
     "  --trace           log every step to stderr\n";
 
 struct process {
     struct io_loop *loop;
     struct kv_server *server;
     struct trace trace;
+    const char *http;
     int code;
     bool stopping;
 };
@@ -95,7 +98,10 @@ static int serve(struct process *p, const char *data, struct kv_server_config *c
     }
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
-    io_loop_run(p->loop);
+    struct monitor *monitor = p->http ? monitor_start(p->loop, p->http, p->server, config->listen) : NULL;
+    if (p->http && !monitor) p->code = EXIT_FAILED;
+    else io_loop_run(p->loop);
+    monitor_stop(monitor);
     code = p->code;
     io_disk_close(disk); /* first: its threads may still write from the server's buffers */
     kv_server_free(p->server);
@@ -128,7 +134,7 @@ int cmd_node(int argc, char **argv)
     static const struct option options[] = {
         {"id", 1, 0, 'i'},        {"data", 1, 0, 'd'},     {"listen", 1, 0, 'l'},         {"cluster", 1, 0, 'c'},
         {"heartbeat", 1, 0, 'b'}, {"election", 1, 0, 'e'}, {"no-lease-reads", 0, 0, 'n'}, {"checkpoint", 1, 0, 'k'},
-        {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},
+        {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},           {"http", 1, 0, 'H'},
         {"segment", 1, 0, 's'},   {"trace", 0, 0, 't'},    {"new", 0, 0, 'N'},            {"help", 0, 0, 'h'}, {0}};
     struct process p = {0};
     struct kv_server_config config = {.node = {.lease_reads = true, .form_ms = FORM_MS}, .fatal = on_fatal, .fatal_arg = &p};
@@ -180,6 +186,10 @@ int cmd_node(int argc, char **argv)
             if (!parse_bytes(optarg, &v) || v % 4096 || v < 64 * KIB || v > LOG_SEGMENT_MAX)
                 return usage_error("node", "--segment wants a multiple of 4k from 64k to 256M");
             config.node.log.segment_bytes = (uint32_t)v;
+            break;
+        case 'H':
+            if (monitor_check_address("node", optarg)) return EXIT_USAGE;
+            p.http = optarg;
             break;
         case 't':
             level = TRACE_DEBUG;

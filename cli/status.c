@@ -1,5 +1,6 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
 #include "cli/cli.h"
+#include "cli/monitor/health.h"
 
 #include <getopt.h>
 #include <jansson.h>
@@ -7,10 +8,15 @@
 #include <stdlib.h>
 
 static const char help[] =
-    "usage: quorumfs status [-C CLUSTER | --dir DIR] [--json]\n"
+    "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
     "\n"
-    "Members (role, term, commit and applied index, log on disk, time of a durable write), mounts and space.\n"
-    "Exit code 0: there is a leader and a majority answers; 3: not.\n";
+    "Shows the members, mounts and disk space of a cluster.\n"
+    "\n"
+    "  -C, --cluster CLUSTER   HOST:PORT,... or a directory made by `quorumfs up` (also --dir)\n"
+    "  --json                  print a JSON object\n"
+    "  --check                 print a one-line verdict, and exit with 1 if the cluster is degraded\n"
+    "\n"
+    "The exit code is 3 if no leader with a quorum is reachable.\n";
 
 static void human_bytes(const char *digits, char *out, size_t size)
 {
@@ -63,20 +69,6 @@ void status_table(FILE *to, const struct cluster_facts *f)
     facts_strangers(to, f);
 }
 
-static void each_line(struct slice text, void (*line)(void *ctx, const char *key, const char *val), void *ctx)
-{
-    char *copy = xmalloc(text.n + 1), *save = NULL;
-    memcpy(copy, text.p, text.n);
-    copy[text.n] = 0;
-    for (char *l = strtok_r(copy, "\n", &save); l; l = strtok_r(NULL, "\n", &save)) {
-        char *sp = strchr(l, ' ');
-        if (!sp) continue;
-        *sp = 0;
-        line(ctx, l, sp + 1);
-    }
-    free(copy);
-}
-
 static void print_mount(void *ctx, const char *key, const char *val)
 {
     if (strncmp(key, "mount.", 6) == 0) printf("  %s\n", val);
@@ -91,7 +83,7 @@ static void print_rest(const struct node_facts *leader)
     printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
            facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
     printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
-    each_line(buf_slice(&leader->text), print_mount, NULL);
+    facts_each_line(leader, print_mount, NULL);
 }
 
 /* lost.K OFFSET LENGTH NAME */
@@ -114,32 +106,32 @@ static void print_needs(const struct cluster_facts *f)
         char who[200], bytes[32], parts[32], more[32];
         const char *waits = facts_value(n, "snapshot_waits_for", who, sizeof who);
         if (waits[0] >= '0' && waits[0] <= '9')
-            printf("\nnode %llu is not installed yet, it waits for node %s, which may have %s bytes of files that the others have "
-                   "lost.\nStart that node; if it is gone for good, remove it (quorumfs member remove).\n",
+            printf("\nnode %llu cannot install its snapshot until node %s answers, which may hold %s bytes that the others have "
+                   "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
                    (unsigned long long)n->member.id, who, facts_value(n, "snapshot_waits_bytes", bytes, sizeof bytes));
         uint64_t k;
         if (parse_u64(facts_value(n, "snapshot_lacks_bytes", bytes, sizeof bytes), &k) && k) {
             human_bytes(bytes, more, sizeof more);
-            printf("\nnode %llu is not installed yet, its disk lacks %s of space for the files.\nGive it more, or delete files.\n",
+            printf("\nnode %llu needs %s more disk space to install its snapshot.\nAdd space or delete files.\n",
                    (unsigned long long)n->member.id, more);
         }
         if (!parse_u64(facts_value(n, "lost_parts", parts, sizeof parts), &k) || !k) continue;
         if (!lost) printf("\n");
         lost = true;
-        each_line(buf_slice(&n->text), print_lost, (void *)n);
+        facts_each_line(n, print_lost, (void *)n);
         if (facts_value(n, "lost_more", more, sizeof more)[0] == '1')
-            printf("node %llu: ... and more; these are listed when there is room and they are read\n",
+            printf("node %llu: the list is full; further losses appear after these files are restored or deleted\n",
                    (unsigned long long)n->member.id);
     }
     if (!lost) return;
     bool silent = false;
     for (unsigned i = 0; i < f->n; i++) {
         if (f->nodes[i].answered || f->nodes[i].seat[0] == '-') continue;
-        printf("Node %llu does not answer and may have these bytes: start it before you give them up.\n",
+        printf("Node %llu does not answer and may still hold this data. Start it before you delete the files.\n",
                (unsigned long long)f->nodes[i].member.id);
         silent = true;
     }
-    if (!silent) printf("No member has these bytes any more: reading them is EIO. Put the files again from a copy, or delete them.\n");
+    if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n");
 }
 
 static void add_json(void *ctx, const char *key, const char *val)
@@ -157,10 +149,7 @@ static void add_json(void *ctx, const char *key, const char *val)
     free(coded);
 }
 
-/* Fenced voters follow a leader, but what they acknowledge does not count. */
-static bool has_quorum(const struct cluster_facts *f) { return f->leader >= 0 && f->sound > f->voters / 2; }
-
-static void print_json(const struct cluster_facts *f)
+static void print_json(const struct cluster_facts *f, json_t *problems)
 {
     json_t *root = json_object(), *members = json_array();
     for (unsigned i = 0; i < f->n; i++) {
@@ -170,13 +159,15 @@ static void print_json(const struct cluster_facts *f)
         json_object_set_new(m, "address", json_string(n->member.addr));
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
-        if (n->answered) each_line(buf_slice(&n->text), add_json, m);
+        if (n->answered) facts_each_line(n, add_json, m);
         json_array_append_new(members, m);
     }
     bool led = f->leader >= 0;
     json_object_set_new(root, "leader",
                         led ? json_integer((json_int_t)f->nodes[f->leader].member.id) : json_null());
-    json_object_set_new(root, "quorum", json_boolean(has_quorum(f)));
+    json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
+    json_object_set_new(root, "health", json_string(health_name(f, problems)));
+    json_object_set(root, "problems", problems);
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
@@ -184,7 +175,7 @@ static void print_json(const struct cluster_facts *f)
 static void print_missing(const struct cluster_facts *f)
 {
     if (f->voters == 0) {
-        printf("\nnone of the nodes that were asked is a member of a cluster, or none answers\n");
+        printf("\nno member of a cluster answered at the given addresses\n");
         return;
     }
     char *missing = facts_missing(f);
@@ -192,24 +183,35 @@ static void print_missing(const struct cluster_facts *f)
     free(missing);
 }
 
+static void print_verdict(const struct cluster_facts *f, const json_t *problems)
+{
+    fputs(health_name(f, problems), stdout);
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        printf("%s %s", i ? ";" : ":", json_string_value(json_array_get(problems, i)));
+    putchar('\n');
+}
+
 int cmd_status(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"dir", 1, 0, 'C'}, {"cluster", 1, 0, 'C'}, {"json", 0, 0, 'j'}, {"help", 0, 0, 'h'}, {0}};
+        {"dir", 1, 0, 'C'}, {"cluster", 1, 0, 'C'}, {"json", 0, 0, 'j'}, {"check", 0, 0, 'k'},
+        {"help", 0, 0, 'h'}, {0}};
     const char *spec = NULL;
-    bool json = false;
+    bool json = false, verdict = false;
     for (int c; (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
         if (c == 'C')
             spec = optarg;
         else if (c == 'j')
             json = true;
+        else if (c == 'k')
+            verdict = true;
         else if (c == 'h') {
             fputs(help, stdout);
             return EXIT_OK;
         } else
             return usage_option("status");
     }
-    if (optind < argc) return usage_error("status", "what is '%s'?", argv[optind]);
+    if (optind < argc) return usage_error("status", "unexpected argument '%s'", argv[optind]);
     struct cluster cluster;
     int code = cluster_parse("status", spec, &cluster);
     if (code) return code;
@@ -217,15 +219,22 @@ int cmd_status(int argc, char **argv)
     struct io_loop *loop = io_loop_new();
     facts_ask(loop, &cluster, &f);
     io_loop_free(loop);
-    bool healthy = has_quorum(&f);
+    bool healthy = health_has_quorum(&f);
+    json_t *problems = health_problems(&f);
+    bool degraded = json_array_size(problems) > 0;
     if (json) {
-        print_json(&f);
+        print_json(&f, problems);
+    } else if (verdict) {
+        print_verdict(&f, problems);
     } else {
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         if (!healthy) print_missing(&f);
+        if (healthy && degraded) print_verdict(&f, problems);
         print_needs(&f);
     }
     facts_free(&f);
-    return healthy ? EXIT_OK : EXIT_UNREACHABLE;
+    json_decref(problems);
+    if (!healthy) return EXIT_UNREACHABLE;
+    return verdict && degraded ? EXIT_FAILED : EXIT_OK;
 }

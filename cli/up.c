@@ -1,4 +1,4 @@
-/* up.c - `quorumfs up` and `quorumfs down`: a local cluster in one directory.
+/* up.c - `quorumfs up`: a local cluster in one directory.
  *
  *   DIR/cluster       the members (cluster.c)         DIR/n1 ..      data directories (each with a locked pid file
  * `lock`) DIR/n1.sock ..    where they listen               DIR/log/       what the processes print DIR/mnt the mount
@@ -6,7 +6,9 @@
  *
  * `up` starts what does not run, so it also continues after `down`, a crash or a power cut; `down` stops what these
  * locks name and nothing else. */
-#include "cli/cli.h"
+#include "cli/up.h"
+#include "cli/monitor/monitor.h"
+#include "cli/mount_record.h"
 #include "mount/mount.h"
 
 #include <dirent.h>
@@ -14,65 +16,76 @@
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-static const char help_up[] = "usage: quorumfs up --dir DIR [--nodes N] [--no-mount] [--wait TIME]\n"
-                              "\n"
-                              "Starts a cluster of N node processes (default 3) that keep their data in DIR and listen "
-                              "on unix sockets there, and mounts\n"
-                              "it at DIR/mnt. Returns when the mount serves. Starts only what does not run yet: run it "
-                              "again after `down`, a crash or a\n"
-                              "power cut; all data is there.\n";
-static const char help_down[] =
-    "usage: quorumfs down --dir DIR\n"
+static const char help[] =
+    "usage: quorumfs up --dir DIR [OPTIONS]\n"
     "\n"
-    "Unmounts DIR/mnt and stops the node processes that `quorumfs up` started there. The data stays.\n";
+    "Starts a cluster on this machine and mounts it at DIR/mnt. Only missing processes are started, so run\n"
+    "the command again after `quorumfs down`, a crash or a power failure. The data is kept.\n"
+    "\n"
+    "  --dir DIR     the directory for data, sockets and logs\n"
+    "  --nodes N     the number of nodes in a new cluster (default 3)\n"
+    "  --no-mount    start only the nodes\n"
+    "  --writeback   mount in write-back mode, where changes are durable only after fsync\n"
+    "  --http ADDR   serve /metrics, /health and a status page on HOST:PORT\n"
+    "  --wait TIME   how long to wait for a leader (default 60s)\n";
 
 #define ASK_MOUNT_MS 15000u /* the nodes have answered already */
 #define OWN_TOP_MS 15000u
 
 struct up_args {
-    const char *dir;
+    const char *dir, *http;
     uint64_t nodes, wait_ms;
-    bool no_mount;
+    bool no_mount, writeback;
 };
 
-static int parse_up(const char *command, const char *help, struct up_args *a, int argc, char **argv)
+static int parse_up(struct up_args *a, int argc, char **argv)
 {
-    static const struct option options[] = {{"dir", 1, 0, 'd'},  {"nodes", 1, 0, 'n'}, {"no-mount", 0, 0, 'm'},
-                                            {"wait", 1, 0, 'w'}, {"help", 0, 0, 'h'},  {0}};
-    *a = (struct up_args){.wait_ms = 60000};
-    bool up = strcmp(command, "up") == 0;
+    static const struct option options[] = {{"dir", 1, 0, 'd'},  {"nodes", 1, 0, 'n'},     {"no-mount", 0, 0, 'm'},
+                                            {"wait", 1, 0, 'w'}, {"writeback", 0, 0, 'b'}, {"http", 1, 0, 'H'},
+                                            {"help", 0, 0, 'h'}, {0}};
+    *a = (struct up_args){.wait_ms = UP_WAIT_MS};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        if (c == 'd')
+        switch (c) {
+        case 'd':
             a->dir = optarg;
-        else if (c == 'h') {
+            break;
+        case 'n':
+            if (!parse_u64(optarg, &a->nodes) || a->nodes < 1 || a->nodes > RAFT_PEERS_MAX)
+                return usage_error("up", "--nodes takes a number from 1 to 9");
+            break;
+        case 'm':
+            a->no_mount = true;
+            break;
+        case 'w':
+            if (!parse_ms(optarg, &a->wait_ms)) return usage_error("up", "--wait takes a time such as 60s");
+            break;
+        case 'b':
+            a->writeback = true;
+            break;
+        case 'H':
+            a->http = optarg;
+            break;
+        case 'h':
             fputs(help, stdout);
             exit(EXIT_OK);
-        } else if (c == 'n' && up) {
-            if (!parse_u64(optarg, &a->nodes) || a->nodes < 1 || a->nodes > RAFT_PEERS_MAX)
-                return usage_error(command, "--nodes wants a number from 1 to 9");
-        } else if (c == 'm' && up)
-            a->no_mount = true;
-        else if (c == 'w' && up) {
-            if (!parse_ms(optarg, &a->wait_ms)) return usage_error(command, "--wait wants a time such as 60s");
-        } else
-            return usage_option(command);
+        default:
+            return usage_option("up");
+        }
     }
-    if (optind < argc) return usage_error(command, "what is '%s'?", argv[optind]);
-    if (!a->dir) return usage_error(command, "--dir is needed");
-    return 0;
+    if (optind < argc) return usage_error("up", "unexpected argument '%s'", argv[optind]);
+    if (!a->dir) return usage_error("up", "--dir is required");
+    if (a->writeback && a->no_mount) return usage_error("up", "--writeback does not apply with --no-mount");
+    return a->http ? monitor_check_address("up", a->http) : 0;
 }
-
-/* ---- up ---- */
 
 static int make_dir(const char *path)
 {
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return 0;
-    return fail(EXIT_FAILED, "cannot make the directory %s: %s", path, err_text(-errno));
+    return fail(EXIT_FAILED, "cannot create the directory %s: %s", path, err_text(-errno));
 }
 
 /* As long as this file is there the cluster may be formed (quorumfs node --new). Later empty nodes look for it first. */
@@ -97,10 +110,14 @@ static int write_cluster(const char *dir, uint64_t nodes)
     return 0;
 }
 
-static int tell_unlocked(const char *path, const char *dir, int err, pid_t holder)
+int up_lock(const char *dir)
 {
-    if (err != QE_BUSY) return fail(EXIT_FAILED, "cannot write %s: %s", path, err_text(err));
-    return fail(EXIT_FAILED, "another `quorumfs up` or `down` (pid %d) is working in %s", (int)holder, dir);
+    char path[UP_PATH_MAX];
+    pid_t holder = 0;
+    snprintf(path, sizeof path, "%s/up.pid", dir);
+    int lock = pidfile_lock(path, &holder);
+    if (lock == QE_BUSY) return fail(lock, "another `quorumfs up` or `down` (pid %d) is working in %s", (int)holder, dir);
+    return lock < 0 ? fail(lock, "cannot write %s: %s", path, err_text(lock)) : lock;
 }
 
 /* What its owner cannot stop or read any more would be left behind. */
@@ -110,24 +127,21 @@ static int check_owner(const char *dir)
     struct stat st;
     snprintf(path, sizeof path, "%s/cluster", dir);
     if (stat(path, &st) || st.st_uid == geteuid()) return 0;
-    return fail(EXIT_FAILED, "the cluster in %s belongs to user %u: run this as that user, or make it yours first (chown -R)", dir,
+    return fail(EXIT_FAILED, "the cluster in %s belongs to user %u: run this as that user, or change its owner with chown -R", dir,
                 (unsigned)st.st_uid);
 }
 
 /* The lock comes first: two that find no cluster at the same moment would write two. The process' end gives it back. */
 static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *cluster)
 {
-    char lock_path[4200];
-    pid_t holder = 0;
     int code = make_dir(a->dir);
     if (code) return code;
     if (!realpath(a->dir, dir)) return fail(EXIT_FAILED, "%s: %s", a->dir, err_text(-errno));
     code = check_owner(dir);
     if (code) return code;
-    if (strchr(dir, ',')) return fail(EXIT_USAGE, "%s: a comma in the path separates addresses: take another one", dir);
-    snprintf(lock_path, sizeof lock_path, "%s/up.pid", dir);
-    *lock = pidfile_lock(lock_path, &holder);
-    if (*lock < 0) return tell_unlocked(lock_path, dir, *lock, holder);
+    if (strchr(dir, ',')) return fail(EXIT_USAGE, "%s: the path must not contain a comma; choose another directory", dir);
+    *lock = up_lock(dir);
+    if (*lock < 0) return EXIT_FAILED;
     int err = cluster_load(dir, cluster);
     if (err == -ENOENT) {
         code = write_cluster(dir, a->nodes ? a->nodes : 3);
@@ -135,11 +149,11 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
         err = cluster_load(dir, cluster);
     }
     if (err && strlen(dir) + sizeof "unix:/n9.sock" > ADDR_MAX)
-        return fail(EXIT_USAGE, "%s: the path is too long for the sockets in it: take a shorter one", dir);
+        return fail(EXIT_USAGE, "%s: the path is too long for a unix socket; choose a shorter one", dir);
     if (err) return fail(EXIT_FAILED, "%s/cluster is damaged (%s)", dir, err_text(err));
     if (a->nodes && a->nodes != cluster->n)
         return fail(EXIT_USAGE,
-                    "the cluster in %s has %u nodes, not %llu: leave --nodes away or take another directory", dir,
+                    "the cluster in %s has %u nodes, not %llu: omit --nodes or choose another directory", dir,
                     cluster->n, (unsigned long long)a->nodes);
     static const char *const subs[] = {"log", "mnt"};
     for (size_t i = 0; i < 2; i++) {
@@ -224,7 +238,7 @@ static bool has_ended(const char *dir, const struct cluster *cluster, unsigned i
     char log[4200];
     if (pid <= 0 || waitpid(pid, &status, WNOHANG) != pid) return false;
     snprintf(log, sizeof log, "%s/log/n%llu.log", dir, (unsigned long long)cluster->members[i].id);
-    fail(EXIT_FAILED, "node %llu stopped at its start; the end of %s:", (unsigned long long)cluster->members[i].id,
+    fail(EXIT_FAILED, "node %llu exited during start-up; %s ends with:", (unsigned long long)cluster->members[i].id,
          log);
     print_tail(log);
     return true;
@@ -274,15 +288,15 @@ static int tell_unserved(const char *dir, const struct cluster *cluster, uint64_
     io_loop_free(loop);
     if (f.leader >= 0)
         fail(EXIT_UNREACHABLE,
-             "node %llu leads, but within %llu s it has served nothing (%s); the logs are in %s/log (more time: --wait)",
+             "node %llu is the leader but did not reply within %llu s (%s); the logs are in %s/log (--wait allows more time)",
              (unsigned long long)f.nodes[f.leader].member.id, s, err_text(err), dir);
     else
         fail(EXIT_UNREACHABLE,
-             "the nodes have elected no leader within %llu s; their logs are in %s/log (more time: --wait)", s, dir);
+             "the nodes have elected no leader within %llu s; their logs are in %s/log (--wait allows more time)", s, dir);
     status_table(stderr, &f);
     if (all_unformed(&f))
         fail(EXIT_UNREACHABLE,
-             "no node has any data. If there has never been any: quorumfs down --dir %s, touch %s/new, and run this again",
+             "no node has any data. If the cluster never held any, run: quorumfs down --dir %s, touch %s/new, and run this again",
              dir, dir);
     facts_free(&f);
     return EXIT_UNREACHABLE;
@@ -325,10 +339,21 @@ static void own_top(const struct cluster *cluster)
         err = cli_call(&c, &op, OWN_TOP_MS, NULL, NULL);
     }
     cli_client_close(&c);
-    if (err < 0) fail(EXIT_FAILED, "the top directory of the files stays root's: %s", err_text(err));
+    if (err < 0) fail(EXIT_FAILED, "cannot make you the owner of the root directory: %s", err_text(err));
 }
 
-static int start_mount(const char *dir)
+/* The mode of a running mount cannot change. */
+static int require_writeback(const char *dir, const char *point)
+{
+    char records[UP_PATH_MAX];
+    snprintf(records, sizeof records, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    char *options = mount_record_read(records, mount_device(point));
+    bool writeback = options && strstr(options, "\nwriteback 1\n");
+    free(options);
+    return writeback ? EXIT_OK : fail(EXIT_FAILED, "%s is already mounted without --writeback; unmount it first", point);
+}
+
+static int start_mount(const char *dir, const struct up_args *a)
 {
     char point[4200], log[4200], pid[4200];
     snprintf(point, sizeof point, "%s/mnt", dir);
@@ -336,16 +361,17 @@ static int start_mount(const char *dir)
     snprintf(pid, sizeof pid, "%s/mnt.pid", dir);
     pid_t holder = pidfile_holder(pid);
     int err = holder && mount_is_at(point) ? mount_ask(point, ASK_MOUNT_MS) : -ENOTCONN;
-    if (!err) return EXIT_OK;
+    if (!err) return a->writeback ? require_writeback(dir, point) : EXIT_OK;
     if (err == -ETIMEDOUT)
-        return fail(EXIT_FAILED, "the mount process (pid %d) of %s does not answer: end it (kill -9 %d) and run this again",
+        return fail(EXIT_FAILED, "the mount process (pid %d) of %s does not answer: stop it (kill -9 %d) and run this again",
                     (int)holder, point, (int)holder);
     if (err != -ENOTCONN && err != -ECONNABORTED) return fail(EXIT_FAILED, "the mount at %s: %s", point, err_text(err));
-    if (holder) pidfile_stop(pid, 3000); /* it lives, but unmounted, or it is dying */
+    if (up_stop_mount(pid, a->wait_ms, false)) return EXIT_FAILED; /* it lives, but unmounted, or it is dying */
     pid_t child = fork();
     if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
     if (child == 0) {
-        execl(self_path(), self_path(), "mount", "--log", log, "--pidfile", pid, dir, point, (char *)NULL);
+        execl(self_path(), self_path(), "mount", "--log", log, "--pidfile", pid, "-o", a->writeback ? "writeback" : "rw",
+              dir, point, (char *)NULL);
         _exit(127);
     }
     int status;
@@ -365,71 +391,39 @@ static int now_formed(const char *dir)
     return bad ? fail(EXIT_FAILED, "cannot sync %s: %s", dir, err_text(-errno)) : EXIT_OK;
 }
 
+/* Replaces a running HTTP process, whose address may be another one. */
+static int start_http(const char *addr, const struct cluster *cluster)
+{
+    char pid[UP_PATH_MAX], log[UP_PATH_MAX];
+    snprintf(pid, sizeof pid, "%s/http.pid", cluster->dir);
+    snprintf(log, sizeof log, "%s/log/http.log", cluster->dir);
+    int code = up_stop_http(cluster->dir);
+    return code ? code : monitor_spawn(addr, cluster, pid, log);
+}
+
 int cmd_up(int argc, char **argv)
 {
     struct up_args a;
     struct cluster cluster;
     char dir[4096];
     pid_t started[RAFT_PEERS_MAX] = {0};
-    int lock = -1, code = parse_up("up", help_up, &a, argc, argv);
+    int lock = -1, code = parse_up(&a, argc, argv);
     if (!code) code = prepare(&a, dir, &lock, &cluster);
+    if (!code && a.http) code = start_http(a.http, &cluster);
     if (code) return code;
     code = start_missing(dir, &cluster, started);
     if (!code) code = wait_for_leader(dir, &cluster, started, a.wait_ms);
     if (!code) code = now_formed(dir);
     if (!code) code = wait_for_nodes(dir, &cluster, started);
     if (!code && geteuid() != 0) own_top(&cluster);
-    if (!code && !a.no_mount) code = start_mount(dir);
+    if (!code && !a.no_mount) code = start_mount(dir, &a);
     close(lock);
     if (code) return code;
     unsigned now = 0;
     for (unsigned i = 0; i < cluster.n; i++) now += started[i] > 0;
     printf("%u nodes are running (%u of them started now)", cluster.n, now);
     if (!a.no_mount) printf("; mounted at %s/mnt", dir);
+    if (a.http) printf("; status page at http://%s/", a.http);
     printf("\n");
     return EXIT_OK;
-}
-
-/* ---- down ---- */
-
-int cmd_down(int argc, char **argv)
-{
-    struct up_args a;
-    struct cluster cluster;
-    char path[4200];
-    int code = parse_up("down", help_down, &a, argc, argv);
-    if (code) return code;
-    int err = cluster_load(a.dir, &cluster);
-    if (err) return fail(EXIT_FAILED, "%s is no directory made by `quorumfs up`: %s", a.dir, err_text(err));
-    pid_t holder = 0;
-    snprintf(path, sizeof path, "%s/up.pid", cluster.dir);
-    int lock = pidfile_lock(path, &holder);
-    if (lock < 0) return tell_unlocked(path, cluster.dir, lock, holder);
-
-    snprintf(path, sizeof path, "%s/mnt.pid", cluster.dir);
-    /* A file that is still open keeps it from ending by itself; nothing is lost with it, all that it answered is stored. */
-    bool ok = pidfile_stop(path, 3000);
-    if (!ok) code = fail(EXIT_FAILED, "the mount process (pid %d) does not stop", (int)pidfile_holder(path));
-    snprintf(path, sizeof path, "%s/mnt", cluster.dir);
-    if (mount_is_at(path) && umount2(path, MNT_DETACH) && geteuid() != 0)
-        code = fail(EXIT_FAILED, "a dead mount is left at %s: fusermount3 -u %s", path, path);
-
-    unsigned stopped = 0;
-    for (unsigned i = 0; i < cluster.n; i++) { /* all of them begin to stop before the first is waited for */
-        snprintf(path, sizeof path, "%s/n%llu/lock", cluster.dir, (unsigned long long)cluster.members[i].id);
-        pid_t pid = pidfile_holder(path);
-        if (pid > 1) {
-            kill(pid, SIGTERM);
-            stopped++;
-        }
-    }
-    for (unsigned i = 0; i < cluster.n; i++) {
-        snprintf(path, sizeof path, "%s/n%llu/lock", cluster.dir, (unsigned long long)cluster.members[i].id);
-        if (!pidfile_stop(path, 10000))
-            code = fail(EXIT_FAILED, "node %llu does not stop (pid %d)", (unsigned long long)cluster.members[i].id,
-                        (int)pidfile_holder(path));
-    }
-    close(lock);
-    if (!code) printf("stopped %u nodes; the data stays in %s\n", stopped, cluster.dir);
-    return code;
 }

@@ -1,0 +1,160 @@
+/* down.c - `quorumfs down`: stops the processes that `quorumfs up` started. Mount processes exit first, because a
+ * write-back mount needs the nodes to store its last changes. */
+#include <fcntl.h>
+#include <getopt.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "cli/mount_record.h"
+#include "cli/up.h"
+#include "mount/mount.h"
+
+#define OPEN_FILES_MS 3000
+#define NODE_STOP_MS  10000
+#define POLL_MS       10
+
+static const char help[] =
+    "usage: quorumfs down --dir DIR [--wait TIME] [--force]\n"
+    "\n"
+    "Unmounts DIR/mnt, waits until the mount has stored all its changes, and stops the nodes. The data is kept.\n"
+    "\n"
+    "  --dir DIR     the directory given to `quorumfs up`\n"
+    "  --wait TIME   how long to wait for a mount process (default 60s); after that, fail and leave the nodes running\n"
+    "  --force       after the wait, kill the mount process instead; changes that it has not stored are lost\n";
+
+struct down_args {
+    const char *dir;
+    uint64_t wait_ms;
+    bool force;
+};
+
+static int parse_args(struct down_args *a, int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"dir", 1, 0, 'd'}, {"wait", 1, 0, 'w'}, {"force", 0, 0, 'f'}, {"help", 0, 0, 'h'}, {0}};
+    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+        switch (c) {
+        case 'd':
+            a->dir = optarg;
+            break;
+        case 'w':
+            if (!parse_ms(optarg, &a->wait_ms)) return usage_error("down", "--wait takes a time such as 60s");
+            break;
+        case 'f':
+            a->force = true;
+            break;
+        case 'h':
+            fputs(help, stdout);
+            exit(EXIT_OK);
+        default:
+            return usage_option("down");
+        }
+    }
+    if (optind < argc) return usage_error("down", "unexpected argument '%s'", argv[optind]);
+    return a->dir ? 0 : usage_error("down", "--dir is required");
+}
+
+/* Follows an open descriptor, because the record of a mount is renamed while its process exits. */
+static bool unlocked_within(int fd, uint64_t ms)
+{
+    for (uint64_t waited = 0; flock(fd, LOCK_SH | LOCK_NB) != 0; waited += POLL_MS) {
+        if (waited >= ms) return false;
+        pause_ms(POLL_MS);
+    }
+    return true;
+}
+
+static bool exits_on(pid_t pid, int signum, int fd, uint64_t ms)
+{
+    kill(pid, signum);
+    kill(pid, SIGCONT);
+    return unlocked_within(fd, ms);
+}
+
+int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
+{
+    int fd = open(pidfile, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+    pid_t pid = pidfile_holder(pidfile);
+    /* The second SIGTERM makes the process give up on open files. It still stores its changes. */
+    bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, wait_ms);
+    if (!gone && force) {
+        fail(0, "killing the mount process %d; changes that it has not stored are lost", pid);
+        gone = exits_on(pid, SIGKILL, fd, NODE_STOP_MS);
+    }
+    close(fd);
+    if (gone) return 0;
+    return fail(
+        EXIT_FAILED,
+        "the mount process %d has not exited and may hold unsaved changes, so the nodes keep running. Start any "
+        "missing nodes with `quorumfs up` and try again, or discard the changes with `quorumfs down --force`",
+        pid);
+}
+
+static int stop_mounts(const char *dir, const struct down_args *a)
+{
+    char path[UP_PATH_MAX], record[PATH_MAX];
+    snprintf(path, sizeof path, "%s/mnt.pid", dir);
+    int code = up_stop_mount(path, a->wait_ms, a->force);
+    snprintf(path, sizeof path, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    while (!code && mount_record_find_unmounted(path, record)) code = up_stop_mount(record, a->wait_ms, a->force);
+    return code;
+}
+
+static int remove_dead_mount(const char *dir)
+{
+    char path[UP_PATH_MAX];
+    snprintf(path, sizeof path, "%s/mnt", dir);
+    if (!mount_is_at(path) || umount2(path, MNT_DETACH) == 0 || geteuid() == 0) return 0;
+    return fail(EXIT_FAILED, "a dead mount remains; remove it with: fusermount3 -u %s", path);
+}
+
+static int stop_nodes(const struct cluster *cluster)
+{
+    char locks[RAFT_PEERS_MAX][UP_PATH_MAX];
+    unsigned stopped = 0;
+    int code = EXIT_OK;
+    /* All nodes get the signal before the first wait, so that they stop in parallel. */
+    for (unsigned i = 0; i < cluster->n; i++) {
+        snprintf(locks[i], UP_PATH_MAX, "%s/n%" PRIu64 "/lock", cluster->dir, cluster->members[i].id);
+        pid_t pid = pidfile_holder(locks[i]);
+        if (pid > 1 && kill(pid, SIGTERM) == 0) stopped++;
+    }
+    for (unsigned i = 0; i < cluster->n; i++)
+        if (!pidfile_stop(locks[i], NODE_STOP_MS))
+            code = fail(EXIT_FAILED, "node %" PRIu64 " (pid %d) does not stop", cluster->members[i].id,
+                        pidfile_holder(locks[i]));
+    if (!code) printf("stopped %u nodes; the data stays in %s\n", stopped, cluster->dir);
+    return code;
+}
+
+int up_stop_http(const char *dir)
+{
+    char path[UP_PATH_MAX];
+    snprintf(path, sizeof path, "%s/http.pid", dir);
+    if (pidfile_stop(path, NODE_STOP_MS)) return 0;
+    return fail(EXIT_FAILED, "the HTTP process (pid %d) does not stop", pidfile_holder(path));
+}
+
+int cmd_down(int argc, char **argv)
+{
+    struct down_args a = {.wait_ms = UP_WAIT_MS};
+    struct cluster cluster;
+    int code = parse_args(&a, argc, argv);
+    if (code) return code;
+    int err = cluster_load(a.dir, &cluster);
+    if (err) return fail(EXIT_FAILED, "%s is not a directory made by `quorumfs up`: %s", a.dir, err_text(err));
+    int lock = up_lock(cluster.dir);
+    if (lock < 0) return EXIT_FAILED;
+    code = stop_mounts(cluster.dir, &a);
+    if (!code) {
+        code = remove_dead_mount(cluster.dir);
+        if (up_stop_http(cluster.dir)) code = EXIT_FAILED;
+        if (stop_nodes(&cluster)) code = EXIT_FAILED;
+    }
+    close(lock);
+    return code;
+}

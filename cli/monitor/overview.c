@@ -1,0 +1,62 @@
+/* overview.c - the JSON document that the status page shows. */
+#include <stdlib.h>
+
+#include "cli/monitor/health.h"
+#include "cli/monitor/report.h"
+
+/* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
+static json_t *display_string(const char *text)
+{
+    json_t *string = json_string(text);
+    if (string) return string;
+    struct buf ascii = {0};
+    for (const uint8_t *p = (const uint8_t *)text; *p; p++) put_u8(&ascii, *p <= INT8_MAX ? *p : '?');
+    string = json_stringn((const char *)ascii.p, ascii.n);
+    buf_free(&ascii);
+    return string;
+}
+
+static void set_number(json_t *object, const char *key, uint64_t value)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
+{
+    static const char *const texts[] = {"role", "standing", "version", "commit_us_buckets"};
+    static const char *const numbers[] = {"term",        "applied",    "disk_total",  "disk_avail", "log_disk_bytes",
+                                          "sync_us_p99", "bytes",      "files",       "dirs",       "reads",
+                                          "writes",      "read_bytes", "write_bytes", "commits",    "commit_us_sum"};
+    char value[1024];
+    bool answered = n->answered && !n->stranger;
+    json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",
+                               display_string(n->seat), "answered", answered);
+    set_number(member, "id", n->member.id);
+    if (f->leader >= 0 && n->is_member) set_number(member, "lag", health_lag(f, n));
+    if (!answered) return member;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        json_object_set_new(member, texts[i], display_string(facts_value(n, texts[i], value, sizeof value)));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        set_number(member, numbers[i], facts_number(n, numbers[i]));
+    return member;
+}
+
+static void add_mount(void *mounts, const char *key, const char *value)
+{
+    if (strncmp(key, "mount.", strlen("mount.")) == 0) json_array_append_new(mounts, display_string(value));
+}
+
+void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
+{
+    json_t *problems = health_problems(f), *members = json_array(), *mounts = json_array();
+    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:o}", "health", health_name(f, problems), "problems", problems,
+                             "leader", "members", members, "mounts", mounts);
+    set_number(root, "sampled_ms", sampled_ms);
+    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
+    if (f->leader >= 0) {
+        set_number(root, "leader", f->nodes[f->leader].member.id);
+        facts_each_line(&f->nodes[f->leader], add_mount, mounts);
+    }
+    json_dumpf(root, to, JSON_COMPACT);
+    json_decref(root);
+}

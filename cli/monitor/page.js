@@ -1,0 +1,178 @@
+// Polls status.json and draws it. Text from the cluster enters the page only through textContent.
+"use strict";
+
+const POLL_MS = 1000;
+const TIMEOUT_MS = 8000;
+const WINDOW_MS = 120000;
+const PLOT = { left: 68, right: 336, top: 14, bottom: 134, viewBox: "0 0 340 152" };
+const UNKNOWN = "–";
+const COUNTERS = ["reads", "writes", "read_bytes", "write_bytes", "commits", "commit_us_sum"];
+
+function scaled(value, step, units) {
+  if (!Number.isFinite(value)) return UNKNOWN;
+  let unit = 0;
+  for (; value >= step && unit < units.length - 1; unit++) value /= step;
+  return Number(value.toFixed(value < 100 ? 1 : 0)) + units[unit];
+}
+
+const bytes = value => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
+const duration = us => scaled(us, 1000, [" µs", " ms", " s"]);
+const count = value => value?.toLocaleString("en") ?? UNKNOWN;
+const byId = id => document.getElementById(id);
+
+const CHARTS = [
+  { id: "operations", series: { reads: "reads", writes: "writes" }, step: 1000,
+    format: value => scaled(value, 1000, ["/s", "k/s", "M/s"]) },
+  { id: "throughput", series: { read_bytes: "read", write_bytes: "written" }, step: 1024,
+    format: value => scaled(value, 1024, [" B/s", " KiB/s", " MiB/s", " GiB/s"]) },
+  { id: "latency", series: { mean: "mean", p99: "p99" }, step: 1000, format: duration },
+];
+
+function element(tag, text, className = "") {
+  return Object.assign(document.createElement(tag), { textContent: text, className });
+}
+
+function shape(tag, attributes, text = "") {
+  const node = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  node.textContent = text;
+  return node;
+}
+
+// ---- rates ----
+
+function buckets(member) {
+  return new Map([...member.commit_us_buckets.matchAll(/(\d+):(\d+)/g)].map(pair => [+pair[1], +pair[2]]));
+}
+
+// Interpolates inside the bucket of a cumulative histogram that holds the given rank.
+function valueAtRank(histogram, rank) {
+  let lower = 0, below = 0;
+  for (const [bound, total] of histogram) {
+    if (total >= rank) return lower + (bound - lower) * (rank - below) / (total - below);
+    [lower, below] = [bound, total];
+  }
+  return lower;
+}
+
+// Counters belong to one node and restart with it, so differences are taken for each node and then added.
+function sampleBetween(before, after) {
+  const seconds = (after.sampled_ms - before.sampled_ms) / 1000;
+  const sample = Object.fromEntries(COUNTERS.map(key => [key, 0]));
+  const histogram = new Map();
+  for (const member of after.members.filter(m => m.answered)) {
+    const old = before.members.find(m => m.id === member.id && m.answered);
+    if (!old || COUNTERS.some(key => member[key] < old[key])) continue;
+    for (const key of COUNTERS) sample[key] += (member[key] - old[key]) / seconds;
+    const oldBuckets = buckets(old);
+    for (const [bound, total] of buckets(member)) {
+      histogram.set(bound, (histogram.get(bound) ?? 0) + (total - (oldBuckets.get(bound) ?? 0)) / seconds);
+    }
+  }
+  if (sample.commits > 0) {
+    sample.mean = sample.commit_us_sum / sample.commits;
+    sample.p99 = valueAtRank(histogram, 0.99 * sample.commits);
+  }
+  return sample;
+}
+
+// ---- drawing ----
+
+// Rounds up to 1, 2 or 5 times a power of ten in the unit that the value is shown in.
+function axisMaximum(value, step) {
+  const unit = step ** Math.floor(Math.log(value) / Math.log(step));
+  return unit * ([1, 2, 5, 10, 20, 50, 100, 200, 500].find(n => n * unit >= value) ?? step);
+}
+
+// A sample without a value leaves a gap in the line.
+function linePath(samples, key, x, y) {
+  return samples.map((sample, i) => {
+    if (!(key in sample)) return "";
+    const point = `${x(sample.time).toFixed(1)} ${y(sample[key]).toFixed(1)}`;
+    return i > 0 && key in samples[i - 1] ? `L${point}` : `M${point}h0`;
+  }).join("");
+}
+
+function drawChart({ id, series, step, format }, samples) {
+  const keys = Object.keys(series), latest = samples.at(-1);
+  const maximum = axisMaximum(Math.max(1, ...samples.flatMap(s => keys.map(key => s[key] ?? 0))), step);
+  const x = time => PLOT.right - (PLOT.right - PLOT.left) * (latest.time - time) / WINDOW_MS;
+  const y = value => PLOT.bottom - (PLOT.bottom - PLOT.top) * value / maximum;
+  const svg = byId(id).querySelector("svg");
+  svg.setAttribute("viewBox", PLOT.viewBox);
+  svg.replaceChildren(
+    ...[0, maximum / 2, maximum].flatMap(value => [
+      shape("line", { x1: PLOT.left, x2: PLOT.right, y1: y(value), y2: y(value) }),
+      shape("text", { x: PLOT.left - 6, y: y(value) + 3, "text-anchor": "end" }, format(value)),
+    ]),
+    shape("text", { x: PLOT.left, y: PLOT.bottom + 14 }, `${WINDOW_MS / 60000} min ago`),
+    shape("text", { x: PLOT.right, y: PLOT.bottom + 14, "text-anchor": "end" }, "now"),
+    ...keys.map((key, i) => shape("path", { class: `series-${i}`, d: linePath(samples, key, x, y) })));
+  byId(id).querySelector("p").replaceChildren(
+    ...keys.map((key, i) => element("span", `● ${series[key]} ${format(latest[key])}`, `series-${i}`)));
+}
+
+function roleOf(member) {
+  if (!member.answered) return "no answer";
+  if (member.standing !== "voter") return member.standing;
+  return { learner: "learner", "-": "not a member" }[member.seat] ?? member.role;
+}
+
+function memberRow(m, leader) {
+  const row = element("tr", "", m.id === leader ? "leader" : m.answered ? "" : "down");
+  const disk = m.answered ? `${bytes(m.disk_avail)} of ${bytes(m.disk_total)}` : UNKNOWN;
+  const cells = [m.id, roleOf(m), m.address, m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
+    duration(m.sync_us_p99), bytes(m.log_disk_bytes), disk];
+  row.append(...cells.map(text => element("td", text)));
+  return row;
+}
+
+// Leaves an unchanged list alone, so that the reader can select its text.
+function setList(id, items) {
+  const rows = byId(id).children;
+  if (rows.length === items.length && items.every((text, i) => rows[i].textContent === text)) return;
+  byId(id).replaceChildren(...items.map(text => element("li", text)));
+}
+
+function drawHealth(health, problems) {
+  document.title = `quorumfs: ${health}`;
+  if (byId("health").textContent !== health) {
+    Object.assign(byId("health"), { textContent: health, className: `badge ${health}` });
+  }
+  document.querySelector("main").classList.toggle("stale", health === "disconnected");
+  setList("problems", problems);
+}
+
+function drawStatus(status) {
+  const answering = status.members.filter(m => m.answered);
+  const leader = answering.find(m => m.id === status.leader);
+  drawHealth(status.health, status.problems);
+  byId("leader").textContent = leader ? `node ${leader.id}` : "none";
+  byId("data").textContent = bytes(leader?.bytes);
+  byId("files").textContent = count(leader?.files);
+  byId("free").textContent = bytes(Math.min(...answering.map(m => m.disk_avail)));
+  byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
+  setList("mounts", status.mounts);
+}
+
+// ---- polling ----
+
+async function fetchStatus() {
+  try {
+    return await (await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) })).json();
+  } catch {
+    return null;
+  }
+}
+
+async function poll(previous, history) {
+  const status = await fetchStatus(), time = performance.now();
+  const rates = status && previous && status.sampled_ms > previous.sampled_ms ? sampleBetween(previous, status) : {};
+  const samples = [...history.filter(sample => time - sample.time <= WINDOW_MS), { ...rates, time }];
+  setTimeout(poll, POLL_MS, status, samples);
+  if (status) drawStatus(status);
+  else drawHealth("disconnected", ["The server of this page does not answer. The values below are out of date."]);
+  for (const chart of CHARTS) drawChart(chart, samples);
+}
+
+poll(null, []);
