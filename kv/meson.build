@@ -27,6 +27,7 @@ kv_sources = files(
   'server/server.c',
   'server/space.c',
   'server/status.c',
+  'server/traffic.c',
   'server/txn_leader.c',
   'server/upgrade.c',
   'server/watch.c',

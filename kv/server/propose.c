@@ -393,6 +393,7 @@ void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struc
     } else {
         p = NULL;
     }
+    if (p) kv__traffic_commit(&s->traffic, entry.n, clock_now(s->clock) - p->proposed);
     s->applying = p;
     bool sweeping = s->sweeping;
     int err = kv__store_apply(s->store, index, entry);

@@ -110,6 +110,7 @@ void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const st
         kv__send_reply(c, id, code, &(struct kv_reply){.status = -E2BIG, .index = reply->index});
         return;
     }
+    kv__traffic_reply(&c->server->traffic, kv_is_change(code), data ? reply->data.n : 0);
     kv__send_frame(c, KV_FRAME_REPLY, v, data ? 2 : 1);
 }
 

@@ -9,6 +9,7 @@
 #define QFS_KV_SERVER_H
 
 #include "kv/server/group.h"
+#include "kv/server/traffic.h"
 #include "kv/proto/txn.h"
 
 #define KV_STRANGER_NS (5 * NS_PER_S)
@@ -193,6 +194,7 @@ struct kv_server {
     uint64_t members_index;                 /* of the configuration that clients were told */
     bool announced_extended;                /* clients have been sent the switch to the extended formats */
     struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
+    struct kv__traffic traffic;
     struct kv__lost lost;
     struct kv__missing missing;
     struct list admins;                     /* requests of admin.c that wait */

@@ -115,6 +115,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     line(out, "addr %s", s->config.listen);
     consensus(s, &st, out);
     storage(&st, out);
+    kv__traffic_status(&s->traffic, out);
     waiting(&st, out);
     kv__lost_status(s, out);
     contents(s, out);
