@@ -1,0 +1,133 @@
+"""What all measured systems have in common: a directory, processes, and a way to mount or to apply load."""
+import contextlib
+import dataclasses
+import itertools
+import os
+import re
+import shutil
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+NODES = (1, 2, 3)
+COMMAND_SECONDS = 900
+START_SECONDS = 60
+PORTS = itertools.count(7000)       # The benchmark has its own network namespace, so every port is free.
+
+Process = subprocess.Popen[bytes]
+
+
+class Failure(Exception):
+    pass
+
+
+@dataclasses.dataclass
+class Settings:
+    build: Path
+    baseline: Path
+    tools: Path         # holds downloaded and compiled helpers
+    tree: Path
+    scale: float
+    keep_caches: bool
+
+
+def run(*command: object, ok: int = 0) -> str:
+    words = [str(word) for word in command]
+    done = subprocess.run(words, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS)
+    if done.returncode != ok:
+        raise Failure(f"{' '.join(words)} exited with {done.returncode}: {(done.stdout + done.stderr)[-800:].strip()}")
+    return done.stdout
+
+
+def load_result(output: str) -> dict[str, float]:
+    result = {key: float(value) for key, value in re.findall(r"(\w+)=([\d.]+)", output)}
+    if not result or result.get("errs"):
+        raise Failure(f"the load generator reported errors: {output}")
+    return result
+
+
+def is_mounted(point: Path) -> bool:
+    """Reads the mount table, because stat() hangs or fails on a broken mount."""
+    escaped = str(point).replace(" ", r"\040")
+    return f" {escaped} " in Path("/proc/mounts").read_text()
+
+
+def stop(process: Process) -> None:
+    process.terminate()
+    try:
+        process.wait(10)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+
+
+class System:
+    packages = ""
+
+    def __init__(self, name: str, root: Path, settings: Settings) -> None:
+        self.name, self.root, self.settings = name, root, settings
+        self.point = root / "mnt"
+        self.cleanup = contextlib.ExitStack()
+        self.clients: dict[Path, Process] = {}
+
+    def start(self) -> None:
+        """Starts the servers."""
+
+    def mount_command(self, point: Path) -> list[object]:
+        """Returns a command that mounts the system and stays in the foreground, or nothing for a local directory."""
+        return []
+
+    def load(self, operation: str, size: int, clients: int, seconds: float) -> dict[str, float]:
+        raise Failure(f"{self.name} is not a key/value store")
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator["System"]:
+        self.root.mkdir()
+        with self.cleanup:
+            self.cleanup.callback(shutil.rmtree, self.root, ignore_errors=True)
+            self.start()
+            yield self
+
+    def spawn(self, *command: object) -> Process:
+        with open(self.root / "log", "ab") as log:
+            process = subprocess.Popen([str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log,
+                                       stderr=log, start_new_session=True)
+        self.cleanup.callback(stop, process)
+        return process
+
+    def failure(self, message: str) -> Failure:
+        return Failure(f"{message}; the log ends with: {(self.root / 'log').read_text(errors='replace')[-800:]}")
+
+    def wait_for(self, what: str, condition: Callable[[], object]) -> None:
+        deadline = time.monotonic() + START_SECONDS
+        while time.monotonic() < deadline:
+            with contextlib.suppress(Failure):
+                if condition():
+                    return
+            time.sleep(0.05)
+        raise self.failure(f"timed out waiting for {what}")
+
+    def mount(self, point: Path) -> None:
+        point.mkdir(exist_ok=True)
+        if command := self.mount_command(point):
+            client = self.clients[point] = self.spawn(*command)
+            self.cleanup.callback(lambda: is_mounted(point) and run("umount", "-f", "-l", point))
+            self.wait_for("the mount", lambda: is_mounted(point) or client.poll() is not None)
+            if client.poll() is not None:
+                raise self.failure("the mount failed")
+            point.stat()
+
+    def unmount(self, point: Path) -> None:
+        """Also waits for the client to exit, so that no buffered change is left for a later measurement."""
+        if point in self.clients:
+            run("umount", point)
+            self.clients.pop(point).wait(COMMAND_SECONDS)
+
+    def make_cold(self) -> None:
+        self.unmount(self.point)
+        self.mount(self.point)
+        if not self.settings.keep_caches:
+            os.sync()
+            Path("/proc/sys/vm/drop_caches").write_text("3")
