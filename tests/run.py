@@ -17,9 +17,11 @@ from runner.build import Build, run_quietly
 from runner.execute import Results, run_all
 
 # Line tables are enough for stack traces, and they compile much faster than full debug information.
-OPTIONS = ("-Dwerror=true", "-Ddebug=false", "-Dc_args=-g1")
-OPTIMIZED = ("build-test", *OPTIONS, "-Doptimization=2")
-SANITIZED = ("build-asan", *OPTIONS, "-Doptimization=g", "-Db_sanitize=address,undefined")
+OPTIONS = ("-Dwerror=true", "-Ddebug=false")
+OPTIMIZED = ("build-test", *OPTIONS, "-Doptimization=2", "-Dc_args=-g1")
+# GCC reports these two warnings for correct code when sanitizers are on.
+SANITIZED = ("build-asan", *OPTIONS, "-Doptimization=1", "-Db_sanitize=address,undefined",
+             "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 LEFT_TO_LONG = "fuzzing, full seed counts and state searches, full-size real cases, every program in both builds"
 
 

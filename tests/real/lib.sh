@@ -1,5 +1,5 @@
 # lib.sh - what the cases on real processes share. run.py gives each: QFS (the program), WORK (its own directory), TOP (the
-# checkout), BOOKS (the books, if they are there). A case ends with 0, with 77 (skipped, its last line says why), or fails.
+# checkout), TIER (quick, default or long). A case ends with 0, with 77 (skipped, its last line says why), or fails.
 set -eu
 D=$WORK/c                       # the cluster's directory
 M=$D/mnt                        # its mount

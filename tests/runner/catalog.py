@@ -83,7 +83,7 @@ def case_variants(path, headers):
 def cases(build, selection, base):
     """Yields the selected cases of tests/real. Each needs quorumfs and the build targets that its text mentions."""
     common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
-              "PATH": "/usr/sbin:/sbin:" + os.environ["PATH"], "BOOKS": os.environ.get("BOOKS", "/nonexistent")}
+              "PATH": "/usr/sbin:/sbin:" + os.environ["PATH"]}
     tools = build.tools()
     for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
         with open(path, errors="replace") as f:

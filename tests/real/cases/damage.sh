@@ -23,12 +23,12 @@ P
 }
 votes() { [ "$(field "$1" standing)" = voter ]; }
 case_of() {     # NODE FILE HOW
-    [ -e "$2" ] || return 0     # a spare that was taken into use meanwhile
+    [ -e "$2" ] || [[ $2 != */n2/seg-* ]] || return 0     # node 2 may have recycled a segment since it was listed
     say "node $1: $(basename "$2"): $3"
     kill -9 "$(pid_of "$1")"; until_ok 5 sh -c "! kill -0 $(pid_of "$1") 2>/dev/null"
     cp -r "$D/n$1" "$WORK/save"
     damage "$2" "$3"
-    if q up --dir "$D" > "$WORK/up.log" 2>&1; then
+    if up > "$WORK/up.log" 2>&1; then
         verify "$2 $3"
         until_ok 30 votes "$1"      # what comes next takes another node away
         l=$(leader); [ "$l" = "$1" ] || { kill -9 "$(pid_of "$l")"; until_ok 20 kv put x y; up > /dev/null; }
@@ -58,7 +58,7 @@ until_ok 30 sh -c "ls $D/n1/ckpt-* && ls $D/n2/ckpt-* && ls $D/n3/ckpt-*"
 for n in 1 2 3; do kill -9 "$(pid_of $n)"; done; wait 2>/dev/null || true
 up; verify "before"
 case_of 1 "$(ls "$D"/n1/ckpt-* | tail -1)" flip
-case_of 2 "$(ls "$D"/n2/ckpt-* | tail -1)" truncate 2>/dev/null || true
+case_of 2 "$(ls "$D"/n2/ckpt-* | tail -1)" truncate
 verify end; down
 
 say "bytes that nobody has any more: EIO, and the status names the file, also where its name is no UTF-8"

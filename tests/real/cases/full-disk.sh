@@ -28,7 +28,7 @@ for i in $(seq 40); do "$QFS" kv -C "$C" delete "k$i" || true; done 2> /dev/null
 say "there is room again"
 until_ok 60 "$QFS" kv -C "$C" put after "@$WORK/value"
 say "df tells what can be written, not what is free on a disk that all share"
-m2=$WORK/m2; mkdir "$m2"; q mount --pidfile "$WORK/m2.pid" "$C" "$m2"
+m2=$WORK/m2; mkdir "$m2"; mount_at --pidfile "$WORK/m2.pid" "$C" "$m2"
 free() { df -B1M --output=avail "$m2" | tail -1; }
 q kv -C "$C" delete after
 has_room() { [ "$(free)" -gt 20 ]; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
-# long: yes
+# tier: long
 # alone: yes
 # Idle nodes and mount burn no CPU; a node with 100,000 small files stays under 150 MB.
 . "$TOP/tests/real/lib.sh"

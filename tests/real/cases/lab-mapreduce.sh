@@ -118,31 +118,25 @@ start; printf 'x' > in; printf '#include "mr.h"\nstatic int map(struct mr_ctx *c
 cc -shared -fPIC -I "$TOP/mr" -o bad.so bad.c
 c=0; lab sequential --app ./bad.so --job test in > out 2>&1 || c=$?; [ $c = 1 ] && grep -q 'no in' out || { cat out; die "a failing map function: exit $c"; }
 
-if [ -d "$BOOKS" ]; then
-    start
-    lab sequential --app wc "$BOOKS"/pg-*.txt > /dev/null
+text=$WORK/text; "$TOP/tests/real/corpus.py" "$text"
+correct() { sed 's/\t/: /' "$text/$1" | cmp - "mrtmp.$1seq" || die "the output of $1 is wrong"; }
+start
+for app in wc ii; do
+    lab sequential --app $app "$text"/pg-*.txt > /dev/null
+    correct $app
+    ok $app
+done
+if [ -n "${BOOKS:-}" ]; then
+    say "the counts that the lab publishes for its 16 books"
     [ "$(sort -n -k2 mrtmp.wcseq | tail -10 | tr '\n' ' ')" = "he: 34077 was: 37044 that: 37495 I: 44502 in: 46092 a: 60558 to: 74357 of: 79727 and: 93990 the: 154024 " ] || die "wc: $(sort -n -k2 mrtmp.wcseq | tail -10)"
-    ok "wc"
-    lab sequential --app ii "$BOOKS"/pg-*.txt > /dev/null
-    all="pg-being_ernest.txt,pg-dorian_gray.txt,pg-dracula.txt,pg-emma.txt,pg-frankenstein.txt,pg-great_expectations.txt,pg-grimm.txt,pg-huckleberry_finn.txt,pg-les_miserables.txt,pg-metamorphosis.txt,pg-moby_dick.txt,pg-sherlock_holmes.txt,pg-tale_of_two_cities.txt,pg-tom_sawyer.txt,pg-ulysses.txt,pg-war_and_peace.txt"
-    for x in women:grimm won:emma wonderful:metamorphosis words:being_ernest worked:being_ernest worse:metamorphosis wounded:metamorphosis yes:frankenstein younger:metamorphosis yours:metamorphosis; do
-        echo "${x%%:*}: 15 $(echo "$all" | sed "s/pg-${x#*:}.txt,//")"
-    done > "$WORK/want_ii"
-    sort -k1,1 mrtmp.iiseq | sort -snk2,2 | grep -v '16' | tail -10 | diff - "$WORK/want_ii" || die "ii"
-    ok "ii"
-    say "the same with a master and three workers of 100 connections"
-    "$QFS" mr lab master "unix:$WORK/t/m.sock" "$BOOKS"/pg-*.txt > stats & master=$!
-    until_ok 120 test -S m.sock; cp mrtmp.iiseq "$WORK/"; cd "$WORK/t"; rm -f mrtmp.wcseq-res-*
-    for i in 1 2 3; do worker $i 100; done
-    wait $master || { cat workers.log; die "wc with workers"; }
-    [ "$(sort -n -k2 mrtmp.wcseq | tail -1)" = "the: 154024" ] && [ "$(wc -l < mrtmp.wcseq)" = 65824 ] || die "wc with workers"
-else
-    for title in wc ii; do echo "skipped: $title: the books (../shared/data/books) are not here"; done
-    start
-    for i in 1 2 3; do python3 -c 'import random, sys; random.seed(int(sys.argv[1])); print(*(random.choice("alpha beta gamma Delta eps zeta") for _ in range(9999)))' $i > "d$i.txt"; done
-    lab sequential --app wc d1.txt d2.txt d3.txt > /dev/null
-    cat d?.txt | tr -cs A-Za-z '\n' | sed '/^$/d' | sort | uniq -c | awk '{ print $2 ": " $1 }' | diff - mrtmp.wcseq || die "wc on a generated corpus"
 fi
+say "the same with a master and three workers of 100 connections"
+start
+"$QFS" mr lab master "unix:$WORK/t/m.sock" "$text"/pg-*.txt > stats & master=$!
+until_ok 120 test -S m.sock
+for i in 1 2 3; do worker $i 100; done
+wait $master || { cat workers.log; die "wc with workers"; }
+correct wc
 wait
-[ $passed = $([ -d "$BOOKS" ] && echo 9 || echo 7) ] || die "$passed titles passed"
+[ $passed = 9 ] || die "$passed titles passed"
 echo "$passed titles passed"

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # limit: 700
-# long: yes
 # alone: yes
 # show: yes
 # The Raft titles of the labs on real processes, disks and sockets, through a network that cuts, loses and delays.

@@ -19,7 +19,7 @@ until_ok 30 q kv put first value -C "$all"
 
 say "a mount that knows the first three addresses, and somebody who writes all the time"
 mkdir -p "$WORK/m"
-q mount --pidfile "$WORK/m.pid" --log "$D/log/mount" "$(addr 1),$(addr 2),$(addr 3)" "$WORK/m"
+mount_at --pidfile "$WORK/m.pid" --log "$D/log/mount" "$(addr 1),$(addr 2),$(addr 3)" "$WORK/m"
 echo before > "$WORK/m/through-the-mount"
 writer() {
     i=0

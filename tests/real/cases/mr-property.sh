@@ -3,4 +3,4 @@
 # Random jobs over random inputs against an oracle (tests/real/mr_property.py): every record once, in its place, --local the same.
 . "$TOP/tests/real/lib.sh"
 command -v zstd >/dev/null || skip "there is no zstd here"
-mkdir "$WORK/p"; python3 "$TOP/tests/real/mr_property.py" "$QFS" "$WORK/p" "${SEEDS:-60}"
+mkdir "$WORK/p"; python3 "$TOP/tests/real/mr_property.py" "$QFS" "$WORK/p" "${SEEDS:-$(sized 25 60)}"

@@ -28,7 +28,6 @@ say "SIGKILL and SIGINT end the waiting"
 kill -9 $killed; wait $killed 2>/dev/null || true
 kill -TERM $int; wait $int 2>/dev/null || true
 kill -0 $writer || die "the other writer ended"
-c=0; timeout 5 q status -C "$D" > "$WORK/status" 2>&1 || c=$?
 c=0; "$QFS" status -C "$D" > "$WORK/status" 2>&1 || c=$?; [ $c = 3 ] || die "status without a quorum: exit $c"
 grep -q "1 of 3" "$WORK/status" || die "status does not say how many answer"
 say "one returns: the write goes on"

@@ -10,10 +10,10 @@ set -eu
 QFS=/mnt/quorumfs D=/mnt/c
 "$QFS" up --dir "$D"
 cd "$D/mnt"
-echo hello > f && mkdir d && mv f d/ && [ "$(cat d/f)" = hello ]
+echo hello > f; mkdir d; mv f d/; [ "$(cat d/f)" = hello ]
 [ "$(stat -c %u:%g . d/f | sort -u)" = 65534:65534 ]
 "$QFS" kv put a/b key -C "$D"
-echo more >> a/b && rm a/b && rmdir a
+echo more >> a/b; rm a/b; rmdir a
 cd /
 "$QFS" down --dir "$D"
 "$QFS" up --dir "$D"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
-# long: yes
+# tier: long
 # alone: yes
 # Whatever clients do to a node - ten thousand of them, such as never read, such as send without end or never finish, a
 # dead follower - its memory stays bounded, beyond its limits it says why it refuses, and normal clients go on.

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
-# long: yes
-# All processes are killed at a random moment during writes, 20 times: what was fsynced, or answered to `kv put`, is there.
+# All processes are killed at a random moment during writes, repeatedly: what was fsynced, or answered to `kv put`, is there.
 . "$TOP/tests/real/lib.sh"
 up
 cat > "$WORK/writer.py" <<'P'
@@ -35,7 +34,7 @@ for r, top in last.items():
 print(n, "acknowledged files intact")
 P
 : > "$WORK/notes"; : > "$WORK/puts"
-for r in $(seq 20); do
+for r in $(seq "$(sized 8 20)"); do
     python3 "$WORK/writer.py" "$M" "$WORK/notes" $r 2>/dev/null & w=$!
     (i=0; while kv --timeout 20s put "p$r/$i" "value $r $i" 2>/dev/null; do echo "p$r/$i value $r $i" >> "$WORK/puts"; i=$((i + 1)); done) & p=$!
     sleep "0.$((RANDOM % 9 + 1))"; sleep $((RANDOM % 2))

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: quick
 # git and sqlite, as people use them.
 . "$TOP/tests/real/lib.sh"
 up
@@ -34,7 +35,9 @@ if command -v gcc >/dev/null && command -v make >/dev/null; then
     printf '#include <stdio.h>\nint f(void);\nint main(void){printf("%%d\\n", f());return 0;}\n' > main.c; echo 'int f(void){return 42;}' > f.c
     printf 'p: main.o f.o\n\tcc -o $@ $^\n%%.o: %%.c\n\tcc -c -o $@ $<\n' > Makefile
     make -s; [ "$(./p)" = 42 ] || die "the built program"
-    make -s | grep -q . && die "make rebuilt: mtimes are wrong"
+    make -q || die "make would rebuild: mtimes are wrong"
     echo 'int f(void){return 43;}' > f.c; make -s; [ "$(./p)" = 43 ] || die "make missed a change"
+else
+    echo "skipped: c-build: gcc or make is not installed"
 fi
 cd /; agree; down

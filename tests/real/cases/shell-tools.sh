@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: quick
 # What people do in a directory all day, in the mount and in a local directory: the same trees.
 . "$TOP/tests/real/lib.sh"
 up
@@ -18,26 +19,26 @@ tar cf "$WORK/src.tar" -C "$src" .
 work() {        # the same steps wherever it is called
     cd "$1"
     cp -a "$src" copy
-    mkdir untar && tar xpf "$WORK/src.tar" -C untar
-    cp -r copy second && rm -rf second/a/b && mv second third && mv third/a third/renamed
-    cp -a copy over && cp -af copy/. over/ && mv over/a/none over/a/b/tiny
-    mkdir links && echo x > links/f && ln links/f links/g && ln -s f links/s && rm links/f && ln links/g links/h
-    mkdir -p deep/1/2/3/4/5/6/7/8/9 && mv deep/1/2 deep/two && rmdir deep/1
+    mkdir untar; tar xpf "$WORK/src.tar" -C untar
+    cp -r copy second; rm -rf second/a/b; mv second third; mv third/a third/renamed
+    cp -a copy over; cp -af copy/. over/; mv over/a/none over/a/b/tiny
+    mkdir links; echo x > links/f; ln links/f links/g; ln -s f links/s; rm links/f; ln links/g links/h
+    mkdir -p deep/1/2/3/4/5/6/7/8/9; mv deep/1/2 deep/two; rmdir deep/1
     dd if=copy/a/b/big of=dd bs=4096 skip=3 seek=5 count=100 conv=notrunc 2>/dev/null
     dd if=/dev/zero of=dd bs=1 seek=1000000 count=1 conv=notrunc 2>/dev/null
-    printf 'one\ntwo\n' > text && printf 'three\n' >> text && sed -i s/two/2/ text
-    truncate -s 3 text && truncate -s 10 text
+    printf 'one\ntwo\n' > text; printf 'three\n' >> text; sed -i s/two/2/ text
+    truncate -s 3 text; truncate -s 10 text
     for i in 1 2 3 4 5 6 7 8 9; do echo $i >> appended; done
-    touch -d '1999-12-31 23:59:59' text appended dd && touch -a -d '1998-01-01' text
-    chmod 751 links && chmod g-w,o+r text && chmod 0 appended
-    mkfifo fifo && mkdir "odd name
-with newline" && echo q > "odd name
+    touch -d '1999-12-31 23:59:59' text appended dd; touch -a -d '1998-01-01' text
+    chmod 751 links; chmod g-w,o+r text; chmod 0 appended
+    mkfifo fifo; mkdir "odd name
+with newline"; echo q > "odd name
 with newline/ü € -x"
-    echo new > exists && echo old > victim && mv exists victim
-    mkdir d1 d2 && mv -T d1 d2
+    echo new > exists; echo old > victim; mv exists victim
+    mkdir d1 d2; mv -T d1 d2
     cp --sparse=always copy/sparse sp2
     install -m 640 text installed
-    rsync -a copy/ synced/ && rsync -a --delete copy/a/ synced/a/
+    rsync -a copy/ synced/; rsync -a --delete copy/a/ synced/a/
     find . -name '*.c' -size +2k | sort > found; grep -rl 'Raft' copy | sort > grepped; du -al --apparent-size copy | sort -k2 > du
     touch -d '2000-01-01' found grepped du sp2 dd installed links/g "odd name
 with newline/ü € -x" victim appended text links/h
@@ -58,9 +59,9 @@ exec 5<>"$M/open"; echo one >&5; rm "$M/open"; echo two >&5
 [ "$(cat /proc/self/fd/5 | wc -l)" = 2 ] || die "nameless file"
 exec 5>&-
 say "errors"
-! mkdir "$M/text" 2>/dev/null; ! rmdir "$M/copy" 2>/dev/null; ! mv "$M/copy" "$M/copy/a/" 2>/dev/null; ! ln "$M/copy" "$M/hl" 2>/dev/null
-! cat "$M/none" 2>/dev/null
-n=$(printf 'x%.0s' $(seq 256)); ! touch "$M/$n" 2>/dev/null; touch "$M/${n%x}"
+must_fail mkdir "$M/text"; must_fail rmdir "$M/copy"; must_fail mv "$M/copy" "$M/copy/a/"; must_fail ln "$M/copy" "$M/hl"
+must_fail cat "$M/none"
+n=$(printf 'x%.0s' $(seq 256)); must_fail touch "$M/$n"; touch "$M/${n%x}"
 say "extended attributes, seek over holes, allocation"
 python3 - "$M" <<'P'
 import errno, os, sys

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 120
+# tier: quick
 # What goes on in the background keeps nothing of whoever started it: no descriptor, thus no lock, and no directory.
 . "$TOP/tests/real/lib.sh"
 say "flock(1) around \`up\` and \`mount\`: free when they return"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: quick
 # Two mounts of one cluster: what a command finished on one, the next command sees on the other, with no sleep.
 . "$TOP/tests/real/lib.sh"
 up; second_mount
@@ -8,7 +9,7 @@ say "one by one"
 echo one > "$M/f"; [ "$(cat "$m2/f")" = one ]
 echo two >> "$m2/f"; [ "$(cat "$M/f")" = "one
 two" ]
-mv "$M/f" "$M/g"; [ ! -e "$m2/f" ] && [ -e "$m2/g" ]
+mv "$M/f" "$M/g"; [ ! -e "$m2/f" ]; [ -e "$m2/g" ]
 chmod 600 "$m2/g"; [ "$(stat -c %a "$M/g")" = 600 ]
 truncate -s 3 "$M/g"; [ "$(cat "$m2/g")" = one ]
 rm "$m2/g"; [ ! -e "$M/g" ]

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 100
+# tier: quick
 # What the program of an older version has written is taken over: one node has a checkpoint of what the others replay, and all
 # come to the same state.
 . "$TOP/tests/real/lib.sh"
@@ -9,7 +10,7 @@ mkdir -p "$D" "$M"
 tar -xJf "$TOP/tests/real/old/${FIXTURE:-0.1.0}.tar.xz" -C "$D"
 for i in 1 2 3; do node $i --cluster "$list"; done
 agree
-q mount --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
+mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
 listing "$M" | diff "$D/listing" - || die "it is not what was there"
 say "and it goes on"
 for i in $(seq 1100); do echo "$i"; done > "$M/lines"

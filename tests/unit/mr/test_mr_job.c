@@ -15,7 +15,7 @@
 #define SUM                                                                                                            \
     "awk -F'\\t' '$1 != k {if (NR > 1) print k \"\\t\" n; k = $1; n = 0} {n += $2} END {if (NR) print k \"\\t\" n}'"
 
-static char *books, *source; /* NULL: not here */
+static char *source; /* NULL: not here */
 static struct buf said;      /* what the last job wrote */
 
 /* ---- running jobs ---- */
@@ -169,33 +169,21 @@ static void check_books(const char *app, const char *const *inputs, const char *
 
 static void the_books(void **state)
 {
-    if (!books) {
-        print_message("skipped: the_books: the books (../shared/data/books) are not here\n");
-        skip();
-    }
-    char *glob = mr__strf("%s/pg-*.txt", books);
+    assert_non_null(source);
+    char *cmd = mr__strf("'%s/tests/real/corpus.py' books", source);
+    char *glob = mr__strf("%s/books/pg-*.txt", test_dir);
     const char *inputs[] = {glob};
-    check_books("wc", inputs,
-                "test \"$(cat out1/part-* | sort -k2n | tail -10 | tr '\\t\\n' ': ')\" = 'he:34077 was:37044 "
-                "that:37495 I:44502 in:46092 a:60558 "
-                "to:74357 of:79727 and:93990 the:154024 ' && test $(cat out1/part-* | wc -l) = 65824");
-    check_books("ii", inputs,
-                "cat out1/part-* | tr '\\t' ' ' | sort -k1,1 | sort -snk2,2 | grep -v 16 | tail -10 > got && test "
-                "\"$(cut -d' ' -f1,2 got | tr '\\n' ' ')\" = "
-                "'women 15 won 15 wonderful 15 words 15 worked 15 worse 15 wounded 15 yes 15 younger 15 yours 15 '"
-                " && grep -q '^words 15 pg-dorian_gray.txt,pg-dracula.txt,pg-emma.txt,.*,pg-war_and_peace.txt$' got");
-    char *cmd = mr__strf(
-        "cat '%s'/pg-*.txt | tr -cs A-Za-z '\\n' | grep . | sort | uniq -c | awk '{print $2 \"\\t\" $1}' > want-books",
-        books);
     shell(cmd);
+    check_books("wc", inputs, "sort out1/part-* | cmp - books/wc");
+    check_books("ii", inputs, "sort out1/part-* | cmp - books/ii");
     struct mr_options o = options(inputs, "out");
     o.map = o.reduce = "wc";
     o.split_bytes = 300000;
     o.reducers = 7;
-    o.combine = "none"; /* three million pairs in 8 MiB: they spill */
+    o.combine = "none"; /* many pairs in little memory */
     o.memory_bytes = 8 * MIB;
     must_run(&o);
-    shell("cat out/part-* | sort | cmp - want-books && for p in out/part-*; do sort -c -t '\t' -k1,1 $p || exit 1; "
+    shell("cat out/part-* | sort | cmp - books/wc && for p in out/part-*; do sort -c -t '\t' -k1,1 $p || exit 1; "
           "done && rm -r out");
     free(cmd);
     free(glob);
@@ -731,8 +719,6 @@ int main(int argc, char **argv)
 {
     if (argc > 2 && strcmp(argv[1], "mr") == 0) return subcommand(argc, argv);
     source = getenv("QFS_SOURCE");
-    if (source) books = mr__strf("%s/../shared/data/books", source);
-    if (books && access(books, F_OK) < 0) books = NULL;
     setenv("LC_ALL", "C", 1);
     alarm(280); /* rather an end than a riddle */
 #define T(f) cmocka_unit_test_setup(f, clear)
