@@ -50,6 +50,7 @@ static const struct option_row options[] = {
     {"allow_other", OPTION_ON, FIELD(mount.allow_other), "let other users access the mount (default for root)"},
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
+    {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
     {"hard", OPTION_OFF, FIELD(soft), "block while the cluster is unavailable (default)"},
     {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},

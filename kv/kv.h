@@ -272,6 +272,9 @@ void kv_call(struct kv_client *c, struct kv_call *call);
 /* done() is called with -EINTR before this returns. A change may still happen, as after -ETIMEDOUT, but not any more once a
  * later one has been answered. */
 void kv_cancel(struct kv_client *c, struct kv_call *call);
+/* Cancels the call only if it can never take effect: it is a query, or a change that has never been sent. Returns true
+ * after calling done() with -EINTR. Otherwise the call continues unchanged. */
+bool kv_withdraw(struct kv_client *c, struct kv_call *call);
 
 /* Watches a key, or all keys with a prefix. Events come in order, each once, whatever happens to leaders and connections:
  * the client goes on elsewhere from where it is. `revision` and `position` say from where on: 0, 0: from now on (from

@@ -4,6 +4,7 @@ mount_sources = files(
   'dir.c',
   'handle.c',
   'init.c',
+  'interrupt.c',
   'node.c',
   'notify.c',
   'ops.c',
@@ -18,6 +19,7 @@ mount_sources = files(
   'reply.c',
   'request.c',
   'session.c',
+  'signals.c',
 )
 mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [kv_dep, fuse3, threads])
 mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [kv_dep, fuse3, threads])

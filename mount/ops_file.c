@@ -262,6 +262,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     if (!r) return;
     r->size = min_u64(size, KV_DATA_MAX);
     r->serial = changes_of(r->m, ino);
+    r->must_complete = fi->lock_owner == 0;
     r->flag = fi->lock_owner != 0;       /* around the page cache: then the kernel keeps its size */
     r->call.op.off = (uint64_t)off;
     r->call.op.len = r->size;

@@ -89,14 +89,19 @@ enum phase {
 struct request {
     struct list link;                 /* mount.active or mount.free */
     struct list parked;               /* mount.parked, a dir's waiters, or the notifier's lists */
-    struct list hurry;                /* mount.hurry: interrupted */
     struct list creating;             /* mount.creates */
     struct mount *m;
     fuse_req_t req;
     struct kv_call call;
     void (*finish)(struct request *r, const struct kv_reply *reply);
     enum phase phase;
-    uint64_t hurry_at;                /* when an interrupted request is given up */
+    struct {
+        struct timer timer;
+        uint64_t since;
+    } interrupt;                      /* interrupt.c */
+    /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
+    void (*interrupted)(struct request *r);
+    bool must_complete;               /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
     uint64_t serial;                  /* of a CREATE; mount.unsure as it was for an OPEN that makes sure; of a READ: node.changes */
     struct fuse_file_info fi;         /* of OPEN, CREATE */
     struct node *node;
@@ -148,10 +153,9 @@ struct mount {
     uint64_t soft_timeout_ms;
     char *point;                      /* absolute */
     dev_t device;                     /* of the mount */
-    struct list active, free, parked, hurry, creates, dirs;
+    struct list active, free, parked, creates, dirs;
     size_t nactive, nfree;
     uint64_t create_serial;
-    struct timer hurry_timer;
     uint64_t opens;                   /* handles of regular files, and OPENs and CREATEs under way */
     uint64_t unheld;                  /* UNLINKs and RENAMEs under way that said: no file is open here */
     uint64_t unsure, sure;            /* how many of those were given up, and sessions begun; how many are settled */
@@ -228,6 +232,9 @@ void mount__opens_go_on(struct mount *m);
 /* ops_dir.c */
 void mount__dirs_free(struct mount *m);
 
+/* interrupt.c */
+void mount__interrupt_watch(struct request *r);
+
 /* request.c. mount__begin() returns NULL where the caller is gone already (it has replied then). */
 struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
                              void (*finish)(struct request *r, const struct kv_reply *reply));
@@ -240,6 +247,7 @@ uint64_t mount__deadline(const struct mount *m);        /* of a call that begins
 void mount__park(struct request *r, struct list *where);
 void mount__end(struct request *r);                     /* after the reply */
 void mount__cancel(struct request *r);                  /* replies EINTR */
+void mount__withdraw(struct request *r);                /* the same, but only if it can never take effect */
 void mount__requests_init(struct mount *m);
 void mount__requests_free(struct mount *m);
 

@@ -324,6 +324,14 @@ void kv_cancel(struct kv_client *c, struct kv_call *call)
     kv__client_leave(c);
 }
 
+bool kv_withdraw(struct kv_client *c, struct kv_call *call)
+{
+    const struct kv__ccall *q = call->priv;
+    if (!q || (q->change && q->sent)) return false;
+    kv_cancel(c, call);
+    return true;
+}
+
 /* ---- answers ---- */
 
 /* Changes only; sent: those that a server may have got. */

@@ -724,6 +724,30 @@ static void deadlines(void **state)
 
 static bool has_held(void *arg) { return ((struct server *)arg)->nheld > 0; }
 
+static void only_unsent_changes_are_withdrawn(void **state)
+{
+    struct world *w = world_new(13);
+    struct kv_client *c = client(w);
+    struct one unsent, sent;
+    start(w, c, &unsent, APPEND, 0);
+    assert_true(kv_withdraw(c, &unsent.call));
+    assert_int_equal(unsent.status, -EINTR);
+    assert_int_equal(run(w, c, APPEND), 0);
+    assert_int_equal(w->nseen, 1);
+    w->s[1].mute = true;
+    start(w, c, &sent, APPEND, 0);
+    for (int i = 0; i < 50; i++) { /* across several reconnections */
+        fake_run(&w->f, 100 * MS);
+        assert_false(kv_withdraw(c, &sent.call));
+    }
+    w->s[1].mute = false;
+    assert_int_equal(wait_for(w, &sent), 0);
+    assert_int_equal(w->nseen, 2);
+    assert_int_equal(w->seen[1].code, KV_APPEND);
+    kv_client_free(c);
+    world_free(w);
+}
+
 /* What a given-up change was sent with may still come to a server, by another way than what follows it. So its number is
  * settled, before those, by a change that does nothing. */
 static void given_up_changes_are_settled(void **state)
@@ -1150,6 +1174,7 @@ int main(void)
         cmocka_unit_test(dials_that_hang),
         cmocka_unit_test(deadlines),
         cmocka_unit_test(given_up_changes_are_settled),
+        cmocka_unit_test(only_unsent_changes_are_withdrawn),
         cmocka_unit_test(cancelling),
         cmocka_unit_test(loses_the_session),
         cmocka_unit_test(asks_after_a_long_silence),

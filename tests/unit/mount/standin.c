@@ -291,6 +291,14 @@ void kv_cancel(struct kv_client *c, struct kv_call *call) { finish_with(call, -E
 
 bool kv_client_extended(const struct kv_client *c) { return true; }
 
+/* Every change counts as sent. */
+bool kv_withdraw(struct kv_client *c, struct kv_call *call)
+{
+    if (!call->priv || kv_is_change(call->op.code)) return false;
+    kv_cancel(c, call);
+    return true;
+}
+
 uint64_t kv_client_session(const struct kv_client *c) { return c->session; }
 
 /* ---- the loop ---- */
