@@ -16,7 +16,7 @@ struct process {
     struct io_loop *loop;
     struct kv_client *client;
     struct mount *mount;
-    struct io_watch *watch;
+    struct io_watch *watch, *events;
     struct kv_call probe;
     struct mount_log log;
     struct mount_record system_record, cluster_record;
@@ -55,7 +55,8 @@ static void finish(struct process *p)
     if (p->closing) return;
     p->closing = true;
     if (p->watch) io_watch_stop(p->watch);
-    p->watch = NULL;
+    if (p->events) io_watch_stop(p->events);
+    p->watch = p->events = NULL;
     mount_record_mark_closing(&p->system_record);
     mount_record_mark_closing(&p->cluster_record);
     trace_info(&p->log.trace, "unmounted");
@@ -131,6 +132,7 @@ static void start_serving(struct process *p)
     }
     mount_start(p->mount, p->client);
     p->watch = io_watch_readable(p->loop, mount_fd(p->mount), fuse_readable, p);
+    p->events = io_watch_readable(p->loop, mount_event_fd(p->mount), fuse_readable, p);
     create_records(p);
     trace_info(&p->log.trace, "mounted %s (quorumfs " QFS_VERSION ")", o.fsname);
     daemon_ready(EXIT_OK, NULL);
@@ -198,6 +200,7 @@ static void serve(struct process *p)
     io_on_signal(p->loop, SIGHUP, on_hangup, p);
     io_loop_run(p->loop);
     if (p->watch) io_watch_stop(p->watch);
+    if (p->events) io_watch_stop(p->events);
     if (p->mount) mount_free(p->mount);
     kv_client_free(p->client);
     mount_record_remove(&p->system_record);

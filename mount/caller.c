@@ -92,7 +92,7 @@ void mount__caller_describe(struct request *r)
     op->caller = (struct fs_caller){
         .known = true, .keeps_setid = ctx->uid == 0, .umask = mask, .uid = ctx->uid, .gid = ctx->gid};
     const struct node *n = target ? mount__node_find(r->m, target) : NULL;
-    if (!n || !(n->seen.mode & (S_ISUID | S_ISGID))) return;
+    if (!n || !(n->attr.mode & (S_ISUID | S_ISGID))) return;
     op->caller.keeps_setid = mount__caller_capable(r->req, CAP_FSETID);
-    if (mount__caller_in_group(r->req, n->seen.gid)) op->caller.gid = n->seen.gid;
+    if (mount__caller_in_group(r->req, n->attr.gid)) op->caller.gid = n->attr.gid;
 }

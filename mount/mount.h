@@ -1,9 +1,8 @@
 /* mount.h - the one door of mount/: FUSE requests become operations of a kv client, replies become FUSE replies.
  * Translation only: every operation runs where the data is. The only folder that includes libfuse headers.
  *
- * Coherence, stage 1 (DESIGN section 6): attributes and entries are never cached by time (timeouts 0), every lookup,
- * attribute and read is answered by the leader; the kernel's pages of a file are kept only while the leader confirms
- * that its version is unchanged. One loop, one thread: the caller watches mount_fd() and calls mount_ready(). */
+ * read(2) and write(2) bypass the kernel's page cache (handle.c); pages.h covers what remains in it.
+ * One loop, one thread: the caller watches mount_fd() and calls mount_ready(). */
 #ifndef QFS_MOUNT_H
 #define QFS_MOUNT_H
 
@@ -46,7 +45,9 @@ void mount_session_lost(void *mount);
 void mount_owed(void *mount);
 void mount_start(struct mount *m, struct kv_client *client);
 
+/* Call mount_ready() when either descriptor is readable. */
 int mount_fd(const struct mount *m);
+int mount_event_fd(const struct mount *m);
 /* Reads and starts all requests that wait, without blocking. False once unmounted (or by an error). */
 bool mount_ready(struct mount *m);
 /* Begins to unmount; mount_ready() returns false when the kernel has let go. */

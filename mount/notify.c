@@ -1,24 +1,59 @@
-/* notify.c - the notifier threads: drop the kernel's pages of a file, then send the GETATTR reply that waits for it.
+/* notify.c - sends the kernel notifications that can block, from threads of their own.
  *
- * The kernel takes each page's lock for that, which a READ under way holds, so a notification can block as long as the
- * cluster is out of reach, or as the bytes of that one file are; the loop must not, nor the replies about other files. So
- * there is a thread for each notification under way, up to NOTIFIERS_MAX; they stay for the next ones. None holds a lock
- * during it. The request that a thread has in hand has two possible repliers, the thread and an interrupt on the loop:
- * `claimed` decides. Requests come back on the done list, which the loop empties before it looks at a node. */
+ * The kernel takes page or directory locks for these notifications. A request that waits for the cluster may hold those
+ * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads only write to the device (see
+ * guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
 #include "mount/state.h"
 
+#include <linux/fuse.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
-static void handle(struct request *r)
+/* ENOENT is a success: the kernel has nothing cached for an inode or name that it does not know. */
+static int send_message(int device, enum fuse_notify_code code, struct iovec body, struct iovec payload)
 {
-    r->noticed = fuse_lowlevel_notify_inval_inode(r->m->se, r->attr.ino, 0, 0);
-    if (!atomic_exchange(&r->claimed, true)) mount__answer_attr(r->req, &r->attr);
+    struct fuse_out_header header = {.len = (uint32_t)(sizeof header + body.iov_len + payload.iov_len), .error = code};
+    const struct iovec iov[] = {{&header, sizeof header}, body, payload};
+    return writev(device, iov, 3) >= 0 || errno == ENOENT ? 0 : -errno;
+}
+
+static int drop_name(int device, struct notice *n)
+{
+    struct fuse_notify_inval_entry_out body = {.parent = n->ino, .namelen = (uint32_t)strlen(n->name)};
+    return send_message(device, FUSE_NOTIFY_INVAL_ENTRY, (struct iovec){&body, sizeof body},
+                        (struct iovec){n->name, body.namelen + 1});
+}
+
+static int drop_pages(int device, const struct notice *n)
+{
+    struct fuse_notify_inval_inode_out body = {.ino = n->ino, .off = (int64_t)n->off, .len = (int64_t)n->len};
+    return send_message(device, FUSE_NOTIFY_INVAL_INODE, (struct iovec){&body, sizeof body}, (struct iovec){0});
+}
+
+/* STORE is the only notification that changes the kernel's file size, and it does so before it copies the payload. The
+ * payload here is unreadable on purpose: the copy fails with EFAULT, so it cannot overwrite a byte of a mapping. */
+static void raise_size(int device, const struct notice *n)
+{
+    struct fuse_notify_store_out body = {.nodeid = n->ino, .offset = n->size - 1, .size = 1};
+    if (n->node->pages.shrinks != n->shrinks) return;
+    send_message(device, FUSE_NOTIFY_STORE, (struct iovec){&body, sizeof body}, (struct iovec){NULL, 1});
+}
+
+/* Pages are dropped first. A larger size would expose the zeros that pad the old last page. */
+static void deliver(int device, struct notice *n)
+{
+    if (n->name[0]) n->status = drop_name(device, n);
+    if (n->drop) n->status = drop_pages(device, n);
+    if (n->size) raise_size(device, n);
 }
 
 static void *run(void *arg)
 {
-    struct mount *m = arg;
-    struct notifier *t = &m->notifier;
+    struct notifier *t = arg;
+    mount__guard_enter_thread(&t->guard, t->event);
     pthread_mutex_lock(&t->lock);
     while (!t->stop) {
         struct list *l = list_pop_front(&t->todo);
@@ -27,63 +62,81 @@ static void *run(void *arg)
             continue;
         }
         pthread_mutex_unlock(&t->lock);
-        handle(container_of(l, struct request, parked));
+        deliver(t->guard.device, container_of(l, struct notice, link));
         pthread_mutex_lock(&t->lock);
         list_push_back(&t->done, l);
         atomic_store(&t->any_done, true);
+        eventfd_write(t->event, 1);
     }
     pthread_mutex_unlock(&t->lock);
     return NULL;
 }
 
 /* Signals are for the loop's thread. */
-static int start(struct mount *m)
+static int start(struct notifier *t)
 {
-    struct notifier *t = &m->notifier;
     sigset_t all, old;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    int err = pthread_create(&t->threads[t->n], NULL, run, m);
+    int err = pthread_create(&t->threads[t->n], NULL, run, t);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     t->n += err == 0;
     return -err;
 }
 
-void mount__notify(struct request *r, const struct fs_attr *attr)
+void mount__notify(struct mount *m, const struct notice *notice)
 {
-    struct notifier *t = &r->m->notifier;
-    int err = t->under >= t->n && t->n < NOTIFIERS_MAX ? start(r->m) : 0;
-    if (t->n == 0) return mount__reply_err(r, err);
+    struct notifier *t = &m->notifier;
+    struct notice *n = xmalloc(sizeof *n);
+    *n = *notice;
+    if (n->request) {
+        n->request->phase = REQUEST_NOTICE;
+        n->request->notice = n;
+    }
+    int err = t->under >= t->n && t->n < NOTIFIERS_MAX ? start(t) : 0;
     t->under++;
-    r->phase = REQUEST_NOTICE;
-    r->attr = *attr;
-    atomic_store(&r->claimed, false);
     pthread_mutex_lock(&t->lock);
-    list_push_back(&t->todo, &r->parked);
+    list_push_back(t->n ? &t->todo : &t->done, &n->link);
+    if (t->n == 0) {
+        n->status = err;
+        atomic_store(&t->any_done, true);
+        eventfd_write(t->event, 1);
+    }
     pthread_cond_signal(&t->wake);
     pthread_mutex_unlock(&t->lock);
 }
 
 void mount__notify_abandon(struct request *r)
 {
-    if (!atomic_exchange(&r->claimed, true)) mount__answer_err(r->req, -EINTR);
+    r->notice->request = NULL;
+    mount__reply_err(r, -EINTR);
+}
+
+static struct notice *take_done(struct notifier *t)
+{
+    eventfd_t count;
+    pthread_mutex_lock(&t->lock);
+    struct list *l = list_pop_front(&t->done);
+    if (list_empty(&t->done)) {
+        atomic_store(&t->any_done, false);
+        eventfd_read(t->event, &count);
+    }
+    pthread_mutex_unlock(&t->lock);
+    return container_of(l, struct notice, link);
 }
 
 void mount__notify_collect(struct mount *m)
 {
     struct notifier *t = &m->notifier;
-    if (!atomic_load(&t->any_done)) return;
-    pthread_mutex_lock(&t->lock);
-    atomic_store(&t->any_done, false);
-    for (struct list *l; (l = list_pop_front(&t->done));) {
-        struct request *r = container_of(l, struct request, parked);
-        /* ENOENT: the kernel does not know the inode any more, so it has no pages of it. */
-        if (r->noticed == 0 || r->noticed == -ENOENT) mount__node_dropped(m, r->attr.ino, r->attr.version);
-        mount__end(r);
+    while (atomic_load(&t->any_done)) {
+        struct notice *n = take_done(t);
         t->under--;
+        n->done(m, n);
+        free(n);
     }
-    pthread_mutex_unlock(&t->lock);
 }
+
+int mount_event_fd(const struct mount *m) { return m->notifier.event; }
 
 void mount__notify_init(struct mount *m)
 {
@@ -92,23 +145,28 @@ void mount__notify_init(struct mount *m)
     pthread_cond_init(&t->wake, NULL);
     list_init(&t->todo);
     list_init(&t->done);
+    t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    check(t->event >= 0);
+    int err = mount__guard_start(&t->guard, fuse_session_fd(m->se));
+    if (err)
+        trace_warn(m->trace, "mount: cannot start the guard process (%s); after killing this mount, run umount -f",
+                   err_text(err));
 }
 
-/* After the connection has ended, so that nothing blocks it. What it had not begun gets no reply: nobody waits. */
+/* All requests have been answered by now, so the remaining callbacks are not run. */
 void mount__notify_free(struct mount *m)
 {
     struct notifier *t = &m->notifier;
+    mount__guard_take_over(&t->guard);
     pthread_mutex_lock(&t->lock);
     t->stop = true;
     pthread_cond_broadcast(&t->wake);
     pthread_mutex_unlock(&t->lock);
     for (unsigned i = 0; i < t->n; i++) pthread_join(t->threads[i], NULL);
-    mount__notify_collect(m);
-    for (struct list *l; (l = list_pop_front(&t->todo));) {
-        struct request *r = container_of(l, struct request, parked);
-        mount__notify_abandon(r);
-        mount__end(r);
-    }
+    mount__guard_stop(&t->guard);
+    list_for_each_safe(l, next, &t->todo) free(container_of(l, struct notice, link));
+    list_for_each_safe(l, next, &t->done) free(container_of(l, struct notice, link));
+    close(t->event);
     pthread_mutex_destroy(&t->lock);
     pthread_cond_destroy(&t->wake);
 }

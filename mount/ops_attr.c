@@ -3,37 +3,32 @@
 
 #include <sys/stat.h>
 
-/* A directory that is gone. Who is in it, or has it open, finds what a local disk shows: it is empty and has no name.
- * For ESTALE the kernel would refuse to look for anything in it, also for "..". */
-static bool reply_removed(struct request *r)
-{
-    const struct node *n = mount__node_find(r->m, r->call.op.ino);
-    if (!n || !n->dir.ino) return false;
-    struct fs_attr attr = n->dir;
-    attr.nlink = 0;
-    attr.size = 0;
-    mount__reply_attr(r, &attr);
-    return true;
-}
+static void reply_refreshed(struct request *r) { mount__reply_attr(r, &r->attr); }
 
 static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
-    if (reply->status == -ENOENT && reply_removed(r)) return;
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    if (mount__node_tell(r->m, &reply->attr, TELL_GETATTR)) return mount__notify(r, &reply->attr);
-    mount__reply_attr(r, &reply->attr);
+    r->attr = reply->attr;
+    r->node = mount__node_get(r->m, r->attr.ino);
+    struct refresh plan = pages__plan(&r->node->pages, &r->attr, r->flag && S_ISREG(r->attr.mode));
+    mount__node_report(r->m, &r->attr);
+    mount__refresh(r, plan, reply_refreshed);
 }
 
+/* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
 void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
-    if (r) mount__send(r);
+    if (!r) return;
+    r->flag = fi != NULL;
+    r->serial = mount__node_get(r->m, ino)->pages.shrinks;
+    mount__send(r);
 }
 
 static void finish_setattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    mount__node_tell(r->m, &reply->attr, TELL_SETATTR);
+    mount__node_report(r->m, &reply->attr);
     mount__reply_attr(r, &reply->attr);
 }
 

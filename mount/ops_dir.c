@@ -35,6 +35,7 @@ static void dir_unref(struct dir *d)
     list_remove(&d->link);
     if (d->asking_up) mount__call_cancel(d->m, &d->up);
     dir__window_free(&d->window);
+    mount__node_unpin(d->m, mount__node_find(d->m, d->ino));
     free(d);
 }
 
@@ -208,6 +209,7 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     d->m = m;
     d->ino = ino;
     d->refs = 1;
+    mount__node_pin(m, mount__node_get(m, ino));
     list_init(&d->waiters);
     list_push_back(&m->dirs, &d->link);
     struct fuse_file_info out = *fi;

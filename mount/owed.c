@@ -1,32 +1,34 @@
-/* owed.c - files whose last name is gone and that this mount may have open.
+/* owed.c - regular files that have lost their last name and that this mount may still use.
  *
- * The store keeps such a file until each mount session has said that it does not have it open (KV_RELEASE). UNLINK and
- * RENAME of this mount say `held` whenever any file is open here, as the kernel does not tell which inode loses its
- * name. Rounds set that right: ask what the session owes (KV_OWED), note what is open, give an answer for the rest, all
- * in one operation. A round runs shortly after such an unlink, after the last close of a file that is owed, and when
- * the client says that something is owed (another mount has unlinked it). The client hears that only every 20 s, so after
- * a round that gave answers others follow, at growing distances: who goes on deleting gets the space back sooner. A
- * failed round is repeated by the next such occasion.
+ * The store keeps such a file until every mount session has released it (KV_RELEASE). A mount uses a file for as long as
+ * the kernel refers to it, from the LOOKUP reply to FORGET. That covers O_PATH descriptors and path walks that race with
+ * a rename, for which there is no OPEN. UNLINK and RENAME therefore always say `held`.
  *
- * A file counts as open from the arrival of its OPEN. For a CREATE, which may open what exists, the inode is not known
- * before its reply, so an answer is given only when the CREATEs have ended that were under way when the question was
- * answered. After the answer, or after an unlink that was not `held`, nothing keeps the file for this mount: an OPEN
- * that comes then is refused (ops_file.c), unless another handle of this mount keeps the file. */
+ * Files are released in background rounds. A round lists what the session owes (KV_OWED), marks the files in use and
+ * releases the rest in one operation. It runs shortly after a removal or the last use of a marked file, and when the
+ * client reports a removal elsewhere. The client learns of those only every 20 s, so a round that released something is
+ * followed by others at growing intervals.
+ *
+ * The inode of a LOOKUP or CREATE is unknown until its reply. A round therefore releases nothing until those requests
+ * have ended that were in flight when it finished listing. */
 #include "mount/state.h"
 
 #define GIVE_MAX 4096u      /* inos of one RELEASE */
 #define PAUSE_MAX (8 * NS_PER_S)
+#define BATCH_NS (100 * NS_PER_MS)      /* one round serves a burst of removals */
+#define LARGE_FILE (8u * 1024 * 1024)   /* its space is worth a round of its own */
+#define OWED_PAGE 512u                  /* inos in a full KV_OWED reply */
 
 static void ask(struct mount *m);
 
 static void round_end(struct mount *m)
 {
     struct owed *o = &m->owed;
-    bool again = o->again;
+    bool again = o->again, backlog = o->give.n / 8 == GIVE_MAX;
     o->pause = o->give.n ? NS_PER_S : o->pause < PAUSE_MAX ? 2 * o->pause : 0;
     o->running = o->again = false;
     buf_clear(&o->give);
-    if (again || o->pause) mount__owed_soon(m, again ? 0 : o->pause);
+    if (again || o->pause) mount__owed_soon(m, backlog ? 0 : again ? BATCH_NS : o->pause);
 }
 
 static void on_given(struct kv_call *call, const struct kv_reply *reply)
@@ -34,22 +36,30 @@ static void on_given(struct kv_call *call, const struct kv_reply *reply)
     struct mount *m = call->arg;
     m->owed.calling = false;
     if (reply->status < 0 && reply->status != -EINTR)
-        trace_warn(m->trace, "mount: could not give up %zu nameless files: %s", m->owed.give.n / 8,
+        trace_warn(m->trace, "mount: cannot release %zu deleted files: %s", m->owed.give.n / 8,
                    err_text(reply->status));
     round_end(m);
 }
 
-/* Keeps in `give` what is not open (any longer: time has passed since it was asked for). */
+static bool keep_if_used(struct mount *m, uint64_t ino)
+{
+    struct node *n = mount__node_find(m, ino);
+    if (!n || (!n->opens && !n->lookups)) return false;
+    n->owed = true;
+    mount__node_settle(m, n);
+    mount__dentry_evict(m, ino);
+    return true;
+}
+
+/* Keeps in `give` what is not in use. */
 static void filter(struct mount *m)
 {
     struct owed *o = &m->owed;
     size_t kept = 0;
     for (size_t at = 0; at < o->give.n; at += 8) {
         uint64_t ino = load_u64(o->give.p + at);
-        struct node *n = mount__node_find(m, ino);
-        if (n && n->opens) {
-            n->owed = true;
-        } else if (kept < GIVE_MAX) {
+        if (keep_if_used(m, ino)) continue;
+        if (kept < GIVE_MAX) {
             store_u64(o->give.p + 8 * kept++, ino);
         } else {
             o->again = true;
@@ -67,16 +77,16 @@ bool mount__owed_gives(const struct mount *m, uint64_t ino)
     return false;
 }
 
-static bool must_wait_for_creates(const struct mount *m)
+static bool must_wait_for_lookups(const struct mount *m)
 {
-    if (list_empty(&m->creates)) return false;
-    return container_of(m->creates.next, struct request, creating)->serial < m->owed.barrier;
+    if (list_empty(&m->resolving)) return false;
+    return container_of(m->resolving.next, struct request, resolving)->serial < m->owed.barrier;
 }
 
 void mount__owed_go_on(struct mount *m)
 {
     struct owed *o = &m->owed;
-    if (!o->running || o->calling || must_wait_for_creates(m)) return;
+    if (!o->running || o->calling || must_wait_for_lookups(m)) return;
     filter(m);
     if (o->give.n == 0) return round_end(m);
     o->call = (struct kv_call){.op = {.code = KV_RELEASE, .data = buf_slice(&o->give)}, .done = on_given, .arg = m};
@@ -91,20 +101,13 @@ static void on_answer(struct kv_call *call, const struct kv_reply *reply)
     struct reader r = reader_of(reply->data);
     o->calling = false;
     if (reply->status < 0) return round_end(m);
-    if (reader_left(&r) < 8) {
-        o->barrier = m->create_serial;
-        return mount__owed_go_on(m);
-    }
     while (reader_left(&r) >= 8) {
         o->after = get_u64(&r);
-        struct node *n = mount__node_find(m, o->after);
-        if (n && n->opens) {
-            n->owed = true;
-        } else {
-            put_u64(&o->give, o->after);
-        }
+        put_u64(&o->give, o->after);
     }
-    ask(m);
+    if (reply->data.n / 8 >= OWED_PAGE) return ask(m);
+    o->barrier = m->resolve_serial;
+    mount__owed_go_on(m);
 }
 
 static void ask(struct mount *m)
@@ -140,6 +143,17 @@ void mount__owed_soon(struct mount *m, uint64_t delay)
     }
 }
 
+void mount__owed_after_removal(struct mount *m, const struct node *n)
+{
+    mount__owed_soon(m, n && n->pages.size >= LARGE_FILE ? 0 : BATCH_NS);
+}
+
+void mount__owed_hold(struct request *r)
+{
+    r->serial = r->m->resolve_serial++;
+    list_push_back(&r->m->resolving, &r->resolving);
+}
+
 void mount_owed(void *mount)
 {
     struct mount *m = mount;
@@ -153,14 +167,16 @@ void mount_session_lost(void *mount)
     uint64_t gone = 0;
     m->unsure++;
     for (size_t i = 0; i < m->nodes.nbuckets; i++) {
-        for (struct node *n = m->nodes.buckets[i]; n; n = n->next) {
-            gone += n->owed;
+        for (struct node *n = m->nodes.buckets[i], *next; n; n = next) {
+            next = n->next;
+            if (!n->owed) continue;
+            gone++;
             n->owed = false;
             mount__node_settle(m, n);
         }
     }
-    trace_warn(m->trace, "mount: the session was lost; of %llu handles, those of %llu nameless files are stale",
-               (unsigned long long)m->opens, (unsigned long long)gone);
+    trace_warn(m->trace, "mount: the session expired; %llu deleted files that were still in use now return ESTALE",
+               (unsigned long long)gone);
 }
 
 void mount__owed_init(struct mount *m) { m->owed.timer = (struct timer){.fire = on_timer, .arg = m}; }

@@ -16,7 +16,7 @@ static int errno_of(const struct mount *m, int status)
     int err = -status;
     if (err >= 0 && err < 512 && err != ENOSYS) return err;
     if (err == ENOSYS) return EOPNOTSUPP;
-    trace_warn(m->trace, "mount: EIO, because: %s (%s)", err_text(status), err_name(status));
+    trace_warn(m->trace, "mount: returning EIO: %s (%s)", err_text(status), err_name(status));
     return EIO;
 }
 
@@ -42,8 +42,11 @@ struct timeouts {
 
 static struct timeouts timeouts_of(const struct request *r, const struct fs_attr *a) { return (struct timeouts){0}; }
 
+/* Also records the reference and the name that the kernel gains from the reply. */
 static struct fuse_entry_param entry_of(const struct request *r, const struct fs_attr *a)
 {
+    mount__node_report(r->m, a)->lookups++;
+    mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), S_ISREG(a->mode) ? a->ino : 0);
     struct timeouts t = timeouts_of(r, a);
     return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(a), .attr_timeout = t.attr, .entry_timeout = t.entry};
 }
@@ -157,9 +160,3 @@ void mount__answer_err(fuse_req_t req, int status) { fuse_reply_err(req, errno_o
 void mount__answer_none(fuse_req_t req) { fuse_reply_none(req); }
 
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi) { return fuse_reply_open(req, fi) == 0; }
-
-void mount__answer_attr(fuse_req_t req, const struct fs_attr *attr)
-{
-    struct stat st = stat_of(attr);
-    fuse_reply_attr(req, &st, 0);
-}

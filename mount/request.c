@@ -10,6 +10,8 @@
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
+    struct kv_reply removed;
+    if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) r->must_complete = true;
     r->finish(r, reply);
 }
@@ -29,7 +31,7 @@ struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
     *r = (struct request){.m = m, .req = req, .finish = finish, .call.op = {.code = code, .ino = ino}};
     list_push_back(&m->active, &r->link);
     list_init(&r->parked);
-    list_init(&r->creating);
+    list_init(&r->resolving);
     m->nactive++;
     mount__interrupt_watch(r);
     return r;
@@ -38,16 +40,22 @@ struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
 void mount__end(struct request *r)
 {
     struct mount *m = r->m;
-    check(list_empty(&r->parked) && list_empty(&r->creating));
+    check(list_empty(&r->parked));
+    bool resolved = !list_empty(&r->resolving);
+    list_remove(&r->resolving);
+    buf_free(&r->dentry[0]);
+    buf_free(&r->dentry[1]);
+    buf_free(&r->data);
     list_remove(&r->link);
     clock_disarm(m->clock, &r->interrupt.timer);
     m->nactive--;
     if (m->nfree >= FREE_MAX) {
         free(r);
-        return;
+    } else {
+        list_push_front(&m->free, &r->link);
+        m->nfree++;
     }
-    list_push_front(&m->free, &r->link);
-    m->nfree++;
+    if (resolved) mount__owed_go_on(m);
 }
 
 uint64_t mount__deadline(const struct mount *m)
@@ -100,8 +108,7 @@ void mount__requests_init(struct mount *m)
 {
     list_init(&m->active);
     list_init(&m->free);
-    list_init(&m->parked);
-    list_init(&m->creates);
+    list_init(&m->resolving);
     list_init(&m->dirs);
     list_init(&m->handles);
 }

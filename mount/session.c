@@ -159,16 +159,10 @@ void mount_unmount(struct mount *m)
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
-/* All get EINTR; those with the notifier come back by themselves. One that ends may start another, behind it. */
+/* All get EINTR. One that ends may start another, behind it. */
 static void cancel_all(struct mount *m)
 {
-    struct list *l = m->active.next;
-    while (l != &m->active) {
-        struct request *r = container_of(l, struct request, link);
-        bool noticed = r->phase == REQUEST_NOTICE;
-        mount__cancel(r);
-        l = noticed ? l->next : m->active.next;
-    }
+    while (!list_empty(&m->active)) mount__cancel(container_of(m->active.next, struct request, link));
 }
 
 void mount_free(struct mount *m)

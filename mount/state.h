@@ -13,34 +13,31 @@
 #include <stdatomic.h>
 
 #include "mount/mount.h"
+#include "mount/pages.h"
 
 #define MOUNT_LIBFUSE_HAS_TMPFILE (FUSE_VERSION >= FUSE_MAKE_VERSION(3, 17))
 #define MOUNT_IO_MAX (1u * 1024 * 1024)     /* of one READ or WRITE */
 
-/* ---- inodes (node.c): regular files and directories ---- */
-
-struct told {
-    int64_t mtime;
-    uint64_t size;
-};
-#define NODE_TOLD 4u
+/* ---- inodes that the kernel knows (node.c) ---- */
 
 struct node {
     struct node *next;                /* in its bucket */
     struct list idle;                 /* in mount.idle while nothing holds it, oldest first */
     uint64_t ino;
-    uint64_t version;                 /* the kernel's pages are not older than this; 0: nothing is known of them */
-    bool assumed;                     /* that is so unless the kernel has ignored a reply */
-    struct told told[NODE_TOLD];      /* what attribute replies said, newest first; [0].size as the kernel has it now */
-    unsigned ntold;
-    uint64_t changes;                 /* times that the kernel got attributes, or made some by itself */
+    uint64_t lookups;                 /* entry replies that FORGET has not yet returned */
+    uint64_t pins;                    /* directory streams and notifications in flight */
     uint64_t opens;                   /* handles, and OPENs under way */
     uint64_t handles;
-    struct {
-        uint32_t mode, gid;
-    } seen;                           /* from the last attribute reply; for caller.c */
-    bool owed;                        /* nameless: the last close gives an answer */
-    struct fs_attr dir;               /* of a directory: what was told last. All else here is about regular files */
+    bool owed;                        /* has no name; the store keeps it until this mount releases it */
+    struct fs_attr attr;              /* as last reported to the kernel */
+    struct pages pages;               /* of a regular file */
+    struct buf target;                /* of a symbolic link */
+};
+
+struct dentries {
+    struct omap *by_name;             /* parent, name -> inode */
+    struct omap *by_inode;            /* inode, parent, name */
+    struct buf evicting;              /* stack of u64 inodes; not empty while a notification is in flight */
 };
 
 struct nodes {
@@ -48,10 +45,8 @@ struct nodes {
     size_t nbuckets, count;
     struct list idle;
     size_t nidle;
+    struct dentries dentries;
 };
-
-/* Which reply tells attributes; they differ in what the kernel makes of them. */
-enum tell { TELL_ENTRY, TELL_GETATTR, TELL_SETATTR };
 
 /* ---- open files (handle.c) ---- */
 
@@ -88,8 +83,8 @@ enum phase {
 
 struct request {
     struct list link;                 /* mount.active or mount.free */
-    struct list parked;               /* mount.parked, a dir's waiters, or the notifier's lists */
-    struct list creating;             /* mount.creates */
+    struct list parked;               /* the list that it waits in */
+    struct list resolving;            /* mount.resolving */
     struct mount *m;
     fuse_req_t req;
     struct kv_call call;
@@ -102,7 +97,7 @@ struct request {
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     bool must_complete;               /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
-    uint64_t serial;                  /* of a CREATE; mount.unsure as it was for an OPEN that makes sure; of a READ: node.changes */
+    uint64_t serial;                  /* a counter sampled at the start: resolve_serial, unsure or pages.shrinks */
     struct fuse_file_info fi;         /* of OPEN, CREATE */
     struct node *node;
     struct dir *dir;
@@ -110,8 +105,10 @@ struct request {
     uint64_t off;
     size_t size;
     bool flag;                        /* the operation's own */
-    atomic_bool claimed;              /* REQUEST_NOTICE: who sets it first replies */
-    int noticed;                      /* what the notification returned */
+    bool direct;                      /* a READ or WRITE that bypasses the page cache */
+    struct notice *notice;            /* in REQUEST_NOTICE */
+    struct buf dentry[2];             /* the names involved, as keys of dentry.c */
+    struct buf data;                  /* a copy of the data of a WRITE that cannot be sent at once */
 };
 
 /* ---- files without a name (owed.c) ---- */
@@ -130,7 +127,30 @@ struct owed {
 
 #define NOTIFIERS_MAX 32u
 
+struct notice {
+    struct list link;
+    uint64_t ino;
+    char name[FS_NAME_MAX + 1];       /* if not empty: drop this entry of the directory ino */
+    bool drop;                        /* drop the pages of off and len; len 0 means all */
+    uint64_t off, len;
+    uint64_t size, shrinks;           /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
+    struct node *node;
+    uint64_t fills, version;          /* for pages__dropped() */
+    struct request *request;          /* waits for the notice; NULL if there is none or it was cancelled */
+    void (*resume)(struct request *r);
+    void (*done)(struct mount *m, const struct notice *notice);
+    int status;
+};
+
+struct guard {
+    pid_t pid;
+    int device;                       /* a clone of the FUSE device */
+    int loop_alive, threads_alive;    /* write ends of pipes that the guard process watches */
+};
+
 struct notifier {
+    struct guard guard;
+    int event;                        /* eventfd: readable while the done list is not empty */
     pthread_t threads[NOTIFIERS_MAX];
     unsigned n, under;                /* threads; notifications under way */
     bool stop;
@@ -153,12 +173,10 @@ struct mount {
     uint64_t soft_timeout_ms;
     char *point;                      /* absolute */
     dev_t device;                     /* of the mount */
-    struct list active, free, parked, creates, dirs;
+    struct list active, free, resolving, dirs;
     size_t nactive, nfree;
-    uint64_t create_serial;
-    uint64_t opens;                   /* handles of regular files, and OPENs and CREATEs under way */
-    uint64_t unheld;                  /* UNLINKs and RENAMEs under way that said: no file is open here */
-    uint64_t unsure, sure;            /* how many of those were given up, and sessions begun; how many are settled */
+    uint64_t resolve_serial;
+    uint64_t unsure, sure;            /* sessions begun, and how many of them are known to be open */
     struct nodes nodes;
     struct owed owed;
     struct notifier notifier;
@@ -226,8 +244,8 @@ void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
 void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void mount__op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-/* ops_file.c: the OPENs that waited for an unheld UNLINK may go on. */
-void mount__opens_go_on(struct mount *m);
+/* ops_file.c: the SETATTR flag that clears set-id bits when this caller changes a file, or 0. */
+uint32_t mount__set_no_ids(const struct request *r);
 
 /* ops_dir.c */
 void mount__dirs_free(struct mount *m);
@@ -268,35 +286,55 @@ void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
 void mount__answer_err(fuse_req_t req, int status);
 void mount__answer_none(fuse_req_t req);
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
-void mount__answer_attr(fuse_req_t req, const struct fs_attr *attr);     /* from any thread */
 
 /* node.c */
 void mount__nodes_init(struct nodes *t);
 void mount__nodes_free(struct nodes *t);
 struct node *mount__node_find(struct mount *m, uint64_t ino);            /* NULL */
 struct node *mount__node_get(struct mount *m, uint64_t ino);             /* made if it is not there */
-void mount__node_settle(struct mount *m, struct node *n);                /* after opens or owed have changed */
-void mount__node_forget(struct mount *m, uint64_t ino);
-bool mount__node_tell(struct mount *m, const struct fs_attr *attr, enum tell how);
-/* The kernel has changed the size by itself: after a truncating OPEN or a READ that ended early, after a WRITE and its kin.
- * Of a READ it does so only if nothing else has changed since that was sent. */
-void mount__node_cut(struct mount *m, uint64_t ino, uint64_t end);
-void mount__node_grown(struct mount *m, uint64_t ino, uint64_t end);
-bool mount__node_opened(struct node *n, const struct fs_attr *attr);
-void mount__node_dropped(struct mount *m, uint64_t ino, uint64_t version);
+/* Call it after a reference count of the node has changed. It frees a node that nothing refers to. */
+void mount__node_settle(struct mount *m, struct node *n);
+void mount__node_pin(struct mount *m, struct node *n);
+void mount__node_unpin(struct mount *m, struct node *n);
+void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups);
+struct node *mount__node_report(struct mount *m, const struct fs_attr *attr); /* the kernel gets these attributes */
+
+/* dentry.c. The key of a name that is too long stays empty, and an empty key is ignored. */
+void mount__dentries_init(struct dentries *d);
+void mount__dentries_free(struct dentries *d);
+void mount__dentry_key(struct buf *key, uint64_t parent, const char *name);
+uint64_t mount__dentry_set(struct dentries *d, struct slice dentry, uint64_t ino); /* 0 removes; returns the old inode */
+void mount__dentry_forget(struct dentries *d, uint64_t ino);
+void mount__dentry_evict(struct mount *m, uint64_t ino);                 /* makes the kernel drop all names of ino */
+
+/* removed.c. For an operation that failed with ENOENT: returns true if *reply is the answer to use instead. */
+bool mount__removed_answer(struct mount *m, const struct kv_op *op, struct kv_reply *reply);
+
+/* refresh.c. Both work on r->node and call resume() afterwards, at once if there is nothing to do. mount__refresh() needs
+ * the current attributes in r->attr, and in r->serial the value that pages.shrinks had before they were fetched. */
+void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r));
+void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r));
+
+/* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
+int mount__guard_start(struct guard *g, int session_fd);
+void mount__guard_enter_thread(const struct guard *g, int keep_fd);      /* closes the thread's other descriptors */
+void mount__guard_take_over(struct guard *g);                            /* the loop reads no more requests */
+void mount__guard_stop(struct guard *g);
 
 /* owed.c */
 void mount__owed_init(struct mount *m);
 void mount__owed_free(struct mount *m);
 void mount__owed_soon(struct mount *m, uint64_t delay);                  /* ns */
-void mount__owed_go_on(struct mount *m);                                 /* a CREATE has ended */
+void mount__owed_after_removal(struct mount *m, const struct node *n);   /* n may have become releasable; may be NULL */
+void mount__owed_hold(struct request *r);                                /* r may reply with an existing file */
+void mount__owed_go_on(struct mount *m);                                 /* such a request has ended */
 bool mount__owed_gives(const struct mount *m, uint64_t ino);             /* is the answer for ino under way? */
 
 /* notify.c */
 void mount__notify_init(struct mount *m);
 void mount__notify_free(struct mount *m);
-void mount__notify(struct request *r, const struct fs_attr *attr);       /* drops the pages, then replies attr */
-void mount__notify_abandon(struct request *r);                           /* replies EINTR if it has not replied yet */
+void mount__notify(struct mount *m, const struct notice *notice);        /* copies it; done() runs later, on the loop */
+void mount__notify_abandon(struct request *r);                           /* replies EINTR; the notice continues */
 void mount__notify_collect(struct mount *m);
 
 #endif

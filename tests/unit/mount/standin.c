@@ -336,11 +336,13 @@ static void *loop(void *arg)
     struct standin *s = arg;
     pthread_mutex_lock(&s->lock);
     while (!s->stop) {
-        struct pollfd fds[PARTIES + 1] = {{.fd = s->wake, .events = POLLIN}};
-        unsigned who[PARTIES + 1], n = 1;
+        struct pollfd fds[2 * PARTIES + 1] = {{.fd = s->wake, .events = POLLIN}};
+        unsigned who[2 * PARTIES + 1], n = 1;
         run_timers(s);
         for (unsigned i = 0; i < s->nparties; i++) {
             if (!s->parties[i].mount || s->parties[i].gone) continue;
+            who[n] = i;
+            fds[n++] = (struct pollfd){.fd = mount_event_fd(s->parties[i].mount), .events = POLLIN};
             who[n] = i;
             fds[n++] = (struct pollfd){.fd = mount_fd(s->parties[i].mount), .events = POLLIN};
         }

@@ -150,7 +150,7 @@ static void *unlink_it(void *arg)
     return NULL;
 }
 
-/* Nothing is open, so UNLINK says so; before it is executed an OPEN arrives. It may only open a file that lives. */
+/* An OPEN arrives while an UNLINK is in flight. The file lives on for it. */
 static void test_open_meets_unlink(void **state)
 {
     char path[512];
@@ -164,17 +164,15 @@ static void test_open_meets_unlink(void **state)
     pthread_create(&u, NULL, unlink_it, &gone);
     standin_await_held(s, 1);
     pthread_create(&t, NULL, open_it, &opened);
-    usleep(50000);      /* its LOOKUP is through (unless the kernel's directory lock stops it) and the OPEN waits */
-    standin_hold(s, 0, KV_UNLINK, false);
     pthread_join(t, NULL);
+    standin_hold(s, 0, KV_UNLINK, false);
     pthread_join(u, NULL);
     assert_int_equal(gone.fd, 0);
-    assert_int_equal(opened.fd, -1);
-    assert_int_equal(opened.err, ENOENT);
-    assert_true(eventually(files_are(0)));
+    ok(opened.fd);
+    lives_until_closed(opened.fd);
 }
 
-/* The caller of an UNLINK that said "nothing is open here" is killed, and it happens later all the same. An OPEN in
+/* The caller of an UNLINK is killed, and it happens later all the same. An OPEN in
  * between gets the file only if it may keep it. */
 static void test_open_after_given_up_unlink(void **state)
 {
@@ -204,7 +202,7 @@ static void test_open_after_given_up_unlink(void **state)
     assert_true(eventually(files_are(0)));
 }
 
-/* An OPEN that fails has not truncated anything: the other mount goes on with the file that has lost its name. */
+/* As on a local filesystem, an open that has resolved the name truncates that file even if the name is gone by now. */
 static void test_truncation_meets_unlink(void **state)
 {
     char path[512];
@@ -219,8 +217,10 @@ static void test_truncation_meets_unlink(void **state)
     ok(unlink(on(1, "f")));
     standin_hold(s, 0, KV_SETATTR, false);
     pthread_join(t, NULL);
-    assert_int_equal(opened.fd, -1);
-    assert_int_equal(opened.err, ENOENT);
+    ok(opened.fd);
+    expect_read(keeper, "");
+    assert_int_equal(write(opened.fd, "text", 4), 4);
+    close(opened.fd);
     lives_until_closed(keeper);
 }
 
@@ -268,27 +268,36 @@ static void test_open_meets_question(void **state)
     lives_until_closed(opened.fd);
 }
 
-/* The answer "not open here" is under way, or given: an OPEN of the inode is too late, although another mount keeps the
- * file. */
-static void test_open_meets_release(void **state)
+static void test_path_descriptor_keeps_the_file(void **state)
 {
-    char link[64];
-    put_file(0, "f", "text", 4);
-    int keeper = open_rw(1, "f");
-    int inode = open(on(0, "f"), O_PATH);      /* keeps the inode in the kernel without an OPEN */
-    ok(inode);
-    snprintf(link, sizeof link, "/proc/self/fd/%d", inode);
-    standin_hold(s, 0, KV_RELEASE, true);
-    ok(unlink(on(1, "f")));
-    standin_await_held(s, 1);
-    fails(open(link, O_RDONLY), ESTALE);
-    uint64_t releases = standin_count(s, 0, KV_RELEASE);
-    standin_hold(s, 0, KV_RELEASE, false);
-    assert_true(eventually(standin_count(s, 0, KV_RELEASE) > releases));
-    fails(open(link, O_RDONLY), ESTALE);
-    expect_read(keeper, "text");
-    close(inode);
-    lives_until_closed(keeper);
+    for (unsigned m = 0; m < 2; m++) {
+        char link[64];
+        put_file(0, "f", "text", 4);
+        put_file(0, "unused", "text", 4);
+        int inode = open(on(0, "f"), O_PATH);
+        ok(unlink(on(m, "f")));
+        ok(unlink(on(m, "unused")));
+        assert_true(eventually(files_are(1)));
+        snprintf(link, sizeof link, "/proc/self/fd/%d", inode);
+        int fd = open(link, O_RDWR);
+        ok(fd);
+        close(inode);
+        lives_until_closed(fd);
+    }
+}
+
+static void test_cached_names_do_not_keep_the_file(void **state)
+{
+    put_file(0, "a", "x", 1);
+    put_file(0, "b", "x", 1);
+    ok(link(on(0, "a"), on(0, "c")));
+    ok(rename(on(0, "a"), on(0, "d")));
+    ok(renameat2(AT_FDCWD, on(0, "b"), AT_FDCWD, on(0, "d"), RENAME_EXCHANGE));
+    ok(unlink(on(1, "d")));
+    assert_true(eventually(files_are(1)));
+    ok(unlink(on(1, "b")));
+    ok(unlink(on(1, "c")));
+    assert_true(eventually(files_are(0)));
 }
 
 static void test_session_lost(void **state)
@@ -369,7 +378,8 @@ int main(void)
         test_of(test_unlinked_here), test_of(test_unlinked_elsewhere), test_of(test_replaced),
         test_of(test_others_are_open), test_of(test_others_go_on_deleting), test_of(test_open_on_both),
         test_of(test_reopened_by_descriptor),
-        test_of(test_open_meets_unlink), test_of(test_create_is_under_way), test_of(test_open_meets_release),
+        test_of(test_open_meets_unlink), test_of(test_create_is_under_way),
+        test_of(test_path_descriptor_keeps_the_file), test_of(test_cached_names_do_not_keep_the_file),
         test_of(test_open_meets_question), test_of(test_session_lost), test_of(test_random),
         test_of(test_open_after_given_up_unlink), test_of(test_truncation_meets_unlink),
     };

@@ -1,0 +1,93 @@
+/* dentry.c - records the names under which the kernel has cached regular files.
+ *
+ * A removed file stays in the store while the kernel refers to it (owed.c). After a removal on another mount, a cached
+ * name alone would keep that reference indefinitely, so the mount asks the kernel to drop the file's names. The kernel
+ * then sends FORGET unless a process still uses the file. No request ever waits for these notifications. */
+#include "mount/state.h"
+
+#define INO_SIZE sizeof(uint64_t)
+
+/* A key of dentries.by_inode: the inode number followed by a key of dentries.by_name. */
+struct inode_key {
+    uint8_t bytes[2 * INO_SIZE + FS_NAME_MAX];
+};
+
+static struct slice inode_key(struct inode_key *key, uint64_t ino, struct slice dentry)
+{
+    store_u64(key->bytes, ino);
+    if (dentry.n) memcpy(key->bytes + INO_SIZE, dentry.p, dentry.n);
+    return slice_of(key->bytes, INO_SIZE + dentry.n);
+}
+
+void mount__dentry_key(struct buf *key, uint64_t parent, const char *name)
+{
+    if (strlen(name) > FS_NAME_MAX) return;
+    put_u64(key, parent);
+    buf_append(key, name, strlen(name));
+}
+
+uint64_t mount__dentry_set(struct dentries *d, struct slice dentry, uint64_t ino)
+{
+    struct inode_key key;
+    struct slice value;
+    if (dentry.n == 0) return 0;
+    uint64_t old = omap_get(d->by_name, dentry, &value) ? load_u64(value.p) : 0;
+    if (old == ino) return old;
+    if (old) omap_del(d->by_inode, inode_key(&key, old, dentry));
+    if (ino) {
+        omap_put(d->by_inode, inode_key(&key, ino, dentry), (struct slice){0});
+        omap_put(d->by_name, dentry, slice_of(key.bytes, INO_SIZE));
+    } else {
+        omap_del(d->by_name, dentry);
+    }
+    return old;
+}
+
+/* Removes one name of the inode and returns it in `storage`. The result is empty if there is none. */
+static struct slice take_name(struct dentries *d, uint64_t ino, struct inode_key *storage)
+{
+    struct omap_iter it;
+    if (!omap_seek(&it, d->by_inode, inode_key(storage, ino, (struct slice){0}))) return (struct slice){0};
+    struct slice found = omap_iter_key(&it);
+    if (load_u64(found.p) != ino) return (struct slice){0};
+    memcpy(storage->bytes, found.p, found.n);
+    struct slice dentry = slice_of(storage->bytes + INO_SIZE, found.n - INO_SIZE);
+    mount__dentry_set(d, dentry, 0);
+    return dentry;
+}
+
+void mount__dentry_forget(struct dentries *d, uint64_t ino)
+{
+    struct inode_key storage;
+    while (take_name(d, ino, &storage).n) continue;
+}
+
+/* One notification is in flight at a time, which leaves the other notifier threads free for pages. */
+static void evict_next(struct mount *m, const struct notice *previous)
+{
+    struct dentries *d = &m->nodes.dentries;
+    for (; d->evicting.n; d->evicting.n -= INO_SIZE) {
+        struct inode_key storage;
+        struct slice dentry = take_name(d, load_u64(d->evicting.p + d->evicting.n - INO_SIZE), &storage);
+        if (dentry.n == 0) continue;
+        struct notice notice = {.ino = load_u64(dentry.p), .done = evict_next};
+        memcpy(notice.name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
+        return mount__notify(m, &notice);
+    }
+}
+
+void mount__dentry_evict(struct mount *m, uint64_t ino)
+{
+    struct buf *evicting = &m->nodes.dentries.evicting;
+    put_u64(evicting, ino);
+    if (evicting->n == INO_SIZE) evict_next(m, NULL);
+}
+
+void mount__dentries_init(struct dentries *d) { *d = (struct dentries){.by_name = omap_new(), .by_inode = omap_new()}; }
+
+void mount__dentries_free(struct dentries *d)
+{
+    omap_free(d->by_name);
+    omap_free(d->by_inode);
+    buf_free(&d->evicting);
+}
