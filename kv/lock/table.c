@@ -105,7 +105,9 @@ static bool defers(const struct lock_table *table, const struct kv_lock *request
 static bool can_proceed(const struct lock_table *table, size_t position)
 {
     const struct kv_lock *waiter = &table->v[position];
-    if (!kv__lock_waits(waiter) || kv__lock_blocker(table, waiter)) return false;
+    if (!kv__lock_waits(waiter)) return false;
+    for (size_t i = 0; i < table->n; i++)
+        if (table->v[i].state == KV_LOCK_HELD && kv__lock_conflicts(&table->v[i], waiter)) return false;
     return waiter->state == KV_LOCK_OVERTAKING || !defers(table, waiter, position);
 }
 

@@ -7,3 +7,9 @@ foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: 'sim', timeout: 600)
 endforeach
+
+foreach name : ['locks', 'lock_faults']
+  test('sim-' + name.replace('_', '-'),
+    executable('test_sim_' + name, 'test_sim_' + name + '.c', 'lock_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+    suite: 'unit', timeout: 600)
+endforeach

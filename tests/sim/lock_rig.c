@@ -1,0 +1,91 @@
+/* lock_rig.c - see lock_rig.h. */
+#include "tests/sim/lock_rig.h"
+
+#include "kv/lock/rows.h"
+
+static void send_change(void *arg, struct kv_call *call)
+{
+    struct rig_mount *mount = arg;
+    mount->changes++;
+    kv_call(mount->client, call);
+}
+
+static void cancel_change(void *arg, struct kv_call *call) { kv_cancel(((struct rig_mount *)arg)->client, call); }
+static void on_confirmed(void *arg) {}
+static void on_lock_lost(void *arg, uint32_t pid, uint64_t handle) { ((struct rig_mount *)arg)->holders_fenced++; }
+
+static void on_session_lost(void *arg)
+{
+    struct rig_mount *mount = arg;
+    mount->sessions_lost++;
+    mount->fences += kv_locks_session_lost(mount->locks);
+}
+
+static void start_mount(struct sim_cluster *c, struct rig_mount *mount)
+{
+    const char *addrs[RIG_SERVERS];
+    for (unsigned i = 0; i < RIG_SERVERS; i++) addrs[i] = c->servers[i].addr;
+    struct clock *clock = sim_clock(c->world, mount->process);
+    const struct kv_client_config config = {.addrs = addrs, .naddrs = RIG_SERVERS, .name = "mount", .mount = true,
+        .seed = prng_u64(&c->rng), .trace = &c->trace, .session_lost = on_session_lost, .arg = mount};
+    mount->client = kv_client_new(sim_net_door(c->net, mount->process), clock, &config);
+    mount->locks = kv_locks_new(&(struct kv_locks_config){.clock = clock, .client = mount->client, .send = send_change,
+        .cancel = cancel_change, .confirmed = on_confirmed, .lost = on_lock_lost, .arg = mount});
+}
+
+static void kill_mount(struct sim_cluster *c, struct rig_mount *mount)
+{
+    sim_kill(c->world, mount->process);
+    mount->fences++;
+    kv_locks_free(mount->locks);
+    kv_client_free(mount->client);
+}
+
+void rig_start(struct rig *rig, uint64_t seed, const char *title)
+{
+    struct sim_options options;
+    sim_options_default(&options, seed);
+    options.title = title;
+    *rig = (struct rig){.cluster = sim_cluster_new(&options)};
+    sim_start_all(rig->cluster);
+    for (unsigned i = 0; i < RIG_MOUNTS; i++) {
+        rig->mounts[i].process = SIM_CLIENT_PROC + i;
+        start_mount(rig->cluster, &rig->mounts[i]);
+    }
+    sim_sleep(rig->cluster, 3000);
+}
+
+void rig_stop(struct rig *rig)
+{
+    for (unsigned i = 0; i < RIG_MOUNTS; i++) kill_mount(rig->cluster, &rig->mounts[i]);
+    sim_cluster_free(rig->cluster);
+}
+
+void rig_crash(struct rig *rig, unsigned mount)
+{
+    kill_mount(rig->cluster, &rig->mounts[mount]);
+    sim_start(rig->cluster->world, rig->mounts[mount].process);
+    start_mount(rig->cluster, &rig->mounts[mount]);
+}
+
+void rig_pause(struct rig *rig, unsigned mount, bool on) { sim_pause(rig->cluster->world, rig->mounts[mount].process, on); }
+
+void rig_cut_off(struct rig *rig, unsigned mount, bool on)
+{
+    for (unsigned server = 0; server < RIG_SERVERS; server++) {
+        sim_cut(rig->cluster->net, server, rig->mounts[mount].process, on);
+        sim_cut(rig->cluster->net, rig->mounts[mount].process, server, on);
+    }
+}
+
+bool rig_has_lock_rows(const struct rig *rig)
+{
+    const enum lock_row kinds[] = {LOCK_ROW_TABLE, LOCK_ROW_FILE, LOCK_ROW_NOTICE, LOCK_ROW_WAITING};
+    int leader = sim_leader(rig->cluster);
+    check(leader >= 0);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        uint64_t id = 0;
+        if (kv__lock_next_id(kv_server_map(rig->cluster->servers[leader].kv), kinds[i], &id)) return true;
+    }
+    return false;
+}

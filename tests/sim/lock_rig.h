@@ -1,0 +1,35 @@
+/* lock_rig.h - simulated mounts that run the lock client against a simulated cluster. */
+#ifndef QFS_TESTS_SIM_LOCK_RIG_H
+#define QFS_TESTS_SIM_LOCK_RIG_H
+
+#include "sim/cluster.h"
+
+#define RIG_MOUNTS  3U
+#define RIG_SERVERS 3U
+#define RIG_PENDING 1 /* the status of a call that has not ended */
+
+struct rig_mount {
+    unsigned process;
+    struct kv_client *client;
+    struct kv_locks *locks;
+    uint64_t changes;        /* lock operations sent through the log */
+    unsigned sessions_lost;
+    unsigned fences;         /* times that the mount lost locks or crashed */
+    unsigned holders_fenced;
+};
+
+struct rig {
+    struct sim_cluster *cluster;
+    struct rig_mount mounts[RIG_MOUNTS];
+};
+
+void rig_start(struct rig *rig, uint64_t seed, const char *title);
+void rig_stop(struct rig *rig);
+/* Kills the mount's process and starts a new one. */
+void rig_crash(struct rig *rig, unsigned mount);
+void rig_pause(struct rig *rig, unsigned mount, bool on);
+void rig_cut_off(struct rig *rig, unsigned mount, bool on);
+/* Returns whether the leader's map has a lock table or an index row for one. */
+bool rig_has_lock_rows(const struct rig *rig);
+
+#endif

@@ -1,0 +1,176 @@
+/* test_sim_lock_faults.c - random lock traffic under crashes, pauses and partitions of nodes and mounts.
+ *
+ * Safety: two processes never believe that they hold conflicting locks, unless a mount knows that its locks are in
+ * doubt. Progress: after the faults, every request ends and no lock row is left. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "tests/sim/lock_rig.h"
+
+enum { PROCESSES = 3 * RIG_MOUNTS, FILES = 3, BYTES = 4, FAULTS = 8, SEEDS = 100 };
+
+/* A process uses one file and one kind of lock until it has closed the file, so only detectable deadlocks arise. */
+struct process {
+    struct rig_mount *mount;
+    struct kv_lock_call call;
+    bool busy, open;
+    unsigned fences; /* of its mount, when it opened the file */
+    enum kv_lock_type held[BYTES];
+};
+
+static struct rig rig;
+static struct process processes[PROCESSES];
+static struct {
+    uint64_t granted, local, refused, interrupted, deadlocks, fenced;
+} totals;
+
+static unsigned below(unsigned n) { return (unsigned)prng_below(&rig.cluster->rng, n); }
+static bool is_fenced(const struct process *p) { return p->fences != p->mount->fences; }
+static bool trusts_locks(const struct process *p) { return !is_fenced(p) && !kv_locks_in_doubt(p->mount->locks); }
+
+static void check_exclusion(const struct process *p)
+{
+    for (const struct process *q = processes; q < processes + PROCESSES; q++) {
+        if (q == p || q->call.ino != p->call.ino || q->call.lock.kind != p->call.lock.kind) continue;
+        for (unsigned i = 0; i < BYTES; i++) {
+            bool exclusive = p->held[i] == KV_LOCK_EXCLUSIVE || q->held[i] == KV_LOCK_EXCLUSIVE;
+            if (exclusive && p->held[i] && q->held[i] && trusts_locks(p) && trusts_locks(q))
+                sim_fail(rig.cluster, "processes %td and %td hold conflicting locks", p - processes, q - processes);
+        }
+    }
+}
+
+static void on_done(struct kv_lock_call *call, int status)
+{
+    struct process *p = call->arg;
+    check(p->busy);
+    p->busy = false;
+    totals.refused += status == -EAGAIN;
+    totals.interrupted += status == -EINTR;
+    totals.deadlocks += status == -EDEADLK;
+    if (status && status != -EINTR && status != -EIO && status != (call->wait ? -EDEADLK : -EAGAIN))
+        sim_fail(rig.cluster, "a lock request failed with %s", err_name(status));
+    if (status || call->lock.type == KV_LOCK_NONE) return;
+    totals.granted++;
+    for (uint64_t i = call->lock.first; i <= call->lock.last; i++) p->held[i] = call->lock.type;
+}
+
+static void open_file(struct process *p, unsigned sharing_percent)
+{
+    uint64_t owner = (uint64_t)(p - processes) / RIG_MOUNTS + 1;
+    uint64_t file = below(100) < sharing_percent ? below(FILES) : (uint64_t)(p->mount - rig.mounts);
+    p->call = (struct kv_lock_call){.ino = file + 1, .handle = owner, .done = on_done, .arg = p};
+    p->call.lock = (struct kv_lock){.owner = owner, .kind = below(3) ? KV_LOCK_RANGE : KV_LOCK_FLOCK};
+    p->fences = p->mount->fences;
+    p->open = true;
+}
+
+static void close_file(struct process *p)
+{
+    if (p->busy) kv_locks_abandon(&p->call, -EINTR);
+    memset(p->held, 0, sizeof p->held);
+    kv_locks_close(p->mount->locks, p->call.ino, p->call.handle);
+    p->open = false;
+}
+
+static void submit(struct process *p)
+{
+    struct kv_lock *lock = &p->call.lock;
+    bool flock = lock->kind == KV_LOCK_FLOCK;
+    lock->first = flock ? 0 : below(BYTES);
+    lock->last = flock ? BYTES - 1 : prng_between(&rig.cluster->rng, lock->first, BYTES - 1);
+    lock->type = below(KV_LOCK_EXCLUSIVE + 1);
+    for (uint64_t i = lock->first; i <= lock->last; i++)
+        if (flock || lock->type < p->held[i]) p->held[i] = flock ? KV_LOCK_NONE : lock->type;
+    p->call.wait = below(3);
+    p->busy = true;
+    kv_locks_submit(p->mount->locks, &p->call);
+    totals.local += !p->busy && lock->type != KV_LOCK_NONE;
+}
+
+static void act(struct process *p, unsigned sharing_percent)
+{
+    if (!sim_runs(rig.cluster->world, p->mount->process)) return;
+    if (!p->open) open_file(p, sharing_percent);
+    if (is_fenced(p) || !below(p->busy ? 200 : 6)) close_file(p);
+    else if (!p->busy) submit(p);
+    else if (!below(20)) kv_locks_interrupt(&p->call);
+}
+
+static void work(uint64_t ms, unsigned sharing_percent)
+{
+    for (uint64_t end = sim_ms(rig.cluster) + ms; sim_ms(rig.cluster) < end;) {
+        act(&processes[below(PROCESSES)], sharing_percent);
+        sim_run_until(rig.cluster->world, sim_now(rig.cluster->world) + below(below(20) ? 500 : 400000) * NS_PER_US);
+        for (unsigned i = 0; i < PROCESSES; i++) check_exclusion(&processes[i]);
+    }
+}
+
+static void work_under_fault(unsigned sharing_percent)
+{
+    struct sim_cluster *c = rig.cluster;
+    unsigned mount = below(RIG_MOUNTS), leader = sim_leader(c) < 0 ? 0 : (unsigned)sim_leader(c);
+    switch (below(4)) {
+    case 0: rig_pause(&rig, mount, true); break;
+    case 1: rig_cut_off(&rig, mount, true); break;
+    case 2: rig_crash(&rig, mount); break;
+    default: sim_reset(c->net, leader, leader); break;
+    }
+    work(below(14000), sharing_percent);
+    switch (below(4)) {
+    case 0: sim_server_end(c, leader, SIM_POWER_CUT); break;
+    case 1: sim_pause(c->world, leader, true); break;
+    case 2: sim_isolate(c, leader, true); break;
+    default: break;
+    }
+    work(below(4000), sharing_percent);
+    sim_start_all(c);
+    sim_pause(c->world, leader, false);
+    rig_pause(&rig, mount, false);
+    sim_join(c);
+    work(below(3000), sharing_percent);
+}
+
+/* The sessions of crashed mounts expire within this time. */
+static void check_progress(void)
+{
+    for (unsigned second = 0; second < 75; second++) {
+        for (struct process *p = processes; p < processes + PROCESSES; p++)
+            if (p->open && !p->busy) close_file(p);
+        sim_sleep(rig.cluster, 1000);
+    }
+    for (unsigned i = 0; i < PROCESSES; i++)
+        if (processes[i].busy) sim_fail(rig.cluster, "the request of process %u never ended", i);
+    if (rig_has_lock_rows(&rig)) sim_fail(rig.cluster, "lock rows are left after all files were closed");
+}
+
+static void run(uint64_t seed)
+{
+    rig_start(&rig, seed, "lock faults");
+    for (unsigned i = 0; i < PROCESSES; i++) processes[i] = (struct process){.mount = &rig.mounts[i % RIG_MOUNTS]};
+    for (unsigned i = 0; i < FAULTS; i++) work_under_fault(seed % 2 ? 5 : 70);
+    check_progress();
+    for (unsigned i = 0; i < RIG_MOUNTS; i++) totals.fenced += rig.mounts[i].holders_fenced;
+    rig_stop(&rig);
+}
+
+static void test_locks_under_faults(void **state)
+{
+    sim_seeds(1, SEEDS, run);
+    if (sim_seed_count(SEEDS) < SEEDS / 10) return; /* a replay of a few seeds need not reach every outcome */
+    assert_true(totals.granted > 1000 && totals.local > 1000);
+    assert_true(totals.refused && totals.interrupted && totals.deadlocks && totals.fenced);
+}
+
+int main(void)
+{
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_locks_under_faults),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

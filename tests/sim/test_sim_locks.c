@@ -1,0 +1,245 @@
+/* test_sim_locks.c - lock scenarios with three mounts in virtual time. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "tests/sim/lock_rig.h"
+
+enum { A, B, C };
+enum { SETTLE_MS = 300, CALLS_MAX = 512 };
+enum { UNLOCK = 0, SHARED = 1, EXCLUSIVE = 2, TYPE_MASK = 3, WAIT = 4, TEST = 8, FLOCK = 16, SOFT = 32 };
+
+struct call {
+    struct kv_lock_call call;
+    int status;
+};
+
+static struct rig rig;
+static struct call calls[CALLS_MAX];
+static unsigned ncalls;
+
+static void sleep_ms(uint64_t ms) { sim_sleep(rig.cluster, ms); }
+static void on_done(struct kv_lock_call *call, int status) { container_of(call, struct call, call)->status = status; }
+static bool has_ended(void *call) { return ((struct call *)call)->status != RIG_PENDING; }
+
+static int status_within(struct call *call, uint64_t ms)
+{
+    sim_wait(rig.cluster, has_ended, call, ms);
+    return call->status;
+}
+
+/* Submits a request for a whole file and gives it time to end. The owner is also the pid and the handle. */
+static struct call *request(unsigned mount, uint32_t owner, uint64_t ino, unsigned how)
+{
+    assert_true(ncalls < CALLS_MAX);
+    struct call *c = &calls[ncalls++];
+    c->status = RIG_PENDING;
+    c->call = (struct kv_lock_call){.ino = ino, .handle = owner, .wait = how & WAIT, .test = how & TEST, .done = on_done};
+    c->call.lock = (struct kv_lock){.owner = owner, .pid = owner, .last = KV_LOCK_EOF, .type = how & TYPE_MASK};
+    if (how & FLOCK) c->call.lock.kind = KV_LOCK_FLOCK;
+    if (how & SOFT) c->call.timeout = NS_PER_S;
+    kv_locks_submit(rig.mounts[mount].locks, &c->call);
+    status_within(c, SETTLE_MS);
+    return c;
+}
+
+#define expect(result, ...) assert_int_equal(request(__VA_ARGS__)->status, result)
+
+static void test_uncontended_locks_cost_one_commit(void **state)
+{
+    expect(0, A, 1, 9, UNLOCK);
+    assert_int_equal(rig.mounts[A].changes, 0);
+    for (unsigned i = 0; i < 60; i++) {
+        expect(0, A, 1, 9, EXCLUSIVE | WAIT);
+        assert_int_equal(request(A, 2, 9, SHARED | TEST)->call.lock.pid, 1);
+        expect(0, A, 1, 9, UNLOCK);
+        sleep_ms(500);
+    }
+    assert_int_equal(rig.mounts[A].changes, 1);
+    assert_true(rig_has_lock_rows(&rig));
+    sleep_ms(11000);
+    assert_false(rig_has_lock_rows(&rig));
+}
+
+static void test_locks_move_with_the_delegation(void **state)
+{
+    expect(0, A, 1, 9, SHARED);
+    const struct call *test = request(B, 1, 9, EXCLUSIVE | TEST);
+    assert_int_equal(test->call.lock.type, KV_LOCK_SHARED);
+    assert_int_equal(test->call.lock.pid, 0);
+    sleep_ms(2000);
+    expect(-EAGAIN, A, 2, 9, EXCLUSIVE);
+    uint64_t changes = rig.mounts[A].changes;
+    expect(-EAGAIN, A, 2, 9, EXCLUSIVE);
+    assert_int_equal(rig.mounts[A].changes, changes);
+    kv_locks_close(rig.mounts[A].locks, 9, 1);
+    expect(0, B, 1, 9, EXCLUSIVE);
+}
+
+static void test_alternating_mounts_stop_delegating(void **state)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        expect(0, i % 2, 1, 9, EXCLUSIVE);
+        expect(0, i % 2, 1, 9, UNLOCK);
+        sleep_ms(20);
+    }
+    assert_in_range(rig.mounts[A].changes + rig.mounts[B].changes, 380, 430);
+}
+
+static void test_queue_survives_recall_and_leader_change(void **state)
+{
+    const unsigned mounts[] = {A, A, B, C, A, B};
+    struct call *queue[6];
+    for (unsigned i = 0; i < 6; i++) queue[i] = request(mounts[i], i + 1, 9, (i % 2 ? EXCLUSIVE : SHARED) | WAIT);
+    sim_server_end(rig.cluster, (unsigned)sim_leader(rig.cluster), SIM_KILLED);
+    sleep_ms(3000);
+    for (unsigned i = 0; i < 6; i++) {
+        assert_int_equal(status_within(queue[i], 50), 0);
+        for (unsigned later = i + 1; later < 6; later++) assert_int_equal(queue[later]->status, RIG_PENDING);
+        expect(0, mounts[i], i + 1, 9, UNLOCK);
+    }
+}
+
+static void test_nested_shared_lock_overtakes_a_writer(void **state)
+{
+    expect(0, A, 1, 9, SHARED | FLOCK);
+    expect(RIG_PENDING, B, 1, 9, EXCLUSIVE | FLOCK | WAIT);
+    struct call *nested = request(A, 2, 9, SHARED | FLOCK | WAIT);
+    assert_int_equal(status_within(nested, 9000), RIG_PENDING);
+    assert_int_equal(status_within(nested, 2000), 0);
+}
+
+/* Three owners each hold one file and wait for the next, in every placement on two mounts. */
+static void test_deadlock_across_delegated_files(void **state)
+{
+    for (unsigned placement = 0; placement < 8; placement++) {
+        for (unsigned i = 0; i < 3; i++) expect(0, placement >> i & 1, i + 1, 10 + 3 * placement + i, EXCLUSIVE);
+        struct call *waiters[3];
+        for (unsigned i = 0; i < 3; i++)
+            waiters[i] = request(placement >> i & 1, i + 1, 10 + 3 * placement + (i + 1) % 3, EXCLUSIVE | WAIT);
+        assert_int_equal(waiters[2]->status, -EDEADLK);
+        for (unsigned i = 0; i < 2; i++) {
+            assert_int_equal(waiters[i]->status, RIG_PENDING);
+            kv_locks_interrupt(&waiters[i]->call);
+        }
+        sleep_ms(SETTLE_MS);
+    }
+}
+
+static void test_interrupted_waiter_undoes_a_late_grant(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT);
+    rig_cut_off(&rig, B, true);
+    expect(0, A, 1, 9, UNLOCK);
+    kv_locks_interrupt(&waiter->call);
+    assert_int_equal(waiter->status, -EINTR);
+    expect(-EAGAIN, C, 1, 9, EXCLUSIVE);
+    rig_cut_off(&rig, B, false);
+    assert_int_equal(status_within(request(C, 1, 9, EXCLUSIVE | WAIT), 5000), 0);
+}
+
+static void test_late_close_keeps_a_newer_lock(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    expect(-EAGAIN, B, 1, 9, EXCLUSIVE);
+    struct call again = {.call = calls[0].call, .status = RIG_PENDING};
+    again.call.handle = 2;
+    kv_locks_submit(rig.mounts[A].locks, &again.call);
+    kv_locks_close(rig.mounts[A].locks, 9, 1);
+    assert_int_equal(status_within(&again, SETTLE_MS), 0);
+    expect(-EAGAIN, B, 1, 9, EXCLUSIVE);
+}
+
+static void test_soft_timeout_counts_only_outages(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT | SOFT);
+    assert_int_equal(status_within(waiter, 20000), RIG_PENDING);
+    rig_cut_off(&rig, B, true);
+    assert_int_equal(status_within(waiter, 4000), -ETIMEDOUT);
+}
+
+static void test_idle_delegation_of_a_silent_mount(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    expect(0, A, 1, 9, UNLOCK);
+    rig_cut_off(&rig, A, true);
+    struct call *other = request(B, 1, 9, EXCLUSIVE);
+    assert_int_equal(status_within(other, 8000), RIG_PENDING);
+    struct call *late = request(A, 1, 9, EXCLUSIVE);
+    assert_int_equal(status_within(other, 3000), 0);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(late, 10000), -EAGAIN);
+    assert_int_equal(rig.mounts[A].sessions_lost, 1);
+    assert_int_equal(rig.mounts[A].fences, 0);
+}
+
+static void test_frozen_holder_is_fenced_only_if_it_blocks(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    expect(0, C, 1, 8, EXCLUSIVE);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT);
+    assert_int_equal(status_within(waiter, 70000), RIG_PENDING);
+    rig_pause(&rig, A, true);
+    rig_pause(&rig, C, true);
+    assert_int_equal(status_within(waiter, 11500), 0);
+    assert_true(kv_locks_in_doubt(rig.mounts[A].locks));
+    sleep_ms(15000);
+    rig_pause(&rig, A, false);
+    rig_pause(&rig, C, false);
+    sleep_ms(3000);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+    assert_int_equal(rig.mounts[C].sessions_lost, 0);
+    expect(-EAGAIN, A, 1, 8, EXCLUSIVE);
+}
+
+static void test_cluster_outage_loses_no_lock(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT);
+    sim_end_all(rig.cluster, SIM_POWER_CUT);
+    sleep_ms(120000);
+    sim_start_all(rig.cluster);
+    assert_int_equal(status_within(waiter, 20000), RIG_PENDING);
+    expect(0, A, 1, 9, UNLOCK);
+    assert_int_equal(status_within(waiter, SETTLE_MS), 0);
+}
+
+static int setup(void **state)
+{
+    ncalls = 0;
+    rig_start(&rig, 1, "locks");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    rig_stop(&rig);
+    return 0;
+}
+
+#define SCENARIO(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    const struct CMUnitTest tests[] = {
+        SCENARIO(test_uncontended_locks_cost_one_commit),
+        SCENARIO(test_locks_move_with_the_delegation),
+        SCENARIO(test_alternating_mounts_stop_delegating),
+        SCENARIO(test_queue_survives_recall_and_leader_change),
+        SCENARIO(test_nested_shared_lock_overtakes_a_writer),
+        SCENARIO(test_deadlock_across_delegated_files),
+        SCENARIO(test_interrupted_waiter_undoes_a_late_grant),
+        SCENARIO(test_late_close_keeps_a_newer_lock),
+        SCENARIO(test_soft_timeout_counts_only_outages),
+        SCENARIO(test_idle_delegation_of_a_silent_mount),
+        SCENARIO(test_frozen_holder_is_fenced_only_if_it_blocks),
+        SCENARIO(test_cluster_outage_loses_no_lock),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
