@@ -225,7 +225,7 @@ static void damaged_frames(void **state)
     struct kv_op forbidden[] = {{.code = KV_SESSION_EXPIRE, .ino = 1},
                                 {.code = KV_LOCK_EVICT, .ino = 1},
                                 {.code = KV_CAS, .name = slice_str("k"), .flags = 2}};
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned i = 0; i < sizeof forbidden / sizeof *forbidden; i++) {
         raw_client(w, &r, "n1");
         raw_call(&r, 0, 0, 0, forbidden[i]);
         fake_run(&w->f, 2 * MS);
