@@ -149,20 +149,28 @@ static bool has_range_waiter(const struct lock_file *file)
 
 static bool is_local(const struct lock_file *file) { return file->location != LOCK_IN_STORE && !file->rpc.active; }
 
-static void return_range_waiters(struct kv_locks *locks)
+/* Returns true once the store has all of them. */
+static bool return_range_waiters(struct kv_locks *locks)
 {
+    bool done = true;
     list_for_each(l, &locks->busy)
     {
         struct lock_file *file = busy_file_of(l);
-        if (file->location == LOCK_IN_MOUNT && is_local(file) && has_range_waiter(file)) return_table(file);
+        if (file->location != LOCK_IN_MOUNT || !has_range_waiter(file)) continue;
+        if (!file->rpc.active) return_table(file);
+        done = false;
     }
+    return done;
 }
 
 static void execute_in_store(struct lock_file *file, struct lock_request *request)
 {
     bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks);
     struct kv_op op = {.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = delegate};
-    if (may_wait_for_range(request)) return_range_waiters(file->locks);
+    if (!request->enqueued && may_wait_for_range(request) && !return_range_waiters(file->locks)) {
+        retry_later(file);
+        return;
+    }
     file->delegation.recalled = false;
     file->rpc.request = request;
     send_op(file, op, &(struct lock_table){.v = &request->lock, .n = 1});

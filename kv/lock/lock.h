@@ -43,7 +43,7 @@ struct kv_lock_entry {
 /* Returns false at the end of the reply, or with r->bad set if the reply is malformed. */
 bool kv_lock_entry_next(struct reader *r, struct kv_lock_entry *out);
 
-/* ---- the lock client. Its callbacks must not call back into it. ---- */
+/* ---- the lock client. Its callbacks may call only kv_locks_in_doubt(). ---- */
 
 struct kv_call;
 struct kv_client;
