@@ -1,12 +1,10 @@
 /* ops.c - which FUSE operations exist here. Each is one operation of the store; ops_*.c translate, by families.
  *
  * Left out on purpose, so that libfuse answers ENOSYS and the kernel stops asking:
- *  - flush: a write has been committed when write(2) returns; close(2) has nothing to wait for but the kernel's own
- *    dirty pages of mappings, which it writes out by itself.
- *  - fsync, fsyncdir: for the same reason all is durable on a majority already (the kernel writes out mappings first).
+ *  - fsync, fsyncdir: every write is durable on a majority already (the kernel writes out mappings first).
  *  - access: permissions are the kernel's, by default_permissions.
- *  - getlk, setlk, flock: locks are kept by the kernel, for this mount only; they do not reach other mounts (stage 1).
  *  - write_buf, bmap, poll, retrieve: there is nothing of the kind. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 const struct fuse_lowlevel_ops mount__ops = {
@@ -34,6 +32,10 @@ const struct fuse_lowlevel_ops mount__ops = {
 #endif
     .open = mount__op_open,
     .create = mount__op_create,
+    .getlk = mount__op_getlk,
+    .setlk = mount__op_setlk,
+    .flock = mount__op_flock,
+    .flush = mount__op_flush,
     .release = mount__op_release,
     .read = mount__op_read,
     .write = mount__op_write,

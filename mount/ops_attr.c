@@ -1,4 +1,5 @@
 /* ops_attr.c - attributes: getattr, setattr, statfs. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 #include <sys/stat.h>
@@ -66,6 +67,7 @@ static uint32_t mask_of(int to_set)
 
 void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
+    if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
     if (!r) return;
     struct kv_op *op = &r->call.op;

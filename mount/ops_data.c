@@ -2,6 +2,7 @@
  *
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -39,6 +40,9 @@ static void refresh_then_read(struct request *r, const struct kv_reply *reply)
 
 void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
+    const struct mount *m = fuse_req_userdata(req);
+    bool page_fault = m->kernel.direct_mmap && !is_direct(fi); /* EIO would kill a program that runs from the mount */
+    if (!page_fault && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
     r->node = mount__handle_of(fi)->node;
@@ -99,6 +103,7 @@ static void flush_then_write(struct request *r)
 /* Each request carries the current flags, so O_APPEND set by fcntl(2) counts. A page of a mapping never appends. */
 void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
+    if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_WRITE, ino, finish_write);
     if (!r) return;
     r->fi = *fi;
@@ -123,6 +128,7 @@ static void finish_fallocate(struct request *r, const struct kv_reply *reply)
 
 void mount__op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi)
 {
+    if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_FALLOCATE, ino, finish_fallocate);
     if (!r) return;
     r->call.op.flags = (uint32_t)mode;
@@ -140,6 +146,7 @@ static void finish_lseek(struct request *r, const struct kv_reply *reply)
 void mount__op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
 {
     if (whence != SEEK_DATA && whence != SEEK_HOLE) return mount__answer_err(req, -EINVAL);
+    if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_SEEK, ino, finish_lseek);
     if (!r) return;
     r->call.op.off = (uint64_t)off;
@@ -158,6 +165,7 @@ void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
                                fuse_ino_t to, off_t to_off, struct fuse_file_info *to_fi, size_t len, int flags)
 {
     if (flags) return mount__answer_err(req, -EINVAL);
+    if (mount__fence_handle(req, from_fi) || mount__fence_handle(req, to_fi)) return;
     struct request *r = mount__begin(req, KV_COPY_RANGE, from, finish_copy);
     if (!r) return;
     r->call.op.off = (uint64_t)from_off;

@@ -6,6 +6,7 @@
  * CREATE may find a file that another mount has made since the kernel looked. The kernel takes any file that CREATE
  * returns for its own and checks no permissions, so they are checked here; a refusal is ESTALE, which makes the kernel
  * look the name up again and judge by itself. */
+#include "mount/locks.h"
 #include "mount/caller.h"
 
 #include <fcntl.h>
@@ -28,6 +29,7 @@ static void node_close(struct mount *m, struct node *n)
 static void handle_close(struct mount *m, struct handle *h)
 {
     struct node *n = h->node;
+    mount__locks_close(m, h);
     mount__handle_free(h);
     node_close(m, n);
 }

@@ -11,6 +11,7 @@
  *
  * The inode of a LOOKUP or CREATE is unknown until its reply. A round therefore releases nothing until those requests
  * have ended that were in flight when it finished listing. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 #define GIVE_MAX 4096u      /* inos of one RELEASE */
@@ -166,6 +167,7 @@ void mount_session_lost(void *mount)
     struct mount *m = mount;
     uint64_t gone = 0;
     m->unsure++;
+    mount__fence_session_lost(m);
     for (size_t i = 0; i < m->nodes.nbuckets; i++) {
         for (struct node *n = m->nodes.buckets[i], *next; n; n = next) {
             next = n->next;

@@ -4,6 +4,7 @@
  *
  * Everything is told with timeout 0: the kernel asks again each time. A reply can fail only
  * because nobody waits any more; for OPEN and CREATE that matters, as no RELEASE will come. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 #include <sys/statvfs.h>
@@ -127,6 +128,12 @@ void mount__reply_xattr(struct request *r, struct slice value)
 void mount__reply_ioctl(struct request *r, struct slice out)
 {
     fuse_reply_ioctl(r->req, 0, out.p, out.n);
+    mount__end(r);
+}
+
+void mount__reply_lock(struct request *r, const struct flock *range)
+{
+    fuse_reply_lock(r->req, range);
     mount__end(r);
 }
 

@@ -1,4 +1,5 @@
 /* request.c - a FUSE request from its arrival to its reply. */
+#include "mount/locks.h"
 #include "mount/caller.h"
 
 #include <stdlib.h>
@@ -11,6 +12,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
     struct kv_reply removed;
+    if (mount__fence_reply(r, reply)) return;
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) r->must_complete = true;
     r->finish(r, reply);
@@ -70,6 +72,7 @@ void mount__call_cancel(struct mount *m, struct kv_call *call) { kv_cancel(m->cl
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;
+    if (mount__fence_send(r)) return;
     r->phase = REQUEST_CALL;
     mount__caller_describe(r);
     r->call.done = on_done;

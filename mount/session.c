@@ -3,6 +3,7 @@
  * Happy path: mount_new() mounts; mount_ready() reads requests until there are none and starts each (ops.c), which
  * replies when the store has answered; the kernel's end of the connection (ENODEV) is the end. Nothing here waits:
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
+#include "mount/locks.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -111,7 +112,11 @@ out:
     return err;
 }
 
-void mount_start(struct mount *m, struct kv_client *client) { m->client = client; }
+void mount_start(struct mount *m, struct kv_client *client)
+{
+    m->client = client;
+    mount__locks_start(m);
+}
 
 /* ---- running ---- */
 
@@ -168,6 +173,7 @@ static void cancel_all(struct mount *m)
 void mount_free(struct mount *m)
 {
     cancel_all(m);
+    mount__locks_free(m);
     mount__owed_free(m);
     if (!m->dead) mount__place_unmount(m->point, m->device, true);
     if (m->unmounting) pthread_join(m->unmounter, NULL);

@@ -52,6 +52,7 @@ struct nodes {
 
 struct handle {
     struct list link;                 /* mount.handles */
+    bool fenced;                      /* it was open when the mount lost its locks */
     struct node *node;
 };
 
@@ -96,6 +97,8 @@ struct request {
     } interrupt;                      /* interrupt.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
+    struct kv_lock_call *lock;        /* of a lock request */
+    bool fenced;                      /* it was in progress when the mount lost its locks */
     bool must_complete;               /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
     uint64_t serial;                  /* a counter sampled at the start: resolve_serial, unsure or pages.shrinks */
     struct fuse_file_info fi;         /* of OPEN, CREATE */
@@ -178,6 +181,11 @@ struct mount {
     uint64_t resolve_serial;
     uint64_t unsure, sure;            /* sessions begun, and how many of them are known to be open */
     struct nodes nodes;
+    struct {
+        struct kv_locks *client;
+        struct list reads;            /* parked while the locks are in doubt */
+        struct list former_holders;
+    } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
     struct buf scratch;               /* directory replies are built here */

@@ -26,11 +26,22 @@ static void start_mount(struct sim_cluster *c, struct rig_mount *mount)
     const char *addrs[RIG_SERVERS];
     for (unsigned i = 0; i < RIG_SERVERS; i++) addrs[i] = c->servers[i].addr;
     struct clock *clock = sim_clock(c->world, mount->process);
-    const struct kv_client_config config = {.addrs = addrs, .naddrs = RIG_SERVERS, .name = "mount", .mount = true,
-        .seed = prng_u64(&c->rng), .trace = &c->trace, .session_lost = on_session_lost, .arg = mount};
+    const struct kv_client_config config = {.addrs = addrs,
+                                            .naddrs = RIG_SERVERS,
+                                            .name = "mount",
+                                            .mount = true,
+                                            .seed = prng_u64(&c->rng),
+                                            .trace = &c->trace,
+                                            .session_lost = on_session_lost,
+                                            .arg = mount};
     mount->client = kv_client_new(sim_net_door(c->net, mount->process), clock, &config);
-    mount->locks = kv_locks_new(&(struct kv_locks_config){.clock = clock, .client = mount->client, .send = send_change,
-        .cancel = cancel_change, .confirmed = on_confirmed, .lost = on_lock_lost, .arg = mount});
+    mount->locks = kv_locks_new(&(struct kv_locks_config){.clock = clock,
+                                                          .client = mount->client,
+                                                          .send = send_change,
+                                                          .cancel = cancel_change,
+                                                          .confirmed = on_confirmed,
+                                                          .lost = on_lock_lost,
+                                                          .arg = mount});
 }
 
 static void kill_mount(struct sim_cluster *c, struct rig_mount *mount)
@@ -68,7 +79,10 @@ void rig_crash(struct rig *rig, unsigned mount)
     start_mount(rig->cluster, &rig->mounts[mount]);
 }
 
-void rig_pause(struct rig *rig, unsigned mount, bool on) { sim_pause(rig->cluster->world, rig->mounts[mount].process, on); }
+void rig_pause(struct rig *rig, unsigned mount, bool on)
+{
+    sim_pause(rig->cluster->world, rig->mounts[mount].process, on);
+}
 
 void rig_cut_off(struct rig *rig, unsigned mount, bool on)
 {

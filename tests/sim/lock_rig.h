@@ -12,9 +12,9 @@ struct rig_mount {
     unsigned process;
     struct kv_client *client;
     struct kv_locks *locks;
-    uint64_t changes;        /* lock operations sent through the log */
+    uint64_t changes; /* lock operations sent through the log */
     unsigned sessions_lost;
-    unsigned fences;         /* times that the mount lost locks or crashed */
+    unsigned fences; /* times that the mount lost locks or crashed */
     unsigned holders_fenced;
 };
 

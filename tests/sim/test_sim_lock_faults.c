@@ -96,9 +96,12 @@ static void act(struct process *p, unsigned sharing_percent)
 {
     if (!sim_runs(rig.cluster->world, p->mount->process)) return;
     if (!p->open) open_file(p, sharing_percent);
-    if (is_fenced(p) || !below(p->busy ? 200 : 6)) close_file(p);
-    else if (!p->busy) submit(p);
-    else if (!below(20)) kv_locks_interrupt(&p->call);
+    if (is_fenced(p) || !below(p->busy ? 200 : 6))
+        close_file(p);
+    else if (!p->busy)
+        submit(p);
+    else if (!below(20))
+        kv_locks_interrupt(&p->call);
 }
 
 static void work(uint64_t ms, unsigned sharing_percent)
@@ -115,17 +118,32 @@ static void work_under_fault(unsigned sharing_percent)
     struct sim_cluster *c = rig.cluster;
     unsigned mount = below(RIG_MOUNTS), leader = sim_leader(c) < 0 ? 0 : (unsigned)sim_leader(c);
     switch (below(4)) {
-    case 0: rig_pause(&rig, mount, true); break;
-    case 1: rig_cut_off(&rig, mount, true); break;
-    case 2: rig_crash(&rig, mount); break;
-    default: sim_reset(c->net, leader, leader); break;
+    case 0:
+        rig_pause(&rig, mount, true);
+        break;
+    case 1:
+        rig_cut_off(&rig, mount, true);
+        break;
+    case 2:
+        rig_crash(&rig, mount);
+        break;
+    default:
+        sim_reset(c->net, leader, leader);
+        break;
     }
     work(below(14000), sharing_percent);
     switch (below(4)) {
-    case 0: sim_server_end(c, leader, SIM_POWER_CUT); break;
-    case 1: sim_pause(c->world, leader, true); break;
-    case 2: sim_isolate(c, leader, true); break;
-    default: break;
+    case 0:
+        sim_server_end(c, leader, SIM_POWER_CUT);
+        break;
+    case 1:
+        sim_pause(c->world, leader, true);
+        break;
+    case 2:
+        sim_isolate(c, leader, true);
+        break;
+    default:
+        break;
     }
     work(below(4000), sharing_percent);
     sim_start_all(c);

@@ -37,7 +37,8 @@ static struct call *request(unsigned mount, uint32_t owner, uint64_t ino, unsign
     assert_true(ncalls < CALLS_MAX);
     struct call *c = &calls[ncalls++];
     c->status = RIG_PENDING;
-    c->call = (struct kv_lock_call){.ino = ino, .handle = owner, .wait = how & WAIT, .test = how & TEST, .done = on_done};
+    c->call =
+        (struct kv_lock_call){.ino = ino, .handle = owner, .wait = how & WAIT, .test = how & TEST, .done = on_done};
     c->call.lock = (struct kv_lock){.owner = owner, .pid = owner, .last = KV_LOCK_EOF, .type = how & TYPE_MASK};
     if (how & FLOCK) c->call.lock.kind = KV_LOCK_FLOCK;
     if (how & SOFT) c->call.timeout = NS_PER_S;

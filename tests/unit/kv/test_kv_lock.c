@@ -39,7 +39,8 @@ static void assert_matches(const struct lock_table *table, uint8_t model[OWNERS]
         for (uint64_t at = table->v[i].first; at <= table->v[i].last; at++)
             actual[table->v[i].owner][at] += (uint8_t)table->v[i].type;
     for (unsigned owner = 0; owner < OWNERS; owner++)
-        for (unsigned at = 0; at < BYTES; at++) runs += model[owner][at] && (!at || model[owner][at] != model[owner][at - 1]);
+        for (unsigned at = 0; at < BYTES; at++)
+            runs += model[owner][at] && (!at || model[owner][at] != model[owner][at - 1]);
     assert_memory_equal(actual, model, sizeof actual);
     assert_int_equal(table->n, runs);
 }
@@ -57,9 +58,9 @@ static void test_ranges_match_a_model(void **state)
         bool conflict = false;
         for (uint64_t other = 0; other < OWNERS; other++)
             for (uint64_t at = first; at <= last; at++) conflict |= other != owner && type + model[other][at] > 2;
-enum lock_outcome expected = conflict ? LOCK_CONFLICT : LOCK_DONE;
-assert_int_equal(execute(&table, LOCK_TEST, range(owner, type, first, last)), expected);
-assert_int_equal(execute(&table, LOCK_SET, range(owner, type, first, last)), expected);
+        enum lock_outcome expected = conflict ? LOCK_CONFLICT : LOCK_DONE;
+        assert_int_equal(execute(&table, LOCK_TEST, range(owner, type, first, last)), expected);
+        assert_int_equal(execute(&table, LOCK_SET, range(owner, type, first, last)), expected);
         if (!conflict) memset(&model[owner][first], type, last - first + 1);
         assert_matches(&table, model);
     }

@@ -1,0 +1,151 @@
+/* fence.c - keeps programs from acting on locks that their mount has lost.
+ *
+ * The cluster refuses every change of the ended session. This file keeps such changes out of the next session. A lock
+ * often guards other files than the one it is on, so all handles that were open are fenced. Requests by path carry no
+ * handle; they are matched to the former lock holders by process id. */
+#include "mount/locks.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct former_holder {
+    struct list link;
+    uint64_t handle;
+    uint32_t pid;
+    bool warned; /* one of its calls has failed with EIO */
+};
+
+static struct former_holder *holder_of(struct list *link) { return container_of(link, struct former_holder, link); }
+
+/* ---- former holders ---- */
+
+void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle)
+{
+    struct mount *m = mount;
+    list_for_each(l, &m->handles)
+    {
+        /* The handle may have been closed while its unlock was still in flight. */
+        if ((uintptr_t)container_of(l, struct handle, link) != handle) continue;
+        struct former_holder *holder = xmalloc(sizeof *holder);
+        *holder = (struct former_holder){.handle = handle, .pid = pid};
+        list_push_back(&m->locks.former_holders, &holder->link);
+        return;
+    }
+}
+
+void mount__fence_remove_holders(struct mount *m, uint64_t handle)
+{
+    list_for_each_safe(l, next, &m->locks.former_holders)
+    {
+        if (holder_of(l)->handle != handle) continue;
+        list_remove(l);
+        free(holder_of(l));
+    }
+}
+
+static bool is_thread_of(pid_t tid, uint32_t pid)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%u/task/%d", pid, (int)tid);
+    return tid > 0 && ((uint32_t)tid == pid || access(path, F_OK) == 0);
+}
+
+/* Returns whether the caller is a former holder that must get EIO, and notes that it has been warned. */
+static bool warn_caller(fuse_req_t req, bool again)
+{
+    struct mount *m = fuse_req_userdata(req);
+    bool refused = false;
+    list_for_each(l, &m->locks.former_holders)
+    {
+        struct former_holder *holder = holder_of(l);
+        if ((again || !holder->warned) && is_thread_of(fuse_req_ctx(req)->pid, holder->pid))
+            refused = holder->warned = true;
+    }
+    return refused;
+}
+
+/* A program that cleans up after an error, as SQLite does by deleting its journal, would harm the new holder. Changes
+ * of attributes count as well, because FUSE does not say whether they come through an old descriptor. */
+static bool stays_forbidden(const struct kv_op *op)
+{
+    switch (op->code) {
+    case KV_UNLINK:
+    case KV_RMDIR:
+    case KV_RENAME:
+    case KV_SETFLAGS:
+    case KV_SETXATTR:
+    case KV_REMOVEXATTR:
+        return true;
+    case KV_SETATTR:
+        return !(op->flags & FS_SET_SIZE);
+    default:
+        return false;
+    }
+}
+
+/* ---- requests ---- */
+
+static bool modifies_files(const struct kv_op *op) { return kv_is_change(op->code) && op->code != KV_RELEASE; }
+
+static bool fail(struct request *r)
+{
+    warn_caller(r->req, false);
+    r->finish(r, &(struct kv_reply){.status = -EIO});
+    return true;
+}
+
+bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    if (!fi || !mount__handle_of(fi)->fenced) return false;
+    warn_caller(req, false);
+    mount__answer_err(req, -EIO);
+    return true;
+}
+
+bool mount__fence_send(struct request *r)
+{
+    const struct kv_op *op = &r->call.op;
+    return modifies_files(op) && (r->fenced || warn_caller(r->req, stays_forbidden(op))) && fail(r);
+}
+
+/* Reads do not need a session. One that completes while the locks are in doubt is repeated once that is settled. */
+bool mount__fence_reply(struct request *r, const struct kv_reply *reply)
+{
+    if (r->call.op.code != KV_READ) return r->fenced && reply->status == -EINTR && fail(r);
+    if (r->fenced) return fail(r);
+    if (reply->status < 0 || !kv_locks_in_doubt(r->m->locks.client)) return false;
+    mount__park(r, &r->m->locks.reads);
+    return true;
+}
+
+void mount__fence_resume_reads(void *mount)
+{
+    struct mount *m = mount;
+    for (struct list *l; !kv_locks_in_doubt(m->locks.client) && (l = list_pop_front(&m->locks.reads));)
+        mount__send(container_of(l, struct request, parked));
+}
+
+/* Cancelling one request can end others, so the search starts over each time. */
+static struct request *next_pending_change(const struct mount *m)
+{
+    list_for_each(l, &m->active)
+    {
+        struct request *r = container_of(l, struct request, link);
+        if (r->phase == REQUEST_CALL && modifies_files(&r->call.op)) return r;
+    }
+    return NULL;
+}
+
+void mount__fence_session_lost(struct mount *m)
+{
+    if (!m->locks.client) return;
+    if (kv_locks_session_lost(m->locks.client)) {
+        trace_error(m->trace, "mount: this mount was unreachable and has lost its file locks; "
+                              "files that are open now fail with EIO until they are reopened");
+        list_for_each(l, &m->handles) container_of(l, struct handle, link)->fenced = true;
+        list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;
+        for (struct request *r; (r = next_pending_change(m));) mount__cancel(r);
+    }
+    mount__fence_resume_reads(m);
+}

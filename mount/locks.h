@@ -1,0 +1,35 @@
+/* locks.h - file locks and fencing in the FUSE adapter. The logic is in kv/lock/. */
+#ifndef QFS_MOUNT_LOCKS_H
+#define QFS_MOUNT_LOCKS_H
+
+#include "mount/state.h"
+
+/* ops_lock.c */
+void mount__locks_start(struct mount *m);
+void mount__locks_free(struct mount *m);
+/* Releases the flock and OFD locks of a handle that is about to be freed. */
+void mount__locks_close(struct mount *m, const struct handle *h);
+void mount__op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range);
+void mount__op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range, int wait);
+void mount__op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int operation);
+void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+
+/* reply.c */
+void mount__reply_lock(struct request *r, const struct flock *range);
+
+/* fence.c */
+/* Fences the mount if the lost session held locks. */
+void mount__fence_session_lost(struct mount *m);
+/* Replies EIO and returns true if the handle is fenced. `fi` is NULL or belongs to a regular file. */
+bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi);
+/* Called before a request's operation is sent and when its reply arrives. They return true if they have taken the
+ * request over, by failing it or by delaying it. */
+bool mount__fence_send(struct request *r);
+bool mount__fence_reply(struct request *r, const struct kv_reply *reply);
+/* The callbacks `lost` and `confirmed` of the lock client. */
+void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle);
+void mount__fence_resume_reads(void *mount);
+/* Lifts the restrictions on the processes that lost a lock taken through this handle. */
+void mount__fence_remove_holders(struct mount *m, uint64_t handle);
+
+#endif
