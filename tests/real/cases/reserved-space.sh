@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# limit: 300
+# writeback: long
+# fallocate refuses what cannot fit and keeps what it grants free for its file, and df reports what the files use.
+. "$TOP/tests/real/lib.sh"
+mib() { df -B1M --output="$1" "$M" | tail -1; }
+uses() { [ "$(mib used)" -eq "$1" ]; }
+no_space() {
+    must_fail "$@" 2>"$WORK/error"
+    grep -q "No space left" "$WORK/error" || die "$*: $(cat "$WORK/error")"
+}
+export LC_ALL=C
+mkdir "$D"
+mount -t tmpfs -o size=900M none "$D"
+up
+uses 0 || die "an empty filesystem uses $(mib used) MiB"
+available=$(mib avail)
+share=$((available * 6 / 10))
+say "$available MiB are available"
+
+no_space fallocate -l 1T "$M/huge"
+[ "$(stat -c '%s %b' "$M/huge")" = "0 0" ] || die "a refused fallocate changed the file"
+
+say "closing an unnamed file releases its reservation"
+python3 -c 'import os, sys
+os.posix_fallocate(os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR), 0, 1 << 20)
+space = os.statvfs(sys.argv[1])
+assert (space.f_blocks - space.f_bfree) * space.f_frsize == 1 << 20' "$M"
+until_ok 30 uses 0
+
+say "a reservation counts once"
+fallocate -l ${share}M "$M/reserved"
+fallocate -l ${share}M "$M/reserved"
+[ "$(stat -c %b "$M/reserved")" = $((share * 2048)) ] || die "st_blocks does not include the reservation"
+uses $share || die "df reports $(mib used) MiB used instead of $share"
+no_space fallocate -l ${share}M "$M/second"
+
+say "the reserved range can be written after another file has filled the filesystem"
+no_space dd if=/dev/zero of="$M/filler" bs=1M conv=fsync status=none
+dd if=/dev/zero of="$M/reserved" bs=1M count=$share conv=notrunc,fsync status=none
+rm "$M/filler" "$M/reserved"
+until_ok 30 uses 0
+down
