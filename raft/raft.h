@@ -126,6 +126,7 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta);
  * under way already: what is proposed beyond takes the room in which deletions are logged. */
 bool node_disk_full(const struct node *n, uint64_t bytes);
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
+uint64_t node_room_step(const struct node *n);  /* node_room() falls by this much at a time: one log segment */
 void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */
 
 /* Changes of the configuration, by the leader, one at a time. node_change: the log index of its (first) entry, or a

@@ -3,15 +3,16 @@
 
 #include <fcntl.h>
 
-/* Writes never take the last bytes that node_room() reports, and the log adds headers to what is written. A reservation
- * therefore leaves 1/HEADROOM_DIVISOR of its size free in addition. */
-enum { HEADROOM_DIVISOR = 32 };
+/* The log adds headers and leaves the end of each segment unused, so a reservation needs a fraction more than its size.
+ */
+enum { HEADROOM_DIVISOR = 16 };
 
 uint64_t kv__space_available(struct kv_server *s)
 {
     uint64_t room = node_room(s->node);
     uint64_t reserved = fs_reserved(&s->store->fs);
-    return room - min_u64(room, reserved + reserved / HEADROOM_DIVISOR);
+    if (reserved == 0) return room;
+    return room - min_u64(room, reserved + reserved / HEADROOM_DIVISOR + node_room_step(s->node));
 }
 
 /* An invalid operation reserves nothing; it gets its own error when it is applied. */

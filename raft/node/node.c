@@ -671,6 +671,8 @@ bool node_disk_full(const struct node *n, uint64_t bytes)
 /* The log tells half of what is there, for large entries that come at once. */
 uint64_t node_room(const struct node *n) { return 2 * min_u64(log_room(n->log), raft_room(n->core)); }
 
+uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
+
 void node_transfer(struct node *n, uint64_t to)
 {
     struct raft_event ev = event(n, RAFT_EV_TRANSFER);

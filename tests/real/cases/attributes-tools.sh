@@ -22,7 +22,7 @@ mkdir -m 750 "$M/private"
 install -m 640 /dev/null "$M/private/file"
 setfacl -m u:4321:rx "$M/private" "$M/private/file"
 for target in private private/file private private/file; do
-    as_user sh -ec 'for _ in $(seq 30); do : <private/file; done'
+    as_user bash -ec 'for _ in {1..30}; do : <private/file; done'
     setfacl -n -m u:4321:- "$M/$target"
     must_fail as_user cat private/file
     setfacl -n -m u:4321:rx "$M/$target"
@@ -56,7 +56,8 @@ python3 -c 'import os; os.chown("setid", -1, -1)'
 
 say "inode flags bind open descriptors and kv clients"
 kv put dir/key one
-exec 3>>dir/key 4<>dir/key
+exec 3>>dir/key
+exec 4<>dir/key
 chattr +i "$M/dir/key"
 not_permitted env echo x >&3
 not_permitted kv put dir/key x

@@ -293,6 +293,7 @@ void node_payload(struct node *n, struct log_read *r)
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
 bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_full; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
+uint64_t node_room_step(const struct node *n) { return 1000; }
 
 void node_transfer(struct node *n, uint64_t to)
 {
