@@ -18,11 +18,11 @@
 static const char help[] =
     "usage: quorumfs recover --from-survivor DIR [--from-survivor DIR ...] --address ADDR [--yes]\n"
     "\n"
-    "For when a majority of the voters is lost for good: makes the best of the given data directories a cluster of one.\n"
-    "As long as a majority can be brought back, bring it back instead: that loses nothing.\n"
-    "  --from-survivor DIR  data directory of a member that is left, stopped. Give all there are\n"
+    "Turns the most up-to-date of the given data directories into a new cluster with one member.\n"
+    "Use it only if a majority of the voters is permanently lost; restoring a majority instead loses no data.\n"
+    "  --from-survivor DIR  data directory of a surviving member, which must be stopped; list every survivor\n"
     "  --address ADDR       where the new cluster's member will listen (HOST:PORT or unix:/PATH)\n"
-    "  --yes                do it. Without: only show what each copy has, and what may be lost\n"
+    "  --yes                perform the recovery; otherwise only show each copy and what may be lost\n"
     "Exit codes: 0 done, 1 not done, 2 usage.\n";
 
 struct copy {
@@ -89,7 +89,7 @@ static int open_copy(struct recovery *r, struct copy *c)
     char path[4200];
     struct stat st;
     snprintf(path, sizeof path, "%s/meta", c->dir);
-    if (stat(path, &st)) return fail(EXIT_FAILED, "%s is no data directory of a node: %s", c->dir, err_text(-errno));
+    if (stat(path, &st)) return fail(EXIT_FAILED, "%s is not a node's data directory: %s", c->dir, err_text(-errno));
     int err = io_disk_open(r->loop, c->dir, &c->disk, &why);
     if (!err) err = log_owner(c->disk, &c->node);
     struct log_config config = {.node_id = c->node,
@@ -102,7 +102,7 @@ static int open_copy(struct recovery *r, struct copy *c)
                                 .trace = &r->trace};
     if (!err) err = log_open(c->disk, io_clock(r->loop), &config, &c->log, &c->rec, &why);
     if (err && why.n == 0) buf_append(&why, err_text(err), strlen(err_text(err)));
-    if (err == QE_CORRUPT) printf("%s: of no use here, no node can start on it: %.*s\n", c->dir, (int)why.n, (const char *)why.p);
+    if (err == QE_CORRUPT) printf("%s: unusable, no node can start from it: %.*s\n", c->dir, (int)why.n, (const char *)why.p);
     else if (err) fail(EXIT_FAILED, "%s: %.*s", c->dir, (int)why.n, (const char *)why.p);
     buf_free(&why);
     if (err) return err == QE_CORRUPT ? EXIT_OK : EXIT_FAILED;
@@ -119,15 +119,15 @@ static void show(const struct copy *c)
 {
     if (!c->log) return; /* open_copy() has said why */
     if (!c->rec.cluster_id) {
-        printf("%s: node %llu, was never part of a cluster, or was emptied: of no use here\n", c->dir, (unsigned long long)c->node);
+        printf("%s: node %llu, was never part of a cluster, or was emptied: unusable\n", c->dir, (unsigned long long)c->node);
         return;
     }
     printf("%s: node %llu of cluster %016llx, entries up to %llu (term %llu), checkpoint at %llu, %s%s\n", c->dir,
            (unsigned long long)c->node, (unsigned long long)c->rec.cluster_id, (unsigned long long)last_of(c),
            (unsigned long long)c->last_term, (unsigned long long)c->rec.raft.snapshot_index,
            raft_standing_name(c->rec.raft.hard.standing),
-           c->rec.damaged ? ", DAMAGED: entries behind these are gone" : "");
-    if (c->ckpt_err) printf("  of no use here, no node can start on it: its checkpoint cannot be read: %s\n", err_text(c->ckpt_err));
+           c->rec.damaged ? ", DAMAGED: later entries are lost" : "");
+    if (c->ckpt_err) printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(c->ckpt_err));
 }
 
 /* Of two that go equally far one that was being refilled may lack bytes of files. */
@@ -152,13 +152,13 @@ static struct copy *best_of(struct recovery *r)
 
 static void show_loss(const struct copy *best)
 {
-    printf("\nnode %llu goes furthest. Everything up to its entry %llu is kept, also what was never acknowledged.\n"
-           "What may be lost: writes that the lost members had acknowledged behind that entry; nothing here can tell\n"
-           "whether there were any. Sessions, locks and mounts of the old cluster end. Revisions behind %llu are given again:\n"
-           "begin watches anew, not --from one of those.\n",
+    printf("\nnode %llu has the most recent log. Everything up to entry %llu is kept, including unacknowledged writes.\n"
+           "What may be lost: writes that the lost members had acknowledged after that entry. The copies do not show\n"
+           "whether there were any. Sessions, locks and mounts of the old cluster end. Revisions after %llu will be reused:\n"
+           "restart watches, and do not pass one of those revisions to --from.\n",
            (unsigned long long)best->node, (unsigned long long)last_of(best), (unsigned long long)last_of(best));
     if (best->rec.raft.hard.standing != RAFT_VOTER)
-        printf("This copy was being repaired itself (%s): acknowledged writes may be missing also before that entry.\n",
+        printf("This copy was being repaired (%s): acknowledged writes before that entry may also be missing.\n",
                raft_standing_name(best->rec.raft.hard.standing));
 }
 
@@ -185,9 +185,9 @@ static int write_new(struct recovery *r, struct copy *c)
     blob_unref(e.data);
     while (!r->err && !(r->entry_durable && r->hard_durable)) io_loop_run(r->loop);
     if (r->err) return fail(EXIT_FAILED, "%s: %s failed: %s", c->dir, r->err_what, err_text(r->err));
-    printf("\n%s is now cluster %016llx with the one member %llu. Start it:\n"
+    printf("\n%s is now cluster %016llx with node %llu as its only member. Start it:\n"
            "  quorumfs node --id %llu --data %s --listen %s\n"
-           "Keep the other copies until it has started and you have seen your files. Then add the others anew, each with an\n"
+           "Keep the other copies until it has started and you have checked your files. Then add the other nodes again, each with an\n"
            "EMPTY data directory:\n"
            "  quorumfs node --id N --data DIR --listen ADDR --join %s\n"
            "  quorumfs member add N=ADDR -C %s\n"
@@ -210,17 +210,17 @@ static int recover(struct recovery *r)
         if (!first) first = &r->copies[i];
         if (r->copies[i].rec.cluster_id != first->rec.cluster_id)
             return fail(EXIT_FAILED,
-                        "%s and %s belong to different clusters. Where `recover` was interrupted, the copy that it had chosen\n"
-                        "is of a new cluster already: repeat it with that copy alone",
+                        "%s and %s belong to different clusters. If `recover` was interrupted, the copy that it chose\n"
+                        "already belongs to a new cluster: repeat the command with only that copy",
                         first->dir, r->copies[i].dir);
     }
     struct copy *best = best_of(r);
-    if (!best && broken) return fail(EXIT_FAILED, "none of these can be used; is there any other copy?");
-    if (!best) return fail(EXIT_FAILED, "none of these has ever been part of a cluster");
+    if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
+    if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
     show_loss(best);
     if (r->yes) return write_new(r, best);
     fflush(stdout);
-    return fail(EXIT_FAILED, "nothing was changed. If a majority of the members really is lost for good, say --yes");
+    return fail(EXIT_FAILED, "nothing was changed. If a majority of the members is permanently lost, repeat the command with --yes");
 }
 
 int cmd_recover(int argc, char **argv)
@@ -240,10 +240,10 @@ int cmd_recover(int argc, char **argv)
         default: return usage_option("recover");
         }
     }
-    if (optind < argc) return usage_error("recover", "what is '%s'?", argv[optind]);
-    if (!r.n || !r.address) return usage_error("recover", "--from-survivor and --address are needed");
+    if (optind < argc) return usage_error("recover", "unexpected argument '%s'", argv[optind]);
+    if (!r.n || !r.address) return usage_error("recover", "--from-survivor and --address are required");
     if (!strchr(r.address, ':') || strlen(r.address) >= ADDR_MAX)
-        return usage_error("recover", "'%s' is no address (HOST:PORT or unix:/PATH)", r.address);
+        return usage_error("recover", "'%s' is not a valid address (HOST:PORT or unix:/PATH)", r.address);
     r.loop = io_loop_new();
     io_trace_fd(&r.trace, STDERR_FILENO, TRACE_ERROR);
     int code = recover(&r);

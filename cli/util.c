@@ -34,7 +34,7 @@ int usage_error(const char *command, const char *fmt, ...)
     return EXIT_USAGE;
 }
 
-int usage_option(const char *command) { return usage_error(command, "an unknown option, or one without its value"); }
+int usage_option(const char *command) { return usage_error(command, "unknown option or missing option value"); }
 
 char *base64_of(struct slice s)
 {

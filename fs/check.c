@@ -52,14 +52,14 @@ static int check_entries(struct checker *c, const struct inode *n)
         struct dirent e;
         struct inode child;
         if (fs__name_check(name) != 0 || fs__is_dot(name) || fs__is_dotdot(name))
-            return wrong(c, "directory %llu has an entry with an impossible name", INO(n->a.ino));
+            return wrong(c, "directory %llu has an entry with an invalid name", INO(n->a.ino));
         if (fs__dirent_decode(omap_iter_value(&it), &e) != 0 || fs__dirent_inode(c->fs->map, n->a.ino, &e, &child) != 0)
             return wrong(c, "entry %.*s of directory %llu has no inode that matches it", (int)name.n,
                          (const char *)name.p, INO(n->a.ino));
         struct key k;
         struct slice none;
         if (!omap_get(c->fs->map, fs__key_link(&k, e.ino, n->a.ino, name), &none))
-            return wrong(c, "inode %llu does not know its name %.*s", INO(e.ino), (int)name.n, (const char *)name.p);
+            return wrong(c, "inode %llu has no back reference for the name %.*s", INO(e.ino), (int)name.n, (const char *)name.p);
         buf_append(&c->named, &e.ino, sizeof(e.ino));
         entries++;
         if (fs__is_dir(&child)) subdirs++;
@@ -90,7 +90,7 @@ static int check_extents(struct checker *c, const struct inode *n)
     uint64_t blocks = 0;
     int got = fs__extent_first(&i, c->fs->map, n->contents, 0, &e);
     for (; got > 0; got = fs__extent_next(&i, &e)) {
-        if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data behind its end", INO(n->a.ino));
+        if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data beyond its end", INO(n->a.ino));
         blocks += fs__blocks(e.len);
         c->extents++;
         if (e.reserved) c->found.reserved += e.len;
@@ -98,7 +98,7 @@ static int check_extents(struct checker *c, const struct inode *n)
         struct border b[2] = {{e.loc.index, e.loc.off, 1}, {e.loc.index, (uint64_t)e.loc.off + e.len, -1}};
         buf_append(&c->borders, b, sizeof(b));
     }
-    if (got < 0) return wrong(c, "file %llu has an unsound extent", INO(n->a.ino));
+    if (got < 0) return wrong(c, "file %llu has an invalid extent", INO(n->a.ino));
     if (blocks != n->a.blocks)
         return wrong(c, "file %llu holds %llu blocks, not %llu", INO(n->a.ino), INO(blocks), INO(n->a.blocks));
     c->found.blocks += blocks;
@@ -113,7 +113,7 @@ static int check_nondir(struct checker *c, const struct inode *n)
     c->found.files++;
     bool owed = fs__seek_rows(&it, c->fs->map, ROW_OWED, n->a.ino);
     if (owed != (n->a.nlink == 0))
-        return wrong(c, "file %llu has %u names and is %sowed for", INO(n->a.ino), n->a.nlink, owed ? "" : "not ");
+        return wrong(c, "file %llu has %u names and is %sheld as an unlinked file", INO(n->a.ino), n->a.nlink, owed ? "" : "not ");
     if (fs__is_regular(n)) return check_extents(c, n);
     if (n->a.blocks) return wrong(c, "inode %llu holds blocks", INO(n->a.ino));
     uint64_t size = 0;
@@ -145,7 +145,7 @@ static int check_owner(struct checker *c, struct slice key, uint32_t type)
     struct inode n;
     uint64_t ino = fs__key_get_id(key);
     if (fs__inode_get(c->fs->map, ino, &n) != 0 || (type && (n.a.mode & S_IFMT) != type))
-        return wrong(c, "a row of kind '%c' belongs to inode %llu, which is not there or of another type", key.p[0],
+        return wrong(c, "a row of kind '%c' belongs to inode %llu, which is missing or has another type", key.p[0],
                      INO(ino));
     return 0;
 }
@@ -158,7 +158,7 @@ static int check_link(struct checker *c, struct slice key, struct slice value)
     uint64_t ino = fs__key_get_id(key), dir;
     if (!fs__key_link_parts(key, &dir, &name) || value.n) return wrong(c, "a name of inode %llu is unreadable", INO(ino));
     if (fs__dirent_get(c->fs->map, dir, name, &e) != 0 || e.ino != ino)
-        return wrong(c, "inode %llu has a name that its directory does not know", INO(ino));
+        return wrong(c, "inode %llu has a name that is missing from its directory", INO(ino));
     return 0;
 }
 
@@ -300,10 +300,10 @@ static int check_rows(struct checker *c)
 int fs_check(const struct fs *fs, struct buf *why)
 {
     struct checker c = {.fs = fs, .why = why};
-    int err = fs__counters_get(fs->map, &c.stored) == 0 ? 0 : wrong(&c, "there are no counters, or unreadable ones");
+    int err = fs__counters_get(fs->map, &c.stored) == 0 ? 0 : wrong(&c, "the counters are missing or unreadable");
     if (!err) err = check_rows(&c);
     if (!err && c.found.dirs == 0) err = wrong(&c, "there is no root");
-    if (!err && c.extents != c.extent_rows) err = wrong(&c, "there are extents that are not of one file each");
+    if (!err && c.extents != c.extent_rows) err = wrong(&c, "some extents do not belong to exactly one file");
     if (!err) err = check_names(&c);
     if (!err) err = check_payload(&c);
     if (!err) err = check_counters(&c);

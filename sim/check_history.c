@@ -75,11 +75,11 @@ static void same_answer(struct witness *w, const struct sim_record *r, const str
     } else if (!same) {
         sim_say(
             w->cluster,
-            "the witness answers status %d at index %llu, attr ino %llu size %llu version %llu, off %llu, %zu bytes",
+            "the reference store returns status %d at index %llu, attr ino %llu size %llu version %llu, off %llu, %zu bytes",
             reply->status, (unsigned long long)reply->index, (unsigned long long)reply->attr.ino,
             (unsigned long long)reply->attr.size, (unsigned long long)reply->attr.version,
             (unsigned long long)reply->off, reply->data.n);
-        sim__wrong(w, r, "an answer that the log does not explain");
+        sim__wrong(w, r, "the reply does not match the log");
     }
     buf_free(&mine);
 }
@@ -115,7 +115,7 @@ static void same_command(struct witness *w, const struct sim_record *r, struct s
     if (did.code == KV_TXN && asked.code == KV_TXN && same_transaction(asked.data, did.data)) return;
     if (did.code == KV_CAS && asked.code == KV_CAS && slice_eq(did.name, asked.name) && slice_eq(did.data, asked.data))
         return;
-    sim__wrong(w, r, "another command in the log under its number");
+    sim__wrong(w, r, "the log has a different command with this sequence number");
 }
 
 static void judge(struct witness *w, const struct kv__record *rec, enum kv__outcome what, enum kv_code code,
@@ -198,14 +198,14 @@ static void open_batch(struct witness *w, struct slice entry)
     uint32_t n;
     struct reader in;
     if (kv__batch_open(entry, &wall, &cluster, &n, &in))
-        sim_fail(w->cluster, "entry %llu is no batch", (unsigned long long)w->index);
+        sim_fail(w->cluster, "entry %llu is not a valid batch", (unsigned long long)w->index);
     if (n > w->cap) {
         w->cap = n + 64;
         w->records = xrealloc(w->records, w->cap * sizeof *w->records);
     }
     for (w->nrecords = 0; w->nrecords < n; w->nrecords++)
         if (kv__batch_next(&in, &w->records[w->nrecords]))
-            sim_fail(w->cluster, "entry %llu is no batch", (unsigned long long)w->index);
+            sim_fail(w->cluster, "entry %llu is not a valid batch", (unsigned long long)w->index);
     w->now = max_u64(w->now, cluster);
     sim__before_batch(w);
     if (n) sim__before_record(w, &w->records[0]);
@@ -224,7 +224,7 @@ static void execute(struct witness *w)
             sim__after_batch(w);
         }
         if (a->digested && a->digest != kv__store_digest(w->store))
-            sim_fail(w->cluster, "the servers' state at index %llu is not what the log says", (unsigned long long)i);
+            sim_fail(w->cluster, "the servers' state at index %llu does not match the log", (unsigned long long)i);
     }
     answer_queries(w, UINT64_MAX);
 }
@@ -259,8 +259,8 @@ static void check_real_time(struct witness *w)
     for (size_t i = 0; i < n; i++) {
         for (; k < n && answered[k]->returned < asked[i]->invoked; k++) latest = max_u64(latest, answered[k]->index);
         if (asked[i]->index < latest || (asked[i]->change && asked[i]->index == latest && latest)) {
-            sim_say(w->cluster, "by then something had been answered at index %llu", (unsigned long long)latest);
-            sim__wrong(w, asked[i], "an answer out of the past");
+            sim_say(w->cluster, "an earlier reply already had index %llu", (unsigned long long)latest);
+            sim__wrong(w, asked[i], "a stale reply");
         }
     }
     free(asked);
@@ -348,7 +348,7 @@ void sim_check_history(struct sim_cluster *c, const struct sim_history *h, const
         check_tokens_of(&w, slice_str(key));
     }
     if (fs_check(&w.store->fs, &why))
-        sim_fail(c, "the filesystem contradicts itself: %.*s", (int)why.n, (const char *)why.p);
+        sim_fail(c, "the filesystem is inconsistent: %.*s", (int)why.n, (const char *)why.p);
     buf_free(&why);
     kv__store_free(w.store);
     free(w.changes);

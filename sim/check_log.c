@@ -135,12 +135,12 @@ static void check_complete(struct sim_checks *k, const struct raft *r)
 {
     uint64_t id = r->config.id;
     if (r->terms.last < k->committed)
-        sim_fail(k->cluster, "leader %llu of term %llu lacks what was committed: its log ends at %llu, not at %llu",
+        sim_fail(k->cluster, "leader %llu of term %llu lacks committed entries: its log ends at %llu, not at %llu",
                  ULL(id), ULL(r->hard.term), ULL(r->terms.last), ULL(k->committed));
     for (uint64_t i = r->terms.base + 1; i <= k->committed; i++) {
         uint64_t term = raft__term_at(&r->terms, i), committed = slot(k, i)->committed;
         if (committed && term && term != committed)
-            sim_fail(k->cluster, "leader %llu of term %llu has an entry of term %llu at %llu, committed was one of %llu",
+            sim_fail(k->cluster, "leader %llu of term %llu has an entry of term %llu at %llu, but the committed entry has term %llu",
                      ULL(id), ULL(r->hard.term), ULL(term), ULL(i), ULL(committed));
     }
 }
@@ -149,7 +149,7 @@ static void check_leader(struct sim_checks *k, const struct raft *r)
 {
     struct sim_cluster *c = k->cluster;
     uint64_t term = r->hard.term, id = r->config.id;
-    if (term >= TERMS_MAX) sim_fail(c, "term %llu: something runs wild", ULL(term));
+    if (term >= TERMS_MAX) sim_fail(c, "term %llu: too many elections", ULL(term));
     uint8_t *who = &k->leader_of[term];
     if (*who == id) return;
     if (*who) sim_fail(c, "two leaders of term %llu: %u and %llu", ULL(term), *who, ULL(id));
@@ -170,7 +170,7 @@ static void check_commit(struct sim_checks *k, struct seen *s, const struct raft
         struct slot *at = slot(k, i);
         uint64_t term = raft__term_at(&r->terms, i);
         if (at->committed && term && at->committed != term)
-            sim_fail(c, "server %u commits entry %llu of term %llu, committed was one of term %llu", id_of(s), ULL(i),
+            sim_fail(c, "server %u commits entry %llu of term %llu, but the committed entry has term %llu", id_of(s), ULL(i),
                      ULL(term), ULL(at->committed));
         if (term) at->committed = term;
     }
@@ -183,7 +183,7 @@ static void check_memory(struct seen *s, const struct raft *r)
     const struct raft_hard *d = &s->durable;
     bool forgot = r->hard.term < d->term || (r->hard.term == d->term && d->vote && r->hard.vote != d->vote);
     if (forgot && (!s->server->suspect || r->hard.standing == RAFT_VOTER))
-        sim_fail(cluster_of(s), "server %u forgot its term or vote: it starts with %llu/%llu, durable were %llu/%llu",
+        sim_fail(cluster_of(s), "server %u forgot its term or vote: it starts with %llu/%llu, but had persisted %llu/%llu",
                  id_of(s), ULL(r->hard.term), ULL(r->hard.vote), ULL(d->term), ULL(d->vote));
     if (forgot) s->durable = r->hard;
 }
@@ -210,8 +210,8 @@ static void on_stepped(void *arg, struct raft *r, const struct raft_event *ev)
     struct sim_checks *k = c->checks;
     if (s->server->gate.shut) return;
     const char *bad = raft_invariant(r);
-    if (bad) sim_fail(c, "server %u: the core is broken: %s", id_of(s), bad);
-    if (r->forsaken) sim_fail(c, "server %u takes its leader for one that lacks what is committed", id_of(s));
+    if (bad) sim_fail(c, "server %u: a Raft invariant is violated: %s", id_of(s), bad);
+    if (r->forsaken) sim_fail(c, "server %u reports that its leader lacks committed entries", id_of(s));
     check(r->config.id == id_of(s));
     s->core = r;
     if (ev->kind == RAFT_EV_HARD_PERSISTED) s->durable = ev->hard;
@@ -278,7 +278,7 @@ static void check_found(struct sim_checks *k, const struct sim_server *s, uint64
         sim_fail(k->cluster, "server %u finds an entry %llu of term %llu in its log, which nobody has appended", s->at + 1,
                  ULL(index), ULL(term));
     if (v->before && before && v->before != before)
-        sim_fail(k->cluster, "log matching: before entry %llu of term %llu server %u finds one of term %llu, appended was one of %llu",
+        sim_fail(k->cluster, "log matching: before entry %llu of term %llu server %u finds one of term %llu, but the appended entry had term %llu",
                  ULL(index), ULL(term), s->at + 1, ULL(before), ULL(v->before));
 }
 
@@ -287,11 +287,11 @@ void sim_checks_recovered(struct sim_checks *k, const struct sim_server *s)
     const struct raft_terms *terms = &s->node->core->terms;
     uint64_t sure = log_sure(s->node->log);
     if (sure > k->committed)
-        sim_fail(k->cluster, "server %u is sure of entries up to %llu, committed are %llu", s->at + 1, ULL(sure), ULL(k->committed));
+        sim_fail(k->cluster, "server %u treats entries up to %llu as committed, but the commit index is %llu", s->at + 1, ULL(sure), ULL(k->committed));
     for (uint64_t i = terms->base + 1; i <= sure && i <= terms->last; i++) {
         uint64_t term = raft__term_at(terms, i), committed = slot(k, i)->committed;
         if (committed && term != committed)
-            sim_fail(k->cluster, "server %u is sure of entry %llu of term %llu, committed was one of term %llu", s->at + 1, ULL(i),
+            sim_fail(k->cluster, "server %u treats entry %llu of term %llu as committed, but the committed entry has term %llu", s->at + 1, ULL(i),
                      ULL(term), ULL(committed));
     }
     for (uint64_t i = terms->base + 1; i <= terms->last; i++) check_found(k, s, i);

@@ -20,7 +20,7 @@ static void check_word(struct witness *w, const struct sim_record *r, const stru
     const struct kv_reply *is = sim__get(w, said->key, &res);
     bool same = is->status >= 0 && is->attr.ino == said->ino && is->attr.version == said->version;
     if (same && slice_eq(is->data, value) != (said->kind == KV_IF_EQUAL_AT))
-        sim__wrong(w, r, "the leader compared wrongly");
+        sim__wrong(w, r, "the leader's comparison was wrong");
     kv__result_free(&res);
 }
 
@@ -141,7 +141,7 @@ static void check_gone(struct witness *w, uint64_t index)
             else
                 w->gone[keep++] = w->gone[next];
         }
-        if (due && whole) sim__wrong(w, r, "said to be gone, but all of it is there");
+        if (due && whole) sim__wrong(w, r, "data that still exists was reported as gone");
     }
     w->ngone = keep;
 }
@@ -185,7 +185,7 @@ static void expired(struct witness *w, uint64_t id)
     struct kv__session still;
     if (!l || kv__session_load(w->store->map, id, &still)) return;
     if (!l->over && w->now - l->seen <= l->ttl)
-        sim_fail(w->cluster, "session %llx ends at index %llu, %llu ms after a sign of life; it has %llu ms",
+        sim_fail(w->cluster, "session %llx ends at index %llu, %llu ms after its last renewal; its timeout is %llu ms",
                  (unsigned long long)id, (unsigned long long)w->index,
                  (unsigned long long)((w->now - l->seen) / NS_PER_MS), (unsigned long long)(l->ttl / NS_PER_MS));
     l->over = true;
@@ -220,7 +220,7 @@ static void check_life(struct witness *w, const struct kv__record *rec, const st
 void sim__after_record(struct witness *w, const struct kv__record *rec, const struct kv_reply *reply)
 {
     const struct sim_record *r = sim__find(w, rec);
-    if (reply->status == QE_BUSY) sim_fail(w->cluster, "a change is refused as one too many");
+    if (reply->status == QE_BUSY) sim_fail(w->cluster, "a change was refused for exceeding the request window");
     if (r && r->returned && r->known && w->found[r - w->history->v] == w->index) check_pace(w, r);
     check_life(w, rec, reply);
 }

@@ -61,7 +61,7 @@ static struct sim_gate *gate_of(struct disk *d) { return container_of(d, struct 
 
 static void stop_effects(struct sim_server *s, enum sim_death how)
 {
-    sim_say(s->cluster, "server %u %s", s->at + 1, how == SIM_KILLED ? "is killed" : "loses its power");
+    sim_say(s->cluster, "server %u %s", s->at + 1, how == SIM_KILLED ? "is killed" : "loses power");
     if (how == SIM_KILLED) {
         sim_kill(s->cluster->world, s->at);
         sim_disk_kill(s->disk);
@@ -193,10 +193,10 @@ static bool excused(const struct sim_server *s, const char *text)
 void sim_server_fatal(struct sim_server *s, int err, const char *text)
 {
     if (s->gate.shut) return;
-    sim_say(s->cluster, "server %u ends: %s (%s)", s->at + 1, text, err_text(err));
+    sim_say(s->cluster, "server %u stops: %s (%s)", s->at + 1, text, err_text(err));
     bool disk = excused(s, text) && !strstr(text, "digest");
     if (!disk && !s->astray)
-        sim_fail(s->cluster, "server %u ends itself: %s (%s)", s->at + 1, text, err_text(err));
+        sim_fail(s->cluster, "server %u stops itself: %s (%s)", s->at + 1, text, err_text(err));
     snprintf(s->last_words, sizeof s->last_words, "%s", text);
     s->cluster->fatal_ends++;
     sim_at(s->cluster->world, &s->ending, sim_now(s->cluster->world));
@@ -293,7 +293,7 @@ int sim_server_try_start(struct sim_cluster *c, unsigned i)
     s->last_received = 0;
     s->ending = (struct sim_event){.run = on_ending, .arg = s};
     c->starts++;
-    sim_say(c, "server %u starts (life %u)", i + 1, s->incarnation);
+    sim_say(c, "server %u starts (incarnation %u)", i + 1, s->incarnation);
     int err = bring_up(s, &why);
     if (err) {
         start_failed(s, err, buf_slice(&why));
@@ -401,7 +401,7 @@ void sim_split(struct sim_cluster *c, const uint8_t *side)
 
 void sim_join(struct sim_cluster *c)
 {
-    sim_say(c, "all ways are open");
+    sim_say(c, "all links are restored");
     sim_heal(c->net);
 }
 

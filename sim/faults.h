@@ -7,41 +7,41 @@
 /*  kind, name, what it is */
 #define SIM_FAULTS(X)                                                                                                  \
     X(KILL, "kill", "a server's process is killed")                                                                    \
-    X(POWER, "power", "a server's machine loses its power: unsynced writes are lost in any subset")                    \
-    X(POWER_ALL, "power-all", "all machines lose their power at once")                                                 \
-    X(INSIDE, "inside", "a server dies between two effects, in the middle of its work")                                \
-    X(STORM, "storm", "a server is killed and started again and again")                                                \
-    X(PAUSE, "pause", "a server stands still for a while")                                                             \
+    X(POWER, "power", "a server's machine loses power: unsynced writes are lost in any subset")                        \
+    X(POWER_ALL, "power-all", "all machines lose power at once")                                                       \
+    X(INSIDE, "inside", "a server crashes between two I/O operations")                                                 \
+    X(STORM, "storm", "a server is killed and restarted repeatedly")                                                   \
+    X(PAUSE, "pause", "a server is paused for a while")                                                                \
     X(ISOLATE, "isolate", "a server is cut off from all others and from clients")                                      \
-    X(SPLIT, "split", "the servers fall into two camps")                                                               \
+    X(SPLIT, "split", "the servers are split into two partitions")                                                     \
     X(PAIRS, "pairs", "some pairs of servers do not reach each other, though both reach a third")                      \
-    X(ONE_WAY, "one-way", "some servers are not heard by some others")                                                 \
+    X(ONE_WAY, "one-way", "some links drop messages in one direction")                                                 \
     X(CLIENT_CUT, "client-cut", "a client reaches some servers only")                                                  \
-    X(SLOW_LINK, "slow-link", "some ways take much longer")                                                            \
+    X(SLOW_LINK, "slow-link", "some links have high latency")                                                          \
     X(RESET, "reset", "connections break")                                                                             \
     X(LOSS, "loss", "messages between servers are lost")                                                               \
     X(DOUBLE, "double", "messages between servers arrive twice")                                                       \
-    X(REORDER, "reorder", "messages between servers overtake each other")                                              \
+    X(REORDER, "reorder", "messages between servers are reordered")                                                    \
     X(DELAY, "delay", "some frames take ten times as long")                                                            \
-    X(CORRUPT, "corrupt", "bits of frames change on the way")                                                          \
+    X(CORRUPT, "corrupt", "frames are corrupted in transit")                                                           \
     X(SLOW_DISK, "slow-disk", "a disk takes up to half a second for each operation")                                   \
-    X(HANG_DISK, "hang-disk", "a disk does not answer at all for a while")                                             \
+    X(HANG_DISK, "hang-disk", "a disk stalls for a while")                                                             \
     X(FULL_DISK, "full-disk", "a disk has no space left for a while")                                                  \
-    X(WRITE_ERROR, "write-error", "a write fails, done in part")                                                       \
+    X(WRITE_ERROR, "write-error", "a write fails after writing part of its data")                                      \
     X(SYNC_ERROR, "sync-error", "a durable write or a sync fails")                                                     \
     X(READ_ERROR, "read-error", "a read fails, once")                                                                  \
-    X(BAD_BLOCK, "bad-block", "a block cannot be read until it is written again (a minority's disks)")                 \
-    X(ROT, "rot", "bits on a disk change (a minority's disks)")                                                        \
-    X(MISDIRECT, "misdirect", "a write goes elsewhere in its file and claims to be done (a minority's disks)")         \
-    X(STALE, "stale", "a write claims to be done and never happened (a minority's disks)")                             \
-    X(LOST_DISK, "lost-disk", "a disk is replaced by an empty one (a minority's)")                                     \
+    X(BAD_BLOCK, "bad-block", "a block cannot be read until it is written again (on a minority of servers)")           \
+    X(ROT, "rot", "data on a disk is corrupted (on a minority of servers)")                                            \
+    X(MISDIRECT, "misdirect", "a write reports success but goes to the wrong offset (on a minority of servers)")       \
+    X(STALE, "stale", "a write reports success but is lost (on a minority of servers)")                                \
+    X(LOST_DISK, "lost-disk", "a disk is replaced by an empty one (on a minority of servers)")                         \
     X(WALL, "wall", "a wall clock jumps by up to an hour")                                                             \
     X(DRIFT, "drift", "a clock runs too fast or too slow: within the bound of leases, or far beyond without leases")   \
     X(CLIENT, "client", "a client's process dies")                                                                     \
-    X(TRANSFER, "transfer", "the leader is asked to hand over")                                                        \
+    X(TRANSFER, "transfer", "the leader is asked to transfer leadership")                                              \
     X(MEMBERS, "members", "a server is removed, added again as a learner, or promoted")                                \
-    X(CHURN, "churn", "members come, go and hand over all the time, now and then with an emptied disk") \
-    X(STOP, "stop", "a server is stopped, and hands over first; a client ends its session")
+    X(CHURN, "churn", "membership and leadership change constantly, sometimes with an emptied disk") \
+    X(STOP, "stop", "a server transfers leadership and stops; a client ends its session")
 
 enum sim_fault_kind {
 #define X(id, name, what) SIM_FAULT_##id,

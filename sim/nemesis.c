@@ -43,7 +43,7 @@ static void run_again(struct sim_event *e)
 static void quick_again(struct sim_event *e)
 {
     struct lasting *l = e->arg;
-    sim_say(l->nemesis->cluster, "server %u's disk is well again", l->server + 1);
+    sim_say(l->nemesis->cluster, "server %u's disk has recovered", l->server + 1);
     sim__disk_mend(l->nemesis, l->server);
 }
 
@@ -134,7 +134,7 @@ static bool stand_still(struct sim_nemesis *m, unsigned i)
 {
     struct sim_cluster *c = m->cluster;
     if (!sim_runs(c->world, i)) return false;
-    sim_say(c, "server %u stands still", i + 1);
+    sim_say(c, "server %u is paused", i + 1);
     sim_pause(c->world, i, true);
     sim_at(c->world, &m->servers[i].resume, sim__after(m, prng_chance(&m->rng, 70) ? 800 : 5000));
     return true;
@@ -160,7 +160,7 @@ static bool transfer(struct sim_nemesis *m, unsigned i)
     int l = sim_leader(c);
     if (l < 0) return false;
     uint64_t to = prng_chance(&m->rng, 50) ? 0 : any(m) + 1;
-    sim_say(c, "server %d is asked to hand over to %s%llu", l + 1, to ? "server " : "anyone: ", (unsigned long long)to);
+    sim_say(c, "server %d is asked to transfer leadership to %s%llu", l + 1, to ? "server " : "anyone: ", (unsigned long long)to);
     node_transfer(c->servers[l].node, to);
     return true;
 }

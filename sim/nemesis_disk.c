@@ -35,7 +35,7 @@ static bool hang_disk(struct sim_nemesis *m, unsigned i)
 {
     struct sim_server *s = server_of(m, i);
     if (!sim_server_up(m->cluster, i)) return false;
-    sim_say(m->cluster, "server %u has a disk that does not answer", i + 1);
+    sim_say(m->cluster, "server %u has a stalled disk", i + 1);
     sim_disk_hang(s->disk, true);
     if (s->short_until && s->short_until + SIM_OLD_WORD_NS >= sim_now(m->cluster->world)) s->short_until = UINT64_MAX;
     sim_at(m->cluster->world, &m->servers[i].quick, sim__after(m, prng_chance(&m->rng, 70) ? 1500 : 8000));

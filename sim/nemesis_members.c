@@ -171,7 +171,7 @@ static bool change_one(struct sim_nemesis *m, unsigned l)
     struct sim_cluster *c = m->cluster;
     unsigned i = prng_chance(&m->rng, 30) ? l : (unsigned)prng_below(&m->rng, c->opt.n), none = without_vote(c, l);
     if (prng_chance(&m->rng, 15)) {
-        sim_say(c, "server %u is asked to hand over to server %u", l + 1, i + 1);
+        sim_say(c, "server %u is asked to transfer leadership to server %u", l + 1, i + 1);
         node_transfer(c->servers[l].node, i + 1);
         return true;
     }

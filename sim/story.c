@@ -42,7 +42,7 @@ static void tell_role(struct sim_server *s, const struct sim_told *told, const s
         break;
     case RAFT_FOLLOWER:
         if (told->role == RAFT_LEADER)
-            sim_say(s->cluster, "server %u leads no more: %s", id,
+            sim_say(s->cluster, "server %u is no longer the leader: %s", id,
                     r->hard.term > told->term ? "it has heard of a newer term" : "it has lost its majority");
         break;
     }
@@ -126,7 +126,7 @@ void sim_story_answered(struct sim_cluster *c, const struct sim_record *r, const
     if (!sim_loudness() || kv_op_decode(buf_slice(&r->op), &op)) return;
     sim_op_text(&op, text, 100);
     if (reply->status < 0)
-        sim_say(c, "client %u is told after %.3f ms: %s (%s)", r->client, ms, err_text(reply->status), text);
+        sim_say(c, "client %u gets an error after %.3f ms: %s (%s)", r->client, ms, err_text(reply->status), text);
     else if (reply->data.n)
         sim_say(c, "client %u is answered after %.3f ms, as of entry %llu, %zu bytes (%s)", r->client, ms,
                 ULL(reply->index), reply->data.n, text);

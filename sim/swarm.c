@@ -188,7 +188,7 @@ static void check_cleaned(const struct sim_server *s)
 {
     const struct kv__store *st = s->kv->store;
     struct kv__session ss = {0};
-    if (fs_unswept(&st->fs)) sim_fail(s->cluster, "server %u: files without a name are not freed", s->at + 1);
+    if (fs_unswept(&st->fs)) sim_fail(s->cluster, "server %u: unlinked files are not freed", s->at + 1);
     while (kv__session_next(st->map, ss.id, &ss))
         if (st->cluster > kv__session_due(&ss) + LATE_NS)
             sim_fail(s->cluster, "server %u: session %llx should have ended %llu ms ago", s->at + 1, ULL(ss.id),
@@ -205,7 +205,7 @@ static void check_states(struct sim_cluster *c)
         sim_status(c, i, &b);
         if (a.digest != b.digest) sim_fail(c, "servers 1 and %u differ", i + 1);
         if (fs_check(&fs, &why))
-            sim_fail(c, "server %u: the filesystem contradicts itself: %.*s", i + 1, (int)why.n, (const char *)why.p);
+            sim_fail(c, "server %u: the filesystem is inconsistent: %.*s", i + 1, (int)why.n, (const char *)why.p);
         buf_free(&why);
         check_bytes(&c->servers[i], &fs);
         check_cleaned(&c->servers[i]);
@@ -218,13 +218,13 @@ void sim_swarm_heal(struct sim_cluster *c, struct sim_load *load)
     sim_load_finish(load, 10);
     if (!sim_wait(c, idle, load, HEAL_MS)) {
         say_states(c);
-        sim_fail(c, "no progress: %u ms after the last fault operations are without an answer, or all refused", HEAL_MS);
+        sim_fail(c, "no progress: %u ms after the last fault operations have no reply or were all refused", HEAL_MS);
     }
     if (sim_load_answered(load) < before + sim_load_clients(load) * 10) sim_fail(c, "too few operations were answered");
     sim_sleep(c, TOLD_MS);
     if (!sim_wait(c, alike, c, ALIKE_MS)) {
         say_states(c);
-        sim_fail(c, "the servers do not become alike within %u ms", ALIKE_MS);
+        sim_fail(c, "the servers do not converge within %u ms", ALIKE_MS);
     }
     check_states(c);
     sim_check_history(c, sim_load_history(load), sim_load_watches(load));

@@ -17,7 +17,7 @@ static const struct {
 static void on_event(struct kv_watch *kw, const struct kv_event *ev)
 {
     struct sim_watch *w = kw->arg;
-    if (!w->begin) sim_fail(w->cluster, "client %u is told of events before its watch has begun", w->client);
+    if (!w->begin) sim_fail(w->cluster, "client %u received events before its watch began", w->client);
     if (w->n == w->cap) {
         w->cap = w->cap ? 2 * w->cap : 256;
         w->v = xrealloc(w->v, w->cap * sizeof *w->v);
@@ -46,9 +46,9 @@ static void on_ended(struct kv_watch *kw, int err, uint64_t from, struct slice w
     if (err != QE_GONE)
         sim_fail(w->cluster, "client %u: its watch ends: %.*s", w->client, (int)why.n, (const char *)why.p);
     if (from <= kw->revision)
-        sim_fail(w->cluster, "client %u: history is said to be gone up to %llu, but it was to be told from %llu on",
+        sim_fail(w->cluster, "client %u: history was reported as gone up to %llu, but the watch was at %llu",
                  w->client, (unsigned long long)from - 1, (unsigned long long)kw->revision);
-    sim_say(w->cluster, "client %u: history is gone, watches on from %llu", w->client, (unsigned long long)from);
+    sim_say(w->cluster, "client %u: history is gone; resuming the watch from %llu", w->client, (unsigned long long)from);
     struct sim_watch *more = xcalloc(1, sizeof *more);
     *more = (struct sim_watch){.next = lists->all, .cluster = w->cluster, .kv = w->kv, .client = w->client,
                                .watch = w->watch};
@@ -101,7 +101,7 @@ static void check_events(struct sim_cluster *c, const struct sim_watch *w, const
     struct kv_event ev;
     struct slice raw;
     size_t n = 0;
-    if (kv__history_seek(h, w->begin, 0, &at)) sim_fail(c, "the witness does not remember all events");
+    if (kv__history_seek(h, w->begin, 0, &at)) sim_fail(c, "the reference store no longer has all events");
     bool alive = !w->dead && !w->gone;  /* it must have been told of everything */
     while (kv__history_next(h, &at, &ev, &raw) == 1 && (alive || is_before(&ev, &w->watch))) {
         bool hit = ev.key.n >= want.n && memcmp(ev.key.p, want.p, want.n) == 0;
@@ -112,10 +112,10 @@ static void check_events(struct sim_cluster *c, const struct sim_watch *w, const
             sim_fail(c, "client %u, watching '%s' from %llu: its event number %zu should be %s of %.*s at %llu.%u, but %s",
                      w->client, CHOICES[w->client % 6].key, (unsigned long long)w->begin, n,
                      ev.type == KV_EVENT_PUT ? "put" : "delete", (int)ev.key.n, (const char *)ev.key.p,
-                     (unsigned long long)ev.revision, ev.position, is ? "it was told of another" : "there was none");
+                     (unsigned long long)ev.revision, ev.position, is ? "it received another" : "there was none");
     }
     if (n < w->n)
-        sim_fail(c, "client %u was told of %zu events, but there were %zu", w->client, w->n, n);
+        sim_fail(c, "client %u received %zu events, but there were %zu", w->client, w->n, n);
 }
 
 /* What was asked for after it had begun it must be told. */

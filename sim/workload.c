@@ -419,7 +419,7 @@ static void check_space(const struct sim_load *l, const struct sim_record *r)
         uint64_t until = l->cluster->servers[i].short_until;
         if (until && until + min_u64(SIM_OLD_WORD_NS, UINT64_MAX - until) >= r->invoked) return;
     }
-    sim_fail(l->cluster, "client %u: %s is refused for lack of space, but no disk lacked any", r->client,
+    sim_fail(l->cluster, "client %u: %s is refused for lack of space, but no disk was full", r->client,
              kv_code_name(r->code));
 }
 

@@ -389,7 +389,7 @@ void kv__client_reply(struct kv_client *c, struct slice payload)
     struct kv_reply reply;
     bool known = code == q->code || q->user == &c->nobody; /* that may be the answer to what was given up */
     if (!known || kv_reply_decode((enum kv_code)code, get_bytes(&r, reader_left(&r)), &reply)) {
-        trace_warn(c->trace, "client: an answer from %s cannot be decoded", c->target);
+        trace_warn(c->trace, "client: a reply from %s cannot be decoded", c->target);
         kv__link_retry_later(c);
         return;
     }

@@ -52,21 +52,21 @@ static void look_at_transfer(struct kv_server *s, struct kv__admin *a)
         return;
     }
     if (!s->leading) {
-        answer(s, a, QE_NOT_LEADER, "this node does not lead");
+        answer(s, a, QE_NOT_LEADER, "this node is not the leader");
         return;
     }
     if (!a->handing && id == s->config.node.id) {
-        answer(s, a, -EALREADY, "node %llu leads already", id);
+        answer(s, a, -EALREADY, "node %llu is already the leader", id);
         return;
     }
     if (!a->handing) node_transfer(s->node, id);
     node_status(s->node, &st);
     if (a->handing && !st.raft.transferee)
-        answer(s, a, -ETIMEDOUT, "the other node did not take over in time; this one goes on leading");
+        answer(s, a, -ETIMEDOUT, "the other node did not take over in time; this node remains the leader");
     else if (!st.raft.transferee && id)
-        answer(s, a, -EPERM, "node %llu cannot take over: it has no vote, or does not answer, or is fenced", id);
+        answer(s, a, -EPERM, "node %llu cannot take over: it is not a voter, is unreachable or is fenced", id);
     else if (!st.raft.transferee)
-        answer(s, a, -EPERM, "there is no other voter that answers and could take over");
+        answer(s, a, -EPERM, "no other reachable voter can take over");
     else
         a->handing = true;
 }
@@ -92,13 +92,13 @@ static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
     } else if (a->index && node_change_done(s->node, a->index)) {
         answer(s, a, 0, "done");
     } else if (!s->leading) {
-        answer(s, a, QE_NOT_LEADER, "this node does not lead (any more)");
+        answer(s, a, QE_NOT_LEADER, "this node is not the leader");
     } else if (!a->index) {
         try_change(s, a, now);
     } else if (now >= a->deadline) {
         answer(s, a, -ETIMEDOUT,
-               "the change is under way, but not enough of the old and the new voters have confirmed it yet: it goes "
-               "on by itself as soon as they are there");
+               "the change is in progress, but too few of the old and new voters have confirmed it; it will "
+               "complete when they are reachable");
     }
 }
 

@@ -296,7 +296,7 @@ void kv__query_release_held(struct kv__conn *c)
 
 static void tell_unreadable(const struct kv__query *q, const struct kv__result *res, int err)
 {
-    trace_error(q->server->trace, "%s: file bytes cannot be read: %s", kv_code_name(q->op.code), err_text(err));
+    trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
     if (err != QE_GONE || q->read_bad >= res->npieces) return;
     const struct kv__piece *p = &res->pieces[q->read_bad];
     if (q->op.code == KV_READ) kv__lost_read(q->server, q->op.ino, q->op.off + p->at, p);

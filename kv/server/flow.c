@@ -69,7 +69,7 @@ void kv__conn_begin(struct kv__conn *c, size_t bytes)
     pause_if_crowded(c);
     if (s->flooded || kv__flow_bytes(s) <= 2 * s->writes_max) return;
     s->flooded = true;
-    trace_warn(s->trace, "%llu MiB of calls are under way: no client is read from until half is done",
+    trace_warn(s->trace, "%llu MiB of requests are in progress; pausing all clients until half have completed",
                (unsigned long long)(kv__flow_bytes(s) / MIB));
     list_for_each(l, &s->conns)
     {

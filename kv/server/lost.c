@@ -98,7 +98,7 @@ static void add(struct kv_server *s, const struct kv__lost_part *p, bool aloud)
     struct kv__lost *l = &s->lost;
     struct kv__lost_part *with = touching(l, p);
     if (with && with->off <= p->off && with->end >= p->end && with->index >= p->index) return;
-    if (aloud) say(s, p, "are lost, in part at least: no member that answers has them");
+    if (aloud) say(s, p, "are lost, at least in part: no reachable member has them");
     if (with) {
         with->off = min_u64(with->off, p->off);
         with->end = max_u64(with->end, p->end);

@@ -403,7 +403,7 @@ void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struc
     if (sweeping && !s->sweeping) propose_sweep(s);
     if (err)
         s->config.fatal(s->config.fatal_arg, err,
-                        "an entry of the log cannot be understood: was it written by a newer version?");
+                        "cannot decode a log entry; if a newer version wrote it, upgrade this node");
 }
 
 void kv__propose_free(struct kv_server *s)

@@ -71,7 +71,7 @@ static void send_end(struct kv__conn *c, uint64_t id, int err, uint64_t revision
 static void send_gone(struct kv__conn *c, uint64_t id)
 {
     send_end(c, id, QE_GONE, c->server->store->history.begin + 1,
-             "events of that revision are no longer kept: list the keys anew and watch from this revision on");
+             "events of that revision are no longer kept: list the keys again and watch from this revision");
 }
 
 /* ---- telling ---- */
@@ -245,11 +245,11 @@ void kv__watch_open(struct kv__conn *c, struct slice payload)
     struct kv__watching at;
     struct kv_server *s = c->server;
     if (kv__watch_decode(payload, &at) || find(c, at.id))
-        kv__conn_refuse(c, QE_FRAME, "it asked for a watch in a way that cannot be understood");
+        kv__conn_refuse(c, QE_FRAME, "the client sent an invalid watch request");
     else if (!s->leading || c->away)
         kv__send_redirect(c, at.id);
     else if (c->nwatches >= KV_CONN_WATCHES || s->nwatches >= KV_WATCHES_MAX)
-        send_end(c, at.id, QE_BUSY, 0, "this node has as many watches as it can serve");
+        send_end(c, at.id, QE_BUSY, 0, "this node has reached its limit of watches; cancel some and try again");
     else
         begin(c, &at);
 }
@@ -258,7 +258,7 @@ void kv__watch_stop(struct kv__conn *c, struct slice payload)
 {
     struct reader r = reader_of(payload);
     struct kv__watch *w = find(c, get_u64(&r));
-    if (!reader_done(&r)) kv__conn_refuse(c, QE_FRAME, "it ended a watch in a way that cannot be understood");
+    if (!reader_done(&r)) kv__conn_refuse(c, QE_FRAME, "the client sent an invalid request to cancel a watch");
     else if (w) drop(c, w);
 }
 

@@ -158,7 +158,7 @@ void raft__on_prevote_resp(struct raft *r, const struct raft_msg *m)
         return;
     }
     if (m->fenced) {
-        raft__drop(r, m, "a vote of a node that may not vote");
+        raft__drop(r, m, "a vote from a node that may not vote");
         return;
     }
     if (r->role != RAFT_PRE_CANDIDATE || m->term != r->hard.term + 1) return;
@@ -173,7 +173,7 @@ void raft__on_vote_resp(struct raft *r, const struct raft_msg *m)
         return;
     }
     if (m->fenced || m->term > r->hard.term) {
-        raft__drop(r, m, "a vote that nobody could give");
+        raft__drop(r, m, "an invalid vote");
         return;
     }
     bool open = (r->role == RAFT_CANDIDATE || r->role == RAFT_PRE_CANDIDATE) && r->asked;
@@ -187,7 +187,7 @@ void raft__on_vote_resp(struct raft *r, const struct raft_msg *m)
 static bool request_nonsense(struct raft *r, const struct raft_msg *m)
 {
     bool bad = m->term == 0 || m->log_term >= m->term || (m->index == 0) != (m->log_term == 0) || m->fenced;
-    if (bad) raft__drop(r, m, "a request for votes that makes no sense");
+    if (bad) raft__drop(r, m, "an invalid vote request");
     return bad;
 }
 

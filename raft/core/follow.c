@@ -24,7 +24,7 @@ static void reject(struct raft *r, const struct raft_msg *m, uint64_t hint)
 bool raft__follow(struct raft *r, const struct raft_msg *m)
 {
     if (r->forsaken) {
-        raft__drop(r, m, "a leader of those who lost what is committed here");
+        raft__drop(r, m, "the leader lacks entries that this node has committed");
         return false;
     }
     if (m->term < r->hard.term) {
@@ -75,9 +75,9 @@ static const char *members_nonsense(const struct raft_msg *m)
     uint64_t before = m->index;
     for (uint32_t i = 0; i < m->nmembers; i++) {
         const struct raft_members *ms = &m->members[i];
-        if (ms->index <= before || ms->index > m->index + m->n) return "a configuration out of place";
-        if (m->entries[ms->index - m->index - 1].kind != RAFT_CONFIG) return "a configuration out of place";
-        if (raft_members_nonsense(ms)) return "a configuration that makes no sense";
+        if (ms->index <= before || ms->index > m->index + m->n) return "an unexpected configuration entry";
+        if (m->entries[ms->index - m->index - 1].kind != RAFT_CONFIG) return "an unexpected configuration entry";
+        if (raft_members_nonsense(ms)) return "an invalid configuration";
         before = ms->index;
     }
     return NULL;
@@ -118,7 +118,7 @@ static bool lacks_committed(struct raft *r, const struct raft_msg *m)
     r->forsaken = true;
     r->leader = 0;
     trace_error(r->config.trace, "raft %" PRIu64 ": the leader, node %" PRIu64 ", lacks entries that are committed here, up to %" PRIu64
-                ": others have lost what they had on disk. This node follows nobody any more; see \"Committed entries are gone\" in "
+                ": other members have lost data. This node has stopped replicating; see \"Committed entries are gone\" in "
                 "OPERATIONS.md", r->config.id, m->from, r->commit);
     return true;
 }
@@ -132,7 +132,7 @@ void raft__on_append(struct raft *r, const struct raft_msg *m)
     sure = max_u64(sure, min_u64(r->before.index, r->terms.last)); /* committed, whether we know it or not: member.c */
     uint32_t skip = why || !meets ? 0 : count_known(r, m, sure);
     if (!why && m->term >= r->hard.term && ((!meets && m->index <= sure) || skip == UINT32_MAX))
-        why = "it contradicts what is committed";
+        why = "it conflicts with committed entries";
     if (why) {
         raft__drop(r, m, why);
         return;

@@ -113,7 +113,7 @@ static void in_effect(struct raft *r)
     seat_peers(r);
     if (r->up) r->up->flags |= RAFT_UP_MEMBERS;
     raft__standing_members(r);
-    trace_info(r->config.trace, "raft %" PRIu64 ": configuration of index %" PRIu64 "%s, %u members, %s",
+    trace_info(r->config.trace, "raft %" PRIu64 ": configuration at index %" PRIu64 "%s, %u members, %s",
                r->config.id, r->members.index, r->members.joint ? " (joint)" : "", r->members.n,
                raft__voter(r) ? "this node votes" : "this node has no vote");
 }
@@ -314,7 +314,7 @@ void raft__members_advance(struct raft *r)
         struct raft_members next = leave(ms);
         append_config(r, &next);
     } else if (!raft__voter(r)) {
-        trace_info(r->config.trace, "raft %" PRIu64 ": has no vote any more, steps down", r->config.id);
+        trace_info(r->config.trace, "raft %" PRIu64 ": this node is no longer a voter; stepping down", r->config.id);
         raft__resign(r);
     }
 }

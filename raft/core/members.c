@@ -89,11 +89,11 @@ const char *raft_members_nonsense(const struct raft_members *ms)
     uint32_t old = 0, new = 0;
     if (ms->n > RAFT_PEERS_MAX) return "too many members";
     for (uint32_t i = 0; i < ms->n; i++) {
-        if (ms->m[i].id == 0) return "a member without a number";
+        if (ms->m[i].id == 0) return "a member without an id";
         if (ms->seat[i] > RAFT_VOTING || ms->next[i] > RAFT_VOTING) return "an unknown role";
         if (!ms->joint && (ms->seat[i] != ms->next[i] || ms->seat[i] == RAFT_NO_SEAT)) return "a member without a role";
         if (ms->seat[i] == RAFT_NO_SEAT && ms->next[i] == RAFT_NO_SEAT) return "a member without a role";
-        if (raft_members_find(ms, ms->m[i].id) != (int)i) return "a member twice";
+        if (raft_members_find(ms, ms->m[i].id) != (int)i) return "a duplicate member";
         old += ms->seat[i] == RAFT_VOTING;
         new += ms->next[i] == RAFT_VOTING;
     }

@@ -78,7 +78,7 @@ static void release_inflight(struct raft_peer *p)
 void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raft_msg *m)
 {
     if (m->index > r->terms.last || m->last > r->terms.last || m->last < m->index) {
-        raft__drop(r, m, "it acknowledges what the log does not have");
+        raft__drop(r, m, "it acknowledges entries beyond the end of the log");
         return;
     }
     if (m->index > p->match) p->match_round = m->round;
@@ -103,13 +103,13 @@ void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raf
 void raft__progress_reject(struct raft *r, struct raft_peer *p, const struct raft_msg *m)
 {
     if (m->last == 0 || m->index > m->last || (m->index == 0) != (m->log_term == 0)) {
-        raft__drop(r, m, "a reject that makes no sense");
+        raft__drop(r, m, "an invalid rejection");
         return;
     }
     if (!m->fenced && !p->forgot && m->last <= p->match && m->round > p->match_round) {
         p->forgot = true;
-        trace_error(r->config.trace, "raft %" PRIu64 ": member %" PRIu64 " lacks entry %" PRIu64 ", which it had on disk: an older "
-                    "copy of its data directory, or a disk that loses what it has synced", r->config.id, p->id, m->last);
+        trace_error(r->config.trace, "raft %" PRIu64 ": member %" PRIu64 " lacks entry %" PRIu64 ", which it had acknowledged: it uses an older "
+                    "copy of its data directory, or its disk lost synced data", r->config.id, p->id, m->last);
     }
     if ((m->fenced || p->forgot) && (m->index < p->match || m->last <= p->match)) {
         p->match = 0;

@@ -90,12 +90,12 @@ void raft__on_append_resp(struct raft *r, const struct raft_msg *m)
         if (m->reject)
             raft__become_follower(r, m->term, 0);
         else
-            raft__drop(r, m, "an acknowledgement from the future");
+            raft__drop(r, m, "an acknowledgement from a later term");
         return;
     }
     if (m->term < r->hard.term || r->role != RAFT_LEADER) return;
     if (m->round > r->round) {
-        raft__drop(r, m, "it answers a message never sent");
+        raft__drop(r, m, "it replies to a message that was never sent");
         return;
     }
     if (m->round < p->since) return;
@@ -175,11 +175,11 @@ void raft__check_quorum(struct raft *r)
 {
     if (raft__stood_still(r, raft__quorum(r, heard_at))) return;
     if (r->now >= quorum_deadline(r)) {
-        trace_info(r->config.trace, "raft %" PRIu64 ": no majority answers, stepping down", r->config.id);
+        trace_info(r->config.trace, "raft %" PRIu64 ": cannot reach a majority; stepping down", r->config.id);
         raft__become_follower(r, r->hard.term, 0);
     } else if (stuck(r)) {
-        trace_info(r->config.trace, "raft %" PRIu64 ": nothing is committed since %" PRIu64 ", and others hear no leader: "
-                   "making way for them", r->config.id, r->commit);
+        trace_info(r->config.trace, "raft %" PRIu64 ": nothing has been committed since index %" PRIu64 ", and other members report no leader; "
+                   "stepping down", r->config.id, r->commit);
         r->resigned++;
         raft__resign(r);
     }

@@ -25,7 +25,7 @@ void raft__disk_watch(struct raft *r)
     uint64_t ms = (r->now - r->late_at) / NS_PER_MS;
     trace_warn(r->config.trace,
                "raft %" PRIu64 ": entry %" PRIu64 " is committed by the others and not durable here after %" PRIu64
-               " ms: the disk hangs, handing over",
+               " ms: the disk is stalled; transferring leadership",
                r->config.id, r->late_index, ms);
     raft__resign(r);
 }

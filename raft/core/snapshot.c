@@ -35,7 +35,7 @@ void raft__on_snapshot_sent(struct raft *r, const struct raft_event *ev)
 void raft__on_snapshot(struct raft *r, const struct raft_msg *m)
 {
     if (m->index == 0 || m->log_term == 0 || m->log_term > m->term) {
-        raft__drop(r, m, "a snapshot of nothing");
+        raft__drop(r, m, "an invalid snapshot");
         return;
     }
     if (!raft__follow(r, m)) return;

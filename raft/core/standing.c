@@ -60,7 +60,7 @@ static void form(struct raft *r)
 {
     if (r->hard.standing != RAFT_UNFORMED || r->now < r->form_at || !all_empty(r)) return;
     r->hard.standing = RAFT_VOTER;
-    trace_info(r->config.trace, "raft %" PRIu64 ": a new cluster, voting", r->config.id);
+    trace_info(r->config.trace, "raft %" PRIu64 ": forming a new cluster as a voter", r->config.id);
     raft__arm_election(r);
 }
 
@@ -98,8 +98,8 @@ void raft__standing_known(struct raft *r)
 void raft__standing_forgot(struct raft *r)
 {
     if (r->hard.standing != RAFT_VOTER) return;
-    trace_error(r->config.trace, "raft %" PRIu64 ": fenced, entries are missing that this node had on disk: an older copy of its "
-                "data directory, or a disk that loses what it has synced", r->config.id);
+    trace_error(r->config.trace, "raft %" PRIu64 ": fenced because acknowledged entries are missing: this node uses an older copy of its "
+                "data directory, or its disk lost synced data", r->config.id);
     r->hard.standing = RAFT_FENCED;
 }
 
@@ -157,6 +157,6 @@ void raft__on_probe_resp(struct raft *r, const struct raft_msg *m)
     }
     if (!m->reject) return; /* the tick looks whether it was the last */
     r->hard.standing = RAFT_FENCED;
-    trace_info(r->config.trace, "raft %" PRIu64 ": fenced, others have data that this node lost", r->config.id);
+    trace_info(r->config.trace, "raft %" PRIu64 ": fenced because this node lost data that other members have", r->config.id);
     raft__arm_election(r);
 }

@@ -62,10 +62,10 @@ static const char *terms_invariant(const struct raft *r)
 {
     const struct raft_terms *t = &r->terms;
     if (t->base > t->last || (t->base == 0) != (t->base_term == 0)) return "the log's base";
-    if ((t->n == 0) != (t->base == t->last)) return "runs for no entries, or none for some";
+    if ((t->n == 0) != (t->base == t->last)) return "the term runs do not match the entries";
     if (t->n && (t->runs[0].first > t->base + 1 || t->runs[t->n - 1].first > t->last)) return "runs beyond the log";
     if (t->n > 1 && t->runs[1].first <= t->base + 1) return "a run that should have been trimmed";
-    if (t->n && t->runs[0].term < t->base_term) return "terms fall behind the base";
+    if (t->n && t->runs[0].term < t->base_term) return "a term is lower than the base term";
     for (uint32_t i = 1; i < t->n; i++)
         if (t->runs[i].first <= t->runs[i - 1].first || t->runs[i].term <= t->runs[i - 1].term)
             return "runs out of order";
@@ -97,7 +97,7 @@ static const char *leader_invariant(const struct raft *r)
     if (r->durable.term != r->hard.term || r->durable.vote != r->hard.vote)
         return "leader of a term that is not durable";
     if (raft__term_at(&r->terms, r->term_start) != r->hard.term && r->term_start > r->terms.base) return "no no-op";
-    if (raft__term_at(&r->terms, r->terms.last) != r->hard.term) return "a leader's last entry is of its term";
+    if (raft__term_at(&r->terms, r->terms.last) != r->hard.term) return "the leader's last entry is not from its term";
     if (r->installing) return "a leader installs a snapshot";
     for (uint32_t i = 0; i < r->npeers; i++) {
         const char *bad = peer_invariant(r, &r->peers[i]);
@@ -111,20 +111,20 @@ static const char *leader_invariant(const struct raft *r)
 static const char *members_invariant(const struct raft *r)
 {
     const struct raft_members *ms = &r->members;
-    if (ms->n && raft_members_nonsense(ms)) return "a configuration that makes no sense";
+    if (ms->n && raft_members_nonsense(ms)) return "an invalid configuration";
     if (ms->index > r->terms.last || r->before.index > ms->index) return "a configuration beyond the log";
-    if (r->npeers > RAFT__PEERS || r->self >= r->npeers || r->peers[r->self].id != r->config.id) return "who is who";
+    if (r->npeers > RAFT__PEERS || r->self >= r->npeers || r->peers[r->self].id != r->config.id) return "the peer table is inconsistent";
     for (uint32_t i = 0; i < r->npeers; i++) {
         const struct raft_peer *p = &r->peers[i];
         int at = raft_members_find(ms, p->id);
-        if (at < 0 && !raft__is_self(r, p) && !p->parting_until) return "a peer that is no member";
+        if (at < 0 && !raft__is_self(r, p) && !p->parting_until) return "a peer is not a member";
         if (at < 0 ? raft__votes(p) : p->votes[0] != (ms->seat[at] == RAFT_VOTING)) return "who votes";
-        if (p->parting_until && r->role != RAFT_LEADER) return "a peer parts from no leader";
+        if (p->parting_until && r->role != RAFT_LEADER) return "a node that is not the leader has a departing peer";
     }
     for (uint32_t i = 0; i < ms->n; i++) {
         uint32_t k = 0;
         while (k < r->npeers && r->peers[k].id != ms->m[i].id) k++;
-        if (k == r->npeers) return "a member that is no peer";
+        if (k == r->npeers) return "a member is missing from the peer table";
     }
     return NULL;
 }
@@ -143,6 +143,6 @@ const char *raft_invariant(const struct raft *r)
         return "the driver does not know the hard state";
     if (r->role != RAFT_LEADER && r->nreads) return "reads without a leader";
     if ((r->role == RAFT_CANDIDATE || r->role == RAFT_PRE_CANDIDATE) && (r->leader || !raft__may_vote(r)))
-        return "a candidate that may not be one";
+        return "an ineligible node is a candidate";
     return r->role == RAFT_LEADER ? leader_invariant(r) : NULL;
 }

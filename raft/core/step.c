@@ -122,13 +122,13 @@ static const char *message_nonsense(struct raft *r, const struct raft_msg *m)
 {
     const uint64_t max = RAFT__NUMBER_MAX;
     const struct raft_peer *p = raft__peer(r, m->from);
-    if (m->from == 0 || (p && raft__is_self(r, p))) return "its sender is no member";
-    if (!p && !asks(m->type)) return "its sender is no member";
-    if (m->to != r->config.id) return "it is for someone else";
+    if (m->from == 0 || (p && raft__is_self(r, p))) return "the sender is not a member";
+    if (!p && !asks(m->type)) return "the sender is not a member";
+    if (m->to != r->config.id) return "it is addressed to another node";
     if (m->type < 1 || m->type > RAFT_MSG_TYPE_MAX) return "unknown type";
     if (m->term > max || m->index > max || m->log_term > max || m->commit > max || m->last > max)
         return "absurd numbers";
-    if (m->n && m->type != RAFT_MSG_APPEND) return "entries where none belong";
+    if (m->n && m->type != RAFT_MSG_APPEND) return "this message type cannot carry entries";
     return NULL;
 }
 

@@ -43,7 +43,7 @@ void raft__transfer_advance(struct raft *r)
 {
     if (!r->transferee) return;
     if (r->now >= r->transfer_at) {
-        trace_info(r->config.trace, "raft %" PRIu64 ": transfer to %" PRIu64 " did not happen", r->config.id,
+        trace_info(r->config.trace, "raft %" PRIu64 ": transfer to %" PRIu64 " did not complete", r->config.id,
                    r->transferee);
         r->transferee = 0;
     } else if (!r->timeout_sent && raft__peer(r, r->transferee)->match == r->terms.last) {

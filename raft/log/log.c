@@ -9,7 +9,7 @@ void raft__log_fail(struct log *log, int err, const char *what)
 {
     if (log->failed) return;
     log->failed = true;
-    trace_error(log->trace, "log: %s failed: %s; nothing is written any more", what, err_text(err));
+    trace_error(log->trace, "log: %s failed: %s; the log accepts no more writes", what, err_text(err));
     log->cfg.cb.failed(log->cfg.cb.arg, err, what);
 }
 

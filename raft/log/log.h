@@ -25,7 +25,7 @@
 /* What is to be done about a node that cannot go on from its disk: in these words wherever that is said. It may be the last
  * that has the data. */
 #define LOG_EMPTY_IT                                                                                                     \
-    "keep its data directory aside; if other members have the data, start it with an empty one, and it is rebuilt from " \
+    "move the data directory aside; if other members have the data, restart with an empty one to rebuild the node from " \
     "them"
 
 struct log;

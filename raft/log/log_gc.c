@@ -281,7 +281,7 @@ static void chunk_read(struct job *j)
         g->bad = true;
         s->rot_index = c->v[j->at]->index;
         s->rot_off = c->v[j->at]->off + j->at_off;
-        trace_warn(log->trace, "log: segment %llu is damaged; it is left alone until that is mended", (unsigned long long)s->no);
+        trace_warn(log->trace, "log: segment %llu is damaged; it will not be compacted until it is repaired", (unsigned long long)s->no);
         if (log->cfg.cb.damaged) log->cfg.cb.damaged(log->cfg.cb.arg, c->v[j->at]->index, c->v[j->at]->off, c->v[j->at]->data->n);
     }
     if (!g->bad) {

@@ -173,7 +173,7 @@ static void meta_made(struct disk_io *io, int64_t result)
     struct log *log = io->arg;
     if (raft__submitted(log)) return;
     if (result < 0) {
-        raft__log_fail(log, (int)result, "making the file of the node's hard state (meta)");
+        raft__log_fail(log, (int)result, "creating the node's hard state file (meta)");
         return;
     }
     meta_write(log, 2, 0, COPIES);

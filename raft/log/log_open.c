@@ -97,7 +97,7 @@ static int open_meta(struct log *log, const struct listing *ls, bool *lost, stru
     struct meta *m = &log->meta;
     int err = raft__meta_load(log, ls->n > 0, lost);
     if (err == QE_CORRUPT)
-        say(why, "meta: no copy of the node's term and vote can be read, and the node must not go on from the rest; " LOG_EMPTY_IT);
+        say(why, "meta: no copy of the node's term and vote can be read, so the node cannot start safely; " LOG_EMPTY_IT);
     else if (err)
         say(why, "meta: %s", err_text(err));
     if (err) return err;
@@ -160,7 +160,7 @@ static int open_log(struct log *log, const struct listing *ls, struct scan_resul
         say(why, "ckpt-%016llx is damaged and the log does not reach back to an older one; " LOG_EMPTY_IT,
             (unsigned long long)damaged);
     else if (err == QE_CLUSTER)
-        say(why, "a log segment of another node lies in this data directory");
+        say(why, "this data directory contains a log segment of another node");
     else if (err)
         say(why, "the log cannot be read: %s", err_text(err));
     return err;
@@ -193,7 +193,7 @@ static int settle(struct log *log, struct buf *why)
         if (s->kind == PAGE_LOG && s->no == log->w.dur_seg) err = disk_settle(log->disk, name);
         if (s->unsynced) raft__sync_file(log, name);
     }
-    if (err) say(why, "what was recovered cannot be made durable: %s", err_text(err));
+    if (err) say(why, "cannot sync the recovered data: %s", err_text(err));
     return err;
 }
 
@@ -216,7 +216,7 @@ static void report(struct log *log, const struct scan_result *found, bool lost, 
     if (damaged) {
         log->meta.hard.standing = RAFT_FENCED;
         log->meta.rewrites = 2;
-        trace_warn(log->trace, "log: %s; kept up to entry %llu, the node comes up fenced",
+        trace_warn(log->trace, "log: %s; kept up to entry %llu; the node starts fenced",
                    lost ? "the newest hard state cannot be read" : "damaged data", (unsigned long long)log->last);
     }
     *out = (struct log_recovered){.raft = {.hard = log->meta.hard, .first = log->first, .last = log->last,

@@ -186,7 +186,7 @@ static void rolled(struct log *log, int err, uint32_t slot)
         return;
     }
     if (err) {
-        raft__log_fail(log, err, "making a payload segment");
+        raft__log_fail(log, err, "creating a payload segment");
         return;
     }
     p->seg = slot;

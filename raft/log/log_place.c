@@ -343,7 +343,7 @@ void raft__place_live(struct log *log, struct places *m, uint64_t index, int64_t
     uint64_t live, n = delta < 0 ? (uint64_t)-delta : (uint64_t)delta;
     size_t group = group_at(m, index, &first, &live);
     if (delta < 0 && n > live) {    /* a reference that was never reported: keep the bytes rather than lose them */
-        trace_error(log->trace, "log: entry %llu has %llu live bytes, cannot lose %llu", (unsigned long long)index,
+        trace_error(log->trace, "log: entry %llu has %llu live bytes, cannot release %llu", (unsigned long long)index,
                     (unsigned long long)live, (unsigned long long)n);
         return;
     }
@@ -408,7 +408,7 @@ static const char *check_map(const struct log *log, const struct places *m, uint
             last = p;
         }
     }
-    return count == m->count ? NULL : "the count of pieces is off";
+    return count == m->count ? NULL : "the count of pieces is wrong";
 }
 
 const char *raft__place_invariant(const struct log *log)
@@ -418,7 +418,7 @@ const char *raft__place_invariant(const struct log *log)
     if (!bad) bad = check_map(log, &log->staged, npieces, live);
     for (uint32_t i = 0; i < log->nseg && !bad; i++)
         if (log->seg[i] && (log->seg[i]->npieces != npieces[i] || log->seg[i]->live != live[i]))
-            bad = "a segment's counts are off";
+            bad = "a segment's counts are wrong";
     free(npieces);
     return bad;
 }

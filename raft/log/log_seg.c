@@ -118,7 +118,7 @@ void raft__remove_file(struct log *log, const char *name, uint64_t image)
 
 static void synced(struct seg_op *op, int64_t result)
 {
-    if (result < 0) raft__log_fail(op->log, (int)result, "syncing what was recovered");
+    if (result < 0) raft__log_fail(op->log, (int)result, "syncing the recovered data");
 }
 
 void raft__sync_file(struct log *log, const char *name)
@@ -203,7 +203,7 @@ static void spare_ready(struct seg_op *op, int64_t result)
         raft__remove_file(log, op->io.name, 0);
         return;
     }
-    raft__log_fail(log, (int)result, "renaming a spent log segment");
+    raft__log_fail(log, (int)result, "renaming an obsolete log segment");
 }
 
 static void spare_make(struct log *log)

@@ -157,13 +157,13 @@ static void rolled(struct log *log, int err, uint32_t slot)
     w->busy = false;
     if (err == -ENOSPC) {
         if (!w->told)
-            trace_warn(log->trace, "log: no space for a new segment, %llu entries wait", (unsigned long long)(log->last - w->durable));
+            trace_warn(log->trace, "log: no space for a new segment; %llu entries are waiting", (unsigned long long)(log->last - w->durable));
         w->nospace = w->told = true;
         clock_arm(log->clock, &log->retry, clock_now(log->clock) + RETRY_NS);
         return;
     }
     if (err) {
-        raft__log_fail(log, err, "making a log segment");
+        raft__log_fail(log, err, "creating a log segment");
         return;
     }
     w->seg = slot;

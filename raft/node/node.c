@@ -538,8 +538,8 @@ static void await_others(struct node *n)
     if (n->cfg.join || n->cfg.nmembers != 1 || !n->cfg.form_ms || n->cluster_id) return;
     n->cfg.join = true;
     n->members_applied = node__first_members(n);
-    trace_warn(n->trace, "node %llu: the data directory is empty, and the list names no other member: waits for those who "
-               "know this node. If there are none, --new forms a new cluster", (unsigned long long)n->cfg.id);
+    trace_warn(n->trace, "node %llu: the data directory is empty and no other member is listed; waiting for a cluster to "
+               "contact this node. To form a new cluster, use --new", (unsigned long long)n->cfg.id);
 }
 
 int node_new(struct disk *disk, struct net *net, struct clock *clock, const struct node_config *config,
@@ -583,8 +583,8 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     n->core = make_core(n, &rec.raft);
     bool stray = raft_members_now(n->core)->n == 0;
     if (stray && !n->cfg.join && n->cfg.nmembers == 0) {
-        static const char text[] = "this data directory knows no members yet: tell them by --cluster, or by --join "
-                                   "those of the cluster that this node is to be added to";
+        static const char text[] = "this data directory has no member list yet: list the members with --cluster, or use --join "
+                                   "to add this node to an existing cluster";
         buf_append(why, text, sizeof text - 1);
         node_free(n);
         *out = NULL;
@@ -592,7 +592,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     }
     node__peers_fit(n);
     if (stray)
-        trace_info(n->trace, "node %llu: is no member yet; waits to be added: quorumfs member add %llu=%s -C ...",
+        trace_info(n->trace, "node %llu: not a member yet; waiting to be added with: quorumfs member add %llu=%s -C ...",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->cfg.id, node__own_addr(n));
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);

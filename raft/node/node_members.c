@@ -243,23 +243,23 @@ static int64_t explain(const struct node *n, enum raft_verdict v, uint64_t who, 
     for (uint32_t i = 0; i < st.npeers; i++)
         if (st.peers[i].id == who) match = st.peers[i].match;
     switch (v) {
-    case RAFT_CHANGE_NOT_LEADER: return refuse(why, QE_NOT_LEADER, "this node does not lead");
+    case RAFT_CHANGE_NOT_LEADER: return refuse(why, QE_NOT_LEADER, "this node is not the leader");
     case RAFT_CHANGE_TOO_EARLY: return refuse(why, QE_BUSY, "the leader is new and has not committed anything yet");
-    case RAFT_CHANGE_PENDING: return refuse(why, QE_BUSY, "another change is under way");
+    case RAFT_CHANGE_PENDING: return refuse(why, QE_BUSY, "another membership change is in progress");
     case RAFT_CHANGE_NONSENSE:
-        return refuse(why, -EINVAL, "a cluster has at least one voter and at most %d members, also during a change",
+        return refuse(why, -EINVAL, "a cluster needs at least one voter and at most %d members, even during a change",
                       RAFT_PEERS_MAX);
-    case RAFT_CHANGE_NOTHING: return refuse(why, -EALREADY, "it is so already");
+    case RAFT_CHANGE_NOTHING: return refuse(why, -EALREADY, "the cluster already has this configuration");
     case RAFT_CHANGE_STRANGER: return refuse(why, -EINVAL, "node %llu is not a learner yet: add it first", id);
     case RAFT_CHANGE_LAGS:
         return refuse(why, -EAGAIN,
-                      "node %llu has not caught up: it has %llu of %llu entries, or does not answer, or is still "
+                      "node %llu has not caught up: it has %llu of %llu entries; it may be unreachable or still "
                       "repairing itself",
                       id, (unsigned long long)match, (unsigned long long)st.last);
     case RAFT_CHANGE_NO_QUORUM:
         return refuse(why, -EPERM,
-                      "too few of the remaining voters would be there to go on: node %llu does not answer or may not "
-                      "vote; bring it back first, or remove it first; if too many are lost for good: quorumfs recover",
+                      "too few of the remaining voters are available: node %llu is unreachable or cannot "
+                      "vote; restore or remove it first. If a majority is permanently lost, use quorumfs recover",
                       id);
     case RAFT_CHANGE_TAKEN: break;
     }
@@ -273,9 +273,9 @@ static int64_t edit(struct raft_members *want, const struct node_change *c, stru
     if (c->what != NODE_CHANGE_ADD && at < 0) return refuse(why, -ENOENT, "there is no node %llu in the cluster", id);
     switch (c->what) {
     case NODE_CHANGE_ADD:
-        if (at >= 0 && strcmp(want->m[at].addr, c->addr) == 0) return refuse(why, -EALREADY, "it is a member already");
+        if (at >= 0 && strcmp(want->m[at].addr, c->addr) == 0) return refuse(why, -EALREADY, "the node is already a member");
         if (at >= 0)
-            return refuse(why, -EEXIST, "node %llu is a member already, at %s: remove it first, or take another number",
+            return refuse(why, -EEXIST, "node %llu is already a member, at %s: remove it first, or choose another id",
                           id, want->m[at].addr);
         for (uint32_t i = 0; i < want->n; i++)
             if (strcmp(want->m[i].addr, c->addr) == 0)
@@ -299,8 +299,8 @@ int64_t node_change(struct node *n, const struct node_change *change, struct buf
 {
     struct raft_members want = *raft_members_now(n->core);
     uint64_t who, index;
-    if (n->dead || n->role != RAFT_LEADER) return refuse(why, QE_NOT_LEADER, "this node does not lead");
-    if (!n->cluster_id || want.joint) return refuse(why, QE_BUSY, "another change is under way");
+    if (n->dead || n->role != RAFT_LEADER) return refuse(why, QE_NOT_LEADER, "this node is not the leader");
+    if (!n->cluster_id || want.joint) return refuse(why, QE_BUSY, "another membership change is in progress");
     for (uint32_t i = 0; i < want.n; i++) want.m[i] = member_at(n, &want, i);
     int64_t err = edit(&want, change, why);
     if (err) return err;

@@ -111,17 +111,17 @@ static void misfit(struct peer *p, const struct hello *h, int err)
     p->misfit_until = now + SAY_AGAIN_NS;
     if (err == QE_CLUSTER)
         trace_error(n->trace,
-                    "node %llu: member %llu at %s is of cluster %016llx, this node of %016llx: one of them has the data of "
+                    "node %llu: member %llu at %s belongs to cluster %016llx, this node to %016llx: one of them has the data of "
                     "another cluster, or formed a new one when it was empty",
                     me, id, addr, (unsigned long long)h->cluster, (unsigned long long)n->cluster_id);
     else if (err == QE_VERSION && p->outdated)
         trace_error(n->trace, "node %llu: member %llu at %s runs quorumfs 0.1.0, which cannot read the formats that this "
                     "cluster uses; upgrade that node", me, id, addr);
     else if (err == QE_FRAME && h->from && h->from != id)
-        trace_error(n->trace, "node %llu: at %s is node %llu, not node %llu: check the addresses given to --cluster", me, addr,
+        trace_error(n->trace, "node %llu: the node at %s is node %llu, not node %llu: check the addresses given to --cluster", me, addr,
                     (unsigned long long)h->from, id);
     else
-        trace_error(n->trace, "node %llu: member %llu at %s answers wrongly (%s)", me, id, addr, err_text(err));
+        trace_error(n->trace, "node %llu: member %llu at %s sent an invalid reply (%s)", me, id, addr, err_text(err));
 }
 
 static void out_acked(struct peer *p, struct slice payload)
@@ -177,7 +177,7 @@ static void out_closed(struct conn *c, int err)
     if (n->dead) return;
     if (was_up && clock_now(n->clock) >= p->up_at + STAYS_NS) p->backoff_ns = BACKOFF_MIN_NS;
     if (was_up)
-        trace_info(n->trace, "node %llu: connection to member %llu broke (%s)", (unsigned long long)n->cfg.id,
+        trace_info(n->trace, "node %llu: connection to member %llu was lost (%s)", (unsigned long long)n->cfg.id,
                    (unsigned long long)p->member.id, err_text(err));
     if (p->is_member || p->in)
         clock_arm(n->clock, &p->redial, clock_now(n->clock) + p->backoff_ns / 2 + prng_below(&n->rng, p->backoff_ns));
@@ -362,7 +362,7 @@ static struct peer *take_guest(struct node *n, const struct hello *h)
     bool empty = !h->cluster && n->cluster_id; /* it lost its disk, or waits to be added */
     if (!h->from || h->from == n->cfg.id || (!same && !empty)) return NULL;
     struct peer *p = take_place(n, &m);
-    if (p) trace_info(n->trace, "node %llu: node %llu at %s is no member as far as this node knows",
+    if (p) trace_info(n->trace, "node %llu: node %llu at %s is not in this node's member list",
                       (unsigned long long)n->cfg.id, (unsigned long long)m.id, m.addr[0] ? m.addr : "?");
     return p;
 }
@@ -377,7 +377,7 @@ static void oust(struct peer *p, const struct conn *newer)
     if (now >= p->ousted_at + OUSTS_NS) p->ousted = 0;
     p->ousted_at = now;
     if (++p->ousted == OUSTS)
-        trace_error(n->trace, "node %llu: two nodes call themselves number %llu, from %s and %s: stop one of them",
+        trace_error(n->trace, "node %llu: two nodes use the id %llu, from %s and %s: stop one of them",
                     (unsigned long long)n->cfg.id, (unsigned long long)p->member.id, p->in->peer, newer->peer);
     hang_up(&p->in);
 }
@@ -402,7 +402,7 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
         uint64_t now = clock_now(n->clock);
         if (n->refused != h.from || now >= n->refused_until) {
             trace_error(n->trace, "node %llu: refused a connection of node %llu from %s: %s", (unsigned long long)n->cfg.id,
-                        (unsigned long long)h.from, c->peer, !unread && h.to != n->cfg.id ? "it looks for another" : err_text(err));
+                        (unsigned long long)h.from, c->peer, !unread && h.to != n->cfg.id ? "it expects a different node at this address" : err_text(err));
             n->refused = h.from;
             n->refused_until = now + SAY_AGAIN_NS;
         }
@@ -482,7 +482,7 @@ static void pump_deferred(struct peer *p);
 static void unreadable(struct node *n, uint64_t last, int err)
 {
     if (last > n->applied) return; /* later */
-    trace_warn(n->trace, "node %llu: entries up to %llu cannot be read back (%s): who needs them gets a snapshot",
+    trace_warn(n->trace, "node %llu: entries up to %llu cannot be read back (%s): members that need them will get a snapshot",
                (unsigned long long)n->cfg.id, (unsigned long long)last, err_text(err));
     n->ckpt_wanted = true;
     node__wake(n);

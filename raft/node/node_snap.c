@@ -56,7 +56,7 @@ static void ckpt_done(void *arg, int err)
     n->ckpt_awaited = false;
     if (n->dead) return;
     if (err) {
-        trace_warn(n->trace, "node %llu: checkpoint not written: %s; it is tried again later",
+        trace_warn(n->trace, "node %llu: checkpoint not written: %s; retrying later",
                    (unsigned long long)n->cfg.id, err_text(err));
         n->since_ckpt += n->ckpt_behind;
         n->ckpt_retry_at = clock_now(n->clock) + CKPT_RETRY_NS;
@@ -380,7 +380,7 @@ void node__snap_in_abort(struct node *n)
  * which lets go of the log. */
 static void make_room(struct node *n)
 {
-    trace_warn(n->trace, "node %llu: no space for snapshot %llu: files that it does not have are let go, and it is tried again",
+    trace_warn(n->trace, "node %llu: no space for snapshot %llu: discarding file data that it does not contain, then retrying",
                (unsigned long long)n->cfg.id, (unsigned long long)n->in.index);
     log_keep_only(n->log, n->sm.restore_ranges, n->sm.arg);
     n->in_pause_ns = min_u64(2 * max_u64(n->in_pause_ns, IN_PAUSE_NS / 2), IN_PAUSE_NS_MAX);
@@ -507,7 +507,7 @@ static void pull_more(struct node *n);
 static void all_pulled(struct node *n)
 {
     if (n->in.gone)
-        trace_info(n->trace, "node %llu: snapshot %llu: %llu ranges are dead already at the leader",
+        trace_info(n->trace, "node %llu: snapshot %llu: %llu ranges were already deleted on the leader",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->in.index, (unsigned long long)n->in.gone);
     ranges_join(&n->in.lost);
     struct raft_event ev = {
@@ -629,7 +629,7 @@ static void pull_later(struct node *n)
     if (!in->told_silent)
         trace_warn(n->trace,
                    "node %llu: snapshot %llu waits for member %s: the others lack %llu bytes of files, and it may have "
-                   "them. If it is gone for good, remove it from the cluster",
+                   "them. If it is permanently lost, remove it from the cluster",
                    (unsigned long long)n->cfg.id, (unsigned long long)in->index, who,
                    (unsigned long long)ranges_bytes(&in->later));
     in->told_silent = true;
@@ -708,7 +708,7 @@ static bool has_space(struct node *n)
     if (lacks < n->in_lacks) n->in_pause_ns = 0; /* there comes space */
     n->in_lacks = lacks;
     if (lacks)
-        trace_warn(n->trace, "node %llu: its disk lacks %llu MiB of space for the %llu MiB of files that it has yet to get",
+        trace_warn(n->trace, "node %llu: needs %llu MiB more disk space to receive the remaining %llu MiB of file data",
                    (unsigned long long)n->cfg.id, (unsigned long long)(lacks / MIB + 1), (unsigned long long)(bytes / MIB + 1));
     return lacks == 0;
 }
@@ -822,7 +822,7 @@ static void tell_lost(struct node *n)
 {
     struct ranges *lost = &n->in.lost;
     trace_error(n->trace,
-                "node %llu: no member that answers has %llu bytes of files (from entry %llu, byte %u on): installed without "
+                "node %llu: no reachable member has %llu bytes of file data (entry %llu, offset %u); snapshot installed without "
                 "them",
                 (unsigned long long)n->cfg.id, (unsigned long long)ranges_bytes(lost),
                 (unsigned long long)lost->v[0].index, lost->v[0].off);

@@ -307,7 +307,7 @@ static void run_iteration(struct kvlab *l, const struct lab_test *t, struct cler
         host_sleep(l->h, ET);
         for (unsigned i = 0; i < l->n; i++) host_start(l->h, i);
     }
-    if (!host_wait(l->h, all_stopped, l, 30000)) host_fail(l->h, "a client does not come to an end");
+    if (!host_wait(l->h, all_stopped, l, 30000)) host_fail(l->h, "a client does not finish");
     for (int i = 0; i < t->clients; i++) {
         char key[16];
         snprintf(key, sizeof key, "%d", i);
@@ -358,7 +358,7 @@ static void one_key(const struct lab_test *t, uint64_t seed)
         c->running = true;
         one_key_step(c);
     }
-    if (!host_wait(l.h, all_stopped, &l, 60000)) host_fail(l.h, "the clients do not come to an end");
+    if (!host_wait(l.h, all_stopped, &l, 60000)) host_fail(l.h, "the clients do not finish");
     struct slice v = get(observer, "k");
     for (unsigned i = 0; i < 5; i++) check_appends(&l, i, v, 10);
     end(&l);

@@ -204,7 +204,7 @@ static void linearizable(const struct lab_test *t, uint64_t seed)
     o.net.reset_first = 64; /* kv's frames, as in host_unreliable() */
     o.net.reset_last = 127;
     o.net.reset_ppm = 100000;
-    snprintf(o.text, sizeof o.text, "7 servers, 15 clients, all machines lose their power, camps");
+    snprintf(o.text, sizeof o.text, "7 servers, 15 clients, all machines lose power, partitions");
     struct sim_load_options lo = {.clients = 15, .width = 1, .think_ms = 30, .read_percent = 40, .ttl_ms = 60000, .single_keys = true};
     struct sim_linear_sums sums = {0};
     struct sim_cluster *c = sim_cluster_new(&o);
@@ -215,7 +215,7 @@ static void linearizable(const struct lab_test *t, uint64_t seed)
     sim_sleep(c, 10000);
     sim_nemesis_stop(m);
     sim_load_finish(load, 5);
-    if (!sim_wait(c, idle, load, 30000)) sim_fail(c, "operations are without an answer 30 s after the last fault");
+    if (!sim_wait(c, idle, load, 30000)) sim_fail(c, "operations have no reply 30 s after the last fault");
     sim_sleep(c, 10000); /* watchers are told the last of it */
     sim_check_linear(c, sim_load_history(load), "", &sums);
     sim_check_history(c, sim_load_history(load), sim_load_watches(load));
@@ -312,7 +312,7 @@ static void noop(const struct lab_test *t, uint64_t seed)
     if (!sim_box_start(c->servers[l].box, 2, &g.index, &term)) sim_fail(c, "the leader rejects a command");
     if (g.index != first + 1) sim_fail(c, "visible indexes have a hole");
     sim_sleep(c, 50);
-    if (sim_box_applied(c->servers[l].box) >= g.index) sim_fail(c, "committed without a majority's word");
+    if (sim_box_applied(c->servers[l].box) >= g.index) sim_fail(c, "committed without a majority's acknowledgement");
     sim_server_end(c, l, SIM_POWER_CUT);
     sim_join(c);
     if (!sim_wait(c, applied_by, &g, 3000)) sim_fail(c, "an entry of the old term is not committed in an idle cluster");
@@ -373,12 +373,12 @@ static void frozen_lease(const struct lab_test *t, uint64_t seed)
     ask(&near, KV_GET, "x", "");
     finish(&near, 3000, "get");
     must_be(&near, "old");
-    sim_say(c, "the leader, server %u, stands still", d.old + 1);
+    sim_say(c, "the leader, server %u, is paused", d.old + 1);
     sim_pause(c->world, d.old, true);
     asker_reaches(&far, 7u & ~(1u << d.old));
     ask(&far, KV_PUT, "x", "new");
     ask(&near, KV_GET, "x", "");
-    finish(&far, 5000, "a put while the old leader stands still");
+    finish(&far, 5000, "a put while the old leader is paused");
     sim_sleep(c, prng_below(&c->rng, 300));
     sim_pause(c->world, d.old, false);
     sim_sleep(c, prng_below(&c->rng, 100));
@@ -407,9 +407,9 @@ static void transfer(const struct lab_test *t, uint64_t seed)
         unsigned l = settled_leader(c);
         struct handover h = {.c = c, .to = (l + 1 + (unsigned)prng_below(&c->rng, c->opt.n - 1)) % c->opt.n};
         agree(c, round, 8, c->opt.n);
-        sim_say(c, "server %u is asked to hand over to server %u", l + 1, h.to + 1);
+        sim_say(c, "server %u is asked to transfer leadership to server %u", l + 1, h.to + 1);
         node_transfer(c->servers[l].node, h.to + 1);
-        if (!sim_wait(c, handed_over, &h, 200)) sim_fail(c, "no hand-over within 200 ms");
+        if (!sim_wait(c, handed_over, &h, 200)) sim_fail(c, "no leadership transfer within 200 ms");
         agree(c, 100 + round, 8, c->opt.n);
     }
     unsigned l = settled_leader(c), to = (l + 1) % c->opt.n;

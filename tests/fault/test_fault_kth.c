@@ -45,7 +45,7 @@ static bool came(struct cluster *c, unsigned i, enum what what)
 static void start(struct cluster *c, unsigned i)
 {
     if (server_start(c, i) == 0) return;
-    bool sync = strstr(c->servers[i].why, "cannot be made durable") && !sim_disk_fault_due(c->servers[i].disk);
+    bool sync = strstr(c->servers[i].why, "cannot sync the recovered data") && !sim_disk_fault_due(c->servers[i].disk);
     assert_true(sync || (c->what == COUNT_LOAD && i == c->victim && failed_already(c)));
     if (server_start(c, i)) fail_msg("server %u does not start again: %s", i + 1, c->servers[i].why);
 }

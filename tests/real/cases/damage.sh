@@ -35,7 +35,7 @@ case_of() {     # NODE FILE HOW
         verify "$2 $3, after a change of leaders"
     else
         cat "$WORK/up.log"
-        grep -qi "data directory\|damaged\|rebuilt\|checkpoint\|meta" "$WORK/up.log" || die "the refusal does not say why"
+        grep -qi "data directory\|damaged\|rebuild\|checkpoint\|meta" "$WORK/up.log" || die "the refusal does not say why"
         say "it refuses; emptied, it is rebuilt from its peers"
         rm -rf "$D/n$1"; up; verify "rebuilt"
     fi

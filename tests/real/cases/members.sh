@@ -41,7 +41,7 @@ m list --json | grep -q '"seat": "learner"' || die "the list does not show a lea
 m replace 8 4="$(addr 4)" | grep "stays a learner" > /dev/null || die "a repeated replacement does not tell that 4 has no vote"
 m promote 4
 expect "1:voter 2:voter 3:voter 4:voter"
-m promote 4 | grep -q "so already" || die "promoting twice is not told"
+m promote 4 | grep -q "already" || die "promoting twice is not told"
 
 say "nonsense is refused"
 refused "is node 4, not node 7" m add 7="$(addr 4)"
@@ -72,7 +72,7 @@ for n in $(echo "$now" | tr ' ' '\n' | cut -d: -f1); do
     q transfer "$n" -C "$all"
     [ "$(leader)" = "$n" ] || die "$n does not lead"
 done
-refused "has no vote" q transfer "$old" -C "$all"
+refused "is not a voter" q transfer "$old" -C "$all"
 
 say "what would lose quorum is refused, and the missing node named"
 l=$(leader)
@@ -81,7 +81,7 @@ dead=$(echo "$others" | head -1) alive=$(echo "$others" | tail -1)
 end "$dead"
 until_ok 10 sh -c "'$QFS' status -C '$all' | grep -q '^$dead .*no answer'"
 sleep 1         # the leader's patience with a silent member is an election timeout
-refused "node $dead does not answer" m remove "$alive"
+refused "node $dead is unreachable" m remove "$alive"
 
 say "its disk is emptied: it is refilled and votes again"
 rm -rf "$D/n$dead"

@@ -36,12 +36,12 @@ say "two nodes have one number: said once, and without flooding the log"
 lines() { cat "$D/log/n1" "$D/log/n2" "$D/log/n3" | wc -l; }
 mkdir "$D/n9"
 "$QFS" node --id 3 --data "$D/n9" --listen "unix:$D/n9.sock" --cluster "1=$a,2=$b,3=unix:$D/n9.sock" 2> "$D/log/n9" &
-until_ok 60 grep -q "two nodes call themselves number 3" "$D/log/n1"
+until_ok 60 grep -q "two nodes use the id 3" "$D/log/n1"
 before=$(lines) from=$(date +%s)
 sleep 5         # to count what is said meanwhile
 said=$(($(lines) - before)) seconds=$(($(date +%s) - from + 1))
 [ $said -lt $((15 * seconds)) ] || die "$said lines in $seconds s"
-[ "$(grep -c "two nodes call themselves" "$D/log/n1")" = 1 ] || die "it is said again and again"
+[ "$(grep -c "two nodes use the id" "$D/log/n1")" = 1 ] || die "it is said again and again"
 end 9
 until_ok 30 q kv put second value -C "$a"
 
@@ -54,7 +54,7 @@ until_ok 30 sh -c "'$QFS' status -C '$b' | grep -q 'node 1 at $a is of ANOTHER C
 q member list -C "$b" > "$WORK/out"
 says "node 1 at $a is of ANOTHER CLUSTER"
 grep -q "^1 .*no answer" "$WORK/out" || die "the stranger counts: $(cat "$WORK/out")"
-until_ok 20 grep -q "member 1 at $a is of cluster" "$D/log/n2"
+until_ok 20 grep -q "member 1 at $a belongs to cluster" "$D/log/n2"
 end 3
 sleep 1         # node 2 leads no more, and the other cluster's leader is not taken for this one's
 until_ok 20 sh -c "! '$QFS' status -C '$b' > '$WORK/out'"
@@ -75,7 +75,7 @@ node 1 --join "$b"
 end 1
 q recover --from-survivor "$D/n1" --from-survivor "$D/n2" --address "$b" > "$WORK/out" 2>&1 && die "not asked"
 says "n1: node 1, was never part of a cluster"
-says "node 2 goes furthest"
+says "node 2 has the most recent log"
 
 say "a mount that was interrupted while it waited does not come later, over what is in the directory by then"
 mkdir "$WORK/late"

@@ -23,10 +23,10 @@ for i in 1 2 3; do end $i; done
 q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 && die "not asked"
 cat "$WORK/out"
 [ "$(grep -c "entries up to .* fenced" "$WORK/out")" = 1 ] || die "none was being refilled"
-grep -q "node $l goes furthest" "$WORK/out" || die "the wrong copy"
+grep -q "node $l has the most recent log" "$WORK/out" || die "the wrong copy"
 
 say "a copy whose checkpoint has rotted is left out: no node could start on it"
 for k in "$D/n$l"/ckpt-*; do printf rot | dd of="$k" bs=1 seek=4396 conv=notrunc status=none; done
 q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 && die "not asked"
 cat "$WORK/out"
-grep -q "of no use here, no node can start on it" "$WORK/out" && grep -q "node $f goes furthest" "$WORK/out" || die "it chose a copy that cannot start"
+grep -q "unusable, no node can start from it" "$WORK/out" && grep -q "node $f has the most recent log" "$WORK/out" || die "it chose a copy that cannot start"

@@ -24,7 +24,7 @@ say "without --yes nothing changes"
 before=$(cd "$D/n1" && cat meta | sha256sum)
 q recover --from-survivor "$D/n3" --from-survivor "$D/n1" --address "$(addr 1)" > "$WORK/out" 2> "$WORK/err" && die "not asked"
 cat "$WORK/out"
-grep -q "node 1 goes furthest" "$WORK/out" || die "the wrong copy"
+grep -q "node 1 has the most recent log" "$WORK/out" || die "the wrong copy"
 grep -q "What may be lost" "$WORK/out" || die "it does not say what may be lost"
 grep -q "nothing was changed" "$WORK/err" || die "it does not say that nothing was changed"
 [ "$before" = "$(cd "$D/n1" && cat meta | sha256sum)" ] || die "something was changed"

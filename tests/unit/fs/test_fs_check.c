@@ -184,7 +184,7 @@ static void test_texts(void **state)
     for (size_t i = 0; i < r.n; i++) {
         const char *must = NULL;
         switch (r.v[i].key.p[0]) {
-        case 'g': must = "no counters"; break;
+        case 'g': must = "counters are missing"; break;
         case 'l': must = "no target"; break;
         case 'p': must = "payload rows differ"; break;
         case 'q': must = "one of two rows is missing"; break;
