@@ -1,0 +1,70 @@
+# Example Prometheus alert rules for quorumfs. They assume that one job, named quorumfs, scrapes all nodes of a cluster.
+groups:
+  - name: quorumfs
+    rules:
+      - alert: QuorumfsNoLeader
+        expr: max by (job) (quorumfs_is_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster has no leader, so all operations are blocked.
+      - alert: QuorumfsNodeDown
+        expr: up{job="quorumfs"} == 0 or quorumfs_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A node at {{ $labels.instance }} does not answer.
+      - alert: QuorumfsPeerUnreachable
+        expr: quorumfs_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader cannot reach node {{ $labels.peer }}.
+      - alert: QuorumfsPeerLagging
+        expr: quorumfs_peer_lag_entries > 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.peer }} lags far behind the leader.
+      - alert: QuorumfsNodeFenced
+        expr: quorumfs_fenced == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} is still being rebuilt.
+      - alert: QuorumfsFrequentElections
+        expr: changes(quorumfs_term[15m]) > 4
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} sees frequent elections.
+      - alert: QuorumfsSlowCommits
+        expr: histogram_quantile(0.99, rate(quorumfs_commit_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Commits on node {{ $labels.node }} are slow.
+      - alert: QuorumfsDiskFilling
+        expr: quorumfs_disk_available_bytes / quorumfs_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of node {{ $labels.node }} is more than 90% full.
+      - alert: QuorumfsDiskDamage
+        expr: increase(quorumfs_repairs_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} repaired damaged data. Check its disk.
+      - alert: QuorumfsDataLost
+        expr: quorumfs_lost_ranges > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: File data is lost. Run quorumfs status to list the files.
+      - alert: QuorumfsCertificateExpiring
+        expr: quorumfs_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of node {{ $labels.node }} expires within 30 days.

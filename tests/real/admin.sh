@@ -1,0 +1,36 @@
+# shellcheck shell=bash
+# admin.sh - helpers for the cases on mounting, monitoring and installation. Source it after lib.sh.
+
+# expect CODE PATTERN COMMAND... checks the exit code, and that the output matches the extended regular expression.
+expect() {
+    local want=$1 pattern=$2 got=0 output
+    shift 2
+    output=$("$@" 2>&1) || got=$?
+    [ "$got" = "$want" ] || die "exit code $got instead of $want from $*: $output"
+    grep -Eq -- "$pattern" <<<"$output" || die "no '$pattern' in the output of $*: $output"
+}
+
+# isolate UNSHARE_OPTIONS... restarts the case in a mount namespace with an empty /run, and in any other namespaces given.
+isolate() {
+    [ -n "${ISOLATED:-}" ] || ISOLATED=1 exec unshare --mount "$@" "$0"
+    mount -t tmpfs -o mode=755 none /run
+    case " $* " in *" --net "*) ip link set lo up ;; esac
+}
+
+# shadow DIR... keeps all later changes to these directories in memory, visible only to this case.
+shadow() {
+    [ -n "${ISOLATED:-}" ] || die "shadow needs isolate"
+    local dir
+    for dir in "$@"; do
+        mkdir -p "/run/shadow$dir/upper" "/run/shadow$dir/work"
+        mount -t overlay -o "lowerdir=$dir,upperdir=/run/shadow$dir/upper,workdir=/run/shadow$dir/work" none "$dir" ||
+            skip "overlay mounts are not available"
+    done
+}
+
+needs() {
+    local program
+    for program in "$@"; do command -v "$program" >/dev/null || skip "$program is not installed"; done
+}
+
+unlocked() { flock --shared --nonblock "$1" true; }

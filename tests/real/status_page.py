@@ -1,0 +1,107 @@
+"""status_page.py WEBDRIVER_URL PAGE_URL CLUSTER_DIR: the browser half of cases/status-page.sh."""
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+WAIT_SECONDS = 60
+FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+         "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server"]
+
+
+class Browser:
+    """A WebDriver session. chromedriver gives it an empty profile."""
+
+    def __init__(self, url):
+        self.url = url + "/session"
+        options = {"binary": shutil.which("chromium"), "args": FLAGS + ["--no-sandbox"] * (os.geteuid() == 0)}
+        session = self.call("", {"capabilities": {"alwaysMatch": {"goog:chromeOptions": options}}})
+        self.url += "/" + session["sessionId"]
+
+    def call(self, path, body=None, method=None):
+        request = urllib.request.Request(self.url + path, body and json.dumps(body).encode(), method=method)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120) as response:
+            return json.load(response)["value"]
+
+    def evaluate(self, expression, *args):
+        return self.call("/execute/sync", {"script": "return " + expression, "args": args})
+
+    def wait_for(self, selector, pattern, meanwhile=lambda: None):
+        deadline = time.monotonic() + WAIT_SECONDS
+        while True:
+            text = self.evaluate("document.querySelector(arguments[0])?.innerText ?? ''", selector)
+            if match := re.search(pattern, text):
+                return match
+            assert time.monotonic() < deadline, f"{selector} shows {text!r} instead of {pattern!r}"
+            meanwhile()
+            time.sleep(0.1)
+
+
+def check_charts(browser, cluster):
+    def write():
+        (cluster / "mnt/secret").write_bytes(b"x" * 65536)
+
+    browser.wait_for("#operations p", r"writes [1-9]", write)
+    browser.wait_for("#throughput p", r"written [\d.]+ [KM]iB/s", write)
+    browser.wait_for("#latency p", r"p99 [\d.]+ .?s", write)
+    browser.wait_for("#operations p", r"writes [0-3](\.\d)?/s")
+    assert browser.evaluate("document.querySelector('#throughput path.series-1').getBBox().height") > 10
+    browser.wait_for("#data", "^64 KiB$")
+    assert "secret" not in browser.call("/source")
+
+
+def check_rates(browser):
+    """Node 1 commits 100 entries in two seconds, while node 2 restarts."""
+    def member(number, count):
+        return {"id": number, "answered": True, "reads": 0, "writes": count, "read_bytes": 0, "write_bytes": 0,
+                "commits": count, "commit_us_sum": 120 * count, "commit_us_buckets": f"100:{count // 2} 200:{count}"}
+
+    sample = browser.evaluate("sampleBetween(...arguments)",
+                              {"sampled_ms": 0, "members": [member(1, 100), member(2, 900)]},
+                              {"sampled_ms": 2000, "members": [member(1, 200), member(2, 0)]})
+    assert (sample["writes"], sample["mean"], sample["p99"]) == (50, 120, 198), sample
+
+
+def check_failures(browser, cluster):
+    def kill(pidfile):
+        os.kill(int((cluster / pidfile).read_text()), signal.SIGKILL)
+
+    old = browser.wait_for("#leader", r"node (\d)")[1]
+    kill(f"n{old}/lock")
+    new = browser.wait_for("#members .leader", rf"^([^{old}])\s+leader")[1]
+    browser.wait_for("#members .down", rf"^{old}\s+no answer")
+    browser.wait_for("#health", "^degraded$")
+    browser.wait_for("#problems", f"node {old} does not answer")
+    kill(f"n{new}/lock")
+    browser.wait_for("#health", "^unavailable$")
+    errors = [entry for entry in browser.call("/se/log", {"type": "browser"}) if entry["level"] == "SEVERE"]
+    assert not errors, errors
+    kill("http.pid")
+    browser.wait_for("#health", "^disconnected$")
+    subprocess.check_call([os.environ["QFS"], "up", "--dir", cluster, "--http", browser.evaluate("location.host")])
+    browser.wait_for("#health", "^ok$")
+
+
+def main(driver, page, cluster):
+    browser = Browser(driver)
+    try:
+        browser.call("/url", {"url": page})
+        browser.wait_for("#health", "^ok$")
+        browser.wait_for("#mounts", re.escape('<img/src=x/onerror=alert(1)><b>"&amp;'))
+        browser.wait_for("#mounts", r"caf\?")
+        assert browser.evaluate("document.querySelectorAll('#mounts li *').length") == 0
+        check_rates(browser)
+        check_charts(browser, Path(cluster))
+        check_failures(browser, Path(cluster))
+    finally:
+        browser.call("", method="DELETE")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
