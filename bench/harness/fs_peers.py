@@ -83,9 +83,12 @@ class GlusterFS(System):
                 os.kill(int(pidfile.read_text()), signal.SIGKILL)
 
     def start(self) -> None:
+        # getaddrinfo() with AI_ADDRCONFIG finds nothing while 127.0.0.1 is the only address.
+        run("ip", "address", "replace", "10.99.0.2/32", "dev", "lo")
         self.cleanup.callback(self.kill_bricks)
         for node in NODES:
             self.daemon(node)
+        self.wait_for("the servers", lambda: len(run("ss", "-Hltn", "sport = 24007").splitlines()) == len(NODES))
         for node in NODES[1:]:
             self.wait_for("a peer", lambda: self.cli("peer", "probe", f"127.1.1.{node}"))
         self.wait_for("the pool", lambda: self.cli("peer", "status").count("Peer in Cluster (Connected)") == 2)

@@ -60,11 +60,11 @@ class Session:
         spent = dict.fromkeys(names, 0.0)
         for _ in range(rounds or USUAL_ROUNDS):
             for name in [name for name in spent if rounds or spent[name] < REPEAT_SECONDS]:
+                start = time.monotonic()
                 try:
                     with self.system(name, group) as system:
-                        start = time.monotonic()
                         self.run_round(system, group, wanted)
-                        spent[name] += time.monotonic() - start
+                    spent[name] += time.monotonic() - start
                 except (Failure, OSError, sqlite3.Error, subprocess.TimeoutExpired) as error:
                     self.failures.append(f"{group.name} on {name}")
                     print(f"bench: {group.name} failed on {name}: {error}", file=sys.stderr)

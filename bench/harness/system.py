@@ -98,7 +98,8 @@ class System:
         return process
 
     def failure(self, message: str) -> Failure:
-        return Failure(f"{message}; the log ends with: {(self.root / 'log').read_text(errors='replace')[-800:]}")
+        log = (self.root / "log").read_text(errors="replace").splitlines()
+        return Failure("\n    ".join([f"{message}; the log ends with:", *log[-4:]]))
 
     def wait_for(self, what: str, condition: Callable[[], object]) -> None:
         deadline = time.monotonic() + START_SECONDS
