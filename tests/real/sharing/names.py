@@ -1,0 +1,62 @@
+"""A path that always exists never fails, and descriptors outlive their names."""
+import os
+import stat
+
+from harness import ROUNDS, Case
+
+
+class Replaced(Case):
+    def race(self, make, use):
+        """Keeps renaming a new object over one name while both mounts use that name."""
+        make(self.a / "name")
+        with self.meanwhile(*[lambda: use(self.a / "name"), lambda: use(self.b / "name")] * 2):
+            for _ in range(ROUNDS):
+                make(self.a / "next")
+                os.rename(self.a / "next", self.a / "name")
+
+    def test_file_read(self):
+        self.race(lambda path: path.write_text("text"), lambda path: self.assertEqual(path.read_text(), "text"))
+
+    def test_file_changed(self):
+        self.race(os.mknod, lambda path: (path.write_text("x"), path.chmod(0o600), os.truncate(path, 0)))
+
+    def test_symbolic_link_within_the_path(self):
+        (self.a / "release").mkdir()
+        (self.a / "release/f").write_text("text")
+        self.race(lambda path: path.symlink_to("release"),
+                  lambda path: self.assertEqual((path / "f").read_text(), "text"))
+
+    def test_directory(self):
+        self.race(os.mkdir, lambda path: (os.listdir(path), path.chmod(0o700), os.listxattr(path)))
+
+    def test_fifo(self):
+        self.race(os.mkfifo, lambda path: (path.stat(), os.utime(path)))
+
+
+class Removed(Case):
+    def descriptors(self, make, remove, flags):
+        for top in (self.a, self.b):
+            make(self.a / "name")
+            fd = self.open(self.a / "name", flags)
+            remove(top / "name")
+            self.assertEqual(os.fstat(fd).st_nlink, 0)
+            yield fd
+
+    def test_file(self):
+        for fd in self.descriptors(lambda path: path.write_text("text"), os.unlink, os.O_PATH):
+            self.assertEqual(os.read(self.open(f"/proc/self/fd/{fd}", os.O_RDONLY), 9), b"text")
+
+    def test_symbolic_link(self):
+        for fd in self.descriptors(lambda path: path.symlink_to("target"), os.unlink, os.O_PATH | os.O_NOFOLLOW):
+            self.assertEqual(os.readlink("", dir_fd=fd), "target")
+
+    def test_fifo(self):
+        for fd in self.descriptors(os.mkfifo, os.unlink, os.O_RDWR):
+            self.assertTrue(stat.S_ISFIFO(os.fstat(fd).st_mode))
+
+    def test_directory(self):
+        for fd in self.descriptors(os.mkdir, os.rmdir, os.O_RDONLY):
+            os.fchmod(fd, 0o711)
+            os.fsync(fd)
+            self.assertEqual(os.fstat(fd).st_mode, stat.S_IFDIR | 0o711)
+            self.assertEqual(os.listdir(fd), [])

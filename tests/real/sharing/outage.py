@@ -1,0 +1,109 @@
+"""Signals during an outage neither repeat nor fail an operation."""
+import contextlib
+import ctypes
+import mmap
+import os
+import resource
+import signal
+import time
+from pathlib import Path
+
+from harness import DIRECT_MMAP, FORK, PAGE, Case
+
+LONGER_THAN_GRACE = 3      # seconds; the mount waits 2 s before it returns EINTR, and leases last 2 s
+LIBC = ctypes.CDLL(None, use_errno=True)      # Python's own wrappers would hide EINTR.
+
+
+@contextlib.contextmanager
+def outage():
+    nodes = [int(lock.read_text()) for lock in Path(os.environ["CLUSTER"]).glob("n*/lock")]
+    assert len(nodes) == 3
+    for pid in nodes:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in nodes:
+            os.kill(pid, signal.SIGCONT)
+
+
+class Outage(Case):
+    def blocked(self, action, *handled):
+        """Starts the action in a process that handles the given signals, and returns once it has begun."""
+        ready = FORK.Event()
+
+        def run():
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+            for number in handled:
+                signal.signal(number, lambda *_: None)
+            ready.set()
+            action()
+
+        process = self.start(run)
+        self.wait_until(ready.is_set)
+        self.wait_until(lambda: Path(f"/proc/{process.pid}/stat").read_text().split()[2] in "SD")
+        return process
+
+    def test_signals_that_do_not_kill(self):
+        (self.b / "mapped").write_bytes(b"m")
+        mapping = mmap.mmap(self.open(self.a / "mapped"), 0)
+        self.addCleanup(mapping.close)
+        fd = self.open(self.a / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
+        with outage():
+            writer = self.blocked(lambda: os.write(fd, b"once"), signal.SIGALRM)
+            os.kill(writer.pid, signal.SIGALRM)
+            time.sleep(LONGER_THAN_GRACE)
+            waiters = {signal.SIGTSTP: self.blocked((self.a / "log").stat),
+                       signal.SIGCHLD: self.blocked((self.a / "log").stat, signal.SIGCHLD),
+                       signal.SIGALRM: self.blocked(lambda: self.assertEqual(mapping[:], b"m"), signal.SIGALRM)}
+            for number, process in waiters.items():
+                os.kill(process.pid, number)
+            time.sleep(LONGER_THAN_GRACE)
+            os.kill(waiters[signal.SIGTSTP].pid, signal.SIGCONT)
+            self.assertTrue(all(process.is_alive() for process in [writer, *waiters.values()]))
+        for process in [writer, *waiters.values()]:
+            self.join(process)
+        self.assertEqual((self.b / "log").read_bytes(), b"once")
+
+    def test_eintr_means_that_nothing_was_written(self):
+        fd = self.open(self.a / "f", os.O_WRONLY | os.O_CREAT)
+        error = FORK.RawValue("i")
+
+        def write():
+            error.value = ctypes.get_errno() if LIBC.write(fd, b"x", 1) < 0 else 0
+
+        with outage():
+            self.blocked(lambda: os.statvfs(self.a))      # The mount notices the outage and stops sending.
+            time.sleep(LONGER_THAN_GRACE + 1)
+            writer = self.blocked(write, signal.SIGINT)
+            os.kill(writer.pid, signal.SIGINT)
+            self.wait_until(lambda: error.value)
+        self.assertEqual(os.strerror(error.value), "Interrupted system call")
+        os.fsync(self.open(self.a / "later"))
+        self.assertEqual((self.b / "f").read_bytes(), b"")
+
+    def test_fatal_signal_after_a_handled_one(self):
+        for fatal in (signal.SIGKILL, signal.SIGTERM, signal.SIGQUIT):
+            fd = self.open(self.a / fatal.name, os.O_WRONLY | os.O_CREAT | os.O_SYNC)
+            with outage():
+                writer = self.blocked(lambda: os.write(fd, b"x"), signal.SIGUSR1)
+                os.kill(writer.pid, signal.SIGUSR1)
+                time.sleep(0.1)
+                os.kill(writer.pid, fatal)
+                self.join(writer, -fatal)
+
+    def test_uncommitted_write_is_invisible(self):
+        (self.a / "f").write_bytes(b"o" * PAGE)
+        fd = self.open(self.a / "f", (os.O_RDWR if DIRECT_MMAP else os.O_WRONLY) | os.O_SYNC)
+        other, seen = self.open(self.a / "f", os.O_RDONLY), FORK.RawValue("c")
+        os.pread(other, 1, 0)
+        with outage():
+            if os.environ["MOUNT_OPTIONS"] == "writeback":
+                time.sleep(LONGER_THAN_GRACE)      # Under a valid lease, this mode shows local changes by design.
+            writer = self.blocked(lambda: os.pwrite(fd, b"n" * PAGE, 0))
+            reader = self.start(lambda: setattr(seen, "value", os.pread(other, 1, 0)))
+            time.sleep(0.3)
+            self.assertNotEqual(seen.value, b"n")
+        self.join(writer)
+        self.join(reader)
