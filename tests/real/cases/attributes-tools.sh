@@ -6,7 +6,7 @@
 as_user() { setpriv --reuid 4321 --regid 4321 --clear-groups "$@"; }
 same() { [ "$1" = "$2" ] || die "line ${BASH_LINENO[0]}: expected '$2', got '$1'"; }
 not_permitted() {
-    must_fail "$@" 2>"$WORK/error"
+    if "$@" 2>"$WORK/error"; then die "this command should have failed: $*"; fi
     grep -Eq 'not permitted|immutable' "$WORK/error" || die "$*: $(cat "$WORK/error")"
 }
 export LC_ALL=C

@@ -6,7 +6,7 @@
 mib() { df -B1M --output="$1" "$M" | tail -1; }
 uses() { [ "$(mib used)" -eq "$1" ]; }
 no_space() {
-    must_fail "$@" 2>"$WORK/error"
+    if "$@" 2>"$WORK/error"; then die "this command should have failed: $*"; fi
     grep -q "No space left" "$WORK/error" || die "$*: $(cat "$WORK/error")"
 }
 export LC_ALL=C
