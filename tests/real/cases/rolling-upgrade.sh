@@ -48,6 +48,12 @@ writer "$WORK/m2/new" &
 new_writer=$!
 both_progress
 
+say "a current mount applies the umask itself and refuses what 0.1.0 cannot enforce"
+(umask 027 && mkdir "$WORK/m2/masked")
+[ "$(stat -c %a "$M/masked")" = 750 ] || die "the umask was not applied"
+must_fail setfacl -m u:4321:r "$WORK/m2/masked"
+must_fail chattr +i "$WORK/m2/masked"
+
 say "an upgraded node follows, leads, and can still be downgraded"
 restart 1 "$NEW"
 lead 1
