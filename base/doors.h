@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/heap.h"
+#include "base/identity.h"
 #include "base/list.h"
 
 /* ---- clock ------------------------------------------------------------------------------------------------------ */
@@ -126,6 +127,8 @@ struct conn_cb {
                                                             * failed dial; c is gone afterwards */
 };
 
+typedef bool net_revoked_fn(void *arg, const char *serial);
+
 struct net;
 struct net_ops {
     int (*listen)(struct net *n, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg);
@@ -137,6 +140,8 @@ struct net_ops {
     /* These may be NULL: as 0; nothing. */
     uint64_t (*flow)(struct conn *c);
     void (*patient)(struct conn *c);
+    const struct identity *(*identity)(struct net *n);
+    void (*revocations)(struct net *n, net_revoked_fn *revoked, void *arg);
 };
 struct net {
     const struct net_ops *ops;
@@ -151,6 +156,8 @@ struct conn {
     bool waits;                            /* the door's: a guest that waits for that, and is not read from */
     uint64_t moved;                        /* the door's: bytes that came, also of a frame that is not there whole yet */
     char peer[64];                         /* for messages: the other end's address as far as known */
+    bool resolving;                        /* the dial is waiting for its host name to be resolved */
+    struct identity identity;              /* the authenticated peer; all zero without TLS */
 };
 
 /* Addresses: "host:port" (TCP, TCP_NODELAY) or "unix:/path". accept() must set cb and arg of the connection it gets, or
@@ -158,6 +165,13 @@ struct conn {
 static inline int net_listen(struct net *n, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg)
 {
     return n->ops->listen(n, addr, accept, arg);
+}
+/* Returns this process's identity, or NULL if it does not use TLS. */
+static inline const struct identity *net_identity(struct net *n) { return n->ops->identity ? n->ops->identity(n) : NULL; }
+/* Rejects peers for which revoked() returns true, and closes their open connections. Call it again when the set grows. */
+static inline void net_revocations(struct net *n, net_revoked_fn *revoked, void *arg)
+{
+    if (n->ops->revocations) n->ops->revocations(n, revoked, arg);
 }
 /* Never NULL: what goes wrong, also a bad address, comes as closed(err) later. */
 static inline struct conn *net_dial(struct net *n, const char *addr, const struct conn_cb *cb, void *arg)

@@ -7,6 +7,7 @@ base_sources = files(
   'frame.c',
   'hash.c',
   'heap.c',
+  'identity.c',
   'omap.c',
   'omap_iter.c',
   'omap_page.c',

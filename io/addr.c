@@ -121,13 +121,13 @@ bool io__addr_self(int fd)
     return a.ss_family != AF_UNIX && an == bn && memcmp(&a, &b, an) == 0;
 }
 
-int io__addr_listen_tcp(const struct addrinfo *ai)
+int io__addr_listen_tcp(const union io__address *a)
 {
-    int err, fd = io__addr_socket(ai->ai_family);
+    int err, fd = io__addr_socket(a->any.sa_family);
     if (fd < 0) return fd;
     set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-    if (ai->ai_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
-    if (bind(fd, ai->ai_addr, ai->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0) return fd;
+    if (a->any.sa_family == AF_INET6) set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
+    if (bind(fd, &a->any, sizeof(*a)) == 0 && listen(fd, BACKLOG) == 0) return fd;
     err = -errno;
     close(fd);
     return err;

@@ -34,6 +34,7 @@
 
 static struct io__conn *of(struct conn *c) { return container_of(c, struct io__conn, base); }
 static size_t queued(const struct io__conn *c) { return c->out.n - c->out_at; }
+static size_t unsent(const struct io__conn *c) { return queued(c) + io__tls_unsent(c); }
 static void on_event(uv_poll_t *p, int status, int events);
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -96,14 +97,16 @@ void io__conn_fail(struct io__conn *c, int err)
 {
     if (c->state == IO_CONN_CLOSING) return;
     bool unpolling = c->polling && c->fd < 0;
+    io__warn_failed(c, err);
+    if (c->state == IO_CONN_DIALLING && !err) io__resolve_abandoned(c);
+    if (c->tls) io__tls_unlink(c);
     c->state = IO_CONN_CLOSING;
     c->err = err;
     list_remove(&c->dirty);
     list_remove(&c->later);
     io__grant_end(c);
     clock_disarm(&c->net->loop->clock.base, &c->retry);
-    if (c->resolving) uv_cancel((uv_req_t *)&c->resolve); /* its callback comes in any case */
-    if (unpolling || c->resolving) return;
+    if (unpolling) return;
     if (c->polling) {
         io__conn_unpoll(c);
         return;
@@ -117,8 +120,8 @@ void io__conn_end(struct io__conn *c)
 {
     list_remove(&c->owned.link);
     if (c->base.cb) c->base.cb->closed(&c->base, c->err);
-    if (c->next && c->err == 0) io__net_remember(c);
-    if (c->found) uv_freeaddrinfo(c->found);
+    if (c->tls) io__tls_end(c);
+    free(c->found);
     free(c->addr);
     buf_free(&c->out);
     buf_free(&c->in);
@@ -162,6 +165,11 @@ static size_t write_some(struct io__conn *c, struct iovec *v, int nv)
 {
     struct msghdr m = {.msg_iov = v, .msg_iovlen = (size_t)nv};
     ssize_t r;
+    if (c->tls) {
+        r = io__tls_send(c, v, nv);
+        if (r < 0) write_failed(c, (int)r);
+        return r < 0 ? 0 : (size_t)r;
+    }
     do r = sendmsg(c->fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT);
     while (r < 0 && errno == EINTR);
     if (r >= 0) {
@@ -176,7 +184,7 @@ static void wrote(struct io__conn *c, size_t n)
 {
     c->out_at += n;
     if (c->out_at == c->out.n) forget_out(c);
-    c->blocked = queued(c) > 0;
+    c->blocked = unsent(c) > 0;
     if (c->blocked && !c->owes) c->owes = IO_OWES_AT_EMPTY;
     watch(c);
 }
@@ -190,7 +198,7 @@ uint64_t io__conn_flow(struct conn *conn)
     socklen_t n = sizeof(family);
     if (c->state != IO_CONN_OPEN || c->broken || getsockopt(c->fd, SOL_SOCKET, SO_DOMAIN, &family, &n) < 0) return 0;
     if (family != AF_UNIX && ioctl(c->fd, SIOCOUTQ, &here) < 0) return 0;
-    if (here == 0 && queued(c) == 0) return 0;
+    if (here == 0 && unsent(c) == 0) return 0;
     return ((uint64_t)1 << 32) + c->sent - (uint32_t)here;
 }
 
@@ -204,7 +212,7 @@ void io__conn_patient(struct conn *conn)
 static void push(struct io__conn *c)
 {
     list_remove(&c->dirty);
-    if (queued(c) == 0) return;
+    if (unsent(c) == 0) return;
     struct iovec v = {c->out.p + c->out_at, queued(c)};
     size_t n = write_some(c, &v, 1);
     if (!c->broken) wrote(c, n);
@@ -213,7 +221,7 @@ static void push(struct io__conn *c)
 static void maybe_drained(struct io__conn *c)
 {
     size_t limit = c->owes == IO_OWES_AT_LOW ? QUEUE_LOW : 1;
-    if (c->state != IO_CONN_OPEN || c->broken || !c->owes || queued(c) >= limit) return;
+    if (c->state != IO_CONN_OPEN || c->broken || !c->owes || unsent(c) >= limit) return;
     c->owes = IO_OWES_NOTHING;
     if (c->base.cb->drained) c->base.cb->drained(&c->base);
 }
@@ -276,7 +284,7 @@ int io__conn_send(struct conn *base, uint8_t type, const struct slice *v, unsign
     return 0;
 }
 
-size_t io__conn_queued(struct conn *base) { return queued(of(base)); }
+size_t io__conn_queued(struct conn *base) { return unsent(of(base)); }
 
 /* drained() may send again; that waits for the next round of the loop, which then does not block. */
 void io__net_flush(struct io__net *n)
@@ -295,13 +303,6 @@ void io__net_flush(struct io__net *n)
 
 static bool listening(const struct io__conn *c) { return c->state == IO_CONN_OPEN && !c->paused; }
 
-static void bad_frame(struct io__conn *c, int err)
-{
-    trace_warn(c->net->loop->trace, "net: %s sent what is no frame: %s; connection closed", c->base.peer,
-               err_text(err));
-    io__conn_fail(c, QE_FRAME);
-}
-
 /* Delivers the whole frames at the beginning of the bytes. Returns the bytes that were used. */
 static size_t deliver(struct io__conn *c, struct slice s)
 {
@@ -310,11 +311,11 @@ static size_t deliver(struct io__conn *c, struct slice s)
         struct frame f;
         struct slice rest = slice_sub(s, used, s.n - used);
         int64_t whole = frame_peek(rest);
-        if (whole < 0) bad_frame(c, (int)whole);
+        if (whole < 0 && !io__tls_decline(c, rest)) io__conn_fail(c, QE_FRAME);
         if (whole <= 0 || (uint64_t)whole > rest.n) break;
         int err = frame_decode(slice_sub(rest, 0, (size_t)whole), &f);
-        if (err) {
-            bad_frame(c, err);
+        if (err || io__tls_is_notice(c, &f)) {
+            io__conn_fail(c, err ? QE_FRAME : QE_CERT_MISSING);
             break;
         }
         used += (size_t)whole;
@@ -385,6 +386,35 @@ void io__conn_resume(struct io__conn *c)
     io__conn_poll(c, c->events | UV_READABLE, on_event);
 }
 
+/* Decrypts one record, directly into the incomplete frame if that has room. Returns as io__tls_decrypt(). */
+static ssize_t decrypt_some(struct io__conn *c)
+{
+    size_t lack = min_u64(lacking(c), c->in.cap - c->in.n);
+    ssize_t r = lack ? io__tls_decrypt(c, c->in.p + c->in.n, lack) : io__tls_decrypt(c, c->net->scratch, SCRATCH);
+    if (r <= 0) return r;
+    if (lack) {
+        c->in.n += (size_t)r;
+        if (lacking(c) == 0) deliver_kept(c);
+    } else {
+        feed(c, slice_of(c->net->scratch, (size_t)r));
+    }
+    return r;
+}
+
+/* Decrypts all that was read, even if the user pauses meanwhile: no event would announce bytes left inside OpenSSL. */
+static bool read_encrypted(struct io__conn *c)
+{
+    bool more = false;
+    ssize_t r = io__tls_receive(c, &more);
+    if (r > 0) {
+        io__loop_event(c->net->loop);
+        c->base.moved += (size_t)r;
+    }
+    while (r > 0 && c->state == IO_CONN_OPEN) r = decrypt_some(c);
+    if (r < 0 && r != -EAGAIN) io__conn_fail(c, r == -ECONNRESET && c->broken ? c->broken : (int)r);
+    return listening(c) && more;
+}
+
 /* One system call: first what the incomplete frame lacks, into its place, then the rest. False: stop reading. */
 static bool read_some(struct io__conn *c)
 {
@@ -393,6 +423,7 @@ static bool read_some(struct io__conn *c)
     if (!n->scratch) n->scratch = xmalloc(SCRATCH);
     size_t lack = lacking(c);
     buf_reserve(&c->in, lack);
+    if (c->tls) return read_encrypted(c);
     struct iovec v[2] = {{lack ? c->in.p + c->in.n : NULL, lack}, {n->scratch, SCRATCH}};
     ssize_t r;
     do r = lack ? readv(c->fd, v, 2) : read(c->fd, n->scratch, SCRATCH);

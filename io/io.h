@@ -37,6 +37,35 @@ int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct b
  * afterwards. So close the disk first and free its users then: they may not free what a thread still works on. */
 void io_disk_close(struct disk *d);
 
+/* ---- TLS ----
+ * If this environment variable names an identity file when a loop is created, all TCP connections of that loop use mutual
+ * TLS; if the file is unusable, they fail with QE_IDENTITY. A dialled peer must have the role `node`. Functions that take
+ * `why` return 0, or QE_IDENTITY with a NUL-terminated message. */
+#define IO_IDENTITY_ENV "QUORUMFS_IDENTITY"
+const char *io_identity_path(void);     /* NULL: the variable is unset or empty */
+/* For MapReduce: accepts every role except read-only, in both directions. */
+void io_tls_writers_only(struct io_loop *l);
+/* Reads the identity file again, logs the result and disconnects peers that are no longer trusted. Returns false if the
+ * loop does not use TLS. */
+bool io_tls_reload(struct io_loop *l);
+/* Checks that the file is a complete identity that is valid now. */
+int io_identity_check(const char *path, struct identity *out, struct buf *why);
+/* Describes the first certificate with a role in a PEM file, without verifying it. */
+int io_cert_read(const char *path, struct identity *out, struct buf *why);
+
+#define IO_CA_ISSUED "issued"           /* the subdirectory in which a CA keeps a copy of each certificate */
+struct io_cert_request {
+    const char *ca, *name, *out;        /* the CA's directory, the subject, and the identity file to create */
+    enum role role;
+    int64_t lifetime;                   /* in seconds; a certificate never outlives its CA */
+};
+/* Neither function replaces an existing file. */
+int io_ca_init(const char *dir, int64_t lifetime, struct buf *why);
+int io_ca_issue(const struct io_cert_request *request, struct identity *out, struct buf *why);
+#define IO_DATE_MAX 32
+/* Formats seconds since 1970 as a UTC date and time, and returns `out`. */
+const char *io_date(int64_t seconds, char out[IO_DATE_MAX]);
+
 /* ---- signals, watches, processes ---- */
 void io_on_signal(struct io_loop *l, int signum, void (*fired)(void *arg, int signum), void *arg);
 

@@ -27,6 +27,47 @@ struct io__clock {
 
 struct io__conn;
 
+#define IO_ADDRESSES_MAX 16
+struct io__addresses {
+    unsigned n;
+    union io__address {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } v[IO_ADDRESSES_MAX];
+};
+
+/* One net_listen() on TCP, which may need several sockets. */
+struct io__endpoint {
+    unsigned id; /* 0: none */
+    char host[256], port[8];
+    struct io__addresses found;
+    bool movable; /* the host is this machine's name, but resolves to loopback */
+    void (*accept)(void *arg, struct conn *c);
+    void *arg;
+};
+
+/* The TLS state of a loop (tls.h). */
+struct io__tls {
+    char *path;                    /* the identity file; NULL: TLS is off */
+    struct io__identity *identity; /* loaded, with ctx, when TCP is first used */
+    struct ssl_ctx_st *ctx;
+    bool writers_only;
+    net_revoked_fn *revoked;
+    void *revoked_arg;
+    struct list handshakes, established; /* handshakes: accepted connections only, oldest first */
+    unsigned nhandshakes, handshakes_max;
+    uint64_t handshake_ns;
+    struct bio_method_st *bio;
+    struct buf sealed; /* outgoing ciphertext; empty between calls */
+    uint8_t *received; /* incoming ciphertext */
+};
+
+#define IO_WARNINGS_MAX 64
+struct io__warning {
+    uint64_t key, until;
+};
+
 struct io__net {
     struct net base;
     struct io_loop *loop;
@@ -36,7 +77,11 @@ struct io__net {
     size_t grants_max; /* at most; less, and sooner, in tests */
     uint64_t stall_ns;
     struct list wanting, granting;
-    struct list known; /* addresses that dials which were given up had found and not tried (net.c) */
+    struct list names; /* resolved host names (resolve.c) */
+    unsigned endpoints;           /* the id of the newest one */
+    struct io__endpoint loopback; /* one that only this machine can reach, until a remote peer is dialled */
+    struct io__tls tls;
+    struct io__warning warnings[IO_WARNINGS_MAX];
     struct timer grant_timer;
     uint8_t *scratch;  /* what is read lands here; no connection keeps a buffer while it is idle */
 };
@@ -86,11 +131,12 @@ void io__net_init(struct io__net *n, struct io_loop *l);
 bool io__net_later(struct io__net *n); /* owed callbacks. False: there were none */
 void io__net_flush(struct io__net *n); /* writes what the turn has gathered */
 bool io__net_idle(const struct io__net *n);
-void io__net_remember(struct io__conn *c); /* a dial was given up: the next one goes on where it was */
-void io__net_forget(struct io__net *n);
+int io__net_listen_fd(struct io__net *n, int fd, const struct io__endpoint *e); /* takes the descriptor */
+void io__net_unlisten(struct io__net *n, const struct io__endpoint *e);
+/* Hands a connection to its user. `accept` is NULL for a dialled one. */
+void io__net_established(struct io__conn *c, void (*accept)(void *arg, struct conn *c), void *arg);
 
 #define IO_UNIX_PREFIX "unix:"
-struct addrinfo;
 const char *io__addr_unix(const char *addr); /* the path, or NULL where it is no unix address */
 /* Splits "host:port" and "[v6]:port". 0 or -EINVAL. An empty host or "*" is any address: host is then "". */
 int io__addr_split(const char *addr, char host[256], char port[8]);
@@ -99,11 +145,11 @@ void io__addr_tune(int fd, int family);             /* our options, for an accep
 int io__addr_socket(int family);                    /* non-blocking stream socket with our options, or -errno */
 void io__addr_name(int fd, char *out, size_t n);    /* the peer's name, for messages */
 bool io__addr_self(int fd);                         /* TCP joined this socket with itself */
-int io__addr_listen_tcp(const struct addrinfo *ai); /* descriptor or -errno */
+int io__addr_listen_tcp(const union io__address *a); /* descriptor or -errno */
 int io__addr_listen_unix(const char *path);
 int io__addr_connect_unix(int fd, const char *path); /* 0 or -errno */
 
-enum io__conn_state { IO_CONN_DIALLING, IO_CONN_OPEN, IO_CONN_CLOSING };
+enum io__conn_state { IO_CONN_DIALLING, IO_CONN_HANDSHAKE, IO_CONN_OPEN, IO_CONN_CLOSING };
 
 /* When drained() is due: once a queue that was long is under the low mark, or, where the kernel was full but the queue
  * never long, once it is empty. */
@@ -118,7 +164,6 @@ struct io__conn {
     int fd;         /* -1: none */
     int err;        /* what closed() will say */
     bool polling;   /* `poll` is initialised and not yet closed */
-    bool resolving; /* `resolve` is under way */
     bool paused;
     bool patient;   /* see conn_patient() */
     bool blocked;       /* the kernel took no more: waiting until the socket is writable */
@@ -132,13 +177,47 @@ struct io__conn {
     struct list granting;   /* net.granting, or net.wanting */
     size_t out_at;      /* out.p[out_at..n) is still to be written */
     uint64_t sent;      /* bytes that the kernel has taken */
+    struct io__tls_conn *tls; /* NULL: plaintext */
     /* dialling */
     char *addr;
-    uv_getaddrinfo_t resolve;
-    struct addrinfo *found, *next;
-    struct timer retry;
+    struct io__name *name; /* NULL for a numeric address */
+    struct io__addresses *found;
+    unsigned next;      /* in found */
+    struct timer retry; /* with TLS: the handshake's deadline, then the peer's expiry */
     unsigned tries;
 };
+
+/* ---- resolve.c, listen.c, warn.c --- */
+/* Blocks. Returns the distinct addresses, or none. `flags` are those of getaddrinfo(). */
+void io__lookup(const char *host, const char *port, int flags, struct io__addresses *out);
+int io__resolve(struct io__conn *c);                  /* calls io__conn_dial(), now or later, unless it fails */
+void io__resolve_abandoned(const struct io__conn *c); /* makes the next dial start with another address */
+void io__resolve_free(struct io__net *n);
+bool io__all_loopback(const struct io__addresses *list);
+int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg);
+void io__listen_remote_peer(struct io__net *n, const char *peer); /* a dial is about to leave this machine */
+bool io__warn_due(struct io__net *n, struct slice subject, int err);
+void io__warn_failed(const struct io__conn *c, int err); /* call it before the state changes */
+
+/* ---- tls*.c --- */
+void io__tls_init(struct io__tls *tls);
+void io__tls_free(struct io__tls *tls);
+int io__tls_prepare(struct io__net *n); /* loads the identity if there is one; 0 or QE_IDENTITY */
+const struct identity *io__tls_identity(struct net *base);
+void io__tls_revocations(struct net *base, net_revoked_fn *revoked, void *arg);
+/* Runs the handshake, then calls io__net_established(). */
+void io__tls_start(struct io__conn *c, void (*accept)(void *arg, struct conn *c), void *arg);
+void io__tls_unlink(struct io__conn *c); /* call it before the state changes */
+void io__tls_end(struct io__conn *c);
+/* For plaintext connections: recognizes a TLS server's refusal; refuses bytes that begin a handshake. */
+bool io__tls_is_notice(const struct io__conn *c, const struct frame *f);
+bool io__tls_decline(struct io__conn *c, struct slice bytes);
+/* Returns the plaintext bytes consumed, or an error. Call it again when writable while io__tls_unsent() is not 0. */
+ssize_t io__tls_send(struct io__conn *c, const struct iovec *v, int nv);
+size_t io__tls_unsent(const struct io__conn *c);
+/* Reads ciphertext into the shared buffer. The caller must then decrypt until that returns 0 or an error. */
+ssize_t io__tls_receive(struct io__conn *c, bool *more);
+ssize_t io__tls_decrypt(struct io__conn *c, uint8_t *to, size_t size);
 
 /* ---- grant.c --- */
 void io__grant_init(struct io__net *n);

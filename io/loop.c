@@ -115,7 +115,8 @@ void io_loop_free(struct io_loop *l)
     /* Until work and closing handles are done; a callback may still call io_loop_stop(). */
     while (io__net_later(&l->net) || uv_loop_alive(&l->uv)) uv_run(&l->uv, UV_RUN_DEFAULT);
     check(uv_loop_close(&l->uv) == 0);
-    io__net_forget(&l->net);
+    io__resolve_free(&l->net);
+    io__tls_free(&l->net.tls);
     heap_free(&l->clock.heap);
     free(l->net.scratch);
     free(l);

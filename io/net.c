@@ -1,7 +1,7 @@
 /* net.c - the net door: listening, dialling, and the turn's steps for all connections. conn.c has a connection's life
  * once it is up.
  *
- * Happy path of a dial: resolve the name (at once if it is a number, else on libuv's pool), connect to its addresses in
+ * Happy path of a dial: resolve the name (resolve.c), connect to its addresses in
  * turn, open(). Failures come as closed() before the loop waits again, never from inside net_dial(). A listener that
  * runs out of descriptors rests for a moment instead of spinning. */
 #include <errno.h>
@@ -19,7 +19,6 @@
 #define RETRY_NS       (1 * NS_PER_MS)
 #define RETRY_NS_MAX   (64 * NS_PER_MS)
 #define RETRIES_MAX    80 /* about 5 s */
-#define KNOWN_NS       (30 * NS_PER_S)
 
 static struct io__net *of(struct net *n) { return container_of(n, struct io__net, base); }
 static struct clock *clock_of(struct io__net *n) { return &n->loop->clock.base; }
@@ -34,24 +33,34 @@ struct listener {
     void (*accept)(void *arg, struct conn *c);
     void *arg;
     struct timer rest;
+    unsigned endpoint;
     char *path; /* a unix socket's file, and which one it was when we made it */
     dev_t dev;
     ino_t ino;
 };
 
+void io__net_established(struct io__conn *c, void (*accept)(void *arg, struct conn *c), void *arg)
+{
+    c->state = IO_CONN_OPEN;
+    if (accept) accept(arg, &c->base);
+    if (!c->base.cb) {
+        io__conn_fail(c, 0);
+        return;
+    }
+    io__conn_up(c);
+    if (!accept && c->state == IO_CONN_OPEN && c->base.cb->open) c->base.cb->open(&c->base);
+}
+
 static void accepted(struct listener *l, int fd, int family)
 {
     struct io__conn *c = io__conn_new(l->net);
     c->fd = fd;
-    c->state = IO_CONN_OPEN;
     io__addr_tune(fd, family);
     io__addr_name(fd, c->base.peer, sizeof(c->base.peer));
-    l->accept(l->arg, &c->base);
-    if (c->state != IO_CONN_OPEN) return;
-    if (c->base.cb)
-        io__conn_up(c);
+    if (family != AF_UNIX && l->net->tls.path)
+        io__tls_start(c, l->accept, l->arg);
     else
-        io__conn_fail(c, 0);
+        io__net_established(c, l->accept, l->arg);
 }
 
 static void on_connection(uv_poll_t *p, int status, int events)
@@ -69,7 +78,8 @@ static void on_connection(uv_poll_t *p, int status, int events)
             break;
     }
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM) return;
-    trace_warn(l->net->loop->trace, "net: cannot accept a connection: %s", err_text(-errno));
+    if (io__warn_due(l->net, slice_str("accept"), -errno))
+        trace_warn(l->net->loop->trace, "net: cannot accept a connection: %s", err_text(-errno));
     uv_poll_stop(&l->poll);
     clock_arm(clock_of(l->net), &l->rest, clock_now(clock_of(l->net)) + ACCEPT_REST_NS);
 }
@@ -97,10 +107,11 @@ static void close_listener(struct io__owned *o)
     close(l->fd);
 }
 
-static int listen_on(struct io__net *n, int fd, const char *path, void (*accept)(void *arg, struct conn *c), void *arg)
+static int listen_on(struct io__net *n, int fd, const char *path, const struct io__endpoint *e)
 {
     struct listener *l = xcalloc(1, sizeof(*l));
-    *l = (struct listener){.owned.close = close_listener, .net = n, .fd = fd, .accept = accept, .arg = arg};
+    *l = (struct listener){.owned.close = close_listener, .net = n, .fd = fd, .accept = e->accept, .arg = e->arg};
+    l->endpoint = e->id;
     l->rest = (struct timer){.fire = on_rested, .arg = l};
     int err = uv_poll_init(&n->loop->uv, &l->poll, fd);
     if (err < 0) {
@@ -119,38 +130,26 @@ static int listen_on(struct io__net *n, int fd, const char *path, void (*accept)
     return 0;
 }
 
-/* A name may stand for several addresses (localhost: ::1 and 127.0.0.1). It is enough that one of them is ours, but one
- * that is in use is an error: half a listener would be a riddle. */
-static int listen_tcp(struct io__net *n, const char *host, const char *port, void (*accept)(void *arg, struct conn *c),
-                      void *arg)
+int io__net_listen_fd(struct io__net *n, int fd, const struct io__endpoint *e) { return listen_on(n, fd, NULL, e); }
+
+void io__net_unlisten(struct io__net *n, const struct io__endpoint *e)
 {
-    struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
-    if (!*host) hints.ai_family = AF_INET; /* "any": IPv4; say [::] for IPv6 */
-    if (getaddrinfo(*host ? host : NULL, port, &hints, &found) != 0) return -EADDRNOTAVAIL;
-    int err = -EADDRNOTAVAIL, got = 0;
-    for (struct addrinfo *ai = found; ai; ai = ai->ai_next) {
-        int r = io__addr_listen_tcp(ai);
-        if (r >= 0) r = listen_on(n, r, NULL, accept, arg);
-        if (r == 0)
-            got++;
-        else if (err == -EADDRNOTAVAIL)
-            err = r;
+    list_for_each_safe(link, next, &n->loop->owned)
+    {
+        struct io__owned *o = container_of(link, struct io__owned, link);
+        if (o->close != close_listener || container_of(o, struct listener, owned)->endpoint != e->id) continue;
+        list_remove(link);
+        close_listener(o);
     }
-    freeaddrinfo(found);
-    return got && (err == -EADDRNOTAVAIL || err == -EAFNOSUPPORT) ? 0 : err;
 }
 
 static int op_listen(struct net *base, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg)
 {
     struct io__net *n = of(base);
     const char *path = io__addr_unix(addr);
-    char host[256], port[8];
-    if (path) {
-        int fd = io__addr_listen_unix(path);
-        return fd < 0 ? fd : listen_on(n, fd, path, accept, arg);
-    }
-    int err = io__addr_split(addr, host, port);
-    return err ? err : listen_tcp(n, host, port, accept, arg);
+    if (!path) return io__listen_tcp(n, addr, accept, arg);
+    int fd = io__addr_listen_unix(path);
+    return fd < 0 ? fd : listen_on(n, fd, path, &(struct io__endpoint){.accept = accept, .arg = arg});
 }
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
@@ -168,19 +167,19 @@ static void on_writable(uv_poll_t *p, int status, int events)
         io__conn_unpoll(c); /* then the next address */
         return;
     }
-    c->state = IO_CONN_OPEN;
-    c->next = NULL;
-    io__conn_up(c);
-    if (c->state == IO_CONN_OPEN && c->base.cb->open) c->base.cb->open(&c->base);
+    if (!io__addr_unix(c->addr) && c->net->tls.path)
+        io__tls_start(c, NULL, NULL);
+    else
+        io__net_established(c, NULL, NULL);
 }
 
-static int connect_to(struct io__conn *c, const struct addrinfo *ai)
+static int connect_to(struct io__conn *c, const union io__address *ai)
 {
-    int fd = io__addr_socket(ai ? ai->ai_family : AF_UNIX);
+    int fd = io__addr_socket(ai ? ai->any.sa_family : AF_UNIX);
     if (fd < 0) return fd;
     int err;
     if (ai)
-        err = connect(fd, ai->ai_addr, ai->ai_addrlen) < 0 ? -errno : 0;
+        err = connect(fd, &ai->any, sizeof(*ai)) < 0 ? -errno : 0;
     else
         err = io__addr_connect_unix(fd, io__addr_unix(c->addr));
     if (err && err != -EINPROGRESS) {
@@ -210,10 +209,8 @@ void io__conn_dial(struct io__conn *c)
             if (c->err == 0 || retry_later(c)) return;
         }
     } else {
-        while (c->next) {
-            struct addrinfo *ai = c->next;
-            c->next = ai->ai_next;
-            c->err = connect_to(c, ai);
+        while (c->next < c->found->n) {
+            c->err = connect_to(c, &c->found->v[c->next++]);
             if (c->err == 0) return;
         }
     }
@@ -221,94 +218,6 @@ void io__conn_dial(struct io__conn *c)
 }
 
 static void on_retry(struct timer *t) { io__conn_dial(t->arg); }
-
-static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
-{
-    struct io__conn *c = container_of(req, struct io__conn, resolve);
-    c->resolving = false;
-    c->found = c->next = found;
-    if (c->state == IO_CONN_CLOSING) {
-        io__conn_end(c);
-    } else if (status < 0) {
-        trace_warn(c->net->loop->trace, "net: cannot find the address of %s: %s", c->addr, uv_strerror(status));
-        io__conn_fail(c, -EHOSTUNREACH);
-    } else {
-        io__conn_dial(c);
-    }
-}
-
-/* Who dials waits only so long. Where finding the name takes longer, or the first of its addresses swallows everything,
- * each try would end at the same place; so the next one goes on from there. */
-struct known {
-    struct list link;
-    struct addrinfo *found, *next;
-    uint64_t at;
-    char *addr;
-};
-
-static void known_free(struct known *k)
-{
-    list_remove(&k->link);
-    if (k->found) uv_freeaddrinfo(k->found);
-    free(k->addr);
-    free(k);
-}
-
-void io__net_forget(struct io__net *n)
-{
-    while (!list_empty(&n->known)) known_free(container_of(n->known.next, struct known, link));
-}
-
-/* Takes what is known of the address into the connection; what is old goes. */
-static bool recall(struct io__conn *c)
-{
-    uint64_t now = clock_now(clock_of(c->net));
-    list_for_each_safe(l, tmp, &c->net->known)
-    {
-        struct known *k = container_of(l, struct known, link);
-        bool same = strcmp(k->addr, c->addr) == 0, fresh = now < k->at + KNOWN_NS;
-        if (same && fresh && !c->found) {
-            c->found = k->found;
-            c->next = k->next;
-            k->found = NULL;
-        }
-        if (same || !fresh) known_free(k);
-    }
-    return c->found;
-}
-
-void io__net_remember(struct io__conn *c)
-{
-    struct known *k = xcalloc(1, sizeof(*k));
-    *k = (struct known){.found = c->found, .next = c->next, .at = clock_now(clock_of(c->net)), .addr = c->addr};
-    list_push_front(&c->net->known, &k->link);
-    c->found = NULL;
-    c->addr = NULL;
-}
-
-static void resolve(struct io__conn *c)
-{
-    char host[256], port[8];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
-    if (io__addr_split(c->addr, host, port) < 0 || !*host) {
-        io__conn_fail(c, -EINVAL);
-        return;
-    }
-    if (getaddrinfo(host, port, &hints, &c->found) == 0) {
-        c->next = c->found;
-        io__conn_dial(c);
-        return;
-    }
-    c->found = NULL;
-    if (recall(c)) {
-        io__conn_dial(c);
-        return;
-    }
-    hints.ai_flags = AI_NUMERICSERV | AI_ADDRCONFIG;
-    int err = uv_getaddrinfo(&c->net->loop->uv, &c->resolve, on_resolved, host, port, &hints);
-    c->resolving = err == 0;
-    if (err) io__conn_fail(c, -EINVAL); /* a name that cannot be a host name */
-}
 
 static struct conn *op_dial(struct net *base, const char *addr, const struct conn_cb *cb, void *arg)
 {
@@ -326,7 +235,9 @@ static struct conn *op_dial(struct net *base, const char *addr, const struct con
     } else if (io__addr_unix(addr)) {
         io__conn_dial(c);
     } else {
-        resolve(c);
+        int err = io__tls_prepare(n);
+        if (!err) err = io__resolve(c);
+        if (err) io__conn_fail(c, err);
     }
     return &c->base;
 }
@@ -342,6 +253,8 @@ const struct net_ops io__net_ops = {
     .close = io__conn_close,
     .flow = io__conn_flow,
     .patient = io__conn_patient,
+    .identity = io__tls_identity,
+    .revocations = io__tls_revocations,
 };
 
 void io__net_init(struct io__net *n, struct io_loop *l)
@@ -350,7 +263,8 @@ void io__net_init(struct io__net *n, struct io_loop *l)
     n->loop = l;
     list_init(&n->dirty);
     list_init(&n->later);
-    list_init(&n->known);
+    list_init(&n->names);
+    io__tls_init(&n->tls);
     io__grant_init(n);
 }
 

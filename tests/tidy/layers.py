@@ -48,6 +48,7 @@ SUBFOLDERS = {
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {
     "uv.h": "io",
+    "ssl.h": "io",
     "fuse.h": "mount",
     "fuse_lowlevel.h": "mount",
     "fuse_opt.h": "mount",

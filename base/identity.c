@@ -1,0 +1,45 @@
+/* identity.c - see identity.h. */
+#include "base/identity.h"
+
+#include <string.h>
+
+#include "base/err.h"
+
+const char *identity_role_name(enum role role)
+{
+    static const char *const names[] = {"unrestricted", "read-only", "read-write", "admin", "node"};
+    return names[role];
+}
+
+bool identity_role_parse(const char *text, enum role *out)
+{
+    for (enum role role = ROLE_READ_ONLY; role <= ROLE_NODE; role++) {
+        if (strcmp(text, identity_role_name(role)) != 0) continue;
+        *out = role;
+        return true;
+    }
+    return false;
+}
+
+bool identity_name_valid(const char *name)
+{
+    for (const char *p = name; *p; p++)
+        if ((unsigned char)*p < ' ' || *p == '\x7f') return false;
+    return name[0] && strlen(name) <= IDENTITY_NAME_MAX;
+}
+
+bool identity_serial_parse(const char *text, char out[IDENTITY_SERIAL_MAX + 1])
+{
+    size_t n = 0;
+    for (const char *p = text; *p; p++) {
+        if (*p == ':') continue;
+        char digit = (char)(*p >= 'a' && *p <= 'f' ? *p - 'a' + 'A' : *p);
+        if (!strchr("0123456789ABCDEF", digit) || n == IDENTITY_SERIAL_MAX) return false;
+        if (n == 1 && out[0] == '0') n = 0;
+        out[n++] = digit;
+    }
+    out[n] = 0;
+    return n > 0;
+}
+
+bool identity_error(int err) { return err <= QE_IDENTITY && err >= QE_PEER_ROLE; }

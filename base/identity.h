@@ -1,0 +1,35 @@
+/* identity.h - the name and role that a TLS certificate proves. io/ authenticates; the pure code only reads this. */
+#ifndef QFS_IDENTITY_H
+#define QFS_IDENTITY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IDENTITY_NAME_MAX   64 /* bytes; X.509 allows 64 characters in a common name */
+#define IDENTITY_SERIAL_MAX 40 /* hexadecimal digits; X.509 allows 20 bytes */
+
+enum role {
+    ROLE_UNRESTRICTED, /* no certificate: a unix socket, or a process that runs without an identity */
+    ROLE_READ_ONLY,
+    ROLE_READ_WRITE,
+    ROLE_ADMIN,
+    ROLE_NODE,
+};
+
+struct identity {
+    enum role role;
+    char name[IDENTITY_NAME_MAX + 1];     /* contains no control characters */
+    char serial[IDENTITY_SERIAL_MAX + 1]; /* upper case, without leading zeros */
+    int64_t expires;                      /* the earliest expiry in the chain, in seconds since 1970 */
+};
+
+const char *identity_role_name(enum role role);
+/* Returns false unless `text` names a role that a certificate can have. */
+bool identity_role_parse(const char *text, enum role *out);
+bool identity_name_valid(const char *name);
+/* Normalizes a hexadecimal serial number, which may contain colons. Returns false if it is not valid. */
+bool identity_serial_parse(const char *text, char out[IDENTITY_SERIAL_MAX + 1]);
+/* Returns true for the errors that persist until a certificate or the TLS configuration is changed. */
+bool identity_error(int err);
+
+#endif

@@ -1,0 +1,235 @@
+/* identity.c - reads an identity file: a private key, its certificate and the trusted CA certificates, in any order.
+ * Lines of the form "revoked SERIAL" between the PEM blocks name certificates that this process rejects. */
+#include <fcntl.h>
+#include <stdarg.h>
+#include <unistd.h>
+
+#include "io/tls.h"
+
+#define FILE_BYTES_MAX ((size_t)MIB)
+#define MESSAGE_MAX    (PATH_MAX + 512)
+#define SERIAL_SLOT    (IDENTITY_SERIAL_MAX + 1)
+#define REVOKED_PREFIX "revoked "
+
+int io__identity_fail(struct buf *why, const char *fmt, ...)
+{
+    va_list ap;
+    buf_clear(why);
+    buf_reserve(why, MESSAGE_MAX);
+    va_start(ap, fmt);
+    vsnprintf((char *)why->p, MESSAGE_MAX, fmt, ap);
+    va_end(ap);
+    why->n = strlen((char *)why->p);
+    ERR_clear_error();
+    return QE_IDENTITY;
+}
+
+/* ---- certificates ---- */
+
+static bool subject_text(const X509_NAME *subject, int at, char out[IDENTITY_NAME_MAX + 1])
+{
+    unsigned char *text = NULL;
+    int n = at < 0 ? -1 : ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    bool valid = n > 0 && strlen((char *)text) == (size_t)n && identity_name_valid((char *)text);
+    if (valid) memcpy(out, text, (size_t)n + 1);
+    OPENSSL_free(text);
+    return valid;
+}
+
+static bool read_role(const X509_NAME *subject, enum role *out)
+{
+    unsigned found = 0;
+    char unit[IDENTITY_NAME_MAX + 1];
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0;) {
+        if (!subject_text(subject, at, unit) || strncmp(unit, IO_ROLE_PREFIX, strlen(IO_ROLE_PREFIX)) != 0) continue;
+        if (!identity_role_parse(unit + strlen(IO_ROLE_PREFIX), out)) return false;
+        found++;
+    }
+    return found == 1;
+}
+
+static bool read_serial(const X509 *cert, char out[SERIAL_SLOT])
+{
+    BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
+    char *hex = number ? BN_bn2hex(number) : NULL;
+    bool valid = hex && identity_serial_parse(hex, out);
+    OPENSSL_free(hex);
+    BN_free(number);
+    return valid;
+}
+
+static int64_t seconds_of(const ASN1_TIME *when)
+{
+    struct tm tm;
+    return ASN1_TIME_to_tm(when, &tm) ? timegm(&tm) : 0;
+}
+
+bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
+{
+    const X509_NAME *subject = X509_get_subject_name(cert);
+    *out = (struct identity){.expires = seconds_of(X509_get0_notAfter(cert))};
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t expires = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
+        if (expires < out->expires) out->expires = expires;
+    }
+    return subject_text(subject, X509_NAME_get_index_by_NID(subject, NID_commonName, -1), out->name) &&
+           read_serial(cert, out->serial) && read_role(subject, &out->role);
+}
+
+const char *io_date(int64_t seconds, char out[IO_DATE_MAX])
+{
+    struct tm tm = {0};
+    time_t when = seconds;
+    gmtime_r(&when, &tm);
+    strftime(out, IO_DATE_MAX, "%Y-%m-%d %H:%M:%S UTC", &tm);
+    return out;
+}
+
+static int explain_invalid(X509_STORE_CTX *ctx, struct buf *why)
+{
+    char date[IO_DATE_MAX];
+    int err = X509_STORE_CTX_get_error(ctx);
+    const X509 *cert = X509_STORE_CTX_get_current_cert(ctx);
+    const char *which = X509_STORE_CTX_get_error_depth(ctx) ? "CA certificate" : "certificate";
+    if (err == X509_V_ERR_CERT_HAS_EXPIRED)
+        return io__identity_fail(why, "the %s expired on %s; issue a new one", which,
+                                 io_date(seconds_of(X509_get0_notAfter(cert)), date));
+    if (err == X509_V_ERR_CERT_NOT_YET_VALID)
+        return io__identity_fail(why, "the %s is not valid before %s; check this machine's clock", which,
+                                 io_date(seconds_of(X509_get0_notBefore(cert)), date));
+    return io__identity_fail(why, "the certificate cannot be verified (%s); the file must include the certificate of the CA that issued it",
+                             X509_verify_cert_error_string(err));
+}
+
+static int verify(struct io__identity *id, struct buf *why)
+{
+    int err = 0;
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    check(ctx && X509_STORE_CTX_init(ctx, id->trusted, id->cert, NULL));
+    if (X509_verify_cert(ctx) != 1)
+        err = explain_invalid(ctx, why);
+    else if (!io__cert_describe(id->cert, X509_STORE_CTX_get0_chain(ctx), &id->self))
+        err = io__identity_fail(why, "the certificate's subject needs CN=NAME and one OU=" IO_ROLE_PREFIX
+                                     "ROLE, where ROLE is node, admin, read-write or read-only");
+    else if (X509_check_purpose(id->cert, X509_PURPOSE_SSL_CLIENT, 0) != 1 ||
+             (id->self.role == ROLE_NODE && X509_check_purpose(id->cert, X509_PURPOSE_SSL_SERVER, 0) != 1))
+        err = io__identity_fail(why, "the certificate's key usage must allow clientAuth, and for a node also serverAuth");
+    X509_STORE_CTX_free(ctx);
+    return err;
+}
+
+/* ---- the file ---- */
+
+/* Returns the NUL-terminated contents, or NULL. A pipe is refused because the file is read more than once. */
+static char *read_text(const char *path, struct buf *why)
+{
+    struct stat st;
+    char *text = NULL;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0 || fstat(fd, &st) < 0) {
+        io__identity_fail(why, "%s", err_text(-errno));
+    } else if (!S_ISREG(st.st_mode) || (size_t)st.st_size > FILE_BYTES_MAX) {
+        io__identity_fail(why, "it is not a regular file of at most 1 MiB");
+    } else {
+        text = xcalloc(1, (size_t)st.st_size + 1);
+        if (read(fd, text, (size_t)st.st_size) != st.st_size) {
+            io__identity_fail(why, "it could not be read completely");
+            free(text);
+            text = NULL;
+        }
+    }
+    if (fd >= 0) close(fd);
+    return text;
+}
+
+static void free_text(char *text, size_t length)
+{
+    OPENSSL_cleanse(text, length);
+    free(text);
+}
+
+static int parse_pem(struct io__identity *id, const char *text, struct buf *why)
+{
+    char passphrase[] = ""; /* keeps OpenSSL from prompting */
+    BIO *keys = BIO_new_mem_buf(text, -1);
+    id->key = PEM_read_bio_PrivateKey(keys, NULL, NULL, passphrase);
+    BIO_free(keys);
+    if (!id->key)
+        return io__identity_fail(why, "it contains no unencrypted private key; create an identity with `quorumfs cert issue`");
+    BIO *certs = BIO_new_mem_buf(text, -1);
+    for (X509 *cert; (cert = PEM_read_bio_X509(certs, NULL, NULL, passphrase));) {
+        if (!id->cert && X509_check_private_key(cert, id->key)) {
+            id->cert = cert;
+            continue;
+        }
+        if (X509_check_ca(cert)) check(X509_STORE_add_cert(id->trusted, cert));
+        X509_free(cert);
+    }
+    BIO_free(certs);
+    ERR_clear_error();
+    return id->cert ? 0 : io__identity_fail(why, "it contains no certificate that matches its private key");
+}
+
+static int parse_revoked(struct io__identity *id, char *text, struct buf *why)
+{
+    char *save = NULL;
+    for (char *line = strtok_r(text, "\r\n", &save); line; line = strtok_r(NULL, "\r\n", &save)) {
+        if (strncmp(line, REVOKED_PREFIX, strlen(REVOKED_PREFIX)) != 0) continue;
+        char serial[SERIAL_SLOT] = "", *word = line + strlen(REVOKED_PREFIX);
+        word[strcspn(word, " ")] = 0;
+        if (!identity_serial_parse(word, serial))
+            return io__identity_fail(why, "the line '%s' does not give a valid serial number", line);
+        buf_append(&id->revoked, serial, sizeof serial);
+    }
+    return 0;
+}
+
+int io__identity_load(const char *path, struct io__identity **out, struct buf *why)
+{
+    char *text = read_text(path, why);
+    if (!text) return QE_IDENTITY;
+    size_t length = strlen(text);
+    struct io__identity *id = xcalloc(1, sizeof *id);
+    id->trusted = X509_STORE_new();
+    /* An intermediate CA can be trusted without trusting everything else below its root. */
+    check(id->trusted && X509_STORE_set_flags(id->trusted, X509_V_FLAG_PARTIAL_CHAIN));
+    int err = parse_pem(id, text, why);
+    if (!err) err = parse_revoked(id, text, why);
+    if (!err) err = verify(id, why);
+    free_text(text, length);
+    if (err)
+        io__identity_free(id);
+    else
+        *out = id;
+    return err;
+}
+
+void io__identity_free(struct io__identity *id)
+{
+    if (!id) return;
+    EVP_PKEY_free(id->key);
+    X509_free(id->cert);
+    X509_STORE_free(id->trusted);
+    buf_free(&id->revoked);
+    free(id);
+}
+
+bool io__identity_revokes(const struct io__identity *id, const char *serial)
+{
+    for (size_t at = 0; at < id->revoked.n; at += SERIAL_SLOT)
+        if (strcmp((const char *)id->revoked.p + at, serial) == 0) return true;
+    return false;
+}
+
+int io_cert_read(const char *path, struct identity *out, struct buf *why)
+{
+    char passphrase[] = "", *text = read_text(path, why);
+    if (!text) return QE_IDENTITY;
+    bool found = false;
+    BIO *certs = BIO_new_mem_buf(text, -1);
+    for (X509 *cert; !found && (cert = PEM_read_bio_X509(certs, NULL, NULL, passphrase)); X509_free(cert))
+        found = io__cert_describe(cert, NULL, out);
+    BIO_free(certs);
+    free_text(text, strlen(text));
+    return found ? 0 : io__identity_fail(why, "it contains no certificate with a quorumfs role");
+}

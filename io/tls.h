@@ -1,0 +1,60 @@
+/* tls.h - mutual TLS 1.3 on TCP connections. Private to io/.
+ *
+ * identity.c reads identity files, tls.c holds a loop's configuration and decides which peers it accepts,
+ * tls_handshake.c authenticates a new connection, and tls_record.c encrypts and decrypts for conn.c. The user of a
+ * connection first sees it when the handshake has succeeded. */
+#ifndef QFS_IO_TLS_H
+#define QFS_IO_TLS_H
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "io/io_priv.h"
+
+#define IO_ROLE_PREFIX "quorumfs:" /* an organizational unit that names a role */
+
+/* The contents of an identity file. */
+struct io__identity {
+    struct identity self;
+    EVP_PKEY *key;
+    X509 *cert;
+    X509_STORE *trusted;
+    struct buf revoked; /* serial numbers, each in IDENTITY_SERIAL_MAX + 1 bytes */
+};
+
+/* The TLS state of one connection. */
+struct io__tls_conn {
+    SSL *ssl;
+    struct list link;     /* in net.tls.handshakes or net.tls.established */
+    int verdict;          /* why this side rejected the peer's certificate, or 0 */
+    bool started;         /* the peer's first byte has arrived and is not plaintext */
+    struct slice arrived; /* received ciphertext that OpenSSL has not consumed yet */
+    struct buf unsent;    /* ciphertext that the kernel has not accepted yet */
+    void (*accept)(void *arg, struct conn *c); /* NULL for a dialled connection */
+    void *accept_arg;
+};
+
+/* ---- identity.c ---- */
+/* Replaces `why` with a NUL-terminated message and returns QE_IDENTITY. */
+__attribute__((format(printf, 2, 3))) int io__identity_fail(struct buf *why, const char *fmt, ...);
+/* Reads and verifies an identity file. Returns 0, or QE_IDENTITY with a message in `why`. */
+int io__identity_load(const char *path, struct io__identity **out, struct buf *why);
+void io__identity_free(struct io__identity *id);
+bool io__identity_revokes(const struct io__identity *id, const char *serial);
+/* Returns false unless the certificate has a valid name and exactly one role. `chain` may be NULL. */
+bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out);
+
+/* ---- tls.c ---- */
+/* Returns 0 if the peer's role is acceptable and its certificate is not revoked. */
+int io__tls_authorize(const struct io__conn *c);
+
+/* ---- tls_record.c ---- */
+/* Takes the socket away from OpenSSL after the handshake. */
+void io__tls_records_begin(struct io__conn *c);
+
+/* ---- tls_handshake.c ---- */
+/* Translates and clears OpenSSL's error queue after a call on this connection has failed. */
+int io__tls_error(const struct io__conn *c);
+
+#endif

@@ -1,0 +1,163 @@
+/* tls_handshake.c - authenticates a new TCP connection.
+ *
+ * OpenSSL reads the socket itself during the handshake and does not read ahead, so application data stays in the kernel
+ * until the peer is known. Each handshake has a deadline. When too many accepted connections are waiting, the oldest is
+ * closed, so that idle connections cannot keep clients out.
+ *
+ * If only one side uses TLS, the server sends a fixed plaintext notice and closes the connection. */
+#include "io/tls.h"
+
+#define NOTICE_FRAME      66 /* with the layout of kv/'s REFUSED frame, which 0.1.0 clients display */
+#define FRAME_FIRST_BYTE  'Q'
+#define EXPIRY_CHECK_S    3600 /* the wall clock may be adjusted in the meantime */
+
+static struct clock *clock_of(const struct io__conn *c) { return &c->net->loop->clock.base; }
+
+/* ---- peers that disagree about using TLS ---- */
+
+static void send_notice(const struct io__conn *c, int err)
+{
+    uint8_t header[FRAME_HEADER_BYTES];
+    struct buf payload = {0};
+    put_u32(&payload, (uint32_t)err);
+    put_slice16(&payload, slice_str(err_text(err)));
+    struct slice body = buf_slice(&payload);
+    check(frame_header(header, NOTICE_FRAME, 0, &body, 1) == 0);
+    struct iovec v[] = {{header, sizeof header}, {payload.p, payload.n}};
+    sendmsg(c->fd, &(struct msghdr){.msg_iov = v, .msg_iovlen = 2}, MSG_NOSIGNAL);
+    buf_free(&payload);
+}
+
+bool io__tls_is_notice(const struct io__conn *c, const struct frame *f)
+{
+    return f->type == NOTICE_FRAME && c->addr && !c->tls && f->payload.n >= sizeof(uint32_t) &&
+           (int32_t)load_u32(f->payload.p) == QE_CERT_MISSING;
+}
+
+bool io__tls_decline(struct io__conn *c, struct slice bytes)
+{
+    if (c->tls || c->addr || c->sent || bytes.n < 2) return false;
+    if (bytes.p[0] != SSL3_RT_HANDSHAKE || bytes.p[1] != SSL3_VERSION_MAJOR) return false;
+    send_notice(c, QE_PEER_MISSING);
+    io__conn_fail(c, QE_CERT_MISSING);
+    return true;
+}
+
+/* Returns 0 if OpenSSL may continue, or -EAGAIN while the peer has sent nothing. */
+static int check_first_byte(struct io__conn *c)
+{
+    char first;
+    if (c->tls->started || !c->tls->accept) return 0;
+    ssize_t n = recv(c->fd, &first, 1, MSG_PEEK);
+    if (n <= 0) return n < 0 ? -errno : -ECONNRESET;
+    c->tls->started = first != FRAME_FIRST_BYTE;
+    if (c->tls->started) return 0;
+    send_notice(c, QE_CERT_MISSING);
+    return QE_PEER_MISSING;
+}
+
+/* ---- the handshake ---- */
+
+int io__tls_error(const struct io__conn *c)
+{
+    unsigned long err = ERR_peek_error();
+    ERR_clear_error();
+    if (c->tls->verdict) return c->tls->verdict;
+    switch (ERR_GET_LIB(err) == ERR_LIB_SSL ? ERR_GET_REASON(err) : 0) {
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return QE_CERT_EXPIRED;
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return QE_CERT_REVOKED;
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE: return QE_CERT_ROLE;
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return QE_CERT_FOREIGN;
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return QE_PEER_MISSING;
+    case SSL_R_WRONG_VERSION_NUMBER: return c->state == IO_CONN_HANDSHAKE ? QE_PEER_MISSING : QE_TLS;
+    default: return err || c->state == IO_CONN_HANDSHAKE ? QE_TLS : -ECONNRESET;
+    }
+}
+
+static void check_expiry(struct timer *t)
+{
+    struct io__conn *c = t->arg;
+    int64_t left = c->base.identity.expires - clock_wall(clock_of(c)) / (int64_t)NS_PER_S;
+    if (left < 0)
+        io__conn_fail(c, QE_PEER_EXPIRED);
+    else
+        clock_arm(clock_of(c), t, clock_now(clock_of(c)) + min_u64((uint64_t)left + 1, EXPIRY_CHECK_S) * NS_PER_S);
+}
+
+static void finish(struct io__conn *c)
+{
+    struct io__tls_conn *t = c->tls;
+    /* A revocation or a reload may have happened since the certificate was verified. */
+    int err = SSL_get_SSL_CTX(t->ssl) == c->net->tls.ctx ? io__tls_authorize(c) : -ECONNRESET;
+    if (!err && c->base.identity.role == ROLE_UNRESTRICTED) err = QE_PEER_MISSING;
+    if (err) {
+        io__conn_fail(c, err);
+        return;
+    }
+    io__tls_unlink(c);
+    list_push_back(&c->net->tls.established, &t->link);
+    io__tls_records_begin(c);
+    c->retry.fire = check_expiry;
+    clock_arm(clock_of(c), &c->retry, 0);
+    io__net_established(c, t->accept, t->accept_arg);
+}
+
+static void on_ready(uv_poll_t *poll, int status, int events)
+{
+    struct io__conn *c = container_of(poll, struct io__conn, poll);
+    int err = check_first_byte(c);
+    if (err) {
+        if (err != -EAGAIN) io__conn_fail(c, err);
+        return;
+    }
+    ERR_clear_error();
+    switch (SSL_get_error(c->tls->ssl, SSL_do_handshake(c->tls->ssl))) {
+    case SSL_ERROR_NONE: finish(c); break;
+    case SSL_ERROR_WANT_READ: io__conn_poll(c, UV_READABLE, on_ready); break;
+    case SSL_ERROR_WANT_WRITE: io__conn_poll(c, UV_WRITABLE, on_ready); break;
+    default: io__conn_fail(c, io__tls_error(c));
+    }
+}
+
+static void on_deadline(struct timer *t) { io__conn_fail(t->arg, -ETIMEDOUT); }
+
+static void admit(struct io__conn *c)
+{
+    struct io__tls *tls = &c->net->tls;
+    if (tls->nhandshakes >= tls->handshakes_max)
+        io__conn_fail(SSL_get_app_data(container_of(tls->handshakes.next, struct io__tls_conn, link)->ssl), QE_BUSY);
+    list_push_back(&tls->handshakes, &c->tls->link);
+    tls->nhandshakes++;
+}
+
+void io__tls_start(struct io__conn *c, void (*accept)(void *arg, struct conn *c), void *arg)
+{
+    SSL *ssl = SSL_new(c->net->tls.ctx);
+    check(ssl && SSL_set_fd(ssl, c->fd) && SSL_set_app_data(ssl, c));
+    c->tls = xmalloc(sizeof *c->tls);
+    *c->tls = (struct io__tls_conn){.ssl = ssl, .accept = accept, .accept_arg = arg};
+    list_init(&c->tls->link);
+    c->state = IO_CONN_HANDSHAKE;
+    if (accept) {
+        SSL_set_accept_state(ssl);
+        admit(c);
+    } else {
+        SSL_set_connect_state(ssl);
+    }
+    c->retry = (struct timer){.fire = on_deadline, .arg = c};
+    clock_arm(clock_of(c), &c->retry, clock_now(clock_of(c)) + c->net->tls.handshake_ns);
+    io__conn_poll(c, accept ? UV_READABLE : UV_WRITABLE, on_ready);
+}
+
+void io__tls_unlink(struct io__conn *c)
+{
+    if (c->state == IO_CONN_HANDSHAKE && c->tls->accept) c->net->tls.nhandshakes--;
+    list_remove(&c->tls->link);
+}
+
+void io__tls_end(struct io__conn *c)
+{
+    SSL_free(c->tls->ssl);
+    buf_free(&c->tls->unsent);
+    free(c->tls);
+}
