@@ -26,6 +26,7 @@ int cmd_mount(int argc, char **argv);
 int cmd_mount_helper(int argc, char **argv);
 int cmd_kv(int argc, char **argv);
 int cmd_mr(int argc, char **argv);
+int cmd_cert(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
@@ -58,6 +59,7 @@ struct cluster {
 int cluster_parse(const char *command, const char *spec, struct cluster *out);
 /* An "ADDR,ADDR,..." or "ID=ADDR,ID=ADDR,..." of different ids into an empty *out. 0 or -EINVAL. */
 int cluster_list(const char *spec, struct cluster *out);
+bool address_is_local(const char *addr); /* true for a unix socket */
 /* Reads DIR/cluster. 0 or a negative errno. */
 int cluster_load(const char *dir, struct cluster *out);
 
@@ -90,6 +92,7 @@ struct node_facts {
     bool answered, stranger;                /* stranger: it is of another cluster than whose word counts */
     uint64_t instead;                       /* not 0: it did not answer at its address, but this other node */
     struct buf text;                        /* its status */
+    int err;                                /* why the request for it failed, or 0 */
     bool is_member, votes, fenced, silent;  /* by the leader's words; is_member: by anybody's who answers */
     char seat[16];                          /* "voter", "learner", "joining", "leaving", "-": no member */
     uint64_t match;                         /* entries it has, by the leader's words */

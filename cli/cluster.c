@@ -1,11 +1,15 @@
 /* cluster.c - which cluster a command talks to, and one client or status call to it. */
 #include "cli/cli.h"
+#include "cli/identity.h"
 
+#include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+bool address_is_local(const char *addr) { return strncmp(addr, "unix:", strlen("unix:")) == 0; }
 
 static int add_member(struct cluster *c, uint64_t id, const char *addr)
 {
@@ -68,27 +72,37 @@ int cluster_list(const char *spec, struct cluster *out)
     return out->n ? 0 : -EINVAL;
 }
 
-/* A path in a mount of ours becomes that of the directory around it. */
-static void leave_mount(char *path)
+/* Replaces `path` with the source of the innermost quorumfs mount that contains it, if there is one. */
+static bool find_mount(char *path, size_t size)
 {
     struct mntent e;
-    char line[8192];
+    char line[4 * PATH_MAX], source[PATH_MAX] = "";
+    size_t longest = 0;
     FILE *f = setmntent("/proc/self/mounts", "re");
-    if (!f) return;
+    if (!f) return false;
     while (getmntent_r(f, &e, line, sizeof line)) {
         size_t n = strlen(e.mnt_dir);
         if (strcmp(e.mnt_type, "fuse.quorumfs") != 0 || strncmp(path, e.mnt_dir, n) != 0 || (path[n] && path[n] != '/')) continue;
-        while (n > 1 && path[n - 1] != '/') n--;
-        path[n > 1 ? n - 1 : n] = '\0';
+        if (n >= longest) snprintf(source, sizeof source, "%s", e.mnt_fsname);
+        longest = max_u64(longest, n);
     }
     endmntent(f);
+    if (!longest) return false;
+    if (strchr(source, ':') || (source[0] == '/' && access(source, F_OK) == 0)) {
+        snprintf(path, size, "%s", source);
+        return true;
+    }
+    /* The directory was moved, or 0.1.0 recorded a relative one. The search continues above the mount point. */
+    while (longest > 1 && path[longest - 1] != '/') longest--;
+    path[longest > 1 ? longest - 1 : longest] = '\0';
+    return false;
 }
 
 /* The nearest directory upwards from here that `up` made. Its mount lies below it, and is not asked: it may have no quorum. */
 static bool find_around(char *dir, size_t size)
 {
     if (!getcwd(dir, size)) return false;
-    leave_mount(dir);
+    if (find_mount(dir, size)) return true;
     for (;;) {
         char path[4200];
         snprintf(path, sizeof path, "%s/cluster", dir);
@@ -100,23 +114,33 @@ static bool find_around(char *dir, size_t size)
     }
 }
 
+static int check_identity(const struct cluster *c)
+{
+    struct identity self;
+    for (unsigned i = 0; i < c->n; i++)
+        if (!address_is_local(c->members[i].addr)) return cli_identity(&self);
+    return 0;
+}
+
 int cluster_parse(const char *command, const char *spec, struct cluster *out)
 {
     char around[4096];
     *out = (struct cluster){0};
     if (!spec) spec = getenv("QUORUMFS_CLUSTER");
     if (!spec && find_around(around, sizeof around)) spec = around;
-    if (!spec) return usage_error(command, "which cluster? Give -C DIR (made by `quorumfs up`) or -C HOST:PORT,...");
+    if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");
     struct stat st;
-    if (!strchr(spec, ':') || (stat(spec, &st) == 0 && S_ISDIR(st.st_mode))) {
+    /* A list of addresses must not be looked up as a path inside the mount, which may have no quorum. */
+    bool list = spec == around && spec[0] != '/';
+    if (!strchr(spec, ':') || (!list && stat(spec, &st) == 0 && S_ISDIR(st.st_mode))) {
         int err = cluster_load(spec, out);
-        if (err == -ENOENT) return usage_error(command, "'%s' is no directory made by `quorumfs up`", spec);
+        if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, nor an address of the form HOST:PORT", spec);
         if (err) return usage_error(command, "cannot read the cluster in '%s': %s", spec, err_text(err));
         return 0;
     }
     if (cluster_list(spec, out))
-        return usage_error(command, "'%s' is no list of addresses (HOST:PORT or unix:/PATH, comma-separated)", spec);
-    return 0;
+        return usage_error(command, "'%s' is not a valid list of addresses (HOST:PORT or unix:/PATH, comma-separated)", spec);
+    return check_identity(out);
 }
 
 /* ---- one client ---- */
@@ -143,7 +167,7 @@ void cli_client_close(struct cli_client *c)
 {
     c->finished = false;
     struct clock *clock = io_clock(c->loop);
-    kv_client_close(c->kv, clock_now(clock) + NS_PER_S, closed, c);
+    kv_client_close(c->kv, clock_now(clock) + (kv_client_rejected(c->kv) ? 0 : NS_PER_S), closed, c);
     while (!c->finished) io_loop_run(c->loop);
     kv_client_free(c->kv);
     io_loop_free(c->loop);
@@ -169,8 +193,8 @@ static void answered(struct kv_call *call, const struct kv_reply *reply)
 
 void cli_print_refusal(const struct cli_client *c)
 {
-    const char *refusal = kv_client_refusal(c->kv);
-    if (refusal[0]) fprintf(stderr, "quorumfs: refused by %s\n", refusal);
+    char text[KV_EXPLANATION_MAX];
+    if (kv_client_explain(c->kv, text)[0]) fprintf(stderr, "quorumfs: %s\n", text);
 }
 
 int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, struct kv_reply *reply,
@@ -181,6 +205,8 @@ int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, 
     if (timeout_ms) call.deadline = clock_now(io_clock(c->loop)) + timeout_ms * NS_PER_MS;
     kv_call(c->kv, &call);
     while (!p.done) io_loop_run(c->loop);
+    if (p.status == -ETIMEDOUT && kv_client_rejected(c->kv)) return kv_client_rejected(c->kv);
+    if (p.status == -EROFS) fail(EXIT_FAILED, "permission denied: this identity has the role read-only");
     if (p.status == -ETIMEDOUT) cli_print_refusal(c);
     return p.status;
 }

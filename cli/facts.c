@@ -65,7 +65,8 @@ static void ask(const struct facts_source *source, struct node_facts *n, const s
 {
     buf_free(&n->text);
     n->member = *m;
-    n->answered = source->status(source->arg, m->addr, &n->text) == 0;
+    n->err = source->status(source->arg, m->addr, &n->text);
+    n->answered = n->err == 0;
 }
 
 /* Whoever is at an address that the user gave. */

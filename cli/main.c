@@ -1,6 +1,7 @@
 /* main.c - the one program: picks the subcommand. Started as mount.quorumfs (by mount(8) and fstab) it is `quorumfs
  * mount`. */
 #include "cli/cli.h"
+#include "cli/identity.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,6 +20,7 @@ static const struct command commands[] = {
     {"member", cmd_member, "add, promote, remove, replace, list members"},
     {"transfer", cmd_transfer, "hand leadership over: transfer [ID]"},
     {"recover", cmd_recover, "a majority is lost for good: go on from a copy that is left"},
+    {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"node", cmd_node, "run one member of a cluster"},
     {"kv", cmd_kv, "get, put, append, delete, cas, list, txn, watch"},
@@ -32,6 +34,7 @@ static void print_help(FILE *to)
                 "usage: quorumfs COMMAND [OPTIONS]     (quorumfs COMMAND --help says more)\n\n");
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         fprintf(to, "  %-8s %s\n", commands[i].name, commands[i].what);
+    fprintf(to, "\nEvery command takes its TLS identity from --identity FILE or from " IO_IDENTITY_ENV ".\n");
     fprintf(to, "\nbegin with:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
 }
 
@@ -52,6 +55,8 @@ int main(int argc, char **argv)
     base = base ? base + 1 : argv[0];
     if (strcmp(base, "mount.quorumfs") == 0 || strcmp(base, "mount.fuse.quorumfs") == 0)
         return cmd_mount_helper(argc, argv);
+    int code = cli_identity_option(&argc, argv);
+    if (code) return code;
     if (argc < 2) {
         print_help(stderr);
         return EXIT_USAGE;

@@ -4,6 +4,7 @@
  * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
  * interruption and goes on where things stand. */
 #include "cli/cli.h"
+#include "cli/diagnose.h"
 
 #include <getopt.h>
 #include <jansson.h>
@@ -17,21 +18,24 @@ static const char help[] =
     "       quorumfs member remove ID\n"
     "       quorumfs member replace OLD NEW=ADDR\n"
     "\n"
-    "  list      all members: voter, learner (gets all data, has no vote), and how far each is\n"
-    "  add       the node must be running: quorumfs node --id ID --data DIR --listen ADDR --join ADDR,...\n"
-    "            It is fed as a learner, and gets a vote when it has caught up (--learner: it stays one)\n"
-    "  promote   a learner gets a vote as soon as it has caught up\n"
-    "  remove    also of a dead one, and of the leader (which hands over)\n"
-    "  replace   add NEW, let it catch up, give it a vote, remove OLD. Run it again after any interruption\n"
+    "  list      show each member, whether it is a voter or a learner, and how many entries it has\n"
+    "  add       add a node that was started with --join; it becomes a voter once it has caught up\n"
+    "  promote   make a learner a voter once it has caught up\n"
+    "  remove    remove a member, which may be unreachable or the leader\n"
+    "  replace   add NEW, promote it, then remove OLD\n"
     "\n"
-    "  -C CLUSTER      as everywhere; one living member's address will do\n"
-    "  --timeout TIME  give up waiting then, default 60s; what was begun goes on or can be repeated\n"
-    "Exit codes: 0 done (or it was so already), 1 refused (stderr says why), 2 usage, 3 no leader or not in time.\n";
+    "  -C CLUSTER       the cluster; the address of one running member is enough\n"
+    "  --identity FILE  the TLS identity; changes need the role admin\n"
+    "  --learner        keep the new member as a learner, which holds all data but does not vote\n"
+    "  --json           print JSON\n"
+    "  --timeout TIME   how long to wait (default 60s); an interrupted command can be repeated\n"
+    "\n"
+    "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
 
 static const char transfer_help[] =
-    "usage: quorumfs transfer [-C CLUSTER] [--timeout TIME] [ID]\n"
+    "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID]\n"
     "\n"
-    "Hands leadership over to member ID, or to the voter that has most. Writes wait a few milliseconds, none is lost.\n";
+    "Transfers leadership to member ID, or to the most up-to-date voter. Writes pause briefly and none is lost.\n";
 
 struct job {
     struct io_loop *loop;
@@ -53,25 +57,38 @@ static void refresh(struct job *j)
 
 static int no_leader(const struct job *j)
 {
+    diagnose_unreachable(stderr, &j->f);
+    if (diagnose_partial_view(stderr, "quorumfs: ", &j->f)) return EXIT_UNREACHABLE;
     if (j->f.voters == 0)
         return fail(EXIT_UNREACHABLE, "no member of the cluster answers at %s%s", j->cluster.members[0].addr,
                     j->cluster.n > 1 ? " and the other addresses" : "");
     char *missing = facts_missing(&j->f);
     fail(EXIT_UNREACHABLE, "there is no leader: %s%s", missing,
-         j->f.empty ? "" : ". Bring them back first; if that is impossible for good, see quorumfs recover --help");
+         j->f.empty ? "" : ". Start the missing nodes; if they are permanently lost, see quorumfs recover --help");
     free(missing);
     facts_strangers(stderr, &j->f);
     return EXIT_UNREACHABLE;
 }
 
+/* An election ends a leader's term within seconds. If followers keep naming a leader, it is running but unreachable. */
+#define UNREACHABLE_LEADER_NS (5 * NS_PER_S)
+
+static bool all_have_a_leader(const struct cluster_facts *f)
+{
+    for (unsigned i = 0; i < f->n; i++)
+        if (f->nodes[i].answered && f->nodes[i].votes && !facts_number(&f->nodes[i], "leader")) return false;
+    return true;
+}
+
 /* An election may be under way. */
 static int find_leader(struct job *j)
 {
-    for (;;) {
+    for (uint64_t leaderless = now(j);;) {
         refresh(j);
         if (j->f.leader >= 0) return EXIT_OK;
         bool soon = j->f.sound > j->f.voters / 2 || (j->f.empty && j->f.empty + j->f.sound == j->f.voters);
-        if (!soon || now(j) >= j->deadline) return no_leader(j);
+        if (!all_have_a_leader(&j->f)) leaderless = now(j);
+        if (!soon || now(j) - leaderless > UNREACHABLE_LEADER_NS || now(j) >= j->deadline) return no_leader(j);
         pause_ms(100);
     }
 }
@@ -180,11 +197,14 @@ static int check_candidate(struct job *j, uint64_t id, const char *addr)
     char v[64], ours[64];
     uint64_t got;
     int code = EXIT_OK;
-    if (cli_node_status(j->loop, addr, 3000, &text)) {
+    int err = cli_node_status(j->loop, addr, 3000, &text);
+    if (identity_error(err) || err == QE_HOST) {
+        code = fail(EXIT_UNREACHABLE, "cannot connect to node %llu at %s: %s", (unsigned long long)id, addr, err_text(err));
+    } else if (err) {
         code = fail(EXIT_UNREACHABLE,
-                    "node %llu does not answer at %s. Start it first:\n"
+                    "node %llu does not answer at %s (%s). Start it first:\n"
                     "  quorumfs node --id %llu --data DIR --listen %s --join %s",
-                    (unsigned long long)id, addr, (unsigned long long)id, addr,
+                    (unsigned long long)id, addr, err_text(err), (unsigned long long)id, addr,
                     j->f.nodes[j->f.leader].member.addr);
     } else if (!status_value(buf_slice(&text), "id", v, sizeof v) || !parse_u64(v, &got) || got != id) {
         code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, v, (unsigned long long)id);
@@ -224,15 +244,32 @@ static int add(struct job *j, uint64_t id, const char *addr)
     return ask(j, KV_ADMIN_PROMOTE, id, NULL, "has caught up and votes");
 }
 
+static int remove_member(struct job *j, uint64_t id)
+{
+    unsigned voters = 0, running = 0;
+    for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
+        if (!n->votes || n->member.id == id) continue;
+        voters++;
+        running += !n->stranger && facts_is(n, "standing", "voter");
+    }
+    bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
+    int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
+    if (!code && fragile)
+        fprintf(stderr, "quorumfs: warning: the cluster will not survive a failure: %u of %u voters are running and it needs "
+                        "%u. %s\n", running, voters, voters / 2 + 1,
+                running < voters ? "Start the other voters." : "Add a voter with `quorumfs member add`.");
+    return code;
+}
+
 static int replace(struct job *j, uint64_t old, uint64_t id, const char *addr)
 {
     if (j->learner && is_voter(j, old))
-        return fail(EXIT_USAGE, "node %llu has a vote, which its replacement gets: --learner is for a learner's", (unsigned long long)old);
+        return fail(EXIT_USAGE, "node %llu is a voter; --learner applies only when replacing a learner", (unsigned long long)old);
     const struct node_facts *f = facts_find(&j->f, is_member(j, old) ? old : id); /* a repetition may find only the new one */
     if (f && f->is_member && strcmp(f->seat, "learner") == 0) j->learner = true;
     if (old == id)
-        return fail(EXIT_FAILED, "the new member needs another number than the old one: node %llu remembers what it "
-                                 "was (a node that lost its disk needs no replacement: start it, it is refilled)",
+        return fail(EXIT_FAILED, "the new member needs another number than %llu. A node that lost its disk needs no "
+                                 "replacement: start it again and it is rebuilt",
                     (unsigned long long)old);
     if (!is_member(j, old) && !is_member(j, id))
         return fail(EXIT_FAILED, "there is no node %llu in the cluster", (unsigned long long)old);
@@ -321,23 +358,23 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
     char addr[ADDR_MAX];
     bool adds = !strcmp(verb, "add"), replaces = !strcmp(verb, "replace"), lists = !strcmp(verb, "list");
     bool promotes = !strcmp(verb, "promote"), removes = !strcmp(verb, "remove"), transfers = !strcmp(verb, "transfer");
-    if (lists && argc) return usage_error("member", "list takes no member");
+    if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
-        return usage_error("member", "add wants ID=ADDR, such as 4=host4:7100");
+        return usage_error("member", "add needs ID=ADDR, such as 4=host4:7100");
     if (replaces && (argc != 2 || !parse_id(argv[0], &old) || !parse_new(argv[1], &id, addr)))
-        return usage_error("member", "replace wants OLD and NEW=ADDR, such as 3 4=host4:7100");
+        return usage_error("member", "replace needs OLD and NEW=ADDR, such as 3 4=host4:7100");
     if ((promotes || removes) && (argc != 1 || !parse_id(argv[0], &id)))
-        return usage_error("member", "%s wants the number of a member", verb);
-    if (transfers && argc > 1) return usage_error("transfer", "leadership is handed to one member");
+        return usage_error("member", "%s needs the number of a member", verb);
+    if (transfers && argc > 1) return usage_error("transfer", "expected at most one member");
     if (transfers && argc && !parse_id(argv[0], &id))
-        return usage_error("transfer", "'%s' is no member's number", argv[0]);
+        return usage_error("transfer", "'%s' is not a valid member number", argv[0]);
     int code = find_leader(j);
     if (code) return code;
     if (lists) return list(j);
     if (adds) return add(j, id, addr);
     if (replaces) return replace(j, old, id, addr);
     if (promotes) return ask(j, KV_ADMIN_PROMOTE, id, NULL, "has caught up and votes");
-    if (removes) return ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
+    if (removes) return remove_member(j, id);
     return transfer(j, id);
 }
 
@@ -353,7 +390,7 @@ static int parse(const char *command, const char *text, int argc, char **argv, s
         case 'C': *spec = optarg; break;
         case 't':
             if (!parse_ms(optarg, &j->timeout_ms) || !j->timeout_ms || j->timeout_ms > KV_ADMIN_WAIT_MAX_MS)
-                return usage_error(command, "--timeout wants a time of at most one hour, such as 60s");
+                return usage_error(command, "--timeout needs a time of at most one hour, such as 60s");
             break;
         case 'l': j->learner = true; break;
         case 'j': j->json = true; break;
@@ -383,11 +420,11 @@ int cmd_member(int argc, char **argv)
     const char *spec;
     int code = parse("member", help, argc, argv, &j, &spec);
     if (code >= 0) return code;
-    if (optind == argc) return usage_error("member", "what is to be done? list, add, promote, remove or replace");
+    if (optind == argc) return usage_error("member", "expected list, add, promote, remove or replace");
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
         if (!strcmp(argv[optind], verbs[i]))
             return with_cluster("member", spec, &j, verbs[i], argc - optind - 1, argv + optind + 1);
-    return usage_error("member", "there is no '%s'", argv[optind]);
+    return usage_error("member", "unknown subcommand '%s'", argv[optind]);
 }
 
 int cmd_transfer(int argc, char **argv)

@@ -1,7 +1,10 @@
 cli_sources = files(
+  'cert.c',
   'cluster.c',
+  'diagnose.c',
   'down.c',
   'facts.c',
+  'identity.c',
   'kv.c',
   'kv_list.c',
   'kv_print.c',
@@ -18,6 +21,7 @@ cli_sources = files(
   'mr_format.c',
   'mr_lab.c',
   'node.c',
+  'node_process.c',
   'recover.c',
   'sim.c',
   'status.c',

@@ -5,6 +5,7 @@
 
 #include "cli/mount_process.h"
 #include "cli/mount_record.h"
+#include "cli/identity.h"
 
 static const char help[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER MOUNTPOINT\n"
@@ -100,13 +101,23 @@ static int remount(const struct mount_args *a)
     return err ? fail(EXIT_FAILED, "cannot remount %s: %s", point, err_text(err)) : EXIT_OK;
 }
 
+static int find_cluster(struct mount_args *a, struct cluster *cluster)
+{
+    struct identity self = {0};
+    int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
+    if (!code) code = cluster_parse("mount", a->cluster_spec, cluster);
+    if (!code && (cli_identity_explicit() || !address_is_local(cluster->members[0].addr))) code = cli_identity(&self);
+    if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = true;
+    return code;
+}
+
 static int run(bool helper, int argc, char **argv)
 {
     struct mount_args a = {.helper = helper};
     struct mount_options *o = &a.config.mount;
     struct cluster cluster = {0};
     int code = parse_args(&a, argc, argv);
-    if (!code && !a.config.remount) code = cluster_parse("mount", a.cluster_spec, &cluster);
+    if (!code && !a.config.remount) code = find_cluster(&a, &cluster);
     if (code) return code;
     char *point = mount_point(o->mountpoint);
     if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", o->mountpoint, err_text(-errno));

@@ -57,6 +57,7 @@ static const struct option_row options[] = {
     {"wait=TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for the cluster when mounting (default 60s)"},
     {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
     {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
+    {"identity=FILE", OPTION_PATH, FIELD(identity), "connect with this TLS identity"},
     {"log=FILE", OPTION_PATH, FIELD(log), "append log messages to FILE"},
 };
 

@@ -14,6 +14,7 @@ struct mount_config {
     uint64_t timeout_ms;        /* limit for one operation of a soft mount */
     uint64_t wait_ms;           /* limit for the first reply of the cluster */
     const char *log;
+    const char *identity;
     bool soft;
     bool retry_in_background;
     bool remount;

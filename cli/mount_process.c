@@ -87,6 +87,7 @@ static void on_hangup(void *arg, int signum)
 {
     struct process *p = arg;
     mount_log_reopen(&p->log);
+    io_tls_reload(p->loop);
 }
 
 static void lost(void *arg)
@@ -143,9 +144,14 @@ static void probe(struct process *p, uint64_t wait_ms);
 
 static void probe_failed(struct process *p, int err)
 {
-    const char *spec = p->args->cluster_spec, *refusal = kv_client_refusal(p->client);
+    char text[KV_EXPLANATION_MAX];
+    const char *spec = p->args->cluster_spec, *refusal = kv_client_explain(p->client, text);
     const char *reason = refusal[0] ? refusal : err_text(err);
-    if (p->args->config.retry_in_background && err == -ETIMEDOUT) {
+    int rejected = kv_client_rejected(p->client);
+    if (rejected) {
+        report(p, EXIT_FAILED, "cannot connect to the cluster %s: %s", spec,
+               rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE" : err_text(rejected));
+    } else if (p->args->config.retry_in_background && err == -ETIMEDOUT) {
         report(p, EXIT_OK, "no answer from the cluster %s (%s); retrying in the background as process %d", spec, reason,
                getpid());
         probe(p, BACKGROUND_RETRY_MS);

@@ -1,5 +1,6 @@
-/* node.c - `quorumfs node`: one member process. */
-#include "cli/cli.h"
+/* node.c - the options of `quorumfs node`. */
+#include "cli/node.h"
+#include "cli/identity.h"
 #include "cli/monitor/monitor.h"
 
 #include <getopt.h>
@@ -13,106 +14,27 @@
 static const char help[] =
     "usage: quorumfs node --id N --data DIR --listen ADDR [--cluster ID=ADDR,ID=ADDR,... | --join ADDR,...]\n"
     "\n"
-    "Runs one member of a cluster in the foreground until SIGTERM or SIGINT.\n"
-    "  --id N            this member's number, one of those in --cluster\n"
-    "  --data DIR        its data directory (made if missing; one process at a time)\n"
-    "  --listen ADDR     where peers and clients connect: HOST:PORT or unix:/PATH\n"
-    "  --cluster LIST    all members, the same list everywhere: 1=host1:7100,2=host2:7100,...\n"
-    "                    It forms a new cluster. Later the data directory knows the members, and what `quorumfs member`\n"
-    "                    changed holds; the list is then not needed\n"
-    "  --new             forms it at once: without it an empty node first waits 5 s for members that may know it from\n"
-    "                    before it lost its disk, and for ever if the list names only itself. For a cluster's very first\n"
-    "                    start only\n"
-    "  --join LIST       members of a running cluster: this node waits to be added (quorumfs member add N=ADDR)\n"
-    "  --heartbeat TIME  default 100ms           --election TIME  default 300ms\n"
-    "  --no-lease-reads  confirm every read with a majority (clocks that drift by more than 0.1 %,\n"
-    "                    virtual machines that are paused or moved while they run)\n"
-    "  --checkpoint SIZE log behind the last checkpoint that makes a new one, default 64M: it is replayed after a restart\n"
-    "  --eager           makes it at that size even where the checkpoint is the larger of the two\n"
-    "  --trail SIZE      log kept behind a checkpoint for followers that lag, default 32M\n"
-    "  --segment SIZE    size of a log segment, default 16M\n"
-    "  --http ADDR       serve /metrics, /health and a status page on HOST:PORT\n"
-    "  --trace           log every step to stderr\n";
-
-struct process {
-    struct io_loop *loop;
-    struct kv_server *server;
-    struct trace trace;
-    const char *http;
-    int code;
-    bool stopping;
-};
-
-static void stopped(void *arg)
-{
-    struct process *p = arg;
-    io_loop_stop(p->loop);
-}
-
-static void on_signal(void *arg, int signum)
-{
-    struct process *p = arg;
-    if (p->stopping) { /* asked twice: at once */
-        stopped(p);
-        return;
-    }
-    p->stopping = true;
-    kv_server_stop(p->server, stopped, p);
-}
-
-static void on_fatal(void *arg, int err, const char *text)
-{
-    struct process *p = arg;
-    fail(EXIT_FAILED, "this node stops: %s (%s)", text, err_text(err));
-    p->code = EXIT_FAILED;
-    io_loop_stop(p->loop);
-}
-
-/* Each client is an open file; some are kept back for the disk, the peers and what libraries open. */
-static void bound_clients(struct process *p, struct kv_server_config *config)
-{
-    const uint64_t files = io_files_max(), reserve = 512, left = files > reserve + 64 ? files - reserve : 64;
-    config->strangers_max = (uint32_t)min_u64(KV_STRANGERS_MAX, left / 8);
-    config->clients_max = (uint32_t)min_u64(KV_CLIENTS_MAX, left - left / 8);
-    if (config->clients_max < KV_CLIENTS_MAX)
-        trace_warn(&p->trace, "at most %u clients: this process may open %llu files only (ulimit -n)", config->clients_max,
-                   (unsigned long long)files);
-}
-
-static int serve(struct process *p, const char *data, struct kv_server_config *config)
-{
-    struct disk *disk;
-    struct buf why = {0};
-    p->loop = io_loop_new();
-    bound_clients(p, config);
-    int code = EXIT_FAILED;
-    int err = io_disk_open(p->loop, data, &disk, &why);
-    if (err) {
-        fail(code, "data directory %s: %.*s", data, (int)why.n, why.p);
-        goto out_loop;
-    }
-    err = kv_server_new(disk, io_net(p->loop), io_clock(p->loop), config, &p->server, &why);
-    if (err) {
-        fail(code, "node %llu (%s): %.*s", (unsigned long long)config->node.id, data, (int)why.n, why.p);
-        goto out_disk;
-    }
-    io_on_signal(p->loop, SIGTERM, on_signal, p);
-    io_on_signal(p->loop, SIGINT, on_signal, p);
-    struct monitor *monitor = p->http ? monitor_start(p->loop, p->http, p->server, config->listen) : NULL;
-    if (p->http && !monitor) p->code = EXIT_FAILED;
-    else io_loop_run(p->loop);
-    monitor_stop(monitor);
-    code = p->code;
-    io_disk_close(disk); /* first: its threads may still write from the server's buffers */
-    kv_server_free(p->server);
-    goto out_loop;
-out_disk:
-    io_disk_close(disk);
-out_loop:
-    io_loop_free(p->loop);
-    buf_free(&why);
-    return code;
-}
+    "Runs one member of a cluster in the foreground until SIGTERM or SIGINT. SIGHUP reloads its identity.\n"
+    "\n"
+    "  --id N             this member's number\n"
+    "  --data DIR         its data directory, which is created if it is missing\n"
+    "  --listen ADDR      the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH\n"
+    "  --cluster LIST     the members of a new cluster, the same on every node: 1=host1:7100,2=host2:7100,...\n"
+    "                     After the first start, the data directory determines the members.\n"
+    "  --new              form the cluster immediately; use it only for the very first start. Otherwise an empty\n"
+    "                     node waits 5 s for members that know it, or indefinitely if LIST names only itself.\n"
+    "  --join LIST        addresses of a running cluster; wait there for `quorumfs member add N=ADDR`\n"
+    "  --identity FILE    require mutual TLS, with this identity of the role node (see `quorumfs cert`)\n"
+    "  --http ADDR        serve /metrics, /health and a status page on HOST:PORT\n"
+    "  --heartbeat TIME   the interval between heartbeats (default 100ms)\n"
+    "  --election TIME    the election timeout (default 300ms)\n"
+    "  --no-lease-reads   confirm every read with a majority; needed if clocks drift by more than 0.1%\n"
+    "                     or virtual machines are paused or migrated\n"
+    "  --checkpoint SIZE  take a checkpoint after this much new log (default 64M)\n"
+    "  --eager            take it even if the checkpoint is larger than that log\n"
+    "  --trail SIZE       the log retained from before a checkpoint, for slow followers (default 32M)\n"
+    "  --segment SIZE     the size of a log segment (default 16M)\n"
+    "  --trace            log every step\n";
 
 /* Those on unix sockets run on one machine, in one directory if `up` started them. */
 static uint32_t count_local(const struct cluster *c)
@@ -129,6 +51,97 @@ static bool is_member(const struct cluster *c, uint64_t id)
     return false;
 }
 
+static int parse_tuning(struct node_config *node, int letter, const char *value)
+{
+    uint64_t v;
+    switch (letter) {
+    case 'n': node->lease_reads = false; break;
+    case 'E': node->checkpoint_eager = true; break;
+    case 'b':
+    case 'e':
+        if (!parse_ms(value, &v) || v < 5 || v > 60000) return usage_error("node", "'%s' is not a time between 5ms and 60s", value);
+        *(letter == 'b' ? &node->heartbeat_ms : &node->election_ms) = (uint32_t)v;
+        break;
+    case 'k':
+        if (!parse_bytes(value, &node->checkpoint_bytes) || node->checkpoint_bytes < 1000)
+            return usage_error("node", "--checkpoint needs a size of at least 1000 bytes");
+        break;
+    case 'r':
+        if (!parse_bytes(value, &v)) return usage_error("node", "--trail needs a size");
+        node->log.trail_bytes = max_u64(v, 1); /* 0 means the default there */
+        break;
+    case 's':
+        if (!parse_bytes(value, &v) || v % 4096 || v < 64 * KIB || v > LOG_SEGMENT_MAX)
+            return usage_error("node", "--segment needs a multiple of 4k from 64k to 256M");
+        node->log.segment_bytes = (uint32_t)v;
+        break;
+    default: return usage_option("node");
+    }
+    return EXIT_OK;
+}
+
+static int parse_option(struct node_args *a, int letter, const char *value)
+{
+    switch (letter) {
+    case 'd': a->data = value; break;
+    case 'l': a->config.listen = value; break;
+    case 'c': a->members = value; break;
+    case 'j': a->join = value; break;
+    case 'N': a->config.node.form_ms = 0; break;
+    case 't': a->level = TRACE_DEBUG; break;
+    case 'H':
+        a->http = value;
+        return monitor_check_address("node", value) ? EXIT_USAGE : EXIT_OK;
+    case 'i':
+        if (!parse_u64(value, &a->config.node.id) || !a->config.node.id) return usage_error("node", "--id needs a number greater than 0");
+        break;
+    default: return parse_tuning(&a->config.node, letter, value);
+    }
+    return EXIT_OK;
+}
+
+static int check_options(const struct node_args *a)
+{
+    const struct node_config *node = &a->config.node;
+    if (!node->id || !a->data || !a->config.listen)
+        return usage_error("node", "--id, --data and --listen are needed, and --cluster or --join for the first start");
+    if (a->members && a->join) return usage_error("node", "use --cluster to form a cluster or --join to join one, not both");
+    if (strlen(a->config.listen) >= ADDR_MAX) return usage_error("node", "the address given to --listen is too long");
+    uint32_t heartbeat = node->heartbeat_ms ? node->heartbeat_ms : 100, election = node->election_ms ? node->election_ms : 300;
+    if (election < 2 * heartbeat)
+        return usage_error("node", "--election must be at least twice --heartbeat (now %u ms and %u ms)", election, heartbeat);
+    return EXIT_OK;
+}
+
+static int check_identity(const struct node_args *a)
+{
+    struct identity self;
+    if (address_is_local(a->config.listen)) {
+        if (!cli_identity_explicit()) return EXIT_OK;
+        return usage_error("node", "--identity needs a TCP address in --listen; a unix socket is protected by its file permissions");
+    }
+    int code = cli_identity(&self);
+    if (code || self.role == ROLE_NODE || self.role == ROLE_UNRESTRICTED) return code;
+    return fail(EXIT_FAILED, "the identity %s has the role %s, but a node needs the role node", io_identity_path(),
+                identity_role_name(self.role));
+}
+
+static int parse_members(struct node_args *a)
+{
+    struct node_config *node = &a->config.node;
+    node->join = a->join != NULL;
+    int code = a->members || a->join ? cluster_parse("node", a->members ? a->members : a->join, &a->cluster) : EXIT_OK;
+    if (code || !a->members) return code;
+    if (!is_member(&a->cluster, node->id))
+        return fail(EXIT_FAILED, "node %llu is not a member in --cluster %s; to add it to that cluster, start it with --join "
+                                 "instead and run: quorumfs member add %llu=ADDR -C ...",
+                    (unsigned long long)node->id, a->members, (unsigned long long)node->id);
+    memcpy(node->members, a->cluster.members, sizeof a->cluster.members);
+    node->nmembers = a->cluster.n;
+    node->log.sharers = count_local(&a->cluster);
+    return EXIT_OK;
+}
+
 int cmd_node(int argc, char **argv)
 {
     static const struct option options[] = {
@@ -136,99 +149,18 @@ int cmd_node(int argc, char **argv)
         {"heartbeat", 1, 0, 'b'}, {"election", 1, 0, 'e'}, {"no-lease-reads", 0, 0, 'n'}, {"checkpoint", 1, 0, 'k'},
         {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},           {"http", 1, 0, 'H'},
         {"segment", 1, 0, 's'},   {"trace", 0, 0, 't'},    {"new", 0, 0, 'N'},            {"help", 0, 0, 'h'}, {0}};
-    struct process p = {0};
-    struct kv_server_config config = {.node = {.lease_reads = true, .form_ms = FORM_MS}, .fatal = on_fatal, .fatal_arg = &p};
-    const char *data = NULL, *members = NULL, *join = NULL;
-    enum trace_level level = TRACE_INFO;
-    uint64_t v;
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        switch (c) {
-        case 'i':
-            if (!parse_u64(optarg, &config.node.id) || !config.node.id)
-                return usage_error("node", "--id wants a number greater than 0");
-            break;
-        case 'd':
-            data = optarg;
-            break;
-        case 'l':
-            config.listen = optarg;
-            break;
-        case 'c':
-            members = optarg;
-            break;
-        case 'j':
-            join = optarg;
-            break;
-        case 'b':
-        case 'e':
-            if (!parse_ms(optarg, &v) || v < 5 || v > 60000)
-                return usage_error("node", "'%s' is no time between 5ms and 60s", optarg);
-            *(c == 'b' ? &config.node.heartbeat_ms : &config.node.election_ms) = (uint32_t)v;
-            break;
-        case 'n':
-            config.node.lease_reads = false;
-            break;
-        case 'N':
-            config.node.form_ms = 0;
-            break;
-        case 'k':
-            if (!parse_bytes(optarg, &config.node.checkpoint_bytes) || config.node.checkpoint_bytes < 1000)
-                return usage_error("node", "--checkpoint wants a size of at least 1000 bytes");
-            break;
-        case 'E':
-            config.node.checkpoint_eager = true;
-            break;
-        case 'r':
-            if (!parse_bytes(optarg, &v)) return usage_error("node", "--trail wants a size");
-            config.node.log.trail_bytes = max_u64(v, 1); /* 0 means the default there */
-            break;
-        case 's':
-            if (!parse_bytes(optarg, &v) || v % 4096 || v < 64 * KIB || v > LOG_SEGMENT_MAX)
-                return usage_error("node", "--segment wants a multiple of 4k from 64k to 256M");
-            config.node.log.segment_bytes = (uint32_t)v;
-            break;
-        case 'H':
-            if (monitor_check_address("node", optarg)) return EXIT_USAGE;
-            p.http = optarg;
-            break;
-        case 't':
-            level = TRACE_DEBUG;
-            break;
-        case 'h':
+    struct node_args a = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO};
+    int code = EXIT_OK;
+    for (int c; !code && (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+        if (c == 'h') {
             fputs(help, stdout);
             return EXIT_OK;
-        default:
-            return usage_option("node");
         }
+        code = parse_option(&a, c, optarg);
     }
-    if (optind < argc) return usage_error("node", "what is '%s'?", argv[optind]);
-    if (!config.node.id || !data || !config.listen)
-        return usage_error("node", "--id, --data and --listen are needed, and --cluster or --join the first time");
-    if (members && join) return usage_error("node", "--cluster forms a cluster, --join waits to be added to one: not both");
-    if (strlen(config.listen) >= ADDR_MAX) return usage_error("node", "the address given to --listen is too long");
-    uint32_t heartbeat = config.node.heartbeat_ms ? config.node.heartbeat_ms : 100,
-             election = config.node.election_ms ? config.node.election_ms : 300;
-    if (election < 2 * heartbeat)
-        return usage_error("node", "--election must be at least twice --heartbeat (now %u ms and %u ms)", election,
-                           heartbeat);
-    struct cluster cluster = {0};
-    int code = members || join ? cluster_parse("node", members ? members : join, &cluster) : EXIT_OK;
-    if (code) return code;
-    config.node.join = join != NULL;
-    if (members && !is_member(&cluster, config.node.id)) {
-        fprintf(stderr,
-                "quorumfs: node %llu is not a member in --cluster %s; to have it added to that cluster, start it with "
-                "--join instead and say: quorumfs member add %llu=ADDR -C ...\n",
-                (unsigned long long)config.node.id, members, (unsigned long long)config.node.id);
-        return EXIT_FAILED;
-    }
-    if (members) {
-        memcpy(config.node.members, cluster.members, sizeof cluster.members);
-        config.node.nmembers = cluster.n;
-        config.node.log.sharers = count_local(&cluster);
-    }
-    config.node.seed = io_random();
-    io_trace_fd(&p.trace, STDERR_FILENO, level);
-    config.trace = config.node.trace = &p.trace;
-    return serve(&p, data, &config);
+    if (!code && optind < argc) code = usage_error("node", "unexpected argument '%s'", argv[optind]);
+    if (!code) code = check_options(&a);
+    if (!code) code = check_identity(&a);
+    if (!code) code = parse_members(&a);
+    return code ? code : node_process_run(&a);
 }

@@ -1,6 +1,7 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
 #include "cli/cli.h"
 #include "cli/monitor/health.h"
+#include "cli/diagnose.h"
 
 #include <getopt.h>
 #include <jansson.h>
@@ -66,6 +67,7 @@ void status_table(FILE *to, const struct cluster_facts *f)
                facts_value(n, "commit", b[4], 64), facts_value(n, "applied", b[5], 64), log, live, sync,
                n->member.addr, n->is_member ? "" : "  (no member)");
     }
+    diagnose_unreachable(to, f);
     facts_strangers(to, f);
 }
 
@@ -159,6 +161,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         json_object_set_new(m, "address", json_string(n->member.addr));
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
+        if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
         if (n->answered) facts_each_line(n, add_json, m);
         json_array_append_new(members, m);
     }
@@ -178,6 +181,7 @@ static void print_missing(const struct cluster_facts *f)
         printf("\nno member of a cluster answered at the given addresses\n");
         return;
     }
+    if (diagnose_partial_view(stdout, "\n", f)) return;
     char *missing = facts_missing(f);
     printf("\n%s: %s\n", f->leader < 0 ? "no leader with a majority" : "nothing can be written", missing);
     free(missing);
@@ -226,12 +230,14 @@ int cmd_status(int argc, char **argv)
         print_json(&f, problems);
     } else if (verdict) {
         print_verdict(&f, problems);
+        if (!healthy) diagnose_unreachable(stderr, &f);
     } else {
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         if (!healthy) print_missing(&f);
         if (healthy && degraded) print_verdict(&f, problems);
         print_needs(&f);
+        diagnose_warnings(stdout, &f);
     }
     facts_free(&f);
     json_decref(problems);

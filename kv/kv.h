@@ -78,6 +78,9 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     /* the notices of session OFF; FLAGS 1: wait up to a second for notices whose digest is not OFF2 */                          \
     X(LOCK_POLL, 74, KV_QUERY, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA)                                                         \
     X(LOCK_LIST, 75, KV_QUERY, A_INO | A_OFF, R_OFF | R_DATA)        /* from record OFF of file INO; reply OFF 1: end */         \
+    /* certificates: NAME is a serial number */                                                                                  \
+    X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
+    X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \
     /* sessions */                                                                                                               \
     /* NAME: text for people; FLAGS 1: a mount; LEN: ttl ms; OFF2: nonce */                                                      \
     X(SESSION_OPEN, 60, KV_CHANGE, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF)                                                     \
@@ -255,6 +258,12 @@ uint64_t kv_client_session(const struct kv_client *c);          /* 0: none open 
 bool kv_client_extended(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */
 const char *kv_client_refusal(const struct kv_client *c);
+/* Describes why the client has not reached a leader, and returns `out`. The text is empty if no reason is known. */
+#define KV_EXPLANATION_MAX 4096
+const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION_MAX]);
+/* Returns the certificate error if the client has never connected and every reachable address has failed with one, else 0.
+ * Waiting cannot help then, so calls that have a deadline time out immediately. */
+int kv_client_rejected(const struct kv_client *c);
 
 /* One operation. The struct is the caller's until done() - called exactly once, from the loop - has been entered; the
  * slices of op are borrowed only during kv_call(). Without a deadline it waits and repeats until there is an answer;

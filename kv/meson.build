@@ -1,6 +1,7 @@
 kv_sources = files(
   'client/client.c',
   'client/client_conn.c',
+  'client/client_reach.c',
   'client/client_status.c',
   'client/client_watch.c',
   'lock/client.c',
@@ -14,6 +15,7 @@ kv_sources = files(
   'proto/op.c',
   'proto/txn.c',
   'proto/wire.c',
+  'server/access.c',
   'server/admin.c',
   'server/answer.c',
   'server/cas.c',
@@ -37,6 +39,7 @@ kv_sources = files(
   'store/lock_exec.c',
   'store/lock_query.c',
   'store/query.c',
+  'store/revoked.c',
   'store/session.c',
   'store/snap.c',
   'store/store.c',

@@ -50,6 +50,7 @@ mr_sources = files(
   'task/stream.c',
   'task/task.c',
   'task/unpack.c',
+  'loop.c',
   'util.c',
   'worker/estate.c',
   'worker/executor.c',

@@ -3,6 +3,7 @@
 #ifndef QFS_KV_CLIENT_H
 #define QFS_KV_CLIENT_H
 
+#include "kv/client/client_reach.h"
 #include "kv/proto/wire.h"
 
 #define KV_ADDRS_MAX 32u
@@ -75,6 +76,7 @@ struct kv_client {
         uint32_t version;                   /* the client protocol of this connection */
         bool extended;                      /* see kv_client_extended() */
     } protocol;
+    struct kv__reach reach;
     uint32_t tries, waits;                  /* since the last answer: connections that were of no use, waits */
     uint32_t hops;                          /* redirects followed since the last wait */
     char refusal[ADDR_MAX + 256];           /* what the last node that refused said; empty since the last answer */

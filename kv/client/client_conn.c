@@ -145,6 +145,7 @@ static void redirected(struct kv_client *c, uint64_t leader, const char *addr)
     trace_debug(c->trace, "client: %s says that node %llu leads (%s)", c->target, (unsigned long long)leader, addr);
     bool good = leader && addr[0] && strcmp(addr, c->unreached) != 0;
     bool soon = good && strcmp(addr, c->target) != 0 && c->hops < HOPS_MAX;
+    kv__reach_follower(c, leader, addr);
     c->hops++;
     c->hint[0] = 0;
     if (good) memcpy(c->hint, addr, strlen(addr) + 1);
@@ -231,7 +232,7 @@ static void watch_fired(struct timer *t)
     look_at_bytes(c, now);
     uint64_t quiet = silence(c);
     if (flying(c) && now >= give_up_at(c)) {
-        trace_warn(c->trace, "client: %s leaves a call unanswered: connecting anew", c->target);
+        trace_warn(c->trace, "client: %s has not answered a request; reconnecting", c->target);
         c->patience = min_u64(c->patience * 2, KV_PATIENCE_MAX_NS);
         kv__link_retry_later(c);
     } else if (c->pinged && now >= c->pinged + KV_SILENCE_NS) {
@@ -253,6 +254,7 @@ static void retry_fired(struct timer *t)
     kv__client_enter(c);
     if (c->state == LINK_DIAL) {
         trace_info(c->trace, "client: %s does not answer", c->target);
+        kv__reach_failed(c, c->conn->resolving ? QE_HOST : -ETIMEDOUT);
         unreachable(c);
     } else if (c->state == LINK_WAIT) {
         c->state = LINK_IDLE;
@@ -300,6 +302,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     if (a.cluster) c->cluster = a.cluster;
     clock_disarm(c->clock, &c->retry);
     c->state = LINK_READY;
+    kv__reach_leader(c);
     trace_debug(c->trace, "client: connected to node %llu at %s", (unsigned long long)c->node, c->target);
     kv__client_pump(c);
 }
@@ -384,6 +387,7 @@ static void on_closed(struct conn *conn, int err)
         memcpy(c->hint, c->target, sizeof c->hint);
         next(c, c->tries == 0);
     } else {
+        kv__reach_failed(c, err);
         unreachable(c);
     }
     kv__client_leave(c);

@@ -5,12 +5,16 @@
 
 #include "kv/proto/wire.h"
 
+#define RESOLVE_POLL_NS (50 * NS_PER_MS)
+
 struct asking {
     struct kv_status_call *status; /* one of the two */
     struct kv_admin_call *admin;
     struct clock *clock;
     struct conn *conn;
     struct timer deadline;
+    uint64_t allowed;   /* the time from the call to its deadline */
+    bool was_resolving; /* the host name was unresolved when the deadline was last set */
 };
 
 static void finish(struct asking *a, int err, struct slice text, uint64_t leader, const char *leader_addr)
@@ -79,7 +83,17 @@ static void on_closed(struct conn *conn, int err)
     fail(a, err ? err : -ECONNRESET);
 }
 
-static void deadline_fired(struct timer *t) { fail(t->arg, -ETIMEDOUT); }
+/* The time that the resolver takes does not count against a status call. The resolver has its own timeout. */
+static void deadline_fired(struct timer *t)
+{
+    struct asking *a = t->arg;
+    if (!a->was_resolving) {
+        fail(a, -ETIMEDOUT);
+        return;
+    }
+    a->was_resolving = a->conn->resolving;
+    clock_arm(a->clock, t, clock_now(a->clock) + (a->was_resolving ? RESOLVE_POLL_NS : a->allowed));
+}
 
 static const struct conn_cb ask_cb = {.open = on_open, .frame = on_frame, .closed = on_closed};
 
@@ -92,6 +106,9 @@ static struct asking *ask(struct net *net, struct clock *clock, const struct ask
     a->deadline = (struct timer){.fire = deadline_fired, .arg = a};
     if (deadline) clock_arm(clock, &a->deadline, deadline);
     a->conn = net_dial(net, addr, &ask_cb, a);
+    a->allowed = deadline - min_u64(deadline, clock_now(clock));
+    a->was_resolving = deadline && a->status && a->conn->resolving;
+    if (a->was_resolving) clock_arm(clock, &a->deadline, 0);
     return a;
 }
 

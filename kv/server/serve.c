@@ -13,6 +13,7 @@
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/server/upgrade.h"
+#include "kv/server/access.h"
 
 #include <stdlib.h>
 
@@ -194,7 +195,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
     else if (h.cluster && cluster && h.cluster != cluster)
         kv__conn_refuse(c, QE_CLUSTER, "this node belongs to another cluster");
     if (!c->conn || !become_client(c)) return;
-    c->session = h.session;
+    c->session = kv__access_session(c, h.session) ? h.session : 0;
     c->greeted = true;
     c->version = h.version;
     send_ack(c);
@@ -253,6 +254,15 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
     else kv__send_redirect(c, call->id);
 }
 
+static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
+{
+    int denied = kv__access_op(c, op);
+    if (denied) refuse_call(c, call, op->code, denied);
+    else if ((!kv__legacy_op(op->code) || op->caller.known) && !kv__extended(c->server)) on_unsupported(c, call, op->code);
+    else if (kv_is_change(op->code)) on_change(c, call, op, bytes);
+    else kv__query_start(kv__query_new(c, call, bytes));
+}
+
 static void on_call(struct kv__conn *c, struct slice payload)
 {
     struct kv_server *s = c->server;
@@ -264,11 +274,18 @@ static void on_call(struct kv__conn *c, struct slice payload)
         kv__conn_refuse(c, QE_FRAME, "it sent an operation that cannot be decoded");
         return;
     }
+    /* A session that is not the caller's is treated as expired. A new leader may not know all sessions yet. */
+    bool foreign = !kv__access_session(c, call.session);
+    if (foreign) call.session = 0;
     if (call.session) c->session = call.session;
-    if (!s->leading || c->away) kv__send_redirect(c, call.id);
-    else if ((!kv__legacy_op(op.code) || op.caller.known) && !kv__extended(s)) on_unsupported(c, &call, op.code);
-    else if (kv_is_change(op.code)) on_change(c, &call, &op, bytes);
-    else kv__query_start(kv__query_new(c, &call, bytes));
+    if (!s->leading || c->away || (foreign && !node_formats(s->node).caught_up)) {
+        kv__send_redirect(c, call.id);
+        return;
+    }
+    struct buf tagged = {0};
+    if (kv__access_tag_session(c, &op)) kv_op_encode(&op, &tagged, NULL);
+    dispatch(c, &call, &op, tagged.n ? buf_slice(&tagged) : bytes);
+    buf_free(&tagged);
 }
 
 static void on_admin(struct kv__conn *c, struct slice payload)
@@ -278,7 +295,7 @@ static void on_admin(struct kv__conn *c, struct slice payload)
         kv__conn_refuse(c, QE_FRAME, "it sent a request that cannot be decoded");
         return;
     }
-    if (!become_client(c)) return;
+    if (!kv__access_admin(c, &ask) || !become_client(c)) return;
     kv__admin(c, &ask);
 }
 
@@ -298,13 +315,13 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     struct kv__conn *c = conn->arg;
     if (!c) return;
     c->refs++;
-    if (type == RAFT_FRAME_HELLO && !c->client) {
+    if (type != RAFT_FRAME_HELLO || c->client) {
+        take_frame(c, type, payload);
+    } else if (kv__access_peer(c)) {
         conn->arg = NULL;       /* the node's from now on */
         conn->guest = false;
         forget(c);
         node_accept(c->server->node, conn, payload);
-    } else {
-        take_frame(c, type, payload);
     }
     kv__conn_unref(c);
 }
@@ -345,7 +362,7 @@ void kv__serve_accept(void *arg, struct conn *conn)
     conn->arg = c;
     conn->guest = true;
     if (s->nstrangers > s->config.strangers_max)
-        kv__conn_refuse(c, QE_BUSY, "this node has too many connections that have not said yet who they are: try again");
+        kv__conn_refuse(c, QE_BUSY, "this node has too many connections that have not sent a greeting yet; try again");
 }
 
 /* ---- once a second ---- */

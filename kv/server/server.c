@@ -8,6 +8,7 @@
  * the user. */
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
+#include "kv/server/access.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,7 @@ static void sm_applied(void *arg, uint64_t index)
 {
     struct kv_server *s = arg;
     s->store->as_of = index;
+    kv__access_refresh(s);
     if (s->store->fs.extended) node_extend(s->node);
     kv__admin_soon(s);
     kv__tell_members(s);
@@ -111,6 +113,7 @@ static void tick_fired(struct timer *t)
     struct kv_server *s = t->arg;
     clock_arm(s->clock, t, clock_now(s->clock) + KV_TICK_NS);
     if (s->store->fs.extended) node_extend(s->node); /* a snapshot may have set it */
+    kv__access_refresh(s);
     kv__serve_tick(s);
     kv__lost_tick(s);
     kv__locks_tick(s);
@@ -178,6 +181,7 @@ static int start(struct kv_server *s, struct buf *why)
         s->node = NULL;
         return err;
     }
+    kv__access_refresh(s);
     err = net_listen(s->net, s->config.listen, kv__serve_accept, s);
     if (!err) return 0;
     static const char text[] = "cannot listen on ";
@@ -209,6 +213,7 @@ void kv_server_free(struct kv_server *s)
     struct node *node = s->node;
     clock_disarm(s->clock, &s->tick);
     clock_disarm(s->clock, &s->stop_timer);
+    net_revocations(s->net, NULL, NULL);
     kv__admin_free(s);
     kv__serve_free(s);
     s->leading = false;

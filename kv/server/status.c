@@ -105,6 +105,15 @@ static void contents(struct kv_server *s, struct buf *out)
     }
 }
 
+static void security(struct kv_server *s, struct buf *out)
+{
+    const struct identity *self = net_identity(s->net);
+    line(out, "tls %s", self ? "on" : strncmp(s->config.listen, "unix:", strlen("unix:")) == 0 ? "local" : "off");
+    if (!self) return;
+    line(out, "tls_name %s", self->name);
+    number(out, "tls_expires", (uint64_t)self->expires);
+}
+
 void kv_server_status(struct kv_server *s, struct buf *out)
 {
     struct node_status st;
@@ -113,6 +122,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     line(out, "formats %s", kv__extended(s) ? "extended" : "0.1.0");
     number(out, "id", s->config.node.id);
     line(out, "addr %s", s->config.listen);
+    security(s, out);
     consensus(s, &st, out);
     storage(&st, out);
     kv__traffic_status(&s->traffic, out);

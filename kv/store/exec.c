@@ -7,6 +7,7 @@
 #include "kv/store/changes.h"
 #include "kv/store/locks.h"
 #include "kv/proto/txn.h"
+#include "kv/store/revoked.h"
 
 #include <stdlib.h>
 
@@ -145,6 +146,7 @@ static bool execute(struct kv__store *st, const struct kv_op *op, uint64_t index
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
+    case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;
     default: break;
     }

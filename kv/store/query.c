@@ -2,6 +2,7 @@
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
 #include "kv/store/locks.h"
+#include "kv/store/revoked.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -223,6 +224,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;
     case KV_GET: err = get(st, op, res); break;
     case KV_LIST: err = list(st, op, res); break;
+    case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_SESSIONS: err = sessions_text(st, res); break;
     default: break;
     }

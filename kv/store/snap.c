@@ -141,6 +141,7 @@ int kv__restore_end(struct kv__store *st, uint64_t index)
     st->fs.map = st->map;
     st->applied = st->as_of = index;
     st->due = 0;
+    st->revocations_enforced = false;
     kv__history_restart(&st->history, index);
     kv__store_load_state(st);
     fs_all_ranges(&st->fs, report_live, st);

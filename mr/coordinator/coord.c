@@ -26,6 +26,7 @@
 #include "mr/coordinator/scribe.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
+#include "mr/loop.h"
 
 #define GOODBYE_NS (2 * NS_PER_S)
 #define RETURN_NS  (2 * NS_PER_S) /* for workers of the last coordinator to come back in, before others are started */
@@ -1007,7 +1008,7 @@ int mr__coordinate(struct run *r)
 {
     struct coord c = {.run = r, .code = MR_EXIT_FAILED, .wanted = workers_wanted(r->o), .next_id = 1};
 
-    c.loop = io_loop_new();
+    c.loop = mr__loop_new();
     list_init(&c.peers);
     list_init(&c.homes);
     list_init(&c.children);

@@ -13,6 +13,7 @@
 #include "mr/job/msg.h"
 #include "mr/util.h"
 #include "mr/worker/worker.h"
+#include "mr/loop.h"
 
 #define ATTEMPTS 4u
 #define LOSSES   1000000u
@@ -272,7 +273,7 @@ int mr_lab_master(const struct mr_lab_options *o)
 
     if (rc == 0) {
         list_init(&m.peers);
-        m.loop = io_loop_new();
+        m.loop = mr__loop_new();
         rc = m.rc = run(&m);
         m.leaving = m.over = true;
         io_loop_free(m.loop);

@@ -13,6 +13,7 @@
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 #include "mr/worker/worker.h"
+#include "mr/loop.h"
 
 struct lab_worker {
     const struct mr_lab_options *o;
@@ -201,7 +202,7 @@ int mr_lab_worker(const struct mr_lab_options *o)
     struct lab_worker w = {.o = o, .lock = -1, .code = MR_EXIT_OK};
     struct buf why = {0};
 
-    w.loop = io_loop_new();
+    w.loop = mr__loop_new();
     if (mr__workdir_make(o->workdir, &w.dir, &w.lock, &why) == 0) {
         run(&w);
     } else {

@@ -26,6 +26,7 @@
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 #include "mr/worker/worker.h"
+#include "mr/loop.h"
 
 #define PORT_TRIES 64
 #define SEEK_NS    (NS_PER_S / 4)
@@ -711,7 +712,7 @@ int mr_worker(const struct mr_worker_options *o)
     struct buf why = {0};
     int lock;
 
-    w.loop = io_loop_new();
+    w.loop = mr__loop_new();
     w.server.clock = io_clock(w.loop);
     w.seek = (struct timer){.fire = on_seek, .arg = &w};
     w.silence = (struct timer){.fire = on_silence, .arg = &w};

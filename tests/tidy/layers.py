@@ -42,6 +42,7 @@ SUBFOLDERS = {
     "mr/worker": ". job shuffle task coordinator/chain.h",
     "mr/coordinator": ". job shuffle task worker",
     "mr/lab": ". job shuffle task worker",
+    "cli/monitor": ".",
     "sim/lab": ".",
 }
 

@@ -17,7 +17,7 @@ end "$l"
 kill -CONT "$(pid_of "$f")"
 node "$l" --election 3s
 wait $job || die "it says: $(cat "$WORK/out")"
-[ "$(cat "$WORK/out")" = "node $gone: removed" ] || die "it says: $(cat "$WORK/out")"
+[ "$(grep -v warning: "$WORK/out")" = "node $gone: removed" ] || die "it says: $(cat "$WORK/out")"
 q member list -C "$C" | grep -q "^$gone " && die "$gone is still a member"
 q member remove "$gone" -C "$C" 2> "$WORK/err" && die "it is removed twice"
 grep -q "no node $gone" "$WORK/err" || die "$(cat "$WORK/err")"

@@ -354,7 +354,7 @@ static void test_garbage_closes_the_connection(void **state)
             run_until(loop, b->closes);
             assert_int_equal(b->frames, i == 0 ? 0 : 1);
             assert_int_equal(b->err, QE_FRAME);
-            assert_int_equal(warnings, 1);
+            assert_int_equal(warnings, i == 0); /* repeats from the same host are not logged */
             close(fd);
         }
     }

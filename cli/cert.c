@@ -1,0 +1,260 @@
+/* cert.c - `quorumfs cert`: creates a CA, issues identities and revokes them. */
+#include <dirent.h>
+#include <getopt.h>
+#include <stdlib.h>
+
+#include "cli/identity.h"
+
+#define DAY_S      (INT64_C(24) * 3600)
+#define CA_DAYS    3650
+#define CERT_DAYS  730
+#define DAYS_MAX   36500
+#define TIMEOUT_MS 10000
+
+static const char help[] =
+    "usage: quorumfs cert init --ca DIR [--days N]\n"
+    "       quorumfs cert issue --ca DIR --name NAME --role ROLE --out FILE [--days N]\n"
+    "       quorumfs cert show FILE\n"
+    "       quorumfs cert revoke [-C CLUSTER] (FILE | --serial HEX | --ca DIR --name NAME)\n"
+    "       quorumfs cert list [-C CLUSTER]\n"
+    "\n"
+    "  init     create a certificate authority (CA) in DIR\n"
+    "  issue    write a new identity: one file with a key, its certificate and the CA certificate\n"
+    "  show     print the name, role, serial number and expiry of a certificate\n"
+    "  revoke   make all nodes reject a certificate, or all that the CA has issued to NAME\n"
+    "  list     print the certificates that the cluster has revoked\n"
+    "\n"
+    "  --role ROLE       node, admin, read-write or read-only\n"
+    "  --days N          the period of validity (default 3650 for a CA and 730 for an identity)\n"
+    "  --identity FILE   the identity with which to connect; revoke needs the role admin\n"
+    "  --timeout TIME    how long revoke and list wait for the cluster (default 10s)\n";
+
+static const struct option options[] = {
+    {"ca", 1, 0, 'a'},     {"name", 1, 0, 'n'},    {"role", 1, 0, 'r'},    {"out", 1, 0, 'o'},  {"days", 1, 0, 'd'},
+    {"serial", 1, 0, 's'}, {"cluster", 1, 0, 'C'}, {"timeout", 1, 0, 't'}, {"help", 0, 0, 'h'}, {0}};
+
+struct args {
+    struct io_cert_request request;
+    const char *file, *cluster;
+    char serial[IDENTITY_SERIAL_MAX + 1];
+    uint64_t timeout_ms;
+    bool given[UINT8_MAX]; /* by option letter */
+    struct buf why;
+};
+
+/* ---- files ---- */
+
+static int run_init(struct args *a)
+{
+    const char *dir = a->request.ca;
+    if (io_ca_init(dir, a->request.lifetime ? a->request.lifetime : CA_DAYS * DAY_S, &a->why))
+        return fail(EXIT_FAILED, "%s", (char *)a->why.p);
+    printf("created a CA in %s; keep %s/ca.key secret\n", dir, dir);
+    return EXIT_OK;
+}
+
+static int print_identity(const char *path, const struct identity *id)
+{
+    char date[IO_DATE_MAX];
+    printf("%s: name %s, role %s, serial %s, expires %s\n", path, id->name, identity_role_name(id->role), id->serial,
+           io_date(id->expires, date));
+    return EXIT_OK;
+}
+
+static int run_issue(struct args *a)
+{
+    struct identity id;
+    if (!a->request.lifetime) a->request.lifetime = CERT_DAYS * DAY_S;
+    if (io_ca_issue(&a->request, &id, &a->why)) return fail(EXIT_FAILED, "%s", (char *)a->why.p);
+    return print_identity(a->request.out, &id);
+}
+
+static int read_cert(struct args *a, const char *path, struct identity *id)
+{
+    return io_cert_read(path, id, &a->why) ? fail(EXIT_FAILED, "cannot read %s: %s", path, (char *)a->why.p) : EXIT_OK;
+}
+
+static int run_show(struct args *a)
+{
+    struct identity id;
+    if (!a->file) return usage_error("cert", "show needs a FILE");
+    int code = read_cert(a, a->file, &id);
+    return code ? code : print_identity(a->file, &id);
+}
+
+/* ---- revocation ---- */
+
+static int find_issued(struct args *a, struct buf *found)
+{
+    char path[PATH_MAX + NAME_MAX];
+    snprintf(path, sizeof path, "%s/" IO_CA_ISSUED, a->request.ca);
+    DIR *dir = opendir(path);
+    if (!dir) return fail(EXIT_FAILED, "cannot read the issued certificates in %s: %s", path, err_text(-errno));
+    int code = EXIT_OK;
+    for (const struct dirent *entry; !code && (entry = readdir(dir));) {
+        struct identity id;
+        if (entry->d_name[0] == '.') continue;
+        snprintf(path, sizeof path, "%s/" IO_CA_ISSUED "/%s", a->request.ca, entry->d_name);
+        code = read_cert(a, path, &id);
+        if (!code && strcmp(id.name, a->request.name) == 0) buf_append(found, &id, sizeof id);
+    }
+    closedir(dir);
+    if (code || found->n) return code;
+    return fail(EXIT_FAILED, "the CA in %s has issued no certificate to '%s'", a->request.ca, a->request.name);
+}
+
+/* Appends a struct identity for each certificate that the arguments select. */
+static int find_targets(struct args *a, struct buf *found)
+{
+    struct identity id = {.name = "-"};
+    if ((a->file != NULL) + a->given['s'] + a->given['n'] != 1 || a->given['n'] != a->given['a'])
+        return usage_error("cert", "revoke needs one of FILE, --serial HEX, or --ca DIR with --name NAME");
+    if (a->given['n']) return find_issued(a, found);
+    memcpy(id.serial, a->serial, sizeof id.serial);
+    int code = a->file ? read_cert(a, a->file, &id) : EXIT_OK;
+    buf_append(found, &id, sizeof id);
+    return code;
+}
+
+static int call_failed(int err)
+{
+    switch (err) {
+    case -EACCES: return fail(EXIT_FAILED, "permission denied: revoking a certificate needs the role admin");
+    case -EOPNOTSUPP: return fail(EXIT_FAILED, "the cluster still uses the formats of 0.1.0; upgrade and start all of its nodes first");
+    case -ETIMEDOUT: return fail(EXIT_UNREACHABLE, "no answer from the cluster in time; it is safe to repeat the command");
+    default: return fail(EXIT_FAILED, "%s", err_text(err));
+    }
+}
+
+static int revoke_one(struct cli_client *client, const struct args *a, const struct identity *id)
+{
+    struct kv_op op = {.code = KV_CERT_REVOKE, .name = slice_str(id->serial), .name2 = slice_str(id->name)};
+    int err = cli_call(client, &op, a->timeout_ms, NULL, NULL);
+    if (err && err != -EALREADY) return call_failed(err);
+    printf("%s %s %s\n", err ? "already revoked" : "revoked", id->serial, id->name);
+    return EXIT_OK;
+}
+
+static int revoke_all(const struct args *a, const struct identity *targets, size_t n)
+{
+    struct cluster cluster;
+    struct cli_client client;
+    struct identity self;
+    int code = cli_identity(&self);
+    if (!code) code = cluster_parse("cert", a->cluster, &cluster);
+    if (code) return code;
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(targets[i].serial, self.serial) == 0)
+            return fail(EXIT_FAILED, "an identity cannot revoke itself; connect with another admin identity");
+    cli_client_open(&client, &cluster, "cert revoke");
+    for (size_t i = 0; i < n && !code; i++) code = revoke_one(&client, a, &targets[i]);
+    cli_client_close(&client);
+    return code;
+}
+
+static int run_revoke(struct args *a)
+{
+    struct buf targets = {0};
+    int code = find_targets(a, &targets);
+    if (!code) code = revoke_all(a, (const struct identity *)targets.p, targets.n / sizeof(struct identity));
+    buf_free(&targets);
+    return code;
+}
+
+/* Prints the revocations that follow `last`, and advances it. Returns their number or an error. */
+static int list_page(struct cli_client *client, const struct args *a, char last[IDENTITY_SERIAL_MAX + 1])
+{
+    struct buf page = {0};
+    int result = cli_call(client, &(struct kv_op){.code = KV_CERT_LIST, .name = slice_str(last)}, a->timeout_ms, NULL, &page);
+    for (struct reader r = reader_of(buf_slice(&page)); result >= 0 && reader_left(&r);) {
+        struct slice serial = get_slice16(&r), name = get_slice16(&r);
+        result = r.bad ? QE_FRAME : result + 1;
+        if (r.bad) break;
+        snprintf(last, IDENTITY_SERIAL_MAX + 1, "%.*s", (int)serial.n, (const char *)serial.p);
+        printf("revoked %s %.*s\n", last, (int)name.n, (const char *)name.p);
+    }
+    buf_free(&page);
+    return result;
+}
+
+static int run_list(struct args *a)
+{
+    struct cluster cluster;
+    struct cli_client client;
+    char last[IDENTITY_SERIAL_MAX + 1] = "";
+    int result = cluster_parse("cert", a->cluster, &cluster);
+    if (result) return result;
+    cli_client_open(&client, &cluster, "cert list");
+    do result = list_page(&client, a, last);
+    while (result > 0);
+    cli_client_close(&client);
+    return result ? call_failed(result) : EXIT_OK;
+}
+
+/* ---- the command line ---- */
+
+static const struct verb {
+    const char *name, *required, *optional; /* option letters */
+    bool takes_file;
+    int (*run)(struct args *a);
+} verbs[] = {
+    {"init", "a", "d", false, run_init},       {"issue", "anro", "d", false, run_issue}, {"show", "", "", true, run_show},
+    {"revoke", "", "ansCt", true, run_revoke}, {"list", "", "Ct", false, run_list},
+};
+
+static int parse_option(struct args *a, int letter, const char *value)
+{
+    uint64_t days;
+    switch (letter) {
+    case 'a': a->request.ca = value; return EXIT_OK;
+    case 'n': a->request.name = value; return EXIT_OK;
+    case 'o': a->request.out = value; return EXIT_OK;
+    case 'C': a->cluster = value; return EXIT_OK;
+    case 'r':
+        if (identity_role_parse(value, &a->request.role)) return EXIT_OK;
+        return usage_error("cert", "unknown role '%s'; use node, admin, read-write or read-only", value);
+    case 's':
+        if (identity_serial_parse(value, a->serial)) return EXIT_OK;
+        return usage_error("cert", "--serial needs 1 to %d hexadecimal digits", IDENTITY_SERIAL_MAX);
+    case 't':
+        return parse_ms(value, &a->timeout_ms) ? EXIT_OK : usage_error("cert", "--timeout needs a time such as 10s");
+    case 'd':
+        if (!parse_u64(value, &days) || days < 1 || days > DAYS_MAX)
+            return usage_error("cert", "--days needs a number from 1 to %d", DAYS_MAX);
+        a->request.lifetime = (int64_t)days * DAY_S;
+        return EXIT_OK;
+    default: return usage_option("cert");
+    }
+}
+
+static int run(const struct verb *verb, struct args *a, char **operands)
+{
+    for (const struct option *o = options; o->name; o++) {
+        bool required = strchr(verb->required, o->val);
+        if (required && !a->given[o->val]) return usage_error("cert", "%s needs --%s", verb->name, o->name);
+        if (!required && a->given[o->val] && !strchr(verb->optional, o->val))
+            return usage_error("cert", "--%s does not apply to %s", o->name, verb->name);
+    }
+    if (verb->takes_file && *operands) a->file = *operands++;
+    if (*operands) return usage_error("cert", "unexpected argument '%s'", *operands);
+    int code = verb->run(a);
+    buf_free(&a->why);
+    return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the output: %s", err_text(-errno)) : code;
+}
+
+int cmd_cert(int argc, char **argv)
+{
+    struct args a = {.timeout_ms = TIMEOUT_MS};
+    for (int letter; (letter = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
+        if (letter == 'h') {
+            fputs(help, stdout);
+            return EXIT_OK;
+        }
+        int code = parse_option(&a, letter, optarg);
+        if (code) return code;
+        a.given[letter] = true;
+    }
+    for (size_t i = 0; optind < argc && i < sizeof verbs / sizeof *verbs; i++)
+        if (strcmp(argv[optind], verbs[i].name) == 0) return run(&verbs[i], &a, argv + optind + 1);
+    return usage_error("cert", "expected init, issue, show, revoke or list");
+}

@@ -1,0 +1,69 @@
+/* identity.c - see identity.h. */
+#include "cli/identity.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define OPTION           "--identity"
+#define EXPIRY_WARNING_S (INT64_C(30) * 24 * 3600)
+
+static struct identity current;
+static bool named;
+
+/* Symbolic links are not resolved, so that a reload follows a link that was changed. */
+static int export_path(const char *path)
+{
+    char cwd[PATH_MAX] = "", absolute[2 * PATH_MAX];
+    if (path[0] != '/' && !getcwd(cwd, sizeof cwd))
+        return fail(EXIT_FAILED, "cannot locate the identity %s: %s", path, err_text(-errno));
+    snprintf(absolute, sizeof absolute, "%s%s%s", cwd, cwd[0] ? "/" : "", path);
+    check(setenv(IO_IDENTITY_ENV, absolute, 1) == 0);
+    return EXIT_OK;
+}
+
+static int adopt(const char *path)
+{
+    struct buf why = {0};
+    int code = io_identity_check(path, &current, &why) ? fail(EXIT_FAILED, "cannot use the identity %s: %s", path, (char *)why.p) : export_path(path);
+    buf_free(&why);
+    return code;
+}
+
+int cli_identity_select(const char *path)
+{
+    named = true;
+    return adopt(path);
+}
+
+bool cli_identity_explicit(void) { return named; }
+
+int cli_identity(struct identity *out)
+{
+    const char *path = io_identity_path();
+    int code = path && current.role == ROLE_UNRESTRICTED ? adopt(path) : EXIT_OK;
+    *out = current;
+    return code;
+}
+
+int cli_identity_option(int *argc, char **argv)
+{
+    const char *path = NULL;
+    int kept = 1, i = 1;
+    for (; i < *argc && strcmp(argv[i], "--") != 0; i++) {
+        if (strcmp(argv[i], OPTION) == 0)
+            path = i + 1 < *argc ? argv[++i] : "";
+        else if (strncmp(argv[i], OPTION "=", strlen(OPTION "=")) == 0)
+            path = argv[i] + strlen(OPTION "=");
+        else
+            argv[kept++] = argv[i];
+    }
+    while (i < *argc) argv[kept++] = argv[i++];
+    argv[kept] = NULL;
+    *argc = kept;
+    if (!path) return EXIT_OK;
+    return path[0] ? cli_identity_select(path) : fail(EXIT_USAGE, OPTION " needs the name of an identity file");
+}
+
+bool cli_expires_soon(int64_t expires) { return expires && expires < time(NULL) + EXPIRY_WARNING_S; }

@@ -1,0 +1,19 @@
+/* identity.h - selects the TLS identity of this process. It is passed on in the environment, where event loops and child
+ * processes find it. Functions that return an exit code have printed the error. */
+#ifndef QFS_CLI_IDENTITY_H
+#define QFS_CLI_IDENTITY_H
+
+#include "cli/cli.h"
+
+/* Removes --identity FILE from the arguments that precede "--", and selects that file. */
+int cli_identity_option(int *argc, char **argv);
+/* Checks the file and makes it this process's identity. */
+int cli_identity_select(const char *path);
+/* Returns true if the identity was named on the command line and not only in the environment. */
+bool cli_identity_explicit(void);
+/* Describes the identity in use, after checking it. Without one, the role is ROLE_UNRESTRICTED. */
+int cli_identity(struct identity *out);
+/* Returns true if a certificate that expires at this time should be renewed now. */
+bool cli_expires_soon(int64_t expires);
+
+#endif

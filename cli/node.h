@@ -1,0 +1,18 @@
+/* node.h - what the option parser of `quorumfs node` passes to the process that runs the node. */
+#ifndef QFS_CLI_NODE_H
+#define QFS_CLI_NODE_H
+
+#include "cli/cli.h"
+
+struct node_args {
+    struct kv_server_config config;
+    const char *data, *http;
+    const char *members, *join; /* the values of --cluster and --join */
+    struct cluster cluster;     /* whichever of the two was given */
+    enum trace_level level;
+};
+
+/* Runs the node until it is stopped, and returns the exit code. */
+int node_process_run(const struct node_args *args);
+
+#endif

@@ -1,0 +1,140 @@
+/* node_process.c - the process that runs one node: start-up, signals and shutdown. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "cli/identity.h"
+#include "cli/monitor/monitor.h"
+#include "cli/node.h"
+
+#define FILES_RESERVED   512 /* for the disk, the peers and libraries */
+#define CLIENT_FILES_MIN 64
+#define JOIN_PROBE_NS    (10 * NS_PER_S)
+
+struct process {
+    const struct node_args *args;
+    struct kv_server_config config;
+    struct io_loop *loop;
+    struct kv_server *server;
+    struct trace trace;
+    struct kv_status_call probes[RAFT_PEERS_MAX];
+    int code;
+    bool stopping;
+};
+
+static void stopped(void *arg)
+{
+    struct process *p = arg;
+    io_loop_stop(p->loop);
+}
+
+/* A second signal does not wait for the transfer of leadership. */
+static void on_signal(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (p->stopping)
+        stopped(p);
+    else
+        kv_server_stop(p->server, stopped, p);
+    p->stopping = true;
+}
+
+static void on_hangup(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (!io_tls_reload(p->loop)) trace_info(&p->trace, "received SIGHUP, but this node has no identity to reload");
+}
+
+static void on_fatal(void *arg, int err, const char *text)
+{
+    struct process *p = arg;
+    p->code = fail(EXIT_FAILED, "this node stops: %s (%s)", text, err_text(err));
+    io_loop_stop(p->loop);
+}
+
+/* Each client needs a file descriptor. */
+static void bound_clients(struct process *p)
+{
+    uint64_t files = io_files_max(), left = max_u64(files, FILES_RESERVED + CLIENT_FILES_MIN) - FILES_RESERVED;
+    p->config.strangers_max = (uint32_t)min_u64(KV_STRANGERS_MAX, left / 8);
+    p->config.clients_max = (uint32_t)min_u64(KV_CLIENTS_MAX, left - left / 8);
+    if (p->config.clients_max < KV_CLIENTS_MAX)
+        trace_warn(&p->trace, "this node serves at most %u clients, because it may open only %" PRIu64 " files (ulimit -n)",
+                   p->config.clients_max, files);
+}
+
+static void announce(struct process *p)
+{
+    char date[IO_DATE_MAX];
+    const struct identity *self = net_identity(io_net(p->loop));
+    trace_info(&p->trace, "node %" PRIu64 ": quorumfs " QFS_VERSION " started, listening on %s, data in %s", p->config.node.id,
+               p->config.listen, p->args->data);
+    if (self)
+        trace_line(&p->trace, cli_expires_soon(self->expires) ? TRACE_WARN : TRACE_INFO,
+                   "TLS is on: the identity is %s, serial %s, and expires on %s", self->name, self->serial, io_date(self->expires, date));
+    else if (!address_is_local(p->config.listen))
+        trace_warn(&p->trace, "TLS is off: anyone who can connect to %s can read and change everything; use --identity", p->config.listen);
+}
+
+static void probe_done(struct kv_status_call *call, int err, struct slice text) {}
+
+/* A joining node only waits to be dialled. Dialling the cluster once makes the network layer log wrong addresses and
+ * certificates, and tells it whether the peers are remote. */
+static void probe_cluster(struct process *p)
+{
+    struct clock *clock = io_clock(p->loop);
+    for (unsigned i = 0; i < p->args->cluster.n; i++) {
+        p->probes[i] = (struct kv_status_call){.done = probe_done, .deadline = clock_now(clock) + JOIN_PROBE_NS};
+        memcpy(p->probes[i].addr, p->args->cluster.members[i].addr, ADDR_MAX);
+        kv_status(io_net(p->loop), clock, &p->probes[i]);
+    }
+}
+
+static void serve(struct process *p)
+{
+    const char *http = p->args->http;
+    struct monitor *monitor = http ? monitor_start(p->loop, http, p->server, p->config.listen) : NULL;
+    if (http && !monitor) {
+        p->code = EXIT_FAILED;
+        return;
+    }
+    io_on_signal(p->loop, SIGTERM, on_signal, p);
+    io_on_signal(p->loop, SIGINT, on_signal, p);
+    announce(p);
+    if (p->args->join) probe_cluster(p);
+    io_loop_run(p->loop);
+    monitor_stop(monitor);
+}
+
+static void open_and_serve(struct process *p, struct buf *why)
+{
+    struct disk *disk;
+    const char *data = p->args->data;
+    if (io_disk_open(p->loop, data, &disk, why)) {
+        p->code = fail(EXIT_FAILED, "data directory %s: %.*s", data, (int)why->n, why->p);
+        return;
+    }
+    if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
+        p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
+    else
+        serve(p);
+    io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
+    kv_server_free(p->server);
+}
+
+int node_process_run(const struct node_args *args)
+{
+    struct buf why = {0};
+    struct process p = {.args = args, .config = args->config, .loop = io_loop_new()};
+    io_trace_fd(&p.trace, STDERR_FILENO, args->level);
+    io_loop_trace(p.loop, &p.trace);
+    io_on_signal(p.loop, SIGHUP, on_hangup, &p);
+    p.config.trace = p.config.node.trace = &p.trace;
+    p.config.node.seed = io_random();
+    p.config.fatal = on_fatal;
+    p.config.fatal_arg = &p;
+    bound_clients(&p);
+    open_and_serve(&p, &why);
+    io_loop_free(p.loop);
+    buf_free(&why);
+    return p.code;
+}

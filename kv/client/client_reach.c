@@ -1,0 +1,80 @@
+/* client_reach.c - see client_reach.h. */
+#include <stdio.h>
+
+#include "kv/client/client.h"
+
+static unsigned find(const struct kv__reach *r, const char *addr)
+{
+    unsigned i = 0;
+    while (i < r->n && strcmp(r->attempts[i].addr, addr) != 0) i++;
+    return i;
+}
+
+static void record(struct kv_client *c, int err)
+{
+    struct kv__reach *r = &c->reach;
+    unsigned i = find(r, c->target);
+    if (i == sizeof r->attempts / sizeof *r->attempts) return;
+    if (i == r->n) r->n++;
+    memcpy(r->attempts[i].addr, c->target, ADDR_MAX);
+    r->attempts[i].err = err;
+}
+
+static bool any_answered(const struct kv__reach *r)
+{
+    for (unsigned i = 0; i < r->n; i++)
+        if (r->attempts[i].err == QE_NOT_LEADER) return true;
+    return false;
+}
+
+int kv_client_rejected(const struct kv_client *c)
+{
+    const struct kv__reach *r = &c->reach;
+    if (r->ever_connected || r->n < c->naddrs || any_answered(r)) return 0;
+    for (unsigned i = 0; i < r->n; i++)
+        if (identity_error(r->attempts[i].err)) return r->attempts[i].err;
+    return 0;
+}
+
+void kv__reach_failed(struct kv_client *c, int err)
+{
+    record(c, err);
+    if (!kv_client_rejected(c)) return;
+    for (uint32_t i = 0; i < c->nslots; i++)
+        if (c->slots[i] && c->slots[i]->user->deadline) clock_arm(c->clock, &c->slots[i]->deadline, 0);
+}
+
+void kv__reach_follower(struct kv_client *c, uint64_t leader, const char *addr)
+{
+    record(c, QE_NOT_LEADER);
+    c->reach.leader.id = leader;
+    memcpy(c->reach.leader.addr, addr, strlen(addr) + 1);
+}
+
+void kv__reach_leader(struct kv_client *c)
+{
+    c->reach.n = 0;
+    c->reach.ever_connected = true;
+}
+
+static void append(char out[KV_EXPLANATION_MAX], const char *subject, const char *text)
+{
+    size_t n = strlen(out);
+    snprintf(out + n, KV_EXPLANATION_MAX - n, "%s%s: %s", n ? "; " : "", subject, text);
+}
+
+const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION_MAX])
+{
+    const struct kv__reach *r = &c->reach;
+    unsigned leader = find(r, r->leader.addr);
+    out[0] = 0;
+    if (c->refusal[0]) {
+        snprintf(out, KV_EXPLANATION_MAX, "refused by %s", c->refusal);
+    } else if (any_answered(r) && leader < r->n && r->attempts[leader].err != QE_NOT_LEADER) {
+        snprintf(out, KV_EXPLANATION_MAX, "only followers are reachable from here; their leader is node %llu at %s: %s",
+                 (unsigned long long)r->leader.id, r->leader.addr, err_text(r->attempts[leader].err));
+    } else {
+        for (unsigned i = 0; i < r->n; i++) append(out, r->attempts[i].addr, err_text(r->attempts[i].err));
+    }
+    return out;
+}

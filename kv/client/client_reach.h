@@ -1,0 +1,23 @@
+/* client_reach.h - records why the client has not reached a leader, for error messages. */
+#ifndef QFS_KV_CLIENT_REACH_H
+#define QFS_KV_CLIENT_REACH_H
+
+#include "kv/kv.h"
+
+/* The latest outcome for each address that was tried since the client last reached a leader. */
+struct kv__reach {
+    struct kv__attempt {
+        char addr[ADDR_MAX];
+        int err; /* QE_NOT_LEADER: the node answered */
+    } attempts[2 * RAFT_PEERS_MAX];
+    unsigned n;
+    struct raft_member leader; /* according to the last node that answered; id 0: it knew none */
+    bool ever_connected;
+};
+
+/* Each of these records the outcome of the connection to c->target. */
+void kv__reach_failed(struct kv_client *c, int err);
+void kv__reach_follower(struct kv_client *c, uint64_t leader, const char *addr);
+void kv__reach_leader(struct kv_client *c);
+
+#endif

@@ -1,0 +1,123 @@
+/* access.c - see access.h. */
+#include "kv/server/access.h"
+
+#include <stdio.h>
+
+#include "kv/store/revoked.h"
+
+#define NONCE_TAG_MASK (UINT64_MAX << 40)
+#define TEXT_MAX       (ADDR_MAX + 128)
+
+static bool txn_only_reads(struct slice request)
+{
+    struct kv_txn txn;
+    if (kv_txn_decode(request, &txn)) return false;
+    for (unsigned branch = 0; branch < 2; branch++)
+        for (unsigned i = 0; i < txn.nsteps[branch]; i++)
+            if (txn.steps[branch][i].code != KV_GET) return false;
+    return true;
+}
+
+/* The rule for the role read-only: all queries, and the changes listed here, which leave every file as it is. */
+static bool only_reads(const struct kv_op *op)
+{
+    switch (op->code) {
+    case KV_SESSION_OPEN:
+    case KV_SESSION_KEEP:
+    case KV_SESSION_CLOSE:
+    case KV_RELEASE:
+    case KV_LOCK:
+    case KV_LOCK_RETURN:
+    case KV_LOCK_RECALL: return true;
+    case KV_TXN: return txn_only_reads(op->data);
+    default: return !kv_is_change(op->code);
+    }
+}
+
+static enum role role_of(const struct kv__conn *c) { return c->conn->identity.role; }
+
+/* Logs the request, and returns whether the caller may make it. */
+static bool audit(const struct kv__conn *c, const char *action)
+{
+    bool allowed = role_of(c) == ROLE_ADMIN || role_of(c) == ROLE_UNRESTRICTED;
+    char text[TEXT_MAX];
+    snprintf(text, sizeof text, "%s", action);
+    for (char *p = text; *p; p++)
+        if ((unsigned char)*p < ' ') *p = '?';
+    const char *name = c->conn->identity.name;
+    trace_info(c->server->trace, "audit: %s (%s) at %s %s: %s", name[0] ? name : "anonymous", identity_role_name(role_of(c)),
+               c->conn->peer, allowed ? "requested" : "was denied", text);
+    return allowed;
+}
+
+static bool audit_revocation(const struct kv__conn *c, const struct kv_op *op)
+{
+    char action[TEXT_MAX];
+    snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX), (const char *)op->name.p,
+             (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
+    return audit(c, action);
+}
+
+int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
+{
+    if (op->code == KV_CERT_REVOKE) return audit_revocation(c, op) ? 0 : -EACCES;
+    return role_of(c) != ROLE_READ_ONLY || only_reads(op) ? 0 : -EROFS;
+}
+
+static bool refuse(struct kv__conn *c, enum role needed)
+{
+    char text[TEXT_MAX];
+    snprintf(text, sizeof text, "permission denied: this needs the role %s, and the identity '%s' has the role %s",
+             identity_role_name(needed), c->conn->identity.name, identity_role_name(role_of(c)));
+    kv__conn_refuse(c, -EACCES, text);
+    return false;
+}
+
+bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
+{
+    static const char *const verbs[] = {[KV_ADMIN_ADD] = "member add",
+                                        [KV_ADMIN_PROMOTE] = "member promote",
+                                        [KV_ADMIN_REMOVE] = "member remove",
+                                        [KV_ADMIN_TRANSFER] = "transfer"};
+    char action[TEXT_MAX];
+    snprintf(action, sizeof action, "%s %llu%s%s", verbs[ask->what], (unsigned long long)ask->id, ask->addr[0] ? "=" : "", ask->addr);
+    return audit(c, action) || refuse(c, ROLE_ADMIN);
+}
+
+bool kv__access_peer(struct kv__conn *c)
+{
+    return role_of(c) == ROLE_NODE || role_of(c) == ROLE_UNRESTRICTED || refuse(c, ROLE_NODE);
+}
+
+/* ---- sessions ---- */
+
+static uint64_t tag_of(const struct kv__conn *c)
+{
+    const char *name = c->conn->identity.name;
+    return hash64(0, name, strlen(name)) & NONCE_TAG_MASK;
+}
+
+bool kv__access_tag_session(const struct kv__conn *c, struct kv_op *op)
+{
+    if (role_of(c) != ROLE_READ_ONLY || op->code != KV_SESSION_OPEN) return false;
+    op->off2 = tag_of(c) | (op->off2 & ~NONCE_TAG_MASK);
+    return true;
+}
+
+bool kv__access_session(const struct kv__conn *c, uint64_t session)
+{
+    struct kv__session stored;
+    if (role_of(c) != ROLE_READ_ONLY || !session) return true;
+    return kv__session_load(c->server->store->map, session, &stored) && (stored.nonce & NONCE_TAG_MASK) == tag_of(c);
+}
+
+/* ---- revocation ---- */
+
+static bool is_revoked(void *store, const char *serial) { return kv__is_revoked(store, serial); }
+
+void kv__access_refresh(struct kv_server *s)
+{
+    if (s->store->revocations_enforced) return;
+    s->store->revocations_enforced = true;
+    net_revocations(s->net, is_revoked, s->store);
+}

@@ -1,0 +1,22 @@
+/* access.h - enforces the roles of authenticated connections, and logs administrative actions. The connection given to
+ * these functions must be open. */
+#ifndef QFS_KV_ACCESS_H
+#define QFS_KV_ACCESS_H
+
+#include "kv/server/server.h"
+
+/* Returns 0 if the connection may request the operation, -EROFS if it may only read, or -EACCES. */
+int kv__access_op(const struct kv__conn *c, const struct kv_op *op);
+/* These refuse and close the connection, and return false, if its role does not permit the request. */
+bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask);
+bool kv__access_peer(struct kv__conn *c);
+
+/* Session ids are not secret, so a read-only client could otherwise close a writer's session or use up its sequence
+ * numbers. The sessions of read-only clients therefore carry a hash of the client's name in their nonce. */
+bool kv__access_tag_session(const struct kv__conn *c, struct kv_op *op); /* true if it changed the operation */
+bool kv__access_session(const struct kv__conn *c, uint64_t session);
+
+/* Passes new revocations on to the network layer. */
+void kv__access_refresh(struct kv_server *s);
+
+#endif
