@@ -70,6 +70,7 @@ struct cli_client {
     struct kv_client *kv;
     struct trace trace;
     bool finished;
+    bool polling;           /* timeouts are expected, so cli_call() reports only refusals */
 };
 void cli_client_open(struct cli_client *c, const struct cluster *cluster, const char *name);
 void cli_client_close(struct cli_client *c);

@@ -308,6 +308,7 @@ static int wait_for_leader(const char *dir, const struct cluster *cluster, pid_t
 {
     struct cli_client c;
     cli_client_open(&c, cluster, "up");
+    c.polling = true;
     struct clock *clock = io_clock(c.loop);
     uint64_t end = clock_now(clock) + wait_ms * NS_PER_MS;
     int code = EXIT_UNREACHABLE, err = 0;
@@ -332,6 +333,7 @@ static void own_top(const struct cluster *cluster)
     struct kv_reply top = {0};
     struct kv_op op = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
     cli_client_open(&c, cluster, "up");
+    c.polling = true;
     int err = cli_call(&c, &op, OWN_TOP_MS, &top, NULL);
     if (err >= 0 && top.attr.uid == 0) {
         op = (struct kv_op){.code = KV_SETATTR, .ino = FS_ROOT_INO, .flags = FS_SET_UID | FS_SET_GID, .uid = geteuid(),

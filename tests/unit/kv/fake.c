@@ -270,7 +270,7 @@ static void op_pause(struct conn *c, bool on)
 static void op_patient(struct conn *c) { of(c)->patient = true; }
 static void op_close(struct conn *c) { begin_close(of(c), 0, 0); }
 
-static const struct net_ops net_ops = {op_listen, op_dial, op_send, op_queued, op_pause, op_close, NULL, op_patient};
+static const struct net_ops net_ops = {op_listen, op_dial, op_send, op_queued, op_pause, op_close, .patient = op_patient};
 
 static struct end *end_new(struct fake *f, const char *addr)
 {

@@ -1,0 +1,245 @@
+/* TLS connections: data under backpressure, the limits of the handshake, and peers that stop being acceptable. */
+#include "helper.h"
+
+#include "io/io_priv.h"
+
+#define HOUR_S 3600
+
+struct end {
+    struct conn *conn;
+    bool open, closed, pauses;
+    unsigned frames;
+    int err;
+};
+
+static struct io_loop *loop;
+static struct end client, server;
+static struct sockaddr_in address;
+static char dir[64], addr[64];
+static uint8_t pattern[2 * MIB];
+
+/* The sizes fall on both sides of a TLS record and of the buffers in conn.c. */
+static struct slice payload_of(unsigned frame)
+{
+    static const size_t sizes[] = {0, 1, 16363, 16364, 16365, 100, 65536, 7, 300001, 1048576, 32768};
+    return slice_of(pattern + frame, sizes[frame % (sizeof sizes / sizeof *sizes)]);
+}
+
+static void on_open(struct conn *conn)
+{
+    ((struct end *)conn->arg)->open = true;
+    io_loop_stop(loop);
+}
+
+static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
+{
+    struct end *end = conn->arg;
+    assert_true(slice_eq(payload, payload_of(end->frames++)));
+    if (end->pauses) conn_pause(conn, true);
+    io_loop_stop(loop);
+}
+
+static void on_closed(struct conn *conn, int err)
+{
+    struct end *end = conn->arg;
+    end->closed = true;
+    end->err = err;
+    io_loop_stop(loop);
+}
+
+static const struct conn_cb callbacks = {.open = on_open, .frame = on_frame, .closed = on_closed};
+
+static void on_accept(void *arg, struct conn *conn)
+{
+    server.conn = conn;
+    conn->cb = &callbacks;
+    conn->arg = &server;
+    on_open(conn);
+}
+
+/* Both ends use this identity, because they share a loop. */
+static void issue(const char *ca, enum role role, int64_t lifetime)
+{
+    struct buf why = {0};
+    struct identity id;
+    struct io_cert_request request = {.ca = ca, .name = "test", .out = "id.pem", .role = role, .lifetime = lifetime};
+    unlink(request.out);
+    assert_int_equal(io_ca_init(ca, HOUR_S, &why), 0);
+    assert_int_equal(io_ca_issue(&request, &id, &why), 0);
+}
+
+static void listen_as(enum role role, int64_t lifetime)
+{
+    socklen_t size = sizeof address;
+    int reservation = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    assert_int_equal(setsockopt(reservation, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
+    assert_int_equal(bind(reservation, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(getsockname(reservation, (struct sockaddr *)&address, &size), 0);
+    snprintf(addr, sizeof addr, "127.0.0.1:%u", ntohs(address.sin_port));
+    assert_int_equal(net_listen(io_net(loop), addr, on_accept, NULL), QE_IDENTITY); /* no fallback to plaintext */
+    issue("ca", role, lifetime);
+    assert_int_equal(net_listen(io_net(loop), addr, on_accept, NULL), 0);
+    close(reservation);
+}
+
+static bool connect_client(void)
+{
+    client = server = (struct end){0};
+    client.conn = net_dial(io_net(loop), addr, &callbacks, &client);
+    run_until(loop, client.closed || (client.open && server.open));
+    return !client.closed;
+}
+
+static void stop_loop(void *arg) { io_loop_stop(loop); }
+
+static int connect_raw(void)
+{
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
+    return fd;
+}
+
+static bool is_closed(int fd)
+{
+    char bytes[256];
+    ssize_t n = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT);
+    return n == 0 || (n < 0 && errno != EAGAIN);
+}
+
+static void await_close(int fd)
+{
+    struct io_watch *watch = io_watch_readable(loop, fd, stop_loop, NULL);
+    run_until(loop, is_closed(fd));
+    io_watch_stop(watch);
+    close(fd);
+}
+
+static int setup(void **state)
+{
+    make_dir(dir);
+    assert_int_equal(chdir(dir), 0);
+    client = server = (struct end){0};
+    loop = io_loop_new();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    io_loop_free(loop);
+    remove_tree(dir);
+    return 0;
+}
+
+static void frames_survive_backpressure_and_pauses(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    assert_true(connect_client());
+    assert_string_equal(server.conn->identity.name, "test");
+    unsigned sent = 0;
+    for (unsigned mode = 0; mode < 4; mode++) {
+        server.pauses = mode & 1;
+        server.conn->guest = mode & 2;
+        while (conn_queued(client.conn) < sizeof pattern) {
+            struct slice all = payload_of(sent++);
+            struct slice parts[] = {slice_sub(all, 0, all.n / 3), {0}, slice_sub(all, all.n / 3, all.n - all.n / 3)};
+            assert_int_equal(conn_send(client.conn, 1, parts, 3), 0);
+        }
+        while (server.frames < sent && !server.closed) {
+            conn_pause(server.conn, false);
+            io_loop_run(loop);
+        }
+        assert_false(server.closed);
+        assert_int_equal(conn_queued(client.conn), 0);
+    }
+}
+
+static void a_damaged_record_closes_the_connection(void **state)
+{
+    static const uint8_t record[5 + 32] = {23, 3, 3, 0, 32};
+    listen_as(ROLE_NODE, HOUR_S);
+    assert_true(connect_client());
+    assert_int_equal(write(container_of(client.conn, struct io__conn, base)->fd, record, sizeof record), sizeof record);
+    run_until(loop, server.closed);
+    assert_int_equal(server.err, QE_TLS);
+    assert_int_equal(server.frames, 0);
+}
+
+static void handshakes_are_bounded_in_time(void **state)
+{
+    static const char *const beginnings[] = {"", "\x16\x03\x01\x01", "GET / HTTP/1.0\r\n\r\n", "QFS1"};
+    listen_as(ROLE_NODE, HOUR_S);
+    loop->net.tls.handshake_ns = 50 * NS_PER_MS;
+    for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++) {
+        int fd = connect_raw();
+        assert_int_equal(write(fd, beginnings[i], strlen(beginnings[i])), strlen(beginnings[i]));
+        await_close(fd);
+    }
+    assert_false(server.open);
+    assert_int_equal(loop->net.tls.nhandshakes, 0);
+}
+
+static void idle_connections_make_room_for_clients(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    loop->net.tls.handshake_ns = HOUR_S * NS_PER_S;
+    loop->net.tls.handshakes_max = 2;
+    int oldest = connect_raw(), newer = connect_raw();
+    assert_true(connect_client());
+    assert_int_equal(loop->net.tls.nhandshakes, 1);
+    await_close(oldest);
+    assert_false(is_closed(newer));
+    close(newer);
+}
+
+static void a_server_must_be_a_node(void **state)
+{
+    listen_as(ROLE_ADMIN, HOUR_S);
+    assert_false(connect_client());
+    assert_int_equal(client.err, QE_PEER_ROLE);
+    io_tls_writers_only(loop);
+    assert_true(connect_client());
+}
+
+static void expiry_closes_the_connection(void **state)
+{
+    listen_as(ROLE_NODE, 4);
+    assert_true(connect_client());
+    run_until(loop, client.closed && server.closed);
+    assert_true(client.err == QE_PEER_EXPIRED || server.err == QE_PEER_EXPIRED);
+    assert_false(connect_client());
+    assert_int_equal(client.err, QE_PEER_EXPIRED);
+}
+
+static void a_reload_closes_only_untrusted_connections(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    assert_true(connect_client());
+    assert_true(io_tls_reload(loop));
+    assert_int_equal(conn_send(client.conn, 1, NULL, 0), 0);
+    run_until(loop, server.frames);
+    issue("other", ROLE_NODE, HOUR_S);
+    assert_true(io_tls_reload(loop));
+    assert_int_equal(conn_send(client.conn, 1, NULL, 0), -ENOTCONN);
+    run_until(loop, client.closed && server.closed);
+    assert_int_equal(server.err, QE_PEER_FOREIGN);
+    assert_true(connect_client());
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(frames_survive_backpressure_and_pauses),
+        TEST(a_damaged_record_closes_the_connection),
+        TEST(handshakes_are_bounded_in_time),
+        TEST(idle_connections_make_room_for_clients),
+        TEST(a_server_must_be_a_node),
+        TEST(expiry_closes_the_connection),
+        TEST(a_reload_closes_only_untrusted_connections),
+    };
+    alarm(WATCHDOG_S);
+    setenv(IO_IDENTITY_ENV, "id.pem", 1);
+    fill(pattern, sizeof pattern, 1);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
