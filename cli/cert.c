@@ -119,10 +119,15 @@ static int find_targets(struct args *a, struct buf *found)
 static int call_failed(int err)
 {
     switch (err) {
-    case -EACCES: return fail(EXIT_FAILED, "permission denied: revoking a certificate needs the role admin");
-    case -EOPNOTSUPP: return fail(EXIT_FAILED, "the cluster still uses the formats of 0.1.0; upgrade and start all of its nodes first");
-    case -ETIMEDOUT: return fail(EXIT_UNREACHABLE, "no answer from the cluster in time; it is safe to repeat the command");
-    default: return fail(EXIT_FAILED, "%s", err_text(err));
+    case -EACCES:
+        return fail(EXIT_FAILED, "permission denied: revoking a certificate needs the role admin");
+    case -EOPNOTSUPP:
+        return fail(EXIT_FAILED,
+                    "the cluster still uses the formats of 0.1.0; upgrade and start all of its nodes first");
+    case -ETIMEDOUT:
+        return fail(EXIT_UNREACHABLE, "no answer from the cluster in time; it is safe to repeat the command");
+    default:
+        return fail(EXIT_FAILED, "%s", err_text(err));
     }
 }
 
@@ -165,7 +170,8 @@ static int run_revoke(struct args *a)
 static int list_page(struct cli_client *client, const struct args *a, char last[IDENTITY_SERIAL_MAX + 1])
 {
     struct buf page = {0};
-    int result = cli_call(client, &(struct kv_op){.code = KV_CERT_LIST, .name = slice_str(last)}, a->timeout_ms, NULL, &page);
+    int result =
+        cli_call(client, &(struct kv_op){.code = KV_CERT_LIST, .name = slice_str(last)}, a->timeout_ms, NULL, &page);
     for (struct reader r = reader_of(buf_slice(&page)); result >= 0 && reader_left(&r);) {
         struct slice serial = get_slice16(&r), name = get_slice16(&r);
         result = r.bad ? QE_FRAME : result + 1;
@@ -198,18 +204,27 @@ static const struct verb {
     bool takes_file;
     int (*run)(struct args *a);
 } verbs[] = {
-    {"init", "a", "d", false, run_init},       {"issue", "anro", "d", false, run_issue}, {"show", "", "", true, run_show},
-    {"revoke", "", "ansCt", true, run_revoke}, {"list", "", "Ct", false, run_list},
+    {"init", "a", "d", false, run_init}, {"issue", "anro", "d", false, run_issue},
+    {"show", "", "", true, run_show},    {"revoke", "", "ansCt", true, run_revoke},
+    {"list", "", "Ct", false, run_list},
 };
 
 static int parse_option(struct args *a, int letter, const char *value)
 {
     uint64_t days;
     switch (letter) {
-    case 'a': a->request.ca = value; return EXIT_OK;
-    case 'n': a->request.name = value; return EXIT_OK;
-    case 'o': a->request.out = value; return EXIT_OK;
-    case 'C': a->cluster = value; return EXIT_OK;
+    case 'a':
+        a->request.ca = value;
+        return EXIT_OK;
+    case 'n':
+        a->request.name = value;
+        return EXIT_OK;
+    case 'o':
+        a->request.out = value;
+        return EXIT_OK;
+    case 'C':
+        a->cluster = value;
+        return EXIT_OK;
     case 'r':
         if (identity_role_parse(value, &a->request.role)) return EXIT_OK;
         return usage_error("cert", "unknown role '%s'; use node, admin, read-write or read-only", value);
@@ -223,7 +238,8 @@ static int parse_option(struct args *a, int letter, const char *value)
             return usage_error("cert", "--days needs a number from 1 to %d", DAYS_MAX);
         a->request.lifetime = (int64_t)days * DAY_S;
         return EXIT_OK;
-    default: return usage_option("cert");
+    default:
+        return usage_option("cert");
     }
 }
 

@@ -31,10 +31,11 @@ bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_fa
         uint64_t leader = facts_number(n, "leader");
         if (!leader || !sees_majority(f, n)) continue;
         if (!answered(f, leader))
-            fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix, leader,
-                    facts_value(n, "leader_addr", addr, sizeof addr));
+            fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
+                    leader, facts_value(n, "leader_addr", addr, sizeof addr));
         else if (leader == n->member.id)
-            fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix, leader);
+            fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
+                    leader);
         else
             continue;
         fputs(". Check this machine's name resolution, routes and firewall.\n", to);
@@ -55,13 +56,17 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;
         if (cli_expires_soon(expires))
-            fprintf(to, "warning: the certificate of node %" PRIu64 " expires on %s; replace its identity file and send it SIGHUP\n",
+            fprintf(to,
+                    "warning: the certificate of node %" PRIu64
+                    " expires on %s; replace its identity file and send it SIGHUP\n",
                     n->member.id, io_date(expires, date));
     }
     if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
         fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
     if (plaintext)
-        fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs cert --help`\n", to);
+        fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs "
+              "cert --help`\n",
+              to);
     if (f->leader >= 0 && !facts_is(&f->nodes[f->leader], "formats", "extended"))
         fputs("note: the cluster uses the formats of 0.1.0 until every member is upgraded and running\n", to);
 }

@@ -26,7 +26,9 @@ static int export_path(const char *path)
 static int adopt(const char *path)
 {
     struct buf why = {0};
-    int code = io_identity_check(path, &current, &why) ? fail(EXIT_FAILED, "cannot use the identity %s: %s", path, (char *)why.p) : export_path(path);
+    int code = io_identity_check(path, &current, &why)
+                   ? fail(EXIT_FAILED, "cannot use the identity %s: %s", path, (char *)why.p)
+                   : export_path(path);
     buf_free(&why);
     return code;
 }

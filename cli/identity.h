@@ -1,5 +1,5 @@
-/* identity.h - selects the TLS identity of this process. It is passed on in the environment, where event loops and child
- * processes find it. Functions that return an exit code have printed the error. */
+/* identity.h - selects the TLS identity of this process. It is passed on in the environment, where event loops and
+ * child processes find it. Functions that return an exit code have printed the error. */
 #ifndef QFS_CLI_IDENTITY_H
 #define QFS_CLI_IDENTITY_H
 

@@ -58,7 +58,8 @@ static void bound_clients(struct process *p)
     p->config.strangers_max = (uint32_t)min_u64(KV_STRANGERS_MAX, left / 8);
     p->config.clients_max = (uint32_t)min_u64(KV_CLIENTS_MAX, left - left / 8);
     if (p->config.clients_max < KV_CLIENTS_MAX)
-        trace_warn(&p->trace, "this node serves at most %u clients, because it may open only %" PRIu64 " files (ulimit -n)",
+        trace_warn(&p->trace,
+                   "this node serves at most %u clients, because it may open only %" PRIu64 " files (ulimit -n)",
                    p->config.clients_max, files);
 }
 
@@ -66,13 +67,15 @@ static void announce(struct process *p)
 {
     char date[IO_DATE_MAX];
     const struct identity *self = net_identity(io_net(p->loop));
-    trace_info(&p->trace, "node %" PRIu64 ": quorumfs " QFS_VERSION " started, listening on %s, data in %s", p->config.node.id,
-               p->config.listen, p->args->data);
+    trace_info(&p->trace, "node %" PRIu64 ": quorumfs " QFS_VERSION " started, listening on %s, data in %s",
+               p->config.node.id, p->config.listen, p->args->data);
     if (self)
         trace_line(&p->trace, cli_expires_soon(self->expires) ? TRACE_WARN : TRACE_INFO,
-                   "TLS is on: the identity is %s, serial %s, and expires on %s", self->name, self->serial, io_date(self->expires, date));
+                   "TLS is on: the identity is %s, serial %s, and expires on %s", self->name, self->serial,
+                   io_date(self->expires, date));
     else if (!address_is_local(p->config.listen))
-        trace_warn(&p->trace, "TLS is off: anyone who can connect to %s can read and change everything; use --identity", p->config.listen);
+        trace_warn(&p->trace, "TLS is off: anyone who can connect to %s can read and change everything; use --identity",
+                   p->config.listen);
 }
 
 static void probe_done(struct kv_status_call *call, int err, struct slice text) {}

@@ -23,7 +23,8 @@ static void signer_free(struct signer *s)
 
 static bool add_name(X509 *cert, const char *field, const char *text)
 {
-    return X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0);
+    return X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), field, MBSTRING_UTF8, (const unsigned char *)text,
+                                      -1, -1, 0);
 }
 
 static void add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
@@ -79,7 +80,8 @@ static int write_blocks(int fd, struct pem pem)
 static int write_pem(const char *path, struct pem pem, struct buf *why)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0 && errno == EEXIST) return io__identity_fail(why, "%s already exists and was left unchanged; choose another path", path);
+    if (fd < 0 && errno == EEXIST)
+        return io__identity_fail(why, "%s already exists and was left unchanged; choose another path", path);
     if (fd < 0) return io__identity_fail(why, "cannot create %s: %s", path, err_text(-errno));
     int err = write_blocks(fd, pem);
     close(fd);
@@ -160,7 +162,8 @@ static int certify(X509 *cert, const struct signer *ca, const struct io_cert_req
     snprintf(unit, sizeof unit, IO_ROLE_PREFIX "%s", identity_role_name(request->role));
     check(add_name(cert, "OU", unit));
     if (!identity_name_valid(request->name) || !add_name(cert, "CN", request->name))
-        return io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters", IDENTITY_NAME_MAX);
+        return io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters",
+                                 IDENTITY_NAME_MAX);
     if (ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0)
         check(X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)));
     add_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");

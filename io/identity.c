@@ -97,8 +97,9 @@ static int explain_invalid(X509_STORE_CTX *ctx, struct buf *why)
     if (err == X509_V_ERR_CERT_NOT_YET_VALID)
         return io__identity_fail(why, "the %s is not valid before %s; check this machine's clock", which,
                                  io_date(seconds_of(X509_get0_notBefore(cert)), date));
-    return io__identity_fail(why, "the certificate cannot be verified (%s); the file must include the certificate of the CA that issued it",
-                             X509_verify_cert_error_string(err));
+    return io__identity_fail(
+        why, "the certificate cannot be verified (%s); the file must include the certificate of the CA that issued it",
+        X509_verify_cert_error_string(err));
 }
 
 static int verify(struct io__identity *id, struct buf *why)
@@ -113,7 +114,8 @@ static int verify(struct io__identity *id, struct buf *why)
                                      "ROLE, where ROLE is node, admin, read-write or read-only");
     else if (X509_check_purpose(id->cert, X509_PURPOSE_SSL_CLIENT, 0) != 1 ||
              (id->self.role == ROLE_NODE && X509_check_purpose(id->cert, X509_PURPOSE_SSL_SERVER, 0) != 1))
-        err = io__identity_fail(why, "the certificate's key usage must allow clientAuth, and for a node also serverAuth");
+        err =
+            io__identity_fail(why, "the certificate's key usage must allow clientAuth, and for a node also serverAuth");
     X509_STORE_CTX_free(ctx);
     return err;
 }
@@ -155,7 +157,8 @@ static int parse_pem(struct io__identity *id, const char *text, struct buf *why)
     id->key = PEM_read_bio_PrivateKey(keys, NULL, NULL, passphrase);
     BIO_free(keys);
     if (!id->key)
-        return io__identity_fail(why, "it contains no unencrypted private key; create an identity with `quorumfs cert issue`");
+        return io__identity_fail(
+            why, "it contains no unencrypted private key; create an identity with `quorumfs cert issue`");
     BIO *certs = BIO_new_mem_buf(text, -1);
     for (X509 *cert; (cert = PEM_read_bio_X509(certs, NULL, NULL, passphrase));) {
         if (!id->cert && X509_check_private_key(cert, id->key)) {

@@ -1,8 +1,8 @@
 /* listen.c - chooses the TCP addresses to listen on.
  *
  * Debian maps a machine's own name to 127.0.1.1, so listening on that name would shut out all other machines. Such a
- * listener moves to all interfaces: at once with TLS, and otherwise when the process first dials a remote peer, so that an
- * unauthenticated cluster on one machine is never exposed. An explicit loopback address stays as it is. */
+ * listener moves to all interfaces: at once with TLS, and otherwise when the process first dials a remote peer, so that
+ * an unauthenticated cluster on one machine is never exposed. An explicit loopback address stays as it is. */
 #include <netdb.h>
 #include <strings.h>
 #include <unistd.h>
@@ -15,8 +15,9 @@ bool io__all_loopback(const struct io__addresses *list)
 {
     for (unsigned i = 0; i < list->n; i++) {
         const union io__address *a = &list->v[i];
-        bool loopback = a->any.sa_family == AF_INET6 ? IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr)
-                                                     : ntohl(a->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+        bool loopback = a->any.sa_family == AF_INET6
+                            ? IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr)
+                            : ntohl(a->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
         if (!loopback) return false;
     }
     return true;
@@ -58,7 +59,9 @@ static int bind_everywhere(struct io__net *n, const struct io__endpoint *e)
     io__lookup(NULL, e->port, AI_PASSIVE, &any);
     int err = bind_all(n, e, &any);
     if (!err)
-        trace_info(n->loop->trace, "net: %s is a loopback address on this machine; listening on port %s of all interfaces instead", e->host, e->port);
+        trace_info(n->loop->trace,
+                   "net: %s is a loopback address on this machine; listening on port %s of all interfaces instead",
+                   e->host, e->port);
     return err;
 }
 
@@ -77,7 +80,10 @@ int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg
     if (err) return err;
     n->loopback = e;
     if (e.movable)
-        trace_warn(n->loop->trace, "net: %s is a loopback address on this machine; other machines cannot connect unless this process has a remote peer or listens on *:%s", e.host, e.port);
+        trace_warn(n->loop->trace,
+                   "net: %s is a loopback address on this machine; other machines cannot connect unless "
+                   "this process has a remote peer or listens on *:%s",
+                   e.host, e.port);
     return 0;
 }
 
@@ -92,6 +98,8 @@ void io__listen_remote_peer(struct io__net *n, const char *peer)
         int err = bind_all(n, &e, &e.found);
         if (err) trace_error(n->loop->trace, "net: cannot listen on %s:%s: %s", e.host, e.port, err_text(err));
     }
-    trace_warn(n->loop->trace, "net: this process listens only on loopback (%s:%s), where its remote peer %s cannot reach it; use --listen '*:%s'",
+    trace_warn(n->loop->trace,
+               "net: this process listens only on loopback (%s:%s), where its remote peer %s cannot reach it; use "
+               "--listen '*:%s'",
                e.host, e.port, peer, e.port);
 }

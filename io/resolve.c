@@ -1,8 +1,8 @@
 /* resolve.c - resolves the host names of dialled connections.
  *
- * A loop remembers the last result for each address and refreshes it in the background, so only the first dial waits for
- * the resolver. A failed refresh keeps the previous addresses. Each lookup runs on a detached thread that shares only a
- * socket with the loop: a slow lookup delays neither other lookups nor the exit of the process. */
+ * A loop remembers the last result for each address and refreshes it in the background, so only the first dial waits
+ * for the resolver. A failed refresh keeps the previous addresses. Each lookup runs on a detached thread that shares
+ * only a socket with the loop: a slow lookup delays neither other lookups nor the exit of the process. */
 #include <netdb.h>
 #include <pthread.h>
 #include <stdlib.h>

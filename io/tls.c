@@ -1,5 +1,5 @@
-/* tls.c - a loop's TLS configuration, and the rules for accepting a peer. Peers are identified by CA and role; host names
- * are not compared with certificates. Sessions are never resumed, so every connection verifies a certificate. */
+/* tls.c - a loop's TLS configuration, and the rules for accepting a peer. Peers are identified by CA and role; host
+ * names are not compared with certificates. Sessions are never resumed, so every connection verifies a certificate. */
 #include "io/tls.h"
 
 #define CIPHERS         "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384"
@@ -25,7 +25,8 @@ int io__tls_authorize(const struct io__conn *c)
 static int verify_chain(struct io__conn *c, X509_STORE_CTX *ctx)
 {
     if (X509_verify_cert(ctx) == 1) {
-        bool named = io__cert_describe(X509_STORE_CTX_get0_cert(ctx), X509_STORE_CTX_get0_chain(ctx), &c->base.identity);
+        bool named =
+            io__cert_describe(X509_STORE_CTX_get0_cert(ctx), X509_STORE_CTX_get0_chain(ctx), &c->base.identity);
         return named ? io__tls_authorize(c) : QE_PEER_ROLE;
     }
     int err = X509_STORE_CTX_get_error(ctx);
@@ -37,11 +38,16 @@ static int verify_chain(struct io__conn *c, X509_STORE_CTX *ctx)
 static int verification_error(int verdict)
 {
     switch (verdict) {
-    case 0: return X509_V_OK;
-    case QE_PEER_EXPIRED: return X509_V_ERR_CERT_HAS_EXPIRED;
-    case QE_PEER_REVOKED: return X509_V_ERR_CERT_REVOKED;
-    case QE_PEER_ROLE: return X509_V_ERR_INVALID_PURPOSE;
-    default: return X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;
+    case 0:
+        return X509_V_OK;
+    case QE_PEER_EXPIRED:
+        return X509_V_ERR_CERT_HAS_EXPIRED;
+    case QE_PEER_REVOKED:
+        return X509_V_ERR_CERT_REVOKED;
+    case QE_PEER_ROLE:
+        return X509_V_ERR_INVALID_PURPOSE;
+    default:
+        return X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;
     }
 }
 
@@ -57,7 +63,8 @@ static int verify_again(struct io__conn *c)
 {
     const SSL *ssl = c->tls->ssl;
     X509_STORE_CTX *ctx = X509_STORE_CTX_new();
-    check(ctx && X509_STORE_CTX_init(ctx, c->net->tls.identity->trusted, SSL_get0_peer_certificate(ssl), SSL_get_peer_cert_chain(ssl)));
+    check(ctx && X509_STORE_CTX_init(ctx, c->net->tls.identity->trusted, SSL_get0_peer_certificate(ssl),
+                                     SSL_get_peer_cert_chain(ssl)));
     int err = verify_chain(c, ctx);
     X509_STORE_CTX_free(ctx);
     ERR_clear_error();
@@ -159,7 +166,8 @@ bool io_tls_reload(struct io_loop *l)
     char date[IO_DATE_MAX];
     if (!tls->ctx) return false;
     if (load(tls, &why)) {
-        trace_error(l->trace, "cannot reload the identity %s: %s; the previous one stays in use", tls->path, (char *)why.p);
+        trace_error(l->trace, "cannot reload the identity %s: %s; the previous one stays in use", tls->path,
+                    (char *)why.p);
     } else {
         const struct identity *self = &tls->identity->self;
         trace_info(l->trace, "reloaded the identity %s: %s, serial %s, expires %s", tls->path, self->name, self->serial,

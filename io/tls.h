@@ -26,11 +26,11 @@ struct io__identity {
 /* The TLS state of one connection. */
 struct io__tls_conn {
     SSL *ssl;
-    struct list link;     /* in net.tls.handshakes or net.tls.established */
-    int verdict;          /* why this side rejected the peer's certificate, or 0 */
-    bool started;         /* the peer's first byte has arrived and is not plaintext */
-    struct slice arrived; /* received ciphertext that OpenSSL has not consumed yet */
-    struct buf unsent;    /* ciphertext that the kernel has not accepted yet */
+    struct list link;                          /* in net.tls.handshakes or net.tls.established */
+    int verdict;                               /* why this side rejected the peer's certificate, or 0 */
+    bool started;                              /* the peer's first byte has arrived and is not plaintext */
+    struct slice arrived;                      /* received ciphertext that OpenSSL has not consumed yet */
+    struct buf unsent;                         /* ciphertext that the kernel has not accepted yet */
     void (*accept)(void *arg, struct conn *c); /* NULL for a dialled connection */
     void *accept_arg;
 };

@@ -7,9 +7,9 @@
  * If only one side uses TLS, the server sends a fixed plaintext notice and closes the connection. */
 #include "io/tls.h"
 
-#define NOTICE_FRAME      66 /* with the layout of kv/'s REFUSED frame, which 0.1.0 clients display */
-#define FRAME_FIRST_BYTE  'Q'
-#define EXPIRY_CHECK_S    3600 /* the wall clock may be adjusted in the meantime */
+#define NOTICE_FRAME     66 /* with the layout of kv/'s REFUSED frame, which 0.1.0 clients display */
+#define FRAME_FIRST_BYTE 'Q'
+#define EXPIRY_CHECK_S   3600 /* the wall clock may be adjusted in the meantime */
 
 static struct clock *clock_of(const struct io__conn *c) { return &c->net->loop->clock.base; }
 
@@ -64,13 +64,20 @@ int io__tls_error(const struct io__conn *c)
     ERR_clear_error();
     if (c->tls->verdict) return c->tls->verdict;
     switch (ERR_GET_LIB(err) == ERR_LIB_SSL ? ERR_GET_REASON(err) : 0) {
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return QE_CERT_EXPIRED;
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return QE_CERT_REVOKED;
-    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE: return QE_CERT_ROLE;
-    case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return QE_CERT_FOREIGN;
-    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return QE_PEER_MISSING;
-    case SSL_R_WRONG_VERSION_NUMBER: return c->state == IO_CONN_HANDSHAKE ? QE_PEER_MISSING : QE_TLS;
-    default: return err || c->state == IO_CONN_HANDSHAKE ? QE_TLS : -ECONNRESET;
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+        return QE_CERT_EXPIRED;
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+        return QE_CERT_REVOKED;
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+        return QE_CERT_ROLE;
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return QE_CERT_FOREIGN;
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+        return QE_PEER_MISSING;
+    case SSL_R_WRONG_VERSION_NUMBER:
+        return c->state == IO_CONN_HANDSHAKE ? QE_PEER_MISSING : QE_TLS;
+    default:
+        return err || c->state == IO_CONN_HANDSHAKE ? QE_TLS : -ECONNRESET;
     }
 }
 
@@ -112,10 +119,17 @@ static void on_ready(uv_poll_t *poll, int status, int events)
     }
     ERR_clear_error();
     switch (SSL_get_error(c->tls->ssl, SSL_do_handshake(c->tls->ssl))) {
-    case SSL_ERROR_NONE: finish(c); break;
-    case SSL_ERROR_WANT_READ: io__conn_poll(c, UV_READABLE, on_ready); break;
-    case SSL_ERROR_WANT_WRITE: io__conn_poll(c, UV_WRITABLE, on_ready); break;
-    default: io__conn_fail(c, io__tls_error(c));
+    case SSL_ERROR_NONE:
+        finish(c);
+        break;
+    case SSL_ERROR_WANT_READ:
+        io__conn_poll(c, UV_READABLE, on_ready);
+        break;
+    case SSL_ERROR_WANT_WRITE:
+        io__conn_poll(c, UV_WRITABLE, on_ready);
+        break;
+    default:
+        io__conn_fail(c, io__tls_error(c));
     }
 }
 

@@ -28,9 +28,12 @@ static bool only_reads(const struct kv_op *op)
     case KV_RELEASE:
     case KV_LOCK:
     case KV_LOCK_RETURN:
-    case KV_LOCK_RECALL: return true;
-    case KV_TXN: return txn_only_reads(op->data);
-    default: return !kv_is_change(op->code);
+    case KV_LOCK_RECALL:
+        return true;
+    case KV_TXN:
+        return txn_only_reads(op->data);
+    default:
+        return !kv_is_change(op->code);
     }
 }
 
@@ -45,16 +48,16 @@ static bool audit(const struct kv__conn *c, const char *action)
     for (char *p = text; *p; p++)
         if ((unsigned char)*p < ' ') *p = '?';
     const char *name = c->conn->identity.name;
-    trace_info(c->server->trace, "audit: %s (%s) at %s %s: %s", name[0] ? name : "anonymous", identity_role_name(role_of(c)),
-               c->conn->peer, allowed ? "requested" : "was denied", text);
+    trace_info(c->server->trace, "audit: %s (%s) at %s %s: %s", name[0] ? name : "anonymous",
+               identity_role_name(role_of(c)), c->conn->peer, allowed ? "requested" : "was denied", text);
     return allowed;
 }
 
 static bool audit_revocation(const struct kv__conn *c, const struct kv_op *op)
 {
     char action[TEXT_MAX];
-    snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX), (const char *)op->name.p,
-             (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
+    snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX),
+             (const char *)op->name.p, (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
     return audit(c, action);
 }
 
@@ -80,7 +83,8 @@ bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
                                         [KV_ADMIN_REMOVE] = "member remove",
                                         [KV_ADMIN_TRANSFER] = "transfer"};
     char action[TEXT_MAX];
-    snprintf(action, sizeof action, "%s %llu%s%s", verbs[ask->what], (unsigned long long)ask->id, ask->addr[0] ? "=" : "", ask->addr);
+    snprintf(action, sizeof action, "%s %llu%s%s", verbs[ask->what], (unsigned long long)ask->id,
+             ask->addr[0] ? "=" : "", ask->addr);
     return audit(c, action) || refuse(c, ROLE_ADMIN);
 }
 

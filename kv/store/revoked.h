@@ -1,5 +1,5 @@
-/* revoked.h - the replicated set of revoked certificates. Each is a row: `D` and the serial number, with the holder's name
- * as the value. */
+/* revoked.h - the replicated set of revoked certificates. Each is a row: `D` and the serial number, with the holder's
+ * name as the value. */
 #ifndef QFS_KV_REVOKED_H
 #define QFS_KV_REVOKED_H
 
