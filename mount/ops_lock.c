@@ -38,8 +38,7 @@ void mount__locks_close(struct mount *m, const struct handle *h)
 {
     if (h->fenced)
         mount__fence_remove_holders(m, (uintptr_t)h);
-    else
-        kv_locks_close(m->locks.client, h->node->ino, (uintptr_t)h);
+    kv_locks_close(m->locks.client, h->node->ino, (uintptr_t)h);
 }
 
 /* ---- lock requests ---- */
