@@ -85,7 +85,7 @@ void kv_locks_close(struct kv_locks *locks, uint64_t ino, uint64_t handle)
 
 bool kv_locks_in_doubt(const struct kv_locks *locks)
 {
-    return locks->holders && locks->poll.sent_at && !kv__locks_leased(locks);
+    return locks->holders && kv_client_extended(locks->config.client) && !kv__locks_leased(locks);
 }
 
 /* ---- the end of the session ---- */

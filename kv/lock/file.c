@@ -97,11 +97,11 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status >= 0 && kv__lock_result_decode(reply->data, &result, &records)) {
         accept_records(file, &records);
         on_result(file, request, &result);
-        kv__lock_poll_start(file->locks);
     } else {
         on_error(file, request, reply->status < 0 ? reply->status : QE_FRAME);
     }
     kv__lock_table_free(&records);
+    kv__lock_poll_start(file->locks);
     kv__lock_file_run(file);
 }
 

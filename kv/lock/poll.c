@@ -5,7 +5,7 @@
 #include "kv/lock/client.h"
 
 #define LEASE_NS (KV_LOCK_SILENCE_S * NS_PER_S / 2)
-#define RETRY_NS (100 * NS_PER_MS)
+#define RETRY_NS (250 * NS_PER_MS) /* also how soon an idle mount notices that the cluster has been upgraded */
 
 static void on_reply(struct kv_call *call, const struct kv_reply *reply);
 
