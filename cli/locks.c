@@ -1,0 +1,193 @@
+/* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters. */
+#include "cli/kv.h"
+
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+
+#define DEFAULT_TIMEOUT_MS 10000U
+#define RECALL_FIRST_MS    10U  /* the wait for recalled tables doubles from this value, */
+#define RECALL_LAST_MS     640U /* up to this one */
+
+static const char help[] =
+    "usage: quorumfs locks [-C CLUSTER] [--json] [--timeout TIME]\n"
+    "\n"
+    "Lists the file locks of all mounts. The waiters for a file appear in queue order.\n"
+    "The state `unknown` means that a mount manages the file's locks and has not reported them.\n"
+    "\n"
+    "  -C, --cluster CLUSTER  a directory created by `quorumfs up`, or a list of node addresses\n"
+    "  --json                 print the list as JSON\n"
+    "  --timeout TIME         how long to wait for the cluster (default 10s)\n";
+
+/* ---- fetching ---- */
+
+static bool is_delegation(const struct kv_lock *lock) { return lock->state >= KV_LOCK_DELEGATED; }
+
+/* Reads all pages into `entries`. Returns the number of delegations among them, or an error. */
+static int fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_LOCK_LIST};
+    struct kv_reply reply = {0};
+    int delegations = 0;
+    buf_clear(entries);
+    while (!reply.off) {
+        size_t begin = entries->n;
+        int status = cli_call(client, &op, timeout_ms, &reply, entries);
+        if (status < 0) return status;
+        if (entries->n == begin) break;
+        struct reader r = reader_of(slice_sub(buf_slice(entries), begin, entries->n - begin));
+        for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
+            op.off = entry.ino == op.ino ? op.off + 1 : 1;
+            op.ino = entry.ino;
+            delegations += is_delegation(&entry.lock);
+        }
+        if (r.bad) return QE_FRAME;
+    }
+    return delegations;
+}
+
+/* Only its mount knows the locks under a delegation, so delegations are recalled. */
+static int fetch_with_recall(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
+{
+    int status = fetch(client, timeout_ms, entries);
+    for (unsigned wait_ms = RECALL_FIRST_MS; status > 0 && wait_ms <= RECALL_LAST_MS; wait_ms *= 2) {
+        status = cli_call(client, &(struct kv_op){.code = KV_LOCK_RECALL}, timeout_ms, NULL, NULL);
+        if (status < 0) break;
+        pause_ms(wait_ms);
+        status = fetch(client, timeout_ms, entries);
+    }
+    return status;
+}
+
+/* ---- printing ---- */
+
+static const char *state_of(const struct kv_lock *lock)
+{
+    if (is_delegation(lock)) return "unknown";
+    return lock->state == KV_LOCK_HELD ? "held" : "waiting";
+}
+
+static const char *kind_of(const struct kv_lock *lock) { return lock->kind == KV_LOCK_FLOCK ? "flock" : "fcntl"; }
+static const char *mode_of(const struct kv_lock *lock) { return lock->type == KV_LOCK_SHARED ? "read" : "write"; }
+
+#define COLUMNS "%-7s  %-5s  %-5s  %10s  %10s  %7s  "
+
+static void print_entry(const struct kv_lock_entry *entry)
+{
+    const struct kv_lock *lock = &entry->lock;
+    char start[24], end[24] = "EOF", pid[24];
+    snprintf(start, sizeof start, "%llu", (unsigned long long)lock->first);
+    if (lock->last != KV_LOCK_EOF) snprintf(end, sizeof end, "%llu", (unsigned long long)lock->last);
+    snprintf(pid, sizeof pid, "%u", lock->pid);
+    if (is_delegation(lock))
+        printf(COLUMNS, state_of(lock), "-", "-", "-", "-", "-");
+    else
+        printf(COLUMNS, state_of(lock), kind_of(lock), mode_of(lock), start, end, pid);
+    kv_print_word(entry->mount, false);
+    fputs("  ", stdout);
+    if (entry->path.n)
+        kv_print_word(entry->path, false);
+    else
+        printf("(unlinked inode %llu)", (unsigned long long)entry->ino);
+    putchar('\n');
+}
+
+static void set_text(json_t *object, const char *name, const char *base64_name, struct slice text)
+{
+    json_t *value = text.n ? json_stringn((const char *)text.p, text.n) : json_null();
+    if (value) {
+        json_object_set_new(object, name, value);
+        return;
+    }
+    char *coded = base64_of(text);
+    json_object_set_new(object, base64_name, json_string(coded));
+    free(coded);
+}
+
+static json_t *entry_json(const struct kv_lock_entry *entry)
+{
+    const struct kv_lock *lock = &entry->lock;
+    json_t *object = json_pack("{ss sI so}", "state", state_of(lock), "inode", (json_int_t)entry->ino, "session",
+                               json_sprintf("%llx", (unsigned long long)lock->session));
+    set_text(object, "path", "path_base64", entry->path);
+    set_text(object, "mount", "mount_base64", entry->mount);
+    if (is_delegation(lock)) return object;
+    json_t *end = lock->last == KV_LOCK_EOF ? json_null() : json_integer((json_int_t)lock->last);
+    json_object_update_new(object, json_pack("{ss ss sI so sI}", "kind", kind_of(lock), "mode", mode_of(lock), "start",
+                                             (json_int_t)lock->first, "end", end, "pid", (json_int_t)lock->pid));
+    return object;
+}
+
+static int print_entries(struct slice entries, bool json)
+{
+    struct reader r = reader_of(entries);
+    json_t *list = json ? json_array() : NULL;
+    if (!json) printf(COLUMNS "MOUNT  PATH\n", "STATE", "KIND", "MODE", "START", "END", "PID");
+    for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
+        if (entry.lock.state == KV_LOCK_GRANTED) continue;
+        if (json)
+            json_array_append_new(list, entry_json(&entry));
+        else
+            print_entry(&entry);
+    }
+    if (json) put_json(json_pack("{so}", "locks", list), JSON_INDENT(2));
+    return kv_flush();
+}
+
+/* ---- the command ---- */
+
+static int explain(int err)
+{
+    if (err == -ETIMEDOUT)
+        return fail(EXIT_UNREACHABLE, "the cluster did not respond; check it with `quorumfs status`");
+    if (err == -EOPNOTSUPP)
+        return fail(EXIT_FAILED, "locks are local to each mount until every node is upgraded from 0.1.0");
+    return fail(EXIT_FAILED, "cannot list the locks: %s", err_text(err));
+}
+
+static int list_locks(const struct cluster *cluster, uint64_t timeout_ms, bool json)
+{
+    struct cli_client client;
+    struct buf entries = {0};
+    cli_client_open(&client, cluster, "locks");
+    int status = fetch_with_recall(&client, timeout_ms, &entries);
+    cli_client_close(&client);
+    int code = status < 0 ? explain(status) : print_entries(buf_slice(&entries), json);
+    buf_free(&entries);
+    return code;
+}
+
+int cmd_locks(int argc, char **argv)
+{
+    static const struct option options[] = {{"cluster", required_argument, NULL, 'C'},
+                                            {"json", no_argument, NULL, 'j'},
+                                            {"timeout", required_argument, NULL, 't'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {0}};
+    const char *spec = NULL;
+    uint64_t timeout_ms = DEFAULT_TIMEOUT_MS;
+    bool json = false;
+    for (int option; (option = getopt_long(argc, argv, "C:h", options, NULL)) != -1;) {
+        switch (option) {
+        case 'C':
+            spec = optarg;
+            break;
+        case 'j':
+            json = true;
+            break;
+        case 't':
+            if (!parse_ms(optarg, &timeout_ms))
+                return usage_error("locks", "--timeout needs a time such as 10s, not '%s'", optarg);
+            break;
+        case 'h':
+            fputs(help, stdout);
+            return EXIT_OK;
+        default:
+            return usage_option("locks");
+        }
+    }
+    if (optind < argc) return usage_error("locks", "unexpected argument '%s'; name the cluster with -C", argv[optind]);
+    struct cluster cluster;
+    int code = cluster_parse("locks", spec, &cluster);
+    return code ? code : list_locks(&cluster, timeout_ms, json);
+}
