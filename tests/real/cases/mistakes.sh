@@ -9,9 +9,9 @@ says() { grep -q -- "$1" "$WORK/out" || die "it does not say '$1': $(cat "$WORK/
 say "a new cluster of which one member is missing"
 for i in 1 2; do node $i --cluster "$list" --new; done
 q status -C "$a" > "$WORK/out" && die "status succeeds without a leader"
-says "2 of 3 voters answer, and have no data yet: a new cluster needs all of them once; missing: node 3"
+says "2 of 3 voters answer and have no data yet; a new cluster forms only when all of them run; missing: node 3"
 q member list -C "$a" 2> "$WORK/out" && die "there are members without a leader"
-says "a new cluster needs all of them once; missing: node 3"
+says "a new cluster forms only when all of them run; missing: node 3"
 
 say "two addresses changed places in the list of one node: it says so, unless the others have told it better at once"
 end 1
@@ -66,7 +66,7 @@ rm -r "$D/n1"
 node 1 --cluster "1=$a"
 until_ok 20 sh -c "'$QFS' status -C '$a' | grep -q '^1 .* fenced '"
 until_ok 20 sh -c "! '$QFS' status -C '$b' > '$WORK/out'"
-says "1 of 3 voters answer, 2 are needed; missing: node 3 .*; not counted, for the disk was lost or damaged: node 1"
+says "1 of 3 voters answer, 2 are needed; missing: node 3 .*; not counted, because the disk was lost or damaged: node 1"
 
 say "recover leaves out a copy that has nothing"
 end 1; end 2

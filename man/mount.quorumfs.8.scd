@@ -1,0 +1,126 @@
+mount.quorumfs(8)
+
+# NAME
+
+mount.quorumfs - mount a quorumfs cluster
+
+# SYNOPSIS
+
+*mount -t quorumfs* [*-o* _OPTIONS_] _CLUSTER_ _MOUNTPOINT_
+
+*quorumfs mount* [*-fsv*] [*-o* _OPTIONS_] _CLUSTER_ _MOUNTPOINT_
+
+# DESCRIPTION
+
+_CLUSTER_ is a comma-separated list of _HOST_:_PORT_ addresses, or a directory made by *quorumfs
+up*. The command returns when the mount is ready, and a background process serves it. The types
+quorumfs and fuse.quorumfs are equivalent.
+
+Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. If the cluster does not
+answer, use *umount -f -l* or *fusermount3 -u -z*.
+
+# OPTIONS
+
+*-o* _OPTIONS_
+	Comma-separated mount options. Of two contradictory options, the later one wins.
+
+*-f*
+	Through *mount*(8), only check the arguments. With *quorumfs mount*, stay in the foreground.
+
+*-s*
+	Warn about unknown mount options instead of failing.
+
+*-v*
+	Print what is being mounted.
+
+*--log* _FILE_
+	The same as *-o log*=_FILE_.
+
+*--pidfile* _FILE_
+	Write the process id to _FILE_ and keep it locked until the process exits.
+
+*--trace*
+	Log every request.
+
+# MOUNT OPTIONS
+
+*ro*, *rw*, *exec*, *noexec*, *sync*, *async*, *dirsync*, *noatime*
+	See *mount*(8). The other access time options are accepted and have no effect.
+
+*suid*, *nosuid*, *dev*, *nodev*
+	Allow or ignore set-user-id bits and device files. Only root can allow them. Both are allowed by
+	default when root mounts through *mount*(8), as for other filesystems, and ignored by default with
+	*quorumfs mount*. Give *nosuid,nodev* unless every client that can write is trusted with root on
+	this machine.
+
+*nosymfollow*
+	Do not follow symbolic links. Only root can use it.
+
+*remount*
+	Change the flags above, except *dirsync*, on an existing mount. Only root can remount. If both
+	_CLUSTER_ and _MOUNTPOINT_ are given, omitted flags return to their defaults. A change to the
+	options of the mount process is refused.
+
+*allow_other*, *noallow_other*
+	Allow or deny access by other users. The default is to allow it when root mounts. Ordinary users
+	need user_allow_other in /etc/fuse.conf to allow it. Do not use *private* for this purpose, because
+	*mount*(8) takes it as a propagation flag and does not pass it on.
+
+*identity*=_FILE_
+	The TLS identity of the mount.
+
+*hard*, *soft*
+	While the cluster is unavailable, operations block (the default) or fail with ETIMEDOUT. A change
+	that timed out may still take effect.
+
+*timeout*=_TIME_
+	The time limit for an operation on a soft mount. The default is 30s.
+
+*wait*=_TIME_
+	How long to wait for the cluster when mounting. The default is 60s, or 2s with *bg*.
+
+*bg*, *fg*
+	With *bg*, the command succeeds after the wait even if the cluster has not answered, and a
+	background process keeps trying. Until it mounts, programs see the underlying directory. The
+	default is *fg*.
+
+*strict*
+	Bypass the kernel's caches on every kernel. Before Linux 6.6, this disables shared mappings.
+
+*writeback*
+	Complete changes locally and send them to the cluster in order. They are durable only after
+	*fsync*(2).
+
+*cache*=_SIZE_
+	The memory limit of the mount's cache.
+
+*log*=_FILE_
+	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
+	the foreground.
+
+# SIGNALS
+
+SIGTERM and SIGINT detach the mount, and the process exits when the last file is closed. A second
+signal stops it from waiting for open files. SIGHUP reopens the log file, reloads the identity and
+keeps the mount.
+
+A write-back mount can still be sending changes after *umount*(8) returns. At shutdown,
+quorumfs-mounts.service waits up to five minutes for the mount processes of root before the node and
+the network stop. Stopping that unit unmounts their filesystems.
+
+# EXIT STATUS
+
+As a helper of *mount*(8), the exit code is 0 on success and 32 on any failure. *quorumfs mount*
+uses the codes of *quorumfs*(1).
+
+# EXAMPLE
+
+An entry in /etc/fstab:
+
+```
+a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,nosuid,nodev,identity=/etc/quorumfs/mount.pem 0 0
+```
+
+# SEE ALSO
+
+*quorumfs*(1), *fstab*(5), *mount*(8)

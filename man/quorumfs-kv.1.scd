@@ -1,0 +1,85 @@
+quorumfs-kv(1)
+
+# NAME
+
+quorumfs-kv - use a quorumfs cluster as a key/value store
+
+# SYNOPSIS
+
+*quorumfs kv* _COMMAND_ [_ARGUMENTS_] [_OPTIONS_]
+
+# DESCRIPTION
+
+A key is a path in the filesystem, and its value is the file's contents. A key has at most 4095
+bytes, and 255 in each component. A value has at most 4 MiB; write larger files through a mount.
+
+A _VALUE_ of "-" is read from standard input, and @_FILE_ is read from a file. Write @@ for a
+literal leading @. Put "--" before a value that starts with a hyphen.
+
+# COMMANDS
+
+*kv get* _KEY_
+	Print the value.
+
+*kv put* _KEY_ _VALUE_
+	Set the value atomically and durably.
+
+*kv append* _KEY_ _VALUE_
+	Append to the value atomically.
+
+*kv delete* _KEY_
+	Delete the key.
+
+*kv cas* _KEY_ _OLD_ _NEW_
+	Set _NEW_ if the value is _OLD_. With *--absent* in place of _OLD_, set it if the key does not
+	exist.
+
+*kv list* [_PREFIX_] [*-l*] [*-0*] [*--from* _KEY_] [*--to* _KEY_] [*--limit* _N_]
+	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes, and *-0*
+	ends each entry with a NUL byte.
+
+*kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
+	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
+
+*kv txn* [_FILE_]
+	Run a transaction from _FILE_ or standard input.
+
+# TRANSACTIONS
+
+Each line is a condition or a step. If all conditions hold, the *then* steps run atomically;
+otherwise the *else* steps do. Put words that contain spaces in double quotes.
+
+```
+if absent KEY | present KEY | value KEY VALUE | version KEY VERSION
+then get KEY | put KEY VALUE | append KEY VALUE | delete KEY
+else get KEY | put KEY VALUE | append KEY VALUE | delete KEY
+```
+
+A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
+
+# OPTIONS
+
+The common options of *quorumfs*(1) select the cluster and the identity.
+
+*--timeout* _TIME_
+	How long to wait for a reply. The default is 30s, and 0 means no limit.
+
+*--json*
+	Print JSON, including versions. Bytes that are not UTF-8 are encoded in base64.
+
+# EXIT STATUS
+
+The codes 0 to 3 are those of *quorumfs*(1). After code 3, a change may or may not have been made.
+
+*4*
+	The key does not exist.
+
+*5*
+	A comparison or condition failed.
+
+*6*
+	The revision to watch from is no longer retained.
+
+# SEE ALSO
+
+*quorumfs*(1)

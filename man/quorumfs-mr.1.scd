@@ -1,0 +1,178 @@
+quorumfs-mr(1)
+
+# NAME
+
+quorumfs-mr - run MapReduce jobs on files
+
+# SYNOPSIS
+
+*quorumfs mr run --input* _FILES_... *--output* _DIR_ *--app* _APP_ [_OPTIONS_]
+
+*quorumfs mr run --input* _FILES_... *--output* _DIR_ *--map* _PROGRAM_ *--reduce* _PROGRAM_ [_OPTIONS_]
+
+# DESCRIPTION
+
+A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
+object, or one of the built-in applications wc, ii, grep, sort and identity. The reducer can also be
+sum. Build a shared object against mr.h:
+
+```
+cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
+```
+
+A _JOB_ is a job directory, the job's output path, or its id.
+
+# COMMANDS
+
+*mr run*
+	Run a job with local workers. *--then* starts the options of another job, which reads the output of
+	the previous one.
+
+*mr coordinator --listen* _ADDR_
+	Run a job without starting workers.
+
+*mr worker* _JOB_|_ADDR_ [*--workdir* _DIR_] [*--listen* _ADDR_] [*--host* _NAME_]
+	Join a running job.
+
+*mr status* _JOB_...|*--all* [_DIR_...] [*--json*]
+	Show the progress of jobs.
+
+*mr cancel* _JOB_
+	End a job without output.
+
+*mr task --only map*:_N_|*reduce*:_N_
+	Run one task of a job and print its pairs.
+
+*mr lab sequential*|*master*|*worker*|*clean*
+	Run jobs with the file layout of the MIT 6.824 lab. *--job* _NAME_ and *--dir* _DIR_ name the
+	files, and *--limit* _N_ bounds the connections that a worker accepts.
+
+# JOB OPTIONS
+
+*--input* _FILES_...
+	Files, patterns or directories.
+
+*--output* _DIR_
+	The output directory, which appears when the job is complete.
+
+*--app* _APP_
+	Use the mapper, reducer and combiner of one application.
+
+*--map* _PROGRAM_, *--reduce* _PROGRAM_
+	The mapper and the reducer.
+
+*--combine* _PROGRAM_
+	Reduce the output of each map task before the shuffle. The built-in combiners are sum, distinct and
+	none.
+
+*--reducers* _N_
+	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
+
+*--replace*
+	Atomically replace an earlier job's output or an empty directory.
+
+*--force*
+	With *--replace*, replace any directory.
+
+*--set* _NAME_=_VALUE_
+	Pass a parameter. Commands receive it in their environment.
+
+*--resume* _JOB_
+	Continue a job whose coordinator has stopped.
+
+*--standby*
+	With *--resume*, wait and take over when the coordinator stops.
+
+*--dry-run*
+	Print the plan without running it.
+
+*--json*
+	Print progress and the result as JSON lines.
+
+# RESOURCE OPTIONS
+
+*--workers* _N_
+	The number of worker processes. The default is one for each processor.
+
+*--local*
+	Run all tasks in this process.
+
+*--listen* _ADDR_
+	Accept workers at this address.
+
+*--workdir* _DIR_
+	A local directory for intermediate data. The default is $TMPDIR or /var/tmp.
+
+*--memory* _SIZE_
+	The memory that a task uses before it spills to disk. The default is 256M.
+
+*--split-size* _SIZE_
+	The input size of a map task. The default is 16M.
+
+*--attempts* _N_
+	Fail the job after this many failures of one task. The default is 4.
+
+*--task-timeout* _SECONDS_
+	Restart a task that makes no progress for this long. The default is 300.
+
+*--worker-timeout* _SECONDS_
+	Drop a worker that is silent for this long. The default is 10.
+
+*--skip-bad* _N_
+	Skip up to _N_ records on which the mapper fails.
+
+# DATA OPTIONS
+
+*--input-format lines*|*csv*|*files*|*pairs*
+	What an input record is.
+
+*--record-size* _SIZE_
+	Read records of a fixed size.
+
+*--header*
+	Treat the first record of each file as a header. Commands receive it at the start of every split.
+
+*--encoding* _NAME_
+	Convert the input from this encoding to UTF-8.
+
+*--raw-input*
+	Do not convert byte order marks, line endings or encodings.
+
+*--no-decompress*
+	Read compressed files as they are.
+
+*--no-recursive*
+	Skip the subdirectories of input directories.
+
+*--pipe lines*|*pairs*
+	The format that commands read and write.
+
+*--key-fields* _N_
+	The number of leading fields that form the key. The default is 1.
+
+*--field-separator* _C_
+	The character between fields.
+
+*--partition hash*|*range*|*field*:_N_
+	Assign keys to parts by hash, in sorted ranges, or by the hash of their first _N_ fields.
+
+*--sort-key* _KEY_
+	Order keys as the key option of *sort*(1) does, for example 2,2nr. It can be repeated.
+
+*--sort-values*
+	Sort the values of each key in byte order.
+
+*--output-format lines*|*pairs*|*raw*
+	The format of the output parts.
+
+*--compress gzip*|*zstd*
+	Compress the output parts.
+
+# EXIT STATUS
+
+The exit code is 0 on success, 1 if the job failed and left no output, and 2 for an invalid command
+line.
+
+# SEE ALSO
+
+*quorumfs*(1), and MAPREDUCE.md in the manual

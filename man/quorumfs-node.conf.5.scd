@@ -1,0 +1,47 @@
+quorumfs-node.conf(5)
+
+# NAME
+
+quorumfs-node.conf - settings of the quorumfs service
+
+# SYNOPSIS
+
+/etc/quorumfs/node.conf
+
+# DESCRIPTION
+
+The unit quorumfs.service of the Debian package runs *quorumfs node* as the user quorumfs with these
+settings. Each line is a comment or a shell assignment _NAME_=_VALUE_. Quote values that contain
+spaces. An unknown name is an error. Restart the service after a change.
+
+# SETTINGS
+
+*ID*
+	The number of this node. Required.
+
+*CLUSTER*
+	All members of a new cluster, as _ID_=_HOST_:_PORT_,...
+
+*JOIN*
+	Instead of *CLUSTER*, addresses of a running cluster to which this node will be added.
+
+*IDENTITY*
+	The node's TLS identity, which the user quorumfs must be able to read. Without it, anyone who can
+	connect has full access. Reload the service after replacing the file.
+
+*LISTEN*
+	The address for peers and clients. The default is 0.0.0.0:7100.
+
+*DATA*
+	The data directory, which the user quorumfs must own. The default is /var/lib/quorumfs. It must not
+	be under /home, /tmp, /var/tmp, /usr or /etc.
+
+*HTTP*
+	The address for /metrics, /health and the status page. They are off by default.
+
+*OPTIONS*
+	Further options for *quorumfs node*, separated by spaces.
+
+# SEE ALSO
+
+*quorumfs*(1), *mount.quorumfs*(8)

@@ -1,0 +1,266 @@
+quorumfs(1)
+
+# NAME
+
+quorumfs - replicated filesystem for small clusters
+
+# SYNOPSIS
+
+*quorumfs* _COMMAND_ [_OPTIONS_]
+
+# DESCRIPTION
+
+quorumfs keeps one filesystem on several machines and replicates it with Raft. The filesystem is
+available while a majority of the voting nodes runs. Clients mount it or use it as a key/value
+store.
+
+An _ADDR_ is _HOST_:_PORT_ or unix:_PATH_. A _TIME_ is a whole number of seconds, or has the unit
+ms, s, m or h. A _SIZE_ is a number of bytes, or has the binary unit k, M, G or T.
+
+# COMMON OPTIONS
+
+*-C*, *--cluster*, *--dir* _CLUSTER_
+	The cluster for a client command: a comma-separated list of addresses, or a directory made by *up*.
+	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
+	or directory contains the current directory.
+
+*--identity* _FILE_
+	The TLS identity for TCP connections, as written by *cert issue*. The default is
+	*QUORUMFS_IDENTITY*.
+
+*--help*
+	Print the usage of a command.
+
+*--version*
+	In place of a command, print the version.
+
+# COMMANDS
+
+## up
+
+Starts a cluster on this machine and mounts it at _DIR_/mnt. Only missing processes are started, so
+the same command resumes after *down* or a crash.
+
+*--dir* _DIR_
+	The directory for data, sockets and logs. Required.
+
+*--nodes* _N_
+	The number of nodes in a new cluster, from 1 to 9. The default is 3.
+
+*--no-mount*
+	Start only the nodes.
+
+*--writeback*
+	Mount in write-back mode; see *mount.quorumfs*(8).
+
+*--http* _HOST_:_PORT_
+	Serve /metrics, /health and a status page, without authentication.
+
+*--wait* _TIME_
+	How long to wait for a leader. The default is 60s.
+
+## down
+
+Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the
+processes of all unmounted filesystems have stored their changes and exited. The data is kept.
+
+*--dir* _DIR_
+	The directory given to *up*. Required.
+
+*--wait* _TIME_
+	How long to wait for a mount process. After that, the command fails and the nodes keep running. The
+	default is 60s.
+
+*--force*
+	After the wait, kill the mount process. Changes that it has not stored are lost.
+
+## node
+
+Runs one member in the foreground. SIGTERM and SIGINT transfer leadership and stop it. SIGHUP
+reloads its identity.
+
+*--id* _N_
+	The number of this member. Required.
+
+*--data* _DIR_
+	The data directory, which is created if it is missing. Required.
+
+*--listen* _ADDR_
+	The address for peers and clients. Required.
+
+*--cluster* _ID_=_ADDR_,...
+	All members of a new cluster. After the first start, the data directory records the members.
+
+*--join* _ADDR_,...
+	Members of a running cluster. The node waits for *member add*.
+
+*--new*
+	Form the cluster without first waiting for members that may already hold data. Use it only for the
+	first start of a cluster. A cluster of one node needs it.
+
+*--http* _HOST_:_PORT_
+	Serve /metrics, /health and a status page, without authentication.
+
+*--heartbeat* _TIME_, *--election* _TIME_
+	The heartbeat interval and election timeout. The defaults are 100ms and 300ms.
+
+*--no-lease-reads*
+	Confirm each read with a majority. Use it if clocks drift by more than 0.1% or virtual machines are
+	paused or migrated.
+
+*--checkpoint* _SIZE_
+	Take a checkpoint after this much new log. The default is 64M.
+
+*--eager*
+	Take the checkpoint even if it is larger than the new log.
+
+*--trail* _SIZE_
+	The amount of log retained from before a checkpoint, for slow followers. The default is 32M.
+
+*--segment* _SIZE_
+	The size of a log segment. The default is 16M.
+
+*--trace*
+	Log every step.
+
+## status
+
+Shows the members, mounts and disk space. The exit code is 3 if no leader with a quorum is
+reachable.
+
+*--check*
+	Print a one-line verdict, and exit with 1 if the cluster is degraded.
+
+*--json*
+	Print a JSON object.
+
+## member
+
+*member list* [*--json*]
+	List the members and their progress.
+
+*member add* _ID_=_ADDR_ [*--learner*]
+	Add a node that was started with *node --join*. It becomes a voter when it has caught up, unless
+	*--learner* is given.
+
+*member promote* _ID_
+	Make a learner a voter.
+
+*member remove* _ID_
+	Remove a member, which may be down or the leader.
+
+*member replace* _OLD_ _NEW_=_ADDR_
+	Add _NEW_, wait until it votes, and remove _OLD_. Repeat the command after an interruption.
+
+*--timeout* _TIME_
+	How long to wait. A change that has started continues. The default is 60s.
+
+## transfer
+
+*transfer* [*--timeout* _TIME_] [_ID_]
+	Transfer leadership to member _ID_, or to the most up-to-date voter.
+
+## recover
+
+Turns the most complete surviving data directory into a new cluster of one node. Use it only when a
+majority is permanently lost, because it can lose acknowledged writes.
+
+*--from-survivor* _DIR_
+	The data directory of a stopped member. Repeat the option for each survivor.
+
+*--address* _ADDR_
+	The address of the new cluster's node.
+
+*--yes*
+	Make the change. Without it, the command only reports what each directory holds.
+
+## cert
+
+*cert init --ca* _DIR_ [*--days* _N_]
+	Create a certificate authority (CA), valid for 3650 days by default.
+
+*cert issue --ca* _DIR_ *--name* _NAME_ *--role* _ROLE_ *--out* _FILE_ [*--days* _N_]
+	Write an identity, valid for 730 days by default. The roles are node, admin, read-write and
+	read-only.
+
+*cert show* _FILE_
+	Print the name, role, serial number and expiry of a certificate.
+
+*cert revoke* _FILE_ | *--serial* _HEX_ | *--ca* _DIR_ *--name* _NAME_
+	Make all nodes reject one certificate, or all that were issued to _NAME_, and close their
+	connections. This needs the role admin.
+
+*cert list*
+	Print the revoked certificates.
+
+*--timeout* _TIME_
+	How long *revoke* and *list* wait for the cluster. The default is 10s.
+
+## mount
+
+Mounts a cluster. See *mount.quorumfs*(8).
+
+## kv
+
+Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
+
+## mr
+
+Runs MapReduce jobs. See *quorumfs-mr*(1).
+
+## sim
+
+Runs clusters in a deterministic simulator with injected faults. A failure prints the command that
+replays it.
+
+*--seed* _N_, *--runs* _K_
+	Run _K_ seeds, starting at _N_. Both default to 1.
+
+*--faults* _LIST_
+	The kinds of faults, such as "kill,split", "all,-rot" or "none". A leading plus sign adds to the
+	random choice.
+
+*--lab raft*|*kv*|*all*|*more*
+	Run fixed scenarios instead of random ones.
+
+*--test* _TITLE_
+	Run only this scenario.
+
+*--trace*[=_LEVEL_]
+	Print events. The levels debug and frames print more.
+
+*--figures*
+	Print statistics for each run.
+
+*--list*
+	List the scenarios and the kinds of faults.
+
+# EXIT STATUS
+
+*0*
+	Success.
+
+*1*
+	The operation failed.
+
+*2*
+	The command line is invalid.
+
+*3*
+	The cluster did not answer in time.
+
+# EXAMPLE
+
+```
+quorumfs up --dir ~/qfs
+echo hello > ~/qfs/mnt/greeting
+quorumfs kv -C ~/qfs get greeting
+quorumfs down --dir ~/qfs
+```
+
+# SEE ALSO
+
+*quorumfs-kv*(1), *quorumfs-mr*(1), *quorumfs-node.conf*(5), *mount.quorumfs*(8)
+
+The full manual is in the docs directory of the sources, which the Debian package installs in
+/usr/share/doc/quorumfs.
