@@ -581,7 +581,7 @@ static void test_many_tries(void **state) { sim_seeds(1, 4, many_tries); }
 /* An emptied server that has begun to pull so many values, v0, v1 ..., over lines of that speed. */
 static struct sim_server *pulling(const struct sim_options *o, unsigned n, uint64_t bytes_per_s, uint8_t *bytes, uint32_t nbytes)
 {
-    char key[8];
+    char key[16];
     struct sim_cluster *c = sim_cluster_new(o);
     for (uint32_t i = 0; i < nbytes; i++) bytes[i] = (uint8_t)prng_u64(&c->rng);
     sim_start_all(c);
