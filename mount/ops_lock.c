@@ -36,8 +36,7 @@ void mount__locks_free(struct mount *m)
 
 void mount__locks_close(struct mount *m, const struct handle *h)
 {
-    if (h->fenced)
-        mount__fence_remove_holders(m, (uintptr_t)h);
+    if (h->fenced) mount__fence_remove_holders(m, (uintptr_t)h);
     kv_locks_close(m->locks.client, h->node->ino, (uintptr_t)h);
 }
 
@@ -61,13 +60,35 @@ static struct flock range_of(const struct kv_lock *lock)
                           .l_pid = (pid_t)lock->pid};
 }
 
+static void reply_locked(struct request *r) { mount__reply_err(r, r->fenced ? -EIO : 0); }
+
+/* The lock is held by now, so the call succeeds even if the attributes are unavailable. */
+static void drop_stale_pages(struct request *r, const struct kv_reply *reply)
+{
+    r->attr = reply->attr;
+    mount__refresh(r, (struct refresh){.drop = reply->status >= 0 && pages__stale(&r->node->pages, &r->attr)},
+                   reply_locked);
+}
+
+/* The new holder of a lock must see the previous holder's changes in its mappings. */
+static void refresh_mappings(struct request *r)
+{
+    r->finish = drop_stale_pages;
+    r->call.op.code = KV_GETATTR;
+    mount__send(r);
+}
+
 static void on_done(struct kv_lock_call *call, int status)
 {
+    struct request *r = call->arg;
     struct flock range = range_of(&call->lock);
-    if (call->test && !status)
-        mount__reply_lock(call->arg, &range);
+    r->interrupted = NULL;
+    if (!status && call->test)
+        mount__reply_lock(r, &range);
+    else if (!status && range.l_type != F_UNLCK && pages__cached(&r->node->pages))
+        refresh_mappings(r);
     else
-        mount__reply_err(call->arg, status);
+        mount__reply_err(r, status);
     free(call);
 }
 
@@ -83,6 +104,7 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
     call.done = on_done;
     call.arg = r;
+    r->node = mount__handle_of(fi)->node;
     r->phase = REQUEST_PARKED;
     r->must_complete = true; /* only the lock client knows when EINTR is true */
     r->interrupted = on_signal;
