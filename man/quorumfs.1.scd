@@ -208,6 +208,41 @@ Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
 
 Runs MapReduce jobs. See *quorumfs-mr*(1).
 
+## locks
+
+Lists the holders of file locks on all mounts, and the waiters in queue order.
+
+*--json*
+	Print a JSON object.
+
+*--timeout* _TIME_
+	Wait this long for the cluster. The default is 10s.
+
+## verify
+
+*quorumfs verify* [_OPTIONS_] _DIR_A_ [_DIR_B_...]
+
+Checks that concurrent file operations are linearizable. The arguments are paths to one shared
+directory on any filesystem. A violation prints a counterexample and exits with 1.
+
+*-t*, *--time* _TIME_
+	Run for this long. The default is 10s.
+
+*-p*, *--processes* _N_
+	Run this many processes per directory. The default is 3.
+
+*--only* _LIST_
+	Run only these workloads: overwrite, append, rename, create, flock, posix-lock, ofd-lock.
+
+*--atomic-reads*
+	Also fail if a read sees part of a write that is still running.
+
+*--timeout* _TIME_
+	Exit with 3 if the filesystem hangs for this long. The default is 2m.
+
+*--json*
+	Print a JSON object.
+
 ## sim
 
 Runs clusters in a deterministic simulator with injected faults. A failure prints the command that
