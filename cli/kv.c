@@ -11,37 +11,40 @@
 static const char help[] =
     "usage: quorumfs kv VERB ... [-C CLUSTER | --dir DIR] [--timeout TIME] [--json]\n"
     "\n"
-    "  get KEY                    prints the value, byte for byte\n"
-    "  put KEY VALUE              sets it, atomically and durably\n"
-    "  append KEY VALUE           adds to its end (atomic among all clients)\n"
-    "  delete KEY\n"
-    "  cas KEY OLD NEW            sets NEW if the value is OLD (--absent instead of OLD: if there is no such key)\n"
-    "  list [PREFIX]              keys in byte order; -l: with sizes; -0: each ends with a NUL instead of a newline\n"
-    "       [--from KEY] [--to KEY] [--limit N]     from KEY (included) to KEY (not included)\n"
-    "  txn [FILE]                 compare and set over several keys, all or nothing; see below\n"
-    "  watch [PREFIX]             prints changes as they happen: REVISION put|delete KEY   (--exact: of this key only)\n"
-    "       [--from REVISION] [--limit N] [-0]      from that revision on; without: from now on\n"
+    "  get KEY                    print the value exactly as stored\n"
+    "  put [--absent] KEY VALUE   set the value atomically and durably; with --absent, only if KEY does not exist\n"
+    "  append KEY VALUE           append to the value atomically\n"
+    "  delete KEY                 delete the key\n"
+    "  cas KEY OLD NEW            set the value to NEW if it is OLD\n"
+    "  cas --absent KEY NEW       create the key if it does not exist\n"
+    "  list [PREFIX]              list keys in byte order; -l adds sizes, and -0 ends each key with a NUL\n"
+    "       [--from KEY] [--to KEY] [--limit N]     --from is inclusive and --to is exclusive\n"
+    "  txn [FILE]                 run a transaction script from FILE or stdin\n"
+    "       [--encoding NAME]                       default: UTF-8, or as a byte order mark says\n"
+    "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"; --exact watches a single key\n"
+    "       [--from REVISION] [--limit N] [-0]      without --from, the watch starts now\n"
     "\n"
-    "A VALUE is taken literally, '-' reads it from stdin, '@FILE' from a file ('@@x' is the literal '@x'). One that begins\n"
-    "with '-' goes behind '--': `kv put -- k -5`.\n"
-    "Keys are paths in the mount: `kv put a/b` makes the file a/b. A key has at most 4095 bytes (255 a part), a value at\n"
-    "most 4 MiB; larger ones go through the mount.\n"
+    "A key is a relative path in the mount: `kv put a/b x` creates the file a/b. A key has at most 4095 bytes, and\n"
+    "each component at most 255. A value has at most 4 MiB; write larger ones through a mount.\n"
+    "A VALUE of '-' is read from stdin and '@FILE' from a file; '@@x' means the literal '@x'. Put '--' before a\n"
+    "value that begins with '-': `kv put -- k -5`.\n"
     "\n"
-    "txn reads a script (from stdin without FILE), a line each:\n"
+    "A transaction script has one condition or step on each line:\n"
     "  if absent KEY | if present KEY | if value KEY VALUE | if version KEY VERSION\n"
     "  then|else get KEY | put KEY VALUE | append KEY VALUE | delete KEY\n"
-    "If all conditions hold, the steps of `then` are done, else those of `else`: all of them or none. Words with blanks go\n"
-    "into double quotes (\\n \\t \\r \\\" \\\\ \\xHH inside); a VALUE may be @FILE; # begins a comment. At most 128\n"
-    "conditions and 128 steps of each kind, 4 MiB of keys and values. A VERSION is what --json prints: it names one state of\n"
-    "the contents for ever. Prints `then` or `else` and a line for each step.\n"
+    "If all conditions hold, the `then` steps run atomically; otherwise the `else` steps do. txn prints the branch\n"
+    "and one line for each step. Double quotes allow spaces and the escapes \\n \\t \\r \\\" \\\\ \\xHH. A VALUE may be\n"
+    "@FILE. A # starts a comment on its own line or after a complete statement. A VERSION, as --json prints it,\n"
+    "is never reused. The limits are 128 conditions, 128 steps in each branch, and 4 MiB of keys and values.\n"
     "\n"
-    "watch can be resumed with --from the revision behind the last one that was seen whole (--json: \"revision\"). The nodes\n"
-    "keep some 250,000 events in memory, since they were started; of older ones it says so (exit code 6).\n"
+    "To resume a watch, pass --from the revision after the last one that it printed completely. A node keeps\n"
+    "about 250,000 events in memory and loses them when it restarts.\n"
     "\n"
-    "--timeout: so long an answer is waited for (30s; 0: for ever).\n"
-    "--json prints one object (watch: one a line); bytes that are no UTF-8 appear as NAME_base64.\n"
-    "Exit codes: 0 done, 1 failed, 2 usage, 3 no answer from the cluster (a change may or may not have happened), 4 no such\n"
-    "key, 5 cas: another value, txn: a condition did not hold, 6 watch: history is gone.\n";
+    "  --timeout TIME   how long to wait for a reply (default: 30s; 0 waits forever)\n"
+    "  --json           print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64\n"
+    "\n"
+    "Exit codes: 0 success, 1 failure, 2 usage error, 3 no reply (a change may or may not have been applied),\n"
+    "4 no such key, 5 a condition of cas, put --absent or txn did not hold, 6 the watched history is gone.\n";
 
 int kv_read_all(int fd, const char *what, size_t max, struct buf *out)
 {
@@ -53,8 +56,8 @@ int kv_read_all(int fd, const char *what, size_t max, struct buf *out)
         if (n == 0) return 0;
         out->n += (size_t)n;
         if (out->n > max)
-            return fail(EXIT_FAILED, "%s has more than %zu bytes, the limit%s", what, max,
-                        max == KV_DATA_MAX ? " of a value: write it through a mount instead" : "");
+            return fail(EXIT_FAILED, "%s exceeds the limit of %zu bytes%s", what, max,
+                        max == KV_DATA_MAX ? " for a value; write it through a mount instead" : "");
     }
 }
 
@@ -70,7 +73,7 @@ int kv_read_value(const char *arg, bool may_stdin, struct buf *out)
     }
     if (arg[0] == '@') arg++;
     buf_append(out, arg, strlen(arg));
-    return out->n > KV_DATA_MAX ? fail(EXIT_FAILED, "the value has %zu bytes; at most %u", out->n, KV_DATA_MAX) : 0;
+    return out->n > KV_DATA_MAX ? fail(EXIT_FAILED, "the value has %zu bytes; the limit is %u", out->n, KV_DATA_MAX) : 0;
 }
 
 int kv_flush(void)
@@ -109,13 +112,13 @@ int kv_explain(struct slice key, int status, bool changed)
     case QE_MISMATCH:
         return fail(EXIT_CONFLICT, "%.*s: %s", n, k, err_text(status));
     case -EISDIR:
-        return fail(EXIT_FAILED, "%.*s is a directory: its keys are below it", n, k);
+        return fail(EXIT_FAILED, "%.*s is a directory; kv list shows the keys in it", n, k);
     case -ENOTDIR:
         return fail(EXIT_FAILED, "%.*s: a part of this path is a file, not a directory", n, k);
     case -EINVAL:
-        return fail(EXIT_FAILED, "'%.*s' is no key: it must be a path without empty, '.' or '..' parts", n, k);
+        return fail(EXIT_FAILED, "'%.*s' is not a valid key: it must be a path without a leading '/' and without empty, '.' or '..' parts", n, k);
     case -ENAMETOOLONG:
-        return fail(EXIT_FAILED, "this key is too long: %zu bytes, the longest part %zu; at most %u, %u a part", key.n,
+        return fail(EXIT_FAILED, "this key is too long: it has %zu bytes and its longest part %zu; a key has at most %u bytes, and a part %u", key.n,
                     longest_part(key), FS_KEY_MAX, FS_NAME_MAX);
     case -EFBIG:
         return fail(EXIT_FAILED, "%.*s is larger than 4 MiB: read it through a mount", n, k);
@@ -129,6 +132,25 @@ int kv_explain(struct slice key, int status, bool changed)
     default:
         return fail(EXIT_FAILED, "%.*s: %s", n, k, err_text(status));
     }
+}
+
+/* Returns true if no key equals `key`, or (unless `exact`) begins with it. */
+static bool is_impossible(struct slice key, bool exact)
+{
+    for (size_t i = 0, part = 0; i <= key.n; i++) {
+        if (i < key.n && key.p[i] != '/') continue;
+        if (i == key.n && !exact) return false;     /* the last part may go on */
+        size_t n = i - part;
+        if (n == 0 || (n <= 2 && memcmp(key.p + part, "..", n) == 0)) return true;
+        part = i + 1;
+    }
+    return false;
+}
+
+int kv_check_prefix(struct slice key, bool exact)
+{
+    if (key.n > FS_KEY_MAX) return kv_explain(key, -ENAMETOOLONG, false);
+    return is_impossible(key, exact) ? kv_explain(key, -EINVAL, false) : 0;
 }
 
 /* What was done to a key, or found there; value NULL: it was not asked for. */
@@ -150,7 +172,7 @@ static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code co
 {
     bool has_value = code == KV_PUT || code == KV_APPEND;
     if (argc != (has_value ? 2 : 1))
-        return usage_error("kv", has_value ? "KEY and VALUE are needed" : "one KEY is needed");
+        return usage_error("kv", has_value ? "expected exactly one KEY and one VALUE" : "expected exactly one KEY");
     struct buf value = {0}, data = {0};
     struct kv_reply reply = {0};
     int result = has_value ? kv_read_value(argv[1], true, &value) : 0;
@@ -169,7 +191,7 @@ static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code co
 
 static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
-    if (argc != (a->absent ? 2 : 3)) return usage_error("kv", "cas wants KEY OLD NEW, or --absent KEY NEW");
+    if (argc != (a->absent ? 2 : 3)) return usage_error("kv", "cas requires KEY OLD NEW, or --absent KEY NEW");
     if (!a->absent && !strcmp(argv[1], "-") && !strcmp(argv[2], "-"))
         return usage_error("kv", "only one of OLD and NEW can be read from stdin");
     struct buf old = {0}, value = {0};
@@ -183,7 +205,7 @@ static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **a
                            .data = buf_slice(&value),
                            .flags = a->absent};
         int status = cli_call(c, &op, a->timeout_ms, &reply, NULL);
-        if (status == QE_MISMATCH && a->absent) result = fail(EXIT_CONFLICT, "%s: this key is there already", argv[0]);
+        if (status == QE_MISMATCH && a->absent) result = fail(EXIT_CONFLICT, "%s: the key already exists", argv[0]);
         else if (status < 0) result = kv_explain(op.name, status, true);
         else if (a->json) result = print_facts(argv[0], &reply, true, NULL);
     }
@@ -200,7 +222,7 @@ static int run_get(struct cli_client *c, const struct kv_args *a, int argc, char
 }
 static int run_put(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
-    return simple(c, a, KV_PUT, argc, argv);
+    return a->absent && argc == 2 ? cas(c, a, argc, argv) : simple(c, a, KV_PUT, argc, argv);
 }
 static int run_append(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
@@ -214,8 +236,31 @@ static int run_delete(struct cli_client *c, const struct kv_args *a, int argc, c
 static const struct verb {
     const char *name;
     int (*run)(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
-} verbs[] = {{"get", run_get}, {"put", run_put}, {"append", run_append}, {"delete", run_delete},
-             {"cas", cas},     {"list", kv_list}, {"txn", kv_txn},       {"watch", kv_watch_keys}};
+    const char *options; /* those that only some verbs take, each followed by a space */
+} verbs[] = {
+    {"get", run_get, ""},
+    {"put", run_put, "--absent "},
+    {"append", run_append, ""},
+    {"delete", run_delete, ""},
+    {"cas", cas, "--absent "},
+    {"list", kv_list, "--from --to --limit -l -0 "},
+    {"txn", kv_txn, "--encoding "},
+    {"watch", kv_watch_keys, "--from --limit --exact -0 "},
+};
+
+static int check_options(const struct verb *verb, const struct kv_args *a)
+{
+    const struct {
+        const char *name;
+        bool given;
+    } options[] = {{"--absent ", a->absent}, {"--from ", a->from != NULL}, {"--to ", a->to != NULL},
+                   {"--exact ", a->exact},   {"-l ", a->sizes},            {"--limit ", a->limit != UINT64_MAX},
+                   {"-0 ", a->zero},         {"--encoding ", a->encoding != NULL}};
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (options[i].given && !strstr(verb->options, options[i].name))
+            return usage_error("kv", "%sdoes not apply to %s", options[i].name, verb->name);
+    return a->zero && a->json ? usage_error("kv", "-0 cannot be combined with --json") : 0;
+}
 
 /* 0, an exit code, or -1: --help was printed. */
 static int parse_options(int argc, char **argv, struct kv_args *a)
@@ -223,18 +268,20 @@ static int parse_options(int argc, char **argv, struct kv_args *a)
     static const struct option options[] = {
         {"dir", 1, 0, 'C'},    {"cluster", 1, 0, 'C'}, {"timeout", 1, 0, 't'}, {"from", 1, 0, 'f'},
         {"to", 1, 0, 'o'},     {"limit", 1, 0, 'n'},   {"absent", 0, 0, 'a'},  {"json", 0, 0, 'j'},
-        {"exact", 0, 0, 'e'},  {"null", 0, 0, '0'},    {"help", 0, 0, 'h'},    {0}};
+        {"exact", 0, 0, 'e'},  {"null", 0, 0, '0'},    {"help", 0, 0, 'h'},    {"encoding", 1, 0, 'E'},
+        {0}};
     for (int c; (c = getopt_long(argc, argv, "C:l0", options, NULL)) != -1;) {
         switch (c) {
         case 'C': a->spec = optarg; break;
         case 't':
             if (!parse_ms(optarg, &a->timeout_ms))
-                return usage_error("kv", "--timeout wants a time such as 10s (0: wait for ever)");
+                return usage_error("kv", "--timeout requires a time such as 10s (0: wait forever)");
             break;
+        case 'E': a->encoding = optarg; break;
         case 'f': a->from = optarg; break;
         case 'o': a->to = optarg; break;
         case 'n':
-            if (!parse_u64(optarg, &a->limit)) return usage_error("kv", "--limit wants a number");
+            if (!parse_u64(optarg, &a->limit)) return usage_error("kv", "--limit requires a number");
             break;
         case 'a': a->absent = true; break;
         case 'l': a->sizes = true; break;
@@ -242,7 +289,7 @@ static int parse_options(int argc, char **argv, struct kv_args *a)
         case 'e': a->exact = true; break;
         case '0': a->zero = true; break;
         case 'h': fputs(help, stdout); return -1;
-        default: return usage_error("kv", "an unknown option, or one without its value; a VALUE that begins with '-' goes behind '--'");
+        default: return usage_error("kv", "unknown option or missing value; put '--' before a VALUE that begins with '-'");
         }
     }
     return 0;
@@ -253,11 +300,13 @@ int cmd_kv(int argc, char **argv)
     struct kv_args a = {.timeout_ms = 30000, .limit = UINT64_MAX};
     int result = parse_options(argc, argv, &a);
     if (result) return result < 0 ? EXIT_OK : result;
-    if (optind == argc) return usage_error("kv", "what is to be done? get, put, append, delete, cas, list, txn or watch");
+    if (optind == argc) return usage_error("kv", "expected a verb: get, put, append, delete, cas, list, txn or watch");
     const struct verb *verb = NULL;
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
         if (!strcmp(argv[optind], verbs[i].name)) verb = &verbs[i];
-    if (!verb) return usage_error("kv", "there is no '%s'", argv[optind]);
+    if (!verb) return usage_error("kv", "unknown verb '%s'", argv[optind]);
+    if (check_options(verb, &a)) return EXIT_USAGE;
+
     struct cluster cluster;
     struct cli_client client;
     result = cluster_parse("kv", a.spec, &cluster);

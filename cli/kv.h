@@ -5,7 +5,7 @@
 #include "cli/cli.h"
 
 struct kv_args {
-    const char *spec, *from, *to;
+    const char *spec, *from, *to, *encoding;
     uint64_t timeout_ms, limit;
     bool absent, sizes, json, zero, exact;
 };
@@ -17,6 +17,8 @@ int kv_read_all(int fd, const char *what, size_t max, struct buf *out);
 int kv_read_value(const char *arg, bool may_stdin, struct buf *out);
 /* Says what a negative status means and returns the exit code. */
 int kv_explain(struct slice key, int status, bool changed);
+/* Refuses a key (if `exact`) or a prefix that no key can match. Returns 0 or an exit code. */
+int kv_check_prefix(struct slice key, bool exact);
 int kv_flush(void);                     /* stdout: 0 or an exit code */
 
 /* kv_list.c, kv_txn.c, kv_watch.c: 0 or an exit code */

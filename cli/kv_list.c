@@ -54,7 +54,7 @@ int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv
     struct buf from = {0}, page = {0};
     uint64_t total = 0;
     bool more = true, got = true, begun = false;
-    int result = 0;
+    int result = kv_check_prefix(slice_str(prefix), false);
     if (a->from) buf_append(&from, a->from, strlen(a->from));
     while (more && got && (total < a->limit || !begun) && !result) {
         struct kv_op op = {.code = KV_LIST,

@@ -2,8 +2,10 @@
  *
  * A line is words between blanks: `if absent KEY`, `if present KEY`, `if value KEY VALUE`, `if version KEY VERSION`, and
  * `then` or `else` with `get KEY`, `put KEY VALUE`, `append KEY VALUE`, `delete KEY`. A word may be in double quotes, with
- * \n \t \r \" \\ \xHH in it; a VALUE may be @FILE (@@x is the literal @x). Lines that begin with # are comments. */
+ * \n \t \r \" \\ \xHH in it; a VALUE may be @FILE (@@x is the literal @x).
+ * A # begins a comment, except where a key or value is expected. */
 #include "cli/kv.h"
+#include "mr/text.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -21,6 +23,7 @@ struct word {
 struct script {
     const char *name;
     unsigned line;
+    struct slice text;                  /* of that line */
     struct kv_txn *txn;
     struct buf *texts;                  /* the words' and values' bytes */
     size_t ntexts;
@@ -28,7 +31,8 @@ struct script {
 
 static int wrong(const struct script *s, const char *what)
 {
-    return fail(EXIT_USAGE, "%s:%u: %s (quorumfs kv --help shows the form)", s->name, s->line, what);
+    return fail(EXIT_USAGE, "%s:%u: %s; the line is '%s' (see quorumfs kv --help)", s->name, s->line, what,
+                text_show(s->text).text);
 }
 
 static struct buf *text_new(struct script *s)
@@ -62,7 +66,7 @@ static bool escape(struct reader *r, struct buf *out)
     return true;
 }
 
-static bool blank(uint8_t c) { return c == ' ' || c == '\t' || c == '\r'; }
+static bool blank(uint8_t c) { return c == ' ' || c == '\t'; }
 
 static int take_quoted(struct script *s, struct reader *r, struct buf *out)
 {
@@ -71,9 +75,9 @@ static int take_quoted(struct script *s, struct reader *r, struct buf *out)
         if (r->bad) return wrong(s, "a quoted word does not end on its line");
         if (c == '"') break;
         if (c != '\\') put_u8(out, c);
-        else if (!escape(r, out)) return wrong(s, "after \\ comes one of n t r \" \\ or xHH");
+        else if (!escape(r, out)) return wrong(s, "a backslash must be followed by one of n t r \" \\ or xHH");
     }
-    return reader_left(r) && !blank(*r->p) ? wrong(s, "a blank is missing behind a quoted word") : 0;
+    return reader_left(r) && !blank(*r->p) ? wrong(s, "a quoted word must be followed by a space") : 0;
 }
 
 static int take_word(struct script *s, struct reader *r, struct word *w)
@@ -91,19 +95,26 @@ static int take_word(struct script *s, struct reader *r, struct word *w)
     return 0;
 }
 
+static bool is(struct slice word, const char *text) { return slice_eq(word, slice_str(text)); }
+
+/* Returns true if the line needs no further word after these n. */
+static bool is_complete(const struct word *w, unsigned n)
+{
+    if (n == 0 || n == WORDS_MAX) return true;
+    return n == 3 && (is(w[1].text, "get") || is(w[1].text, "delete") || is(w[1].text, "absent") || is(w[1].text, "present"));
+}
+
 static int take_words(struct script *s, struct slice line, struct word *words, unsigned *n)
 {
     struct reader r = reader_of(line);
     for (*n = 0;;) {
         while (reader_left(&r) && blank(*r.p)) get_u8(&r);
-        if (!reader_left(&r) || (*n == 0 && *r.p == '#')) return 0;
-        if (*n == WORDS_MAX) return wrong(s, "too many words; put a value with blanks in it into double quotes");
+        if (!reader_left(&r) || (*r.p == '#' && is_complete(words, *n))) return 0;
+        if (*n == WORDS_MAX) return wrong(s, "too many words; put double quotes around a value that contains spaces");
         int code = take_word(s, &r, &words[(*n)++]);
         if (code) return code;
     }
 }
-
-static bool is(struct slice word, const char *text) { return slice_eq(word, slice_str(text)); }
 
 static int take_value(struct script *s, struct word *w, struct slice *out)
 {
@@ -144,7 +155,7 @@ static int condition(struct script *s, struct word *w, unsigned n)
     char *dot = strchr((char *)text->p, '.');
     if (dot) *dot = 0;
     if (!dot || !parse_u64((char *)text->p, &c->ino) || !parse_u64(dot + 1, &c->version))
-        return wrong(s, "a VERSION is two numbers with a dot between, as `kv get --json` prints it");
+        return wrong(s, "a VERSION is two numbers separated by a dot, as `kv get --json` prints it");
     return 0;
 }
 
@@ -175,7 +186,7 @@ static int one_line(struct script *s, struct slice line)
     if (is(w[0].text, "if")) return condition(s, w, n);
     if (is(w[0].text, "then")) return step(s, KV_TXN_THEN, w, n);
     if (is(w[0].text, "else")) return step(s, KV_TXN_OTHERWISE, w, n);
-    return wrong(s, "a line begins with if, then or else");
+    return wrong(s, "a line must begin with if, then or else");
 }
 
 static int parse(struct script *s, struct slice text)
@@ -185,6 +196,7 @@ static int parse(struct script *s, struct slice text)
         const uint8_t *end = memchr(text.p, '\n', text.n);
         size_t n = end ? (size_t)(end - text.p) : text.n;
         s->line++;
+        s->text = slice_sub(text, 0, n);
         code = one_line(s, slice_sub(text, 0, n));
         n += end != NULL;
         text = slice_sub(text, n, text.n - n);
@@ -229,13 +241,13 @@ static void print_json(const struct kv_step *st, const struct kv_txn_result *res
 static int not_done(const struct kv_txn *t, struct slice data)
 {
     struct kv_txn_failure f;
-    if (kv_txn_failure_decode(data, &f)) return fail(EXIT_FAILED, "the answer cannot be decoded");
+    if (kv_txn_failure_decode(data, &f)) return fail(EXIT_FAILED, "the reply cannot be decoded");
     bool cond = f.in == KV_TXN_FAILED;
-    if (f.at >= (cond ? t->nconds : t->nsteps[f.in])) return fail(EXIT_FAILED, "the answer cannot be decoded");
-    fprintf(stderr, "quorumfs: nothing was changed: %s %u cannot be done:\n",
+    if (f.at >= (cond ? t->nconds : t->nsteps[f.in])) return fail(EXIT_FAILED, "the reply cannot be decoded");
+    fprintf(stderr, "quorumfs: nothing was changed: %s %u failed:\n",
             cond ? "condition" : f.in == KV_TXN_THEN ? "step `then`" : "step `else`", f.at + 1);
     if (f.err == -EFBIG && !cond && t->steps[f.in][f.at].code == KV_GET)
-        return fail(EXIT_FAILED, "the values that it reads are more than 4 MiB or too many pieces: use fewer or `kv get`");
+        return fail(EXIT_FAILED, "the values read exceed 4 MiB or are too fragmented; read fewer keys, or use `kv get`");
     return kv_explain(cond ? t->conds[f.at].key : t->steps[f.in][f.at].key, f.err, false);
 }
 
@@ -263,7 +275,7 @@ static int print_results(const struct kv_args *a, const struct kv_txn *t, const 
         kv_json_end("\n");
     }
     int code = kv_flush();
-    if (r.bad || n < t->nsteps[b]) return fail(EXIT_FAILED, "the answer cannot be decoded");
+    if (r.bad || n < t->nsteps[b]) return fail(EXIT_FAILED, "the reply cannot be decoded");
     return code ? code : b == KV_TXN_THEN ? EXIT_OK : EXIT_CONFLICT;
 }
 
@@ -273,7 +285,7 @@ static int run(struct cli_client *c, const struct kv_args *a, const struct kv_tx
     struct kv_reply reply;
     int code, err = kv_txn_encode(t, &request);
     if (err == -EFBIG) {
-        code = fail(EXIT_FAILED, "keys and values are more than 4 MiB together, the limit of a transaction: use several, or "
+        code = fail(EXIT_FAILED, "the keys and values exceed the limit of 4 MiB for a transaction; split it, or "
                                  "write large values through a mount");
     } else if (err) {
         code = fail(EXIT_FAILED, "this transaction cannot be sent: %s", err_text(err));
@@ -298,6 +310,20 @@ static int read_script(const char *file, struct buf *text)
     return code;
 }
 
+static int decode_script(const char *name, const char *encoding, struct buf *text)
+{
+    struct buf decoded = {0}, why = {0};
+    int rc = text_decode(buf_slice(text), encoding, &decoded, &why);
+    if (rc < 0)
+        fail(EXIT_USAGE, "%s: %.*s", name, (int)why.n, why.p);
+    else if (text_valid_prefix(buf_slice(&decoded)) < decoded.n)
+        fail(EXIT_OK, "warning: %s is not valid UTF-8 and is used as it is; --encoding NAME converts it", name);
+    buf_free(text);
+    buf_free(&why);
+    *text = decoded;
+    return rc < 0 ? EXIT_USAGE : 0;
+}
+
 int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
     if (argc > 1) return usage_error("kv", "txn takes one FILE at most (none or '-': stdin)");
@@ -305,6 +331,7 @@ int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
     struct kv_txn t = {0};
     struct script s = {.name = argc && strcmp(argv[0], "-") ? argv[0] : "stdin", .txn = &t};
     int code = read_script(argc ? argv[0] : NULL, &text);
+    if (!code) code = decode_script(s.name, a->encoding, &text);
     if (!code) code = parse(&s, buf_slice(&text));
     if (!code) code = run(c, a, &t);
     for (size_t i = 0; i < s.ntexts; i++) buf_free(&s.texts[i]);

@@ -72,11 +72,11 @@ static void on_ended(struct kv_watch *kw, int err, uint64_t from, struct slice w
     struct watcher *w = kw->arg;
     if (w->stop) return;
     if (err == QE_GONE) {
-        stop(w, fail(EXIT_GONE, "events of revision %llu are no longer kept: list the keys anew, then watch --from %llu",
+        stop(w, fail(EXIT_GONE, "events of revision %llu are no longer kept: list the keys again, then watch --from %llu",
                      (unsigned long long)kw->revision, (unsigned long long)from));
         return;
     }
-    stop(w, fail(EXIT_FAILED, "the watch ends: %.*s", (int)why.n, (const char *)why.p));
+    stop(w, fail(EXIT_FAILED, "the watch ended: %.*s", (int)why.n, (const char *)why.p));
 }
 
 static void out_of_patience(struct timer *t)
@@ -86,35 +86,22 @@ static void out_of_patience(struct timer *t)
     stop(w, fail(EXIT_UNREACHABLE, "no answer from the cluster in time (quorumfs status shows its members)"));
 }
 
-/* No key begins so, or is so: it would be waited for for ever. */
-static bool is_impossible(struct slice key, bool exact)
-{
-    for (size_t i = 0, part = 0; i <= key.n; i++) {
-        if (i < key.n && key.p[i] != '/') continue;
-        if (i == key.n && !exact) return false;     /* the last part may go on */
-        size_t n = i - part;
-        if (n == 0 || (n <= 2 && memcmp(key.p + part, "..", n) == 0)) return true;
-        part = i + 1;
-    }
-    return false;
-}
-
 int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
     struct watcher w = {.client = c, .args = a};
     struct clock *clock = io_clock(c->loop);
     if (argc > 1) return usage_error("kv", "watch takes one PREFIX (or, with --exact, one KEY) at most");
-    if (a->exact && !argc) return usage_error("kv", "watch --exact wants a KEY");
+    if (a->exact && !argc) return usage_error("kv", "watch --exact requires a KEY");
     w.watch = (struct kv_watch){.key = slice_str(argc ? argv[0] : ""),
                                 .prefix = !a->exact,
                                 .event = on_event,
                                 .moved = on_moved,
                                 .ended = on_ended,
                                 .arg = &w};
-    if (w.watch.key.n > FS_KEY_MAX) return kv_explain(w.watch.key, -ENAMETOOLONG, false);
-    if (is_impossible(w.watch.key, a->exact)) return kv_explain(w.watch.key, -EINVAL, false);
+    int code = kv_check_prefix(w.watch.key, a->exact);
+    if (code) return code;
     if (a->from && (!parse_u64(a->from, &w.watch.revision) || !w.watch.revision))
-        return usage_error("kv", "watch --from wants a revision, a number greater than 0");
+        return usage_error("kv", "watch --from requires a revision, a number greater than 0");
     w.patience = (struct timer){.fire = out_of_patience, .arg = &w};
     if (a->timeout_ms) clock_arm(clock, &w.patience, clock_now(clock) + a->timeout_ms * NS_PER_MS);
     if (a->limit) kv_watch(c->kv, &w.watch);

@@ -19,6 +19,7 @@ cli_sources = files(
   'mount_record.c',
   'mr.c',
   'mr_format.c',
+  'mr_help.c',
   'mr_lab.c',
   'node.c',
   'node_process.c',

@@ -1,6 +1,7 @@
 /* mr.c - `quorumfs mr`: MapReduce jobs. Options here, everything else in mr/. */
 #include "cli/cli.h"
 
+#include <fnmatch.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,49 +9,10 @@
 
 #include "cli/mr_format.h"
 #include "mr/mr.h"
-
-static const char help[] =
-    "usage: quorumfs mr run --input FILES... --output DIR (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]\n"
-    "                       [--then (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]]...   jobs in a chain\n"
-    "       quorumfs mr coordinator --listen ADDR (options of run)     without workers of its own\n"
-    "       quorumfs mr run --resume JOB [--standby]                   goes on with a job whose coordinator is dead\n"
-    "       quorumfs mr worker JOB|ADDR [--workdir DIR] [--listen ADDR] [--host NAME]    joins a running job\n"
-    "       quorumfs mr status JOB...|--all [DIR...] [--json]\n"
-    "       quorumfs mr cancel JOB [--workdir DIR]                     ends it without output\n"
-    "       quorumfs mr task --only map:N|reduce:N (options of run)    one task alone, its pairs to stdout\n"
-    "       quorumfs mr lab ...                                        as in MIT's lab: quorumfs mr lab --help\n"
-    "\n"
-    "A JOB is its directory (.NAME.mr-ID beside its output), its output, or its id in the current directory.\n"
-    "A PROGRAM is a command line (stdin to stdout; lines, key TAB value), an application LIB.so (mr.h), or a shipped "
-    "one:\n"
-    "wc (word count), ii (inverted index), grep, sort, identity; for --reduce also sum; for --combine also sum, distinct,\n"
-    "none.\n"
-    "\n"
-    "  --input FILES...       files, globs, directories\n"
-    "  --output DIR           made by this job; it appears when it is complete\n"
-    "  --app APP              --map APP --reduce APP, and APP's combiner\n"
-    "  --combine PROGRAM      shrinks what a map task gives away\n"
-    "  --reducers N           parts of the output (1)\n"
-    "  --workers N            worker processes to start (one a processor)\n"
-    "  --local                no worker processes, everything in this one\n"
-    "  --replace              put the output in the place of an older one, in one step\n"
-    "  --attempts N           failures of a task that end the job (4)\n"
-    "  --split-size BYTES     input of one map task (16M)\n"
-    "  --memory BYTES         of a task, before it uses the disk (256M)\n"
-    "  --task-timeout SECS    a task without progress is killed and run again (300)\n"
-    "  --worker-timeout SECS  a worker that is silent is given up (10)\n"
-    "  --workdir DIR          for intermediate data, on a local disk ($TMPDIR or /var/tmp)\n"
-    "  --listen ADDR          where workers may join: HOST:PORT or unix:PATH\n"
-    "  --resume JOB           go on with this job instead of a new one; what it has finished is kept\n"
-    "  --standby              with --resume: wait, and take over when its coordinator dies\n"
-    "  --dry-run              only say what would be done\n"
-    "  --json                 progress and result as JSON lines on stdout\n"
-    "\n"
-    "The data:\n" MR_FORMAT_HELP
-    "\n"
-    "Exit codes: 0 done, 1 the job failed (and there is no output), 2 usage.\n";
+#include "mr/text.h"
 
 enum {
+    OPT_ARGUMENT = 1, /* what getopt_long() returns for an argument that is not an option */
     OPT_INPUT = 256,
     OPT_OUTPUT,
     OPT_APP,
@@ -61,6 +23,7 @@ enum {
     OPT_WORKERS,
     OPT_LOCAL,
     OPT_REPLACE,
+    OPT_FORCE,
     OPT_ATTEMPTS,
     OPT_SPLIT,
     OPT_MEMORY,
@@ -90,6 +53,7 @@ static const struct option options[] = {
     {"workers", 1, 0, OPT_WORKERS},
     {"local", 0, 0, OPT_LOCAL},
     {"replace", 0, 0, OPT_REPLACE},
+    {"force", 0, 0, OPT_FORCE},
     {"attempts", 1, 0, OPT_ATTEMPTS},
     {"split-size", 1, 0, OPT_SPLIT},
     {"memory", 1, 0, OPT_MEMORY},
@@ -121,9 +85,16 @@ static unsigned takers(int opt)
     case OPT_WORKDIR:
         return OF_RUN | OF_COORDINATOR | OF_TASK | OF_WORKER | OF_CANCEL;
     case OPT_LISTEN:
-        return OF_RUN | OF_COORDINATOR | OF_TASK | OF_WORKER;
+        return OF_RUN | OF_COORDINATOR | OF_WORKER;
     case OPT_ONLY:
         return OF_TASK;
+    case OPT_OUTPUT:
+    case OPT_WORKERS:
+    case OPT_REPLACE:
+    case OPT_FORCE:
+    case OPT_COMPRESS:
+    case OPT_ATTEMPTS:
+    case OPT_WORKER_TIMEOUT:
     case OPT_RESUME:
     case OPT_STANDBY:
     case OPT_DRY_RUN:
@@ -131,7 +102,7 @@ static unsigned takers(int opt)
     case OPT_ALL:
         return OF_STATUS;
     case OPT_JSON:
-        return OF_RUN | OF_COORDINATOR | OF_TASK | OF_STATUS;
+        return OF_RUN | OF_COORDINATOR | OF_STATUS;
     default:
         return OF_RUN | OF_COORDINATOR | OF_TASK;
     }
@@ -140,7 +111,11 @@ static unsigned takers(int opt)
 struct mr_args {
     struct mr_options o;
     struct mr_worker_options w;
-    const char **inputs, **params;
+    struct mr_extras x;
+    const char **inputs, **params, **sort_keys;
+    const char *defining;   /* the name of an option that only a new job takes */
+    bool map_only;          /* --reducers 0 */
+    bool has_app;
     bool has_workers;
     bool all;
     bool help;
@@ -170,7 +145,7 @@ static bool parse_seconds(const char *s, uint32_t *out)
 static int bad_value(int opt, const char *what)
 {
     for (const struct option *x = options; x->name; x++)
-        if (x->val == opt) return usage_error("mr", "--%s wants %s, not '%s'", x->name, what, optarg);
+        if (x->val == opt) return usage_error("mr", "--%s requires %s, not '%s'", x->name, what, optarg);
     return EXIT_USAGE;
 }
 
@@ -180,7 +155,9 @@ static int take_number(struct mr_args *a, int opt)
     uint32_t n;
     switch (opt) {
     case OPT_REDUCERS:
-        return small_number(optarg, 65536, &o->reducers) ? 0 : bad_value(opt, "a number from 1 to 65536");
+        o->reducers = 0;
+        a->map_only = strcmp(optarg, "0") == 0;
+        return a->map_only || small_number(optarg, 65536, &o->reducers) ? 0 : bad_value(opt, "a number from 0 to 65536");
     case OPT_ATTEMPTS:
         return small_number(optarg, 1000, &o->attempts) ? 0 : bad_value(opt, "a number from 1 to 1000");
     case OPT_WORKERS:
@@ -201,7 +178,10 @@ static int take_number(struct mr_args *a, int opt)
 
 static int take_format(struct mr_args *a, int opt)
 {
-    const char *wants = mr_format_take(&a->o, a->params, opt, optarg);
+    if ((opt == OPT_INPUT_FORMAT && a->o.record_bytes) || (opt == OPT_RECORD_SIZE && a->o.input_format && !a->o.record_bytes))
+        return usage_error("mr", "--record-size and --input-format cannot be combined");
+    const char *wants = opt >= OPT_ENCODING ? mr_extras_take(&a->x, a->sort_keys, opt, optarg)
+                                            : mr_format_take(&a->o, a->params, opt, optarg);
     return wants ? bad_value(opt, wants) : 0;
 }
 
@@ -218,6 +198,7 @@ static int take_option(struct mr_args *a, int opt)
         return 0;
     case OPT_APP:
         o->map = o->reduce = optarg;
+        a->has_app = true;
         return 0;
     case OPT_MAP:
         o->map = optarg;
@@ -233,6 +214,9 @@ static int take_option(struct mr_args *a, int opt)
         return 0;
     case OPT_REPLACE:
         o->replace = true;
+        return 0;
+    case OPT_FORCE:
+        a->x.force = true;
         return 0;
     case OPT_WORKDIR:
         o->workdir = a->w.workdir = optarg;
@@ -272,25 +256,68 @@ static int take_option(struct mr_args *a, int opt)
     }
 }
 
+static bool names_program(int opt) { return opt == OPT_MAP || opt == OPT_COMBINE || opt == OPT_REDUCE; }
+
+static bool takes_no_arguments(const char *app) { return fnmatch("@(wc|ii|grep|sort|identity|*.so)", app, FNM_EXTMATCH) == 0; }
+
+static bool defines_job(int opt)
+{
+    return names_program(opt) || opt == OPT_APP || opt == OPT_INPUT || opt == OPT_OUTPUT || opt == OPT_REDUCERS ||
+           opt == OPT_SPLIT || opt >= OPT_INPUT_FORMAT;
+}
+
+/* `program` is the value of the previous option if that option names a program. */
+static int bad_word(const char *name, const char *word, const char *program)
+{
+    const char *advice = word[0] == '-' ? mr_hadoop_advice(word) : NULL;
+    if (advice) return usage_error("mr", "%s: '%s' is an option of Hadoop; %s", name, word, advice);
+    if (!program) return usage_error("mr", "%s: there is no option '%s'", name, word);
+    return usage_error("mr", "%s: %s '%s' after the program '%s'; put a command and its arguments in quotes: '%s %s'",
+                       name, word[0] == '-' ? "there is no option" : "unexpected argument", word, program, program, word);
+}
+
+/* An argument that is not an option is an input, as when the shell expands --input *.txt. Directly after a program it is
+ * refused: it probably belongs to the command, and an interpreter without its script would execute the data. */
 static int parse(int argc, char **argv, unsigned of, const char *name, struct mr_args *a)
 {
+    const char *program = NULL;
     int opt, code, index = 0;
 
     a->inputs = xcalloc((size_t)argc + 1, sizeof *a->inputs);
     a->params = xcalloc((size_t)argc + 1, sizeof *a->params);
+    a->sort_keys = xcalloc((size_t)argc + 1, sizeof *a->sort_keys);
     a->o.inputs = a->inputs;
     opterr = 0;
     optind = 0; /* from the start: it may have been used before */
-    while ((opt = getopt_long(argc, argv, ":h", options, &index)) != -1) {
+    for (int at = 1; (opt = getopt_long(argc, argv, "-:h", options, &index)) != -1; at = optind) {
+        if (opt == '?' || (opt == OPT_ARGUMENT && program)) return bad_word(name, argv[at], program);
+        if (opt == ':') return usage_error("mr", "%s: the option '%s' requires a value", name, argv[at]);
+        if (opt == OPT_ARGUMENT) {
+            a->inputs[a->o.inputs_n++] = optarg;
+            continue;
+        }
         if (opt == 'h') opt = OPT_HELP;
-        if (opt == '?') return usage_error("mr", "%s: there is no option '%s'", name, argv[optind - 1]);
-        if (opt == ':') return usage_error("mr", "%s: the option '%s' wants a value", name, argv[optind - 1]);
         if (opt != OPT_HELP && !(takers(opt) & of))
             return usage_error("mr", "%s takes no --%s", name, options[index].name);
         if ((code = take_option(a, opt)) != 0) return code;
+        if (defines_job(opt)) a->defining = options[index].name;
+        program = names_program(opt) || (opt == OPT_APP && !takes_no_arguments(optarg)) ? optarg : NULL;
     }
-    /* --input *.txt, expanded by the shell: the rest of the names come as arguments. */
     while (optind < argc) a->inputs[a->o.inputs_n++] = argv[optind++];
+    return 0;
+}
+
+/* Like Hadoop, accept both --reducers 0 and --reduce NONE. */
+static int settle_map_only(struct mr_args *a)
+{
+    struct mr_options *o = &a->o;
+    bool none = o->reduce && (strcmp(o->reduce, "none") == 0 || strcmp(o->reduce, "NONE") == 0);
+    bool copies = o->reduce && (strcmp(o->reduce, "identity") == 0 || (a->has_app && strcmp(o->reduce, "grep") == 0));
+
+    if (a->map_only && o->reduce && !none && !copies)
+        return usage_error("mr", "--reducers 0 makes a map-only job, so the reducer '%s' would not run; give only --map",
+                           o->reduce);
+    if (a->map_only || none) o->reduce = "none";
     return 0;
 }
 
@@ -307,33 +334,36 @@ static int check_ways(const struct mr_args *a, unsigned of)
 {
     const struct mr_options *o = &a->o;
     if (o->listen && !is_address(o->listen))
-        return usage_error("mr", "--listen wants HOST:PORT, *:PORT or unix:PATH, not '%s'", o->listen);
+        return usage_error("mr", "--listen requires HOST:PORT, *:PORT or unix:PATH, not '%s'", o->listen);
     if (o->local && (o->listen || a->has_workers))
-        return usage_error("mr", "--local goes without --workers and --listen");
+        return usage_error("mr", "--local must be used without --workers and --listen");
     if (of == OF_COORDINATOR && (o->local || a->has_workers || !o->listen))
         return usage_error("mr",
-                           "coordinator wants --listen ADDR, and neither --local nor --workers: use run for those");
+                           "coordinator requires --listen ADDR; for --local or --workers, use mr run");
     return 0;
 }
 
 static int check_resume(const struct mr_args *a, const char *name, unsigned of)
 {
     const struct mr_options *o = &a->o;
-    if (o->inputs_n || o->output || o->map || o->reduce || o->combine)
-        return usage_error("mr", "with --resume the job says itself what it maps, reduces, reads and makes");
-    if (o->dry_run) return usage_error("mr", "--dry-run is for new jobs");
+    if (a->defining)
+        return usage_error("mr", "--%s cannot be used with --resume: a job keeps the definition it started with", a->defining);
+    if (o->inputs_n) return usage_error("mr", "unexpected argument '%s': --resume takes one JOB", o->inputs[0]);
+    if (o->dry_run) return usage_error("mr", "--dry-run cannot be used with --resume");
     return check_ways(a, of);
 }
 
-static int check_job(const struct mr_args *a, const char *name, unsigned of)
+static int check_job(struct mr_args *a, const char *name, unsigned of)
 {
     const struct mr_options *o = &a->o;
     if (o->resume) return check_resume(a, name, of);
-    if (o->standby) return usage_error("mr", "--standby needs --resume JOB: which job is it to take over?");
+    if (o->standby) return usage_error("mr", "--standby requires --resume JOB");
     if (o->inputs_n == 0) return usage_error("mr", "%s needs --input FILES", name);
     if (!o->output && of != OF_TASK) return usage_error("mr", "%s needs --output DIR", name);
     if (!o->map) return usage_error("mr", "%s needs --map PROGRAM (or --app)", name);
-    if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM (or --app)", name);
+    if (settle_map_only(a) != 0) return EXIT_USAGE;
+    if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM, or --reducers 0 for a map-only job", name);
+    if (a->x.force && !o->replace) return usage_error("mr", "--force applies only with --replace or --resume");
     int code = check_ways(a, of);
     if (code) return code;
     if (of == OF_TASK && !o->only) return usage_error("mr", "task needs --only map:N or --only reduce:N");
@@ -344,20 +374,8 @@ static int check_job(const struct mr_args *a, const char *name, unsigned of)
 
 static void add_word(struct buf *b, const char *word)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=./:,%@";
     if (b->n) put_u8(b, ' ');
-    if (*word && strspn(word, plain) == strlen(word)) {
-        buf_append(b, word, strlen(word));
-        return;
-    }
-    put_u8(b, '\'');
-    for (; *word; word++) {
-        if (*word == '\'')
-            buf_append(b, "'\\''", 4);
-        else
-            put_u8(b, (uint8_t)*word);
-    }
-    put_u8(b, '\'');
+    text_shell_quote(b, word);
 }
 
 static void add_option(struct buf *b, const char *name, const char *value)
@@ -374,7 +392,7 @@ static void add_number(struct buf *b, const char *name, uint64_t n)
     add_option(b, name, n ? text : NULL);
 }
 
-static char *rerun_text(const struct mr_options *o)
+static char *rerun_text(const struct mr_options *o, const struct mr_extras *x)
 {
     struct buf b = {0};
     add_option(&b, "--map", o->map);
@@ -385,6 +403,7 @@ static char *rerun_text(const struct mr_options *o)
     add_number(&b, "--memory", o->memory_bytes);
     add_option(&b, "--workdir", o->workdir);
     mr_format_words(o, add_word, &b);
+    mr_extras_words(x, add_word, &b);
     for (size_t i = 0; i < o->inputs_n; i++) add_option(&b, "--input", o->inputs[i]);
     put_u8(&b, 0);
     return (char *)b.p;
@@ -395,17 +414,17 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     int code = check_job(a, name, of);
     if (code) return code;
     if (of == OF_COORDINATOR) a->o.workers = -1;
-    if (of == OF_TASK) return mr_task(&a->o);
-    char *rerun = rerun_text(&a->o);
+    if (of == OF_TASK) return mr_task_with(&a->o, &a->x);
+    char *rerun = rerun_text(&a->o, &a->x);
     a->o.rerun = rerun;
-    code = mr_run(&a->o);
+    code = mr_run_with(&a->o, &a->x);
     free(rerun);
     return code;
 }
 
 static int run_worker(struct mr_args *a)
 {
-    if (a->o.inputs_n + (a->w.coordinator != NULL) != 1) return usage_error("mr", "worker wants one JOB or ADDR");
+    if (a->o.inputs_n + (a->w.coordinator != NULL) != 1) return usage_error("mr", "worker requires one JOB or ADDR");
     if (a->o.inputs_n && is_address(a->inputs[0]))
         a->w.coordinator = a->inputs[0];
     else if (a->o.inputs_n)
@@ -415,7 +434,7 @@ static int run_worker(struct mr_args *a)
 
 static int run_status(const struct mr_args *a)
 {
-    if (!a->all && a->o.inputs_n == 0) return usage_error("mr", "status wants JOBs, or --all [DIR...]");
+    if (!a->all && a->o.inputs_n == 0) return usage_error("mr", "status requires JOBs, or --all [DIR...]");
     return mr_status(a->inputs, a->o.inputs_n, a->all, a->o.json);
 }
 
@@ -435,13 +454,14 @@ static struct mr_args next_stage(const struct mr_args *first)
                                   .local = o->local,
                                   .replace = o->replace,
                                   .json = o->json},
+                            .x.force = first->x.force,
                             .has_workers = first->has_workers};
 }
 
 static int check_stage(struct mr_args *a, size_t i)
 {
     if (i && a->o.inputs_n)
-        return usage_error("mr", "what follows --then reads the output of the job before it, and takes no --input");
+        return usage_error("mr", "a job after --then reads the previous job's output, so it takes no --input");
     if (i) a->o.inputs_n = 1; /* only for the check */
     int code = check_job(a, "run", OF_RUN);
     if (i) a->o.inputs_n = 0;
@@ -474,10 +494,14 @@ static int check_stages(struct mr_args *v, size_t n)
 {
     int code = 0;
     for (size_t i = 0; i < n; i++)
-        if (v[i].o.resume) return usage_error("mr", "--resume goes on with all jobs of a chain, and takes no --then");
+        if (v[i].o.resume) return usage_error("mr", "--resume continues the whole chain, so it takes no --then");
     if (n > MR_STAGES_MAX) return usage_error("mr", "a chain has at most %u jobs", MR_STAGES_MAX);
-    for (size_t i = 1; i < n; i++)
-        if (!v[i].o.output) v[i].o.output = v[i - 1].o.output;
+    for (size_t i = 1; i < n; i++) {
+        const char *earlier = v[i - 1].o.output;
+        if (!v[i].o.output) v[i].o.output = earlier;
+        if (earlier && strcmp(earlier, v[i].o.output) != 0)
+            return usage_error("mr", "a chain has one --output, but both '%s' and '%s' were given", earlier, v[i].o.output);
+    }
     share_ways(v, n);
     for (size_t i = 0; i < n && code == 0; i++) code = check_stage(&v[i], i);
     return code;
@@ -486,16 +510,19 @@ static int check_stages(struct mr_args *v, size_t n)
 static int run_stages(struct mr_args *v, size_t n)
 {
     struct mr_options *o = xcalloc(n, sizeof *o);
+    struct mr_extras *x = xcalloc(n, sizeof *x);
     char **rerun = xcalloc(n, sizeof *rerun);
 
     for (size_t i = 0; i < n; i++) {
         o[i] = v[i].o;
-        o[i].rerun = rerun[i] = rerun_text(&o[i]);
+        x[i] = v[i].x;
+        o[i].rerun = rerun[i] = rerun_text(&o[i], &x[i]);
     }
-    int code = mr_chain(o, n);
+    int code = mr_chain_with(o, x, n);
     for (size_t i = 0; i < n; i++) free(rerun[i]);
     free(rerun);
     free(o);
+    free(x);
     return code;
 }
 
@@ -514,12 +541,13 @@ static int run_chain(int argc, char **argv)
         help_wanted |= v[n].help;
     }
     if (code == 0 && help_wanted)
-        fputs(help, stdout);
+        fputs(mr_help, stdout);
     else if (code == 0 && (code = check_stages(v, n)) == 0)
         code = run_stages(v, n);
     for (size_t i = 0; i < n; i++) {
         free(v[i].inputs);
         free(v[i].params);
+        free(v[i].sort_keys);
     }
     free(v);
     return code;
@@ -542,9 +570,9 @@ int cmd_mr(int argc, char **argv)
     struct mr_args a = {0};
     unsigned of = 0;
 
-    if (argc < 2) return usage_error("mr", "run, coordinator, worker, task, status or cancel?");
+    if (argc < 2) return usage_error("mr", "expected a subcommand: run, coordinator, worker, task, status, cancel or lab");
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0) {
-        fputs(help, stdout);
+        fputs(mr_help, stdout);
         return EXIT_OK;
     }
     if (strcmp(argv[1], "lab") == 0) return mr_lab(argc - 1, argv + 1);
@@ -552,19 +580,20 @@ int cmd_mr(int argc, char **argv)
     for (size_t i = 0; i < sizeof subs / sizeof *subs; i++)
         if (strcmp(argv[1], subs[i].name) == 0) of = subs[i].of;
     if (of == OF_RUN && is_chain(argc, argv)) return run_chain(argc - 1, argv + 1);
-    if (!of) return usage_error("mr", "there is no '%s': run, coordinator, worker, task, status or cancel?", argv[1]);
+    if (!of) return usage_error("mr", "unknown subcommand '%s'", argv[1]);
     int code = parse(argc - 1, argv + 1, of, argv[1], &a);
     if (code == 0 && a.help)
-        fputs(help, stdout);
+        fputs(mr_help, stdout);
     else if (code == 0 && of == OF_WORKER)
         code = run_worker(&a);
     else if (code == 0 && of == OF_STATUS)
         code = run_status(&a);
     else if (code == 0 && of == OF_CANCEL)
-        code = a.o.inputs_n == 1 ? mr_cancel(a.inputs[0], a.o.workdir) : usage_error("mr", "cancel wants one JOB");
+        code = a.o.inputs_n == 1 ? mr_cancel(a.inputs[0], a.o.workdir) : usage_error("mr", "cancel requires one JOB");
     else if (code == 0)
         code = run_job(&a, argv[1], of);
     free(a.inputs);
     free(a.params);
+    free(a.sort_keys);
     return code;
 }

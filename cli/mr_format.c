@@ -6,9 +6,11 @@
 
 #include "cli/cli.h"
 
-static const char *const inputs[] = {[MR_IN_LINES] = "lines", [MR_IN_FILES] = "files", [MR_IN_PAIRS] = "pairs"};
+static const char *const inputs[] = {
+    [MR_IN_LINES] = "lines", [MR_IN_CSV] = "csv", [MR_IN_FILES] = "files", [MR_IN_PAIRS] = "pairs"};
 static const char *const pipes[] = {[MR_PIPE_LINES] = "lines", [MR_PIPE_PAIRS] = "pairs"};
 static const char *const outputs[] = {[MR_OUT_LINES] = "lines", [MR_OUT_PAIRS] = "pairs", [MR_OUT_RAW] = "raw"};
+static const char *const compressions[] = {[MR_COMPRESS_GZIP] = "gzip", [MR_COMPRESS_ZSTD] = "zstd"};
 
 #define NAMES(v) v, sizeof(v) / sizeof *(v)
 
@@ -74,7 +76,7 @@ const char *mr_format_take(struct mr_options *o, const char **params, int opt, c
     switch (opt) {
     case OPT_INPUT_FORMAT:
         o->record_bytes = 0;
-        return take_name(value, NAMES(inputs), &o->input_format) ? NULL : "lines, files or pairs";
+        return take_name(value, NAMES(inputs), &o->input_format) ? NULL : "lines, csv, files or pairs";
     case OPT_RECORD_SIZE:
         return take_size(value, o) ? NULL : "a size of up to 256M";
     case OPT_NO_RECURSIVE:
@@ -92,7 +94,7 @@ const char *mr_format_take(struct mr_options *o, const char **params, int opt, c
     case OPT_PARTITION:
         return take_partition(value, o) ? NULL : "hash, range or field:N";
     case OPT_SEPARATOR:
-        return take_separator(value, o) ? NULL : "one character (or \\t)";
+        return take_separator(value, o) ? NULL : "one ASCII character (or \\t)";
     case OPT_SORT_VALUES:
         o->sort_values = true;
         return NULL;
@@ -139,4 +141,33 @@ void mr_format_words(const struct mr_options *o, void (*add)(struct buf *b, cons
     if (o->sort_values) add(b, "--sort-values");
     add_number(add, b, "--skip-bad", o->skip_bad);
     for (size_t i = 0; i < o->params_n; i++) add_option(add, b, "--set", o->params[i]);
+}
+
+const char *mr_extras_take(struct mr_extras *x, const char **sort_keys, int opt, const char *value)
+{
+    switch (opt) {
+    case OPT_ENCODING:
+        x->encoding = value;
+        return NULL;
+    case OPT_RAW_INPUT:
+        x->raw_input = true;
+        return NULL;
+    case OPT_HEADER:
+        x->header = true;
+        return NULL;
+    case OPT_COMPRESS:
+        return take_name(value, NAMES(compressions), &x->compression) ? NULL : "gzip or zstd";
+    default:
+        x->sort_keys = sort_keys;
+        sort_keys[x->sort_keys_n++] = value;
+        return NULL;
+    }
+}
+
+void mr_extras_words(const struct mr_extras *x, void (*add)(struct buf *b, const char *word), struct buf *b)
+{
+    if (x->encoding) add_option(add, b, "--encoding", x->encoding);
+    if (x->raw_input) add(b, "--raw-input");
+    if (x->header) add(b, "--header");
+    for (size_t i = 0; i < x->sort_keys_n; i++) add_option(add, b, "--sort-key", x->sort_keys[i]);
 }

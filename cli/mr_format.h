@@ -18,6 +18,11 @@ enum {
     OPT_SORT_VALUES,
     OPT_SKIP_BAD,
     OPT_SET,
+    OPT_ENCODING, /* This and the following go into struct mr_extras. */
+    OPT_RAW_INPUT,
+    OPT_HEADER,
+    OPT_COMPRESS,
+    OPT_SORT_KEY,
 };
 
 #define MR_FORMAT_OPTIONS                                                                                              \
@@ -25,24 +30,18 @@ enum {
         {"no-recursive", 0, 0, OPT_NO_RECURSIVE}, {"no-decompress", 0, 0, OPT_NO_DECOMPRESS},                          \
         {"pipe", 1, 0, OPT_PIPE}, {"output-format", 1, 0, OPT_OUTPUT_FORMAT}, {"key-fields", 1, 0, OPT_KEY_FIELDS},    \
         {"partition", 1, 0, OPT_PARTITION}, {"field-separator", 1, 0, OPT_SEPARATOR},                                  \
-        {"sort-values", 0, 0, OPT_SORT_VALUES}, {"skip-bad", 1, 0, OPT_SKIP_BAD}, {"set", 1, 0, OPT_SET}
+        {"sort-values", 0, 0, OPT_SORT_VALUES}, {"skip-bad", 1, 0, OPT_SKIP_BAD}, {"set", 1, 0, OPT_SET},             \
+        {"encoding", 1, 0, OPT_ENCODING}, {"raw-input", 0, 0, OPT_RAW_INPUT}, {"header", 0, 0, OPT_HEADER},            \
+        {"compress", 1, 0, OPT_COMPRESS}, {"sort-key", 1, 0, OPT_SORT_KEY}
 
-#define MR_FORMAT_HELP                                                                                                 \
-    "  --input-format F       lines, files (each file is one record), pairs (u32 and u32 length, key, value)\n"       \
-    "  --record-size BYTES    the input is records of this size\n"                                                     \
-    "  --no-recursive         of an input directory only the files in it\n"                                            \
-    "  --no-decompress        read .gz and .zst files as they are\n"                                                   \
-    "  --pipe F               how commands are spoken to: lines, pairs\n"                                              \
-    "  --output-format F      lines (key TAB value), pairs, raw (keys and values, nothing between)\n"                  \
-    "  --key-fields N         so many TAB-separated fields of a command's line are its key (1)\n"                      \
-    "  --partition P          hash; range: the parts together are in order; field:N: hash of the key's first N\n"      \
-    "  --field-separator C    between the fields of a key (TAB)\n"                                                     \
-    "  --sort-values          the values of a key in byte order\n"                                                     \
-    "  --skip-bad N           leave out up to N input records on which the map program fails\n"                        \
-    "  --set NAME=VALUE       a parameter for applications; for commands in the environment\n"
+extern const char mr_help[];
+/* Returns what to do instead of an option of Hadoop streaming, or NULL for any other option. */
+const char *mr_hadoop_advice(const char *option);
 
 /* Takes one of those options with its value. NULL, or what it would have wanted. `params` has room. */
 const char *mr_format_take(struct mr_options *o, const char **params, int opt, const char *value);
+const char *mr_extras_take(struct mr_extras *x, const char **sort_keys, int opt, const char *value);
+void mr_extras_words(const struct mr_extras *x, void (*add)(struct buf *b, const char *word), struct buf *b);
 /* `quorumfs mr lab ...` (mr_lab.c); argv[0] is "lab". */
 int mr_lab(int argc, char **argv);
 /* Calls add() for each word that makes these options again. */

@@ -7,22 +7,23 @@
 #include "cli/mr_format.h"
 
 static const char help[] =
-    "usage: quorumfs mr lab sequential [OPTIONS] FILES...            one task after the other\n"
-    "       quorumfs mr lab master ADDRESS [OPTIONS] FILES...        with workers that register at ADDRESS\n"
-    "       quorumfs mr lab worker MASTER ADDRESS [--limit N]        one of them, which listens at ADDRESS\n"
-    "       quorumfs mr lab clean [OPTIONS] FILES...                 removes a job's files, and FILES\n"
+    "usage: quorumfs mr lab sequential [OPTIONS] FILES...       run the tasks one after another\n"
+    "       quorumfs mr lab master ADDRESS [OPTIONS] FILES...   run them on workers that register at ADDRESS\n"
+    "       quorumfs mr lab worker MASTER ADDRESS [--limit N]   run a worker that listens at ADDRESS\n"
+    "       quorumfs mr lab clean [OPTIONS] FILES...            delete the files of a job, including FILES\n"
     "\n"
-    "MapReduce as the lab of MIT 6.824 has it: each file is a map task; mrtmp.JOB-M-R, mrtmp.JOB-res-R and mrtmp.JOB\n"
-    "(\"key: value\" lines) appear in one directory, which all share.\n"
+    "This mode follows the MIT 6.824 lab. Each file is one map task. The job writes mrtmp.JOB-M-R,\n"
+    "mrtmp.JOB-res-R and the result mrtmp.JOB (\"key: value\" lines) into one shared directory.\n"
     "\n"
-    "  --app APP       map and reduce: wc, ii, or LIB.so (wc)\n"
-    "  --job NAME      in the names of files (APPseq)\n"
-    "  --reducers R    (3)\n"
-    "  --dir DIR       where the files are (the current directory)\n"
-    "  --limit N       connections that a worker accepts (100); -1: any number\n"
-    "  --workdir DIR   for scratch files, on a local disk ($TMPDIR or /var/tmp)\n"
+    "  --app APP       wc (default), ii or LIB.so\n"
+    "  --job NAME      the job name used in file names (default: APPseq)\n"
+    "  --reducers R    number of reduce tasks (default: 3)\n"
+    "  --dir DIR       the shared directory (default: the current directory)\n"
+    "  --limit N       number of connections that a worker accepts (default: 100; -1 means no limit)\n"
+    "  --workdir DIR   local directory for scratch files (default: $TMPDIR or /var/tmp)\n"
     "\n"
-    "ADDRESS: HOST:PORT or unix:PATH. sequential prints the number of tasks, master how many each worker has begun.\n";
+    "An ADDRESS is HOST:PORT or unix:PATH. sequential prints the number of tasks, and master prints how many\n"
+    "tasks each worker started.\n";
 
 enum { LAB_APP = 256, LAB_JOB, LAB_REDUCERS, LAB_DIR, LAB_LIMIT, LAB_WORKDIR, LAB_HELP };
 
@@ -30,6 +31,12 @@ static const struct option options[] = {
     {"app", 1, 0, LAB_APP}, {"job", 1, 0, LAB_JOB},     {"reducers", 1, 0, LAB_REDUCERS}, {"dir", 1, 0, LAB_DIR},
     {"limit", 1, 0, LAB_LIMIT}, {"workdir", 1, 0, LAB_WORKDIR}, {"help", 0, 0, LAB_HELP}, {0},
 };
+
+static bool applies(const char *what, int opt)
+{
+    if (opt == LAB_WORKDIR) return strcmp(what, "clean") != 0;
+    return (opt == LAB_LIMIT) == (strcmp(what, "worker") == 0);
+}
 
 static int take(struct mr_lab_options *o, int opt)
 {
@@ -49,12 +56,12 @@ static int take(struct mr_lab_options *o, int opt)
         return 0;
     case LAB_REDUCERS:
         if (!parse_u64(optarg, &n) || n == 0 || n > 65536)
-            return usage_error("mr", "--reducers wants a number from 1 to 65536, not '%s'", optarg);
+            return usage_error("mr lab", "--reducers requires a number from 1 to 65536, not '%s'", optarg);
         o->reducers = (uint32_t)n;
         return 0;
     default:
         if (strcmp(optarg, "-1") != 0 && (!parse_u64(optarg, &n) || n == 0 || n > INT32_MAX))
-            return usage_error("mr", "--limit wants a number from 1, or -1, not '%s'", optarg);
+            return usage_error("mr lab", "--limit requires a number from 1, or -1, not '%s'", optarg);
         o->limit = strcmp(optarg, "-1") == 0 ? -1 : (int32_t)n;
         return 0;
     }
@@ -74,7 +81,7 @@ static int run(const char *what, struct mr_lab_options *o, const char *const *ar
     size_t own = strcmp(what, "worker") == 0 ? 2 : master ? 1 : 0;
 
     if (n < own || (own < 2 && n == own) || (own == 2 && n > own))
-        return usage_error("mr", "lab %s wants %s", what,
+        return usage_error("mr lab", "%s requires %s", what,
                            own == 2 ? "the master's address and its own" : master ? "an address, then files" : "files");
     o->inputs = args + own;
     o->inputs_n = n - own;
@@ -97,16 +104,17 @@ int mr_lab(int argc, char **argv)
         return EXIT_OK;
     }
     if (strcmp(what, "sequential") && strcmp(what, "master") && strcmp(what, "worker") && strcmp(what, "clean"))
-        return usage_error("mr", "lab: sequential, master, worker or clean?");
+        return usage_error("mr lab", "expected a subcommand: sequential, master, worker or clean");
     opterr = 0;
     optind = 1;
     while ((opt = getopt_long(argc - 1, argv + 1, ":h", options, NULL)) != -1) {
         if (opt == '?' || opt == ':')
-            return usage_error("mr", "lab: the option '%s' is none, or it wants a value", argv[optind]);
+            return usage_error("mr lab", "unknown option or missing value: '%s'", argv[optind]);
         if (opt == LAB_HELP || opt == 'h') {
             fputs(help, stdout);
             return EXIT_OK;
         }
+        if (!applies(what, opt)) return usage_error("mr lab", "%s takes no --%s", what, options[opt - LAB_APP].name);
         if ((code = take(&o, opt)) != 0) return code;
     }
     default_job(&o, job, sizeof job);

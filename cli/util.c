@@ -1,5 +1,6 @@
 /* util.c - messages, numbers on the command line, pid files, going into the background. */
 #include "cli/cli.h"
+#include "mr/text.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -12,12 +13,24 @@
 #include <time.h>
 #include <unistd.h>
 
+/* Messages quote what the user typed, where an invisible character is often the mistake. */
+__attribute__((format(printf, 1, 0))) static void print_visibly(const char *fmt, va_list ap)
+{
+    struct buf shown = {0};
+    char *text = NULL;
+    if (vasprintf(&text, fmt, ap) < 0) return;
+    text_escape(&shown, slice_str(text), "\n\t");
+    if (shown.n) fwrite(shown.p, 1, shown.n, stderr);
+    buf_free(&shown);
+    free(text);
+}
+
 int fail(int code, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
     fputs("quorumfs: ", stderr);
-    vfprintf(stderr, fmt, ap);
+    print_visibly(fmt, ap);
     fputc('\n', stderr);
     va_end(ap);
     return code;
@@ -28,7 +41,7 @@ int usage_error(const char *command, const char *fmt, ...)
     va_list ap;
     va_start(ap, fmt);
     fprintf(stderr, "quorumfs %s: ", command);
-    vfprintf(stderr, fmt, ap);
+    print_visibly(fmt, ap);
     fprintf(stderr, "\nTry: quorumfs %s --help\n", command);
     va_end(ap);
     return EXIT_USAGE;

@@ -34,7 +34,7 @@ struct mr_ctx {
     void (*emit)(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value);
     /* The same with the decimal number n as the value; with MR_FOLD_SUM much faster. */
     void (*emit_number)(struct mr_ctx *c, struct mr_bytes key, int64_t n);
-    /* Adds to a counter of the job: letters, digits and "._:-", at most 64 bytes; at most 256 counters a job. Who works
+    /* Adds to a counter of the job: its name is UTF-8, at most 512 bytes; at most 256 counters a job. Who works
      * for long on one record or value shows so that it is not hanging. */
     void (*count)(struct mr_ctx *c, const char *name, int64_t n);
     /* Makes the task fail with this message (printf style), which the user sees. The function should then return. */
@@ -69,7 +69,7 @@ enum mr_unit {
     MR_FILE,                           /* map() is called once a file, which is not split */
 };
 
-enum mr_input_format { MR_IN_LINES, MR_IN_RECORDS, MR_IN_FILES, MR_IN_PAIRS };
+enum mr_input_format { MR_IN_LINES, MR_IN_RECORDS, MR_IN_FILES, MR_IN_PAIRS, MR_IN_CSV };
 enum mr_pipe_format { MR_PIPE_LINES, MR_PIPE_PAIRS };
 enum mr_output_format { MR_OUT_LINES, MR_OUT_PAIRS, MR_OUT_RAW };
 /* Which reducer a key goes to: by the hash of it, by its place in the order of all keys, by the hash of its first
@@ -143,6 +143,20 @@ struct mr_options {
     size_t params_n;
 };
 
+enum mr_compression { MR_COMPRESS_NONE, MR_COMPRESS_GZIP, MR_COMPRESS_ZSTD };
+
+/* Further options of a job, for the functions that end in _with. They are separate because the layout of
+ * struct mr_options is fixed. A job whose `reduce` is "none" is map-only. */
+struct mr_extras {
+    const char *encoding;              /* of text input, by its iconv name; UTF-8 */
+    const char *const *sort_keys;      /* as for sort(1): "2,2nr" */
+    size_t sort_keys_n;
+    uint32_t compression;              /* of the output: enum mr_compression */
+    bool raw_input;                    /* do not convert encodings or line ends */
+    bool header;                       /* the first record of each file names its columns */
+    bool force;                        /* `replace` may delete a directory that no job wrote */
+};
+
 struct mr_worker_options {
     const char *coordinator;           /* its address */
     const char *job;                   /* or the job's directory or output, whoever coordinates it */
@@ -159,6 +173,10 @@ int mr_run(const struct mr_options *o);            /* coordinator and workers, o
 #define MR_STAGES_MAX 1000u
 int mr_chain(const struct mr_options *v, size_t n);
 int mr_task(const struct mr_options *o);           /* one task alone, its pairs to stdout (o->only) */
+/* The same three with further options. `x` may be NULL; for a chain it has an element for each job. */
+int mr_run_with(const struct mr_options *o, const struct mr_extras *x);
+int mr_chain_with(const struct mr_options *v, const struct mr_extras *x, size_t n);
+int mr_task_with(const struct mr_options *o, const struct mr_extras *x);
 int mr_worker(const struct mr_worker_options *o);
 int mr_status(const char *const *jobs, size_t n, bool all, bool json);     /* all: in the directories `jobs`, or here */
 /* Ends it without output, whoever works on it; what dead workers have left in `workdir` (NULL: as above) goes, too. */

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <ftw.h>
+#include <jansson.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,59 +60,35 @@ void mr__say(const char *format, ...)
     vformat(&b, format, args);
     mr__fmt(&b, "\n");
     va_end(args);
-    (void)!mr__write_all(2, b.p, b.n);
+    struct buf shown = {0};
+    text_escape(&shown, buf_slice(&b), "\n\t");
+    (void)!mr__write_all(2, shown.p, shown.n);
+    buf_free(&shown);
     buf_free(&b);
 }
 
-void mr__quote(struct buf *b, const char *word)
+char *mr__get_text(struct reader *r)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=./:,%@";
-    if (*word && strspn(word, plain) == strlen(word)) {
-        buf_append(b, word, strlen(word));
-        return;
-    }
-    put_u8(b, '\'');
-    for (; *word; word++) {
-        if (*word == '\'')
-            buf_append(b, "'\\''", 4);
-        else
-            put_u8(b, (uint8_t)*word);
-    }
-    put_u8(b, '\'');
+    struct slice s = get_slice32(r);
+    if (mr__find(s, 0) < s.n) r->bad = true;
+    return s.n && !r->bad ? mr__str(s) : NULL;
 }
 
-/* Bytes of the UTF-8 character at p, 0 if there is none. */
-static size_t utf8_length(const uint8_t *p, size_t n)
+static int append_json(const char *text, size_t n, void *b)
 {
-    size_t len = p[0] < 0x80                   ? 1
-                 : p[0] >= 0xc2 && p[0] < 0xe0 ? 2
-                 : p[0] >= 0xe0 && p[0] < 0xf0 ? 3
-                 : p[0] >= 0xf0 && p[0] < 0xf5 ? 4
-                                               : 0;
-    if (len == 0 || len > n) return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xc0) != 0x80) return 0;
-    if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] > 0x9f)) return 0;
-    if ((p[0] == 0xf0 && p[1] < 0x90) || (p[0] == 0xf4 && p[1] > 0x8f)) return 0;
-    return len;
+    buf_append(b, text, n);
+    return 0;
 }
 
 void mr__json_str(struct buf *b, struct slice s)
 {
-    put_u8(b, '"');
-    for (size_t i = 0; i < s.n;) {
-        size_t len = utf8_length(s.p + i, s.n - i);
-        if (len == 0)
-            put_u8(b, '?');
-        else if (s.p[i] == '"' || s.p[i] == '\\')
-            mr__fmt(b, "\\%c", s.p[i]);
-        else if (s.p[i] < 0x20)
-            mr__fmt(b, "\\u%04x", s.p[i]);
-        else
-            buf_append(b, s.p + i, len);
-        i += len ? len : 1;
-    }
-    put_u8(b, '"');
+    char *copy = mr__str(s);
+    for (size_t at = 0; (at += text_valid_prefix(mr__after(s, at))) < s.n;) copy[at++] = '?';
+    json_t *string = json_stringn_nocheck(copy, s.n);
+    int rc = json_dump_callback(string, append_json, b, JSON_ENCODE_ANY);
+    check(rc == 0);
+    json_decref(string);
+    free(copy);
 }
 
 bool mr__number(struct slice s, int64_t *out)
@@ -223,12 +201,22 @@ int mr__rmtree(const char *path)
     return rc;
 }
 
+int mr__sync(int fd) { return fsync(fd) < 0 && errno != EINVAL ? -errno : 0; }
+
 int mr__sync_dir(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return -errno;
-    int rc = fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
+    int rc = mr__sync(fd);
     close(fd);
+    return rc;
+}
+
+int mr__sync_parent(const char *path)
+{
+    char *copy = mr__strf("%s", path);
+    int rc = mr__sync_dir(dirname(copy));
+    free(copy);
     return rc;
 }
 

@@ -11,4 +11,10 @@ extern const struct mr_app mr__app_sort;           /* lines in order */
 extern const struct mr_app mr__app_sum;            /* reduce only: the sum of the values */
 extern const struct mr_app mr__app_identity;       /* every pair as it is */
 
+/* These applications take text in blocks, and handle CRLF and a missing final newline themselves. */
+static inline bool mr__app_scans_text(const struct mr_app *app)
+{
+    return app == &mr__app_wc || app == &mr__app_ii || app == &mr__app_grep;
+}
+
 #endif

@@ -12,7 +12,7 @@ static inline bool flag_of(struct mr_ctx *c, const char *app, const char *name, 
     const char *v = c->param(c, name);
     *out = v && (strcmp(v, "1") == 0 || strcmp(v, "yes") == 0 || strcmp(v, "true") == 0);
     if (!v || *out || strcmp(v, "0") == 0 || strcmp(v, "no") == 0 || strcmp(v, "false") == 0) return true;
-    c->fail(c, "%s: --set %s= wants 1 or 0, not '%s'", app, name, v);
+    c->fail(c, "%s: --set %s= requires 1 or 0, not '%s'", app, name, v);
     return false;
 }
 

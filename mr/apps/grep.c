@@ -5,146 +5,113 @@
  *
  * The parts together are in order (--partition range is its default). The key is the file's path, a NUL, and the offset
  * in eight bytes, the highest first. */
-#include <regex.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
+#include "mr/apps/pattern.h"
+#include "mr/job/warning.h"
+#include "mr/task/context.h"
+#include "mr/util.h"
+
+#define KEY_TAIL 9u /* the NUL and the offset */
 
 struct grep {
-    regex_t regex;
-    bool compiled, invert;
-    const char *literal;               /* the pattern, where it is no more than a text */
-    size_t literal_n;
-    char *key;                         /* made anew for each file */
-    size_t key_n;
-    const char *path;
-    char *line;
-    size_t line_cap;
+    const struct format *format;
+    struct pattern *pattern;
+    bool invert;
+    struct buf made;
 };
-
-static bool compile(struct mr_ctx *c, struct grep *g, const char *pattern, bool ignore_case)
-{
-    char text[200];
-    if (*pattern && !ignore_case && strcspn(pattern, "\\[](){}.*+?^$|\n") == strlen(pattern)) {
-        g->literal = pattern;
-        g->literal_n = strlen(pattern);
-        return true;
-    }
-    int rc = regcomp(&g->regex, pattern, REG_EXTENDED | (ignore_case ? REG_ICASE : 0));
-    g->compiled = rc == 0;
-    if (rc == 0) return true;
-    regerror(rc, &g->regex, text, sizeof text);
-    c->fail(c, "grep: the pattern '%s' is no regular expression: %s", pattern, text);
-    return false;
-}
 
 static int grep_begin(struct mr_ctx *c)
 {
-    const char *pattern = c->param(c, "pattern");
-    struct grep *g = calloc(1, sizeof *g);
+    const struct program_context *task = mr__context_task(c);
+    const char *text = c->param(c, "pattern");
+    struct grep g = {.format = task->format};
+    struct buf why = {0};
     bool ignore_case;
 
-    if (!pattern) c->fail(c, "grep wants --set pattern=REGEX");
-    if (!g || !pattern || !flag_of(c, "grep", "ignore-case", &ignore_case) ||
-        !flag_of(c, "grep", "invert", &g->invert) || !compile(c, g, pattern, ignore_case)) {
-        free(g);
-        return 1;
-    }
-    c->user = g;
+    if (!text) c->fail(c, "grep requires --set pattern=REGEX");
+    if (!text || !flag_of(c, "grep", "ignore-case", &ignore_case) || !flag_of(c, "grep", "invert", &g.invert)) return 1;
+    g.pattern = mr__pattern_get(text, ignore_case, g.format->text.untouched || !g.format->extended, &why);
+    if (!g.pattern) c->fail(c, "grep: %.*s", (int)why.n, why.p);
+    buf_free(&why);
+    if (!g.pattern) return 1;
+    if (task->counters && !mr__pattern_is_linear(g.pattern))
+        mr__warn(&task->counters->warnings, "the pattern has a back reference or a huge repetition, so long lines may be slow");
+    c->user = memcpy(xmalloc(sizeof g), &g, sizeof g);
     return 0;
 }
 
 static int grep_end(struct mr_ctx *c)
 {
     struct grep *g = c->user;
-    if (g->compiled) regfree(&g->regex);
-    free(g->key);
-    free(g->line);
+    buf_free(&g->made);
     free(g);
     c->user = NULL;
     return 0;
 }
 
-static bool matches(const struct grep *g, const char *p, size_t n)
+static struct mr_bytes result_line(struct grep *g, struct slice path, uint64_t offset, struct slice line)
 {
-    regmatch_t m = {.rm_so = 0, .rm_eo = (regoff_t)n};
-    if (g->literal) return n >= g->literal_n && memmem(p, n, g->literal, g->literal_n);
-    return regexec(&g->regex, p, 1, &m, REG_STARTEND) == 0;
+    char digits[MR_DECIMAL_MAX];
+    buf_clear(&g->made);
+    put_bytes(&g->made, path);
+    put_u8(&g->made, ':');
+    put_bytes(&g->made, mr__decimal(digits, (int64_t)offset));
+    put_u8(&g->made, ':');
+    put_bytes(&g->made, line);
+    return mr__bytes(buf_slice(&g->made));
 }
 
-static int begin_file(struct grep *g, const char *path)
+static void test_line(struct mr_ctx *c, const char *path, uint64_t offset, struct slice line)
 {
-    size_t n = strlen(path);
-    char *key = realloc(g->key, n + 9);
-    if (!key) return 1;
-    memcpy(key, path, n + 1);
-    g->key = key;
-    g->key_n = n + 9;
-    g->path = path;
-    return 0;
-}
-
-static void found(struct mr_ctx *c, struct grep *g, uint64_t offset, const char *p, size_t n)
-{
-    for (int i = 0; i < 8; i++) g->key[g->key_n - 8 + (size_t)i] = (char)(offset >> (56 - 8 * i));
-    c->emit(c, (struct mr_bytes){g->key, g->key_n}, (struct mr_bytes){p, n});
+    struct grep *g = c->user;
+    if (mr__pattern_matches(g->pattern, line) == g->invert) return;
+    if (g->format->order.map_only) {
+        c->emit(c, result_line(g, slice_str(path), offset, line), (struct mr_bytes){"", 0});
+        return;
+    }
+    buf_clear(&g->made);
+    buf_append(&g->made, path, strlen(path) + 1);
+    store_be64(buf_extend(&g->made, sizeof offset), offset);
+    c->emit(c, mr__bytes(buf_slice(&g->made)), mr__bytes(line));
 }
 
 static int grep_map(struct mr_ctx *c, const struct mr_record *r)
 {
     struct grep *g = c->user;
-    const char *begin = r->text.p, *end = begin + r->text.n, *p = begin;
+    struct slice required = mr__pattern_required(g->pattern), rest = slice_of(r->text.p, r->text.n);
 
-    if (g->path != r->path && begin_file(g, r->path)) {
-        c->fail(c, "out of memory");
-        return 1;
+    if (g->format->input == MR_IN_CSV) {
+        test_line(c, r->path, r->offset, rest);
+        return 0;
     }
-    while (p < end) {
-        if (g->literal && !g->invert) { /* on to the line that has it */
-            const char *hit = memmem(p, (size_t)(end - p), g->literal, g->literal_n);
+    while (rest.n) {
+        if (required.n && !g->invert) { /* on to the line that has it */
+            const uint8_t *hit = memmem(rest.p, rest.n, required.p, required.n);
             if (!hit) break;
-            const char *before = memrchr(p, '\n', (size_t)(hit - p));
-            if (before) p = before + 1;
+            const uint8_t *before = memrchr(rest.p, '\n', (size_t)(hit - rest.p));
+            if (before) rest = mr__after(rest, (size_t)(before - rest.p) + 1);
         }
-        const char *lf = memchr(p, '\n', (size_t)(end - p));
-        const char *stop = lf ? lf : end, *next = stop + 1;
-        if (stop > p && stop[-1] == '\r') stop--;
-        size_t n = (size_t)(stop - p);
-        if (matches(g, p, n) != g->invert) found(c, g, r->offset + (uint64_t)(p - begin), p, n);
-        p = next;
+        size_t n = mr__find(rest, '\n');
+        bool crlf = n && rest.p[n - 1] == '\r' && !g->format->text.untouched;
+        test_line(c, r->path, r->offset + r->text.n - rest.n, slice_of(rest.p, n - crlf));
+        rest = mr__after(rest, min_u64(n + 1, rest.n));
     }
     return 0;
 }
 
 static int grep_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
-    struct grep *g = c->user;
-    struct mr_bytes v;
-    uint64_t offset = 0;
-
-    if (key.n < 9) {
-        c->fail(c, "grep's reducer takes what grep's mapper gives");
+    if (key.n < KEY_TAIL) {
+        c->fail(c, "the reducer grep works only on the output of the mapper grep");
         return 1;
     }
-    for (size_t i = key.n - 8; i < key.n; i++) offset = offset << 8 | (unsigned char)key.p[i];
-    while (values->next(values, &v)) {
-        size_t need = key.n + 32 + v.n;
-        if (need > g->line_cap) {
-            char *line = realloc(g->line, 2 * need);
-            if (!line) {
-                c->fail(c, "out of memory");
-                return 1;
-            }
-            g->line = line;
-            g->line_cap = 2 * need;
-        }
-        int n = snprintf(g->line, g->line_cap, "%.*s:%llu:", (int)(key.n - 9), key.p, (unsigned long long)offset);
-        memcpy(g->line + n, v.p, v.n);
-        c->emit_line(c, (struct mr_bytes){g->line, (size_t)n + v.n});
-    }
+    uint64_t offset = load_be64(key.p + key.n - sizeof offset);
+    for (struct mr_bytes v; values->next(values, &v);)
+        c->emit_line(c, result_line(c->user, slice_of(key.p, key.n - KEY_TAIL), offset, slice_of(v.p, v.n)));
     return 0;
 }
 

@@ -1,5 +1,5 @@
 /* ii.c - inverted index: for each word (as in wc.c) "<number of documents> <documents>", the documents sorted and
- * separated by commas. A document is the base name of an input file. An example of an application with state, too. */
+ * separated by commas. A document is an input file (mr/job/document.h). An example of an application with state, too. */
 #include "mr/mr.h"
 
 #include <stdio.h>
@@ -13,7 +13,11 @@ static int ii_map(struct mr_ctx *c, const struct mr_record *r)
     struct words words = words_of_text(r->text.p, r->text.n);
     struct mr_bytes word, document = {r->document, strlen(r->document)};
 
-    while (words_next(&words, &word)) c->emit(c, word, document);
+    while (words_next(&words, &word)) {
+        void *composed = words_compose(&words, &word);
+        c->emit(c, word, document);
+        if (composed) free(composed);
+    }
     return 0;
 }
 

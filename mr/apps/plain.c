@@ -1,36 +1,91 @@
 /* plain.c - sum and identity. */
 #include "mr/apps/apps.h"
+#include "mr/decimal.h"
+#include "mr/task/context.h"
 #include "mr/util.h"
+
+static bool is_blank(struct slice key, struct mr_bytes value)
+{
+    return text_trim(key).n == 0 && text_trim(slice_of(value.p, value.n)).n == 0;
+}
+
+/* Continues a sum from its first value `v` that is not a 64-bit integer. */
+static int sum_decimals(struct mr_ctx *c, struct slice key, int64_t so_far, struct mr_bytes v, struct mr_values *values)
+{
+    char digits[MR_DECIMAL_MAX];
+    struct decimal_sum sum;
+    struct decimal d;
+    struct buf text = {0};
+    bool ok = mr__decimal_parse(mr__decimal(digits, so_far), &d);
+
+    mr__sum_init(&sum);
+    mr__sum_add(&sum, &d);
+    do {
+        if (is_blank(key, v)) continue;
+        ok = mr__decimal_parse(slice_of(v.p, v.n), &d);
+        if (ok) mr__sum_add(&sum, &d);
+    } while (ok && values->next(values, &v));
+    if (ok) {
+        mr__sum_print(&sum, &text);
+        c->emit(c, mr__bytes(key), mr__bytes(buf_slice(&text)));
+    } else {
+        mr__decimal_complain(&text, key, slice_of(v.p, v.n));
+        c->fail(c, "%.*s", (int)text.n, text.p);
+    }
+    mr__sum_free(&sum);
+    buf_free(&text);
+    return !ok;
+}
 
 static int sum_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
+    struct slice name = slice_of(key.p, key.n);
     struct mr_bytes v;
     int64_t sum = 0, n;
+    bool any = false;
 
     while (values->next(values, &v)) {
-        if (!mr__number(slice_of(v.p, v.n), &n)) {
-            c->fail(c, "the key '%.*s' has a value that cannot be summed: '%.*s'", (int)min_u64(key.n, 100), key.p,
-                    (int)min_u64(v.n, 100), v.p);
-            return 1;
+        if (!mr__number(text_trim(slice_of(v.p, v.n)), &n)) {
+            if (is_blank(name, v)) continue;
+            return sum_decimals(c, name, sum, v, values);
         }
         if (__builtin_add_overflow(sum, n, &sum)) {
-            c->fail(c, "the sum for the key '%.*s' does not fit into 64 bits", (int)min_u64(key.n, 100), key.p);
+            c->fail(c, "the sum for the key '%s' does not fit into 64 bits", text_show(name).text);
             return 1;
         }
+        any = true;
     }
-    c->emit_number(c, key, sum);
+    if (any) c->emit_number(c, key, sum);
     return 0;
+}
+
+/* With --partition field:N or --sort-key, the separator divides the key, and a TAB ends it. */
+static struct dialect identity_dialect(const struct format *f)
+{
+    bool divides_key = f->partition == MR_PARTITION_FIELD || f->order.keys_n;
+    return f->extended && !divides_key ? mr__input_dialect(f) : (struct dialect){'\t', false};
 }
 
 static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 {
-    struct mr_bytes key = r->key, value = r->text;
-    if (!key.p) { /* a line, as a command's */
-        const char *tab = value.n ? memchr(value.p, '\t', value.n) : NULL;
-        key = (struct mr_bytes){value.p, tab ? (size_t)(tab - value.p) : value.n};
-        value = (struct mr_bytes){tab ? tab + 1 : "", tab ? value.n - key.n - 1 : 0};
+    const struct format *f = mr__context_task(c)->format;
+    struct slice line = slice_of(r->text.p, r->text.n);
+    struct dialect d = identity_dialect(f);
+    struct buf key_space = {0}, value_space = {0};
+
+    if (r->key.p) {
+        c->emit(c, r->key, r->text);
+    } else if (f->order.map_only && f->output != MR_OUT_PAIRS) {
+        c->emit(c, r->text, (struct mr_bytes){"", 0});
+    } else {
+        struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
+        struct slice value = mr__after(line, min_u64(key.n + 1, line.n));
+        if (f->key_fields == 1) key = mr__fields_unquote(d, key, &key_space);
+        if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
+        c->emit(c, mr__bytes(key), mr__bytes(value));
+        buf_free(&key_space);
+        buf_free(&value_space);
     }
-    c->emit(c, key, value);
     return 0;
 }
 

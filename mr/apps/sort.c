@@ -1,7 +1,7 @@
 /* sort.c - sorts lines, or records of a fixed size, in byte order; the parts together are in order (--partition range is
  * its default).
  *
- *   --set key=N              by the N-th field of a line, not by all of it; fields are cut at TABs
+ *   --set key=N              by the N-th field of a line, not by all of it; see also --sort-key
  *   --set key-bytes=N        by the first N bytes
  *   --set numeric=1          that as a decimal number ("-12.5"; what is none counts as 0)
  *   --set reverse=1          the last first
@@ -14,18 +14,16 @@
 
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
-
-struct space {
-    char *p;
-    size_t cap;
-};
+#include "mr/task/context.h"
 
 struct sorting {
     unsigned long field, bytes;
     bool numeric, reverse, unique;
     bool whole;                        /* the key is the line, the value nothing */
     bool head;                         /* the key is the line's beginning, the value its rest */
-    struct space made, number;
+    const struct format *format;
+    struct collator collator;
+    struct buf line;
 };
 
 /* False: it is set, and no number from 1. */
@@ -36,7 +34,7 @@ static bool number_of(struct mr_ctx *c, const char *name, unsigned long *out)
     if (!v) return true;
     *out = strtoul(v, &end, 10);
     if (*v >= '0' && *v <= '9' && *end == 0 && *out > 0 && *out < 1u << 30) return true;
-    c->fail(c, "sort: --set %s= wants a number from 1, not '%s'", name, v);
+    c->fail(c, "sort: --set %s= requires a number from 1, not '%s'", name, v);
     return false;
 }
 
@@ -50,7 +48,11 @@ static int sort_begin(struct mr_ctx *c)
         return 1;
     }
     c->user = s;
-    s->whole = !s->field && !s->bytes && !s->numeric && !s->reverse;
+    const struct program_context *task = mr__context_task(c);
+    s->format = task->format;
+    s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : (struct dialect){'\t', false};
+    s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
+    s->whole = !s->format->order.keys_n && !s->field && !s->bytes && !s->numeric && !s->reverse;
     s->head = s->bytes && !s->field && !s->numeric && !s->reverse;
     return 0;
 }
@@ -58,112 +60,65 @@ static int sort_begin(struct mr_ctx *c)
 static int sort_end(struct mr_ctx *c)
 {
     struct sorting *s = c->user;
-    free(s->made.p);
-    free(s->number.p);
+    mr__collator_free(&s->collator);
+    buf_free(&s->line);
     free(s);
     c->user = NULL;
     return 0;
 }
 
-/* NULL: there is no memory; it is told. */
-static char *room(struct mr_ctx *c, struct space *s, size_t n)
+/* As in sort(1), the global flags apply to each key that has none of its own. */
+static struct slice key_of(struct sorting *s, struct slice line)
 {
-    if (n > s->cap) {
-        char *p = realloc(s->p, 2 * n);
-        if (!p) {
-            c->fail(c, "out of memory");
-            return NULL;
-        }
-        s->p = p;
-        s->cap = 2 * n;
-    }
-    return s->p;
-}
+    const struct order_format *order = &s->format->order;
+    struct collator *c = &s->collator;
+    struct sort_key field = {.from.field = (uint32_t)s->field, .to.field = (uint32_t)s->field};
+    uint32_t flags = (s->numeric ? SORT_NUMERIC : 0u) | (s->reverse ? SORT_REVERSE : 0u);
 
-static bool is_digit(char ch) { return ch >= '0' && ch <= '9'; }
-
-static struct mr_bytes choose(const struct sorting *s, struct mr_bytes line)
-{
-    for (unsigned long i = 1; i < s->field && line.n; i++) {
-        const char *tab = memchr(line.p, '\t', line.n);
-        size_t used = tab ? (size_t)(tab - line.p) + 1 : line.n;
-        line = (struct mr_bytes){line.p + used, line.n - used};
-    }
-    const char *tab = s->field && line.n ? memchr(line.p, '\t', line.n) : NULL;
-    if (tab) line.n = (size_t)(tab - line.p);
+    buf_clear(&c->out);
+    for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
+        mr__collator_append(c, k->flags ? k->flags : flags, mr__collator_select(c, k, line));
+    if (order->keys_n) return buf_slice(&c->out);
+    if (s->field) line = mr__collator_select(c, &field, line);
     if (s->bytes && line.n > s->bytes) line.n = s->bytes;
-    return line;
-}
-
-/* Bytes that compare as the decimal numbers do, however long these are: the sign, how many digits the whole part has,
- * its digits, those of the fraction. Of negative ones all but the sign is turned round, and the end is above all
- * digits. No exponents, no words. */
-static struct mr_bytes number_key(struct mr_ctx *c, struct sorting *s, struct mr_bytes text)
-{
-    const char *p = text.p, *end = text.p + text.n;
-    size_t n = 0;
-
-    while (p < end && (*p == ' ' || *p == '\t')) p++;
-    bool negative = p < end && *p == '-';
-    p += negative;
-    while (p < end && *p == '0') p++;
-    const char *whole = p;
-    while (p < end && is_digit(*p)) p++;
-    size_t whole_n = (size_t)(p - whole), fraction_n = 0;
-    const char *fraction = p < end && *p == '.' ? p + 1 : end;
-    while (fraction + fraction_n < end && is_digit(fraction[fraction_n])) fraction_n++;
-    while (fraction_n && fraction[fraction_n - 1] == '0') fraction_n--;
-
-    char *to = room(c, &s->number, 6 + whole_n + fraction_n);
-    if (!to) return (struct mr_bytes){0};
-    bool zero = whole_n + fraction_n == 0;
-    to[n++] = (char)(zero ? 0x80 : negative ? 0x7f : 0x81);
-    for (int i = 3; i >= 0 && !zero; i--) to[n++] = (char)(whole_n >> 8 * i);
-    if (whole_n) memcpy(to + n, whole, whole_n);
-    if (fraction_n) memcpy(to + n + whole_n, fraction, fraction_n);
-    n += whole_n + fraction_n;
-    for (size_t i = 1; negative && i < n; i++) to[i] = (char)~to[i];
-    if (negative && !zero) to[n++] = (char)255;
-    return (struct mr_bytes){to, n};
-}
-
-/* Bytes that compare the other way round: each is taken from 255, and an end is marked that is above all of them. */
-static struct mr_bytes reverse_key(struct mr_bytes key, char *to)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < key.n; i++) {
-        to[n++] = (char)(255 - (unsigned char)key.p[i]);
-        if (key.p[i] == 0) to[n++] = 0;
-    }
-    to[n++] = (char)255;
-    to[n++] = (char)255;
-    return (struct mr_bytes){to, n};
+    if (!s->reverse) return mr__collator_transform(c, flags, line);
+    mr__collator_append(c, flags, line);
+    return buf_slice(&c->out);
 }
 
 static int sort_map(struct mr_ctx *c, const struct mr_record *r)
 {
     struct sorting *s = c->user;
-    struct mr_bytes line = r->text, key = line;
+    struct mr_bytes line = r->text;
 
     if (s->whole) {
         c->emit(c, line, (struct mr_bytes){"", 0});
         return 0;
     }
-    key = choose(s, line);
-    if (s->head) {
-        c->emit(c, key, (struct mr_bytes){line.p + key.n, line.n - key.n});
-        return 0;
+    struct mr_bytes key = mr__bytes(key_of(s, slice_of(line.p, line.n)));
+    c->emit(c, key, s->head ? (struct mr_bytes){line.p + key.n, line.n - key.n} : line);
+    return 0;
+}
+
+static void emit_joined(struct mr_ctx *c, struct mr_bytes key, const char *between, struct mr_bytes value)
+{
+    struct sorting *s = c->user;
+    buf_clear(&s->line);
+    buf_append(&s->line, key.p, key.n);
+    if (value.n) put_bytes(&s->line, slice_str(between));
+    buf_append(&s->line, value.p, value.n);
+    c->emit_line(c, mr__bytes(buf_slice(&s->line)));
+}
+
+/* After another mapper, each pair is a line. The values arrive sorted, so repeated lines are adjacent. */
+static int reduce_pairs(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    struct sorting *s = c->user;
+    size_t last = SIZE_MAX; /* length of the previous value, which ends s->line */
+    for (struct mr_bytes v; values->next(values, &v); last = v.n) {
+        bool repeated = v.n == last && (v.n == 0 || memcmp(s->line.p + s->line.n - last, v.p, last) == 0);
+        if (!s->unique || !repeated) emit_joined(c, key, "\t", v);
     }
-    if (s->numeric) {
-        key = number_key(c, s, key);
-        if (!key.p) return 1;
-    }
-    if (s->reverse) {
-        char *to = room(c, &s->made, 2 * key.n + 2);
-        if (!to) return 1;
-        key = reverse_key(key, to);
-    }
-    c->emit(c, key, line);
     return 0;
 }
 
@@ -172,18 +127,12 @@ static int sort_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *
     struct sorting *s = c->user;
     struct mr_bytes v;
 
+    if (s->format->extended && !s->format->order.by_mapper) return reduce_pairs(c, key, values);
     while (values->next(values, &v)) {
-        if (s->whole) {
-            c->emit_line(c, key);
-        } else if (s->head) {
-            char *line = room(c, &s->made, key.n + v.n + 1);
-            if (!line) return 1;
-            memcpy(line, key.p, key.n);
-            memcpy(line + key.n, v.p, v.n);
-            c->emit_line(c, (struct mr_bytes){line, key.n + v.n});
-        } else {
-            c->emit_line(c, v);
-        }
+        if (s->head)
+            emit_joined(c, key, "", v);
+        else
+            c->emit_line(c, s->whole ? key : v);
         if (s->unique) break;
     }
     return 0;

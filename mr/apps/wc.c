@@ -1,4 +1,4 @@
-/* wc.c - word count. A word is a maximal run of letters (Unicode's, in UTF-8); the result is how often each occurs.
+/* wc.c - word count. A word is a maximal run of letters and their marks, in NFC; the result is how often each occurs.
  *
  * It is also an example of an application: `cc -O2 -shared -fPIC -I. -o wc.so mr/apps/wc.c` in the source's root, then
  * `quorumfs mr run --app ./wc.so ...`. */
@@ -15,7 +15,11 @@ static int wc_map(struct mr_ctx *c, const struct mr_record *r)
     struct words words = words_of_text(r->text.p, r->text.n);
     struct mr_bytes word;
 
-    while (words_next(&words, &word)) c->emit_number(c, word, 1);
+    while (words_next(&words, &word)) {
+        void *composed = words_compose(&words, &word);
+        c->emit_number(c, word, 1);
+        if (composed) free(composed);
+    }
     return 0;
 }
 

@@ -1,5 +1,5 @@
-/* words.h - words of a text: maximal runs of letters. ASCII goes by a table of bytes; what is not ASCII is decoded as
- * UTF-8 and looked up among the ranges of letters.h. Bytes that are no UTF-8 are no letters.
+/* words.h - words of a text: maximal runs of letters with their combining marks. ASCII is classified by a table, and
+ * other characters by utf8proc. Invalid UTF-8 separates words.
  *
  * next_word() says it byte by byte. words_next() gives the same words three times as fast: it makes a mask of 64 bytes
  * at once, a bit for each that is part of a letter, and finds the borders of runs by counting zeros. */
@@ -8,7 +8,7 @@
 
 #include "mr/mr.h"
 
-#include "mr/apps/letters.h"
+#include "mr/apps/unicode.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -27,50 +27,37 @@ static const unsigned char words_class[256] = {
 };
 /* clang-format on */
 
-static inline bool words_is_letter(uint32_t ch)
+/* Returns the length of the non-ASCII character at p if it belongs to a word, or else 0. A mark only continues a word.
+ * Sets *composable to p if normalization may change the character. */
+static inline size_t words_utf8(const unsigned char *p, const unsigned char *end, bool in_word,
+                                const unsigned char **composable)
 {
-    size_t lo = 0, hi = sizeof letters / sizeof *letters;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (letters[mid].last < ch) lo = mid + 1;
-        else hi = mid;
-    }
-    return lo < sizeof letters / sizeof *letters && letters[lo].first <= ch;
-}
-
-/* The bytes of the letter at p, which is not ASCII; 0: it is none. */
-static inline size_t words_utf8(const unsigned char *p, const unsigned char *end)
-{
-    size_t left = (size_t)(end - p);
-    uint32_t ch;
-
-    if (p[0] < 0xc2 || left < 2 || (p[1] & 0xc0) != 0x80) return 0;
-    ch = (p[0] & 0x1fu) << 6 | (p[1] & 0x3fu);
-    if (p[0] < 0xe0) return words_is_letter(ch) ? 2 : 0;
-    if (left < 3 || (p[2] & 0xc0) != 0x80) return 0;
-    ch = (p[0] & 0x0fu) << 12 | (p[1] & 0x3fu) << 6 | (p[2] & 0x3fu);
-    if (p[0] < 0xf0) return ch >= 0x800 && words_is_letter(ch) ? 3 : 0;
-    if (p[0] > 0xf4 || left < 4 || (p[3] & 0xc0) != 0x80) return 0;
-    ch = (p[0] & 0x07u) << 18 | (p[1] & 0x3fu) << 12 | (p[2] & 0x3fu) << 6 | (p[3] & 0x3fu);
-    return ch >= 0x10000 && words_is_letter(ch) ? 4 : 0;
+    int32_t ch;
+    if (*p < 0xc0) return 0;
+    utf8proc_ssize_t n = utf8proc_iterate(p, end - p, &ch);
+    if (n <= 0) return 0;
+    const utf8proc_property_t *property = utf8proc_get_property(ch);
+    if (!unicode_is_letter(property) && !(in_word && unicode_is_mark(property))) return 0;
+    if (unicode_may_compose(ch, property)) *composable = p;
+    return (size_t)n;
 }
 
 /* The next word at or after *p, which then stands behind it. */
 static inline bool next_word(const unsigned char **at, const unsigned char *end, struct mr_bytes *word)
 {
-    const unsigned char *p = *at, *begin;
+    const unsigned char *p = *at, *begin, *composable;
     size_t n = 0;
 
     for (; p < end; p++) {
         if (words_class[*p] == WORDS_NO) continue;
-        if (words_class[*p] == WORDS_LETTER || (n = words_utf8(p, end))) break;
+        if (words_class[*p] == WORDS_LETTER || (n = words_utf8(p, end, false, &composable))) break;
     }
     begin = p;
     p += n;
     for (; p < end; p += n) {
         n = 1;
         if (words_class[*p] == WORDS_LETTER) continue;
-        if (words_class[*p] == WORDS_NO || !(n = words_utf8(p, end))) break;
+        if (words_class[*p] == WORDS_NO || !(n = words_utf8(p, end, true, &composable))) break;
     }
     *word = (struct mr_bytes){(const char *)begin, (size_t)(p - begin)};
     *at = p;
@@ -81,6 +68,8 @@ struct words {
     const unsigned char *base, *end;   /* of the 64 bytes at hand; of the text */
     uint64_t left;                     /* their letters that have not been given yet */
     unsigned carry;                    /* bytes of the next 64 that end a letter of these */
+    bool in_word;                      /* the last byte classified belongs to a word */
+    const unsigned char *composable;   /* the last character so far that NFC may change; NULL: none */
 };
 
 /* The same for bytes of any kind, of which the first `carry` are known to be a letter's. */
@@ -91,7 +80,9 @@ static inline uint64_t words_mask_slowly(struct words *w, const unsigned char *p
 
     w->carry = 0;
     while (i < n) {
-        size_t k = words_class[p[i]] == WORDS_LETTER ? 1 : words_class[p[i]] == WORDS_NO ? 0 : words_utf8(p + i, w->end);
+        size_t k = words_class[p[i]] == WORDS_LETTER;
+        if (words_class[p[i]] == WORDS_UTF8) k = words_utf8(p + i, w->end, w->in_word, &w->composable);
+        w->in_word = k != 0;
         for (size_t j = 0; j < k && i + j < 64; j++) mask |= 1ull << (i + j);
         if (i + k > 64) w->carry = (unsigned)(i + k - 64);
         i += k ? k : 1;
@@ -120,7 +111,10 @@ static inline void words_load(struct words *w)
         const unsigned char *p = w->base;
         w->left = words_mask_16(p, &high) | words_mask_16(p + 16, &high) << 16 | words_mask_16(p + 32, &high) << 32 |
                   words_mask_16(p + 48, &high) << 48;
-        if (!high) return;
+        if (!high) {
+            w->in_word = w->left >> 63;
+            return;
+        }
     }
 #endif
     w->left = words_mask_slowly(w, w->base, n < 64 ? n : 64);
@@ -168,6 +162,12 @@ static inline bool words_next(struct words *w, struct mr_bytes *word)
     }
     *word = (struct mr_bytes){p, n};
     return true;
+}
+
+/* unicode_compose() for the word that words_next() has just returned. It costs nothing for most words. */
+static inline void *words_compose(const struct words *w, struct mr_bytes *word)
+{
+    return w->composable && (const char *)w->composable >= word->p ? unicode_compose(word) : NULL;
 }
 
 #endif

@@ -29,6 +29,8 @@
 
 struct chain {
     const struct mr_options *how; /* it is run: workers, addresses, --local, --json */
+    const struct mr_extras *extras; /* of a new chain, one for each job; may be NULL */
+    bool force;
     struct chainfile file;
     struct jobdir place;
     uint64_t began;
@@ -92,7 +94,7 @@ static int run_stage(struct chain *c, uint32_t i)
     mr__fmt(&rerun, "%s", s->rerun ? s->rerun : "");
     if (in) {
         mr__fmt(&rerun, " --input ");
-        mr__quote(&rerun, in);
+        text_shell_quote(&rerun, in);
     }
     put_u8(&rerun, 0);
     o.resume = begun;
@@ -106,7 +108,7 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
-    int code = mr__run(&o, &chain);
+    int code = mr__run(&o, NULL, &chain);
     if (code == MR_EXIT_OK && in) mr__rmtree(in);
     buf_free(&rerun);
     free(begun);
@@ -132,10 +134,16 @@ static void say_published(const struct chain *c)
     buf_free(&b);
 }
 
+static int check_replace(struct chain *c, const char *output)
+{
+    return c->file.replace && !c->force ? mr__output_replaceable(output, &c->why) : 0;
+}
+
 static int publish(struct chain *c)
 {
     char *last = stage_path(c->place.path, c->file.n - 1);
-    int rc = mr__output_publish_all(&c->place, c->file.replace, last, &c->why);
+    int rc = check_replace(c, c->place.output);
+    if (rc == 0) rc = mr__output_publish_all(&c->place, c->file.replace, last, &c->why);
     free(last);
     if (rc == -ESTALE) mr__fmt(&c->why, "another coordinator has taken this job over, or it was cancelled");
     if (rc < 0) return failed(c);
@@ -173,7 +181,7 @@ static int run_stages(struct chain *c)
 
 /* ---- how it begins ---- */
 
-static int make_stage(const struct mr_options *o, bool first, struct stage *s, struct buf *why)
+static int make_stage(const struct mr_options *o, const struct mr_extras *x, bool first, struct stage *s, struct buf *why)
 {
     if (first && o->inputs_n == 0) {
         mr__fmt(why, "a job needs --input");
@@ -184,7 +192,7 @@ static int make_stage(const struct mr_options *o, bool first, struct stage *s, s
     s->rerun = o->rerun ? mr__strf("%s", o->rerun) : NULL;
     s->inputs = xcalloc(o->inputs_n + 1, sizeof *s->inputs);
     for (size_t i = 0; first && i < o->inputs_n; i++) s->inputs[s->inputs_n++] = mr__absolute(o->inputs[i]);
-    return mr__job_make(o, &s->job, why);
+    return mr__job_make(o, x, &s->job, why);
 }
 
 /* Everything that can be said to be wrong before hours of work is said then. */
@@ -192,8 +200,10 @@ static int make_stages(struct chain *c, const struct mr_options *v, size_t n)
 {
     int rc = mr__output_check(v[n - 1].output, v[n - 1].replace, &c->why);
     c->file = (struct chainfile){.v = xcalloc(n, sizeof *c->file.v), .n = (uint32_t)n, .replace = v[n - 1].replace};
-    for (size_t i = 0; i < n && rc == 0; i++) rc = make_stage(&v[i], i == 0, &c->file.v[i], &c->why);
-    return rc;
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = make_stage(&v[i], c->extras ? &c->extras[i] : NULL, i == 0, &c->file.v[i], &c->why);
+    c->force = c->file.v[n - 1].job.force;
+    return rc < 0 ? rc : check_replace(c, v[n - 1].output);
 }
 
 /* The first job as a job of its own; of the others only the programs are known. */
@@ -202,7 +212,7 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
     struct mr_options first = v[0];
     struct in_chain at = {.job = &c->file.v[0].job, .place = &c->place, .no = 1, .of = (uint32_t)n};
     first.dry_run = true;
-    int code = mr__run(&first, &at);
+    int code = mr__run(&first, NULL, &at);
     for (size_t i = 1; i < n && code == MR_EXIT_OK; i++) {
         struct buf b = {0};
         at.no++;
@@ -251,11 +261,13 @@ static void drop_if_unbegun(const struct chain *c)
     free(out);
 }
 
-int mr_chain(const struct mr_options *v, size_t n)
+int mr_chain(const struct mr_options *v, size_t n) { return mr_chain_with(v, NULL, n); }
+
+int mr_chain_with(const struct mr_options *v, const struct mr_extras *x, size_t n)
 {
-    if (n == 1) return mr_run(v);
+    if (n == 1) return mr_run_with(v, x);
     check(n > 1 && n <= MR_STAGES_MAX);
-    struct chain c = {.how = v, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
+    struct chain c = {.how = v, .extras = x, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
     bool dry = false;
     for (size_t i = 0; i < n; i++) dry = dry || v[i].dry_run;
     int code, rc = dry ? make_stages(&c, v, n) : begin(&c, v, n);
@@ -293,18 +305,43 @@ static void clean_job(void *arg, const char *path)
     mr__look_free(&look);
 }
 
+/* The input of a finished job is gone, so the job cannot run again with a changed program. */
+static int check_finished(struct chain *c, uint32_t i)
+{
+    struct buf unused = {0};
+    char *output = stage_path(c->place.path, i), *path = mr__jobdir_find(output, &unused);
+    uint32_t epochs = path ? mr__jobdir_last_epoch(path) + 1 : 0;
+    bool changed = path && mr__fingerprint_compare(&c->file.v[i].job, path, epochs).reduce == epochs;
+
+    if (changed)
+        mr__fmt(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
+                         "--force to keep the old program's result", i + 1);
+    buf_free(&unused);
+    free(output);
+    free(path);
+    return changed ? -ECANCELED : 0;
+}
+
+static int check_resumed(struct chain *c)
+{
+    uint32_t done = stages_done(c->place.path, c->file.n);
+    int rc = 0;
+    for (uint32_t i = 0; i < done && rc == 0 && !c->force; i++) rc = check_finished(c, i);
+    for (uint32_t i = done; i < c->file.n && rc == 0; i++) rc = mr__job_set_limits(&c->file.v[i].job, c->how, &c->why);
+    return rc;
+}
+
 static int take_and_run(struct chain *c, const char *path)
 {
     int rc = mr__resume_turn(path, c->how->standby, c->file.v[0].job.beat_ns, &c->place, &c->why);
-    if (rc == -EALREADY) {
-        mr__resume_say_done(path);
-        return MR_EXIT_OK;
-    }
+    if (rc == -EALREADY) return mr__resume_say_done(path, &c->why) < 0 ? failed(c) : MR_EXIT_OK;
     if (rc < 0) return failed(c);
     adopt(c, path);
+    if (check_resumed(c) < 0) return failed(c);
     c->file.replace |= c->how->replace;
+    c->force |= c->file.v[c->file.n - 1].job.force;
     mr__jobdir_each(path, clean_job, NULL);
-    mr__say("going on with the chain %s in epoch %u: %u of %u jobs are done", mr__jobdir_id(path), c->place.epoch,
+    mr__say("resuming the chain %s in epoch %u: %u of %u jobs are done", mr__jobdir_id(path), c->place.epoch,
             stages_done(path, c->file.n), c->file.n);
     return run_stages(c);
 }
@@ -320,9 +357,9 @@ static bool read_description(const char *path, struct chainfile *f)
     return is;
 }
 
-bool mr__chain_resume(const struct mr_options *o, int *code)
+bool mr__chain_resume(const struct mr_options *o, const struct mr_extras *x, int *code)
 {
-    struct chain c = {.how = o, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
+    struct chain c = {.how = o, .force = x && x->force, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
     char *path = mr__jobdir_find(o->resume, &c.why);
     bool is = path && read_description(path, &c.file);
     if (is) *code = take_and_run(&c, path);

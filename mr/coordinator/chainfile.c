@@ -5,7 +5,8 @@
 
 #include "mr/util.h"
 
-#define VERSION 1u
+#define VERSION     2u
+#define VERSION_0_1 1u /* its jobs have no extras */
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'C', 'H', 'N'};
 
@@ -27,21 +28,13 @@ static void put_stage(struct buf *b, const struct stage *s)
 void mr__chainfile_encode(struct buf *b, const struct chainfile *f)
 {
     put_bytes(b, slice_of(magic, sizeof magic));
-    put_u32(b, VERSION);
+    put_u32(b, f->n && f->v[0].job.format.extended ? VERSION : VERSION_0_1);
     size_t at = b->n;
     put_u32(b, 0);
     put_u8(b, f->replace);
     put_u32(b, f->n);
     for (uint32_t i = 0; i < f->n; i++) put_stage(b, &f->v[i]);
     store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
-}
-
-/* NULL where it is empty. */
-static char *get_text(struct reader *r)
-{
-    struct slice s = get_slice32(r);
-    if (s.n && memchr(s.p, 0, s.n)) r->bad = true;
-    return s.n && !r->bad ? mr__str(s) : NULL;
 }
 
 /* Only the first job may have inputs, and it must have some. */
@@ -52,7 +45,7 @@ static void get_stage(struct reader *r, bool first, struct stage *s)
     if (n > reader_left(r) / 4 || (n > 0) != first) r->bad = true;
     s->inputs = xcalloc(r->bad ? 1 : (size_t)n + 1, sizeof *s->inputs);
     while (!r->bad && s->inputs_n < n) {
-        char *path = get_text(r);
+        char *path = mr__get_text(r);
         if (path)
             s->inputs[s->inputs_n++] = path;
         else
@@ -60,7 +53,7 @@ static void get_stage(struct reader *r, bool first, struct stage *s)
     }
     s->split_bytes = get_u64(r);
     s->attempts = get_u32(r);
-    s->rerun = get_text(r);
+    s->rerun = mr__get_text(r);
 }
 
 int mr__chainfile_decode(struct slice in, struct chainfile *out)
@@ -72,7 +65,7 @@ int mr__chainfile_decode(struct slice in, struct chainfile *out)
 
     *out = (struct chainfile){0};
     if (r.bad || !is) return QE_CORRUPT;
-    if (version != VERSION) return QE_VERSION;
+    if (version != VERSION && version != VERSION_0_1) return QE_VERSION;
     if (crc32c(0, r.p, reader_left(&r)) != crc) return QE_CORRUPT;
     out->replace = get_u8(&r) != 0;
     uint32_t n = get_u32(&r);
@@ -82,7 +75,7 @@ int mr__chainfile_decode(struct slice in, struct chainfile *out)
         get_stage(&r, out->n == 0, &out->v[out->n]);
         out->n++;
     }
-    if (reader_done(&r)) return 0;
+    if (reader_done(&r) && out->v[0].job.format.extended == (version == VERSION)) return 0;
     mr__chainfile_free(out);
     return QE_CORRUPT;
 }

@@ -156,7 +156,7 @@ static void on_goodbye_over(struct timer *t)
     if (c->state != PUBLISHING && !c->writes) return;
     if (c->state == PUBLISHING)
         mr__fmt(&c->run->why,
-                "stopped while its output was being published, which took too long: it may have appeared");
+                "stopped while publishing the output; mr status shows whether it was published");
     mr__run_leave(c->run);
 }
 
@@ -273,7 +273,7 @@ static void give_up(struct coord *c, const struct sched_effect *e)
     if (r && r->outcome == TASK_FAILED)
         mr__report(why, c->run->o, &c->run->job, &c->run->plan, r, attempts);
     else if (r && r->outcome != TASK_DONE)
-        mr__fmt(why, "%s task %u found its input missing again and again: %.*s", map ? "map" : "reduce", e->task,
+        mr__fmt(why, "%s task %u repeatedly failed to get its input: %.*s", map ? "map" : "reduce", e->task,
                 (int)r->why.n, r->why.p);
     else
         mr__fmt(why, "%s task %u was lost with its worker too often; program: %s", map ? "map" : "reduce", e->task,
@@ -456,7 +456,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
 
 static void evict(struct coord *c, struct peer *p)
 {
-    mr__progress_note(&c->run->progress, "worker %u (process %d) has been silent for too long and is given up", p->id,
+    mr__progress_note(&c->run->progress, "worker %u (process %d) has been silent for too long and was dropped", p->id,
                       (int)p->pid);
     kill_child(c, p);
     conn_close(p->conn);
@@ -656,7 +656,7 @@ static int take_hello(struct peer *p, struct slice payload)
 
     if (p->joined || p->host) return -EBADMSG;
     if (version != MR_PROTOCOL) {
-        refuse(p, "it speaks another version of the protocol");
+        refuse(p, "the worker uses another version of the protocol; run the same release on every machine");
         return 0;
     }
     p->pid = (pid_t)get_u32(&r);
@@ -668,7 +668,7 @@ static int take_hello(struct peer *p, struct slice payload)
     int rc = reader_done(&r) ? 0 : -EBADMSG;
     if (rc < 0 || c->state != WORKING || !ours) {
         free(dir);
-        if (rc == 0) refuse(p, ours ? "the job is over" : "it is of another job");
+        if (rc == 0) refuse(p, ours ? "the job is over" : "the worker belongs to another job");
         return rc;
     }
     p->id = c->next_id++;
@@ -758,7 +758,7 @@ static void on_looked(void *arg)
     if (!l->there) {
         l->r.outcome = TASK_FAILED;
         buf_clear(&l->r.why);
-        mr__fmt(&l->r.why, "its worker says that it is done, and its output of %llu bytes is not there",
+        mr__fmt(&l->r.why, "the worker reported success, but its output of %llu bytes is not there",
                 (unsigned long long)l->r.counters.built_in[MR_OUTPUT_BYTES]);
     }
     if (p && l->c->state == WORKING) conclude(p, &l->r);
@@ -812,11 +812,8 @@ static int take_held(struct peer *p, struct slice payload)
     c->result = &r;
     struct home *h = c->result_in = home_of(c, p, dir);
     int rc = r.phase == SCHED_MAP && r.outcome == TASK_DONE && makes_sense(c, &r) ? 0 : -EBADMSG;
-    if (rc == 0) step(c, (struct sched_event){.kind = SCHED_HELD,
-                                              .worker = p->id,
-                                              .task = r.no,
-                                              .attempt = r.attempt,
-                                              .digest = r.digest});
+    struct sched_event held = {.kind = SCHED_HELD, .worker = p->id, .task = r.no, .attempt = r.attempt, .digest = r.digest};
+    if (rc == 0 && !mr__run_outdated(c->run, SCHED_MAP, r.attempt)) step(c, held);
     bool taken = rc == 0 && c->held_in[r.no] == h;
     if (h != p->own && !taken && !needed(c, h)) free_home(h); /* of no use, and anybody could name any number */
     c->result = NULL;
@@ -875,7 +872,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         rc = take_result(p, payload);
     }
     if (rc == 0) return;
-    mr__progress_note(&p->c->run->progress, "%s sent what is no message of a worker; it is disconnected", conn->peer);
+    mr__progress_note(&p->c->run->progress, "%s sent an invalid worker message and was disconnected", conn->peer);
     conn_close(conn);
 }
 

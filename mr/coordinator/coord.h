@@ -2,6 +2,7 @@
 #ifndef QFS_MR_COORD_H
 #define QFS_MR_COORD_H
 
+#include "mr/job/fingerprint.h"
 #include "mr/job/jobfile.h"
 #include "mr/job/output.h"
 #include "mr/coordinator/progress.h"
@@ -26,6 +27,8 @@ struct in_chain {
 struct run {
     const struct mr_options *o;
     const struct in_chain *chain;      /* NULL: a job on its own */
+    const struct mr_extras *extras;    /* may be NULL */
+    struct valid_epochs valid;         /* results of earlier epochs came from other programs */
     struct mr_options own;             /* what o points to, where a job is gone on with */
     struct job job;
     struct plan plan;
@@ -47,6 +50,12 @@ struct run {
 };
 
 #define MR_TASK_WEIGHT MIB /* what a task costs beside its bytes */
+
+/* Returns true if the attempt ran before the job's programs were last changed. */
+static inline bool mr__run_outdated(const struct run *r, enum sched_phase phase, uint32_t attempt)
+{
+    return attempt >> 16 < (phase == SCHED_MAP ? r->valid.map : r->valid.reduce);
+}
 
 struct sched *mr__run_sched(const struct run *r, uint64_t now);
 void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct task *out);
@@ -74,7 +83,8 @@ void mr__say_how_to_go_on(const char *path, const char *workdir);
 __attribute__((noreturn)) void mr__run_leave(struct run *r);
 
 char *mr__this_host(void);              /* worker.c */
-int mr__run(const struct mr_options *o, const struct in_chain *chain); /* mr_run(); chain may be NULL */
+/* mr_run_with(); chain may be NULL. */
+int mr__run(const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain);
 int mr__coordinate(struct run *r);     /* with workers */
 int mr__run_local(struct run *r);      /* in this process */
 

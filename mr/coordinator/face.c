@@ -1,6 +1,7 @@
 /* face.c - see face.h. */
 #include "mr/coordinator/face.h"
 
+#include "mr/job/cut.h"
 #include "mr/util.h"
 
 #define TASKS_MAX 2000u /* of a phase that are shown one by one */
@@ -16,8 +17,9 @@ static void put_task(struct buf *b, const struct run *r, enum sched_phase phase,
     if (f->losses) mr__fmt(b, " losses=%u", f->losses);
     if (phase == SCHED_MAP) {
         const struct split *s = &r->plan.splits[no];
-        mr__fmt(b, " bytes=%llu offset=%llu file=%s", (unsigned long long)s->len, (unsigned long long)s->off,
-                r->plan.files[s->file].path);
+        if (s->more) mr__fmt(b, " files=%u", s->more + 1);
+        mr__fmt(b, " bytes=%llu offset=%llu file=%s", (unsigned long long)mr__plan_task_bytes(&r->plan, s),
+                (unsigned long long)s->off, r->plan.files[s->file].path);
     }
     mr__fmt(b, "\n");
 }

@@ -9,10 +9,13 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
+#include "mr/job/cut.h"
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 #define TERMINAL_NS  (100 * NS_PER_MS)
 #define LINES_NS     (2 * NS_PER_S)
+#define PLANNING_NS  (500 * NS_PER_MS) /* shorter planning shows no progress */
 #define BAR          24u
 #define BAR_MIN      4u
 #define COLUMNS      80u   /* of a terminal that does not say */
@@ -51,6 +54,34 @@ static bool is_dumb(void)
 {
     const char *term = getenv("TERM");
     return term && strcmp(term, "dumb") == 0;
+}
+
+void mr__progress_planning(struct progress *p, bool json)
+{
+    *p = (struct progress){.terminal = !json && isatty(2) && !is_dumb(), .began = mr__now()};
+}
+
+/* This goes to stderr even with --json, where "start" remains the first event. */
+void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes)
+{
+    struct progress *p = progress;
+    struct buf b = {0};
+
+    if (mr__now() < (p->shown ? mr__progress_next(p) : p->began + PLANNING_NS)) return;
+    p->printed = mr__now();
+    p->shown = true;
+    mr__fmt(&b, "%splanning: %zu file%s found", p->terminal ? "\r" : "", files, s_of(files));
+    if (scanned_bytes) mr__fmt(&b, ", %.0f MB of CSV scanned", (double)scanned_bytes / 1e6);
+    mr__fmt(&b, p->terminal ? "\033[K" : "\n");
+    print(2, &b);
+}
+
+void mr__progress_warnings(struct progress *p, struct slice list)
+{
+    struct slice rest = mr__after(list, p->warned);
+    if (!p->phase) return; /* The job has not begun. */
+    p->warned = list.n;
+    for (struct slice w; mr__warnings_next(&rest, &w);) mr__progress_note(p, "warning: %.*s", (int)w.n, w.p);
 }
 
 void mr__progress_begin(struct progress *p, const struct run *r)
@@ -215,7 +246,7 @@ void mr__progress_show(struct progress *p, const struct sched_facts *f)
     print(p->json ? 1 : 2, &b);
 }
 
-static void clear_bar(struct progress *p)
+void mr__progress_clear(struct progress *p)
 {
     if (p->terminal && p->shown) (void)!mr__write_all(2, "\r\033[K", 4);
 }
@@ -223,7 +254,7 @@ static void clear_bar(struct progress *p)
 void mr__progress_note(struct progress *p, const char *format, ...)
 {
     struct buf text = {0}, b = {0};
-    char line[1000];
+    char line[5000];
     va_list args;
 
     va_start(args, format);
@@ -236,8 +267,9 @@ void mr__progress_note(struct progress *p, const char *format, ...)
         mr__fmt(&b, "}\n");
         print(1, &b);
     } else {
-        clear_bar(p);
-        mr__fmt(&text, "%s\n", line);
+        mr__progress_clear(p);
+        text_escape(&text, slice_str(line), "\n");
+        put_u8(&text, '\n');
         print(2, &text);
     }
 }
@@ -247,7 +279,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
     struct buf b = {0};
     const uint64_t *n = c->built_in;
 
-    clear_bar(p);
+    mr__progress_clear(p);
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {
         put_event(&b, p, p->stages ? "stage_done" : "done");
@@ -278,7 +310,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
 void mr__progress_failed(struct progress *p, struct slice why)
 {
     struct buf b = {0};
-    clear_bar(p);
+    mr__progress_clear(p);
     if (p->json) {
         put_event(&b, p, "failed");
         mr__fmt(&b, ", \"why\": ");
@@ -316,7 +348,10 @@ void mr__progress_plan(const struct job *j, const struct in_chain *chain, const 
         const struct split *s = &plan->splits[i];
         mr__fmt(&b, "%s{\"file\": ", i ? ", " : "");
         mr__json_str(&b, slice_str(plan->files[s->file].path));
-        mr__fmt(&b, ", \"offset\": %llu, \"bytes\": %llu}", (unsigned long long)s->off, (unsigned long long)s->len);
+        mr__fmt(&b, ", \"offset\": %llu, \"bytes\": %llu", (unsigned long long)s->off,
+                (unsigned long long)mr__plan_task_bytes(plan, s));
+        if (s->more) mr__fmt(&b, ", \"files\": %u", s->more + 1);
+        put_u8(&b, '}');
     }
     mr__fmt(&b, "%s}\n", plan ? "]" : "");
     print(1, &b);
@@ -360,7 +395,7 @@ static void put_way(struct buf *b, const char *cwd)
     char *here = getcwd(NULL, 0);
     if (cwd && (!here || strcmp(here, cwd) != 0)) {
         mr__fmt(b, "cd ");
-        mr__quote(b, cwd);
+        text_shell_quote(b, cwd);
         mr__fmt(b, " && ");
     }
     free(here);
@@ -371,20 +406,19 @@ void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, 
 {
     bool map = r->phase == SCHED_MAP;
     mr__fmt(b, "%s task %u failed", map ? "map" : "reduce", r->no);
-    if (attempts > 1) mr__fmt(b, " %u times, the last time", attempts);
+    if (attempts > 1) mr__fmt(b, " %u times; last error", attempts);
     mr__fmt(b, ": %.*s", (int)r->why.n, r->why.p);
     mr__fmt(b, "\n  program: %s", map ? j->map : j->reduce);
     if (map && r->no < plan->splits_n) {
-        const struct split *s = &plan->splits[r->no];
-        mr__fmt(b, "\n  input:   %s, %llu bytes from byte %llu", plan->files[s->file].path, (unsigned long long)s->len,
-                (unsigned long long)s->off);
+        mr__fmt(b, "\n  input:   ");
+        mr__plan_describe(b, plan, &plan->splits[r->no]);
     } else {
         mr__fmt(b, "\n  input:   partition %u of %u of the map output", r->no, j->reducers);
     }
     if (!o->local) put_stderr(b, buf_slice(&r->err));
     if (!o->rerun) return;
-    mr__fmt(b, "\n  to run just this task, here and now:\n    ");
+    mr__fmt(b, "\n  to run just this task:\n    ");
     put_way(b, j->cwd);
-    mr__quote(b, program_invocation_name);
+    text_shell_quote(b, program_invocation_name);
     mr__fmt(b, " mr task --only %s:%u %s", map ? "map" : "reduce", r->no, o->rerun);
 }

@@ -21,10 +21,17 @@ struct progress {
     const char *phase;
     uint64_t phase_began, phase_bytes;
     uint32_t phase_done;
+    size_t warned;                     /* bytes of the warning list that were printed */
 };
 
 struct run;
 struct in_chain;
+/* Before the job begins, `p` shows how far planning is; mr__progress_planned() is the callback of plan_options. */
+void mr__progress_planning(struct progress *p, bool json);
+void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes);
+void mr__progress_clear(struct progress *p);
+/* Prints the warnings (warning.h) that were added to the list since the last call. */
+void mr__progress_warnings(struct progress *p, struct slice list);
 void mr__progress_begin(struct progress *p, const struct run *r);
 void mr__progress_bytes(struct progress *p, uint64_t bytes);
 /* Call it often; it prints when it is time. */

@@ -43,7 +43,7 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
         mr__look_free(&look);
     }
     if (rc == -ENOENT)
-        mr__fmt(&r->why, "the job %s never began: start it anew", path);
+        mr__fmt(&r->why, "the job %s never began; start it again", path);
     else if (rc < 0)
         mr__fmt(&r->why, "cannot read the job's description %s: %s", name, err_text(rc));
     mr__chainfile_free(&chain);
@@ -63,6 +63,7 @@ static void adopt(struct run *r, const char *path, struct jobfile *f)
     mr__repath_in(&f->job.cwd, &m);
     for (size_t i = 0; i < f->plan.files_n; i++) mr__repath_in(&f->plan.files[i].path, &m);
     r->job = f->job;
+    if (r->extras && r->extras->force) r->job.force = true;
     r->plan = f->plan;
     r->rerun = f->rerun;
     r->own = *r->o;
@@ -101,11 +102,18 @@ static int take_of_chain(struct run *r, const char *path)
     return rc;
 }
 
-int mr__resume_say_done(const char *path)
+/* The coordinator that published the output may have died before it synced. */
+int mr__resume_say_done(const char *path, struct buf *why)
 {
+    int rc = mr__sync_dir(path);
+    if (rc == 0) rc = mr__sync_parent(path);
+    if (rc < 0) {
+        mr__fmt(why, "cannot make the output of the job %s durable: %s", path, err_text(rc));
+        return rc;
+    }
     char *output = mr__jobdir_output(path);
     mr__output_clean(path);
-    mr__say("the job %s is done; its output is %s", mr__jobdir_id(path), output ? output : "where it was to be");
+    mr__say("the job %s is done; its output is %s", mr__jobdir_id(path), output ? output : "at the requested path");
     free(output);
     return MR_RESUME_DONE;
 }
@@ -116,10 +124,11 @@ int mr__resume_take(struct run *r)
     struct jobfile f = {0};
     int rc = path ? read_description(r, path, &f) : -ENOENT;
 
+    uint64_t beat_ns = f.job.beat_ns; /* of the previous coordinator */
+    if (rc == 0) rc = mr__job_set_limits(&f.job, r->o, &r->why);
     if (rc == 0)
-        rc =
-            r->chain ? take_of_chain(r, path) : mr__resume_turn(path, r->o->standby, f.job.beat_ns, &r->place, &r->why);
-    if (rc == -EALREADY) rc = mr__resume_say_done(path);
+        rc = r->chain ? take_of_chain(r, path) : mr__resume_turn(path, r->o->standby, beat_ns, &r->place, &r->why);
+    if (rc == -EALREADY) rc = mr__resume_say_done(path, &r->why);
     if (rc == 0) {
         adopt(r, path, &f);
         r->own.output = r->place.output;
@@ -181,7 +190,7 @@ static void replay(void *arg, const struct journal_entry *e)
 
     beat(p);
     if (e->kind != JOURNAL_DONE || e->task >= (e->phase == SCHED_MAP ? r->plan.splits_n : r->job.reducers)) return;
-    if (!mr__counters_decode(e->counters, &c)) return;
+    if (mr__run_outdated(r, e->phase, e->attempt) || !mr__counters_decode(e->counters, &c)) return;
     struct restored *t = &r->restored[e->phase][e->task];
     bool differs = e->phase == SCHED_MAP && t->digest && t->digest != e->digest;
     *t = (struct restored){.done = true, .attempt = e->attempt, .digest = e->digest};
@@ -200,12 +209,22 @@ static bool is_there(const struct run *r, uint32_t no)
     return mr__run_has_part(r, no, r->restored[SCHED_REDUCE][no].attempt, r->of_reduces[no].built_in[MR_OUTPUT_BYTES]);
 }
 
+static void compare_programs(struct run *r)
+{
+    r->valid = mr__fingerprint_compare(&r->job, r->place.path, r->place.epoch);
+    if (r->valid.map == r->place.epoch)
+        mr__say("the map or combine program has changed since the job last ran, so all tasks run again");
+    else if (r->valid.reduce == r->place.epoch)
+        mr__say("the reduce program has changed since the job last ran, so all reduce tasks run again");
+}
+
 int mr__resume_replay(struct run *r)
 {
     struct replay p = {.run = r, .lies_here = xcalloc(r->plan.splits_n + 1, sizeof *p.lies_here)};
     uint32_t epochs, maps = 0, reduces = 0;
     char *base = mr__strf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
 
+    compare_programs(r);
     mr__workdir_each(base, note_outputs, &p);
     free(base);
     r->restored[SCHED_MAP] = xcalloc(r->plan.splits_n + 1, sizeof(struct restored));
@@ -223,7 +242,7 @@ int mr__resume_replay(struct run *r)
         reduces += t->done;
     }
     for (size_t i = 0; i < r->plan.splits_n; i++) maps += r->restored[SCHED_MAP][i].done;
-    mr__say("going on with the job %s in epoch %u: %u of %u reduce tasks are done, and %u of %zu map outputs may still "
+    mr__say("resuming the job %s in epoch %u: %u of %u reduce tasks are done, and %u of %zu map outputs may still "
             "be with their workers",
             r->job.id, r->place.epoch, reduces, r->job.reducers, maps, r->plan.splits_n);
     return 0;

@@ -10,15 +10,22 @@
 
 #include "mr/coordinator/chain.h"
 #include "mr/coordinator/coord.h"
+#include "mr/job/cut.h"
+#include "mr/job/document.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/coordinator/resume.h"
 #include "mr/job/sample.h"
+#include "mr/job/validate.h"
+#include "mr/job/warning.h"
+#include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
+#include "mr/task/compress.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 
 #define SPLIT_DEFAULT (16ull * MIB)
+#define MAP_ONLY_PARTS 32u /* at most; each part opens every map output */
 #define LOSSES        10u /* for each attempt that a task has of its own */
 #define BACKUP_NS     (15 * NS_PER_S)
 #define RETURN_NS     (3 * NS_PER_S) /* for workers to find a new coordinator */
@@ -48,33 +55,58 @@ static int equip(struct run *r)
 {
     int rc = mr__workdir_make(r->o->workdir, &r->dir, &r->lock, &r->why);
     if (rc < 0) return rc;
+    if (r->job.format.extended && strcmp(r->job.map, "ii") == 0) mr__name_documents(r->plan.files, r->plan.files_n);
     r->of_maps = xcalloc(r->plan.splits_n + 1, sizeof *r->of_maps);
     r->of_reduces = xcalloc(r->job.reducers, sizeof *r->of_reduces);
     r->reduced_by = xcalloc(r->job.reducers, sizeof *r->reduced_by);
     return 0;
 }
 
+static int make_plan(struct run *r)
+{
+    const struct mr_options *o = r->o;
+    const char *output = r->chain && r->chain->place->output ? r->chain->place->output : o->output;
+    struct plan_options how = {.output = output, .progress = mr__progress_planned, .arg = &r->progress};
+
+    mr__progress_planning(&r->progress, o->json);
+    int rc = mr__plan_with(o->inputs, o->inputs_n, o->split_bytes ? o->split_bytes : SPLIT_DEFAULT, &r->job.format, &how,
+                           &r->plan, &r->why);
+    mr__progress_clear(&r->progress);
+    r->job.maps = (uint32_t)r->plan.splits_n;
+    if (r->job.format.order.map_only) r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
+    mr__job_warn(&r->job, &r->plan.warnings);
+    return rc;
+}
+
+static int check_replace(const struct run *r, const char *output, struct buf *why)
+{
+    return r->o->replace && !r->job.force ? mr__output_replaceable(output, why) : 0;
+}
+
+static int check_output(struct run *r, const char *output)
+{
+    int rc = mr__output_check(output, r->o->replace, &r->why);
+    return rc < 0 ? rc : check_replace(r, output, &r->why);
+}
+
 /* Job and plan. */
-static int prepare(struct run *r, const struct mr_options *o, const struct in_chain *chain)
+static int prepare(struct run *r, const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain)
 {
     signal(SIGPIPE, SIG_IGN); /* programs may stop reading, and so may whoever reads our stdout */
-    *r = (struct run){.o = o, .chain = chain, .lock = -1, .place = {.journal = -1, .beat = -1}, .ours = true};
+    *r = (struct run){.o = o, .extras = x, .chain = chain, .lock = -1, .place = {.journal = -1, .beat = -1}, .ours = true};
     if (o->resume) return 0;
     int rc = 0;
     if (chain) {
         r->job = *chain->job;
         *chain->job = (struct job){0};
     } else {
-        rc = mr__job_make(o, &r->job, &r->why);
+        rc = mr__job_make(o, x, &r->job, &r->why);
     }
     if (rc == 0 && o->inputs_n == 0) {
         mr__fmt(&r->why, "a job needs --input");
         rc = -EINVAL;
     }
-    if (rc == 0)
-        rc = mr__plan(o->inputs, o->inputs_n, o->split_bytes ? o->split_bytes : SPLIT_DEFAULT, &r->job.format, &r->plan,
-                      &r->why);
-    return rc;
+    return rc < 0 ? rc : make_plan(r);
 }
 
 static uint32_t attempts_of(const struct run *r) { return r->o->attempts ? r->o->attempts : MR_ATTEMPTS_DEFAULT; }
@@ -91,7 +123,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .grace_ns = 4 * r->job.beat_ns + RETURN_NS};
     struct sched *s = sched_new(&c, now);
     for (uint32_t i = 0; i < c.maps; i++) {
-        sched_weigh(s, SCHED_MAP, i, MR_TASK_WEIGHT + r->plan.splits[i].len);
+        sched_weigh(s, SCHED_MAP, i, MR_TASK_WEIGHT + mr__plan_task_bytes(&r->plan, &r->plan.splits[i]));
         if (r->restored[SCHED_MAP]) sched_remember(s, i, r->restored[SCHED_MAP][i].digest);
         if (r->restored[SCHED_MAP] && r->restored[SCHED_MAP][i].done)
             sched_restore(s, SCHED_MAP, i, r->restored[SCHED_MAP][i].attempt);
@@ -113,7 +145,14 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
                          .off = s->off,
-                         .len = s->len};
+                         .len = s->len,
+                         .name_depth = f->name_depth,
+                         .more = xcalloc(s->more + 1, sizeof *out->more),
+                         .more_n = s->more};
+    for (uint32_t i = 0; i < s->more; i++) {
+        out->more[i] = f[i + 1];
+        out->more[i].path = mr__strf("%s", f[i + 1].path);
+    }
 }
 
 static void count(struct run *r, const struct counters *c)
@@ -126,6 +165,9 @@ void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32
 {
     static const struct counters nothing;
     struct counters *at = phase == SCHED_MAP ? &r->of_maps[task] : &r->of_reduces[task];
+    mr__warnings_merge(&r->plan.warnings, buf_slice(&c->warnings));
+    buf_free(&c->warnings);
+    mr__progress_warnings(&r->progress, buf_slice(&r->plan.warnings));
     r->recount = r->recount || memcmp(at, &nothing, sizeof nothing) != 0;
     if (!r->recount) count(r, c);
     mr__counters_free(at);
@@ -139,7 +181,7 @@ void mr__run_anew(struct run *r, uint32_t map)
     for (uint32_t i = 0; i < r->job.reducers; i++) mr__counters_free(&r->of_reduces[i]);
     r->recount = true;
     mr__progress_note(&r->progress,
-                      "map task %u has run again and gave other pairs than before: all reduce tasks begin anew", map);
+                      "map task %u produced different output when it ran again, so all reduce tasks restart", map);
 }
 
 /* With the records that were left out, in the order of the tasks. */
@@ -200,6 +242,8 @@ int mr__run_publish(struct run *r, struct buf *why)
     mr__step_point("publisher");
     sum(r, &all);
     int rc = check_skipped(r, &all, why);
+    r->place.suffix = mr__compress_suffix(r->job.format.compression);
+    if (rc == 0) rc = check_replace(r, r->place.output, why);
     if (rc == 0) rc = mr__output_publish(&r->place, r->o->replace, r->reduced_by, r->job.reducers, &all, why);
     mr__counters_free(&all);
     return rc;
@@ -219,7 +263,7 @@ bool mr__run_lost(struct run *r, int err)
     }
     int rc = mr__jobdir_look(d->path, &look);
     if (rc == -ENOENT && !mr__jobdir_at(d->path, &d->site)) {
-        mr__fmt(&r->why, "the job's directory %s is not there any more, nor what was around it: is it mounted?",
+        mr__fmt(&r->why, "the job's directory %s and its parent have disappeared; is it mounted?",
                 d->path);
         return false;
     }
@@ -248,7 +292,7 @@ static int begin(struct run *r, const struct mr_options *o)
     int rc = path ? 0 : -EINVAL;
 
     for (size_t n = strlen(output); n > 1 && output[n - 1] == '/';) output[--n] = 0;
-    if (rc == 0) rc = mr__output_check(output, o->replace, &r->why);
+    if (rc == 0) rc = check_output(r, output);
     if (rc == 0) rc = equip(r);
     if (rc == 0) rc = mr__sample_cuts(&r->job, &r->plan, r->dir, &r->why);
     if (rc == 0) {
@@ -273,6 +317,7 @@ static int dry_run(const struct run *r)
 {
     struct buf b = {0};
     const struct plan *p = &r->plan;
+    mr__warnings_print(buf_slice(&p->warnings));
     if (r->o->json) {
         mr__progress_plan(&r->job, r->chain, p, r->o->output);
         return MR_EXIT_OK;
@@ -280,10 +325,12 @@ static int dry_run(const struct run *r)
     mr__fmt(&b, "map:      %s\n", r->job.map);
     if (r->job.combine) mr__fmt(&b, "combine:  %s\n", r->job.combine);
     mr__fmt(&b, "reduce:   %s\ninput:    %zu files, %.1f MB\n", r->job.reduce, p->files_n, (double)p->bytes / 1e6);
-    for (size_t i = 0; i < p->splits_n; i++)
-        mr__fmt(&b, "map %zu:    %s, %llu bytes from byte %llu\n", i, p->files[p->splits[i].file].path,
-                (unsigned long long)p->splits[i].len, (unsigned long long)p->splits[i].off);
-    mr__fmt(&b, "%zu map tasks, %u reduce tasks; %llu MiB of memory a task; output: %s\n", p->splits_n, r->job.reducers,
+    for (size_t i = 0; i < p->splits_n; i++) {
+        mr__fmt(&b, "map %zu:    ", i);
+        mr__plan_describe(&b, p, &p->splits[i]);
+        put_u8(&b, '\n');
+    }
+    mr__fmt(&b, "%zu map tasks, %u reduce tasks; %llu MiB of memory per task; output: %s\n", p->splits_n, r->job.reducers,
             (unsigned long long)(r->job.memory / MIB), r->o->output);
     int rc = mr__write_all(1, b.p, b.n);
     buf_free(&b);
@@ -298,17 +345,17 @@ void mr__stopped_by(struct buf *why, int signum)
 void mr__say_how_to_go_on(const char *path, const char *workdir)
 {
     struct buf b = {0};
-    mr__fmt(&b, "what it has done is kept in %s\n  to go on:   ", path);
-    mr__quote(&b, program_invocation_name);
+    mr__fmt(&b, "the finished work is kept in %s\n  to resume: ", path);
+    text_shell_quote(&b, program_invocation_name);
     mr__fmt(&b, " mr run --resume ");
-    mr__quote(&b, path);
-    mr__fmt(&b, "\n  to drop it: ");
-    mr__quote(&b, program_invocation_name);
+    text_shell_quote(&b, path);
+    mr__fmt(&b, "\n  to cancel: ");
+    text_shell_quote(&b, program_invocation_name);
     mr__fmt(&b, " mr cancel ");
-    mr__quote(&b, path);
+    text_shell_quote(&b, path);
     if (workdir) {
         mr__fmt(&b, " --workdir ");
-        mr__quote(&b, workdir);
+        text_shell_quote(&b, workdir);
     }
     mr__say("%.*s", (int)b.n, b.p);
     buf_free(&b);
@@ -346,17 +393,17 @@ static int refused(struct run *r)
     return MR_EXIT_FAILED;
 }
 
-int mr__run(const struct mr_options *o, const struct in_chain *chain)
+int mr__run(const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain)
 {
     struct run r;
-    int code, rc = prepare(&r, o, chain);
+    int code, rc = prepare(&r, o, x, chain);
 
     if (rc == 0 && !o->output && !o->resume) {
         mr__fmt(&r.why, "a job needs --output");
         rc = -EINVAL;
     }
     if (rc == 0 && o->dry_run) {
-        code = mr__output_check(o->output, o->replace, &r.why) < 0 ? MR_EXIT_FAILED : dry_run(&r);
+        code = check_output(&r, o->output) < 0 ? MR_EXIT_FAILED : dry_run(&r);
         if (code) return refused(&r);
         run_free(&r);
         return code;
@@ -372,13 +419,15 @@ int mr__run(const struct mr_options *o, const struct in_chain *chain)
         run_free(&r);
         return MR_EXIT_OK;
     }
+    if (rc == 0) rc = mr__fingerprint_record(&r.job, &r.place, &r.why);
     if (rc < 0) return refused(&r);
     mr__progress_begin(&r.progress, &r);
+    mr__progress_warnings(&r.progress, buf_slice(&r.plan.warnings));
     if (r.plan.uncut_n)
         mr__progress_note(
             &r.progress,
-            "%zu input files are larger than a split, but cannot be cut (compressed, or pairs): each is one "
-            "task",
+            "%zu input files are larger than a split, but cannot be cut (compressed, not UTF-8, or pairs); "
+            "each is one task",
             r.plan.uncut_n);
     code = r.o->local ? mr__run_local(&r) : mr__coordinate(&r);
     if (code != MR_EXIT_OK) {
@@ -392,15 +441,18 @@ int mr__run(const struct mr_options *o, const struct in_chain *chain)
     return code;
 }
 
-int mr_run(const struct mr_options *o)
+int mr_run_with(const struct mr_options *o, const struct mr_extras *x)
 {
     int code;
-    return o->resume && mr__chain_resume(o, &code) ? code : mr__run(o, NULL);
+    return o->resume && mr__chain_resume(o, x, &code) ? code : mr__run(o, x, NULL);
 }
+
+int mr_run(const struct mr_options *o) { return mr_run_with(o, NULL); }
 
 /* ---- one task alone ---- */
 
 static void no_touch(void *arg, uint64_t bytes) {}
+static void no_idle(void *arg) {}
 
 static int parse_only(const struct run *r, const char *only, enum sched_phase *phase, uint32_t *no, struct buf *why)
 {
@@ -409,7 +461,7 @@ static int parse_only(const struct run *r, const char *only, enum sched_phase *p
     bool map = colon && strncmp(only, "map:", 4) == 0, reduce = colon && strncmp(only, "reduce:", 7) == 0;
 
     if ((!map && !reduce) || !mr__number(slice_str(colon + 1), &n) || n < 0) {
-        mr__fmt(why, "--only is map:N or reduce:N, not '%s'", only ? only : "");
+        mr__fmt(why, "--only requires map:N or reduce:N, not '%s'", only ? only : "");
         return -EINVAL;
     }
     size_t tasks = map ? r->plan.splits_n : r->job.reducers;
@@ -425,11 +477,12 @@ static int parse_only(const struct run *r, const char *only, enum sched_phase *p
 /* Runs a task; a failure goes to r->why as a report. */
 static int run_task(struct run *r, const struct programs *p, const struct task *t, const char *output)
 {
-    struct task_place at = {.dir = r->dir, .output = output, .touch = no_touch};
+    struct task_place at = {.dir = r->dir, .output = output, .touch = no_touch, .idle = r->o->task_timeout_s ? no_idle : NULL};
     struct task_result result;
 
     mr__task_run(&r->job, p, t, &at, &result);
     int rc = result.outcome == TASK_DONE ? 0 : -ECANCELED;
+    mr__warnings_merge(&r->plan.warnings, buf_slice(&result.counters.warnings));
     if (rc < 0) mr__report(&r->why, r->o, &r->job, &r->plan, &result, 1);
     mr__result_free(&result);
     return rc;
@@ -469,7 +522,8 @@ static int print_pairs(struct run *r, uint32_t no)
         struct merge *m;
         size_t failed;
         if ((rc = mr__merge_open(&s, 1, &o, &m, &failed)) < 0) break;
-        struct sorted *in = mr__merge_sorted(m);
+        struct order_reader reader;
+        struct sorted *in = mr__order_unwrap(&r->job.format, mr__merge_sorted(m), &reader);
         while (in->next(in, &key, &value)) write_pair(&b, key, value);
         rc = in->err;
         mr__merge_close(m);
@@ -480,6 +534,16 @@ static int print_pairs(struct run *r, uint32_t no)
         mr__fmt(&r->why, "cannot read the map output: %s", err_text(rc));
     buf_free(&b);
     free(path);
+    return rc;
+}
+
+/* The output of a map-only task is printed as it would appear in its part. */
+static int print_part(struct run *r, const struct programs *p, uint32_t no)
+{
+    struct run_source source = {.path = mr__map_output(r->dir, no, 0), .parts = r->job.reducers};
+    source.part = mr__job_part_of_task(&r->job, no);
+    int rc = run_task(r, p, &(struct task){.phase = SCHED_REDUCE, .sources = &source, .sources_n = 1}, "-");
+    free(source.path);
     return rc;
 }
 
@@ -500,7 +564,9 @@ static int run_reduce(struct run *r, const struct programs *p, uint32_t no)
     return rc;
 }
 
-int mr_task(const struct mr_options *o)
+int mr_task(const struct mr_options *o) { return mr_task_with(o, NULL); }
+
+int mr_task_with(const struct mr_options *o, const struct mr_extras *x)
 {
     struct mr_options alone = *o;
     struct programs p = {0};
@@ -510,17 +576,18 @@ int mr_task(const struct mr_options *o)
 
     alone.local = true; /* its stderr goes where ours goes */
     alone.rerun = NULL;
-    int rc = prepare(&r, &alone, NULL);
+    int rc = prepare(&r, &alone, x, NULL);
     if (rc == 0) rc = equip(&r);
     if (rc == 0) rc = mr__sample_cuts(&r.job, &r.plan, r.dir, &r.why);
     if (rc == 0) rc = parse_only(&r, o->only, &phase, &no, &r.why);
     if (rc == 0) rc = mr__programs_open(&r.job, &p, &r.why);
     if (rc == 0 && phase == SCHED_MAP) {
         rc = run_map(&r, &p, no);
-        if (rc == 0) rc = print_pairs(&r, no);
+        if (rc == 0) rc = r.job.format.order.map_only ? print_part(&r, &p, no) : print_pairs(&r, no);
     } else if (rc == 0) {
         rc = run_reduce(&r, &p, no);
     }
+    mr__warnings_print(buf_slice(&r.plan.warnings));
     if (rc < 0) mr__say("%.*s", (int)r.why.n, r.why.p);
     mr__programs_close(&p);
     run_free(&r);

@@ -64,23 +64,13 @@ static void put_member(struct buf *b, const char *name, const char *value)
     mr__json_str(b, slice_str(value ? value : ""));
 }
 
-/* The epoch whose files tell of the job: where it is over, the last one. */
-static uint32_t telling_epoch(const char *path, const struct job_look *l)
-{
-    char *link = mr__strf("%s/now", path), target[64] = "";
-    uint32_t epoch = l->epoch;
-    if (l->state != JOB_LIVE && readlink(link, target, sizeof target - 1) > 0) sscanf(target, "epoch-%u", &epoch);
-    free(link);
-    return epoch;
-}
-
 static void report_one(void *arg, const char *path)
 {
     struct report *r = arg;
     struct job_look l;
     struct buf *b = &r->text;
     if (mr__jobdir_look(path, &l) < 0) return;
-    uint32_t epoch = telling_epoch(path, &l);
+    uint32_t epoch = l.state == JOB_LIVE ? l.epoch : mr__jobdir_last_epoch(path);
     char *output = mr__jobdir_output(path);
     char *progress = own_file(path, epoch, r->json ? "progress.json" : "progress"),
          *failed = own_file(path, epoch, "failed");
@@ -177,9 +167,9 @@ int mr_cancel(const char *job, const char *workdir)
     if (!path)
         mr__say("%.*s", (int)why.n, why.p);
     else if (rc == -EALREADY)
-        mr__say("the job %s is done, there is nothing to cancel", mr__jobdir_id(path));
+        mr__say("the job %s is done, so there is nothing to cancel", mr__jobdir_id(path));
     else if (rc == -EBUSY)
-        mr__say("the job %s is just being made: try again", mr__jobdir_id(path));
+        mr__say("the job %s is still being created; try again", mr__jobdir_id(path));
     else if (rc < 0)
         mr__say("cannot cancel the job %s: %s", path, err_text(rc));
     else

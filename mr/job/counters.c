@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 void mr__counters_free(struct counters *c)
@@ -11,18 +12,13 @@ void mr__counters_free(struct counters *c)
     free(c->user);
     free(c->heavy);
     buf_free(&c->skipped);
+    buf_free(&c->warnings);
     *c = (struct counters){0};
 }
 
 static bool good_name(struct slice name)
 {
-    if (name.n == 0 || name.n > MR_COUNTER_NAME_MAX) return false;
-    for (size_t i = 0; i < name.n; i++) {
-        uint8_t ch = name.p[i];
-        bool alnum = (ch >= 'a' && ch <= 'z') || (ch >= 'A' && ch <= 'Z') || (ch >= '0' && ch <= '9');
-        if (!alnum && (ch == 0 || !strchr("._:-", ch))) return false;
-    }
-    return true;
+    return name.n && name.n <= MR_COUNTER_NAME_MAX && mr__find(name, 0) == name.n && text_valid_prefix(name) == name.n;
 }
 
 /* Where it is, or belongs, at `from` or behind. */
@@ -74,6 +70,9 @@ void mr__counters_encode(struct buf *b, const struct counters *c)
         put_slice16(b, slice_str(c->user[i].name));
         put_i64(b, c->user[i].n);
     }
+    if (c->warnings.n == 0) return;
+    put_u16(b, 0); /* An empty name introduces the warnings. */
+    put_slice32(b, buf_slice(&c->warnings));
 }
 
 bool mr__counters_decode(struct slice in, struct counters *c)
@@ -86,6 +85,10 @@ bool mr__counters_decode(struct slice in, struct counters *c)
     put_bytes(&c->skipped, get_slice32(&r));
     while (ok && !r.bad && reader_left(&r)) {
         struct slice name = get_slice16(&r);
+        if (name.n == 0) {
+            mr__warnings_merge(&c->warnings, get_slice32(&r));
+            break;
+        }
         int64_t n = get_i64(&r);
         ok = !r.bad && mr__counters_add(c, name, n);
     }

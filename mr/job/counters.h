@@ -6,7 +6,7 @@
 #include "mr/job/heavy.h"
 
 #define MR_COUNTERS_MAX     256u
-#define MR_COUNTER_NAME_MAX 64u
+#define MR_COUNTER_NAME_MAX 512u
 
 #define MR_COUNTERS(X)                                                                                                 \
     X(MR_INPUT_BYTES, "input_bytes")                                                                                   \
@@ -34,6 +34,7 @@ struct counters {
     size_t user_n;
     struct heavy *heavy;               /* of a reduce task; NULL: none */
     struct buf skipped;                /* a line for each record that was left out: file, offset, bytes, why; by TABs */
+    struct buf warnings;               /* warning.h */
 };
 
 void mr__counters_free(struct counters *c);

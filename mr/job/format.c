@@ -25,7 +25,7 @@ static int check_params(const struct mr_options *o, struct buf *why)
     }
     for (size_t i = 0; i < o->params_n; i++) {
         if (good_param(o->params[i])) continue;
-        mr__fmt(why, "--set wants NAME=VALUE (a name of letters, digits and _-.), not '%s'", o->params[i]);
+        mr__fmt(why, "--set requires NAME=VALUE (a name of letters, digits and _-.), not '%s'", o->params[i]);
         return -EINVAL;
     }
     return 0;
@@ -39,7 +39,7 @@ int mr__format_make(const struct mr_options *o, struct format *out, struct buf *
         return -EINVAL;
     }
     if ((o->input_format == MR_IN_RECORDS) != (o->record_bytes != 0) || o->record_bytes > 256u * MIB) {
-        mr__fmt(why, "records of a fixed size want that size (--record-size), at most 256 MiB");
+        mr__fmt(why, "fixed-size records require a --record-size of at most 256 MiB");
         return -EINVAL;
     }
     int rc = check_params(o, why);
@@ -51,7 +51,7 @@ int mr__format_make(const struct mr_options *o, struct format *out, struct buf *
     out->record_bytes = o->record_bytes;
     out->key_fields = o->key_fields ? o->key_fields : 1;
     out->partition_fields = o->partition_fields ? o->partition_fields : 1;
-    out->separator = o->separator ? (uint8_t)o->separator : '\t';
+    out->separator = o->separator ? (uint8_t)o->separator : o->input_format == MR_IN_CSV ? ',' : '\t';
     out->sort_values = o->sort_values;
     out->flat = o->flat;
     out->raw = o->no_decompress;
@@ -68,6 +68,7 @@ void mr__format_free(struct format *f)
     for (size_t i = 0; i < f->cuts_n; i++) free((void *)(uintptr_t)f->cuts[i].p);
     free(f->params);
     free(f->cuts);
+    free(f->text.encoding);
     *f = (struct format){0};
 }
 
@@ -137,7 +138,7 @@ bool mr__format_decode(struct reader *r, struct format *out)
     out->skip_bad = get_u32(r);
     get_params(r, out);
     get_cuts(r, out);
-    if (input > MR_IN_PAIRS || pipe > MR_PIPE_PAIRS || output > MR_OUT_RAW || partition > MR_PARTITION_FIELD ||
+    if (input > MR_IN_CSV || pipe > MR_PIPE_PAIRS || output > MR_OUT_RAW || partition > MR_PARTITION_FIELD ||
         partition == MR_PARTITION_DEFAULT || (input == MR_IN_RECORDS) != (out->record_bytes != 0) ||
         out->record_bytes > 256u * MIB || out->key_fields == 0 || out->key_fields > MR_FIELDS_MAX ||
         out->partition_fields == 0 || out->partition_fields > MR_FIELDS_MAX || flags > 7)
@@ -158,16 +159,19 @@ bool mr__format_decode(struct reader *r, struct format *out)
 
 /* ---- partitions, lines, pairs ---- */
 
-/* The end of the first n fields. */
-static size_t fields_end(struct slice s, uint32_t n, uint8_t separator)
+static size_t key_end(const struct format *f, struct slice line)
 {
-    size_t at = 0;
-    for (; n > 0; n--) {
-        const uint8_t *p = at < s.n ? memchr(s.p + at, separator, s.n - at) : NULL;
-        if (!p) return s.n;
-        at = (size_t)(p - s.p) + 1;
-    }
-    return at - 1;
+    return mr__fields_length((struct dialect){'\t', false}, line, f->key_fields);
+}
+
+/* A quoted CSV field goes to the same part as the same value without quotes. */
+static uint32_t hash_fields(const struct format *f, struct slice key)
+{
+    struct buf space = {0};
+    key.n = mr__fields_length(mr__key_dialect(f), key, f->partition_fields);
+    uint32_t hash = key_fnv(mr__fields_unquote(mr__key_dialect(f), key, &space));
+    buf_free(&space);
+    return hash;
 }
 
 uint32_t mr__format_part(const struct format *f, uint32_t parts, struct slice key)
@@ -175,7 +179,7 @@ uint32_t mr__format_part(const struct format *f, uint32_t parts, struct slice ke
     size_t lo = 0, hi = f->cuts_n;
 
     if (parts == 1) return 0;
-    if (f->partition == MR_PARTITION_FIELD) key.n = fields_end(key, f->partition_fields, f->separator);
+    if (f->partition == MR_PARTITION_FIELD) return hash_fields(f, key) % parts;
     if (f->partition != MR_PARTITION_RANGE) return key_fnv(key) % parts;
     while (lo < hi) {
         size_t mid = (lo + hi) / 2;
@@ -189,14 +193,14 @@ uint32_t mr__format_part(const struct format *f, uint32_t parts, struct slice ke
 
 void mr__format_line(const struct format *f, struct slice line, struct slice *key, struct slice *value)
 {
-    size_t n = fields_end(line, f->key_fields, '\t');
+    size_t n = key_end(f, line);
     *key = slice_sub(line, 0, n);
     *value = n < line.n ? slice_sub(line, n + 1, line.n - n - 1) : (struct slice){0};
 }
 
 static bool has_tab(const struct format *f, struct slice key)
 {
-    size_t n = fields_end(key, f->key_fields, '\t');
+    size_t n = key_end(f, key);
     return n < key.n;
 }
 
@@ -205,9 +209,8 @@ int mr__format_put_line(const struct format *f, struct buf *b, struct slice key,
 {
     bool bad_key = key.n && (has_tab(f, key) || memchr(key.p, '\n', key.n));
     if (bad_key || (value.n && memchr(value.p, '\n', value.n))) {
-        mr__fmt(why, "the %s of '%.*s' has a %s in it, which %s cannot carry (--pipe pairs and --output-format can)",
-                bad_key ? "key" : "value", (int)min_u64(key.n, 100), key.p, bad_key ? "TAB or newline" : "newline",
-                where);
+        mr__fmt(why, "the %s of '%s' contains a %s, which %s cannot carry; use --pipe pairs or --output-format pairs",
+                bad_key ? "key" : "value", text_show(key).text, bad_key ? "TAB or newline" : "newline", where);
         return -EBADMSG;
     }
     put_bytes(b, key);
@@ -236,12 +239,11 @@ int64_t mr__format_get_pair(struct slice in, struct slice *key, struct slice *va
     return (int64_t)(8 + key_n + value_n);
 }
 
-static size_t line_end(struct slice in, struct slice *text)
+static size_t line_end(const struct format *f, struct slice in, struct slice *text)
 {
-    const uint8_t *lf = memchr(in.p, '\n', in.n);
-    size_t n = lf ? (size_t)(lf - in.p) : in.n;
-    *text = slice_sub(in, 0, n && in.p[n - 1] == '\r' ? n - 1 : n);
-    return n + (lf != NULL);
+    size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(in, f->separator), in.n) : mr__find(in, '\n');
+    *text = slice_sub(in, 0, n && in.p[n - 1] == '\r' && !f->text.untouched ? n - 1 : n);
+    return n + (n < in.n);
 }
 
 bool mr__format_record(const struct format *f, struct slice *rest, struct format_record *out)
@@ -252,7 +254,8 @@ bool mr__format_record(const struct format *f, struct slice *rest, struct format
     if (n == 0) return false;
     switch (f->input) {
     case MR_IN_LINES:
-        n = line_end(*rest, &out->text);
+    case MR_IN_CSV:
+        n = line_end(f, *rest, &out->text);
         break;
     case MR_IN_RECORDS:
         n = min_u64(n, f->record_bytes);

@@ -3,10 +3,26 @@
 #define QFS_MR_FORMAT_H
 
 #include "base/base.h"
+#include "mr/input/fields.h"
+#include "mr/job/sortkey.h"
 #include "mr/mr.h"
 
 #define MR_PARAMS_MAX 256u
 #define MR_FIELDS_MAX 1000u
+
+struct text_format {
+    bool normalize;                    /* the input is text: see source.h */
+    bool untouched;                    /* --raw-input: a CR before a LF is data, too */
+    bool header;
+    char *encoding;                    /* NULL: UTF-8 */
+};
+
+struct order_format {
+    struct sort_key keys[MR_SORT_KEYS_MAX];
+    uint32_t keys_n;
+    bool by_mapper;                    /* the mapper is the sort application, which applies the keys itself */
+    bool map_only;                     /* pairs are not sorted at all */
+};
 
 struct format {
     enum mr_input_format input;
@@ -26,7 +42,25 @@ struct format {
     struct slice *cuts;                /* with MR_PARTITION_RANGE: the first key of each part but the first, in order;
                                         * fewer where the sample had few keys */
     size_t cuts_n;
+
+    /* A job that release 0.1.0 started has none of the following, and keeps reading its input as that release did. */
+    bool extended;
+    struct text_format text;
+    struct order_format order;
+    enum mr_compression compression;
+    uint64_t window;                   /* memory that a decompressor may use */
 };
+
+static inline struct dialect mr__input_dialect(const struct format *f)
+{
+    return (struct dialect){f->separator, f->input == MR_IN_CSV};
+}
+
+/* How a map output key divides into fields. A mapper of CSV input may print either CSV or TAB-separated keys. */
+static inline struct dialect mr__key_dialect(const struct format *f)
+{
+    return f->input == MR_IN_CSV && f->key_fields > 1 ? (struct dialect){'\t', false} : mr__input_dialect(f);
+}
 
 extern const struct format mr__format_default;
 

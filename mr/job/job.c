@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "io/io.h"
+#include "mr/job/extras.h"
+#include "mr/job/validate.h"
 #include "mr/task/context.h"
 #include "mr/util.h"
 
@@ -39,13 +41,22 @@ static int check_options(const struct mr_options *o, struct buf *why)
         return -EINVAL;
     }
     if (o->reducers > MR_REDUCERS_MAX) {
-        mr__fmt(why, "--reducers is at most %u", MR_REDUCERS_MAX);
+        mr__fmt(why, "--reducers must be at most %u", MR_REDUCERS_MAX);
         return -EINVAL;
     }
+    return 0;
+}
+
+int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why)
+{
     if (o->memory_bytes && o->memory_bytes < MEMORY_MIN) {
-        mr__fmt(why, "--memory is at least %llu MiB", MEMORY_MIN / MIB);
+        mr__fmt(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
         return -EINVAL;
     }
+    if (o->memory_bytes) j->memory = o->memory_bytes;
+    if (o->task_timeout_s) j->task_timeout_ns = o->task_timeout_s * NS_PER_S;
+    if (o->worker_timeout_s) j->beat_ns = o->worker_timeout_s * NS_PER_S / 8;
+    if (j->format.extended) j->format.window = j->memory;
     return 0;
 }
 
@@ -106,7 +117,7 @@ static int try_params(const struct job *j, const struct program *p, struct buf *
     return rc == 0 && p->app->end ? mr__context_result(&x, p->app->end(&x.pub), "end") : rc;
 }
 
-int mr__job_make(const struct mr_options *o, struct job *out, struct buf *why)
+int mr__job_make(const struct mr_options *o, const struct mr_extras *x, struct job *out, struct buf *why)
 {
     struct programs p;
     struct program map = {0};
@@ -128,14 +139,17 @@ int mr__job_make(const struct mr_options *o, struct job *out, struct buf *why)
         .reduce = mr__program_absolute(o->reduce),
         .cwd = getcwd(NULL, 0),
         .reducers = o->reducers ? o->reducers : 1,
-        .memory = o->memory_bytes ? o->memory_bytes : MEMORY_DEFAULT,
-        .task_timeout_ns = (o->task_timeout_s ? o->task_timeout_s : TASK_TIMEOUT_DEFAULT) * NS_PER_S,
-        .beat_ns = (o->worker_timeout_s ? o->worker_timeout_s : WORKER_TIMEOUT_DEFAULT) * NS_PER_S / 8,
+        .memory = MEMORY_DEFAULT,
+        .task_timeout_ns = TASK_TIMEOUT_DEFAULT * NS_PER_S,
+        .beat_ns = WORKER_TIMEOUT_DEFAULT * NS_PER_S / 8,
         .format = format,
     };
     mr__program_close(&map);
     rc = mr__programs_open(out, &p, why);
+    if (rc == 0) rc = mr__extras_apply(out, x ? x : &(struct mr_extras){0}, &p, why);
+    if (rc == 0) rc = mr__job_set_limits(out, o, why);
     if (rc == 0) rc = check_params(out, &p, why);
+    if (rc == 0) rc = mr__job_validate(out, o, &p, why);
     if (rc == 0) rc = try_params(out, &p.map, why);
     if (rc == 0) rc = try_params(out, &p.reduce, why);
     mr__programs_close(&p);
@@ -156,31 +170,22 @@ void mr__job_free(struct job *j)
     *j = (struct job){0};
 }
 
-static void put_text(struct buf *b, const char *s) { put_slice32(b, slice_str(s ? s : "")); }
-
 void mr__job_encode(struct buf *b, const struct job *j)
 {
-    put_text(b, j->id);
-    put_text(b, j->map);
-    put_text(b, j->combine);
-    put_text(b, j->reduce);
-    put_text(b, j->cwd);
-    put_text(b, j->attempts);
+    mr__put_text(b, j->id);
+    mr__put_text(b, j->map);
+    mr__put_text(b, j->combine);
+    mr__put_text(b, j->reduce);
+    mr__put_text(b, j->cwd);
+    mr__put_text(b, j->attempts);
     put_u32(b, j->reducers);
     put_u64(b, j->memory);
     put_u64(b, j->task_timeout_ns);
     put_u64(b, j->beat_ns);
     mr__format_encode(b, &j->format);
-    put_text(b, j->lab);
+    mr__put_text(b, j->lab);
     put_u32(b, j->lab_maps);
-}
-
-/* NULL where it is empty. */
-static char *get_text(struct reader *r)
-{
-    struct slice s = get_slice32(r);
-    if (s.n && memchr(s.p, 0, s.n)) r->bad = true;
-    return s.n && !r->bad ? mr__str(s) : NULL;
+    if (j->format.extended) mr__extras_encode(b, j);
 }
 
 /* Shorter ones would keep a worker from anything else. */
@@ -198,19 +203,20 @@ int mr__job_decode(struct slice in, struct job *out)
     struct reader r = reader_of(in);
 
     *out = (struct job){0};
-    out->id = get_text(&r);
-    out->map = get_text(&r);
-    out->combine = get_text(&r);
-    out->reduce = get_text(&r);
-    out->cwd = get_text(&r);
-    out->attempts = get_text(&r);
+    out->id = mr__get_text(&r);
+    out->map = mr__get_text(&r);
+    out->combine = mr__get_text(&r);
+    out->reduce = mr__get_text(&r);
+    out->cwd = mr__get_text(&r);
+    out->attempts = mr__get_text(&r);
     out->reducers = get_u32(&r);
     out->memory = get_u64(&r);
     out->task_timeout_ns = get_u64(&r);
     out->beat_ns = get_u64(&r);
     mr__format_decode(&r, &out->format);
-    out->lab = get_text(&r);
+    out->lab = mr__get_text(&r);
     out->lab_maps = get_u32(&r);
+    if (reader_left(&r)) mr__extras_decode(&r, out);
     if (reader_done(&r) && sane(out)) return 0;
     mr__job_free(out);
     return -EBADMSG;

@@ -13,7 +13,9 @@ struct job {
     char *map, *combine, *reduce;      /* programs; combine may be NULL */
     char *cwd;                         /* where commands run */
     char *attempts;                    /* directory for the outputs of reduce attempts, shared by all */
-    uint32_t reducers;
+    uint32_t reducers;                 /* of a map-only job: the tasks that copy the map outputs into parts */
+    uint32_t maps;                     /* map tasks, once the job is planned */
+    bool force;                        /* see struct mr_extras */
     uint64_t memory;
     uint64_t task_timeout_ns, beat_ns; /* see worker.c */
     struct format format;
@@ -23,11 +25,19 @@ struct job {
 
 /* Checks the options that concern every task and opens the programs once to see that they are there. 0 or a negative
  * error and `why`. */
-int mr__job_make(const struct mr_options *o, struct job *out, struct buf *why);
+int mr__job_make(const struct mr_options *o, const struct mr_extras *x, struct job *out, struct buf *why);
+/* Applies the memory limit and the timeouts that `o` sets. Returns 0, or -EINVAL and `why`. */
+int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why);
 char *mr__job_id(void);                                            /* a new one, by chance. free() it */
 void mr__job_free(struct job *j);
 void mr__job_encode(struct buf *b, const struct job *j);
 int mr__job_decode(struct slice in, struct job *out);              /* -EBADMSG */
+
+/* In a map-only job, each part takes a range of consecutive map tasks. */
+static inline uint32_t mr__job_part_of_task(const struct job *j, uint32_t no)
+{
+    return no < j->maps ? (uint32_t)((uint64_t)no * j->reducers / j->maps) : 0;
+}
 
 struct programs {
     struct program map, combine, reduce;

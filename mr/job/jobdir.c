@@ -38,7 +38,7 @@ char *mr__jobdir_path(const char *output, const char *id, struct buf *why)
     for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
     char *slash = strrchr(path, '/'), *name = slash + 1, *r = NULL;
     if (!*output || !*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-        mr__fmt(why, "the output '%s' is no name of a directory to make", output);
+        mr__fmt(why, "the output '%s' is not a valid name for a new directory", output);
     else
         *slash = 0, r = mr__strf("%s/.%s.mr-%s", path, name, id);
     free(path);
@@ -221,6 +221,15 @@ int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), 
     return 0;
 }
 
+uint32_t mr__jobdir_last_epoch(const char *path)
+{
+    char *link = mr__strf("%s/now", path), target[64] = "";
+    uint32_t epoch = 0;
+    if (readlink(link, target, sizeof target - 1) > 0) sscanf(target, "epoch-%u", &epoch);
+    free(link);
+    return epoch;
+}
+
 char *mr__jobdir_output(const char *path)
 {
     char *file = mr__strf("%s/output", path), *output = NULL;
@@ -286,7 +295,7 @@ char *mr__jobdir_find(const char *job, struct buf *why)
     }
     if (!s.best)
         mr__fmt(why,
-                "there is no job '%s': name its directory (.NAME.mr-ID), its output, or its id where its output is",
+                "there is no job '%s'; give its output, its directory (.NAME.mr-ID), or its ID from the output's parent directory",
                 job);
     buf_free(&no_name);
     free(any);
@@ -321,6 +330,7 @@ int mr__jobdir_abolish(const char *path, uint32_t epoch)
     free(to);
     if (rc < 0 && rc != -EALREADY) return rc;
     int removed = remove_tree(path);
+    if (removed == 0) removed = mr__sync_parent(path);
     return rc ? rc : removed;
 }
 
@@ -363,7 +373,7 @@ static void sweep_one(void *arg, const char *path)
         mr__jobdir_drop_outputs(path, s->workdir);
         mr__jobdir_abolish(path, look.epoch);
     } else if (look.state == JOB_LIVE) {
-        mr__say("another job makes the same output, and the first to be done has it: %s (mr status, mr cancel)", path);
+        mr__say("another job makes the same output, and only the first to finish will succeed: %s (mr status, mr cancel)", path);
     } else if (look.state != JOB_UNBORN || mr__jobdir_stillborn(path, &look)) {
         mr__rmtree(path);
     }
@@ -489,7 +499,7 @@ int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct
     if (rc == 0)
         point_now(out);
     else if (rc != -EALREADY)
-        mr__fmt(why, "cannot take over the job %s: %s", path, rc == -ESTALE ? "somebody else just did" : err_text(rc));
+        mr__fmt(why, "cannot take over the job %s: %s", path, rc == -ESTALE ? "another coordinator took it first" : err_text(rc));
     if (rc < 0) mr__jobdir_close(out);
     free(from);
     free(to);

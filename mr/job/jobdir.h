@@ -30,6 +30,7 @@ struct jobdir {
     uint32_t epoch;
     int journal, beat;                 /* descriptors; -1: not open */
     uint64_t beats;
+    const char *suffix;                /* of the names of the output's parts. Borrowed; NULL: none */
     struct jobdir *above;              /* of the chain that this job is of: beats with it. Borrowed; may be NULL */
 };
 
@@ -76,6 +77,7 @@ void mr__look_free(struct job_look *l);
 char *mr__jobdir_find(const char *job, struct buf *why);
 /* Calls each() for every job's directory in `dir`. */
 int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), void *arg);
+uint32_t mr__jobdir_last_epoch(const char *path);  /* of a job that is over */
 const char *mr__jobdir_id(const char *path);       /* the ID in its name */
 char *mr__jobdir_output(const char *path);         /* where its output is to be; NULL: not known. free() it */
 

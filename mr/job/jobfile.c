@@ -7,11 +7,12 @@
 
 #include "mr/util.h"
 
-#define VERSION 2u
+#define VERSION     3u
+#define VERSION_0_1 2u /* without the extras of the job, and with one file in each task */
 
 static const char magic[8] = {'Q', 'F', 'S', 'M', 'R', 'J', 'O', 'B'};
 
-static void put_plan(struct buf *b, const struct plan *p)
+static void put_plan(struct buf *b, const struct plan *p, bool grouped)
 {
     put_u32(b, (uint32_t)p->files_n);
     for (size_t i = 0; i < p->files_n; i++) {
@@ -24,6 +25,7 @@ static void put_plan(struct buf *b, const struct plan *p)
         put_u32(b, p->splits[i].file);
         put_u64(b, p->splits[i].off);
         put_u64(b, p->splits[i].len);
+        if (grouped) put_u32(b, p->splits[i].more);
     }
     put_u64(b, p->bytes);
 }
@@ -32,12 +34,12 @@ void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
 {
     struct buf job = {0};
     put_bytes(b, slice_of(magic, sizeof magic));
-    put_u32(b, VERSION);
+    put_u32(b, f->job.format.extended ? VERSION : VERSION_0_1);
     size_t at = b->n;
     put_u32(b, 0);
     mr__job_encode(&job, &f->job);
     put_slice32(b, buf_slice(&job));
-    put_plan(b, &f->plan);
+    put_plan(b, &f->plan, f->job.format.extended);
     put_slice32(b, slice_str(f->rerun ? f->rerun : ""));
     put_u32(b, f->attempts);
     put_u8(b, f->replace);
@@ -47,9 +49,8 @@ void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
 
 static char *get_text(struct reader *r)
 {
-    struct slice s = get_slice32(r);
-    if (s.n && memchr(s.p, 0, s.n)) r->bad = true;
-    return mr__str(r->bad ? (struct slice){0} : s);
+    char *text = mr__get_text(r);
+    return text ? text : xcalloc(1, 1);
 }
 
 static void get_files(struct reader *r, struct plan *p)
@@ -65,7 +66,7 @@ static void get_files(struct reader *r, struct plan *p)
     }
 }
 
-static void get_splits(struct reader *r, struct plan *p)
+static void get_splits(struct reader *r, struct plan *p, bool grouped)
 {
     uint32_t n = get_u32(r);
     if (n > reader_left(r) / 20) r->bad = true;
@@ -75,6 +76,8 @@ static void get_splits(struct reader *r, struct plan *p)
         s->file = get_u32(r);
         s->off = get_u64(r);
         s->len = get_u64(r);
+        s->more = grouped ? get_u32(r) : 0;
+        if (s->more >= MR_TASK_FILES_MAX || (uint64_t)s->file + s->more >= p->files_n) r->bad = true;
         if (r->bad || s->file >= p->files_n || s->off > p->files[s->file].size ||
             s->len > p->files[s->file].size - s->off)
             r->bad = true;
@@ -89,11 +92,11 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
 
     *out = (struct jobfile){0};
     if (r.bad || memcmp(mark.p, magic, sizeof magic) != 0) return QE_CORRUPT;
-    if (version != VERSION) return QE_VERSION;
+    if (version != VERSION && version != VERSION_0_1) return QE_VERSION;
     if (crc32c(0, r.p, reader_left(&r)) != crc) return QE_CORRUPT;
-    if (mr__job_decode(get_slice32(&r), &out->job) < 0) r.bad = true;
+    if (mr__job_decode(get_slice32(&r), &out->job) < 0 || out->job.format.extended != (version == VERSION)) r.bad = true;
     get_files(&r, &out->plan);
-    get_splits(&r, &out->plan);
+    get_splits(&r, &out->plan, version == VERSION);
     out->plan.bytes = get_u64(&r);
     out->rerun = get_text(&r);
     out->attempts = get_u32(&r);

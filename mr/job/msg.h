@@ -8,7 +8,7 @@
 
 #include "base/base.h"
 
-#define MR_PROTOCOL 4u
+#define MR_PROTOCOL 5u
 
 enum mr__msg {
     MR_HELLO = 128,      /* worker: u32 MR_PROTOCOL, u32 pid, text host, text directory, text address to fetch from

@@ -24,6 +24,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -56,12 +57,47 @@ int mr__output_check(const char *path, bool replace, struct buf *why)
         return rc;
     }
     if (!replace) {
-        mr__fmt(why, "the output %s exists: choose another, remove it, or say --replace", path);
+        mr__fmt(why, "the output %s exists; choose another name, remove it, or add --replace", path);
         return -EEXIST;
     }
     if (S_ISDIR(st.st_mode)) return 0;
-    mr__fmt(why, "the output %s exists and is no directory", path);
+    mr__fmt(why, "the output %s exists and is not a directory", path);
     return -ENOTDIR;
+}
+
+static bool is_file_in(DIR *d, const char *name)
+{
+    struct stat st;
+    return fstatat(dirfd(d), name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode);
+}
+
+/* Returns the name of an entry that no job wrote, or NULL. The caller frees it. */
+static char *foreign_entry(DIR *d)
+{
+    static const char written[] = "@(_SUCCESS|_counters|_skipped|part-[0-9][0-9][0-9][0-9][0-9]?(.gz|.zst))";
+    bool marked = is_file_in(d, "_SUCCESS") && is_file_in(d, "_counters");
+    for (struct dirent *e; errno = 0, (e = readdir(d));) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
+        if (!marked || fnmatch(written, e->d_name, FNM_EXTMATCH) != 0 || !is_file_in(d, e->d_name))
+            return mr__strf("%s", e->d_name);
+    }
+    return NULL;
+}
+
+int mr__output_replaceable(const char *path, struct buf *why)
+{
+    DIR *d = opendir(path);
+    char *foreign = d ? foreign_entry(d) : NULL;
+    int rc = foreign ? -ENOTEMPTY : errno == ENOENT ? 0 : -errno;
+
+    if (foreign)
+        mr__fmt(why, "will not replace %s: it contains '%s', which is not part of a job's output; choose another "
+                     "--output, or add --force to delete everything in it", path, foreign);
+    else if (rc < 0)
+        mr__fmt(why, "cannot list the output %s before replacing it: %s", path, err_text(rc));
+    if (d) closedir(d);
+    free(foreign);
+    return rc;
 }
 
 /* ---- the parts ---- */
@@ -72,7 +108,8 @@ static int collect_parts(const struct jobdir *d, const char *to, const uint32_t 
 {
     int rc = 0;
     for (uint32_t r = 0; r < parts && rc == 0; r++) {
-        char *from = mr__reduce_output(d->attempts, r, attempts[r]), *part = mr__strf("%s/part-%05u", to, r);
+        char *from = mr__reduce_output(d->attempts, r, attempts[r]);
+        char *part = mr__strf("%s/part-%05u%s", to, r, d->suffix ? d->suffix : "");
         if (link(from, part) < 0) rc = -errno;
         if (rc < 0 && no_links(-rc)) rc = rename(from, part) < 0 ? -errno : 0;
         free(from);
@@ -144,7 +181,7 @@ static int token_to_output(const struct jobdir *d, const char *token, uint64_t i
         if (rc == -ENOENT) return mr__jobdir_mine(d) == -ESTALE ? -ESTALE : -ENOENT;
         if (rc != -EEXIST && rc != -EINVAL) return rc;
         if (!replace) {
-            mr__fmt(why, "the output %s came into being while the job ran", d->output);
+            mr__fmt(why, "the output %s was created by something else while the job ran", d->output);
             return -EEXIST;
         }
         rc = rename_parts(token, d->output, RENAME_EXCHANGE, inode);
@@ -161,13 +198,28 @@ static int token_to_output(const struct jobdir *d, const char *token, uint64_t i
 
 static char *parts_path(const struct jobdir *d) { return mr__strf("%s/parts-%u", d->path, d->epoch); }
 
+static int check_gone(const char *path, uint64_t inode)
+{
+    struct stat st;
+    return lstat(path, &st) == 0 && st.st_ino == inode ? -EIO : 0;
+}
+
+/* Makes the publishing renames durable. On a write-back mount they may have been lost although the path syncs, because
+ * it may now lead to a new mount or to the bare mount point. The journal was opened before the renames, so its fsync
+ * reaches the mount that took them. That mount may have reported the loss to another process, hence the last checks. */
+static int sync_output(const struct jobdir *d, const char *parts, const char *token, uint64_t inode)
+{
+    int rc = mr__sync_parent(d->output);
+    if (rc == 0) rc = mr__sync(d->journal);
+    if (rc == 0) rc = check_gone(parts, inode);
+    return rc == 0 ? check_gone(token, inode) : rc;
+}
+
 /* `rc`: of making parts-E. */
 static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
 {
     char *dir = parts_path(d), *token = mr__strf("%s/out-%u", d->path, d->epoch);
-    char *parent = mr__strf("%.*s/", (int)(strrchr(d->output, '/') - d->output), d->output);
     uint64_t inode = 0;
-    int synced = 0;
 
     if (rc == 0) rc = say_inode(d, dir, &inode);
     if (rc == 0) rc = into_token(d, dir, token, inode);
@@ -177,13 +229,13 @@ static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
     /* What looks like a fault may be a successor that clears up, or the job's end. */
     if (rc < 0 && why->n == 0 && mr__jobdir_mine(d) == -ESTALE)
         rc = -ESTALE;
-    else if (rc == 0 && (synced = mr__sync_dir(parent)) < 0)
-        mr__say("the output %s is there, but a power cut may take it away: %s", d->output, err_text(synced));
+    else if (rc == 0 && (rc = sync_output(d, dir, token, inode)) < 0)
+        mr__fmt(why, "cannot make the output %s durable: %s; --resume confirms or repeats this step", d->output,
+                err_text(rc));
     if (rc < 0 && why->n == 0 && rc != -ESTALE)
         mr__fmt(why, "cannot publish the output %s: %s", d->output, err_text(rc));
     free(dir);
     free(token);
-    free(parent);
     return rc;
 }
 

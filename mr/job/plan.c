@@ -1,7 +1,6 @@
-/* plan.c - input files and their splits (split.h). Planning opens nothing but directories: it is a stat a file.
+/* plan.c - finds the input files of a job (split.h), with one stat for each file. cut.c then makes the splits.
  *
- * Failure modes: no such file, an input that cannot be read, that is neither file nor directory, whose size is no
- * multiple of its records', that makes too many splits. */
+ * Failure modes: no such file, an input that cannot be read, that is neither file nor directory. */
 #include "mr/task/split.h"
 
 #include <dirent.h>
@@ -10,14 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/task/unpack.h"
+#include "mr/job/cut.h"
+#include "mr/job/warning.h"
 #include "mr/util.h"
-
-#define TASKS_MAX (1024u * 1024) /* the coordinator needs some half a KiB for each */
 
 struct planner {
     struct plan *plan;
     const struct format *format;
+    const struct plan_options *options;
+    char *output; /* the real path of the job's output, if it exists */
+    uid_t user;
     size_t cap;
     struct buf *why;
 };
@@ -35,16 +36,26 @@ static int add_path(struct planner *pl, const char *path, bool below);
 static int by_name(const struct dirent **a, const struct dirent **b) { return strcmp((*a)->d_name, (*b)->d_name); }
 static int visible(const struct dirent *e) { return e->d_name[0] != '.' && e->d_name[0] != '_'; }
 
+static bool is_in_output(const struct planner *pl, const char *path)
+{
+    char *real = pl->output ? realpath(path, NULL) : NULL;
+    size_t n = real ? strlen(pl->output) : 0;
+    bool inside = real && strncmp(real, pl->output, n) == 0 && (real[n] == 0 || real[n] == '/');
+    free(real);
+    return inside;
+}
+
 static int add_directory(struct planner *pl, const char *path)
 {
     struct dirent **names;
+    bool explicit = is_in_output(pl, path);
     int n = scandir(path, &names, visible, by_name), rc = 0;
 
     if (n < 0) return fail(pl->why, -errno, "cannot list the input directory", path);
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
             char *p = mr__strf("%s/%s", path, names[i]->d_name);
-            rc = add_path(pl, p, true);
+            if (explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p)) rc = add_path(pl, p, true);
             free(p);
         }
         free(names[i]);
@@ -69,7 +80,9 @@ static int add_path(struct planner *pl, const char *path, bool below)
         mr__fmt(pl->why, "the input %s is neither a file nor a directory", path);
         return -EINVAL;
     }
-    if (access(path, R_OK) < 0) return fail(pl->why, -errno, "cannot read the input", path);
+    if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n, 0);
+    bool readable = st.st_uid == pl->user && (st.st_mode & S_IRUSR);
+    if (!readable && access(path, R_OK) < 0) return fail(pl->why, -errno, "cannot read the input", path);
     if (pl->plan->files_n == pl->cap) {
         pl->cap = pl->cap ? 2 * pl->cap : 64;
         pl->plan->files = xrealloc(pl->plan->files, pl->cap * sizeof *pl->plan->files);
@@ -92,9 +105,20 @@ static bool asks_for_hidden(const char *pattern)
     return *base == '_' || strstr(base, "{_") || strstr(base, ",_");
 }
 
+/* Returns true if the directories before the first wildcard lead into the output. */
+static bool names_output(const struct planner *pl, const char *pattern)
+{
+    size_t n = strcspn(pattern, "*?[{");
+    while (n && pattern[n - 1] != '/') n--;
+    char *dir = mr__strf("%.*s.", (int)n, pattern);
+    bool inside = is_in_output(pl, dir);
+    free(dir);
+    return inside;
+}
+
 static int add_pattern(struct planner *pl, const char *pattern)
 {
-    bool hidden = asks_for_hidden(pattern);
+    bool hidden = asks_for_hidden(pattern), explicit = names_output(pl, pattern);
     size_t found = 0;
     glob_t g;
     int rc = glob(pattern, GLOB_ERR | GLOB_BRACE, NULL, &g);
@@ -102,6 +126,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
     if (rc && rc != GLOB_NOMATCH) return fail(pl->why, errno ? -errno : -EIO, "cannot search for the input", pattern);
     for (size_t i = 0; rc == 0 && i < g.gl_pathc; i++) {
         if (*base_of(g.gl_pathv[i]) == '_' && !hidden) continue;
+        if (!explicit && is_in_output(pl, g.gl_pathv[i])) continue;
         rc = add_path(pl, g.gl_pathv[i], false);
         found++;
     }
@@ -139,6 +164,8 @@ static int add_input(struct planner *pl, const char *const *inputs, size_t n, si
 {
     struct stat st;
     if (stat(inputs[i], &st) < 0) return add_pattern(pl, inputs[i]);
+    if (n > 1 && is_in_output(pl, inputs[i]))
+        mr__warn(&pl->plan->warnings, "the previous output %s is also named as an input, so this job reads it", pl->output);
     return is_named_by_chance(inputs, n, i) ? 0 : add_path(pl, inputs[i], false);
 }
 
@@ -197,83 +224,27 @@ static void drop_repeated(struct plan *p)
     free(repeated);
 }
 
-static void add_split(struct plan *p, size_t *cap, uint32_t file, uint64_t off, uint64_t len)
-{
-    if (p->splits_n == *cap) {
-        *cap = *cap ? 2 * *cap : 64;
-        p->splits = xrealloc(p->splits, *cap * sizeof *p->splits);
-    }
-    p->splits[p->splits_n++] = (struct split){.file = file, .off = off, .len = len};
-}
-
-/* How many bytes a split of this file has; 0: all of them, it cannot be cut. */
-static uint64_t split_size(const struct format *f, const char *path, uint64_t split_bytes)
-{
-    if (f->input == MR_IN_FILES || f->input == MR_IN_PAIRS) return 0;
-    if (!f->raw && mr__packing_of(path) != PACKING_NONE) return 0;
-    if (f->input == MR_IN_RECORDS) return max_u64(1, split_bytes / f->record_bytes) * f->record_bytes;
-    return split_bytes;
-}
-
-static int check_size(const struct format *f, const struct input_file *file, struct buf *why)
-{
-    bool packed = !f->raw && mr__packing_of(file->path) != PACKING_NONE;
-
-    if (packed && file->size == 0) {
-        mr__fmt(why, "the compressed input %s is damaged: it is empty", file->path);
-        return -EBADMSG;
-    }
-    if (f->input == MR_IN_FILES && file->size > MR_RECORD_MAX) {
-        mr__fmt(why, "whole files are taken up to %u MiB, and %s has %llu bytes", MR_RECORD_MAX / MIB, file->path,
-                (unsigned long long)file->size);
-        return -EFBIG;
-    }
-    if (f->input == MR_IN_RECORDS && !packed && file->size % f->record_bytes) {
-        mr__fmt(why, "the input %s has %llu bytes, which is no multiple of its records' %u", file->path,
-                (unsigned long long)file->size, f->record_bytes);
-        return -EINVAL;
-    }
-    return 0;
-}
-
-static int cut(struct plan *p, uint64_t split_bytes, const struct format *f, struct buf *why)
-{
-    bool whole = f->input == MR_IN_FILES;
-    size_t cap = 0;
-
-    for (uint32_t i = 0; i < p->files_n; i++) {
-        uint64_t size = p->files[i].size, off = 0, step = split_size(f, p->files[i].path, split_bytes);
-        int rc = check_size(f, &p->files[i], why);
-        if (rc < 0) return rc;
-        p->bytes += size;
-        if (step == 0 && !whole && size > split_bytes) p->uncut_n++;
-        /* A last piece of less than a tenth joins the one before. */
-        while (step && size - off > step + step / 10 && p->splits_n <= TASKS_MAX) {
-            add_split(p, &cap, i, off, step);
-            off += step;
-        }
-        if (whole || size > off) add_split(p, &cap, i, off, size - off);
-        if (p->splits_n > TASKS_MAX) {
-            mr__fmt(why, "the input makes more than %u tasks: set a larger --split-size", TASKS_MAX);
-            return -E2BIG;
-        }
-    }
-    return 0;
-}
-
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,
              struct buf *why)
 {
-    struct planner pl = {.plan = out, .format = f, .why = why};
+    return mr__plan_with(inputs, n, split_bytes, f, &(struct plan_options){0}, out, why);
+}
+
+int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f,
+                  const struct plan_options *o, struct plan *out, struct buf *why)
+{
+    struct planner pl = {.plan = out, .format = f, .options = o, .user = getuid(), .why = why};
     int rc = 0;
 
     check(split_bytes > 0);
     *out = (struct plan){0};
+    if (o->output) pl.output = realpath(o->output, NULL);
     for (size_t i = 0; i < n && rc == 0; i++) rc = add_input(&pl, inputs, n, i);
     if (rc == 0) {
         drop_repeated(out);
-        rc = cut(out, split_bytes, f, why);
+        rc = mr__plan_cut(out, split_bytes, f, o, why);
     }
+    free(pl.output);
     if (rc < 0) mr__plan_free(out);
     return rc;
 }
@@ -283,5 +254,6 @@ void mr__plan_free(struct plan *p)
     for (size_t i = 0; i < p->files_n; i++) free(p->files[i].path);
     free(p->files);
     free(p->splits);
+    buf_free(&p->warnings);
     *p = (struct plan){0};
 }

@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/job/cut.h"
 #include "mr/shuffle/collect.h"
 #include "mr/task/guard.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/task/unpack.h"
 #include "mr/util.h"
 
 #define PIECES      24u
@@ -44,6 +44,8 @@ static int map_piece(const struct piece *p, const struct program *map, struct co
                                 .path = f->path,
                                 .off = p->split.off,
                                 .len = p->split.len,
+                                .maps = p->job->maps,
+                                .reduces = p->job->reducers,
                                 .format = &p->job->format,
                                 .counters = counters,
                                 .touch = no_touch,
@@ -60,7 +62,8 @@ static int map_piece(const struct piece *p, const struct program *map, struct co
 static int run_piece(void *arg, struct buf *why)
 {
     const struct piece *p = arg;
-    struct format unsorted = mr__format_default;
+    struct format unsorted = p->job->format;
+    unsorted.sort_values = false;
     struct collect_options o = {
         .parts = 1, .format = &unsorted, .memory = MEMORY, .dir = p->dir, .name = p->name};
     struct collect *out = mr__collect_new(&o);
@@ -78,16 +81,29 @@ static int run_piece(void *arg, struct buf *why)
     return rc;
 }
 
+/* Returns true if reading can begin anywhere in the file. A file that cannot be opened fails later, with a message. */
+static bool can_start_anywhere(const struct input_file *file, const struct format *f)
+{
+    struct split_reader *in = NULL;
+    struct buf why = {0};
+    if (f->input != MR_IN_LINES && f->input != MR_IN_RECORDS) return false;
+    bool can = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, &why) == 0 && mr__split_seekable(in);
+    mr__split_close(in);
+    buf_free(&why);
+    return can;
+}
+
 /* The piece that begins near `at`, a place in all input laid end to end. */
 static struct split piece_at(const struct plan *plan, const struct format *f, uint64_t at)
 {
     size_t i = 0;
-    for (; i + 1 < plan->splits_n && at >= plan->splits[i].len; i++) at -= plan->splits[i].len;
+    for (uint64_t n; i + 1 < plan->splits_n && at >= (n = mr__plan_task_bytes(plan, &plan->splits[i])); i++) at -= n;
     struct split s = plan->splits[i];
-    const char *path = plan->files[s.file].path;
-    bool packed = !f->raw && mr__packing_of(path) != PACKING_NONE;
-
-    if (packed || f->input == MR_IN_FILES || f->input == MR_IN_PAIRS) return s;
+    for (; s.more && at >= s.len; s.more--) {
+        at -= s.len;
+        s.len = plan->files[++s.file].size;
+    }
+    if (!can_start_anywhere(&plan->files[s.file], f)) return s;
     uint64_t unit = f->input == MR_IN_RECORDS ? f->record_bytes : 1, end = s.off + s.len;
     if (at > s.len - 1) at = s.len - 1;
     s.off += at / unit * unit;

@@ -7,9 +7,22 @@
 void mr__task_free(struct task *t)
 {
     free(t->path);
+    for (uint32_t i = 0; i < t->more_n; i++) free(t->more[i].path);
+    free(t->more);
     for (size_t i = 0; i < t->sources_n; i++) free(t->sources[i].path);
     free(t->sources);
     *t = (struct task){0};
+}
+
+static void put_more(struct buf *b, const struct task *t)
+{
+    put_u32(b, t->more_n);
+    for (uint32_t i = 0; i < t->more_n; i++) {
+        mr__put_text(b, t->more[i].path);
+        put_u64(b, t->more[i].size);
+        put_i64(b, t->more[i].mtime_ns);
+        put_u32(b, t->more[i].name_depth);
+    }
 }
 
 void mr__task_encode(struct buf *b, const struct task *t)
@@ -23,6 +36,8 @@ void mr__task_encode(struct buf *b, const struct task *t)
         put_u64(b, t->off);
         put_u64(b, t->len);
         put_i64(b, t->mtime_ns);
+        put_u32(b, t->name_depth);
+        put_more(b, t);
         return;
     }
     put_u32(b, (uint32_t)t->sources_n);
@@ -39,9 +54,23 @@ void mr__task_encode(struct buf *b, const struct task *t)
 
 static char *get_path(struct reader *r)
 {
-    struct slice s = get_slice32(r);
-    if (s.n == 0 || memchr(s.p, 0, s.n)) r->bad = true;
-    return r->bad ? NULL : mr__str(s);
+    char *path = mr__get_text(r);
+    if (!path) r->bad = true;
+    return path;
+}
+
+static void get_more(struct reader *r, struct task *t)
+{
+    uint32_t n = get_u32(r);
+    if (n >= MR_TASK_FILES_MAX) r->bad = true;
+    t->more = r->bad ? NULL : xcalloc(n + 1, sizeof *t->more);
+    while (!r->bad && t->more_n < n) {
+        struct input_file *f = &t->more[t->more_n++];
+        f->path = get_path(r);
+        f->size = get_u64(r);
+        f->mtime_ns = get_i64(r);
+        f->name_depth = get_u32(r);
+    }
 }
 
 static void get_sources(struct reader *r, struct task *t)
@@ -79,6 +108,8 @@ int mr__task_decode(struct slice in, struct task *out)
         out->off = get_u64(&r);
         out->len = get_u64(&r);
         out->mtime_ns = get_i64(&r);
+        out->name_depth = get_u32(&r);
+        get_more(&r, out);
         if (out->off > out->size || out->len > out->size - out->off) r.bad = true;
     } else {
         get_sources(&r, out);

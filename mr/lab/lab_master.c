@@ -151,7 +151,7 @@ static void step(struct master *m, struct sched_event e)
     for (size_t i = 0; i < n; i++) {
         if (v[i].kind == SCHED_ASSIGN) assign(m, &v[i]);
         if (v[i].kind == SCHED_FINISH) leave(m, 0);
-        if (v[i].kind == SCHED_GIVE_UP) fail(m, slice_str("a task was lost with its workers again and again"));
+        if (v[i].kind == SCHED_GIVE_UP) fail(m, slice_str("a task was lost with its worker too many times"));
     }
     free(v);
 }

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mr/job/document.h"
 #include "mr/lab/lab.h"
 #include "mr/task/split.h"
 #include "mr/util.h"
@@ -15,7 +16,7 @@
 static int check_name(const char *job, struct buf *why)
 {
     if (job && *job && !strchr(job, '/')) return 0;
-    mr__fmt(why, "a job of the lab wants a name without '/' (--job)");
+    mr__fmt(why, "a lab job requires a name without '/' (--job)");
     return -EINVAL;
 }
 
@@ -47,20 +48,35 @@ int mr__lab_begin(const struct mr_lab_options *o, struct lab *l)
 
     signal(SIGPIPE, SIG_IGN);
     *l = (struct lab){.o = o, .lock = -1};
-    int rc = mr__job_make(&job, &l->job, &l->why);
+    int rc = mr__job_make(&job, NULL, &l->job, &l->why);
     if (rc == 0) rc = name_job(o, &l->job, &l->why);
     if (rc == 0 && o->inputs_n == 0) {
-        mr__fmt(&l->why, "a job of the lab wants input files");
+        mr__fmt(&l->why, "a lab job requires input files");
         rc = -EINVAL;
     }
     if (rc == 0) rc = mr__workdir_make(o->workdir, &l->dir, &l->lock, &l->why);
     return rc;
 }
 
+/* Only the inputs with the same base name affect the document name of input m. */
+static uint32_t name_depth(const struct mr_lab_options *o, uint32_t m)
+{
+    struct plan p = {.files = xcalloc(o->inputs_n, sizeof *p.files)};
+    p.files[p.files_n++].path = mr__absolute(o->inputs[m]);
+    for (size_t i = 0; i < o->inputs_n; i++)
+        if (strcmp(o->inputs[i], o->inputs[m]) != 0 && strcmp(basename(o->inputs[i]), basename(o->inputs[m])) == 0)
+            p.files[p.files_n++].path = mr__absolute(o->inputs[i]);
+    mr__name_documents(p.files, p.files_n);
+    uint32_t depth = p.files[0].name_depth;
+    mr__plan_free(&p);
+    return depth;
+}
+
 void mr__lab_map_task(const struct lab *l, uint32_t m, struct task *out)
 {
     struct stat st = {0};
     *out = (struct task){.phase = SCHED_MAP, .no = m, .path = mr__absolute(l->o->inputs[m])};
+    if (strcmp(l->job.map, "ii") == 0) out->name_depth = name_depth(l->o, m);
     if (stat(out->path, &st) < 0) return; /* reading it will say so */
     out->size = out->len = (uint64_t)st.st_size;
     out->mtime_ns = mr__mtime(&st);

@@ -53,7 +53,7 @@ static void write_object(struct sink *s, struct slice key, struct slice value)
     struct writer *w = container_of(s, struct writer, sink);
     if (s->err) return;
     if (!mr__lab_put(&w->buf, key, value)) {
-        mr__fmt(w->why, "the key '%.*s' or its value is no UTF-8, and the lab's files can carry nothing else",
+        mr__fmt(w->why, "the key '%.*s' or its value is not valid UTF-8, which the lab's JSON files require",
                 (int)min_u64(key.n, 100), key.p);
         s->err = -EILSEQ;
     }
@@ -85,8 +85,9 @@ static int writer_close(struct writer *w, int rc)
 {
     if (rc == 0) flush(w);
     if (rc == 0) rc = w->sink.err;
-    if (w->fd >= 0) close(w->fd);
     if (rc == 0 && rename(w->temp, w->path) < 0) rc = cannot(w->why, -errno, "create", w->path);
+    if (rc == 0 && (rc = mr__sync(w->fd)) < 0) cannot(w->why, rc, "sync", w->path);
+    if (w->fd >= 0) close(w->fd);
     if (rc < 0 && w->fd >= 0) unlink(w->temp);
     buf_free(&w->buf);
     free(w->temp);
@@ -149,7 +150,7 @@ static int collect_file(struct collect *to, char *path, struct buf *text, struct
     while (rc == 0 && (got = mr__lab_get(&rest, &key, &value)) > 0)
         mr__collect_pair(to, buf_slice(&key), buf_slice(&value));
     if (rc == 0 && got < 0) {
-        mr__fmt(why, "%s is no stream of JSON objects with Key and Value", path);
+        mr__fmt(why, "%s is not a stream of JSON objects with Key and Value", path);
         rc = got;
     }
     if (rc == 0) rc = mr__collect_error(to, &what);

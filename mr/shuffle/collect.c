@@ -13,7 +13,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/decimal.h"
 #include "mr/shuffle/arena.h"
+#include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/shuffle/sort.h"
 #include "mr/shuffle/table.h"
@@ -35,6 +37,8 @@ struct collect {
     struct table *tags;   /* under MR_FOLD_DISTINCT: a number for each value, */
     struct slice *values; /* and the value for each number less 1 */
     size_t values_n, values_cap, last;
+    bool wraps;           /* order.h; with a combiner, only its output is wrapped */
+    struct order_wrapper wrapper;
     char **spills;
     size_t spills_n;
 };
@@ -44,6 +48,8 @@ struct collect *mr__collect_new(const struct collect_options *o)
     struct collect *c = xcalloc(1, sizeof *c);
     check(o->parts > 0);
     c->o = *o;
+    c->wraps = mr__order_wraps(o->format) && !o->combine;
+    c->wrapper.collator.warnings = o->warnings;
     if (o->combine) c->o.memory /= 2; /* what it makes is gathered beside what it takes */
     if (o->fold != MR_FOLD_NONE) c->table = mr__table_new(&c->arena);
     if (o->fold == MR_FOLD_DISTINCT) c->tags = mr__table_new(&c->arena);
@@ -58,6 +64,7 @@ void mr__collect_free(struct collect *c)
         free(c->spills[i]);
     }
     free(c->spills);
+    mr__order_free(&c->wrapper);
     mr__table_free(c->table);
     mr__table_free(c->tags);
     free(c->values);
@@ -77,8 +84,20 @@ int mr__collect_error(const struct collect *c, struct slice *what)
 
 /* ---- taking in ---- */
 
+static bool too_large(struct collect *c, struct slice key, size_t value_n)
+{
+    if (c->err) return true;
+    if (key.n <= MR_KEY_MAX && value_n <= MR_PAIR_MAX - key.n) return false;
+    mr__fmt(&c->what, "a pair with a key of %zu and a value of %zu bytes is too large (key: %u MiB, both: %u MiB)",
+            key.n, value_n, MR_KEY_MAX / MIB, MR_PAIR_MAX / MIB);
+    c->err = -EMSGSIZE;
+    return true;
+}
+
 static void add_entry(struct collect *c, struct slice key, struct slice value)
 {
+    struct slice routed = c->wraps ? mr__order_wrap(&c->wrapper, c->o.format, &key, &value) : key;
+    if (c->wraps && too_large(c, key, value.n)) return;
     uint8_t *p = arena_take(&c->arena, 8 + key.n + value.n);
     store_u32(p, (uint32_t)key.n);
     store_u32(p + 4, (uint32_t)value.n);
@@ -88,7 +107,7 @@ static void add_entry(struct collect *c, struct slice key, struct slice value)
         c->entries_cap = c->entries_cap ? 2 * c->entries_cap : 1024;
         c->entries = xrealloc(c->entries, c->entries_cap * sizeof *c->entries);
     }
-    uint32_t part = mr__format_part(c->o.format, c->o.parts, key);
+    uint32_t part = c->o.format->order.map_only ? c->o.only_part : mr__format_part(c->o.format, c->o.parts, routed);
     c->entries[c->entries_n] = (struct sort_entry){key_prefix(key), p, part, (uint32_t)c->entries_n};
     c->entries_n++;
 }
@@ -107,16 +126,6 @@ static void spill_if_full(struct collect *c)
 {
     if (c->pairs % LOOK_EACH == 1 && c->o.touch) c->o.touch(c->o.arg);
     if (used(c) >= c->o.memory || c->entries_n == UINT32_MAX) spill(c);
-}
-
-static bool too_large(struct collect *c, struct slice key, size_t value_n)
-{
-    if (c->err) return true;
-    if (key.n <= MR_KEY_MAX && value_n <= MR_PAIR_MAX - key.n) return false;
-    mr__fmt(&c->what, "a pair with a key of %zu and a value of %zu bytes is too large (key: %u MiB, both: %u MiB)",
-            key.n, value_n, MR_KEY_MAX / MIB, MR_PAIR_MAX / MIB);
-    c->err = -EMSGSIZE;
-    return true;
 }
 
 /* The number that stands for this value until the next spill. */
@@ -175,18 +184,34 @@ void mr__collect_number(struct collect *c, struct slice key, int64_t n)
     }
 }
 
+/* Short decimals are summed for each number of places, which the tag holds. The reducer sums the others. */
+static void add_decimal(struct collect *c, struct slice key, struct slice value)
+{
+    struct decimal d;
+    int64_t units;
+    if (!mr__decimal_parse(value, &d)) {
+        if (text_trim(key).n + text_trim(value).n == 0) return; /* a blank line */
+        mr__decimal_complain(&c->what, key, value);
+        c->err = -EINVAL;
+        return;
+    }
+    c->pairs++;
+    if (mr__decimal_units(&d, &units))
+        mr__table_add(c->table, key, 1 + (uint32_t)d.scale, units);
+    else
+        add_entry(c, key, value);
+    spill_if_full(c);
+}
+
 void mr__collect_pair(struct collect *c, struct slice key, struct slice value)
 {
     int64_t n;
     if (too_large(c, key, value.n)) return;
     if (c->o.fold == MR_FOLD_SUM) {
-        if (mr__number(value, &n)) {
+        if (mr__number(text_trim(value), &n))
             mr__collect_number(c, key, n);
-            return;
-        }
-        mr__fmt(&c->what, "values are summed, but '%.*s' (for the key '%.*s') is no number of 64 bits",
-                (int)min_u64(value.n, 100), value.p, (int)min_u64(key.n, 100), key.p);
-        c->err = -EINVAL;
+        else
+            add_decimal(c, key, value);
         return;
     }
     c->pairs++;
@@ -203,6 +228,7 @@ static void table_to_entries(struct collect *c)
 {
     uint8_t space[16];
     char text[MR_DECIMAL_MAX];
+    struct buf scaled = {0};
 
     for (size_t i = 0; c->table && i < c->table->cap; i++) {
         const struct table_slot *s = &c->table->v[i];
@@ -212,8 +238,14 @@ static void table_to_entries(struct collect *c)
             value = mr__decimal(text, s->sum);
         else
             value = c->values[s->tag - 1];
+        if (c->o.fold == MR_FOLD_SUM && s->tag > 1) {
+            buf_clear(&scaled);
+            mr__decimal_print(&scaled, value, s->tag - 1);
+            value = buf_slice(&scaled);
+        }
         add_entry(c, mr__table_key(s, space), value);
     }
+    buf_free(&scaled);
 }
 
 static void forget_all(struct collect *c)
@@ -310,7 +342,8 @@ static int write_entries(struct collect *c, const char *path, uint64_t *digest, 
 
     if ((rc = settle(c)) < 0) return rc;
     table_to_entries(c);
-    mr__sort(c->entries, c->entries_n);
+    if (c->err) return c->err;
+    if (!c->o.format->order.map_only) mr__sort(c->entries, c->entries_n);
     if (c->o.format->sort_values) sort_values(c->entries, c->entries_n);
     if (c->o.combine && c->entries_n) return write_combined(c, path, digest, pairs);
     if ((rc = mr__run_create(path, c->o.parts, &w)) < 0) return rc;

@@ -9,6 +9,8 @@
 struct collect_options {
     uint32_t parts;                    /* partitions, by mr__format_part() */
     const struct format *format;
+    uint32_t only_part;                /* in a map-only job, the partition of every pair */
+    struct buf *warnings;              /* about sort keys; may be NULL */
     uint64_t memory;
     enum mr_fold fold;
     const char *dir, *name;            /* spill files: DIR/NAME-spill-N */

@@ -57,8 +57,8 @@ static void fail(struct mr_ctx *c, const char *format, ...)
 static void count(struct mr_ctx *c, const char *name, int64_t n)
 {
     mr__context_moved(of(c));
-    if (mr__counters_add(of(c)->c->counters, slice_str(name), n)) return;
-    fail(c, "the counter '%.100s' cannot be kept: names have 1 to %u letters, digits and ._:-, and a job %u counters",
+    if (mr__counters_add(of(c)->c->counters, text_trim(slice_str(name)), n)) return;
+    fail(c, "the counter '%.100s' cannot be kept: a name has 1 to %u bytes of UTF-8, and a job has at most %u counters",
          name, MR_COUNTER_NAME_MAX, MR_COUNTERS_MAX);
 }
 

@@ -14,7 +14,16 @@ struct context {
     void *arg;
     uint32_t unseen, stride;           /* mr__context_moved() */
     uint64_t seen_ns;
+    struct buf *cleaned;               /* map: space for mr__clean_lines(); NULL if the input needs no cleaning */
 };
+
+/* Built-in applications may look at the job's format and add warnings. */
+static inline const struct program_context *mr__context_task(struct mr_ctx *c)
+{
+    return container_of(c, struct context, pub)->c;
+}
+
+static inline struct mr_bytes mr__bytes(struct slice s) { return (struct mr_bytes){(const char *)s.p, s.n}; }
 
 void mr__context_look(struct context *x);
 /* A record, a value or a pair more: there is progress, however slow. While they come fast, only each 16th looks at a

@@ -4,6 +4,10 @@
  */
 #include <stdlib.h>
 
+#include "mr/apps/apps.h"
+#include "mr/input/decode.h"
+#include "mr/job/document.h"
+#include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/task/context.h"
 #include "mr/task/environ.h"
@@ -46,8 +50,17 @@ static bool admit(struct skip *s, uint64_t off, uint64_t len)
     if (!s) return true;
     if (s->records >= s->limit || mr__skipped(s, off)) return false;
     s->records++;
-    s->last = (struct skip_range){off, len};
+    s->last = (struct skip_range){off, len, s->file};
     return true;
+}
+
+/* A CSV record or a whole file may contain line ends. `space` is NULL for input that is not text. */
+static struct slice record_text(const struct format *f, const struct format_record *record, struct buf *space)
+{
+    if (!space || f->input == MR_IN_LINES) return record->text;
+    struct slice text = mr__clean_lines(record->raw, space);
+    if (f->input == MR_IN_CSV) text.n--;
+    return text;
 }
 
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
@@ -56,7 +69,8 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     struct skip *s = x->c->skip;
 
     if (!admit(s, r->offset, record->raw.n)) return 0;
-    r->text = (struct mr_bytes){(const char *)record->text.p, record->text.n};
+    bool whole_line = x->cleaned && app->unit == MR_BLOCK && !mr__app_scans_text(app);
+    r->text = mr__bytes(whole_line ? mr__clean_lines(record->raw, x->cleaned) : record_text(x->c->format, record, x->cleaned));
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     int result = app->map(&x->pub, r);
@@ -92,7 +106,7 @@ static int map_lines(const struct mr_app *app, struct context *x, struct mr_reco
         const uint8_t *lf = memchr(p, '\n', (size_t)(end - p)), *stop = lf ? lf : end;
         r->offset = base + (uint64_t)(p - chunk.p);
         r->text = (struct mr_bytes){(const char *)p, (size_t)(stop - p)};
-        if (r->text.n && stop[-1] == '\r') r->text.n--;
+        if (r->text.n && stop[-1] == '\r' && !x->c->format->text.untouched) r->text.n--;
         result = app->map(&x->pub, r);
         mr__context_moved(x);
         p = lf ? lf + 1 : end;
@@ -106,6 +120,8 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
     bool block = app->unit == MR_BLOCK && (f->input == MR_IN_LINES || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
+    /* Where line ends have to change, each line is its own block, so that its offset stays right. */
+    if (block && x->cleaned && mr__clean_lines(chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
     if (block && !(x->c->skip && x->c->skip->one_by_one)) return app->map(&x->pub, r);
     if (f->input == MR_IN_LINES && !x->c->skip) return map_lines(app, x, r, chunk);
     return map_records(app, x, r, chunk);
@@ -114,8 +130,8 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
 static int map_app(const struct mr_app *app, const struct program_context *c, struct split_reader *in,
                    struct collect *out, struct buf *why)
 {
-    const char *slash = strrchr(c->path, '/');
-    struct mr_record r = {.document = slash ? slash + 1 : c->path, .path = c->path};
+    struct mr_record r = {.document = mr__document_name(c->path, c->name_depth), .path = c->path};
+    struct buf cleaned = {0};
     struct slice chunk;
     struct context x;
     int rc;
@@ -124,6 +140,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     x.pub.emit = emit;
     x.pub.emit_number = emit_number;
     x.arg = out;
+    if (mr__split_is_text(in) && (!mr__app_scans_text(app) || c->format->input == MR_IN_CSV)) x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&x, app->begin(&x.pub), "begin") : 0;
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
@@ -133,6 +150,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         c->touch(c->arg, taken);
     }
     if (rc == 0 && app->end) rc = mr__context_result(&x, app->end(&x.pub), "end");
+    buf_free(&cleaned);
     return rc == 0 ? collect_result(out, why) : rc;
 }
 
@@ -157,49 +175,55 @@ static void pair_to_collect(void *arg, struct slice key, struct slice value)
     mr__collect_pair(o->out, key, value);
 }
 
-/* What the command finds in its environment, but for the job's parameters. */
-static void make_env(const struct program_context *c, struct environment *e)
-{
-    mr__environment(c, e);
-    mr__environment_add(e, "MR_INPUT_FILE=%s", c->path);
-    mr__environment_add(e, "MR_INPUT_OFFSET=%llu", (unsigned long long)c->off);
-    mr__environment_add(e, "MR_INPUT_BYTES=%llu", (unsigned long long)c->len);
-    /* The names that Hadoop's users know. */
-    mr__environment_add(e, "mapreduce_map_input_file=%s", c->path);
-    mr__environment_add(e, "mapreduce_map_input_start=%llu", (unsigned long long)c->off);
-}
+/* In a map-only job, what a command prints is not divided into key and value. */
+static void output_to_collect(void *arg, struct slice bytes) { pair_to_collect(arg, (struct slice){0}, bytes); }
 
-static int put_record(const struct format *f, struct buf *b, const struct format_record *r, struct buf *why)
+/* What is written to a command. */
+struct feed {
+    const struct format *format;
+    struct stream *stream;
+    bool text;
+    struct buf records, cleaned;
+};
+
+static int put_record(struct feed *feed, const struct format_record *r, struct buf *why)
 {
+    const struct format *f = feed->format;
     if (f->pipe == MR_PIPE_PAIRS)
-        mr__format_put_pair(b, r->key, r->text);
+        mr__format_put_pair(&feed->records, r->key, record_text(f, r, feed->text ? &feed->cleaned : NULL));
     else if (f->input == MR_IN_PAIRS)
-        return mr__format_put_line(f, b, r->key, r->text, "a command's input line", why);
+        return mr__format_put_line(f, &feed->records, r->key, r->text, "a command's input line", why);
     else
-        put_bytes(b, r->raw);
+        put_bytes(&feed->records, r->raw);
     return 0;
 }
 
 /* What goes to the command for this chunk: as it is, if that will do. */
-static int make_feed(const struct program_context *c, struct slice *chunk, uint64_t off, struct buf *space,
-                     struct buf *why)
+static int make_feed(struct feed *feed, struct skip *skip, struct slice *chunk, uint64_t off, struct buf *why)
 {
-    const struct format *f = c->format;
+    const struct format *f = feed->format;
     struct format_record record = {.text = *chunk, .raw = *chunk};
     struct slice rest = *chunk;
     int rc = 0;
 
-    if (!c->skip && f->pipe == MR_PIPE_LINES && f->input != MR_IN_PAIRS) return 0;
-    buf_clear(space);
+    if (!skip && f->pipe == MR_PIPE_LINES && f->input != MR_IN_PAIRS) return 0;
+    buf_clear(&feed->records);
     if (f->input == MR_IN_FILES) {
-        if (admit(c->skip, off, chunk->n)) rc = put_record(f, space, &record, why);
+        if (admit(skip, off, chunk->n)) rc = put_record(feed, &record, why);
     } else {
         while (rc == 0 && mr__format_record(f, &rest, &record))
-            if (admit(c->skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n))
-                rc = put_record(f, space, &record, why);
+            if (admit(skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n))
+                rc = put_record(feed, &record, why);
     }
-    *chunk = buf_slice(space);
+    *chunk = buf_slice(&feed->records);
     return rc;
+}
+
+static int feed_chunk(struct feed *feed, struct skip *skip, struct slice chunk, uint64_t off, struct buf *why)
+{
+    int rc = make_feed(feed, skip, &chunk, off, why);
+    if (feed->text && feed->format->pipe == MR_PIPE_LINES) chunk = mr__clean_lines(chunk, &feed->cleaned);
+    return rc < 0 ? rc : mr__stream_feed(feed->stream, chunk, why);
 }
 
 static int map_command(const struct program *p, const struct program_context *c, struct split_reader *in,
@@ -208,16 +232,17 @@ static int map_command(const struct program *p, const struct program_context *c,
     struct environment env = {0};
     struct reporter reporter = {.c = c};
     struct command_output output = {c->format, out};
-    struct stream *s = NULL;
+    struct feed feed = {.format = c->format, .text = mr__split_is_text(in)};
     struct slice chunk;
-    struct buf space = {0};
     uint64_t off;
 
-    make_env(c, &env);
+    mr__environment(c, &env);
+    bool verbatim = c->format->order.map_only && c->format->pipe == MR_PIPE_LINES && c->format->output != MR_OUT_PAIRS;
     struct stream_options o = {.command = p->command,
                                .cwd = c->cwd,
                                .env = env.v,
-                               .line = line_to_collect,
+                               .line = verbatim ? output_to_collect : line_to_collect,
+                               .bytes = verbatim && c->format->output == MR_OUT_RAW ? output_to_collect : NULL,
                                .pair = c->format->pipe == MR_PIPE_PAIRS ? pair_to_collect : NULL,
                                .arg = &output,
                                .err_line = mr__reporter_line,
@@ -227,26 +252,29 @@ static int map_command(const struct program *p, const struct program_context *c,
                                .limit_ns = c->limit_ns,
                                .idle = c->idle,
                                .idle_arg = c->arg};
-    int rc = mr__stream_open(&o, &s, why);
+    int rc = mr__stream_open(&o, &feed.stream, why);
+    if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
-        rc = make_feed(c, &chunk, off, &space, why);
-        if (rc == 0) rc = mr__stream_feed(s, chunk, why);
+        rc = feed_chunk(&feed, c->skip, chunk, off, why);
         if (rc == 0) rc = collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);
         c->touch(c->arg, mr__split_taken(in));
     }
     if (rc == 0)
-        rc = mr__stream_close(s, why);
+        rc = mr__stream_close(feed.stream, why);
     else
-        mr__stream_kill(s);
+        mr__stream_kill(feed.stream);
     rc = mr__reporter_end(&reporter, rc, why);
     mr__environment_free(&env);
-    buf_free(&space);
+    buf_free(&feed.records);
+    buf_free(&feed.cleaned);
     return rc == 0 ? collect_result(out, why) : rc;
 }
 
 int mr__program_map(const struct program *p, const struct program_context *c, struct split_reader *in,
                     struct collect *out, struct buf *why)
 {
-    return p->app ? map_app(p->app, c, in, out, why) : map_command(p, c, in, out, why);
+    int rc = p->app ? map_app(p->app, c, in, out, why) : map_command(p, c, in, out, why);
+    mr__warnings_merge(&c->counters->warnings, mr__split_warnings(in));
+    return rc;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "mr/apps/apps.h"
+#include "mr/task/script.h"
 #include "mr/util.h"
 
 const char *const mr__role_names[3] = {"map", "combine", "reduce"};
@@ -27,6 +28,13 @@ static const struct {
     {"sum", &mr__app_sum, ""},
     {"identity", &mr__app_identity, ""},
 };
+
+bool mr__program_is_built_in(const char *text)
+{
+    for (size_t i = 0; i < sizeof shipped / sizeof *shipped; i++)
+        if (strcmp(text, shipped[i].name) == 0) return true;
+    return strcmp(text, "none") == 0 || strcmp(text, "distinct") == 0;
+}
 
 static bool is_shared_object(const char *text)
 {
@@ -73,9 +81,9 @@ static int open_shared(const char *text, enum program_role role, struct program 
     }
     app = dlsym(out->shared, "mr_application");
     if (!app) {
-        mr__fmt(why, "%s exports no mr_application (mr.h says how)", text);
+        mr__fmt(why, "%s exports no mr_application (see mr.h)", text);
     } else if (app->abi != MR_ABI) {
-        mr__fmt(why, "%s was built for version %u of mr.h, this program has version %u", text, app->abi, MR_ABI);
+        mr__fmt(why, "%s was built for version %u of mr.h, but this program has version %u", text, app->abi, MR_ABI);
     } else if (app->unit > MR_FILE || app->fold > MR_FOLD_DISTINCT ||
                app->partition > MR_PARTITION_FIELD) {
         mr__fmt(why, "mr_application of %s has a unit, fold or partition that does not exist", text);
@@ -136,11 +144,16 @@ static int check_command(const char *text, enum program_role role, struct buf *w
     } else if (!shell_knows(word) && !in_path(word)) {
         rc = -ENOENT;
     }
-    if (rc == -ENOENT)
+    if (rc == -ENOENT && stat(word, &st) == 0 && S_ISREG(st.st_mode))
+        mr__fmt(why, "'%s' (for --%s) is in the current directory, which is not in PATH; write ./%s", word,
+                mr__role_names[role], word);
+    else if (rc == -ENOENT)
         mr__fmt(why, "there is no program '%s' (for --%s)", word, mr__role_names[role]);
     else if (rc < 0)
         mr__fmt(why, "the program '%s' (for --%s) cannot be run: %s%s", word, mr__role_names[role], err_text(rc),
-                rc == -EACCES ? "; chmod +x?" : "");
+                rc == -EACCES ? "; make it executable with chmod +x" : "");
+    else if (strchr(word, '/'))
+        rc = mr__script_check(word, why);
     free(word);
     return rc;
 }
@@ -148,6 +161,7 @@ static int check_command(const char *text, enum program_role role, struct buf *w
 int mr__program_open(const char *text, enum program_role role, struct program *out, struct buf *why)
 {
     *out = (struct program){0};
+    if (role == PROGRAM_REDUCE && strcmp(text, "none") == 0) return 0;
     if (role == PROGRAM_COMBINE && strcmp(text, "sum") == 0) {
         out->fold = MR_FOLD_SUM;
         return 0;

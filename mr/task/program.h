@@ -21,6 +21,7 @@ struct program {
  * `why`: no such program, not a shared object of this ABI, without the function that the role needs. */
 int mr__program_open(const char *text, enum program_role role, struct program *out, struct buf *why);
 void mr__program_close(struct program *p);
+bool mr__program_is_built_in(const char *text);
 /* The parameters (--set) that a shipped program knows, with blanks between them; NULL: it is none of ours, which may know
  * any. */
 const char *mr__program_params(const struct program *p);
@@ -33,6 +34,9 @@ struct program_context {
     uint32_t task, attempt;
     const char *path;                  /* map: the input file, and the split */
     uint64_t off, len;
+    uint32_t name_depth;               /* as in struct input_file */
+    uint32_t maps, reduces;            /* tasks of the job */
+    uint32_t epoch;                    /* of the coordinator that assigned the attempt */
     const struct format *format;
     struct counters *counters;
     struct skip *skip;                 /* map: records to leave out; NULL: none (skip.h) */

@@ -14,10 +14,19 @@ static bool begins(struct slice *line, const char *word)
     return true;
 }
 
-static void put_name(struct buf *b, struct slice s)
+/* Different names stay different: invalid bytes, and the characters in `special`, are escaped. */
+static void put_name(struct buf *b, struct slice s, const char *special)
 {
-    static const char good[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-    for (size_t i = 0; i < s.n; i++) put_u8(b, s.p[i] && strchr(good, s.p[i]) ? s.p[i] : '_');
+    s = text_trim(s);
+    bool valid = text_valid_prefix(s) == s.n;
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == 0 || (!valid && s.p[i] >= 0x80)) {
+            mr__fmt(b, "\\x%02x", s.p[i]);
+            continue;
+        }
+        if (strchr(special, s.p[i])) put_u8(b, '\\');
+        put_u8(b, s.p[i]);
+    }
 }
 
 /* "GROUP,COUNTER,N"; the group may hold no comma, the counter may. */
@@ -27,12 +36,12 @@ static bool take_counter(struct reporter *r, struct slice s)
     struct buf name = {0};
     int64_t n;
 
-    if (!first || last == first || !mr__number(slice_of(last + 1, (size_t)(s.p + s.n - last) - 1), &n)) return false;
-    put_name(&name, slice_of(s.p, (size_t)(first - s.p)));
+    if (!first || last == first || !mr__number(text_trim(mr__after(s, (size_t)(last - s.p) + 1)), &n)) return false;
+    put_name(&name, slice_of(s.p, (size_t)(first - s.p)), ":\\");
     put_u8(&name, ':');
-    put_name(&name, slice_of(first + 1, (size_t)(last - first) - 1));
+    put_name(&name, slice_of(first + 1, (size_t)(last - first) - 1), "");
     if (!mr__counters_add(r->c->counters, buf_slice(&name), n) && r->why.n == 0)
-        mr__fmt(&r->why, "the counter '%.*s' cannot be kept: names have up to %u characters, and a job %u counters",
+        mr__fmt(&r->why, "the counter '%.*s' cannot be kept: a name has at most %u bytes, and a job at most %u counters",
                 (int)min_u64(name.n, 100), name.p, MR_COUNTER_NAME_MAX, MR_COUNTERS_MAX);
     buf_free(&name);
     return true;

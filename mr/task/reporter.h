@@ -3,7 +3,7 @@
  *   reporter:counter:GROUP,COUNTER,N      adds N to the counter "GROUP:COUNTER"
  *   reporter:status:TEXT                  it makes progress; the last one is told if it fails
  *
- * In names, what no counter's name may have (mr.h) becomes "_". All other lines pass. */
+ * Names and numbers are trimmed. All other lines pass. */
 #ifndef QFS_MR_REPORTER_H
 #define QFS_MR_REPORTER_H
 

@@ -14,11 +14,12 @@
 bool mr__skipped(const struct skip *s, uint64_t off)
 {
     for (size_t i = 0; i < s->n; i++)
-        if (s->v[i].off == off) return true;
+        if (s->v[i].off == off && s->v[i].file == s->file) return true;
     return false;
 }
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
+#define HEAD_BYTES     28u /* that in_child() puts before the result */
 #define DONE_AFTER_ALL 2 /* it did not happen again, and the map output is there */
 
 struct attempt {
@@ -37,6 +38,7 @@ static int in_child(void *arg, struct buf *answer)
     put_u64(answer, a->o->skip->records);
     put_u64(answer, a->o->skip->last.off);
     put_u64(answer, a->o->skip->last.len);
+    put_u32(answer, a->o->skip->last.file);
     mr__result_encode(answer, &r);
     return rc;
 }
@@ -52,11 +54,11 @@ static int run_once(const struct skip_options *o, struct task_result *r, bool ke
     int rc = mr__guard(in_child, &a, &answer, crashed);
     o->touch(o->arg);
     buf_clear(&r->why);
-    if (*crashed || answer.n < 24) {
+    if (*crashed || answer.n < HEAD_BYTES) {
         put_bytes(&r->why, buf_slice(&answer));
-    } else if (mr__result_decode(slice_sub(buf_slice(&answer), 24, answer.n - 24), &got) == 0) {
+    } else if (mr__result_decode(mr__after(buf_slice(&answer), HEAD_BYTES), &got) == 0) {
         o->skip->records = load_u64(answer.p);
-        o->skip->last = (struct skip_range){load_u64(answer.p + 8), load_u64(answer.p + 16)};
+        o->skip->last = (struct skip_range){load_u64(answer.p + 8), load_u64(answer.p + 16), load_u32(answer.p + 24)};
         put_bytes(&r->why, buf_slice(&got.why));
         r->digest = got.digest;
         mr__counters_free(&r->counters);
@@ -120,15 +122,20 @@ static int find_by_halving(const struct skip_options *o, struct task_result *r, 
     return rc;
 }
 
+static const char *path_of(const struct skip_options *o, struct skip_range bad)
+{
+    return bad.file && bad.file <= o->task->more_n ? o->task->more[bad.file - 1].path : o->task->path;
+}
+
 static void add(const struct skip_options *o, struct buf *lines, struct skip_range bad, struct slice why)
 {
     const uint8_t *lf = why.n ? memchr(why.p, '\n', why.n) : NULL;
     o->skip->v = xrealloc(o->skip->v, (o->skip->n + 1) * sizeof *o->skip->v);
     o->skip->v[o->skip->n++] = bad;
     if (lines->n > LIST_BYTES) return;
-    mr__fmt(lines, "%s\t%llu\t%llu\t%.*s\n", o->path, (unsigned long long)bad.off, (unsigned long long)bad.len,
+    mr__fmt(lines, "%s\t%llu\t%llu\t%.*s\n", path_of(o, bad), (unsigned long long)bad.off, (unsigned long long)bad.len,
             (int)min_u64(lf ? (size_t)(lf - why.p) : why.n, 300), why.p);
-    if (lines->n > LIST_BYTES) mr__fmt(lines, "%s\t\t\tothers of this task are not listed\n", o->path);
+    if (lines->n > LIST_BYTES) mr__fmt(lines, "%s\t\t\tfurther records of this task are not listed\n", path_of(o, bad));
 }
 
 static int search(const struct skip_options *o, struct task_result *r, struct buf *lines)
@@ -150,7 +157,7 @@ static int search(const struct skip_options *o, struct task_result *r, struct bu
             buf_clear(&r->why);
             if (found == 1)
                 mr__fmt(&r->why, "%u bad records were left out, and there is another at byte %llu of %s: ", o->max,
-                        (unsigned long long)bad.off, o->path);
+                        (unsigned long long)bad.off, path_of(o, bad));
             put_bytes(&r->why, buf_slice(&why));
         }
         buf_free(&why);

@@ -9,6 +9,7 @@
 
 struct skip_range {
     uint64_t off, len;
+    uint32_t file;                     /* among the files of the task */
 };
 
 struct skip {
@@ -17,6 +18,7 @@ struct skip {
     uint64_t limit;                    /* only so many of the split's other records */
     bool one_by_one;                   /* an application gets single records, also where it would take many */
     /* What the map side tells: */
+    uint32_t file;                     /* the file being read */
     uint64_t records;                  /* were handed out */
     struct skip_range last;            /* the last of them */
     struct skip_mark {
@@ -25,6 +27,7 @@ struct skip {
     } *mark;                           /* in shared memory */
 };
 
+struct task;
 struct task_result;
 /* Runs `map`, a map task that puts its outcome into its argument, again and again in child processes, until it is
  * through without at most `max` records, which are told in r->counters. r->why says what went wrong. */
@@ -32,7 +35,7 @@ struct skip_options {
     struct skip *skip;
     bool command;
     uint32_t max;
-    const char *path;
+    const struct task *task;
     int (*run)(void *arg, struct task_result *r, bool keep);       /* keep: the map output is wanted */
     void (*touch)(void *arg);
     void *arg;

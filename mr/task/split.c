@@ -1,6 +1,6 @@
 /* split.c - reading a split (split.h).
  *
- * Bytes come from the file as they are or through a decompressor; from there on both are one stream. Line borders are
+ * Bytes come from a source (source.h). The planner cuts CSV files exactly between records. Line borders are
  * found by the reader: it begins behind the first LF at or after the byte before the split (so a line that begins
  * exactly at the border is its own) and goes on to the end of the line that its last byte belongs to.
  *
@@ -12,8 +12,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/input/diagnose.h"
+#include "mr/input/source.h"
+#include "mr/job/warning.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/task/unpack.h"
 #include "mr/util.h"
 
 #define CHUNK      MIB          /* given at once, about: progress is told behind each */
@@ -31,27 +33,13 @@ struct split_reader {
     size_t pos;           /* of buf: what is before it was given */
     uint64_t at;          /* where pos is in the stream */
     size_t given;         /* from pos on, to the caller */
-    bool eof;             /* buf ends where the stream ends */
-    bool begun;           /* something was given */
+    bool begun;           /* the next chunk is not the first of the file */
     uint64_t taken;       /* mr__split_taken() */
     uint64_t left;        /* mr__split_limit() */
-    struct unpack *unpack;
-    struct buf packed;    /* read from the file, not yet unpacked from packed_at on */
-    size_t packed_at;
-    uint64_t packed_off;  /* where in the file it goes on */
+    struct source source;
+    uint64_t counted;     /* the file offset up to which `taken` has been reported */
+    struct buf header, warnings;
 };
-
-static int fail(struct buf *why, int err, const char *path)
-{
-    mr__fmt(why, "cannot read the input %s: %s", path, err_text(err));
-    return err;
-}
-
-static int changed(struct buf *why, const char *path)
-{
-    mr__fmt(why, "the input %s changed while the job ran", path);
-    return -ESTALE;
-}
 
 /* ---- the stream ---- */
 
@@ -68,63 +56,20 @@ static void compact(struct split_reader *r)
     r->pos = 0;
 }
 
-static int read_file(struct split_reader *r, struct buf *to, uint64_t from, uint64_t want, struct buf *why)
-{
-    int64_t got = mr__read_at(r->file.fd, buf_extend(to, want), want, from);
-    if (got < 0) return fail(why, (int)got, r->file.path);
-    return (uint64_t)got < want ? changed(why, r->file.path) : 0;
-}
-
-static int fill_packed(struct split_reader *r, size_t n, struct buf *why)
-{
-    struct slice in = {r->packed.p + r->packed_at, r->packed.n - r->packed_at};
-    struct buf what = {0};
-    size_t had = r->buf.n;
-    int rc = mr__unpack(r->unpack, &in, &r->buf, n, &what);
-
-    r->packed_at = r->packed.n - in.n;
-    if (rc == 0 && r->buf.n == had) {
-        uint64_t want = min_u64(CHUNK, r->size - r->packed_off);
-        if (want == 0) {
-            r->eof = true;
-            rc = in.n ? -EBADMSG : mr__unpack_end(r->unpack, &what);
-            if (in.n) mr__fmt(&what, "bad data at its end");
-        } else {
-            if (in.n) memmove(r->packed.p, r->packed.p + r->packed_at, in.n);
-            r->packed.n = in.n;
-            r->packed_at = 0;
-            rc = read_file(r, &r->packed, r->packed_off, want, why);
-            r->packed_off += want;
-            r->taken += want;
-        }
-    }
-    if (what.n) mr__fmt(why, "the compressed input %s is damaged: %.*s", r->file.path, (int)what.n, what.p);
-    buf_free(&what);
-    return rc;
-}
-
-/* Appends up to about n bytes of the stream, or sets eof. */
+/* Appends up to about n bytes of the stream, unless it has ended. */
 static int fill(struct split_reader *r, uint64_t n, struct buf *why)
 {
     compact(r);
-    size_t had = r->buf.n;
-    int rc = 0;
-
-    if (!r->unpack) {
-        uint64_t from = r->at + r->buf.n, left = r->end > from ? r->end - from + LINE_BYTES : n;
-        uint64_t want = min_u64(min_u64(n, left), r->size - from);
-        rc = want ? read_file(r, &r->buf, from, want, why) : 0;
-        r->eof = from + want == r->size;
-        return rc;
-    }
-    while (rc == 0 && r->buf.n == had && !r->eof) rc = fill_packed(r, (size_t)n, why);
-    return rc;
+    uint64_t from = r->at + r->buf.n;
+    if (r->end > from && r->end - from < n) n = r->end - from + LINE_BYTES;
+    return mr__source_read(&r->source, (size_t)n, &r->buf, why);
 }
 
 /* Moves to the first line that begins in the split. */
 static int skip_to_line(struct split_reader *r, struct buf *why)
 {
-    if (r->format->input != MR_IN_LINES || r->at == 0) return 0;
+    mr__source_seek(&r->source, r->at - (r->format->input == MR_IN_LINES));
+    if (r->format->input != MR_IN_LINES) return 0;
     for (r->at--; r->at < r->size;) {
         int rc = fill(r, READ_BYTES, why);
         if (rc < 0) return rc;
@@ -159,7 +104,7 @@ static int check_file(int fd, uint64_t size, int64_t mtime_ns)
 static int check_unchanged(const struct split_reader *r, struct buf *why)
 {
     int rc = check_file(r->file.fd, r->size, r->mtime_ns);
-    return rc == 0 ? 0 : rc == -ESTALE ? changed(why, r->file.path) : fail(why, rc, r->file.path);
+    return rc == 0 ? 0 : mr__input_error(why, rc, r->file.path);
 }
 
 static int open_file(struct split_reader *r, const char *path, struct buf *why)
@@ -175,21 +120,69 @@ static int open_file(struct split_reader *r, const char *path, struct buf *why)
     return check_unchanged(r, why);
 }
 
+/* The first line belongs to the first split, even if that ends within the byte order mark. */
+static int skip_bom(struct split_reader *r, struct buf *why)
+{
+    int rc = fill(r, READ_BYTES, why);
+    r->given = mr__bom_length(buf_slice(&r->buf));
+    r->end = max_u64(r->end, r->given + 1);
+    return rc;
+}
+
+static int take_header(struct split_reader *r, struct buf *why)
+{
+    struct format_record first;
+    struct slice chunk;
+    uint64_t off;
+    int rc = mr__split_next(r, &chunk, &off, why);
+    if (rc <= 0) return rc;
+    mr__format_record(r->format, &chunk, &first);
+    put_bytes(&r->header, first.raw);
+    r->given = first.raw.n;
+    r->counted = 0;
+    return 0;
+}
+
+/* A later split reads the header as a split of one byte at the start of the file. */
+static int fetch_header(struct split_reader *r, struct buf *why)
+{
+    struct split_reader *first;
+    int rc = mr__split_open(r->file.path, r->size, r->mtime_ns, 0, 1, r->format, &first, why);
+    if (rc < 0) return rc;
+    put_bytes(&r->header, mr__split_header(first));
+    mr__split_close(first);
+    return 0;
+}
+
+static int start_reading(struct split_reader *r, struct buf *why)
+{
+    bool header = r->format->text.header;
+    r->source = (struct source){.format = r->format, .path = r->file.path, .fd = r->file.fd, .size = r->size};
+    int rc = mr__source_open(&r->source, why);
+    if (rc < 0) return rc;
+    if (!mr__split_seekable(r)) {
+        if (r->at) return mr__input_error(why, -ESTALE, r->file.path);
+        r->end = UINT64_MAX;
+    }
+    if (r->at) {
+        rc = skip_to_line(r, why);
+        r->counted = r->at + r->given;
+        r->begun = true;
+        return rc == 0 && header ? fetch_header(r, why) : rc;
+    }
+    if (r->source.text) rc = skip_bom(r, why);
+    return rc == 0 && header ? take_header(r, why) : rc;
+}
+
 int mr__split_reopen(struct split_file *kept, const char *path, uint64_t size, int64_t mtime_ns, uint64_t off,
                      uint64_t len, const struct format *f, struct split_reader **out, struct buf *why)
 {
-    enum packing packing = f->raw ? PACKING_NONE : mr__packing_of(path);
     struct split_reader *r = xcalloc(1, sizeof *r);
 
     *r = (struct split_reader){.format = f, .kept = kept, .size = size, .mtime_ns = mtime_ns, .end = off + len, .at = off};
     r->left = UINT64_MAX;
-    if (packing != PACKING_NONE) {
-        r->unpack = mr__unpack_new(packing);
-        r->at = 0;
-        r->end = UINT64_MAX;
-    }
     int rc = open_file(r, path, why);
-    if (rc == 0) rc = skip_to_line(r, why);
+    if (rc == 0) rc = start_reading(r, why);
     if (rc < 0) {
         mr__split_close(r);
         return rc;
@@ -240,6 +233,20 @@ static size_t whole_pairs(const struct window *w, bool *bad)
     return w->bytes.n - rest.n;
 }
 
+/* Bytes that are whole CSV records and begin in the split. *bad: the stream ends inside a quoted field. */
+static size_t whole_csv(const struct split_reader *r, const struct window *w, bool *bad)
+{
+    size_t n = 0;
+    while (n < w->bytes.n && r->at + n < r->end) {
+        struct slice rest = mr__after(w->bytes, n);
+        size_t end = mr__csv_record_end(rest, r->format->separator);
+        *bad = end == MR_CSV_UNCLOSED && w->at_end;
+        if (end >= rest.n) return w->at_end && !*bad ? w->bytes.n : n;
+        n += end + 1;
+    }
+    return n;
+}
+
 /* How many bytes can be given; 0: more must be looked at. */
 static size_t find_records(const struct split_reader *r, const struct window *w, bool *bad)
 {
@@ -248,6 +255,8 @@ static size_t find_records(const struct split_reader *r, const struct window *w,
     switch (r->format->input) {
     case MR_IN_FILES:
         return w->at_end ? w->bytes.n : 0;
+    case MR_IN_CSV:
+        return whole_csv(r, w, bad);
     case MR_IN_PAIRS:
         return whole_pairs(w, bad);
     case MR_IN_RECORDS:
@@ -267,7 +276,8 @@ static size_t record_max(const struct format *f)
 static int too_large(const struct split_reader *r, struct buf *why)
 {
     static const char *const names[] = {
-        [MR_IN_LINES] = "a line", [MR_IN_RECORDS] = "a record", [MR_IN_FILES] = "a record", [MR_IN_PAIRS] = "a pair"};
+        [MR_IN_LINES] = "a line", [MR_IN_RECORDS] = "a record", [MR_IN_FILES] = "a record", [MR_IN_PAIRS] = "a pair",
+        [MR_IN_CSV] = "an unclosed quote or a record"};
     mr__fmt(why, "%s has %s of more than %zu MiB at byte %llu", r->file.path, names[r->format->input],
             record_max(r->format) / MIB, (unsigned long long)r->at);
     return -EMSGSIZE;
@@ -275,9 +285,13 @@ static int too_large(const struct split_reader *r, struct buf *why)
 
 static int cut_off(const struct split_reader *r, struct buf *why)
 {
-    mr__fmt(why, "%s: what begins at byte %llu is no %s, or it is cut off", r->file.path,
-            (unsigned long long)(r->at + r->given),
-            r->format->input == MR_IN_PAIRS ? "key/value pair" : "record of its size");
+    unsigned long long at = r->at + r->given;
+    if (r->format->input == MR_IN_CSV)
+        mr__fmt(why, "%s: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path, at,
+                text_show(mr__after(rest_of(r), r->given)).text);
+    else
+        mr__fmt(why, "%s: the %s at byte %llu is invalid or cut off", r->file.path,
+                r->format->input == MR_IN_PAIRS ? "key/value pair" : "record", at);
     return -EBADMSG;
 }
 
@@ -293,13 +307,31 @@ static bool over(const struct split_reader *r)
 {
     if (r->format->input == MR_IN_FILES) return r->begun;
     if (r->left == 0) return true;
-    return r->at >= r->end || (r->eof && r->buf.n == r->pos);
+    return r->at >= r->end || (r->source.eof && r->buf.n == r->pos);
+}
+
+static int finish(struct split_reader *r, struct buf *why)
+{
+    if (r->source.packed.codec && mr__unpack_trailing(r->source.packed.codec))
+        mr__warn(&r->warnings, "%s has trailing bytes after its compressed data; they were ignored", r->file.path);
+    return check_unchanged(r, why); /* else what was given may be of two files */
+}
+
+static void account(struct split_reader *r, struct slice chunk)
+{
+    uint64_t reached = mr__split_seekable(r) ? r->at + chunk.n : r->source.offset;
+    if (r->source.text && !r->begun) mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
+    if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
+    r->begun = true;
+    r->left -= min_u64(r->left, chunk.n);
+    r->taken = reached - r->counted;
+    r->counted = reached;
 }
 
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
 {
     bool whole = r->format->input == MR_IN_FILES, bad = false;
-    size_t want = whole && !r->unpack ? (size_t)r->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
+    size_t want = whole && mr__split_seekable(r) ? (size_t)r->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
     struct window w = {0};
     int rc;
 
@@ -308,7 +340,7 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
     while (!over(r)) {
         struct slice rest = rest_of(r);
         w.bytes = slice_sub(rest, 0, min_u64(rest.n, look));
-        w.at_end = r->eof && w.bytes.n == rest.n;
+        w.at_end = r->source.eof && w.bytes.n == rest.n;
         r->given = find_records(r, &w, &bad);
         if (r->given || bad || (whole && w.at_end)) break;
         w.searched = w.bytes.n;
@@ -321,17 +353,20 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
         want = max_u64(want, r->buf.n);
     }
     if (bad) return cut_off(r, why);
-    if (over(r)) return check_unchanged(r, why); /* else what was given may be of two files */
-    r->begun = true;
-    r->left -= min_u64(r->left, r->given);
+    if (over(r)) return finish(r, why);
     *chunk = slice_sub(rest_of(r), 0, r->given);
     *off = r->at;
-    if (!r->unpack) r->taken = r->given;
+    account(r, *chunk);
     return 1;
 }
 
 void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }
 uint64_t mr__split_taken(const struct split_reader *r) { return r->taken; }
+
+bool mr__split_seekable(const struct split_reader *r) { return mr__source_seekable(&r->source); }
+bool mr__split_is_text(const struct split_reader *r) { return r->source.text; }
+struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
+struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }
 
 void mr__split_close(struct split_reader *r)
 {
@@ -342,8 +377,9 @@ void mr__split_close(struct split_reader *r)
     } else {
         mr__split_forget(&r->file);
     }
-    mr__unpack_free(r->unpack);
+    mr__source_close(&r->source);
     buf_free(&r->buf);
-    buf_free(&r->packed);
+    buf_free(&r->header);
+    buf_free(&r->warnings);
     free(r);
 }

@@ -13,6 +13,7 @@ struct input_file {
     char *path;                        /* absolute */
     uint64_t size;
     int64_t mtime_ns;
+    uint32_t name_depth;               /* directories that belong to its document name; see mr__name_documents() */
 };
 
 /* A line belongs to the split in which its first byte lies; so the splits of a file are any cut of its bytes. Records of
@@ -20,7 +21,10 @@ struct input_file {
 struct split {
     uint32_t file;
     uint64_t off, len;
+    uint32_t more;                     /* the task also reads this many of the following files, each whole */
 };
+
+#define MR_TASK_FILES_MAX 1024u
 
 struct plan {
     struct input_file *files;
@@ -29,6 +33,7 @@ struct plan {
     size_t splits_n;
     uint64_t bytes;
     size_t uncut_n;                    /* files that are larger than a split should be, but cannot be cut */
+    struct buf warnings;               /* warning.h */
 };
 
 /* Files as they are, globs in byte order, directories with all below them in byte order (both without names that begin
@@ -37,6 +42,13 @@ struct plan {
  * split only where files are taken whole. 0, or a negative error and `why`. */
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,
              struct buf *why);
+struct plan_options {
+    const char *output;                /* directories and patterns leave out this directory; may be NULL */
+    void (*progress)(void *arg, size_t files, uint64_t scanned_bytes);     /* called often; may be NULL */
+    void *arg;
+};
+int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f,
+                  const struct plan_options *o, struct plan *out, struct buf *why);
 void mr__plan_free(struct plan *p);
 int64_t mr__mtime(const struct stat *st);      /* nanoseconds */
 
@@ -61,6 +73,14 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
 void mr__split_limit(struct split_reader *r, uint64_t bytes);
 /* Bytes of the file that the last chunk stands for; of a compressed file: that were read for it. */
 uint64_t mr__split_taken(const struct split_reader *r);
+/* Returns true if the file can be read from any offset, and so can have several splits. */
+bool mr__split_seekable(const struct split_reader *r);
+/* Returns true if chunks are text, which needs mr__clean_lines() before a program sees its line ends. */
+bool mr__split_is_text(const struct split_reader *r);
+/* With --header, returns the first record of the file. It is never part of a chunk. */
+struct slice mr__split_header(const struct split_reader *r);
+/* Returns the warnings (warning.h) about what has been read so far. */
+struct slice mr__split_warnings(const struct split_reader *r);
 void mr__split_close(struct split_reader *r);
 
 #endif

@@ -195,7 +195,7 @@ static int take_pairs(struct stream *s, const uint8_t *p, size_t n, struct buf *
         rest = slice_sub(rest, (size_t)used, rest.n - (size_t)used);
     }
     if (used < 0) {
-        mr__fmt(why, "'%s' printed what is no key/value pair (u32 key length, u32 value length, key, value)",
+        mr__fmt(why, "'%s' printed an invalid key/value pair (u32 key length, u32 value length, key, value)",
                 s->command);
         return -EBADMSG;
     }
@@ -268,8 +268,6 @@ static void take_err_lines(struct stream *s, bool over)
         if (!lf && !over && rest.n < ERR_LINE_MAX) break;
         if (!s->o.err_line(s->o.err_arg, slice_sub(rest, 0, n)))
             (void)!mr__write_all(2, rest.p, n + (lf != NULL));
-        else
-            s->active = mr__now();
         n += lf != NULL;
         rest = slice_sub(rest, n, rest.n - n);
     }
@@ -287,6 +285,7 @@ static bool take_err(struct stream *s)
     if (n < 0 && errno == EAGAIN) return false;
     if (n > 0) {
         s->err_partial.n += (size_t)n;
+        moved(s);
     } else {
         close_fd(&s->err);
     }
@@ -379,7 +378,7 @@ void mr__wait_text(struct buf *b, const char *command, int status)
     else if (WEXITSTATUS(status) == 126)
         mr__fmt(b, " (not executable)");
     else if (WEXITSTATUS(status) > 128 && WEXITSTATUS(status) < 128 + 65)
-        mr__fmt(b, " (the shell's way to say: killed by signal %d, %s)", WEXITSTATUS(status) - 128,
+        mr__fmt(b, " (a shell reports this for a command killed by signal %d, %s)", WEXITSTATUS(status) - 128,
                 strsignal(WEXITSTATUS(status) - 128));
 }
 

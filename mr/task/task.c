@@ -13,13 +13,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/lab/lab.h"
+#include "mr/shuffle/order.h"
+#include "mr/task/part.h"
 #include "mr/task/skip.h"
 #include "mr/task/split.h"
 #include "mr/util.h"
 
-#define OUTPUT_BYTES MIB
+#define TOUCH_PAIRS 1024u
 
 char *mr__map_output(const char *dir, uint32_t no, uint32_t attempt)
 {
@@ -70,6 +73,9 @@ static struct program_context context_of(const struct running *r)
                                     .path = t->path,
                                     .off = t->off,
                                     .len = t->len,
+                                    .maps = r->job->maps,
+                                    .reduces = r->job->reducers,
+                                    .epoch = t->attempt >> 16,
                                     .counters = &r->result->counters,
                                     .touch = r->at->touch,
                                     .limit_ns = r->at->idle ? r->job->task_timeout_ns : 0,
@@ -86,17 +92,37 @@ static int combine(void *arg, struct sorted *in, struct sink *out)
     return mr__program_reduce(&r->programs->combine, PROGRAM_COMBINE, &c, in, out, &r->result->why);
 }
 
+static int map_file(struct running *r, struct program_context *c, const struct input_file *f, struct collect *out)
+{
+    struct split_reader *in = NULL;
+    struct buf *why = &r->result->why;
+
+    c->path = f->path;
+    c->name_depth = f->name_depth;
+    int rc = mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
+    if (rc < 0) return rc;
+    rc = mr__program_map(&r->programs->map, c, in, out, why);
+    if (rc < 0 && r->task->more_n) mr__fmt(why, " (while reading %s)", f->path);
+    mr__split_close(in);
+    return rc;
+}
+
+/* The program runs once for each file of the task, so it always knows which file it reads. */
 static int map_split(struct running *r, struct collect *out, struct skip *skip)
 {
     const struct task *t = r->task;
     struct program_context c = context_of(r);
-    struct split_reader *in = NULL;
 
     c.skip = skip;
-    int rc = mr__split_reopen(r->at->input, t->path, t->size, t->mtime_ns, t->off, t->len, &r->job->format, &in,
-                              &r->result->why);
-    if (rc == 0) rc = mr__program_map(&r->programs->map, &c, in, out, &r->result->why);
-    mr__split_close(in);
+    if (skip) skip->file = 0;
+    int rc = map_file(r, &c, &(struct input_file){t->path, t->size, t->mtime_ns, t->name_depth}, out);
+    for (uint32_t i = 0; i < t->more_n && rc == 0; i++) {
+        if (skip && skip->records >= skip->limit) break;
+        if (skip) skip->file = i + 1;
+        c.off = 0;
+        c.len = t->more[i].size;
+        if (c.len) rc = map_file(r, &c, &t->more[i], out);
+    }
     return rc;
 }
 
@@ -112,6 +138,8 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
                                 .dir = r->at->dir,
                                 .name = name,
                                 .fold = comb->fold,
+                                .only_part = mr__job_part_of_task(r->job, t->no),
+                                .warnings = &r->result->counters.warnings,
                                 .touch = touch,
                                 .arg = r};
     uint64_t pairs = 0;
@@ -156,6 +184,7 @@ static int run_lab_map(struct running *r)
 {
     char *path = mr__map_output(r->at->dir, r->task->no, r->task->attempt);
     int rc = map_once(r, NULL, true);
+    if (rc == 0) mr__warnings_print(buf_slice(&r->result->counters.warnings));
     if (rc == 0) rc = mr__lab_spread(r->job, r->task->no, path, r->at->dir, &r->result->why);
     unlink(path);
     free(path);
@@ -168,7 +197,7 @@ static int run_map(struct running *r)
     struct skip_options o = {.skip = &s.skip,
                              .command = r->programs->map.command != NULL,
                              .max = r->job->format.skip_bad,
-                             .path = r->task->path,
+                             .task = r->task,
                              .run = map_skipping,
                              .touch = touch_skipping,
                              .arg = &s};
@@ -178,103 +207,36 @@ static int run_map(struct running *r)
 
 /* ---- reduce ---- */
 
-struct output {
-    struct sink sink;
-    const struct format *format;
-    int fd;
-    struct buf buf;
-    struct buf *why;
-    uint64_t lines, bytes;
-};
-
-static void write_out(struct output *o)
+/* Writes the map outputs of a map-only job. A command's output arrives as values; a pair without a value is a line. */
+static int copy_pairs(struct running *r, struct sorted *in, struct sink *out)
 {
-    if (o->sink.err == 0) o->sink.err = mr__write_all(o->fd, o->buf.p, o->buf.n);
-    if (o->sink.err && o->why->n == 0) mr__fmt(o->why, "cannot write the output: %s", err_text(o->sink.err));
-    o->bytes += o->buf.n;
-    buf_clear(&o->buf);
-}
+    bool printed = r->programs->map.command && r->job->format.pipe == MR_PIPE_LINES;
+    struct slice key, value;
 
-static void end_line(struct output *o)
-{
-    put_u8(&o->buf, '\n');
-    o->lines++;
-    if (o->buf.n >= OUTPUT_BYTES) write_out(o);
-}
-
-static void output_line(struct sink *s, struct slice line)
-{
-    struct output *o = container_of(s, struct output, sink);
-    put_bytes(&o->buf, line);
-    end_line(o);
-}
-
-static void output_pair(struct sink *s, struct slice key, struct slice value)
-{
-    struct output *o = container_of(s, struct output, sink);
-    s->err = mr__format_put_line(o->format, &o->buf, key, value, "an output line \"key TAB value\"", o->why);
-    if (s->err) return;
-    o->buf.n--; /* the LF */
-    end_line(o);
-}
-
-static void end_record(struct output *o)
-{
-    o->lines++;
-    if (o->buf.n >= OUTPUT_BYTES) write_out(o);
-}
-
-static void output_framed(struct sink *s, struct slice key, struct slice value)
-{
-    struct output *o = container_of(s, struct output, sink);
-    mr__format_put_pair(&o->buf, key, value);
-    end_record(o);
-}
-
-static void output_raw(struct sink *s, struct slice key, struct slice value)
-{
-    struct output *o = container_of(s, struct output, sink);
-    put_bytes(&o->buf, key);
-    put_bytes(&o->buf, value);
-    end_record(o);
-}
-
-static void output_bytes(struct sink *s, struct slice bytes)
-{
-    struct output *o = container_of(s, struct output, sink);
-    put_bytes(&o->buf, bytes);
-    for (const uint8_t *p = bytes.p, *end = p + bytes.n; (p = memchr(p, '\n', (size_t)(end - p))); p++) o->lines++;
-    if (o->buf.n >= OUTPUT_BYTES) write_out(o);
-}
-
-static int open_output(struct running *r, const char *path, struct output *out)
-{
-    static void (*const pairs[])(struct sink *, struct slice, struct slice) = {
-        [MR_OUT_LINES] = output_pair, [MR_OUT_PAIRS] = output_framed, [MR_OUT_RAW] = output_raw};
-    const struct format *f = &r->job->format;
-
-    *out = (struct output){.sink.pair = pairs[f->output], .format = f, .why = &r->result->why};
-    if (f->output == MR_OUT_LINES) out->sink.line = out->sink.command_line = output_line;
-    if (f->output == MR_OUT_RAW) out->sink.command_bytes = output_bytes;
-    out->fd = r->at->output ? dup(1) : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    if (out->fd >= 0) return 0;
-    int rc = -errno;
-    mr__fmt(&r->result->why, "cannot create the output %s: %s", path, err_text(rc));
-    return rc;
-}
-
-static int close_output(struct running *r, struct output *o, int rc)
-{
-    if (rc == 0) write_out(o);
-    if (rc == 0) rc = o->sink.err;
-    if (rc == 0 && fsync(o->fd) < 0 && errno != EINVAL && errno != EROFS) {
-        rc = -errno;
-        mr__fmt(o->why, "cannot write the output: %s", err_text(rc));
+    for (uint64_t n = 0; out->err == 0 && in->next(in, &key, &value); n++) {
+        if (printed && out->command_bytes)
+            out->command_bytes(out, value);
+        else if (out->line && (printed || value.n == 0))
+            out->line(out, printed ? value : key);
+        else
+            out->pair(out, key, value);
+        if (n % TOUCH_PAIRS == 0) touch(r);
     }
-    close(o->fd);
-    buf_free(&o->buf);
-    r->result->counters.built_in[MR_OUTPUT_LINES] = o->lines;
-    r->result->counters.built_in[MR_OUTPUT_BYTES] = o->bytes;
+    return out->err ? out->err : in->err;
+}
+
+static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *out)
+{
+    struct program_context c = context_of(r);
+    struct order_reader reader;
+    struct sorted *in = mr__order_unwrap(c.format, stored, &reader);
+    struct heavy_watch watch;
+
+    if (c.format->order.map_only) return copy_pairs(r, in, out);
+    r->result->counters.heavy = xcalloc(1, sizeof *r->result->counters.heavy);
+    mr__heavy_begin(&watch, in, r->result->counters.heavy);
+    int rc = mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, out, &r->result->why);
+    mr__heavy_end(&watch);
     return rc;
 }
 
@@ -309,21 +271,16 @@ static int run_reduce(struct running *r)
                               .touch = touch,
                               .arg = r};
     struct merge *in = NULL;
-    struct output out;
+    struct part out;
     size_t failed;
 
     int rc = mr__merge_open(t->sources, t->sources_n, &o, &in, &failed);
     if (rc < 0)
         rc = merge_error(r, rc, failed);
-    else if ((rc = open_output(r, path, &out)) == 0) {
+    else if ((rc = mr__part_open(&out, r->at->output ? NULL : path, c.format, &r->result->why)) == 0) {
         struct sorted *s = mr__merge_sorted(in);
         if (r->at->weigh) r->at->weigh(r->at->arg, mr__merge_bytes(in));
-        struct heavy_watch watch;
-        r->result->counters.heavy = xcalloc(1, sizeof *r->result->counters.heavy);
-        mr__heavy_begin(&watch, s, r->result->counters.heavy);
-        rc = mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, &out.sink, &r->result->why);
-        mr__heavy_end(&watch);
-        rc = close_output(r, &out, rc);
+        rc = mr__part_close(&out, reduce_pairs(r, s, &out.sink), &r->result->counters);
         if (s->err) rc = merge_error(r, s->err, mr__merge_failed(in));
         if (rc < 0 && !r->at->output) unlink(path);
     }
@@ -346,5 +303,7 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) mr__fmt(&out->why, "%s", err_text(rc));
+    struct slice warnings = buf_slice(&out->counters.warnings); /* They often explain the failure. */
+    for (struct slice w; mr__warnings_next(&warnings, &w);) mr__fmt(&out->why, "\n  warning: %.*s", (int)w.n, w.p);
     mr__counters_free(&out->counters);
 }

@@ -16,6 +16,9 @@ struct task {
     char *path;
     uint64_t size, off, len;
     int64_t mtime_ns;
+    uint32_t name_depth;               /* as in struct input_file */
+    struct input_file *more;           /* small files that are read after the split, each whole */
+    uint32_t more_n;
     /* reduce: the map outputs in the order of their tasks; their tag is mr__output_tag() */
     struct run_source *sources;
     size_t sources_n;

@@ -333,6 +333,12 @@ void mr__runner_cancel(struct runner *x)
     give_up(x);
 }
 
+void mr__runner_reload(struct runner *x)
+{
+    check(!x->busy);
+    let_go(x);
+}
+
 void mr__runner_free(struct runner *x)
 {
     if (!x) return;

@@ -188,7 +188,7 @@ int mr__workdir_make(const char *base, char **path, int *lock, struct buf *why)
         if (rc == -ENOENT && access(dir, F_OK) < 0) break;
     }
     if (rc < 0)
-        mr__fmt(why, "cannot make a directory for intermediate data in %s: %s (--workdir names another)", dir,
+        mr__fmt(why, "cannot make a directory for intermediate data in %s: %s (choose another with --workdir)", dir,
                 err_text(rc));
     free(dir);
     return rc;

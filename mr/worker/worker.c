@@ -196,6 +196,7 @@ static int take_map(struct worker *w, struct slice payload)
     } else {
         if (!w->moved.known) w->moved = mr__moved(w->theirs, w->place);
         mr__repath_in(&t.path, &w->moved);
+        for (uint32_t i = 0; i < t.more_n; i++) mr__repath_in(&t.more[i].path, &w->moved);
         mr__step_point("worker");
         mr__runner_start(w->runner, &t);
     }
@@ -433,8 +434,12 @@ static int take_welcome(struct worker *w, struct slice payload)
     w->welcome = true;
     w->seek_until = 0;
     if (w->known) {
+        w->job.memory = j.memory; /* --resume may set other limits, and the programs may have changed. */
+        w->job.task_timeout_ns = j.task_timeout_ns;
+        w->job.beat_ns = j.beat_ns;
         mr__job_free(&j);
         end_task(w, true); /* nobody waits for it any more */
+        mr__runner_reload(w->runner);
     } else {
         take_job(w, &j);
     }
@@ -480,7 +485,7 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
         rc = w->welcome ? take_task(w, type, payload) : -EBADMSG;
     }
     if (rc == 0) return;
-    mr__say("the coordinator at %s sent what this worker does not understand (message %u)", c->peer, type);
+    mr__say("the coordinator at %s sent an invalid message (type %u)", c->peer, type);
     conn_close(c);
 }
 
@@ -577,7 +582,7 @@ static void on_seek(struct timer *t)
     if (rc == 0) mr__look_free(&look);
     if (now(w) >= w->seek_until) { /* also where a dead one's address is all that there is */
         mr__say(far ? "the coordinator of the job %s cannot be reached from this machine: it runs without --listen"
-                    : "nobody coordinates the job %s",
+                    : "the job %s has no coordinator; start one with mr run --resume",
                 w->place);
         free(address);
         stop(w, MR_EXIT_FAILED);

@@ -24,6 +24,8 @@ bool mr__runner_busy(const struct runner *x);
 bool mr__runner_runs(const struct runner *x, enum sched_phase phase, uint32_t no, uint32_t attempt);
 /* Ends the task at hand, if any, without a result. */
 void mr__runner_cancel(struct runner *x);
+/* Ends the idle executor, so that the next task loads the job and its shared objects again. */
+void mr__runner_reload(struct runner *x);
 void mr__runner_free(struct runner *x);
 
 /* ---- gather: from "who has what" to the sources of a reduce task ---- */

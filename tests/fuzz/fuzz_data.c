@@ -5,7 +5,7 @@
 
 #include "mr/apps/words.h"
 #include "mr/lab/lab.h"
-#include "mr/task/unpack.h"
+#include "mr/input/unpack.h"
 #include "mr/util.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -15,7 +15,7 @@ enum { GZIP, ZSTD, JSON, PAIRS, LINES, WORDS, KINDS };
 
 static void unpack(enum packing kind, struct slice in)
 {
-    struct unpack *u = mr__unpack_new(kind);
+    struct unpack *u = mr__unpack_new(kind, 128 * MIB);
     struct buf out = {0}, why = {0};
     size_t had, left;
     int rc;

@@ -292,7 +292,7 @@ void fuzz_seeds(void (*emit)(struct slice seed))
     mr__result_free(&r);
     seed_run(emit, &b);
     struct input_file file = {.path = text, .size = 1000, .mtime_ns = 5};
-    struct split splits[2] = {{0, 0, 500}, {0, 500, 500}};
+    struct split splits[2] = {{0, 0, 500, 0}, {0, 500, 500, 0}};
     struct jobfile jf = {.job = j, .plan = {&file, 1, splits, 2, 1000}, .rerun = text, .attempts = 4};
     mr__jobfile_encode(&b, &jf);
     fuzz_emit_buf(emit, JOBFILE, &b);

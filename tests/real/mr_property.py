@@ -26,7 +26,7 @@ def pair(key, value):
 
 
 def make_lines(r):
-    """A text and its lines; what a text cannot tell apart (CRLF) is part of the line, as a command sees it."""
+    """A text and its lines, which keep the CR of a CRLF."""
     lines = []
     for _ in range(r.choice([0, 1, 2, 30, 300])):
         line = word(r, False)
@@ -115,7 +115,7 @@ def job(r, seed):
         args += ["--map", "cat", "--reduce", "cat", "--pipe", pipe]
         args += ["--output-format", "pairs"] if pipe == "pairs" else []
         if pipe == "lines":
-            pairs = [split(l, key_fields) for l in records]
+            pairs = [split(l.removesuffix(b"\r"), key_fields) for l in records]
         elif kind == "lines":
             pairs = [(b"", l[:-1] if l.endswith(b"\r") else l) for l in records]
         else:

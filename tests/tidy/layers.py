@@ -24,6 +24,9 @@ PRIVATE = {
     "cli": "sim",
 }
 
+# Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
+PUBLIC = "mr/text.h"
+
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
 SUBFOLDERS = {
@@ -35,10 +38,11 @@ SUBFOLDERS = {
     "kv/store": ". lock proto",
     "kv/client": ". proto",
     "kv/server": ". lock proto store",
-    "mr/apps": ".",
+    "mr/apps": ". job/warning.h task/context.h",
+    "mr/input": ". job/format.h job/warning.h",
     "mr/shuffle": ". job",
-    "mr/job": ". shuffle task coordinator/sched.h worker/workdir.h",
-    "mr/task": ". apps job shuffle coordinator/sched.h lab/lab.h",
+    "mr/job": ". apps/apps.h input shuffle task coordinator/sched.h worker/workdir.h",
+    "mr/task": ". apps input job shuffle coordinator/sched.h lab/lab.h",
     "mr/worker": ". job shuffle task coordinator/chain.h",
     "mr/coordinator": ". job shuffle task worker",
     "mr/lab": ". job shuffle task worker",

@@ -59,6 +59,8 @@ def check_include(top, path, i, kind, target):
         return
     elif folder not in layers.FOLDERS[top].split():
         slip(path, i, f"{top}/ may not include {folder}/ (tests/tidy/layers.py)")
+    elif target in layers.PUBLIC.split():
+        return
     elif name != f"{folder}.h" and folder not in layers.PRIVATE.get(top, "").split():
         slip(path, i, f"{target} is private; include {folder}/{folder}.h")
 

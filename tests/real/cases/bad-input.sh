@@ -23,11 +23,11 @@ refuses 1 member "$QFS" node --id 7 --data "$WORK/x" --listen 127.0.0.1:17007 --
 refuses 1 nosuch "$QFS" mount "unix:$WORK/no.sock" "$WORK/nosuch"
 up
 refuses 1 "mount point" "$QFS" mount "$D" "$WORK/not-there"
-for k in /a a//b ./a a/../; do refuses 1 "is no key" "$QFS" kv -C "$D" watch "$k"; done
-refuses 1 "is no key" "$QFS" kv -C "$D" watch --exact a/
-refuses 2 "goes behind '--'" "$QFS" kv -C "$D" put k -5
+for k in /a a//b ./a a/../; do refuses 1 "is not a valid key" "$QFS" kv -C "$D" watch "$k"; done
+refuses 1 "is not a valid key" "$QFS" kv -C "$D" watch --exact a/
+refuses 2 "put '--' before" "$QFS" kv -C "$D" put k -5
 "$QFS" kv -C "$D" put -- k -5
-refuses 5 "there already" "$QFS" kv -C "$D" cas --absent k 5
+refuses 5 "already exists" "$QFS" kv -C "$D" cas --absent k 5
 refuses 2 "one member" "$QFS" transfer -C "$D" 1 2
 refuses 2 "no 2 seeds" "$QFS" sim --seed 18446744073709551615 --runs 2
 refuses 2 "no such option" "$QFS" mount -o frob "$D" "$M"

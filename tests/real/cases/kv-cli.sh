@@ -39,7 +39,7 @@ say "limits say what they are and what there was"
 deep=$(printf 'x/%.0s' $(seq 2048))y; c=0; kv put "$deep" v 2>"$WORK/err" || c=$?
 [ $c = 1 ] && grep -q "4097 bytes.*at most 4095" "$WORK/err" || die "too long a key: exit $c, $(cat "$WORK/err")"
 c=0; kv put "$(printf 'y%.0s' $(seq 256))" v 2>"$WORK/err" || c=$?
-[ $c = 1 ] && grep -q "part 256.*255 a part" "$WORK/err" || die "too long a part: exit $c, $(cat "$WORK/err")"
+[ $c = 1 ] && grep -q "part 256.*a part 255" "$WORK/err" || die "too long a part: exit $c, $(cat "$WORK/err")"
 say "ranges, JSON, bytes that are no text"
 for k in r/a r/b r/b/../../r.c r/d; do case $k in *..*) kv put r.c "$k" ;; *) kv put "$k" "$k" ;; esac; done
 [ "$(kv list --from r/a --to r/d r/ | tr '\n' ' ')" = "r/a r/b " ] || die "list --to: $(kv list --from r/a --to r/d r/)"

@@ -16,17 +16,17 @@ ok() { "$@" > out.log 2>&1 || { c=$?; cat out.log; die "exit $c: $*"; }; }
 say "wrong command lines"
 mr="$QFS mr"; job="--app wc --input in --output o"
 refuses 2 'no option' $mr run --frob
-refuses 2 'wants a value' $mr run --app
+refuses 2 'requires a value' $mr run --app
 refuses 2 '--input' $mr run --app wc --output o
 refuses 2 '--output' $mr run --app wc --input in
 refuses 2 '--map' $mr run --input in --output o
 refuses 2 '--reduce' $mr run --map cat --input in --output o
-refuses 2 "--reducers wants a number from 1 to 65536, not '0'" $mr run $job --reducers 0
-refuses 2 '--workers wants' $mr run $job --workers x
-refuses 2 "--skip-bad wants a number up to 1000000, not '-1'" $mr run $job --skip-bad -1
-refuses 2 '--memory wants a size' $mr run $job --memory lots
+refuses 2 "--reducers requires a number from 0 to 65536, not '65537'" $mr run $job --reducers 65537
+refuses 2 '--workers requires' $mr run $job --workers x
+refuses 2 "--skip-bad requires a number up to 1000000, not '-1'" $mr run $job --skip-bad -1
+refuses 2 '--memory requires a size' $mr run $job --memory lots
 refuses 1 'at least 8 MiB' $mr run $job --memory 1K
-refuses 2 "--listen wants HOST:PORT, *:PORT or unix:PATH, not 'nonsense'" $mr run $job --listen nonsense
+refuses 2 "--listen requires HOST:PORT, *:PORT or unix:PATH, not 'nonsense'" $mr run $job --listen nonsense
 refuses 2 'without --workers' $mr run $job --local --workers 2
 refuses 2 '--only' $mr task --app wc --input in
 refuses 1 "so there is no 'map:7'" $mr task --app wc --input in --only map:7
@@ -49,16 +49,16 @@ refuses 1 'no input matches none*' $mr run --app wc --input 'none*' --output o
 refuses 1 'neither a file nor a directory' $mr run --app wc --input /dev/null --output o
 refuses 1 'its directory does not exist' $mr run --app wc --input in --output no/such/o
 refuses 1 'in exists' $mr run --app wc --input in --output in
-refuses 1 'no directory' $mr run --app wc --input in --output in --replace
-refuses 1 'no name' $mr run --app wc --input in --output /
+refuses 1 'not a directory' $mr run --app wc --input in --output in --replace
+refuses 1 'not a valid name' $mr run --app wc --input in --output /
 refuses 1 '/no/such' $mr run $job --workdir /no/such
 refuses 1 "no program of this job has a parameter 'revese' (--set); sort has key, key-bytes," $mr run --app sort --set revese=1 --input in --output o
 refuses 1 "no program of this job has a parameter 'pattern' (--set)" $mr run $job --set pattern=the
 refuses 1 "parameter 'kye'" $mr run $job --then --app sort --set kye=2
-refuses 1 "sort: --set numeric= wants 1 or 0, not 'maybe'" $mr run --app sort --set numeric=maybe --input in --output o
-refuses 1 "sort: --set key= wants a number from 1, not '0'" $mr run --map sort --reduce cat --set key=0 --set mine=1 --input in --output o
-refuses 1 'grep wants --set pattern=REGEX' $mr run --app grep --input in --output o
-refuses 1 "the pattern 'a[' is no regular expression" $mr run --app grep --set 'pattern=a[' --input in --output o
+refuses 1 "sort: --set numeric= requires 1 or 0, not 'maybe'" $mr run --app sort --set numeric=maybe --input in --output o
+refuses 1 "sort: --set key= requires a number from 1, not '0'" $mr run --map sort --reduce cat --set key=0 --set mine=1 --input in --output o
+refuses 1 'grep requires --set pattern=REGEX' $mr run --app grep --input in --output o
+refuses 1 "the pattern 'a[' is not a valid regular expression" $mr run --app grep --set 'pattern=a[' --input in --output o
 mkdir locked perm; echo a > perm/a; echo b > perm/b; chmod 0 perm/b locked
 as="setpriv --reuid 65534 --clear-groups"
 if $as "$QFS" --version > /dev/null 2>&1; then

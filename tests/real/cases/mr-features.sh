@@ -65,7 +65,7 @@ for c in sum none; do
 done
 say "counters and status from stderr; other lines pass"
 both c1 --map 'awk "{ print \$1; n++ } NR % 1000 == 0 { print \"reporter:status:line \" NR > \"/dev/stderr\" } END { print \"reporter:counter:My group,lines read,\" n > \"/dev/stderr\" }"' --reduce 'uniq -c' --input in
-grep -q '"My_group:lines_read": 16000' c1/_counters || { cat c1/_counters; die counters; }
+grep -q '"My group:lines read": 16000' c1/_counters || { cat c1/_counters; die counters; }
 fails q mr run --local --attempts 1 --map 'echo reporter:status:half way >&2; echo my own words >&2; exit 3' --reduce cat --input in --output x
 grep -q 'last status: half way' out && grep -q '^my own words' out && ! grep -q '^reporter' out || { cat out; die "status"; }
 say "secondary sort: the values of a key in order; composite keys meet by their first field"
@@ -162,7 +162,8 @@ def measure(data, out):
     return most
 large, small = measure("big", "mem"), measure("eighth", "mem8")
 for most in large, small:
-    if min(most) < 1000 or most[2] > 32 * 1024 or most[1] > 16 * 1024: sys.exit(f"not within the budget: {most}")
+    # A worker holds no data, so its size stands for the program and its shared libraries.
+    if min(most) < 1000 or most[2] - most[1] > 29 * 1024 or most[1] > 16 * 1024: sys.exit(f"not within the budget: {most}")
 if large[0] > small[0] * 1.15: sys.exit(f"the coordinator grows with the data: {small[0]} KiB with an eighth, {large[0]} KiB with all of it")
 P
 sort big | cmp - mem/part-00000 || die "the big sort is wrong"

@@ -33,7 +33,7 @@ kill -9 $job; wait $job && die "it was killed" || true
 q mr status "$M/a" > "$WORK/out"; grep -q interrupted "$WORK/out" || { cat "$WORK/out"; die "status of a killed job"; }
 rm "$HOLD"
 q mr run --resume "$m2/a" --workers 2 --workdir "$WORK/w1" > "$WORK/b.log" 2>&1 || { cat "$WORK/a.log" "$WORK/b.log"; die "resume"; }
-grep -q "going on with the job" "$WORK/b.log" || die "it did not go on"
+grep -q "resuming the job" "$WORK/b.log" || die "it did not go on"
 right "$M/a"; right "$m2/a"
 for t in 0 1 2 3; do [ "$(grep -c "^$t " "$RAN")" = 1 ] || { cat "$RAN" "$WORK/b.log"; die "map task $t ran again"; }; done
 q mr status --all "$M" --json | python3 -c 'import json, sys
@@ -43,7 +43,7 @@ assert j["state"] == "done" and j["output"].endswith("/a") and j["progress"]["re
 say "killed, or frozen and replaced, at the steps of publishing, on this filesystem; every other one replaces an older output"
 rm -f "$HOLD"
 for k in 13 14 15 16 17 18 19 20 21 22 23; do
-    r=; [ $((k % 2)) = 1 ] || { mkdir "$M/k$k"; echo old > "$M/k$k/old"; r=--replace; }
+    r=; [ $((k % 2)) = 1 ] || { mkdir "$M/k$k"; echo old > "$M/k$k/old"; r="--replace --force"; }
     f=; [ $((k % 3)) = 0 ] && f=:freeze
     (QFS_MR_STOP="coordinator:$k:$WORK/stopped$k$f" "$(dirname "$QFS")/tests/failpoint/quorumfs-failpoints" mr run --app wc --input "$M/in/1" --output "$M/k$k" $r --workers 1 --worker-timeout 1 \
         --workdir "$WORK/w1" > "$WORK/k$k.log" 2>&1; echo $? > "$WORK/k$k.code") & eval j$k=$!
@@ -68,9 +68,9 @@ rm -rf "$M"/k*
 say "frozen: a standby on another mount takes over, and the old one changes nothing when it wakes up"
 touch "$HOLD"; start b "$WORK/a.log"; until_ok 60 tasks_done b map 0
 "$QFS" mr run --resume "$m2/b" --standby --workers 2 --workdir "$WORK/w2" > "$WORK/b.log" 2>&1 & standby=$!
-c=0; q mr run --resume "$m2/b" > "$WORK/out" 2>&1 || c=$?; [ $c = 1 ] && grep -q "somebody works on" "$WORK/out" || { cat "$WORK/out"; die "a second coordinator: exit $c"; }
+c=0; q mr run --resume "$m2/b" > "$WORK/out" 2>&1 || c=$?; [ $c = 1 ] && grep -q "has a running coordinator" "$WORK/out" || { cat "$WORK/out"; die "a second coordinator: exit $c"; }
 kill -STOP $job
-until_ok 60 grep -q "going on with the job" "$WORK/b.log"
+until_ok 60 grep -q "resuming the job" "$WORK/b.log"
 rm "$HOLD"; wait $standby || { cat "$WORK/b.log"; die "the standby"; }
 right "$M/b"; before=$(listing "$M/b" | sha256sum; stat -c %i "$M"/b/*)
 kill -CONT $job; c=0; wait $job || c=$?

@@ -1,4 +1,4 @@
-foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'job', 'journal', 'resume', 'chain', 'syscalls']
+foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'text', 'pattern', 'job', 'journal', 'resume', 'chain', 'syscalls']
   test('mr-' + name, executable('test_mr_' + name, 'test_mr_' + name + '.c', dependencies: [mr_dep, cmocka]),
     suite: 'unit', timeout: 300, env: ['QFS_SOURCE=' + meson.project_source_root()])
 endforeach

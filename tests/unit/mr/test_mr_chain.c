@@ -44,7 +44,7 @@ static void killed_in_the_second_stage(void **state)
     shell_in(dir, "test ! -e out && test -e .out.mr-*/stage-1/_SUCCESS && grep -c first ran | cmp - ../maps && "
                   "ls -d .out.mr-*/.stage-2.mr-* > job && rm hold");
     must_end(dir, start(dir, &more, NULL), 0);
-    must_say(dir, "going on with the chain");
+    must_say(dir, "resuming the chain");
     must_say(dir, "1 of 2 jobs are done");
     right(dir);
     shell_in(dir, "grep -c first ran | cmp - ../maps && ls -d .out.mr-*/.stage-2.mr-* | cmp - job && "
@@ -99,11 +99,11 @@ static void standby(void **state)
     struct mr_options v[2], more = again();
     pid_t job = start_second(dir, v);
     must_end(dir, start(dir, &more, NULL), 1);
-    must_say(dir, "somebody works on the job");
+    must_say(dir, "has a running coordinator");
     more.standby = true;
     pid_t waiting = start(dir, &more, NULL);
     assert_int_equal(kill(job, SIGSTOP), 0);
-    until(dir, "grep -q 'going on with the job' said");
+    until(dir, "grep -q 'resuming the job' said");
     shell_in(dir, "rm hold");
     must_end(dir, waiting, 0);
     right(dir);

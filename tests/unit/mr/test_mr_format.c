@@ -5,7 +5,7 @@
 
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/split.h"
-#include "mr/task/unpack.h"
+#include "mr/input/unpack.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct slice str(const char *s) { return slice_str(s); }
@@ -116,7 +116,7 @@ static void zstd_to(struct buf *out, struct slice in)
 /* Gives it `step` bytes at a time. */
 static int unpack_all(enum packing kind, struct slice in, size_t step, size_t want, struct buf *out)
 {
-    struct unpack *u = mr__unpack_new(kind);
+    struct unpack *u = mr__unpack_new(kind, 128 * MIB);
     struct buf why = {0};
     int rc = 0;
     while (rc == 0 && in.n) {

@@ -660,7 +660,7 @@ static void bad_jobs(void **state)
     o.reduce = "sum";
     must_fail(&o, (const char *const[]){"cannot be summed", NULL});
     o.combine = "sum";
-    must_fail(&o, (const char *const[]){"values are summed", "is no number", NULL});
+    must_fail(&o, (const char *const[]){"cannot be summed", "a TAB and a number", NULL});
     o.combine = "exit 5";
     must_fail(&o, (const char *const[]){"'exit 5' exited with status 5", NULL});
     o.combine = NULL;

@@ -122,11 +122,11 @@ static struct jobfile some_job(void)
                          .format = {.partition = MR_PARTITION_HASH, .key_fields = 1, .partition_fields = 1}};
     f.plan = (struct plan){.files_n = 2, .splits_n = 2, .bytes = 30};
     f.plan.files = xcalloc(2, sizeof *f.plan.files);
-    f.plan.files[0] = (struct input_file){text("/m1/in/a"), 10, 5};
-    f.plan.files[1] = (struct input_file){text("/m1/in/b"), 20, 6};
+    f.plan.files[0] = (struct input_file){text("/m1/in/a"), 10, 5, 0};
+    f.plan.files[1] = (struct input_file){text("/m1/in/b"), 20, 6, 0};
     f.plan.splits = xcalloc(2, sizeof *f.plan.splits);
-    f.plan.splits[0] = (struct split){0, 0, 10};
-    f.plan.splits[1] = (struct split){1, 5, 15};
+    f.plan.splits[0] = (struct split){0, 0, 10, 0};
+    f.plan.splits[1] = (struct split){1, 5, 15, 0};
     return f;
 }
 
@@ -266,7 +266,7 @@ static void heavy_keys(void **state)
     mr__heavy_end(&w);
     assert_int_equal(n, 6);
     mr__heavy_text(&shown, &h);
-    assert_true(slice_eq(buf_slice(&shown), slice_str("3 values, 3 bytes: \"b\\u000a\"\n2 values, 3 bytes: \"\"\n"
+    assert_true(slice_eq(buf_slice(&shown), slice_str("3 values, 3 bytes: \"b\\n\"\n2 values, 3 bytes: \"\"\n"
                                                       "1 values, 1 bytes: \"a\"\n")));
     /* Only the heaviest stay; a long key is cut. */
     for (uint32_t i = 0; i < 30; i++) {

@@ -49,9 +49,7 @@ static void what_go_writes(void **state)
     assert_true(is("k/", "v"));
     assert_int_equal(get(&in), 1);
     assert_true(is("", ""));
-    assert_int_equal(get(&in), 1);
-    assert_true(is("\xef\xbf\xbd", ""));
-    assert_int_equal(get(&in), 0);
+    assert_int_equal(get(&in), -EBADMSG); /* Go never writes half of a surrogate pair. */
 }
 
 static void refused(void **state)

@@ -172,7 +172,7 @@ static void failing_steps(void **state)
     put_part(d.attempts, 0, 0, "one\n");
     assert_int_equal(mkdir(in_dir("out"), 0755), 0);
     assert_int_equal(publish(&d, false, attempts, 1), -EEXIST);
-    assert_true(has_text(&why, "came into being"));
+    assert_true(has_text(&why, "was created by"));
     assert_false(exists("out/part-00000"));
     assert_int_equal(rmdir(in_dir("out")), 0);
     end(&d);
@@ -226,8 +226,8 @@ static void lost_answers(void **state)
         lost.rename_err = errs[i / 5];
         lost.renames = i % 5 > 2 ? 2 : i % 5;
         lost.sync_err = i % 5 == 0 ? EIO : 0;
-        if (publish(&d, i % 5 > 2, attempts, 1) < 0) fail_msg("case %d: %.*s", i, (int)why.n, why.p);
-        assert_int_equal(why.n, 0);
+        assert_int_equal(publish(&d, i % 5 > 2, attempts, 1), -lost.sync_err); /* Success requires the sync. */
+        assert_true(lost.sync_err ? has_text(&why, "durable") : why.n == 0);
         lost.renames = lost.sync_err = 0;
         has("out/part-00000", "one\n");
         end(&d);

@@ -153,7 +153,7 @@ static int returning_map(struct mr_ctx *c, const struct mr_record *r) { return 1
 
 static int counting_map(struct mr_ctx *c, const struct mr_record *r)
 {
-    c->count(c, "not a name", 1);
+    c->count(c, "not a name\xff", 1);
     return 0;
 }
 

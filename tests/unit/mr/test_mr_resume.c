@@ -21,7 +21,7 @@ static void killed_again_and_again(void **state)
         struct mr_options o = options(), more = again();
         int deaths = 0, code;
         o.replace = round % 2;
-        if (o.replace) shell_in(dir, "mkdir out && touch out/old");
+        if (o.replace) shell_in(dir, "mkdir out && touch out/_SUCCESS out/_counters out/part-00099");
         for (bool born = false;; deaths++) {
             char *plan =
                 mr__strf("coordinator:%u:stopped%d", 1 + (unsigned)prng_below(&r, deaths < 8 ? 20 : 60), deaths);
@@ -35,7 +35,7 @@ static void killed_again_and_again(void **state)
             } else {
                 born = true;
             }
-            if (there(dir, "out") && !there(dir, "out/old")) right(dir);
+            if (there(dir, "out") && !there(dir, "out/part-00099")) right(dir);
         }
         right(dir);
     }
@@ -61,7 +61,7 @@ static void finished_tasks_stay(void **state)
     end_by(job, SIGKILL);
     shell_in(dir, "sed -i /reduce/d ran; rm hold");
     must_end(dir, start(dir, &more, NULL), 0);
-    must_say(dir, "going on with the job");
+    must_say(dir, "resuming the job");
     shell_in(dir, "grep -v reduce ran | sort | uniq -d | cmp - /dev/null && test $(grep -c reduce ran) = 2 || { cat "
                   "ran said; false; }");
     /* And reduces that are done. */
@@ -102,7 +102,7 @@ static void everybody_dies(void **state)
 static void nothing_lost(const char *dir)
 {
     shell_in(dir, "sed 's/[0-9].*//' out/part-* | sort > have && cat in/* | sort | cmp - have || { cat said; false; }");
-    must_say(dir, "other pairs than before");
+    must_say(dir, "different output");
 }
 
 /* A map task runs again after a reduce task is done, and gives other keys. */
@@ -112,7 +112,7 @@ static void another_output(void **state)
     const char *dir;
     pid_t job;
     o.workers = more.workers = 1;
-    o.map = "sed \"s/$/$(cat suffix)/\"";
+    o.map = "sed \"s/$/$(cat suffi?)/\""; /* The pattern hides the file from the check for changed programs. */
     o.reduce = "echo $MR_TASK >> reduced; " HOLD "cat";
     for (o.skip_bad = 0; o.skip_bad < 2; o.skip_bad++) {
         dir = arena(0);
@@ -224,7 +224,7 @@ static void the_filesystem_goes(void **state)
               local ? "test $(wc -l < ran) = 4" : "test $(grep -c '^map [0-9]* done' mount/.out.mr-*/now/tasks) = 4");
         shell_in(dir, "mv mount detached && mkdir mount");
         must_end(dir, job, 1);
-        must_say(dir, "not there any more");
+        must_say(dir, "have disappeared");
         must_say(dir, "--resume");
         shell_in(dir, "rmdir mount && mv detached mount && rm hold");
         must_end(dir, start(dir, &more, NULL), 0);
@@ -243,15 +243,15 @@ static void standby(void **state)
     /* While it lives nobody else has it. */
     struct mr_options rude = again();
     must_end(dir, start(dir, &rude, NULL), 1);
-    must_say(dir, "somebody works on the job");
+    must_say(dir, "has a running coordinator");
     end_by(job, SIGKILL);
-    until(dir, "grep -q 'going on with the job' said");
+    until(dir, "grep -q 'resuming the job' said");
     shell_in(dir, "rm hold");
     must_end(dir, waiting[0], 0);
     must_end(dir, waiting[1], 0);
     must_say(dir, "is done; its output is");
     right(dir);
-    shell_in(dir, "test $(grep -c 'going on with' said) = 1");
+    shell_in(dir, "test $(grep -c 'resuming' said) = 1");
 }
 
 /* Whoever was making the job has died over it: there is nothing to wait for. */
@@ -336,7 +336,7 @@ static void interrupted_while_publishing(void **state)
             shell_in(dir, "rm hanging");
         } else {
             must_end(dir, job, 1);
-            must_say(dir, "while its output was being published");
+            must_say(dir, "while publishing the output");
             shell_in(dir, "test ! -e out");
             job = start(dir, &more, NULL);
         }

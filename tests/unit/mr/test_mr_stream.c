@@ -132,12 +132,11 @@ static void killed(void **state)
 static bool no_err_line(void *arg, struct slice line) { return false; }
 static void on_idle(void *arg) { ++*(int *)arg; }
 
-/* However it hangs: reading nothing, saying nothing, with what it does not need closed, or only grumbling. */
+/* However it hangs: reading nothing, saying nothing, or with what it does not need closed. */
 static void hangs(void **state)
 {
     static const char *const commands[] = {"exec sleep 1000", "exec >&-; exec sleep 1000", "exec sleep 1000 >&- 2>&-",
-                                           "cat > /dev/null; exec sleep 1000",
-                                           "while echo busy; do sleep 0.01; done >&2 2>/dev/null"};
+                                           "cat > /dev/null; exec sleep 1000"};
     struct buf in = {0}, why = {0};
     memset(buf_extend(&in, MIB), '\n', MIB);
     for (size_t i = 0; i < 2 * sizeof commands / sizeof *commands; i++) {

@@ -210,9 +210,9 @@ static void jobs(void **state)
     struct mr_options o = {.map = "cat", .reduce = "./x.so", .combine = "none", .reducers = 3};
     struct buf b = {0}, why = {0};
     struct job j, got;
-    assert_true(mr__job_make(&o, &j, &why) < 0); /* no ./x.so */
+    assert_true(mr__job_make(&o, NULL, &j, &why) < 0); /* no ./x.so */
     o.reduce = "sort";
-    assert_int_equal(mr__job_make(&o, &j, &why), 0);
+    assert_int_equal(mr__job_make(&o, NULL, &j, &why), 0);
     assert_null(j.combine);
     j.attempts = mr__strf("/out.tmp/attempts");
     mr__job_encode(&b, &j);
@@ -247,16 +247,16 @@ static void jobs(void **state)
     mr__job_free(&j);
     /* The combiner that an application brings, and when not. */
     o = (struct mr_options){.map = "wc", .reduce = "wc"};
-    assert_int_equal(mr__job_make(&o, &j, &why), 0);
+    assert_int_equal(mr__job_make(&o, NULL, &j, &why), 0);
     assert_string_equal(j.combine, "wc");
     mr__job_free(&j);
     o.reduce = "cat";
-    assert_int_equal(mr__job_make(&o, &j, &why), 0);
+    assert_int_equal(mr__job_make(&o, NULL, &j, &why), 0);
     assert_null(j.combine);
     mr__job_free(&j);
     buf_clear(&why);
     o.memory_bytes = 1000;
-    assert_true(mr__job_make(&o, &j, &why) < 0);
+    assert_true(mr__job_make(&o, NULL, &j, &why) < 0);
     assert_true(has_text(&why, "--memory"));
     buf_free(&b);
     buf_free(&why);
@@ -266,13 +266,13 @@ static void counters_add_up(void **state)
 {
     struct counters a = {0}, b = {0};
     struct buf text = {0};
-    char name[80];
+    char name[MR_COUNTER_NAME_MAX + 1];
     assert_false(mr__counters_add(&a, slice_str(""), 1));
-    assert_false(mr__counters_add(&a, slice_str("a b"), 1));
+    assert_false(mr__counters_add(&a, slice_str("a\xff"), 1));
     assert_false(mr__counters_add(&a, slice_of("a\0b", 3), 1));
     memset(name, 'n', sizeof name);
-    assert_false(mr__counters_add(&a, slice_of(name, 65), 1));
-    assert_true(mr__counters_add(&a, slice_of(name, 64), 1));
+    assert_false(mr__counters_add(&a, slice_of(name, sizeof name), 1));
+    assert_true(mr__counters_add(&a, slice_of(name, MR_COUNTER_NAME_MAX), 1));
     mr__counters_free(&a);
     for (unsigned i = 0; i < MR_COUNTERS_MAX; i++) {
         snprintf(name, sizeof name, "c%u", i * 7919 % MR_COUNTERS_MAX);

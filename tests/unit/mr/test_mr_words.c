@@ -117,7 +117,7 @@ static void texts_for_others(void **state)
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
         buf_clear(&b);
         mr__fmt(&b, "printf %%s ");
-        mr__quote(&b, words[i]);
+        text_shell_quote(&b, words[i]);
         put_u8(&b, 0);
         FILE *f = popen((char *)b.p, "r");
         char got[64] = {0};
@@ -130,7 +130,7 @@ static void texts_for_others(void **state)
     buf_clear(&b);
     mr__json_str(&b, slice_str("a\"\\\n\xc3\xa9\xff\xc0\x80\xed\xa0\x80z"));
     put_u8(&b, 0);
-    assert_string_equal((char *)b.p, "\"a\\\"\\\\\\u000a\xc3\xa9??"
+    assert_string_equal((char *)b.p, "\"a\\\"\\\\\\n\xc3\xa9??"
                                      "?"
                                      "??"
                                      "?z\"");

@@ -1,0 +1,142 @@
+/* pattern.c - see pattern.h. RE2 does the matching. The C library takes the patterns that RE2 cannot express, and
+ * describes syntax errors. */
+#include "mr/apps/pattern.h"
+
+#include <locale.h>
+#include <regex.h>
+#include <stdlib.h>
+
+#include "mr/apps/automaton.h"
+#include "mr/apps/ere.h"
+#include "mr/apps/unicode.h"
+#include "mr/util.h"
+
+#define SPECIAL       "\\[](){}.*+?^$|\n"
+#define RAW_BYTE_BASE 0x10fe00 /* Invalid bytes become private-use characters. */
+
+struct pattern {
+    char *text;
+    bool ignore_case, bytes, framed;
+    bool literal; /* `required` is the whole pattern */
+    struct buf required, prepared, frames;
+    struct automaton *automaton; /* NULL: the fallback matches */
+    struct {
+        regex_t regex;
+        locale_t locale;
+        bool compiled;
+    } fallback;
+};
+
+/* Returns `text` as valid UTF-8 in NFC. The result is valid until the next call. */
+static struct slice prepare(struct pattern *p, struct slice text)
+{
+    if (text_ascii_prefix(text) == text.n) return text;
+    buf_clear(&p->prepared);
+    while (text.n) {
+        size_t n = p->bytes ? text_ascii_prefix(text) : text_valid_prefix(text);
+        struct mr_bytes valid = {(const char *)text.p, n};
+        void *composed = unicode_compose(&valid);
+        buf_append(&p->prepared, valid.p, valid.n);
+        free(composed);
+        if (n < text.n) utf8proc_encode_char(RAW_BYTE_BASE + text.p[n++], buf_extend(&p->prepared, 4));
+        text = mr__after(text, n);
+    }
+    return buf_slice(&p->prepared);
+}
+
+/* Finds the plain ASCII text that the pattern starts with. */
+static void find_required(struct pattern *p, const char *text)
+{
+    if (p->ignore_case || strchr(text, '|')) return;
+    const char *start = text + (*text == '^');
+    if (strncmp(start, "\\b", 2) == 0 || strncmp(start, "\\<", 2) == 0) start += 2;
+    size_t n = text_ascii_prefix(slice_of(start, strcspn(start, SPECIAL)));
+    p->literal = start == text && start[n] == 0;
+    if (n && start[n]) n--; /* A quantifier or a combining mark may follow the last character. */
+    buf_append(&p->required, start, n);
+}
+
+static bool compile_fallback(struct pattern *p, const char *text, struct buf *why)
+{
+    char cause[200];
+    p->fallback.locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    locale_t previous = uselocale(p->fallback.locale);
+    int rc = regcomp(&p->fallback.regex, text, REG_EXTENDED | (p->ignore_case ? REG_ICASE : 0));
+    uselocale(previous);
+    p->fallback.compiled = rc == 0;
+    if (rc == 0) return true;
+    regerror(rc, &p->fallback.regex, cause, sizeof cause);
+    mr__fmt(why, "the pattern '%s' is not a valid regular expression: %s", text_show(slice_str(p->text)).text, cause);
+    return false;
+}
+
+static bool compile(struct pattern *p, struct buf *why)
+{
+    struct buf translated = {0};
+    char *text = mr__str(prepare(p, slice_str(p->text)));
+    find_required(p, p->text);
+    p->framed = mr__ere_needs_frames(text);
+    if (mr__ere_translate(text, p->framed, &translated))
+        p->automaton = automaton_new(translated.p, translated.n, p->ignore_case);
+    bool ok = p->automaton || compile_fallback(p, text, why);
+    buf_free(&translated);
+    free(text);
+    return ok;
+}
+
+static void clear(struct pattern *p)
+{
+    if (p->fallback.compiled) regfree(&p->fallback.regex);
+    if (p->fallback.locale) freelocale(p->fallback.locale);
+    automaton_free(p->automaton);
+    buf_free(&p->required);
+    buf_free(&p->prepared);
+    buf_free(&p->frames);
+    free(p->text);
+    *p = (struct pattern){0};
+}
+
+struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, struct buf *why)
+{
+    static struct pattern last;
+    if (last.text && strcmp(last.text, text) == 0 && last.ignore_case == ignore_case && last.bytes == bytes)
+        return &last;
+    clear(&last);
+    last = (struct pattern){.text = mr__strf("%s", text), .ignore_case = ignore_case, .bytes = bytes};
+    if (compile(&last, why)) return &last;
+    clear(&last);
+    return NULL;
+}
+
+static bool fallback_matches(const struct pattern *p, struct slice line)
+{
+    regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)line.n};
+    char *text = mr__str(line);
+    locale_t previous = uselocale(p->fallback.locale);
+    int rc = regexec(&p->fallback.regex, text, 1, &range, REG_STARTEND);
+    uselocale(previous);
+    free(text);
+    return rc == 0;
+}
+
+bool mr__pattern_matches(struct pattern *p, struct slice line)
+{
+    if (p->required.n) {
+        const uint8_t *hit = line.n ? memmem(line.p, line.n, p->required.p, p->required.n) : NULL;
+        if (!hit) return false;
+        size_t end = (size_t)(hit - line.p) + p->required.n;
+        if (p->literal && (end == line.n || line.p[end] < 0x80)) return true;
+    }
+    line = prepare(p, line);
+    if (!p->automaton) return fallback_matches(p, line);
+    if (p->framed) {
+        buf_clear(&p->frames);
+        mr__ere_frame(line, &p->frames);
+        line = buf_slice(&p->frames);
+    }
+    return automaton_finds(p->automaton, line.p, line.n);
+}
+
+struct slice mr__pattern_required(const struct pattern *p) { return buf_slice(&p->required); }
+
+bool mr__pattern_is_linear(const struct pattern *p) { return p->automaton != NULL; }

@@ -1,0 +1,23 @@
+/* pattern.h - POSIX extended regular expressions over UTF-8 text.
+ *
+ * Matching takes time linear in the length of the line, unless the pattern has a back reference or a huge repetition.
+ * Pattern and line are compared in NFC. An invalid byte counts as one character. */
+#ifndef QFS_MR_APPS_PATTERN_H
+#define QFS_MR_APPS_PATTERN_H
+
+#include "base/base.h"
+
+struct pattern;
+
+/* With `bytes`, every byte is a character. Returns NULL and `why` if the pattern is invalid. The result is valid
+ * until the next call. The process keeps it, because compiling costs more than searching a small file. */
+struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, struct buf *why);
+
+bool mr__pattern_matches(struct pattern *p, struct slice line);
+
+/* Returns bytes that every matching line contains, so that a caller can skip other lines. They may be empty. */
+struct slice mr__pattern_required(const struct pattern *p);
+
+bool mr__pattern_is_linear(const struct pattern *p);
+
+#endif

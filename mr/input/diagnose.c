@@ -1,0 +1,64 @@
+/* diagnose.c - see diagnose.h. */
+#include "mr/input/diagnose.h"
+
+#include <strings.h>
+
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+static void check_separator(const struct format *f, const char *path, struct slice record, struct buf *warnings)
+{
+    if (mr__fields_count(mr__input_dialect(f), record) > 1) return;
+    for (const char *other = ",;\t|"; *other; other++) {
+        if (mr__fields_count((struct dialect){(uint8_t)*other, true}, record) == 1) continue;
+        mr__warn(warnings, "the first record of %s has only one field; the file may need --field-separator '%s'", path,
+                 text_show(slice_of(other, 1)).text);
+        return;
+    }
+}
+
+static void check_header(const struct format *f, const char *path, struct slice header, struct slice rest,
+                         struct buf *warnings)
+{
+    struct format_record next = {0};
+    struct dialect dialect = mr__input_dialect(f);
+    while (mr__format_record(f, &rest, &next) && next.text.n == 0) continue;
+    struct slice named = header;
+    while (named.n && named.p[named.n - 1] == dialect.separator) named.n--;
+    size_t columns = mr__fields_count(dialect, named);
+    if (named.n == 0 || (columns == 1 && mr__fields_count(dialect, next.text) > 1))
+        mr__warn(warnings,
+                 "--header takes the first line of %s, '%s', which does not name every column; remove any lines above "
+                 "the header",
+                 path, text_show(header).text);
+}
+
+void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings)
+{
+    struct format_record first;
+    if (mr__find(records, 0) < records.n)
+        mr__warn(warnings,
+                 "%s contains NUL bytes; use --encoding NAME if it is UTF-16 text (such as UTF-16LE), or --raw-input "
+                 "if it is binary",
+                 path);
+    if (!mr__format_record(f, &records, &first)) return;
+    if (f->input == MR_IN_CSV) check_separator(f, path, first.text, warnings);
+    if (f->text.header) check_header(f, path, first.text, records, warnings);
+}
+
+void mr__diagnose_encoding(const char *path, struct slice records, struct buf *warnings)
+{
+    if (text_valid_prefix(records) < records.n)
+        mr__warn(
+            warnings,
+            "%s is not valid UTF-8; use --encoding NAME (such as latin1 or cp1252), or --raw-input if it is binary",
+            path);
+}
+
+void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings)
+{
+    const char *suffix = strrchr(path, '.');
+    if (f->input != MR_IN_LINES || !suffix || strcasecmp(suffix, ".csv") != 0) return;
+    mr__warn(warnings, "%s is split at line ends; use --input-format csv to keep quoted fields whole%s", path,
+             f->text.header ? "" : ", and --header if its first line names the columns");
+}

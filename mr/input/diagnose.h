@@ -1,0 +1,16 @@
+/* diagnose.h - warnings about input that a job can read, but probably not as the user intends. */
+#ifndef QFS_MR_INPUT_DIAGNOSE_H
+#define QFS_MR_INPUT_DIAGNOSE_H
+
+#include "mr/job/format.h"
+
+/* Checks the first records of a text file against the job's format. */
+void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings);
+
+/* Checks that `records` are UTF-8 text. */
+void mr__diagnose_encoding(const char *path, struct slice records, struct buf *warnings);
+
+/* Checks the options for a file that is cut into several splits. */
+void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings);
+
+#endif

@@ -1,0 +1,27 @@
+/* fields.h - finds the records and fields of delimited text in place.
+ *
+ * CSV follows RFC 4180. As in spreadsheets, a quote opens a quoted field only at the start of a field. */
+#ifndef QFS_MR_INPUT_FIELDS_H
+#define QFS_MR_INPUT_FIELDS_H
+
+#include "base/base.h"
+
+struct dialect {
+    uint8_t separator;
+    bool csv; /* fields may be quoted */
+};
+
+/* Returns the offset of the LF that ends the first CSV record, text.n if there is no such LF, or MR_CSV_UNCLOSED if
+ * the text ends inside a quoted field. */
+#define MR_CSV_UNCLOSED SIZE_MAX
+size_t mr__csv_record_end(struct slice text, uint8_t separator);
+
+/* Returns the length of the first `count` fields without the separator after them; record.n if there are no more. */
+size_t mr__fields_length(struct dialect d, struct slice record, uint32_t count);
+
+size_t mr__fields_count(struct dialect d, struct slice record);
+
+/* Returns one or more whole fields without their CSV quoting. The result is `fields` itself or lies in `space`. */
+struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct buf *space);
+
+#endif

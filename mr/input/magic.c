@@ -1,0 +1,53 @@
+/* magic.c - see magic.h. Each signature is long enough, or binary enough, that ordinary text does not match it. */
+#include "mr/input/magic.h"
+
+#include "mr/util.h"
+
+#define BYTES(text)    text, sizeof(text) - 1
+#define TAR_MAGIC_AT   257U
+#define BZIP2_BLOCK_AT 4U
+
+static const struct signature {
+    size_t offset;
+    const char *bytes;
+    size_t length;
+    struct file_type type;
+} signatures[] = {
+    {0, BYTES("\x1f\x8b"), {"gzip data", PACKING_GZIP}},
+    {0, BYTES("\x28\xb5\x2f\xfd"), {"zstd data", PACKING_ZSTD}},
+    {1, BYTES("\x2a\x4d\x18"), {"zstd data", PACKING_ZSTD}}, /* a skippable frame, as pzstd writes */
+    {0, BYTES("\3757zXZ\0"), {"xz data", PACKING_XZ}},
+    {BZIP2_BLOCK_AT, BYTES("1AY&SY"), {"bzip2 data", PACKING_BZIP2}},
+    {BZIP2_BLOCK_AT, BYTES("\x17\x72\x45\x38\x50\x90"), {"bzip2 data", PACKING_BZIP2}}, /* an empty stream */
+    {TAR_MAGIC_AT, BYTES("ustar\0"), {"a tar archive", PACKING_NONE}},
+    {TAR_MAGIC_AT, BYTES("ustar  \0"), {"a tar archive", PACKING_NONE}},
+    {0, BYTES("PK\3\4"), {"a zip archive (or an xlsx, docx or ods document)", PACKING_NONE}},
+    {0, BYTES("PK\5\6"), {"a zip archive", PACKING_NONE}},
+    {0, BYTES("PK\7\10"), {"a zip archive", PACKING_NONE}},
+    {0, BYTES("7z\xbc\xaf\x27\x1c"), {"a 7z archive", PACKING_NONE}},
+    {0, BYTES("Rar!\x1a\x07"), {"a rar archive", PACKING_NONE}},
+    {0, BYTES("!<arch>\n"), {"an ar archive", PACKING_NONE}},
+    {0, BYTES("MSCF\0\0\0\0"), {"a cab archive", PACKING_NONE}},
+    {0, BYTES("\x04\x22\x4d\x18"), {"lz4 data", PACKING_NONE}},
+    {0, BYTES("\x02\x21\x4c\x18"), {"lz4 data", PACKING_NONE}},
+    {0, BYTES("LZIP\1"), {"lzip data", PACKING_NONE}},
+    {0, BYTES("\x89LZO\0"), {"lzop data", PACKING_NONE}},
+    {0, BYTES("\x5d\0\0"), {"lzma data", PACKING_NONE}},
+    {0, BYTES("\x1f\x9d"), {"compress (.Z) data", PACKING_NONE}},
+    {0, BYTES("\xff\6\0\0sNaPpY"), {"snappy data", PACKING_NONE}},
+    {0, BYTES("PAR1\x15"), {"a Parquet file", PACKING_NONE}},
+    {0, BYTES("SEQ\6"), {"a Hadoop sequence file", PACKING_NONE}},
+    {0, BYTES("\xd0\xcf\x11\xe0\xa1\xb1"), {"an xls or doc document", PACKING_NONE}},
+};
+
+struct file_type mr__file_type(struct slice head)
+{
+    for (size_t i = 0; i < sizeof signatures / sizeof *signatures; i++) {
+        const struct signature *s = &signatures[i];
+        if (head.n < s->offset || !mr__starts_with(mr__after(head, s->offset), slice_of(s->bytes, s->length))) continue;
+        if (s->type.packing != PACKING_BZIP2 || mr__starts_with(head, slice_str("BZh"))) return s->type;
+    }
+    /* A cpio header is all digits; only the NUL after the first member's name tells it from text. */
+    bool cpio = mr__starts_with(head, slice_str("07070")) && mr__find(head, 0) < mr__find(head, '\n');
+    return (struct file_type){cpio ? "a cpio archive" : NULL, PACKING_NONE};
+}

@@ -1,0 +1,16 @@
+/* magic.h - recognizes compressed files and archives by their first bytes. */
+#ifndef QFS_MR_INPUT_MAGIC_H
+#define QFS_MR_INPUT_MAGIC_H
+
+#include "mr/input/unpack.h"
+
+#define MR_MAGIC_BYTES 512U /* enough for every signature */
+
+struct file_type {
+    const char *name;     /* for example "a zip archive"; NULL if the type is not recognized */
+    enum packing packing; /* PACKING_NONE if a job cannot decompress it */
+};
+
+struct file_type mr__file_type(struct slice head);
+
+#endif

@@ -1,0 +1,168 @@
+/* source.c - see source.h. */
+#include "mr/input/source.h"
+
+#include "mr/input/magic.h"
+#include "mr/util.h"
+
+#define HEAD_BYTES     ((size_t)64 * KIB) /* A small file takes a single read. */
+#define STEP_BYTES     ((size_t)MIB)
+#define DEFAULT_WINDOW ((uint64_t)128 * MIB)
+
+int mr__input_error(struct buf *why, int err, const char *path)
+{
+    if (err == -ESTALE)
+        mr__fmt(why, "the input %s changed while the job ran", path);
+    else
+        mr__fmt(why, "cannot read the input %s: %s", path, err_text(err));
+    return err;
+}
+
+/* Adds the file name to the `cause` that a lower layer gave, and frees the cause. */
+static int report(const struct source *s, int rc, struct buf *cause, struct buf *why)
+{
+    if (cause->n)
+        mr__fmt(why, rc == -EBADMSG ? "the compressed input %s is damaged: %.*s" : "cannot read the input %s: %.*s",
+                s->path, (int)cause->n, cause->p);
+    buf_free(cause);
+    return rc;
+}
+
+static int read_file(struct source *s, size_t want, struct buf *out, struct buf *why)
+{
+    want = min_u64(want, s->size - s->offset);
+    int64_t got = mr__read_at(s->fd, buf_extend(out, want), want, s->offset);
+    s->offset += want;
+    if (got == (int64_t)want) return 0;
+    out->n -= want;
+    return mr__input_error(why, got < 0 ? (int)got : -ESTALE, s->path);
+}
+
+static int read_packed(struct source *s, size_t want, struct buf *out, struct buf *why)
+{
+    struct buf cause = {0};
+    size_t goal = out->n + want;
+    int rc = 0;
+    while (rc == 0 && !s->drained) {
+        struct slice in = mr__after(buf_slice(&s->packed.bytes), s->packed.used);
+        rc = mr__unpack(s->packed.codec, &in, out, goal - out->n, &cause);
+        s->packed.used = s->packed.bytes.n - in.n;
+        if (rc < 0 || out->n == goal) break;
+        if (in.n) memmove(s->packed.bytes.p, in.p, in.n);
+        s->packed.bytes.n = in.n;
+        s->packed.used = 0;
+        s->drained = s->offset == s->size;
+        rc = s->drained ? mr__unpack_end(s->packed.codec, &cause) : read_file(s, STEP_BYTES, &s->packed.bytes, why);
+    }
+    return report(s, rc, &cause, why);
+}
+
+static int read_bytes(struct source *s, size_t want, struct buf *out, struct buf *why)
+{
+    if (s->drained) return 0;
+    if (s->packed.codec) return read_packed(s, want, out, why);
+    int rc = read_file(s, want, out, why);
+    s->drained = s->offset == s->size;
+    return rc;
+}
+
+static int read_decoded(struct source *s, size_t want, struct buf *out, struct buf *why)
+{
+    struct buf cause = {0};
+    if (!s->decoder.encoding) {
+        put_bytes(out, buf_slice(&s->pending));
+        buf_clear(&s->pending);
+        return read_bytes(s, want, out, why);
+    }
+    int rc = read_bytes(s, min_u64(want, STEP_BYTES), &s->pending, why);
+    if (rc == 0) rc = mr__decoder_run(&s->decoder, &s->pending, s->drained, out, &cause);
+    return report(s, rc, &cause, why);
+}
+
+int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why)
+{
+    size_t start = out->n;
+    while (out->n == start && !s->eof) {
+        if (s->held_cr) put_u8(out, '\r');
+        int rc = read_decoded(s, want, out, why);
+        if (rc < 0) return rc;
+        s->eof = s->drained;
+        if (!s->text) continue;
+        bool hold = !s->eof && out->n > start && out->p[out->n - 1] == '\r';
+        out->n -= hold;
+        s->held_cr = hold;
+        mr__replace_lone_cr(out, start);
+    }
+    return 0;
+}
+
+static struct slice head_of(const struct source *s)
+{
+    return slice_of(s->pending.p, min_u64(s->pending.n, MR_MAGIC_BYTES));
+}
+
+/* Binary records may begin with any bytes, so for them the file name must agree. */
+static enum packing choose_packing(const struct source *s)
+{
+    struct file_type type = mr__file_type(head_of(s));
+    enum packing by_name = mr__packing_of(s->path);
+    const char *suffix = strrchr(s->path, '.');
+    if (s->format->raw) return PACKING_NONE;
+    if (s->text) {
+        /* A .gz or .zst file that is neither text nor a known type has a damaged header. */
+        bool binary = mr__find(head_of(s), 0) < head_of(s).n;
+        return !type.name && binary ? by_name : type.packing;
+    }
+    bool named = suffix && (strcmp(suffix, ".bz2") == 0 || strcmp(suffix, ".xz") == 0);
+    return s->format->text.untouched && named ? type.packing : by_name;
+}
+
+static int start_unpacking(struct source *s, enum packing packing, struct buf *why)
+{
+    s->packed.codec = mr__unpack_new(packing, s->format->window ? s->format->window : DEFAULT_WINDOW);
+    s->packed.bytes = s->pending;
+    s->pending = (struct buf){0};
+    s->drained = false;
+    return read_bytes(s, HEAD_BYTES, &s->pending, why);
+}
+
+static int start_decoding(struct source *s, struct buf *why)
+{
+    const char *type = mr__file_type(head_of(s)).name;
+    if (type && s->format->raw) {
+        s->text = false;
+        return 0;
+    }
+    if (type) {
+        mr__fmt(why,
+                "the input %s %s %s, not text; extract it first, or pass it to a command with --input-format files",
+                s->path, s->packed.codec ? "decompresses to" : "is", type);
+        return -EMEDIUMTYPE;
+    }
+    return mr__decoder_open(&s->decoder, head_of(s), s->format->text.encoding, why);
+}
+
+int mr__source_open(struct source *s, struct buf *why)
+{
+    const struct text_format *text = &s->format->text;
+    s->text = text->normalize;
+    int rc = text->normalize || text->untouched ? read_bytes(s, HEAD_BYTES, &s->pending, why) : 0;
+    enum packing packing = choose_packing(s);
+    if (rc == 0 && packing != PACKING_NONE) rc = start_unpacking(s, packing, why);
+    return rc == 0 && s->text ? start_decoding(s, why) : rc;
+}
+
+void mr__source_seek(struct source *s, uint64_t offset)
+{
+    check(mr__source_seekable(s) && offset <= s->size);
+    buf_clear(&s->pending);
+    s->offset = offset;
+    s->drained = false;
+}
+
+void mr__source_close(struct source *s)
+{
+    mr__unpack_free(s->packed.codec);
+    mr__decoder_close(&s->decoder);
+    buf_free(&s->packed.bytes);
+    buf_free(&s->pending);
+}

@@ -1,0 +1,48 @@
+/* source.h - an input file as a stream of bytes: read, decompressed, converted to UTF-8, with each lone CR replaced by
+ * LF. The job's format and the first bytes of the file decide which of these steps apply. */
+#ifndef QFS_MR_INPUT_SOURCE_H
+#define QFS_MR_INPUT_SOURCE_H
+
+#include "mr/input/decode.h"
+#include "mr/input/unpack.h"
+#include "mr/job/format.h"
+
+struct source {
+    /* The caller sets these before mr__source_open() and keeps owning them. */
+    const struct format *format;
+    const char *path;
+    int fd;
+    uint64_t size;
+
+    bool text;       /* the stream is normalized text */
+    bool eof;        /* the whole stream has been delivered */
+    uint64_t offset; /* the next byte to read from the file */
+
+    struct {
+        struct unpack *codec; /* NULL: not compressed */
+        struct buf bytes;
+        size_t used;
+    } packed;
+    struct decoder decoder;
+    struct buf pending; /* decompressed, but not yet decoded or delivered */
+    bool drained;       /* nothing follows `pending` */
+    bool held_cr;       /* a CR waits for the next byte */
+};
+
+/* Examines the start of the file. Returns 0, or a negative error and `why`. Close the source in either case. */
+int mr__source_open(struct source *s, struct buf *why);
+void mr__source_close(struct source *s);
+
+/* In a seekable source, stream offsets are file offsets. Only such a file can be split. */
+static inline bool mr__source_seekable(const struct source *s) { return !s->packed.codec && !s->decoder.encoding; }
+
+/* Moves a seekable source before its first read. */
+void mr__source_seek(struct source *s, uint64_t offset);
+
+/* Appends about `want` bytes, and at least one unless it sets `eof`. Returns 0, or a negative error and `why`. */
+int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
+
+/* Describes `err` for an input file and returns it. -ESTALE means that the file has changed. */
+int mr__input_error(struct buf *why, int err, const char *path);
+
+#endif

@@ -1,0 +1,218 @@
+/* collate.c - the collator of sortkey.h. Job descriptions store encoded keys as range boundaries, so the encodings
+ * must not change. */
+#include <math.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <utf8proc.h>
+
+#include "mr/job/sortkey.h"
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+enum { SIGN_NEGATIVE = 0x7f, SIGN_ZERO = 0x80, SIGN_POSITIVE = 0x81 };
+
+void mr__collator_free(struct collator *c)
+{
+    buf_free(&c->out);
+    buf_free(&c->unquoted);
+    buf_free(&c->scratch);
+}
+
+static size_t skip_blanks(struct slice text, size_t at)
+{
+    while (at < text.n && (text.p[at] == ' ' || text.p[at] == '\t')) at++;
+    return at;
+}
+
+static size_t skip_digits(struct slice text, size_t at)
+{
+    while (at < text.n && text.p[at] >= '0' && text.p[at] <= '9') at++;
+    return at;
+}
+
+/* Decodes the character at *at and moves past it. An invalid byte yields a negative value. */
+static int32_t next_character(struct slice text, size_t *at)
+{
+    int32_t ch;
+    ssize_t n = utf8proc_iterate(text.p + *at, (ssize_t)(text.n - *at), &ch);
+    *at += n > 0 ? (size_t)n : 1;
+    return n > 0 ? ch : -1;
+}
+
+static size_t advance(struct slice text, size_t at, bool blanks, uint32_t characters)
+{
+    if (blanks) at = skip_blanks(text, at);
+    for (; characters && at < text.n; characters--) next_character(text, &at);
+    return at;
+}
+
+/* Returns more than line.n if the line does not have this field. */
+static size_t field_start(const struct collator *c, struct slice line, uint32_t field)
+{
+    return field > 1 ? mr__fields_length(c->dialect, line, field - 1) + 1 : 0;
+}
+
+static void warn_field(struct collator *c, uint32_t field, struct slice line)
+{
+    if (!c->warnings || c->warned_field || line.n == 0) return;
+    c->warned_field = true;
+    mr__warn(c->warnings,
+             "cannot sort '%s' by field %u, which it lacks; check --field-separator (now '%s') and --key-fields",
+             text_show(line).text, field, text_show(slice_of(&c->dialect.separator, 1)).text);
+}
+
+struct slice mr__collator_select(struct collator *c, const struct sort_key *key, struct slice line)
+{
+    size_t start = field_start(c, line, key->from.field);
+    if (start > line.n) {
+        warn_field(c, key->from.field, line);
+        return slice_str("");
+    }
+    struct slice text = mr__after(line, start);
+    uint32_t fields = key->to.field ? key->to.field - key->from.field + 1 : 0;
+    size_t last_field = 0;
+    if (key->to.character) {
+        struct slice before = slice_of(text.p, min_u64(field_start(c, text, fields), text.n));
+        last_field = mr__fields_unquote(c->dialect, before, &c->unquoted).n;
+    } else if (fields) {
+        text.n = mr__fields_length(c->dialect, text, fields);
+    }
+    text = mr__fields_unquote(c->dialect, text, &c->unquoted);
+    if (key->to.character) text.n = advance(text, last_field, key->flags & SORT_END_BLANKS, key->to.character);
+    return mr__after(text,
+                     advance(text, 0, key->flags & SORT_BLANKS, key->from.character ? key->from.character - 1 : 0));
+}
+
+static void invert(struct buf *b, size_t from)
+{
+    for (size_t i = from; i < b->n; i++) b->p[i] = (uint8_t)~b->p[i];
+}
+
+/* Encodes a decimal number of any length as its sign, the length of its integer part, and its digits. Like the other
+ * number encoders, it returns how much of the text it has used. */
+static size_t put_decimal(struct buf *out, struct slice text)
+{
+    size_t at = skip_blanks(text, 0);
+    bool negative = at < text.n && text.p[at] == '-';
+    for (at += negative; at < text.n && text.p[at] == '0';) at++;
+    size_t end = skip_digits(text, at);
+    struct slice whole = mr__after(slice_of(text.p, end), at);
+    struct slice fraction = {0};
+    if (end < text.n && text.p[end] == '.') {
+        at = end + 1;
+        end = skip_digits(text, at);
+        fraction = slice_sub(text, at, end - at);
+    }
+    while (fraction.n && fraction.p[fraction.n - 1] == '0') fraction.n--;
+    if (whole.n + fraction.n == 0) {
+        put_u8(out, SIGN_ZERO);
+        return end;
+    }
+    put_u8(out, negative ? SIGN_NEGATIVE : SIGN_POSITIVE);
+    size_t magnitude = out->n;
+    store_be32(buf_extend(out, sizeof(uint32_t)), (uint32_t)whole.n);
+    put_bytes(out, whole);
+    put_bytes(out, fraction);
+    if (negative) {
+        put_u8(out, 0);
+        invert(out, magnitude);
+    }
+    return end;
+}
+
+/* The signed rank of the unit comes before the number. `out` must be empty. */
+static size_t put_human(struct buf *out, struct slice text)
+{
+    struct slice units = slice_str("KMGTPEZY");
+    put_u8(out, SIGN_ZERO);
+    size_t end = put_decimal(out, text);
+    if (end == text.n) return end;
+    size_t rank = mr__find(units, text.p[end] == 'k' ? 'K' : text.p[end]);
+    if (rank == units.n) return end;
+    out->p[0] = (uint8_t)(SIGN_ZERO + (out->p[1] - SIGN_ZERO) * (int)(rank + 1));
+    return end + 1;
+}
+
+/* Text that is not a number comes first, then NaN, then the numbers. */
+static size_t put_float(struct buf *out, struct slice text)
+{
+    char *copy = mr__str(text);
+    char *end;
+    double value = strtod(copy, &end) + 0.0; /* The addition turns -0 into 0. */
+    size_t used = (size_t)(end - copy);
+    uint64_t bits = load_u64(&value);
+    free(copy);
+    put_u8(out, used != 0);
+    if (used && !isnan(value)) store_be64(buf_extend(out, sizeof bits), value < 0 ? ~bits : bits | 1ULL << 63);
+    return used;
+}
+
+static void put_month(struct buf *out, struct slice text)
+{
+    static const char months[][4] = {"jan", "feb", "mar", "apr", "may", "jun",
+                                     "jul", "aug", "sep", "oct", "nov", "dec"};
+    text = mr__after(text, skip_blanks(text, 0));
+    for (size_t i = 0; i < sizeof months / sizeof *months && text.n >= 3; i++)
+        if (strncasecmp((const char *)text.p, months[i], 3) == 0) put_u8(out, (uint8_t)(i + 1));
+}
+
+static bool is_ignored(int32_t ch, uint32_t flags)
+{
+    utf8proc_category_t category = utf8proc_category(ch);
+    bool alphanumeric = category >= UTF8PROC_CATEGORY_LU && category <= UTF8PROC_CATEGORY_ND;
+    if (flags & SORT_DICTIONARY) return !alphanumeric && ch != ' ' && ch != '\t';
+    return (flags & SORT_PRINTABLE) && category == UTF8PROC_CATEGORY_CC;
+}
+
+static void put_filtered(struct buf *out, struct slice text, uint32_t flags)
+{
+    for (size_t at = 0; at < text.n;) {
+        uint8_t bytes[4];
+        int32_t ch = next_character(text, &at);
+        if (ch < 0)
+            put_u8(out, text.p[at - 1]);
+        else if (!is_ignored(ch, flags))
+            buf_append(out, bytes, (size_t)utf8proc_encode_char(flags & SORT_FOLD ? utf8proc_toupper(ch) : ch, bytes));
+    }
+}
+
+static void check_number(struct collator *c, struct slice text, size_t used)
+{
+    if (!c->warnings || c->warned_number || text_trim(mr__after(text, used)).n == 0) return;
+    /* Further fields may follow the number. In CSV the separator may instead be a quoted decimal comma. */
+    if (used && text.p[used] == c->dialect.separator && text.p != c->unquoted.p) return;
+    c->warned_number = true;
+    mr__warn(c->warnings, "'%s' is not a plain number and sorts as %s", text_show(text).text,
+             text_show(used ? slice_of(text.p, used) : slice_str("if it were empty")).text);
+}
+
+struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct slice text)
+{
+    buf_clear(&c->scratch);
+    if (flags & SORT_NUMERIC)
+        check_number(c, text, put_decimal(&c->scratch, text));
+    else if (flags & SORT_GENERAL)
+        check_number(c, text, put_float(&c->scratch, text));
+    else if (flags & SORT_HUMAN)
+        check_number(c, text, put_human(&c->scratch, text));
+    else if (flags & SORT_MONTH)
+        put_month(&c->scratch, text);
+    else if (flags & (SORT_FOLD | SORT_DICTIONARY | SORT_PRINTABLE))
+        put_filtered(&c->scratch, text, flags);
+    else
+        return text;
+    return buf_slice(&c->scratch);
+}
+
+/* A zero byte is written as 00 FF, and 00 00 ends the key. */
+void mr__collator_append(struct collator *c, uint32_t flags, struct slice text)
+{
+    size_t start = c->out.n;
+    text = mr__collator_transform(c, flags, text);
+    for (size_t i = 0; i < text.n; i++) {
+        put_u8(&c->out, text.p[i]);
+        if (text.p[i] == 0) put_u8(&c->out, UINT8_MAX);
+    }
+    put_u16(&c->out, 0);
+    if (flags & SORT_REVERSE) invert(&c->out, start);
+}

@@ -1,0 +1,15 @@
+/* extras.h - the settings of a job that release 0.1.0 did not have. They are encoded after all other fields. */
+#ifndef QFS_MR_JOB_EXTRAS_H
+#define QFS_MR_JOB_EXTRAS_H
+
+#include "mr/job/job.h"
+
+/* Sets them from the options and the job's programs. Returns 0, or -EINVAL and `why`. */
+int mr__extras_apply(struct job *j, const struct mr_extras *x, const struct programs *p, struct buf *why);
+
+void mr__extras_encode(struct buf *b, const struct job *j);
+
+/* Marks the reader as bad if a field is invalid. */
+void mr__extras_decode(struct reader *r, struct job *j);
+
+#endif

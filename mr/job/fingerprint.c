@@ -1,0 +1,92 @@
+/* fingerprint.c - see fingerprint.h. The file holds two u64 hashes: of the mapper with the combiner, and of the
+ * reducer. Paths are not hashed, because they depend on the mount point. */
+#include "mr/job/fingerprint.h"
+
+#include <stdlib.h>
+
+#include "mr/task/script.h"
+#include "mr/task/split.h"
+#include "mr/util.h"
+
+#define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */
+#define RECORD_BYTES (2 * sizeof(uint64_t))
+
+struct fingerprint {
+    uint64_t hash;
+    int64_t modified; /* the latest modification time of the files */
+};
+
+struct fingerprints {
+    struct fingerprint map, reduce;
+};
+
+static void add_file(void *arg, const char *path)
+{
+    struct fingerprint *f = arg;
+    struct buf bytes = {0};
+    struct stat st;
+    if (stat(path, &st) < 0) return;
+    if ((size_t)st.st_size > HASHED_BYTES || mr__read_file(path, HASHED_BYTES, &bytes) < 0) {
+        put_i64(&bytes, st.st_size);
+        put_i64(&bytes, mr__mtime(&st));
+    }
+    f->hash = hash64(f->hash, bytes.p, bytes.n);
+    if (mr__mtime(&st) > f->modified) f->modified = mr__mtime(&st);
+    buf_free(&bytes);
+}
+
+static void add_program(struct fingerprint *f, const char *program, const char *cwd)
+{
+    if (program && !mr__program_is_built_in(program)) mr__script_files(program, cwd, add_file, f);
+}
+
+static struct fingerprints fingerprints_of(const struct job *j)
+{
+    struct fingerprints f = {0};
+    add_program(&f.map, j->map, j->cwd);
+    add_program(&f.map, j->combine, j->cwd);
+    add_program(&f.reduce, j->reduce, j->cwd);
+    return f;
+}
+
+/* Release 0.1.0 recorded no hashes, so the start time of the epoch stands in for them. */
+static void compare_epoch(const struct fingerprints *now, const char *path, uint32_t epoch, struct valid_epochs *valid)
+{
+    char *programs = mr__strf("%s/epoch-%u/programs", path, epoch);
+    char *owner = mr__strf("%s/epoch-%u/owner", path, epoch);
+    struct buf record = {0};
+    struct stat st;
+    bool map = false;
+    bool reduce = false;
+    if (mr__read_file(programs, RECORD_BYTES, &record) == 0 && record.n == RECORD_BYTES) {
+        map = load_u64(record.p) != now->map.hash;
+        reduce = load_u64(record.p + sizeof(uint64_t)) != now->reduce.hash;
+    } else if (stat(owner, &st) == 0) {
+        map = now->map.modified > mr__mtime(&st);
+        reduce = now->reduce.modified > mr__mtime(&st);
+    }
+    if (map) valid->map = epoch + 1;
+    if (map || reduce) valid->reduce = epoch + 1;
+    buf_free(&record);
+    free(programs);
+    free(owner);
+}
+
+struct valid_epochs mr__fingerprint_compare(const struct job *j, const char *path, uint32_t epochs)
+{
+    struct fingerprints now = fingerprints_of(j);
+    struct valid_epochs valid = {0};
+    for (uint32_t epoch = 0; epoch < epochs; epoch++) compare_epoch(&now, path, epoch, &valid);
+    return valid;
+}
+
+int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct buf *why)
+{
+    struct fingerprints now = fingerprints_of(j);
+    uint8_t record[RECORD_BYTES];
+    store_u64(record, now.map.hash);
+    store_u64(record + sizeof(uint64_t), now.reduce.hash);
+    int rc = mr__write_new(d->own, "programs", slice_of(record, sizeof record));
+    if (rc < 0) mr__fmt(why, "cannot write to the job's directory %s: %s", d->path, err_text(rc));
+    return rc;
+}

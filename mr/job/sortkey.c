@@ -1,0 +1,80 @@
+/* sortkey.c - parses and stores the keys of sortkey.h. */
+#include "mr/job/sortkey.h"
+
+#include <stdlib.h>
+
+#include "mr/util.h"
+
+#define POSITION_MAX (1U << 30)
+#define KINDS        (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN | SORT_MONTH)
+
+static bool take_number(const char **text, uint32_t least, uint32_t *out)
+{
+    char *end;
+    if (**text < '0' || **text > '9') return false;
+    unsigned long n = strtoul(*text, &end, 10);
+    *text = end;
+    *out = (uint32_t)n;
+    return n >= least && n < POSITION_MAX;
+}
+
+static bool take_position(const char **text, bool end, struct sort_position *out, uint32_t *flags)
+{
+    static const char letters[] = "nghMrfdib"; /* in the order of enum sort_flag */
+    if (!take_number(text, 1, &out->field)) return false;
+    if (**text == '.') {
+        ++*text;
+        if (!take_number(text, end ? 0 : 1, &out->character)) return false;
+    }
+    for (; **text && **text != ','; ++*text) {
+        const char *letter = strchr(letters, **text);
+        if (!letter) return false;
+        *flags |= end && *letter == 'b' ? SORT_END_BLANKS : 1U << (letter - letters);
+    }
+    return true;
+}
+
+static const char *key_problem(const struct sort_key *key)
+{
+    int kinds = __builtin_popcount(key->flags & KINDS) + ((key->flags & (SORT_DICTIONARY | SORT_PRINTABLE)) != 0);
+    if (key->from.field == 0 || key->flags >= 2 * SORT_END_BLANKS) return "a value is out of range";
+    if (key->to.field && key->to.field < key->from.field) return "the key ends before it starts";
+    return kinds > 1 ? "its options are incompatible" : NULL;
+}
+
+int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why)
+{
+    const char *at = text;
+    *out = (struct sort_key){0};
+    bool ok = take_position(&at, false, &out->from, &out->flags);
+    if (ok && *at == ',') {
+        at++;
+        ok = take_position(&at, true, &out->to, &out->flags);
+    }
+    const char *problem =
+        ok && *at == 0
+            ? key_problem(out)
+            : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from bdfghiMnr, such as 2,2nr";
+    if (!problem) return 0;
+    mr__fmt(why, "invalid --sort-key '%s': %s", text, problem);
+    return -EINVAL;
+}
+
+void mr__sort_key_encode(struct buf *b, const struct sort_key *key)
+{
+    put_u32(b, key->from.field);
+    put_u32(b, key->from.character);
+    put_u32(b, key->to.field);
+    put_u32(b, key->to.character);
+    put_u32(b, key->flags);
+}
+
+void mr__sort_key_decode(struct reader *r, struct sort_key *out)
+{
+    out->from.field = get_u32(r);
+    out->from.character = get_u32(r);
+    out->to.field = get_u32(r);
+    out->to.character = get_u32(r);
+    out->flags = get_u32(r);
+    if (key_problem(out)) r->bad = true;
+}

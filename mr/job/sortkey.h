@@ -1,0 +1,59 @@
+/* sortkey.h - keys in the notation of sort(1), and their encoding as bytes that memcmp() orders correctly. */
+#ifndef QFS_MR_JOB_SORTKEY_H
+#define QFS_MR_JOB_SORTKEY_H
+
+#include "mr/input/fields.h"
+
+#define MR_SORT_KEYS_MAX 16U
+
+/* The values are stored in job descriptions. */
+enum sort_flag {
+    SORT_NUMERIC = 1 << 0,    /* n */
+    SORT_GENERAL = 1 << 1,    /* g */
+    SORT_HUMAN = 1 << 2,      /* h */
+    SORT_MONTH = 1 << 3,      /* M */
+    SORT_REVERSE = 1 << 4,    /* r */
+    SORT_FOLD = 1 << 5,       /* f */
+    SORT_DICTIONARY = 1 << 6, /* d */
+    SORT_PRINTABLE = 1 << 7,  /* i */
+    SORT_BLANKS = 1 << 8,     /* b after the first position */
+    SORT_END_BLANKS = 1 << 9, /* b after the second position */
+};
+
+/* Fields and characters count from 1. A character of 0 means the whole field. */
+struct sort_position {
+    uint32_t field, character;
+};
+
+struct sort_key {
+    struct sort_position from, to; /* to.field is 0 for the end of the line */
+    uint32_t flags;
+};
+
+/* Parses F[.C][OPTS][,F[.C][OPTS]]. Returns 0, or -EINVAL and `why`. */
+int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why);
+void mr__sort_key_encode(struct buf *b, const struct sort_key *key);
+void mr__sort_key_decode(struct reader *r, struct sort_key *out);
+
+/* Builds encoded keys. Start with a zeroed one and set the first two fields. */
+struct collator {
+    struct dialect dialect;
+    struct buf *warnings; /* gets the first missing field and the first invalid number; may be NULL */
+    struct buf out;
+    struct buf unquoted, scratch;
+    bool warned_field, warned_number;
+};
+
+void mr__collator_free(struct collator *c);
+
+/* Returns the text of `line` that `key` selects. It is valid until the next call. */
+struct slice mr__collator_select(struct collator *c, const struct sort_key *key, struct slice line);
+
+/* Returns bytes that compare as `text` does under `flags`, apart from SORT_REVERSE. They are valid until the next call.
+ */
+struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct slice text);
+
+/* Appends the transformed text to c->out with a terminator, so that a further key can follow it. */
+void mr__collator_append(struct collator *c, uint32_t flags, struct slice text);
+
+#endif

@@ -1,0 +1,112 @@
+/* validate.c - see validate.h. Each check returns a message, or NULL if it finds nothing wrong. */
+#include "mr/job/validate.h"
+
+#include "mr/apps/apps.h"
+#include "mr/job/warning.h"
+#include "mr/shuffle/order.h"
+#include "mr/task/script.h"
+#include "mr/util.h"
+
+static const char *check_input(const struct format *f, const struct mr_options *o)
+{
+    if (o->input_format != MR_IN_LINES && o->input_format != f->input)
+        return "this application reads whole files; omit --input-format and --record-size";
+    if (f->text.encoding && !f->text.normalize)
+        return "--encoding applies only to text; it cannot be used with --raw-input, --record-size or pairs";
+    if (f->text.header && f->input != MR_IN_LINES && f->input != MR_IN_CSV)
+        return "--header applies only to --input-format lines or csv";
+    if (f->input == MR_IN_CSV && strchr("\"\r\n", f->separator))
+        return "the --field-separator of CSV input cannot be a quote or a line end";
+    return NULL;
+}
+
+static const char *check_fields(const struct format *f, const struct mr_options *o, const struct programs *p)
+{
+    bool commands = p->map.command || p->combine.command || p->reduce.command;
+    bool fixed_keys = mr__app_scans_text(p->map.app) || f->order.by_mapper;
+    bool separates = f->input == MR_IN_CSV || f->partition == MR_PARTITION_FIELD || f->order.keys_n ||
+                     (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity;
+    if (f->pipe == MR_PIPE_PAIRS && !commands) return "--pipe applies only to commands, and this job runs none";
+    if (f->key_fields > 1 && fixed_keys && !commands)
+        return "--key-fields does not apply to this application; to sort by fields, use --sort-key";
+    if (o->separator && o->separator != '\t' && !separates)
+        return "--field-separator has no effect without --input-format csv, --sort-key, --partition field:N or sort's "
+               "key=N; a command always ends its key with a TAB";
+    return NULL;
+}
+
+static const char *check_map_only(const struct job *j, const struct mr_options *o)
+{
+    if (j->combine) return "--combine does not apply to a map-only job";
+    if (o->reducers) return "--reduce none makes a map-only job; omit --reducers";
+    if (o->partition) return "--partition does not apply to a map-only job";
+    if (j->format.order.keys_n || o->sort_values || j->format.order.by_mapper)
+        return "a map-only job keeps the input order; sort, --sort-key and --sort-values need a reducer";
+    if (o->key_fields > 1 && j->format.output == MR_OUT_LINES) return "--key-fields does not apply to a map-only job";
+    return NULL;
+}
+
+static bool has_order_params(const struct format *f)
+{
+    return mr__format_param(f, "key") || mr__format_param(f, "key-bytes") || mr__format_param(f, "numeric") ||
+           mr__format_param(f, "reverse");
+}
+
+static const char *check_order(const struct format *f, const struct programs *p)
+{
+    const struct mr_app *reduce = p->reduce.app;
+    if (reduce == &mr__app_grep && p->map.app != reduce)
+        return "the built-in reducer grep works only after the mapper grep; use --app grep";
+    if (p->map.app == &mr__app_grep && f->order.keys_n)
+        return "grep prints lines in input order; use --sort-key in a second job: --then --app sort";
+    if (reduce == &mr__app_sort && !f->order.by_mapper && has_order_params(f))
+        return "key, key-bytes, numeric and reverse are parameters of sort's mapper; after another mapper, use "
+               "--sort-key";
+    if (f->order.by_mapper && f->order.keys_n && (mr__format_param(f, "key") || mr__format_param(f, "key-bytes")))
+        return "--sort-key cannot be combined with --set key or --set key-bytes";
+    if (mr__order_separates_keys(f) && reduce && reduce != &mr__app_sort && reduce != &mr__app_identity)
+        return "the first --sort-key lies outside the key, so the reducer would not get equal keys together; raise "
+               "--key-fields, or sort the result with --then --app sort";
+    return NULL;
+}
+
+int mr__job_validate(const struct job *j, const struct mr_options *o, const struct programs *p, struct buf *why)
+{
+    const struct format *f = &j->format;
+    const char *problem = check_input(f, o);
+    if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
+    if (!problem) problem = check_fields(f, o, p);
+    if (!problem) return 0;
+    mr__fmt(why, "%s", problem);
+    return -EINVAL;
+}
+
+/* Hadoop properties that change the result of a job there, and the options that replace them. */
+static const struct {
+    const char *property, *option;
+} hadoop[] = {
+    {"mapreduce.job.reduces", "--reducers"},
+    {"mapred.reduce.tasks", "--reducers"},
+    {"stream.num.map.output.key.fields", "--key-fields"},
+    {"stream.map.output.field.separator", "--field-separator with --sort-key"},
+    {"mapreduce.map.output.key.field.separator", "--field-separator"},
+    {"map.output.key.field.separator", "--field-separator"},
+    {"mapreduce.partition.keypartitioner.options", "--partition field:N"},
+    {"mapred.text.key.partitioner.options", "--partition field:N"},
+    {"mapreduce.partition.keycomparator.options", "--sort-key"},
+    {"mapred.text.key.comparator.options", "--sort-key"},
+    {"mapreduce.output.fileoutputformat.compress", "--compress"},
+    {"mapred.output.compress", "--compress"},
+};
+
+void mr__job_warn(const struct job *j, struct buf *warnings)
+{
+    for (size_t i = 0; i < sizeof hadoop / sizeof *hadoop; i++)
+        if (mr__format_param(&j->format, hadoop[i].property))
+            mr__warn(warnings, "--set %s does not configure the job; use %s", hadoop[i].property, hadoop[i].option);
+    mr__script_warn(j->map, j->cwd, warnings);
+    mr__script_warn(j->reduce, j->cwd, warnings);
+    if (mr__order_separates_keys(&j->format))
+        mr__warn(warnings, "the first --sort-key lies outside the key (--key-fields), so equal keys may not reach the "
+                           "reducer together");
+}

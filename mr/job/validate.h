@@ -1,0 +1,13 @@
+/* validate.h - refuses options that would have no effect on a job, or that would make its result wrong. */
+#ifndef QFS_MR_JOB_VALIDATE_H
+#define QFS_MR_JOB_VALIDATE_H
+
+#include "mr/job/job.h"
+
+/* `o` shows which options the user gave. Returns 0, or -EINVAL and `why`. */
+int mr__job_validate(const struct job *j, const struct mr_options *o, const struct programs *p, struct buf *why);
+
+/* Adds warnings (warning.h) about settings that are valid but often a mistake. */
+void mr__job_warn(const struct job *j, struct buf *warnings);
+
+#endif

@@ -1,0 +1,94 @@
+/* part.c - see part.h. */
+#include "mr/task/part.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "mr/task/compress.h"
+#include "mr/util.h"
+
+#define FLUSH_BYTES ((size_t)MIB)
+
+static struct part *part_of(struct sink *s) { return container_of(s, struct part, sink); }
+
+static void keep_error(struct part *p, int rc)
+{
+    if (rc == 0 || p->sink.err) return;
+    p->sink.err = rc;
+    if (p->why->n == 0) mr__fmt(p->why, "cannot write the output: %s", err_text(rc));
+}
+
+static void flush(struct part *p, bool last)
+{
+    struct slice bytes = mr__compress(p->compressor, buf_slice(&p->pending), last);
+    if (p->sink.err == 0) keep_error(p, mr__write_all(p->fd, bytes.p, bytes.n));
+    p->bytes += bytes.n;
+    buf_clear(&p->pending);
+}
+
+static void count_records(struct part *p, uint64_t n)
+{
+    p->records += n;
+    if (p->pending.n >= FLUSH_BYTES) flush(p, false);
+}
+
+static void write_line(struct sink *s, struct slice line)
+{
+    put_bytes(&part_of(s)->pending, line);
+    put_u8(&part_of(s)->pending, '\n');
+    count_records(part_of(s), 1);
+}
+
+static void write_pair(struct sink *s, struct slice key, struct slice value)
+{
+    struct part *p = part_of(s);
+    switch (p->format->output) {
+    case MR_OUT_LINES:
+        keep_error(p,
+                   mr__format_put_line(p->format, &p->pending, key, value, "an output line \"key TAB value\"", p->why));
+        break;
+    case MR_OUT_PAIRS:
+        mr__format_put_pair(&p->pending, key, value);
+        break;
+    case MR_OUT_RAW:
+        put_bytes(&p->pending, key);
+        put_bytes(&p->pending, value);
+        break;
+    }
+    count_records(p, 1);
+}
+
+static void write_bytes(struct sink *s, struct slice bytes)
+{
+    uint64_t lines = 0;
+    for (size_t at = 0; (at += mr__find(mr__after(bytes, at), '\n')) < bytes.n; at++) lines++;
+    put_bytes(&part_of(s)->pending, bytes);
+    count_records(part_of(s), lines);
+}
+
+int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why)
+{
+    *p = (struct part){.sink.pair = write_pair, .format = f, .to_stdout = !path, .why = why};
+    if (f->output == MR_OUT_LINES) p->sink.line = p->sink.command_line = write_line;
+    if (f->output == MR_OUT_RAW) p->sink.command_bytes = write_bytes;
+    p->fd = path ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666) : STDOUT_FILENO;
+    if (p->fd < 0) {
+        int rc = -errno;
+        mr__fmt(why, "cannot create the output %s: %s", path, err_text(rc));
+        return rc;
+    }
+    p->compressor = mr__compressor_new(f->compression);
+    return 0;
+}
+
+int mr__part_close(struct part *p, int rc, struct counters *counters)
+{
+    if (rc == 0) flush(p, true);
+    if (rc == 0 && !p->to_stdout) keep_error(p, mr__sync(p->fd));
+    if (!p->to_stdout && close(p->fd) < 0) keep_error(p, -errno);
+    mr__compressor_free(p->compressor);
+    buf_free(&p->pending);
+    counters->built_in[MR_OUTPUT_LINES] = p->records;
+    counters->built_in[MR_OUTPUT_BYTES] = p->bytes;
+    return rc < 0 ? rc : p->sink.err;
+}

@@ -1,0 +1,27 @@
+/* part.h - writes the output file of a reduce attempt in the job's output format. */
+#ifndef QFS_MR_TASK_PART_H
+#define QFS_MR_TASK_PART_H
+
+#include "mr/job/counters.h"
+#include "mr/job/format.h"
+#include "mr/shuffle/sorted.h"
+
+struct part {
+    struct sink sink;
+    const struct format *format;
+    struct compressor *compressor;
+    int fd;
+    bool to_stdout;
+    struct buf pending;
+    struct buf *why;
+    uint64_t records, bytes;
+};
+
+/* A NULL path means stdout. Returns 0, or a negative error and `why`, which also receives later errors. */
+int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why);
+
+/* Closes the file after the task ended with `rc`. A result of 0 means that the file is complete and durable: a worker
+ * must not report it earlier, because a write-back mount may still lose it. */
+int mr__part_close(struct part *p, int rc, struct counters *counters);
+
+#endif

@@ -1,0 +1,18 @@
+/* script.h - the files that a command line runs. */
+#ifndef QFS_MR_TASK_SCRIPT_H
+#define QFS_MR_TASK_SCRIPT_H
+
+#include "base/base.h"
+
+/* Checks that the kernel can follow the #! line of the executable at `path`, if it has one. The shell reports these
+ * faults as "not found". Returns 0, or -ENOEXEC and `why`. */
+int mr__script_check(const char *path, struct buf *why);
+
+/* Calls `each` with every non-empty regular file that a word of `command` names, either relative to `cwd` or as a
+ * script in PATH. Targets of output redirections are left out. Variables and patterns are not expanded. */
+void mr__script_files(const char *command, const char *cwd, void (*each)(void *arg, const char *path), void *arg);
+
+/* Adds a warning (warning.h) for each shell script of the command that has CRLF line ends. */
+void mr__script_warn(const char *command, const char *cwd, struct buf *warnings);
+
+#endif

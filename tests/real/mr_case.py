@@ -1,0 +1,59 @@
+"""Shared helpers for tests that run MapReduce jobs in a scratch directory."""
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+QFS = os.environ["QFS"]
+CAT = ("--map", "cat", "--reducers", "0")
+
+
+def write(name, data, mode=0o644):
+    path = Path(name)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(data.encode() if isinstance(data, str) else data)
+    path.chmod(mode)
+
+
+def script(name, body):
+    write(name, f"#!/bin/sh\n{body}\n", 0o755)
+
+
+def tool(*command, data=b""):
+    env = dict(os.environ, LC_ALL="C.UTF-8")
+    return subprocess.run(command, input=data, stdout=subprocess.PIPE, env=env, check=True).stdout
+
+
+def parts(directory="out"):
+    return b"".join(path.read_bytes() for path in sorted(Path(directory).glob("part-*")))
+
+
+def counters():
+    return json.loads(Path("out/_counters").read_bytes())
+
+
+class JobCase(unittest.TestCase):
+    def setUp(self):
+        os.chdir(tempfile.mkdtemp(dir=os.environ["WORK"]))
+
+    def mr(self, *args, status=0):
+        """Runs `quorumfs mr`, checks its exit status and returns everything that it printed."""
+        done = subprocess.run([QFS, "mr", *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
+        self.said = done.stdout.decode()
+        self.assertEqual(done.returncode, status, f"{args}\n{self.said}")
+        return self.said
+
+    def job(self, *args, status=0, warning=None, how="--local"):
+        """Runs a job from `in` to `out` and returns its output. An unexpected warning fails the test."""
+        self.mr("run", "--input", "in", "--output", "out", "--replace", "--attempts=1", how, *args, status=status)
+        if warning:
+            self.assertRegex(self.said, "warning: .*" + warning)
+        elif status == 0:
+            self.assertNotIn("warning", self.said)
+        return parts()
+
+    def refused(self, message, *args, status=1):
+        self.job(*args, status=status)
+        self.assertRegex(self.said, message)

@@ -1,0 +1,83 @@
+"""What --replace may delete, and what --resume may reuse."""
+import glob
+import os
+import unittest
+
+from mr_case import CAT, JobCase, parts, script, tool, write
+
+
+class Replace(JobCase):
+    def setUp(self):
+        super().setUp()
+        write("in/a", "otter\n")
+
+    def test_only_job_output_is_replaced(self):
+        os.mkdir("out")
+        for job in CAT, (*CAT, "--then", "--app=sort"):
+            self.job(*job)
+            write("out/notes", "precious")
+            self.refused("'notes'.*--force", *job)
+            self.assertTrue(os.path.exists("out/notes"))
+            self.assertEqual(self.job("--force", *job), b"otter\n")
+            self.assertFalse(os.path.exists("out/notes"))
+
+    def test_a_file_added_during_the_job_survives(self):
+        self.refused("'notes'", "--map=mkdir -p out; echo precious > out/notes; cat", "--reducers=0")
+        self.assertEqual(os.listdir("out"), ["notes"])
+        self.mr("run", "--resume=out", "--local", "--force")
+        self.assertEqual(parts(), b"otter\n")
+
+    def test_scanning_skips_the_output(self):
+        for more in ["--input=in"], ["--input=in"], ["--input=in/*"], ["--input=.", "--then", "--app=sort"]:
+            self.mr("run", "--local", "--app=wc", "--output=in/out", "--replace", *more)
+            self.assertEqual(parts("in/out"), b"otter\t1\n")
+        self.mr("run", "--local", "--map=cut -f2", "--reducers=0", "--input=in/out", "--output=in/out", "--replace")
+        self.assertEqual(parts("in/out"), b"1\n")
+
+
+class Resume(JobCase):
+    def setUp(self):
+        super().setUp()
+        write("in/a", "a\n")
+        write("in/b", "b\n")
+
+    def test_changed_mapper(self):
+        script("my map", 'read l; [ "$l" = a ] && printf "old\\t1\\n"')
+        self.job("--map=sh 'my map'", "--reduce=sum", status=1, how="--workers=1")
+        script("my map", 'printf "new\\t1\\n"')
+        self.assertIn("has changed", self.mr("run", "--resume=out", "--workers=1"))
+        self.assertEqual(parts(), b"new\t2\n")
+
+    def test_changed_reducer(self):
+        script("reduce", '[ "$MR_TASK" = 0 ] && echo old')
+        self.job("--map=cat", "--reduce=./reduce", "--reducers=2", status=1)
+        os.utime("reduce")
+        self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=out", "--local", status=1))
+        script("reduce", "echo new")
+        self.assertIn("has changed", self.mr("run", "--resume=out", "--local"))
+        self.assertEqual(parts(), b"new\nnew\n")
+
+    def test_changed_program_of_a_finished_job_in_a_chain(self):
+        script("first", "cat")
+        script("second", "exit 1")
+        self.job("--map=./first", "--reducers=0", "--then", "--map=./second", "--reducers=0", status=1)
+        script("first", "rev")
+        script("second", "cat")
+        self.assertIn("job 1 has changed", self.mr("run", "--resume=out", "--local", status=1))
+        self.mr("run", "--resume=out", "--local", "--force")
+        self.assertEqual(parts(), b"a\nb\n")
+
+    def test_jobs_of_release_0_1_0(self):
+        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.1.0.tgz")
+        os.chdir("jobs")
+        self.assertEqual(len(glob.glob(".*.mr-*")), 2)
+        write("repaired", "")
+        self.mr("run", "--resume=job", "--workers=1", "--worker-timeout=10")
+        self.assertEqual(sorted(parts("job").split(b"\n")[:-1]),
+                         [b"fig\t1\r", b"fig\t5", b"kiwi\t4\r", b"lime\t6", b"pear\t2\r", b"plum\t3\r"])
+        self.mr("run", "--resume=chain", "--local")
+        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
+        self.assertEqual(tool("cat", "reduced"), b"1\n1\n", "finished reduce tasks must not run again")
+
+
+unittest.main()

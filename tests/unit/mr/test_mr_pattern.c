@@ -1,0 +1,76 @@
+/* On ASCII text, grep's patterns must mean what they mean to the C library. */
+#include <regex.h>
+
+#include "mr/apps/pattern.h"
+#include "tests/unit/mr/test_mr.h"
+
+#define PICK(r, list) (list)[prng_below(r, sizeof(list) / sizeof *(list))]
+#define PATTERNS      600
+#define LINES         40
+
+static void make_pattern(struct prng *r, struct buf *out)
+{
+    static const char *const atoms[] = {"a",   "b",           "ab",           ".",      " ",         "\\.",
+                                        ")",   "[]a]",        "[^a-]",        "[\\b]",  "[[.-.]-A]", "\\W",
+                                        "\\s", "[[:upper:]]", "[^[:punct:]]", "(a|b*)", "(A(.b)?|)"};
+    static const char *const quantifiers[] = {"", "", "", "", "*", "+", "?", "+?", "{2}", "{,2}", "{01,}", "{1,2}{2}"};
+    /* \B is checked separately, because the C library gets it wrong after a repetition. */
+    static const char *const others[] = {"^", "$", "|", "\\b", "\\<", "\\>"};
+    buf_clear(out);
+    for (uint64_t n = prng_between(r, 1, 4); n > 0; n--) {
+        bool atom = prng_chance(r, 70);
+        mr__fmt(out, "%s", atom ? PICK(r, atoms) : PICK(r, others));
+        if (atom) mr__fmt(out, "%s", PICK(r, quantifiers));
+    }
+}
+
+static void compare_on_lines(struct prng *r, const char *text, bool ignore_case)
+{
+    regex_t reference;
+    struct buf why = {0};
+    struct pattern *p = mr__pattern_get(text, ignore_case, false, &why);
+    assert_true(p && mr__pattern_is_linear(p));
+    assert_int_equal(regcomp(&reference, text, REG_EXTENDED | (ignore_case ? REG_ICASE : 0)), 0);
+    for (int i = 0; i < LINES; i++) {
+        char line[8] = "";
+        for (size_t k = 0; k + 1 < sizeof line; k++) line[k] = PICK(r, "aabbA .-\\])");
+        if (mr__pattern_matches(p, slice_str(line)) != (regexec(&reference, line, 0, NULL, 0) == 0))
+            fail_msg("'%s' differs on '%s'", text, line);
+    }
+    regfree(&reference);
+}
+
+static void random_patterns(void **state)
+{
+    struct buf text = {0};
+    struct prng r;
+    prng_seed(&r, 1);
+    for (int i = 0; i < PATTERNS; i++) {
+        make_pattern(&r, &text);
+        compare_on_lines(&r, (const char *)text.p, i % 4 == 0);
+    }
+    compare_on_lines(&r, "a\\B.| \\B", false);
+    buf_free(&text);
+}
+
+static void unusual_patterns(void **state)
+{
+    static const char *const invalid[] = {"(",      "[", "[a-", "[[:x:]]", "[b-a]", "a{",
+                                          "a{2,1}", "*", "\\",  "(?i)a",   "\\1"};
+    struct buf why = {0};
+    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
+        assert_null(mr__pattern_get(invalid[i], false, false, &why));
+    struct pattern *p = mr__pattern_get("(.)\\1", false, false, &why);
+    assert_false(mr__pattern_is_linear(p));
+    assert_true(mr__pattern_matches(p, slice_str("xää")));
+    assert_false(mr__pattern_matches(p, slice_str("xäö")));
+    assert_true(mr__pattern_matches(mr__pattern_get("^x.y$", false, false, &why), slice_str("x\xffy")));
+    assert_true(mr__pattern_matches(mr__pattern_get("^..$", false, true, &why), slice_str("ä")));
+    buf_free(&why);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_patterns), cmocka_unit_test(unusual_patterns)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

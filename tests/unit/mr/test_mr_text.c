@@ -1,0 +1,105 @@
+/* However a text file is encoded and split, its splits together deliver each record of the clean file exactly once. */
+#include "mr/input/decode.h"
+#include "mr/task/split.h"
+#include "tests/unit/mr/test_mr.h"
+
+#define ROUNDS 600
+
+static void read_split(const struct plan *p, size_t i, const struct format *f, const char *header, struct buf *out)
+{
+    struct split_reader *r;
+    struct buf why = {0};
+    struct buf space = {0};
+    struct slice chunk;
+    uint64_t off;
+    const struct input_file *file = p->files;
+    assert_int_equal(
+        mr__split_open(file->path, file->size, file->mtime_ns, p->splits[i].off, p->splits[i].len, f, &r, &why), 0);
+    assert_true(slice_eq(mr__clean_lines(mr__split_header(r), &space), slice_str(header)));
+    while (mr__split_next(r, &chunk, &off, &why) > 0) put_bytes(out, mr__clean_lines(chunk, &space));
+    assert_int_equal(why.n, 0);
+    mr__split_close(r);
+    buf_free(&space);
+}
+
+/* Frees both buffers. */
+static void check_file(struct buf *stored, struct buf *clean, enum mr_input_format input, uint64_t split,
+                       const char *header)
+{
+    struct format f = {
+        .input = input, .separator = ',', .extended = true, .text = {.normalize = true, .header = *header}};
+    const char *path = write_file("text", buf_slice(stored));
+    struct buf why = {0};
+    struct buf got = {0};
+    struct plan p;
+    assert_int_equal(mr__plan(&path, 1, split, &f, &p, &why), 0);
+    for (size_t i = 0; i < p.splits_n; i++) read_split(&p, i, &f, header, &got);
+    assert_true(slice_eq(buf_slice(&got), buf_slice(clean)));
+    mr__plan_free(&p);
+    buf_free(&got);
+    buf_free(stored);
+    buf_free(clean);
+}
+
+static void put_with_ends(struct buf *out, const char *text, const char *line_end)
+{
+    for (; *text; text++) put_bytes(out, *text == '\n' ? slice_str(line_end) : slice_of(text, 1));
+}
+
+static void any_split(void **state)
+{
+    static const char *const records[] = {"\n", "a\n", "\"x\ny\",1\n", "5\" nail,\"\"\"\n\"\n", "\"\",\xc3\xa4\n"};
+    static const char *const ends[] = {"\n", "\r\n", "\r"};
+    struct prng r;
+    prng_seed(&r, 1);
+    for (int round = 0; round < ROUNDS; round++) {
+        struct buf stored = {0};
+        struct buf clean = {0};
+        const char *header = prng_chance(&r, 50) ? "id,name\n" : "";
+        if (prng_chance(&r, 50)) put_bytes(&stored, slice_str("\xef\xbb\xbf"));
+        put_with_ends(&stored, header, ends[round % 3]);
+        for (uint64_t n = prng_below(&r, 8); n > 0; n--) {
+            const char *record = records[prng_below(&r, sizeof records / sizeof *records)];
+            put_with_ends(&stored, record, ends[round % 3]);
+            put_bytes(&clean, slice_str(record));
+        }
+        check_file(&stored, &clean, round % 2 ? MR_IN_CSV : MR_IN_LINES, prng_between(&r, 1, 12), header);
+    }
+}
+
+/* The shifts put every byte of the repeated pattern at the end of a read. */
+static void check_read_boundaries(struct slice bom, struct slice letter, struct slice pattern, const char *meaning)
+{
+    for (size_t shift = 0; shift * letter.n < pattern.n; shift++) {
+        struct buf stored = {0};
+        struct buf clean = {0};
+        put_bytes(&stored, bom);
+        for (size_t i = 0; i < shift; i++) {
+            put_bytes(&stored, letter);
+            put_u8(&clean, 'x');
+        }
+        while (stored.n < (size_t)5 * MIB) {
+            put_bytes(&stored, pattern);
+            put_bytes(&clean, slice_str(meaning));
+        }
+        check_file(&stored, &clean, MR_IN_LINES, UINT32_MAX, "");
+    }
+}
+
+static void line_ends_across_reads(void **state)
+{
+    check_read_boundaries(slice_str(""), slice_str("x"), slice_str("a\r\r\n"), "a\n\n");
+}
+
+static void characters_across_reads(void **state)
+{
+    check_read_boundaries(slice_str("\xff\xfe"), slice_of("x", 2), slice_of("\x3d\xd8\x00\xde\r\0\n", 8),
+                          "\xf0\x9f\x98\x80\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(any_split), cmocka_unit_test(line_ends_across_reads),
+                                       cmocka_unit_test(characters_across_reads)};
+    return cmocka_run_group_tests(tests, test_begin, test_end);
+}
