@@ -44,13 +44,30 @@ static bool fail_one_request(int device)
     return write(device, &reply, sizeof reply) >= 0 || errno != ENODEV;
 }
 
+/* Replaces the inherited name and command line, so that a search for the mount process does not find the guard. */
+static void rename_process(void)
+{
+    static const char name[] = "qfs-guard";
+    char chunk[256];
+    size_t size = 0;
+    prctl(PR_SET_NAME, name);
+    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return;
+    for (ssize_t n; (n = read(fd, chunk, sizeof chunk)) > 0;) size += (size_t)n;
+    close(fd);
+    /* The arguments normally end where the environment begins. Any other layout is left alone. */
+    if (size < sizeof name || !environ || environ[0] != program_invocation_name + size) return;
+    memset(program_invocation_name, 0, size);
+    memcpy(program_invocation_name, name, sizeof name);
+}
+
 static _Noreturn void run_guard(int device, int loop_alive, int threads_alive)
 {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     setsid(); /* survives a signal to the mount's process group */
-    prctl(PR_SET_NAME, "qfs-guard");
+    rename_process();
     keep_only(device, loop_alive, threads_alive);
     if (chdir("/") != 0) _exit(1);
     struct pollfd loop = {.fd = loop_alive};

@@ -4,6 +4,7 @@ import mmap
 import os
 import resource
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -20,6 +21,7 @@ def thread_states(pid):
 class Killed(Case):
     def test_kill_during_a_notification(self):
         mount = int(Path(os.environ["MOUNT_A"] + ".pid").read_text())
+        guard = int(subprocess.check_output(["pgrep", "--parent", str(mount), "--full", "^qfs-guard"]))
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         (self.a / "f").write_bytes(bytes(1024 * PAGE))
 
@@ -47,6 +49,6 @@ class Killed(Case):
                  (lambda fd, _: os.fstat(fd), lambda _, mapping: mapping[::PAGE], lambda _, mapping: mapping[::-PAGE])]
         self.wait_until(freeze_in_notification)
         os.kill(mount, signal.SIGKILL)
-        self.wait_until(lambda: set(thread_states(mount)) <= {"Z"})
+        self.wait_until(lambda: set(thread_states(mount) + thread_states(guard)) <= {"Z"})
         self.wait_until(lambda: not any(user.is_alive() for user in users))
         writer.kill()
