@@ -31,6 +31,8 @@ def parse_arguments():
     tiers.add_argument("--quick", dest="tier", action="store_const", const="quick", default="default",
                        help="run only the fast programs and a few real cases, without sanitizers")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add " + LEFT_TO_LONG)
+    tiers.add_argument("--old-kernel", action="store_true",
+                       help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
     parser.add_argument("--real", action="store_true", help="run only the cases on real processes and mounts")
     parser.add_argument("--build-dir", metavar="DIR", type=os.path.realpath,
                         help="use only this existing build directory, and install no packages")
@@ -40,6 +42,8 @@ def parse_arguments():
     parser.add_argument("names", metavar="NAME", nargs="*",
                         help="run only tests whose name contains NAME, from any tier; NAME$ matches the end of a name")
     args = parser.parse_intermixed_args()
+    if args.old_kernel and args.list:
+        parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     if args.build_dir and not os.path.exists(os.path.join(args.build_dir, "build.ninja")):
@@ -82,6 +86,15 @@ def run_tests(args, selection, base, results):
     run_all(cases, args.jobs + 1, results)      # Most cases spend their time waiting.
 
 
+def run_on_old_kernel(args):
+    if not args.build_dir:
+        run_quietly([os.path.join(TOP, "scripts", "setup"), "--old-kernel"])
+    build = Build(args.build_dir) if args.build_dir else Build(*OPTIMIZED)
+    build.make(["quorumfs"], args.jobs)
+    binary = os.path.join(TOP, args.build_dir or OPTIMIZED[0], "quorumfs")
+    return subprocess.run([os.path.join(TOP, "tests", "old-kernel", "run"), binary, *args.names]).returncode
+
+
 def summarize(selection, results, seconds):
     print(f"\nall tests took {seconds:.0f} s")
     if selection.tier == "quick" and not selection.words:
@@ -119,6 +132,8 @@ def main():
     args = parse_arguments()
     if not args.build_dir and subprocess.run([os.path.join(TOP, "scripts", "setup"), "--tests"]).returncode:
         return 1
+    if args.old_kernel:
+        return run_on_old_kernel(args)
     start, results, selection = time.monotonic(), Results(), catalog.Selection(args.tier, args.names)
     base = tempfile.mkdtemp(prefix="quorumfs-test-", dir=os.environ.get("TMPDIR", "/var/tmp"))
     clean_up_on_signals(base)
