@@ -100,7 +100,7 @@ c=0; wait $job || c=$?; [ $c = 1 ] && grep -q "cancelled" "$WORK/a.log" || { cat
 say "Ctrl-C says how to go on, and that works"
 start e "$WORK/a.log"; until_ok 30 sh -c "grep -q ' 2 workers' $M/.e.mr-*/now/progress"
 kill -INT $job; wait $job && die "Ctrl-C" || true; rm "$HOLD"
-cmd=$(sed -n 's/.*to go on: *//p' "$WORK/a.log"); [ -n "$cmd" ] || { cat "$WORK/a.log"; die "no command to go on"; }
+cmd=$(sed -n 's/.*to resume: *//p' "$WORK/a.log"); [ -n "$cmd" ] || { cat "$WORK/a.log"; die "no command to go on"; }
 bash -c "$cmd --workers 1 --workdir $WORK/w1" > "$WORK/b.log" 2>&1 || { cat "$WORK/b.log"; die "$cmd"; }
 right "$M/e"
 
