@@ -21,8 +21,8 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 *kv get* _KEY_
 	Print the value.
 
-*kv put* _KEY_ _VALUE_
-	Set the value atomically and durably.
+*kv put* [*--absent*] _KEY_ _VALUE_
+	Set the value atomically and durably. With *--absent*, set it only if the key does not exist.
 
 *kv append* _KEY_ _VALUE_
 	Append to the value atomically.
@@ -41,8 +41,9 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 *kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
 	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
 
-*kv txn* [_FILE_]
-	Run a transaction from _FILE_ or standard input.
+*kv txn* [_FILE_] [*--encoding* _NAME_]
+	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
+	*--encoding* says otherwise.
 
 # TRANSACTIONS
 

@@ -72,7 +72,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Atomically replace an earlier job's output or an empty directory.
 
 *--force*
-	With *--replace*, replace any directory.
+	With *--replace*, replace any directory. With *--resume*, also keep the finished jobs of a chain
+	whose programs have changed.
 
 *--set* _NAME_=_VALUE_
 	Pass a parameter. Commands receive it in their environment.
