@@ -358,6 +358,8 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
     char addr[ADDR_MAX];
     bool adds = !strcmp(verb, "add"), replaces = !strcmp(verb, "replace"), lists = !strcmp(verb, "list");
     bool promotes = !strcmp(verb, "promote"), removes = !strcmp(verb, "remove"), transfers = !strcmp(verb, "transfer");
+    if (j->learner && !adds && !replaces)
+        return usage_error(transfers ? "transfer" : "member", "--learner does not apply to %s", verb);
     if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
         return usage_error("member", "add needs ID=ADDR, such as 4=host4:7100");
