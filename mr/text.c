@@ -80,7 +80,7 @@ void text_escape(struct buf *out, struct slice text, const char *keep)
         ssize_t n = utf8proc_iterate(text.p, (ssize_t)text.n, &ch);
         if (n <= 0)
             mr__fmt(out, "\\x%02x", text.p[0]);
-        else if (is_invisible(ch) && !memchr(keep, text.p[0], strlen(keep)))
+        else if (is_invisible(ch) && (ch == 0 || !strchr(keep, text.p[0])))
             put_escape(out, (uint32_t)ch);
         else
             buf_append(out, text.p, (size_t)n);

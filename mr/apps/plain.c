@@ -1,6 +1,7 @@
 /* plain.c - sum and identity. */
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
+#include "mr/job/warning.h"
 #include "mr/task/context.h"
 #include "mr/util.h"
 
@@ -66,6 +67,13 @@ static struct dialect identity_dialect(const struct format *f)
     return f->extended && !divides_key ? mr__input_dialect(f) : (struct dialect){'\t', false};
 }
 
+static void check_padding(const struct program_context *task, struct slice key)
+{
+    if (task->format->text.normalize && task->counters->warnings.n == 0 && text_trim(key).n && text_trim(key).n < key.n)
+        mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
+                 task->path);
+}
+
 static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 {
     const struct format *f = mr__context_task(c)->format;
@@ -80,6 +88,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = mr__after(line, min_u64(key.n + 1, line.n));
+        if (value.n) check_padding(mr__context_task(c), key);
         if (f->key_fields == 1) key = mr__fields_unquote(d, key, &key_space);
         if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
         c->emit(c, mr__bytes(key), mr__bytes(value));

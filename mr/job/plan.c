@@ -80,7 +80,7 @@ static int add_path(struct planner *pl, const char *path, bool below)
         mr__fmt(pl->why, "the input %s is neither a file nor a directory", path);
         return -EINVAL;
     }
-    if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n, 0);
+    if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n + 1, 0);
     bool readable = st.st_uid == pl->user && (st.st_mode & S_IRUSR);
     if (!readable && access(path, R_OK) < 0) return fail(pl->why, -errno, "cannot read the input", path);
     if (pl->plan->files_n == pl->cap) {

@@ -120,6 +120,8 @@ class Csv(JobCase):
         write("in/t.CSV", "a;b\n" * 10)
         self.job(*CAT, "--split-size=20", warning="--input-format csv.*--header")
         self.job(*CAT, "--input-format=csv", warning="--field-separator ';'")
+        write("in/t.CSV", "a ,1\n")
+        self.job("--app=identity", "--input-format=csv", warning="end with spaces")
         write("in/t.CSV", "Title\na,b\n")
         self.job(*CAT, "--input-format=csv", "--header", warning="above the header")
         write("in/t.CSV", 'a,b\n1,"open\n2,3\n')

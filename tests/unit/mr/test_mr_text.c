@@ -1,4 +1,5 @@
 /* However a text file is encoded and split, its splits together deliver each record of the clean file exactly once. */
+#include "mr/coordinator/progress.h"
 #include "mr/input/decode.h"
 #include "mr/task/split.h"
 #include "tests/unit/mr/test_mr.h"
@@ -97,9 +98,22 @@ static void characters_across_reads(void **state)
                           "\xf0\x9f\x98\x80\n");
 }
 
+static void slow_planning_shows_progress(void **state)
+{
+    struct progress progress = {0}; /* It began long ago. */
+    struct plan_options options = {.progress = mr__progress_planned, .arg = &progress};
+    const char *path = write_file("text", slice_str("a\n"));
+    struct buf why = {0};
+    struct plan p;
+    assert_int_equal(mr__plan_with(&path, 1, MIB, &mr__format_default, &options, &p, &why), 0);
+    assert_true(progress.shown);
+    mr__plan_free(&p);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(any_split), cmocka_unit_test(line_ends_across_reads),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(any_split), cmocka_unit_test(slow_planning_shows_progress),
+                                       cmocka_unit_test(line_ends_across_reads),
                                        cmocka_unit_test(characters_across_reads)};
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }
