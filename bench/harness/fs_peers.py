@@ -72,6 +72,8 @@ class GlusterFS(System):
         options = {"working-directory": folder / "work", "run-directory": folder / "run", "transport-type": "socket",
                    "glusterd-sockfile": folder / "sock", "transport.address-family": "inet",
                    "transport.socket.bind-address": f"127.1.1.{node}", "transport.socket.listen-port": 24007,
+                   "transport.socket.keepalive-time": 10, "transport.socket.keepalive-interval": 2,
+                   "transport.tcp-user-timeout": 42, "ping-timeout": 0, "event-threads": 1,
                    "base-port": 49152 + 100 * node, "max-port": 49202 + 100 * node}
         lines = "".join(f"option {key} {value}\n" for key, value in options.items())
         (folder / "vol").write_text(f"volume management\ntype mgmt/glusterd\n{lines}end-volume\n")
