@@ -15,6 +15,8 @@ FUZZ_SECONDS = 60
 FUZZ = os.path.join(TOP, "scripts", "fuzz")
 # A simulated crash abandons pending disk requests, as a real crash does, so these programs get no leak check.
 SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
+# --quick leaves out these programs, as well as those in the meson suite "slow".
+SLOW = {"mutants", "sim-space", "lab-sim-kv", "kv-limits", "mr-job", "mr-resume", "mr-chain", "mr-syscalls"}
 
 
 class Selection:
@@ -43,7 +45,7 @@ def suites(test):
 def program_tier(test):
     if "long" in suites(test):
         return "long"
-    return "default" if suites(test) & {"slow", "mutants"} else "quick"
+    return "default" if "slow" in suites(test) or test["name"] in SLOW else "quick"
 
 
 def program(build, test, selection):
