@@ -119,7 +119,7 @@ static int check_identity(const struct cluster *c)
     struct identity self;
     for (unsigned i = 0; i < c->n; i++)
         if (!address_is_local(c->members[i].addr)) return cli_identity(&self);
-    return 0;
+    return cli_identity_unused();
 }
 
 int cluster_parse(const char *command, const char *spec, struct cluster *out)
@@ -136,7 +136,7 @@ int cluster_parse(const char *command, const char *spec, struct cluster *out)
         int err = cluster_load(spec, out);
         if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, nor an address of the form HOST:PORT", spec);
         if (err) return usage_error(command, "cannot read the cluster in '%s': %s", spec, err_text(err));
-        return 0;
+        return check_identity(out);
     }
     if (cluster_list(spec, out))
         return usage_error(command, "'%s' is not a valid list of addresses (HOST:PORT or unix:/PATH, comma-separated)", spec);

@@ -39,7 +39,11 @@ int cli_identity_select(const char *path)
     return adopt(path);
 }
 
-bool cli_identity_explicit(void) { return named; }
+int cli_identity_unused(void)
+{
+    if (!named) return EXIT_OK;
+    return fail(EXIT_USAGE, "an identity needs a TCP address; unix sockets are protected by their file permissions");
+}
 
 int cli_identity(struct identity *out)
 {

@@ -9,8 +9,9 @@
 int cli_identity_option(int *argc, char **argv);
 /* Checks the file and makes it this process's identity. */
 int cli_identity_select(const char *path);
-/* Returns true if the identity was named on the command line and not only in the environment. */
-bool cli_identity_explicit(void);
+/* For a command that uses only unix sockets: refuses an identity named on the command line, which would have no effect.
+ */
+int cli_identity_unused(void);
 /* Describes the identity in use, after checking it. Without one, the role is ROLE_UNRESTRICTED. */
 int cli_identity(struct identity *out);
 /* Returns true if a certificate that expires at this time should be renewed now. */

@@ -106,7 +106,7 @@ static int find_cluster(struct mount_args *a, struct cluster *cluster)
     struct identity self = {0};
     int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
     if (!code) code = cluster_parse("mount", a->cluster_spec, cluster);
-    if (!code && (cli_identity_explicit() || !address_is_local(cluster->members[0].addr))) code = cli_identity(&self);
+    if (!code && !address_is_local(cluster->members[0].addr)) code = cli_identity(&self);
     if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = true;
     return code;
 }

@@ -116,10 +116,7 @@ static int check_options(const struct node_args *a)
 static int check_identity(const struct node_args *a)
 {
     struct identity self;
-    if (address_is_local(a->config.listen)) {
-        if (!cli_identity_explicit()) return EXIT_OK;
-        return usage_error("node", "--identity needs a TCP address in --listen; a unix socket is protected by its file permissions");
-    }
+    if (address_is_local(a->config.listen)) return cli_identity_unused();
     int code = cli_identity(&self);
     if (code || self.role == ROLE_NODE || self.role == ROLE_UNRESTRICTED) return code;
     return fail(EXIT_FAILED, "the identity %s has the role %s, but a node needs the role node", io_identity_path(),

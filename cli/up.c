@@ -7,6 +7,7 @@
  * `up` starts what does not run, so it also continues after `down`, a crash or a power cut; `down` stops what these
  * locks name and nothing else. */
 #include "cli/up.h"
+#include "cli/identity.h"
 #include "cli/monitor/monitor.h"
 #include "cli/mount_record.h"
 #include "mount/mount.h"
@@ -410,6 +411,7 @@ int cmd_up(int argc, char **argv)
     char dir[4096];
     pid_t started[RAFT_PEERS_MAX] = {0};
     int lock = -1, code = parse_up(&a, argc, argv);
+    if (!code) code = cli_identity_unused();
     if (!code) code = prepare(&a, dir, &lock, &cluster);
     if (!code && a.http) code = start_http(a.http, &cluster);
     if (code) return code;

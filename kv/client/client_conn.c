@@ -99,7 +99,7 @@ static void dial(struct kv_client *c)
     c->protocol.version = KV_VERSION;
     c->conn = net_dial(c->net, c->target, &link_cb, c);
     conn_patient(c->conn);
-    clock_arm(c->clock, &c->retry, clock_now(c->clock) + KV_DIAL_NS);
+    clock_arm(c->clock, &c->retry, clock_now(c->clock) + kv__reach_dial_ns(c));
 }
 
 static void wait_and_dial(struct kv_client *c)

@@ -3,6 +3,8 @@
 
 #include "kv/client/client.h"
 
+#define DIAL_FACTOR_MAX 4u
+
 static unsigned find(const struct kv__reach *r, const char *addr)
 {
     unsigned i = 0;
@@ -39,6 +41,7 @@ int kv_client_rejected(const struct kv_client *c)
 void kv__reach_failed(struct kv_client *c, int err)
 {
     record(c, err);
+    c->reach.timeouts += err == -ETIMEDOUT;
     if (!kv_client_rejected(c)) return;
     for (uint32_t i = 0; i < c->nslots; i++)
         if (c->slots[i] && c->slots[i]->user->deadline) clock_arm(c->clock, &c->slots[i]->deadline, 0);
@@ -53,8 +56,15 @@ void kv__reach_follower(struct kv_client *c, uint64_t leader, const char *addr)
 
 void kv__reach_leader(struct kv_client *c)
 {
-    c->reach.n = 0;
+    c->reach.n = c->reach.timeouts = 0;
     c->reach.ever_connected = true;
+}
+
+/* When many clients connect at once, their handshakes queue at the node. With a fixed limit, all of them could keep
+ * giving up just before their turn. */
+uint64_t kv__reach_dial_ns(const struct kv_client *c)
+{
+    return KV_DIAL_NS * (net_identity(c->net) ? min_u64(1 + c->reach.timeouts, DIAL_FACTOR_MAX) : 1);
 }
 
 static void append(char out[KV_EXPLANATION_MAX], const char *subject, const char *text)

@@ -13,11 +13,14 @@ struct kv__reach {
     unsigned n;
     struct raft_member leader; /* according to the last node that answered; id 0: it knew none */
     bool ever_connected;
+    unsigned timeouts;
 };
 
 /* Each of these records the outcome of the connection to c->target. */
 void kv__reach_failed(struct kv_client *c, int err);
 void kv__reach_follower(struct kv_client *c, uint64_t leader, const char *addr);
 void kv__reach_leader(struct kv_client *c);
+/* Returns how long the next connection may take to be established and greeted. */
+uint64_t kv__reach_dial_ns(const struct kv_client *c);
 
 #endif

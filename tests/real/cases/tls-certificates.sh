@@ -40,6 +40,14 @@ q kv -C "$C" --identity=admin.pem --timeout 60s put -- key --identity
 expect 0 "^--identity$" q --identity admin.pem kv -C "$C" get key
 expect 0 "your certificate \(admin\) expires" q status -C "$C" --identity admin.pem
 
+openssl req -x509 -newkey ed25519 -nodes -keyout middle.key -subj /CN=middle -CA own.crt -CAkey own.key -out middle.crt
+mkdir middle
+cp middle.key middle/ca.key
+cp middle.crt middle/ca.crt
+q cert issue --ca middle --name below --role read-only --out below.pem
+cat own.crt >>below.pem
+expect 0 "^--identity$" q kv -C "$C" get key --identity below.pem
+
 say "unusable identities"
 unusable() { QUORUMFS_IDENTITY=$1 expect 1 "cannot use the identity $1: .*$2" q status -C "$C"; }
 unusable missing.pem "No such file"
@@ -51,6 +59,8 @@ unusable roleless.pem "OU=quorumfs:ROLE"
 unusable ambiguous.pem "one OU="
 expect 1 "a node needs the role node" q node --id 2 --data x --listen "$(addr 2)" --join "$C" --identity admin.pem
 expect 2 "needs a TCP address" q node --id 2 --data x --listen unix:x.sock --join "$C" --identity node.pem
+expect 2 "unix sockets" q up --dir local --identity node.pem
+expect 2 "unix sockets" q status -C unix:x.sock --identity admin.pem
 connect() { timeout 20 openssl s_client -connect "$(addr 1)" -ign_eof -key "$1" -cert <(sed '1,/END/d' "$1") </dev/null; }
 expect 1 "alert certificate expired" connect expired.pem
 expect 1 "alert unsupported certificate" connect roleless.pem
