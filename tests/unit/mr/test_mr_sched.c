@@ -1298,7 +1298,7 @@ static void many_tasks_are_a_short_text(void **state)
     give(SCHED_FAILED, 7, SCHED_MAP, 1, 0);
     mr__face_tasks(&r, s, &b);
     put_u8(&b, 0);
-    assert_string_equal(b.p, "map 1 running attempt=1 worker=7 seconds=0.0 failures=1 bytes=0 offset=0 file=file\n"
+    assert_string_equal((char *)b.p, "map 1 running attempt=1 worker=7 seconds=0.0 failures=1 bytes=0 offset=0 file=file\n"
                              "map others idle=99998 done=1 awaited=0\nreduce 0 idle\n");
     sched_free(s);
     free(r.plan.splits);

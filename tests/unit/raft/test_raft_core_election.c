@@ -426,8 +426,8 @@ static void test_restart_keeps_the_longer_promise(void **state)
     const struct raft_msg *m = rig_take(g, RAFT_MSG_APPEND_RESP, 2);
     assert_true(m && m->log_term == 150 * RIG_MS);
     from.hard = g->hard;
-    rig_free(g);
     for (int lives = 0; lives < 2; lives++) { /* the second ends before the promise does */
+        rig_free(g);
         g = rig_new_from(3, &from);
         raft_free(g->r);
         g->config.election_ns = 60 * RIG_MS;
@@ -441,7 +441,6 @@ static void test_restart_keeps_the_longer_promise(void **state)
         assert_int_equal(RIG_ROLE(g), RAFT_FOLLOWER);
         expect_sticky(g, true);
         from.hard = g->hard;
-        if (!lives) rig_free(g);
     }
     rig_run(g, 2 * RIG_MS);
     rig_append(g, 2, 3, 5, 2, 0, 0, 0);
