@@ -89,10 +89,11 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after
-	*fsync*(2).
+	*fsync*(2). This excludes *sync*, *dirsync* and *cache*=0.
 
 *cache*=_SIZE_
-	The memory limit of the mount's cache.
+	The memory limit of the mount's cache. The default is an eighth of the machine's memory, at
+	most 2G. The value 0 disables the cache.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in

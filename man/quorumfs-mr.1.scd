@@ -158,7 +158,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Assign keys to parts by hash, in sorted ranges, or by the hash of their first _N_ fields.
 
 *--sort-key* _KEY_
-	Order keys as the key option of *sort*(1) does, for example 2,2nr. It can be repeated.
+	Order keys as *sort -k* does, for example 2,2nr. It can be repeated.
 
 *--sort-values*
 	Sort the values of each key in byte order.

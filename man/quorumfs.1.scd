@@ -200,6 +200,53 @@ majority is permanently lost, because it can lose acknowledged writes.
 
 Mounts a cluster. See *mount.quorumfs*(8).
 
+## stats
+
+*stats* _MOUNTPOINT_
+	Show a mount's operation rates and latencies, cache hit rate, leases, recalls and uncommitted
+	bytes. On a terminal, the display is updated every second.
+
+*--once*
+	Print one table and exit.
+
+*--json*
+	Print one JSON object and exit.
+
+## locks
+
+Lists the file locks of all mounts, with the waiters in queue order.
+
+*--json*
+	Print JSON.
+
+*--timeout* _TIME_
+	How long to wait for the cluster. The default is 10s.
+
+## verify
+
+*verify* [_OPTIONS_] _DIR_...
+	Check that concurrent file operations are linearizable. The arguments are paths to one shared
+	directory, usually through different mounts. The command works in a scratch subdirectory, on any
+	filesystem.
+
+*-t*, *--time* _TIME_
+	How long to run. The default is 10s.
+
+*-p*, *--processes* _N_
+	The number of processes for each directory. The default is 3.
+
+*--only* _LIST_
+	Run only these workloads: overwrite, append, rename, create, flock, posix-lock or ofd-lock.
+
+*--atomic-reads*
+	Also fail if a read sees part of a write that is still running.
+
+*--timeout* _TIME_
+	Give up if the filesystem hangs for this long. The default is 2m.
+
+*--json*
+	Print the result as JSON.
+
 ## kv
 
 Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).

@@ -4,6 +4,7 @@ subdir('failpoint')
 foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr']
   subdir('unit' / d)
 endforeach
+subdir('unit/cli')
 subdir('sim')
 subdir('lab')
 subdir('labreal')

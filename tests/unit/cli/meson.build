@@ -1,0 +1,6 @@
+monitor_sources = []
+foreach name : ['cluster', 'facts', 'identity', 'util', 'monitor/health', 'monitor/metrics', 'monitor/overview']
+  monitor_sources += '../../../cli' / name + '.c'
+endforeach
+test('cli-monitor', executable('test_cli_monitor', 'test_cli_monitor.c', monitor_sources,
+  dependencies: [kv_dep, io_dep, mr_dep, jansson, cmocka]), suite: 'unit')

@@ -1,0 +1,120 @@
+/* Health rules and HTTP documents, for states that are slow to produce in a real cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+#undef fail /* cli.h declares a function of this name. */
+
+#include "cli/monitor/health.h"
+#include "cli/monitor/report.h"
+#include "kv/server/traffic.h"
+
+/* Lines that override the healthy status of the leader (node 1) and of node 2. */
+struct scenario {
+    const char *leader, *follower;
+    const char *problem; /* the only expected one, or NULL */
+};
+
+static int fake_status(void *arg, const char *addr, struct buf *out)
+{
+    const struct scenario *s = arg;
+    char text[2048];
+    bool leads = strcmp(addr, "a:1") == 0;
+    snprintf(text, sizeof text,
+             "peer.2 replicate 20000 recent\n%s\nid %d\nrole %s\nstanding voter\nleader 1\ncommit 20000\ncluster ab\n"
+             "member.1 voter sound a:1\nmember.2 learner sound b:1\n",
+             leads ? s->leader : s->follower, leads ? 1 : 2, leads ? "leader" : "follower");
+    buf_append(out, text, strlen(text));
+    return 0;
+}
+
+static void collect(struct scenario s, struct cluster_facts *f)
+{
+    struct cluster cluster = {.n = 1, .members = {{.id = 1, .addr = "a:1"}}};
+    facts_collect(&(struct facts_source){.status = fake_status, .arg = &s}, &cluster, f);
+}
+
+static void test_health_rules(void **state)
+{
+    static const struct scenario scenarios[] = {
+        {"", "", NULL},
+        {"peer.2 replicate 10000 recent", "", NULL},
+        {"peer.2 replicate 9999 recent", "", "node 2 lags far behind the leader"},
+        {"peer.2 probe 20000 silent", "", "node 2 is not reachable from the leader"},
+        {"", "standing fenced", "node 2 has lost data and is being rebuilt"},
+        {"", "cluster cd", "node 2 belongs to another cluster"},
+        {"disk late", "", "node 1 has a stalled disk"},
+        {"", "disk_total 1000\ndisk_avail 50", NULL},
+        {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
+        {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
+        {"", "lost_parts 1", "node 2 reports lost file data"},
+        {"", "tls_expires 99999999999", NULL},
+        {"", "tls_expires 1", "node 2 has a certificate that is valid for less than a week"},
+    };
+    for (const struct scenario *s = scenarios; s < scenarios + sizeof scenarios / sizeof *s; s++) {
+        struct cluster_facts f;
+        collect(*s, &f);
+        json_t *problems = health_problems(&f);
+        assert_int_equal(json_array_size(problems), s->problem != NULL);
+        assert_string_equal(health_name(&f, problems), s->problem ? "degraded" : "ok");
+        if (s->problem) assert_string_equal(json_string_value(json_array_get(problems, 0)), s->problem);
+        json_decref(problems);
+        facts_free(&f);
+    }
+}
+
+/* Returns both documents in one text, for the caller to free. */
+static char *documents(const char *leader_lines)
+{
+    struct cluster_facts f;
+    char *text;
+    size_t size;
+    FILE *to = open_memstream(&text, &size);
+    collect((struct scenario){leader_lines, "", NULL}, &f);
+    report_metrics(to, &f);
+    report_overview(to, &f, 0);
+    fclose(to);
+    facts_free(&f);
+    return text;
+}
+
+static void test_lost_file_names_are_not_served(void **state)
+{
+    char *text = documents("lost_parts 1\nlost.0 0 4096 salaries.txt");
+    assert_non_null(strstr(text, "quorumfs_lost_ranges{node=\"1\"} 1\n"));
+    assert_null(strstr(text, "salaries"));
+    free(text);
+}
+
+static void test_commit_histogram(void **state)
+{
+    struct kv__traffic traffic = {0};
+    struct buf lines = {0};
+    kv__traffic_commit(&traffic, 1, 125 * NS_PER_US);
+    kv__traffic_commit(&traffic, 1, 126 * NS_PER_US);
+    kv__traffic_commit(&traffic, 1, 60 * NS_PER_S);
+    kv__traffic_status(&traffic, &lines);
+    put_u8(&lines, 0);
+    char *text = documents((const char *)lines.p);
+    assert_non_null(strstr(text, "le=\"0.000125\"} 1\n"));
+    assert_non_null(strstr(text, "le=\"0.00025\"} 2\n"));
+    assert_non_null(strstr(text, "le=\"8.192\"} 2\n"));
+    assert_non_null(strstr(text, "le=\"+Inf\"} 3\n"));
+    assert_non_null(strstr(text, "_sum{node=\"1\"} 60.000251\n"));
+    assert_null(strstr(text, "_sum{node=\"2\"}")); /* Like a 0.1.0 node, it reports no counters. */
+    free(text);
+    buf_free(&lines);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_health_rules),
+        cmocka_unit_test(test_lost_file_names_are_not_served),
+        cmocka_unit_test(test_commit_histogram),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
