@@ -168,11 +168,19 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
     return true;
 }
 
+/* A partial copy has no extents, so it assumes that a write fills a hole as long as the file has one. */
+static uint64_t estimate_blocks(const struct data *d, uint64_t size)
+{
+    uint64_t blocks = min_u64(d->inode.a.blocks + d->plan.blocks_come, fs__blocks(size));
+    return size < d->inode.a.size ? blocks : max_u64(blocks, d->inode.a.blocks);
+}
+
 void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uint64_t size)
 {
     if (d->leaves) fs__leave_contents(fs, &d->inode, &d->counters);
     d->plan.contents = d->inode.contents;
-    fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
+    if (fs->partial) d->inode.a.blocks = estimate_blocks(d, size);
+    else fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
     d->inode.a.size = size;
     fs__strip_on_write(fs, ctx, &d->inode);
     fs__touch_data(&d->inode, ctx->now);

@@ -12,6 +12,7 @@
 #define QFS_FS_H
 
 #include "base/base.h"
+#include "fs/partial.h"
 
 #define FS_ROOT_INO 1u
 #define FS_NAME_MAX 255u
@@ -80,6 +81,7 @@ struct fs_ctx {
     uint64_t session;                 /* who asks; 0: nobody (a tool without open files) */
     uint32_t uid, gid;                /* owner of what is created */
     struct fs_caller caller;
+    uint64_t ino;                     /* a reserved number for the inode that is created; 0: the next free one */
 };
 
 struct fs {
@@ -93,6 +95,7 @@ struct fs {
     bool first_rules;                 /* of the first version: few bytes that are written are an extent of their own, in the
                                        * log, and a key that is put belongs to ctx->uid */
     bool extended;                    /* the rules of batch 3 are in force; replicated, and never cleared once it is set */
+    bool partial;                     /* a copy without extents: see fs/partial.h */
 };
 
 /* An empty filesystem: the root directory (mode 0755, owned by 0:0) and the counters. For a map without rows. */

@@ -170,7 +170,8 @@ void fs__touch_data(struct inode *n, int64_t now)
 void fs__inode_init(struct inode *n, struct counters *c, const struct fs_ctx *ctx, const struct inode *parent,
                     uint32_t mode, uint64_t rdev)
 {
-    *n = (struct inode){.a = {.ino = c->next_ino++, .mode = mode, .nlink = 1, .uid = ctx->uid, .gid = ctx->gid,
+    uint64_t ino = ctx->ino ? ctx->ino : c->next_ino++;
+    *n = (struct inode){.a = {.ino = ino, .mode = mode, .nlink = 1, .uid = ctx->uid, .gid = ctx->gid,
                               .rdev = S_ISCHR(mode) || S_ISBLK(mode) ? rdev : 0, .atime = ctx->now, .mtime = ctx->now,
                               .ctime = ctx->now, .btime = ctx->now, .version = 1}};
     n->contents = n->a.ino;

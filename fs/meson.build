@@ -16,6 +16,7 @@ fs_sources = files(
   'op_unlink.c',
   'op_write.c',
   'op_xattr.c',
+  'partial.c',
   'path.c',
   'paths.c',
   'payload.c',

@@ -9,6 +9,7 @@
 #define QFS_KV_H
 
 #include "fs/fs.h"
+#include "kv/proto/lease.h"
 #include "kv/lock/lock.h"
 #include "raft/raft.h"
 
@@ -78,6 +79,13 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     /* the notices of session OFF; FLAGS 1: wait up to a second for notices whose digest is not OFF2 */                          \
     X(LOCK_POLL, 74, KV_QUERY, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA)                                                         \
     X(LOCK_LIST, 75, KV_QUERY, A_INO | A_OFF, R_OFF | R_DATA)        /* from record OFF of file INO; reply OFF 1: end */         \
+    /* leases: see kv/proto/lease.h. OFF is the epoch */                                                                         \
+    X(LEASE_OPEN, 80, KV_CHANGE, A_FLAGS, R_OFF)                                                                                 \
+    X(LEASE_ACQUIRE, 81, KV_CHANGE, A_OFF | A_FLAGS | A_DATA, R_OFF) /* reply OFF: the first inode number of a new range */      \
+    X(LEASE_STREAM, 82, KV_CHANGE, A_OFF | A_OFF2 | A_LEN | A_DATA, 0) /* OFF2: position in the epoch; LEN: batch weight */      \
+    X(LEASE_REVOKE, 83, KV_CHANGE, A_INO | A_OFF | A_FLAGS, 0)       /* leader only: the leases of session INO */                \
+    X(LEASE_POLL, 84, KV_QUERY, A_OFF | A_FLAGS, R_DATA)                                                                         \
+    X(LEASE_WAIT, 85, KV_QUERY, A_DATA, 0)                           /* replies when no lease conflicts with change DATA */      \
     /* certificates: NAME is a serial number */                                                                                  \
     X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
     X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \
@@ -110,6 +118,7 @@ struct kv_reply {
     uint64_t off;
     struct slice data;
     uint64_t index;                     /* log index at which a change took effect, or a query was answered */
+    struct slice update;                /* for a lease holder: kv_lease_renewal and images. Absent from a repeated reply */
 };
 
 struct kv_statfs {

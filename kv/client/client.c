@@ -377,9 +377,10 @@ static void answered(struct kv_client *c, struct kv__ccall *q, const struct kv_r
     if (!c->dead) kv__client_pump(c);
 }
 
-void kv__client_reply(struct kv_client *c, struct slice payload)
+void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
 {
     struct reader r = reader_of(payload);
+    struct slice update = type == KV_FRAME_REPLY_UPDATE ? get_slice32(&r) : (struct slice){0};
     uint64_t id = get_u64(&r);
     unsigned code = get_u8(&r);
     uint32_t slot = (uint32_t)id;
@@ -395,6 +396,7 @@ void kv__client_reply(struct kv_client *c, struct slice payload)
     }
     c->tries = c->waits = c->hops = 0;
     c->unreached[0] = c->refusal[0] = 0;
+    reply.update = update;
     answered(c, q, &reply);
 }
 

@@ -127,7 +127,7 @@ struct kv_client {
 void kv__client_pump(struct kv_client *c);                  /* sends what can be sent */
 void kv__client_unsent(struct kv_client *c);                /* the connection is gone: all in flight is unsent again */
 bool kv__client_wants(const struct kv_client *c);           /* does any call wait for an answer? */
-void kv__client_reply(struct kv_client *c, struct slice payload);
+void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload);
 void kv__client_enter(struct kv_client *c);
 void kv__client_leave(struct kv_client *c);                 /* c may be gone afterwards */
 uint64_t kv__client_floor(const struct kv_client *c);

@@ -357,7 +357,8 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     case KV_FRAME_HELLO_ACK: on_ack(c, payload); break;
     case KV_FRAME_REDIRECT: on_redirect(c, payload); break;
     case KV_FRAME_REFUSED: on_refused(c, payload); break;
-    case KV_FRAME_REPLY: kv__client_reply(c, payload); break;
+    case KV_FRAME_REPLY:
+    case KV_FRAME_REPLY_UPDATE: kv__client_reply(c, type, payload); break;
     case KV_FRAME_EVENTS: kv__watch_events(c, payload); break;
     case KV_FRAME_WATCH_END: kv__watch_ended(c, payload); break;
     default: break;

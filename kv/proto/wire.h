@@ -24,6 +24,7 @@ enum {
     KV_FRAME_WATCH_END,         /* u64 watch, i32 error, u64 revision, text: the server is done with it. QE_GONE: from
                                  * `revision` on events are there */
     KV_FRAME_WATCH_STOP,        /* u64 watch: the client is done with it */
+    KV_FRAME_REPLY_UPDATE,      /* u32 length, kv_reply.update, then as KV_FRAME_REPLY */
     KV_FRAME_ADMIN = 80,        /* u8 what, u64 id, u32 wait in ms, text address; no HELLO needed */
     KV_FRAME_ADMIN_RESP,        /* i32 status, u64 leader (0: unknown), text its address, text for people */
 };

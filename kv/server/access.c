@@ -26,10 +26,14 @@ static bool only_reads(const struct kv_op *op)
     case KV_SESSION_KEEP:
     case KV_SESSION_CLOSE:
     case KV_RELEASE:
+    case KV_LEASE_ACQUIRE:
+    case KV_LEASE_STREAM: /* It can carry changes only in a write-back epoch. */
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL:
         return true;
+    case KV_LEASE_OPEN:
+        return !(op->flags & KV_LEASE_WRITEBACK);
     case KV_TXN:
         return txn_only_reads(op->data);
     default:

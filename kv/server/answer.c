@@ -231,6 +231,7 @@ static void may_read(struct node_read *r, int err, bool lease)
     struct kv__query *q = r->arg;
     if (!q->conn->conn) kv__query_drop(q);
     else if (err) send_away(q);
+    else if (kv__blocked_take_query(q)) return;
     else if (!has_turn(q)) wait_for_turn(q);
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
     else if (q->op.code == KV_TXN && q->applied) kv__txn_fill(q);

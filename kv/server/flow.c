@@ -18,7 +18,8 @@ static bool crowded(const struct kv__conn *c, unsigned share)
 {
     const struct kv_server *s = c->server;
     unsigned calls_max = list_empty(&c->held) ? KV_CONN_CALLS : KV_CONN_HELD;
-    return s->flooded || c->calls > calls_max / share || c->bytes > KV_CONN_BYTES / share ||
+    uint64_t calls = c->calls - min_u64(c->blocked.nqueries, KV_BLOCKED_QUERIES_MAX);
+    return s->flooded || calls > calls_max / share || c->bytes > KV_CONN_BYTES / share ||
            (c->conn && conn_queued(c->conn) > KV_CONN_SEND_HIGH / share);
 }
 

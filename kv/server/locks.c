@@ -99,6 +99,7 @@ static uint64_t count_tick(struct kv_server *s, uint64_t session)
     if (ticks == EVICTING) return EVICTING;
     if (ticks < SILENT_TICKS) return ticks + 1;
     if (is_sending(s, session) || !kv__locks_wanted(s->store, session, kv__cluster_now(s))) return ticks;
+    if (!kv__leases_fence(s, session)) return ticks;
     trace_warn(s->trace, "evicting session %llx: it has been silent for %u s and another mount needs its file locks",
                (unsigned long long)session, KV_LOCK_SILENCE_S);
     kv__propose_own(s, &(struct kv_op){.code = KV_LOCK_EVICT, .ino = session});

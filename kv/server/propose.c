@@ -109,6 +109,8 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
     case KV_LOCK_EVICT:
     case KV_SESSION_CLOSE:
     case KV_SESSION_EXPIRE: work = KV_DEAR_CHANGE; break;
+    case KV_LEASE_ACQUIRE: rows = op->data.n; break;
+    case KV_LEASE_STREAM: work += (uint32_t)min_u64(op->len, KV_ENTRY_CHANGES); break;
     case KV_UNLINK: rows = s->store->mounts; break;
     case KV_RELEASE: rows = op->data.n / sizeof(uint64_t); break;
     case KV_PUT:
@@ -218,6 +220,7 @@ static bool may_live(const struct kv_server *s, uint64_t session)
     list_for_each(l, &s->conns)
     {
         const struct kv__conn *c = container_of(l, struct kv__conn, link);
+        if (c->session == session && !list_empty(&c->blocked.changes)) return true;
         if (c->session == session && c->conn && c->alive_at && now - c->alive_at < 2 * KV_TICK_NS) return true;
     }
     return false;
@@ -233,7 +236,7 @@ static void propose_expired(struct kv_server *s)
     if (now <= s->store->due) return;
     while (found < KV_EXPIRE_MAX && kv__session_next(s->store->map, ss.id, &ss)) {
         due = min_u64(due, kv__session_due(&ss));
-        if (!kv__session_expired(&ss, now) || may_live(s, ss.id)) continue;
+        if (!kv__session_expired(&ss, now) || may_live(s, ss.id) || !kv__leases_fence(s, ss.id)) continue;
         propose_end(s, ss.id);
         found++;
     }
@@ -347,6 +350,23 @@ static void compare_again(struct kv_server *s, struct kv__query *q)
     kv__query_start(q);
 }
 
+/* Copies a blocked change out of its batch. */
+static void keep_blocked(struct kv_server *s, struct kv__waiter *w)
+{
+    const struct kv__record *rec = s->store->record;
+    const struct kv__call call = {.id = w->id, .session = rec->session, .seq = rec->seq, .floor = rec->floor};
+    struct kv__query *q = w->cas ? w->cas : kv__query_new(w->conn, &call, rec->op);
+    if (!w->cas) release(s, w);
+    *w = (struct kv__waiter){0};
+    kv__blocked_add_change(q);
+}
+
+static void send_outcome(struct kv_server *s, const struct kv__waiter *w, enum kv_code code, struct kv_reply reply)
+{
+    reply.update = kv__leases_update(s);
+    kv__send_reply(w->conn, w->id, code ? code : w->code, &reply);
+}
+
 void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code,
                          const struct kv_reply *reply)
 {
@@ -355,6 +375,10 @@ void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv
     if (!p) return;
     check(pos < p->n);
     struct kv__waiter *w = &p->waiters[pos];
+    if (what == KV__BLOCKED) {
+        keep_blocked(s, w);
+        return;
+    }
     if (what == KV__UNDECIDED && w->cas) {
         struct kv__query *q = w->cas;
         *w = (struct kv__waiter){0};
@@ -368,7 +392,7 @@ void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv
         kv__txn_answer(q, reply);
         return;
     }
-    if (what == KV__ANSWER && w->conn) kv__send_reply(w->conn, w->id, code ? code : w->code, reply);
+    if (what == KV__ANSWER && w->conn) send_outcome(s, w, code, *reply);
     release(s, w);
     *w = (struct kv__waiter){0};
 }

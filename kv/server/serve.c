@@ -37,6 +37,7 @@ static void forget(struct kv__conn *c)
     if (c->client) s->nclients--;
     else s->nstrangers--;
     kv__query_drop_held(c);
+    kv__blocked_clear(c);
     kv__watch_drop_all(c);
     kv__conn_unref(c);
 }
@@ -100,6 +101,7 @@ void kv__send_out(struct kv__conn *c, uint8_t type)
 void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const struct kv_reply *reply)
 {
     struct buf *out = kv__out(c);
+    if (reply->update.n) put_slice32(out, reply->update);
     put_u64(out, id);
     put_u8(out, (uint8_t)code);
     struct kv_reply head = *reply;
@@ -112,7 +114,7 @@ void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const st
         return;
     }
     kv__traffic_reply(&c->server->traffic, kv_is_change(code), data ? reply->data.n : 0);
-    kv__send_frame(c, KV_FRAME_REPLY, v, data ? 2 : 1);
+    kv__send_frame(c, reply->update.n ? KV_FRAME_REPLY_UPDATE : KV_FRAME_REPLY, v, data ? 2 : 1);
 }
 
 void kv__send_redirect(struct kv__conn *c, uint64_t id)
@@ -227,6 +229,7 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     int refusal = kv__space_admit(s, op, bytes.n);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
     if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
+    else if (kv__blocked_ahead(c, call)) kv__blocked_add_change(q ? q : kv__query_new(c, call, bytes));
     else kv__propose(s, c, call, op, bytes, q);
 }
 
@@ -235,7 +238,7 @@ static bool forbidden(const struct kv_op *op)
 {
     struct kv_txn t;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
-    if (op->code == KV_LOCK_EVICT) return true;
+    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }
@@ -354,6 +357,8 @@ void kv__serve_accept(void *arg, struct conn *conn)
     c->version = KV_VERSION_LEGACY;
     list_init(&c->held);
     list_init(&c->absent);
+    list_init(&c->blocked.changes);
+    list_init(&c->blocked.queries);
     list_init(&c->watches);
     list_init(&c->watch_link);
     list_push_back(&s->conns, &c->link);

@@ -31,6 +31,7 @@ static void sm_applied(void *arg, uint64_t index)
     kv__admin_soon(s);
     kv__tell_members(s);
     if (!list_empty(&s->queue)) kv__propose_flush(s);
+    kv__blocked_applied(s);
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
     kv__locks_wake(s);
     kv__flow_turn(s);
@@ -75,6 +76,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
         s->wall = s->store->wall;
         s->behind = 0;
     }
+    if (won || lost) kv__leases_reset(s);
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
@@ -116,6 +118,7 @@ static void tick_fired(struct timer *t)
     kv__access_refresh(s);
     kv__serve_tick(s);
     kv__lost_tick(s);
+    kv__leases_tick(s);
     kv__locks_tick(s);
     kv__propose_tick(s);
 }
@@ -149,6 +152,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     list_init(&s->queries);
     list_init(&s->free_queries);
     kv__watch_init(s);
+    kv__leases_init(s);
     kv__admin_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .outcome = kv__propose_outcome};
     s->store = kv__store_new(&cb);
@@ -221,6 +225,7 @@ void kv_server_free(struct kv_server *s)
     node_free(node);
     kv__propose_free(s);
     kv__query_free_all(s);
+    kv__leases_free(s);
     kv__lost_free(s);
     kv__locks_reset(s);
     kv__missing_free(s);

@@ -9,6 +9,7 @@
 #define QFS_KV_SERVER_H
 
 #include "kv/server/group.h"
+#include "kv/server/leases.h"
 #include "kv/server/traffic.h"
 #include "kv/proto/txn.h"
 
@@ -59,6 +60,7 @@ struct kv__conn {
     size_t busy;                            /* bytes of answers being gathered */
     struct list held;                       /* queries that wait for room */
     struct list absent;                     /* and for a member that may have their bytes, until the next tick */
+    struct kv__blocked blocked;             /* calls that wait for a lease */
     struct list watches, watch_link;        /* server.watching, if there are watches */
     uint32_t nwatches;
     bool releasing;
@@ -83,6 +85,7 @@ struct kv__query {
     uint32_t portion, passed;               /* pieces that are done, and those that are read now end before `passed` */
     int read_err;
     uint32_t read_bad;                      /* the piece that it is about */
+    uint64_t poll_until;                    /* LEASE_POLL: when it is answered without a recall */
     unsigned tries;
     unsigned undecided;                     /* how often a change came back to be compared again */
     bool applied;                           /* a transaction whose draft is in `kept`; only bytes are missing */
@@ -197,6 +200,7 @@ struct kv_server {
     struct kv__traffic traffic;
     struct kv__lost lost;
     struct kv__missing missing;
+    struct kv__leases leases;
     struct list admins;                     /* requests of admin.c that wait */
     struct timer admin_timer;
 

@@ -59,7 +59,7 @@ static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
 {
     const struct fs *fs = &s->store->fs;
-    uint64_t needed = kv__flow_bytes(s) + bytes;
+    uint64_t needed = kv__flow_bytes(s) + kv__leases_credit(s) + bytes;
     if (node_disk_full(s->node, needed)) return kv__full_disk_error(s->store, op);
     if (op->code == KV_FALLOCATE) return reservation_fits(s, op) ? 0 : -ENOSPC;
     if (fs_reserved(fs) == 0 || needed <= kv__space_available(s) || writes_allocated_range(fs, op)) return 0;

@@ -13,8 +13,9 @@
 
 static struct fs_ctx context(const struct kv__store *st, const struct kv_op *op)
 {
-    return (struct fs_ctx){.now = st->wall, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid,
-                           .caller = op->caller};
+    int64_t now = st->streamed ? st->streamed->time : st->wall;
+    return (struct fs_ctx){.now = now, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid,
+                           .caller = op->caller, .ino = st->streamed ? st->streamed->ino : 0};
 }
 
 static struct fs_loc place(uint64_t index, const uint8_t *entry, struct slice data)
@@ -110,8 +111,8 @@ static int keep(const struct kv__store *st, struct kv_reply *r)
     return 0;
 }
 
-static bool execute(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
-                    struct kv_reply *r)
+bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
+                        struct kv_reply *r)
 {
     struct fs *fs = &st->fs;
     struct fs_ctx ctx = context(st, op);
@@ -158,7 +159,7 @@ bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, cons
 {
     struct kv__before before;
     kv__changes_before(st, op, &before);
-    bool decided = execute(st, op, index, entry, r);
+    bool decided = kv__exec_unwatched(st, op, index, entry, r);
     if (decided && r->status >= 0) kv__changes_after(st, op, r, &before);
     buf_free(&before.keys);
     return decided;

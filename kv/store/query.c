@@ -126,7 +126,7 @@ static int page_done(const struct page *page, int err, struct kv__result *res)
 static int read_dir(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     struct page page = {.out = &res->data, .bytes_max = min_u64(op->len, KV_PAGE_MAX), .rows_left = UINT64_MAX};
-    return page_done(&page, fs_readdir(&st->fs, op->ino, op->name, emit_row, &page), res);
+    return page_done(&page, (st->fs.partial ? fs_entries : fs_readdir)(&st->fs, op->ino, op->name, emit_row, &page), res);
 }
 
 /* Where there are no keys for long, the page ends, and its last row is the place from which the next one goes on. */

@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "kv/store/store.h"
+#include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 
 #include <stdlib.h>
@@ -76,6 +77,7 @@ void kv__store_free(struct kv__store *st)
     buf_free(&st->scratch);
     buf_free(&st->draft);
     buf_free(&st->held);
+    buf_free(&st->leases.touched);
     kv__history_free(&st->history);
     free(st);
 }
@@ -106,6 +108,7 @@ void kv__store_load_state(struct kv__store *st)
     st->cluster = st->born ? load_u64(row.p + 8) : 0;
     st->sessions = st->born ? load_u64(row.p + 16) : 0;
     st->mounts = st->born ? load_u64(row.p + 24) : 0;
+    kv__lease_recount(st);
     st->cur.id = 0;
 }
 
@@ -135,6 +138,7 @@ static void session_ends(struct kv__store *st)
 {
     struct kv__session *s = &st->cur;
     kv__session_drop(st->map, s);
+    kv__lease_session_ends(st, s->id);
     st->sessions--;
     if (s->mount) {
         st->mounts--;
@@ -238,18 +242,23 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
         answer(st, pos, code, &reply);
         return;
     }
+    if (op && kv__lease_blocks(st, rec->seq, op)) {
+        no_answer(st, pos, KV__BLOCKED);
+        return;
+    }
     if (op && op->code == KV_SESSION_CLOSE) {
         session_ends(st);
         answer(st, pos, code, &reply);
         return;
     }
     if (!op) reply.status = refusal;
-    else if (!kv__exec(st, op, index, entry, &reply)) {
+    else if (!kv__lease_exec(st, op, index, pos, entry, &reply)) {
         no_answer(st, pos, KV__UNDECIDED);
         return;
     }
     remember(st, rec->seq, op ? code : KV_UNLINK, &reply);
     answer(st, pos, code, &reply);
+    st->leases.op = NULL;
 }
 
 static int apply_record(struct kv__store *st, const struct kv__record *rec, uint64_t index, uint32_t pos,
@@ -264,6 +273,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     if (kv_op_decode(rec->op, &op) || !kv_is_change(op.code)) return QE_FRAME;
     struct kv_reply reply = {.index = index};
     switch (op.code) {
+    case KV_LEASE_REVOKE:
+        kv__lease_revoke(st, &op);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
     case KV_LOCK_EVICT:
         if (select_session(st, op.ino)) session_ends(st);
         no_answer(st, pos, KV__SILENT);
@@ -303,10 +316,13 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     for (uint32_t pos = 0; pos < n && !err; pos++) {
         struct kv__record rec;
         err = kv__batch_next(&r, &rec);
+        st->record = &rec;
         if (!err) err = apply_record(st, &rec, index, pos, entry.p);
+        st->record = NULL;
     }
     if (!err && !reader_done(&r)) err = QE_FRAME;
     select_session(st, 0);
+    kv__lease_batch_ends(st);
     save_state(st);
     kv__store_tell_live(st);
     st->applied = st->as_of = index;

@@ -4,6 +4,7 @@
 #define QFS_KV_STORE_H
 
 #include "kv/store/history.h"
+#include "kv/store/lease_exec.h"
 #include "kv/store/session.h"
 #include "kv/proto/wire.h"
 
@@ -12,6 +13,7 @@ enum kv__outcome {
     KV__SILENT,                 /* nobody waits: the number is below the session's floor */
     KV__UNDECIDED,              /* a compare-and-set that needs bytes of the log, or that the leader had compared, but
                                  * the file has changed since: not executed, not remembered; to be compared (again) */
+    KV__BLOCKED,                /* waits for a lease: not executed, not remembered; to be proposed again */
 };
 
 struct kv__store_cb {
@@ -46,6 +48,9 @@ struct kv__store {
     struct buf held;            /* what was not yet said to cb.live: u64 index, i64 delta each */
     struct kv__history history; /* what happened to keys lately; not part of the state */
     struct kv__restore *restore;
+    struct kv__lease_state leases;
+    const struct kv__record *record;        /* the one being applied */
+    const struct kv_lease_record *streamed; /* gives the change being executed its time and inode number; usually NULL */
 };
 
 struct kv__store *kv__store_new(const struct kv__store_cb *cb);
@@ -72,6 +77,9 @@ void kv__restore_ranges(struct kv__store *st, void (*emit)(void *ctx, uint64_t i
  * does, so that payload can be named by its place. False: undecided. */
 bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
               struct kv_reply *reply);
+/* The same, except that filesystem changes produce no events for watchers. */
+bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
+                        struct kv_reply *reply);
 /* From here on cb.live hears nothing, until it hears all of it (keep) or nothing of it. */
 void kv__store_hold(struct kv__store *st);
 void kv__store_release(struct kv__store *st, bool keep);

@@ -1,0 +1,89 @@
+/* lease.c - wire formats of the lease protocol. docs/FORMATS.md lists the fields. */
+#include "kv/proto/wire.h"
+
+static bool has_more(const struct reader *in) { return !in->bad && reader_left(in) > 0; }
+
+static uint8_t get_enum(struct reader *in, uint8_t last)
+{
+    uint8_t value = get_u8(in);
+    if (value > last) in->bad = true;
+    return in->bad ? 0 : value;
+}
+
+static enum kv_lease get_level(struct reader *in) { return (enum kv_lease)get_enum(in, KV_LEASE_EXCLUSIVE); }
+
+void kv_lease_request_encode(const struct kv_lease_request *request, struct buf *out)
+{
+    put_u64(out, request->ino);
+    put_u8(out, (uint8_t)request->level);
+    put_u8(out, (uint8_t)request->cached);
+}
+
+bool kv_lease_request_next(struct reader *in, struct kv_lease_request *out)
+{
+    if (!has_more(in)) return false;
+    out->ino = get_u64(in);
+    out->level = get_level(in);
+    out->cached = get_level(in);
+    return !in->bad;
+}
+
+void kv_lease_change_encode(const struct kv_op *op, uint64_t ino, int64_t time, struct buf *out)
+{
+    put_u64(out, ino);
+    put_u32(out, (uint32_t)kv__op_size(op));
+    kv_op_encode(op, out, NULL);
+    put_i64(out, time);
+}
+
+void kv_lease_return_encode(uint64_t ino, enum kv_lease level, struct buf *out)
+{
+    put_u64(out, ino);
+    put_u32(out, 0);
+    put_u8(out, (uint8_t)level);
+}
+
+bool kv_lease_record_next(struct reader *in, struct kv_lease_record *out)
+{
+    if (!has_more(in)) return false;
+    out->ino = get_u64(in);
+    out->op = get_slice32(in);
+    out->time = out->op.n ? get_i64(in) : 0;
+    out->level = out->op.n ? KV_LEASE_NONE : get_level(in);
+    return !in->bad;
+}
+
+void kv_lease_renewal_encode(const struct kv_lease_renewal *renewal, struct buf *out)
+{
+    put_u64(out, renewal->epoch);
+    put_i64(out, renewal->wall);
+    put_u8(out, renewal->credit);
+}
+
+struct kv_lease_renewal kv_lease_renewal_decode(struct reader *in)
+{
+    struct kv_lease_renewal renewal = {.epoch = get_u64(in)};
+    renewal.wall = get_i64(in);
+    renewal.credit = get_u8(in) != 0;
+    return in->bad ? (struct kv_lease_renewal){0} : renewal;
+}
+
+void kv_lease_image_encode(const struct kv_lease_image *image, struct buf *out)
+{
+    put_u64(out, image->ino);
+    put_u8(out, (uint8_t)image->kind);
+    put_u8(out, (uint8_t)image->level);
+    put_slice32(out, image->inode);
+    put_slice32(out, image->entries);
+}
+
+bool kv_lease_image_next(struct reader *in, struct kv_lease_image *out)
+{
+    if (!has_more(in)) return false;
+    out->ino = get_u64(in);
+    out->kind = (enum kv_image_kind)get_enum(in, KV_IMAGE_GONE);
+    out->level = get_level(in);
+    out->inode = get_slice32(in);
+    out->entries = get_slice32(in);
+    return !in->bad;
+}

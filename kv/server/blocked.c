@@ -1,0 +1,166 @@
+/* blocked.c - calls that wait at the leader for a lease, and polls that wait for a recall. See leases.h.
+ *
+ * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
+ * change where a path leads. */
+#include "kv/server/server.h"
+
+#define REVIEW_NS (100 * NS_PER_MS)
+/* Waiting changes must not trigger the backpressure that would keep holders from returning their leases. */
+#define BLOCKED_BYTES_MAX ((size_t)64 * MIB)
+
+static struct kv__query *query_of(struct list *link) { return container_of(link, struct kv__query, link); }
+
+static void review_by(struct kv_server *s, uint64_t at)
+{
+    if (at >= s->leases.review_at) return;
+    s->leases.review_at = at;
+    clock_arm(s->clock, &s->leases.review, at);
+}
+
+static bool conflicts(const struct kv__query *q, kv__conflict_fn *report)
+{
+    struct kv_op awaited;
+    bool waits = q->op.code == KV_LEASE_WAIT && kv_op_decode(q->op.data, &awaited) == 0;
+    return kv__conflicts(q->server->store, q->call.session, waits ? &awaited : &q->op, report, q->server);
+}
+
+static bool behind_barrier(const struct kv__store *st, const struct kv__call *call)
+{
+    struct kv__barrier barrier;
+    struct kv__session session;
+    if (!st->leases.present || !kv__barrier_load(st->map, call->session, &barrier)) return false;
+    return call->seq > call->floor && kv__session_load(st->map, call->session, &session) &&
+           kv__behind_barrier(st, &session, call->seq);
+}
+
+/* ---- adding and removing ---- */
+
+static void redirect(struct kv__query *q)
+{
+    kv__send_redirect(q->conn, q->call.id);
+    kv__query_drop(q);
+}
+
+static void park(struct kv__query *q, struct list *after)
+{
+    kv__propose_yield(q);
+    kv__query_pause(q);
+    list_insert_after(after, &q->link);
+    q->server->leases.blocked_bytes += q->nbytes;
+    review_by(q->server, q->poll_until);
+}
+
+static struct kv__query *unpark(struct list *link)
+{
+    struct kv__query *q = query_of(link);
+    list_remove(link);
+    q->server->leases.blocked_bytes -= q->nbytes;
+    return q;
+}
+
+bool kv__blocked_take_query(struct kv__query *q)
+{
+    struct kv__conn *c = q->conn;
+    if (q->op.code == KV_LEASE_POLL) {
+        if (kv__leases_poll(q)) return true;
+    } else if (q->applied || !conflicts(q, NULL)) {
+        if (q->op.code != KV_LEASE_WAIT) return false;
+        kv__query_answer(q, &(struct kv_reply){.index = q->server->store->as_of});
+        return true;
+    }
+    c->blocked.nqueries++;
+    park(q, c->blocked.queries.prev);
+    c->refs++;
+    kv__query_release_held(c);
+    kv__conn_unref(c);
+    return true;
+}
+
+bool kv__blocked_ahead(const struct kv__conn *c, const struct kv__call *call)
+{
+    return call->seq && (!list_empty(&c->blocked.changes) || behind_barrier(c->server->store, call));
+}
+
+void kv__blocked_add_change(struct kv__query *q)
+{
+    struct list *changes = &q->conn->blocked.changes;
+    struct list *after = changes->prev;
+    if (!q->conn->conn || q->server->leases.blocked_bytes > BLOCKED_BYTES_MAX) {
+        redirect(q);
+        return;
+    }
+    while (after != changes && query_of(after)->call.seq > q->call.seq) after = after->prev;
+    park(q, after);
+}
+
+void kv__blocked_clear(struct kv__conn *c)
+{
+    c->refs++;
+    c->blocked.nqueries = 0;
+    while (!list_empty(&c->blocked.changes)) redirect(unpark(c->blocked.changes.next));
+    while (!list_empty(&c->blocked.queries)) redirect(unpark(c->blocked.queries.next));
+    kv__conn_unref(c);
+}
+
+/* ---- reviews ---- */
+
+static void review_changes(struct kv__conn *c, uint64_t now)
+{
+    uint64_t successor = 0; /* of the change that was proposed last */
+    bool stopped = false;
+    list_for_each_safe(link, next, &c->blocked.changes)
+    {
+        struct kv__query *q = query_of(link);
+        stopped |= conflicts(q, kv__leases_recall);
+        stopped = stopped || (q->call.seq != successor && behind_barrier(c->server->store, &q->call));
+        if (stopped) continue;
+        successor = q->call.seq + 1;
+        kv__propose(c->server, c, &q->call, &q->op, slice_of(q->bytes, q->nbytes), unpark(link));
+    }
+    if (stopped) review_by(c->server, now + REVIEW_NS);
+}
+
+static bool must_wait(const struct kv__query *q, uint64_t now)
+{
+    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall);
+    return now < q->poll_until && !kv__leases_have_recalls(q->server, q->op.off);
+}
+
+static void review_queries(struct kv__conn *c, bool polls, uint64_t now, struct list *ready)
+{
+    list_for_each_safe(link, next, &c->blocked.queries)
+    {
+        struct kv__query *q = query_of(link);
+        if (polls != (q->op.code == KV_LEASE_POLL)) continue;
+        if (must_wait(q, now)) {
+            review_by(c->server, polls ? q->poll_until : now + REVIEW_NS);
+            continue;
+        }
+        c->blocked.nqueries--;
+        list_push_back(ready, &unpark(link)->link);
+    }
+}
+
+void kv__blocked_review(struct timer *timer)
+{
+    struct kv_server *s = timer->arg;
+    uint64_t now = clock_now(s->clock);
+    struct list ready;
+    list_init(&ready);
+    s->leases.review_at = UINT64_MAX;
+    s->leases.releases = s->store->leases.releases;
+    s->leases.reviews++;
+    list_for_each(link, &s->conns)
+    {
+        review_changes(container_of(link, struct kv__conn, link), now);
+        review_queries(container_of(link, struct kv__conn, link), false, now, &ready);
+    }
+    /* Polls come last, so that they deliver the recalls of this review. */
+    list_for_each(link, &s->conns) review_queries(container_of(link, struct kv__conn, link), true, now, &ready);
+    while (!list_empty(&ready)) kv__query_start(query_of(list_pop_front(&ready)));
+}
+
+void kv__blocked_applied(struct kv_server *s)
+{
+    if (s->leases.blocked_bytes && s->leases.releases != s->store->leases.releases) review_by(s, 0);
+}

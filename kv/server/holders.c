@@ -1,0 +1,196 @@
+/* holders.c - renews, recalls and revokes leases. See leases.h.
+ *
+ * Safety rests on one rule: the leader proposes a revocation only when the last renewal has run out, with a margin for
+ * clock drift, and it does not renew that epoch afterwards. */
+#include "kv/server/space.h"
+
+#include <stdlib.h>
+
+#define SHARED_SILENCE_NS    (2700 * NS_PER_MS)
+#define EXCLUSIVE_SILENCE_NS (9500 * NS_PER_MS)
+#define GRACE_NS             (1 * NS_PER_S) /* The least time to flush, for when the leader was suspended with the holder. */
+#define IGNORED_NS           (4 * NS_PER_S) /* A holder that leaves a recall unanswered for this long is not renewed. */
+#define RECALL_BYTES_MAX     ((size_t)4096 * KV_LEASE_REQUEST_BYTES)
+
+struct holder {
+    struct list link;
+    uint64_t session, epoch;
+    uint64_t renewed;
+    uint64_t streamed; /* when its last chunk was applied */
+    uint64_t recalled; /* since when some call has been waiting for it; 0: none has */
+    uint64_t review;   /* the last review in which a call was waiting for it */
+    bool fenced;
+    enum kv_lease revoked; /* the highest level whose revocation has been proposed */
+    struct buf recalls;    /* not delivered yet */
+};
+
+static struct holder *find(struct kv_server *s, uint64_t epoch)
+{
+    list_for_each(link, &s->leases.holders)
+    {
+        struct holder *h = container_of(link, struct holder, link);
+        if (h->epoch == epoch) return h;
+    }
+    return NULL;
+}
+
+static struct holder *find_or_add(struct kv_server *s, uint64_t session, uint64_t epoch)
+{
+    struct holder *h = find(s, epoch);
+    if (h) return h;
+    h = xmalloc(sizeof *h);
+    *h = (struct holder){.session = session, .epoch = epoch, .renewed = s->leases.led_since};
+    list_push_front(&s->leases.holders, &h->link);
+    return h;
+}
+
+/* The session's holder if its leases can be renewed, or else NULL. */
+static struct holder *renewable(struct kv_server *s, uint64_t session)
+{
+    struct kv__holder row;
+    if (!kv__holder_load(s->store->map, session, &row) || !row.epoch || row.expired) return NULL;
+    struct holder *h = find_or_add(s, session, row.epoch);
+    return h->fenced ? NULL : h;
+}
+
+static void forget(struct holder *h)
+{
+    list_remove(&h->link);
+    buf_free(&h->recalls);
+    free(h);
+}
+
+void kv__leases_init(struct kv_server *s)
+{
+    list_init(&s->leases.holders);
+    s->leases.review = (struct timer){.fire = kv__blocked_review, .arg = s};
+    s->leases.review_at = UINT64_MAX;
+}
+
+void kv__leases_reset(struct kv_server *s)
+{
+    s->leases.led_since = clock_now(s->clock);
+    list_for_each_safe(link, next, &s->leases.holders) forget(container_of(link, struct holder, link));
+    list_for_each_safe(link, next, &s->conns) kv__blocked_clear(container_of(link, struct kv__conn, link));
+}
+
+void kv__leases_free(struct kv_server *s)
+{
+    kv__leases_reset(s);
+    clock_disarm(s->clock, &s->leases.review);
+    buf_free(&s->leases.scratch);
+}
+
+void kv__leases_tick(struct kv_server *s)
+{
+    list_for_each_safe(link, next, &s->leases.holders)
+    {
+        struct holder *h = container_of(link, struct holder, link);
+        struct kv__holder row;
+        if (!kv__holder_load(s->store->map, h->session, &row) || row.epoch != h->epoch) forget(h);
+    }
+}
+
+/* ---- renewals ---- */
+
+uint64_t kv__leases_credit(const struct kv_server *s) { return s->store->leases.writers * KV_LEASE_CREDIT; }
+
+/* Credit is withdrawn early enough for the changes that holders make before they hear of it. */
+static bool has_room_for_credit(struct kv_server *s)
+{
+    uint64_t needed = kv__flow_bytes(s) + 2 * (kv__leases_credit(s) + KV_LEASE_CREDIT);
+    return !node_disk_full(s->node, needed) && needed <= kv__space_available(s);
+}
+
+static struct buf *start_renewal(struct kv_server *s, const struct holder *h)
+{
+    int64_t wall = clock_wall(s->clock);
+    const struct kv_lease_renewal renewal = {
+        .epoch = h ? h->epoch : 0, .wall = wall > s->wall ? wall : s->wall, .credit = has_room_for_credit(s)};
+    buf_clear(&s->leases.scratch);
+    kv_lease_renewal_encode(&renewal, &s->leases.scratch);
+    return &s->leases.scratch;
+}
+
+bool kv__leases_poll(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    struct holder *h = renewable(s, q->call.session);
+    uint64_t now = clock_now(s->clock);
+    if (h && h->epoch != q->op.off) h = NULL;
+    if (h && !q->poll_until) {
+        bool urgent = q->op.flags & KV_LEASE_NO_WAIT || q->call.flags & KV_CALL_RESENT;
+        h->renewed = now;
+        q->poll_until = urgent ? now : now + KV_LEASE_POLL_NS;
+    }
+    if (h && h->recalls.n == 0 && now < q->poll_until) return false;
+    struct buf *out = start_renewal(s, h);
+    if (h) {
+        put_bytes(out, buf_slice(&h->recalls));
+        buf_free(&h->recalls);
+    }
+    kv__query_answer(q, &(struct kv_reply){.data = buf_slice(out), .index = s->store->as_of});
+    return true;
+}
+
+struct slice kv__leases_update(struct kv_server *s)
+{
+    const struct kv_op *op = s->store->leases.op;
+    if (!op) return (struct slice){0};
+    uint64_t now = clock_now(s->clock);
+    if (op->code == KV_LEASE_STREAM) find_or_add(s, s->store->cur.id, op->off)->streamed = now;
+    struct holder *h = renewable(s, s->store->cur.id);
+    if (h) h->renewed = now;
+    struct buf *out = start_renewal(s, h);
+    kv__lease_images(s->store, out);
+    return buf_slice(out);
+}
+
+/* ---- recalls and revocations ---- */
+
+static void revoke_up_to(struct kv_server *s, struct holder *h, enum kv_lease level)
+{
+    bool all = level == KV_LEASE_EXCLUSIVE;
+    if (h->revoked >= level) return;
+    h->fenced = true;
+    h->revoked = level;
+    trace_warn(s->trace, "session %llx did not answer a recall; revoking %s", (unsigned long long)h->session,
+               all ? "all its leases and discarding its uncommitted changes" : "its read leases");
+    kv__propose_own(
+        s,
+        &(struct kv_op){.code = KV_LEASE_REVOKE, .ino = h->session, .off = h->epoch, .flags = all ? KV_REVOKE_ALL : 0});
+}
+
+void kv__leases_recall(void *server, const struct kv__conflict *conflict)
+{
+    struct kv_server *s = server;
+    struct holder *h = find_or_add(s, conflict->session, conflict->epoch);
+    uint64_t now = clock_now(s->clock);
+    if (!h->recalled || h->review + 1 < s->leases.reviews) h->recalled = now;
+    h->review = s->leases.reviews;
+    /* Each review queues the outstanding recalls again, which covers both this limit and lost replies. */
+    if (h->recalls.n < RECALL_BYTES_MAX)
+        kv_lease_request_encode(&(struct kv_lease_request){.ino = conflict->ino, .level = conflict->keep}, &h->recalls);
+    if (now - max_u64(h->recalled, h->streamed) >= IGNORED_NS) h->fenced = true;
+    if (conflict->level != KV_LEASE_EXCLUSIVE) {
+        if (now - h->renewed >= SHARED_SILENCE_NS) revoke_up_to(s, h, KV_LEASE_SHARED);
+    } else if (now - max_u64(h->renewed, h->streamed) >= EXCLUSIVE_SILENCE_NS && now - h->recalled >= GRACE_NS) {
+        revoke_up_to(s, h, KV_LEASE_EXCLUSIVE);
+    }
+}
+
+bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch)
+{
+    const struct holder *h = find(s, epoch);
+    return h && h->recalls.n > 0;
+}
+
+bool kv__leases_fence(struct kv_server *s, uint64_t session)
+{
+    struct kv__holder row;
+    if (!kv__holder_load(s->store->map, session, &row) || !row.epoch) return true;
+    struct holder *h = find_or_add(s, session, row.epoch);
+    if (clock_now(s->clock) - h->renewed < SHARED_SILENCE_NS) return false;
+    h->fenced = true;
+    return true;
+}

@@ -1,0 +1,66 @@
+/* leases.h - the part of the lease protocol that lives in the leader's memory: renewal times and recalls (holders.c),
+ * and the calls that wait for a recall (blocked.c). A new leader starts with none of it and treats every holder as
+ * just renewed. */
+#ifndef QFS_KV_SERVER_LEASES_H
+#define QFS_KV_SERVER_LEASES_H
+
+#include "kv/store/lease_conflict.h"
+
+struct kv_server;
+struct kv__conn;
+struct kv__query;
+
+struct kv__leases {
+    struct list holders;
+    uint64_t led_since;
+    struct timer review; /* looks at the waiting calls again */
+    uint64_t review_at;  /* UINT64_MAX: not armed */
+    uint64_t reviews;    /* how many have started */
+    uint64_t releases;   /* kv__lease_state.releases at the last review */
+    size_t blocked_bytes;
+    struct buf scratch;
+};
+
+/* The waiting calls of one connection. */
+struct kv__blocked {
+    struct list changes; /* in the order of their numbers */
+    struct list queries;
+    uint32_t nqueries;
+};
+#define KV_BLOCKED_QUERIES_MAX 16384u /* Up to this many do not count towards a connection's limit of calls. */
+
+/* ---- holders.c ---- */
+
+void kv__leases_init(struct kv_server *s);
+void kv__leases_free(struct kv_server *s);
+/* Call when leadership is won or lost. */
+void kv__leases_reset(struct kv_server *s);
+/* Forgets holders whose epoch has ended. */
+void kv__leases_tick(struct kv_server *s);
+/* A kv__conflict_fn for the server. It queues a recall, and revokes the leases of a holder that has been silent. */
+void kv__leases_recall(void *server, const struct kv__conflict *conflict);
+bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
+/* Answers a LEASE_POLL, or returns false if it should wait until q->poll_until. */
+bool kv__leases_poll(struct kv__query *q);
+/* The kv_reply.update of the change whose outcome is being reported; empty unless its session holds leases. */
+struct slice kv__leases_update(struct kv_server *s);
+/* Whether the session cannot be using a lease. If so, it gets no more renewals, and its end may be proposed. */
+bool kv__leases_fence(struct kv_server *s, uint64_t session);
+/* Disk space that is promised to write-back holders. */
+uint64_t kv__leases_credit(const struct kv_server *s);
+
+/* ---- blocked.c ---- */
+
+void kv__blocked_review(struct timer *timer);
+/* Call after entries have been applied. */
+void kv__blocked_applied(struct kv_server *s);
+/* Takes over a query that may read the state, if it must wait for a lease or is part of the lease protocol. */
+bool kv__blocked_take_query(struct kv__query *q);
+/* Whether a new change must wait for earlier changes of its session. */
+bool kv__blocked_ahead(const struct kv__conn *c, const struct kv__call *call);
+/* Keeps a change and proposes it when nothing conflicts with it any more. */
+void kv__blocked_add_change(struct kv__query *q);
+/* Redirects, or for a closed connection drops, all waiting calls. */
+void kv__blocked_clear(struct kv__conn *c);
+
+#endif

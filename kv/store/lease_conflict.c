@@ -1,0 +1,143 @@
+/* lease_conflict.c - see lease_conflict.h. */
+#include "kv/store/lease_conflict.h"
+
+#include <sys/stat.h>
+
+#include "kv/store/query.h"
+
+#define DIRENT_BYTES_MIN 24u /* A READDIR entry takes at least this much of a page. */
+
+struct search {
+    const struct kv__store *st;
+    uint64_t session;
+    kv__conflict_fn *report;
+    void *ctx;
+    bool found;
+    uint64_t entries_left; /* READDIR */
+};
+
+static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
+{
+    static const enum kv_lease compatible[] = {
+        [KV_ACCESS_ATTR] = KV_LEASE_SHARED,
+        [KV_ACCESS_READ] = KV_LEASE_SHARED,
+        [KV_ACCESS_WRITE] = KV_LEASE_NAME,
+        [KV_ACCESS_MOVE] = KV_LEASE_NONE,
+    };
+    struct search *s = ctx;
+    s->found |= kv__leased_above(s->st->map, ino, s->session, compatible[access], s->report, s->ctx);
+}
+
+static bool check_entry(void *ctx, struct slice name, const struct fs_attr *attr)
+{
+    struct search *s = ctx;
+    check_inode(s, attr->ino, KV_ACCESS_ATTR);
+    return s->entries_left-- > 0;
+}
+
+/* A listing carries the attributes of its entries. Lease holders use only the inode number and the type. */
+static void check_readdir(struct search *s, const struct kv_op *op)
+{
+    struct kv__holder self;
+    if (kv__holder_load(s->st->map, s->session, &self)) return;
+    s->entries_left = min_u64(op->len, KV_PAGE_MAX) / DIRENT_BYTES_MIN;
+    fs_entries(&s->st->fs, op->ino, op->name, check_entry, s);
+}
+
+static bool starts_with(struct slice text, struct slice prefix)
+{
+    return text.n >= prefix.n && slice_eq(slice_of(text.p, prefix.n), prefix);
+}
+
+struct key_match {
+    struct slice prefix;
+    bool matches;
+};
+
+static bool match_key(void *ctx, struct slice key)
+{
+    struct key_match *m = ctx;
+    m->matches = starts_with(key, m->prefix);
+    return !m->matches;
+}
+
+/* Whether a change of the inode can alter the keys that start with `prefix`. */
+static bool affects_prefix(const struct fs *fs, uint64_t ino, struct slice prefix)
+{
+    struct fs_attr attr;
+    struct key_match m = {.prefix = prefix};
+    struct buf path = {0};
+    if (fs_getattr(fs, ino, &attr)) return false;
+    if (!S_ISDIR(attr.mode)) {
+        fs_keys(fs, ino, match_key, &m);
+    } else if (fs_path(fs, ino, slice_str("x"), &path) == 0) {
+        struct slice dir = slice_of(path.p, path.n - 1);
+        m.matches = starts_with(dir, prefix) || starts_with(prefix, dir);
+    }
+    buf_free(&path);
+    return m.matches;
+}
+
+/* Exclusive leases are few and short-lived, so they are searched instead of the listed tree. */
+static void check_list(struct search *s, const struct kv_op *op)
+{
+    const struct omap *map = s->st->map;
+    struct kv__holder holder = {0};
+    while (kv__holder_next(map, holder.session, &holder)) {
+        uint64_t ino = kv__lease_next_exclusive(map, &holder, 0);
+        for (; ino; ino = kv__lease_next_exclusive(map, &holder, ino))
+            if (affects_prefix(&s->st->fs, ino, op->name)) check_inode(s, ino, KV_ACCESS_READ);
+    }
+}
+
+bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
+                   void *ctx)
+{
+    struct search s = {.st = st, .session = session, .report = report, .ctx = ctx};
+    if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
+    kv_footprint(&st->fs, op, check_inode, &s);
+    if (op->code == KV_READDIR) check_readdir(&s, op);
+    if (op->code == KV_LIST) check_list(&s, op);
+    return s.found;
+}
+
+/* ---- the order of a session's changes ---- */
+
+/* Moves the barrier past the changes that have been decided. Returns false if none is left. */
+static bool advance(const struct omap *map, const struct kv__session *session, struct kv__barrier *barrier)
+{
+    struct slice answer;
+    barrier->next = max_u64(barrier->next, session->floor);
+    while (barrier->next <= barrier->last && kv__answer_get(map, session, barrier->next, &answer)) barrier->next++;
+    return barrier->next <= barrier->last;
+}
+
+bool kv__behind_barrier(const struct kv__store *st, const struct kv__session *session, uint64_t seq)
+{
+    struct kv__barrier barrier;
+    return kv__barrier_load(st->map, session->id, &barrier) && advance(st->map, session, &barrier) &&
+           seq > barrier.next;
+}
+
+bool kv__lease_blocks(struct kv__store *st, uint64_t seq, const struct kv_op *op)
+{
+    struct kv__barrier barrier;
+    struct kv__holder holder;
+    uint64_t session = st->cur.id;
+    if (!st->leases.present) return false;
+    bool stored = kv__barrier_load(st->map, session, &barrier);
+    bool waiting = stored && advance(st->map, &st->cur, &barrier);
+    bool blocked = waiting && seq > barrier.next;
+    if (!blocked && !kv__holder_load(st->map, session, &holder)) blocked = kv__conflicts(st, session, op, NULL, NULL);
+    if (blocked) {
+        barrier.next = waiting ? min_u64(barrier.next, seq) : seq;
+        barrier.last = waiting ? max_u64(barrier.last, seq) : seq;
+    }
+    if (blocked || waiting) {
+        kv__barrier_save(st->map, session, &barrier);
+        st->leases.releases++;
+    } else if (stored) {
+        kv__barrier_delete(st->map, session);
+    }
+    return blocked;
+}

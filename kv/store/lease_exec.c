@@ -1,0 +1,232 @@
+/* lease_exec.c - see lease_exec.h. */
+#include "kv/store/lease_conflict.h"
+
+#include <sys/stat.h>
+
+#define POSITION_BITS        10u /* An epoch is named after the log index and batch position of its LEASE_OPEN. */
+#define PREFETCH_ENTRIES_MAX 256u
+
+/* The change being executed. */
+struct run {
+    struct kv__store *st;
+    struct kv__holder holder;
+    uint64_t index;
+    const uint8_t *entry;
+    bool uncovered; /* A streamed change uses an inode without an exclusive lease. */
+};
+
+static enum kv_lease held(const struct run *r, uint64_t ino) { return kv__lease_get(r->st->map, &r->holder, ino); }
+
+static void touch(struct run *r, enum kv_image_kind kind, struct kv_lease_request lease)
+{
+    const struct kv__touched touched = {lease, kind};
+    buf_append(&r->st->leases.touched, &touched, sizeof touched);
+}
+
+static void end_epoch(struct kv__store *st, struct kv__holder *holder)
+{
+    kv__holder_end_epoch(st->map, holder);
+    st->leases.recount = true;
+    st->leases.releases++;
+}
+
+/* ---- grants ---- */
+
+static bool others_hold_more(const struct run *r, uint64_t ino, enum kv_lease level)
+{
+    return kv__leased_above(r->st->map, ino, r->holder.session, level, NULL, NULL);
+}
+
+/* A request never recalls a lease. It gets the highest level that is free. `entries` is how many entries may be sent.
+ */
+static enum kv_lease grantable(const struct run *r, const struct kv_lease_request *request, uint64_t *entries)
+{
+    struct fs_attr attr;
+    if (request->level < KV_LEASE_ATTR || r->holder.leases >= KV_LEASES_MAX) return KV_LEASE_NONE;
+    if (!kv__cacheable(r->st, request->ino, &attr) || others_hold_more(r, request->ino, KV_LEASE_SHARED))
+        return KV_LEASE_NONE;
+    if (S_ISDIR(attr.mode) && request->cached < KV_LEASE_SHARED) {
+        bool unwanted = request->level == KV_LEASE_ATTR && attr.size > PREFETCH_ENTRIES_MAX;
+        if (unwanted || attr.size > *entries) return KV_LEASE_ATTR;
+        *entries -= attr.size;
+    }
+    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback;
+    return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
+}
+
+static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_lease_request request;
+    uint64_t entries = KV_LEASE_ENTRIES_MAX;
+    if (!r->holder.epoch || op->off != r->holder.epoch || r->holder.expired) return -ESTALE;
+    if (op->data.n / KV_LEASE_REQUEST_BYTES > KV_LEASE_BATCH_MAX) return -E2BIG;
+    while (kv_lease_request_next(&in, &request)) {
+        request.level = grantable(r, &request, &entries);
+        if (request.level <= request.cached) continue;
+        if (request.level > held(r, request.ino)) kv__lease_set(r->st->map, &r->holder, request.ino, request.level);
+        touch(r, KV_IMAGE_GRANTED, request);
+    }
+    if (op->flags & KV_LEASE_WANT_INOS && r->holder.writeback) {
+        reply->off = r->holder.next_ino = fs_reserve_inos(&r->st->fs, KV_LEASE_INOS);
+        r->holder.end_ino = reply->off ? reply->off + KV_LEASE_INOS : 0;
+    }
+    return 0;
+}
+
+/* ---- the stream ---- */
+
+static void require_exclusive(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct run *r = ctx;
+    if (held(r, ino) != KV_LEASE_EXCLUSIVE) r->uncovered = true;
+}
+
+/* The holder could only estimate the block count of a written file, so it gets the inode back. */
+static void touch_written(struct run *r, uint64_t ino)
+{
+    const struct buf *list = &r->st->leases.touched;
+    struct kv__touched last = {0};
+    if (list->n) memcpy(&last, list->p + list->n - sizeof last, sizeof last);
+    if (last.lease.ino != ino) touch(r, KV_IMAGE_CHANGED, (struct kv_lease_request){.ino = ino});
+}
+
+static int apply_change(struct run *r, const struct kv_lease_record *record)
+{
+    struct kv_op op;
+    struct kv_reply reply = {0};
+    if (kv_op_decode(record->op, &op) || !kv_streamable(&r->st->fs, &op)) return -EINVAL;
+    if (record->ino && (record->ino != r->holder.next_ino || record->ino == r->holder.end_ino)) return -EINVAL;
+    kv_footprint(&r->st->fs, &op, require_exclusive, r);
+    if (r->uncovered) return -ENOLCK;
+    r->st->streamed = record;
+    kv__exec(r->st, &op, r->index, r->entry, &reply);
+    r->st->streamed = NULL;
+    if (reply.status < 0) return reply.status;
+    if (kv_created(&op, &reply) != record->ino) return -EINVAL;
+    if (record->ino) kv__lease_set(r->st->map, &r->holder, r->holder.next_ino++, KV_LEASE_EXCLUSIVE);
+    if (op.code == KV_WRITE || (op.code == KV_SETATTR && op.flags & FS_SET_SIZE)) touch_written(r, op.ino);
+    return 0;
+}
+
+static int apply_return(struct run *r, const struct kv_lease_record *record)
+{
+    if (record->level >= held(r, record->ino)) return 0;
+    kv__lease_set(r->st->map, &r->holder, record->ino, record->level);
+    r->st->leases.releases++;
+    return 0;
+}
+
+/* Any failure ends the epoch, so the applied changes are always a prefix of the stream. */
+static int apply_chunk(struct run *r, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_lease_record record;
+    if (!r->holder.epoch || op->off != r->holder.epoch) return -ESTALE;
+    int err = op->off2 == r->holder.chunks++ ? 0 : -EILSEQ;
+    for (unsigned n = 0; !err && n < KV_LEASE_BATCH_MAX && kv_lease_record_next(&in, &record); n++)
+        err = record.op.n ? apply_change(r, &record) : apply_return(r, &record);
+    if (!err && !reader_done(&in)) err = -EINVAL;
+    if (err) end_epoch(r->st, &r->holder);
+    return err;
+}
+
+/* ---- synchronous changes of a holder ---- */
+
+static void touch_if_cached(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct run *r = ctx;
+    if (access >= KV_ACCESS_WRITE && held(r, ino) >= KV_LEASE_ATTR)
+        touch(r, KV_IMAGE_CHANGED, (struct kv_lease_request){.ino = ino});
+}
+
+/* A new inode inherits the lease of its directory. Files in a contended directory therefore start without one. */
+static void lease_created(struct run *r, uint64_t dir, uint64_t ino)
+{
+    enum kv_lease level = held(r, dir);
+    if (level < KV_LEASE_ATTR || r->holder.expired || r->holder.leases >= KV_LEASES_MAX) return;
+    if (level == KV_LEASE_ATTR) level = KV_LEASE_SHARED;
+    kv__lease_set(r->st->map, &r->holder, ino, level);
+    touch(r, KV_IMAGE_CREATED, (struct kv_lease_request){.ino = ino, .level = level});
+}
+
+static bool run_change(struct run *r, const struct kv_op *op, struct kv_reply *reply)
+{
+    if (kv__conflicts(r->st, r->holder.session, op, NULL, NULL)) {
+        reply->status = QE_LEASED;
+        return true;
+    }
+    kv_footprint(&r->st->fs, op, touch_if_cached, r);
+    if (!kv__exec(r->st, op, r->index, r->entry, reply)) return false;
+    if (reply->status >= 0 && kv_created(op, reply)) lease_created(r, op->ino, reply->attr.ino);
+    return true;
+}
+
+bool kv__lease_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, uint32_t pos, const uint8_t *entry,
+                    struct kv_reply *reply)
+{
+    struct run r = {.st = st, .holder.session = st->cur.id, .index = index, .entry = entry};
+    bool opens = op->code == KV_LEASE_OPEN && st->fs.extended;
+    bool is_holder = st->leases.present && kv__holder_load(st->map, st->cur.id, &r.holder);
+    if (!is_holder && op->code == KV_LEASE_STREAM) {
+        reply->status = -ESTALE; /* The chunk belongs to an earlier session of the client. */
+        return true;
+    }
+    if (!is_holder && !opens) return kv__exec(st, op, index, entry, reply);
+    bool was_writer = r.holder.exclusive > 0;
+    buf_clear(&st->leases.touched);
+    if (opens) {
+        end_epoch(st, &r.holder);
+        reply->off = r.holder.epoch = index << POSITION_BITS | pos;
+        r.holder.writeback = op->flags & KV_LEASE_WRITEBACK;
+        st->leases.present = true;
+    } else if (op->code == KV_LEASE_ACQUIRE) {
+        reply->status = acquire(&r, op, reply);
+    } else if (op->code == KV_LEASE_STREAM) {
+        reply->status = apply_chunk(&r, op);
+    } else if (!run_change(&r, op, reply)) {
+        return false;
+    }
+    kv__holder_save(st->map, &r.holder);
+    st->leases.recount |= was_writer != (r.holder.exclusive > 0);
+    if (reply->status >= 0) st->leases.op = op;
+    return true;
+}
+
+/* ---- ends ---- */
+
+void kv__lease_revoke(struct kv__store *st, const struct kv_op *op)
+{
+    struct kv__holder holder;
+    if (!kv__holder_load(st->map, op->ino, &holder) || holder.epoch != op->off) return;
+    if (op->flags & KV_REVOKE_ALL) end_epoch(st, &holder);
+    holder.expired = true;
+    kv__holder_save(st->map, &holder);
+    st->leases.releases++;
+}
+
+void kv__lease_session_ends(struct kv__store *st, uint64_t session)
+{
+    struct kv__holder holder;
+    if (!st->leases.present) return;
+    kv__barrier_delete(st->map, session);
+    if (!kv__holder_load(st->map, session, &holder)) return;
+    end_epoch(st, &holder);
+    kv__holder_delete(st->map, session);
+}
+
+void kv__lease_recount(struct kv__store *st)
+{
+    struct kv__holder holder = {0};
+    st->leases.recount = false;
+    st->leases.present = kv__lease_rows_exist(st->map);
+    st->leases.writers = 0;
+    while (kv__holder_next(st->map, holder.session, &holder)) st->leases.writers += holder.exclusive > 0;
+}
+
+void kv__lease_batch_ends(struct kv__store *st)
+{
+    if (!st->leases.present) return;
+    kv__lease_sweep(st->map);
+    if (st->leases.recount || !kv__lease_rows_exist(st->map)) kv__lease_recount(st);
+}

@@ -1,0 +1,56 @@
+/* lease_image.c - the rows that a holder gets with a grant and after each of its own changes. */
+#include "kv/store/store.h"
+
+bool kv__cacheable(const struct kv__store *st, uint64_t ino, struct fs_attr *attr)
+{
+    uint64_t orphan = 0;
+    if (fs_getattr(&st->fs, ino, attr)) return false;
+    if (attr->has_xattr && fs_xattr_bytes(&st->fs, ino) > KV_LEASE_XATTR_MAX) return false;
+    /* An unlinked file is freed without a recall, but not while this session has an orphan reference to it. */
+    return attr->nlink > 0 || (fs_owed(&st->fs, st->cur.id, ino - 1, &orphan, 1) && orphan == ino);
+}
+
+static void export_changed_names(const struct fs *fs, const struct kv_op *op, uint64_t dir, struct buf *out)
+{
+    switch (op->code) {
+    case KV_MKNOD:
+    case KV_CREATE:
+    case KV_UNLINK:
+    case KV_RMDIR:
+    case KV_RENAME:
+        if (dir == op->ino) fs_export_entry(fs, dir, op->name, out);
+        if (op->code == KV_RENAME && dir == op->ino2) fs_export_entry(fs, dir, op->name2, out);
+        break;
+    case KV_LINK:
+        if (dir == op->ino2) fs_export_entry(fs, dir, op->name, out);
+        break;
+    default:
+        break;
+    }
+}
+
+void kv__lease_images(const struct kv__store *st, struct buf *out)
+{
+    struct buf inode = {0};
+    struct buf entries = {0};
+    for (size_t at = 0; at < st->leases.touched.n; at += sizeof(struct kv__touched)) {
+        struct kv__touched touched;
+        struct fs_attr attr;
+        memcpy(&touched, st->leases.touched.p + at, sizeof touched);
+        struct kv_lease_image image = {.ino = touched.lease.ino, .kind = touched.kind, .level = touched.lease.level};
+        buf_clear(&inode);
+        buf_clear(&entries);
+        if (!kv__cacheable(st, image.ino, &attr)) {
+            image.kind = KV_IMAGE_GONE;
+        } else if (touched.lease.cached < KV_LEASE_SHARED) {
+            fs_export_inode(&st->fs, image.ino, &inode);
+            if (image.kind == KV_IMAGE_CHANGED) export_changed_names(&st->fs, st->leases.op, image.ino, &entries);
+            if (image.level >= KV_LEASE_SHARED) fs_export_entries(&st->fs, image.ino, &entries);
+        }
+        image.inode = buf_slice(&inode);
+        image.entries = buf_slice(&entries);
+        kv_lease_image_encode(&image, out);
+    }
+    buf_free(&inode);
+    buf_free(&entries);
+}
