@@ -3,17 +3,18 @@
 #include "cli/cli.h"
 
 #include <getopt.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "sim/lab/run.h"
-#include "sim/swarm.h"
+#include "sim/mounts/mounts.h"
 
 #define CAMPAIGN 100u /* runs from which on each kind of fault has to have happened */
 
 static const char help[] =
-    "usage: quorumfs sim [--seed N] [--runs K] [--faults LIST] [--trace[=LEVEL]]\n"
+    "usage: quorumfs sim [--seed N] [--runs K] [--faults LIST] [--mounts] [--trace[=LEVEL]]\n"
     "       quorumfs sim --lab raft|kv|all|more [--test TITLE] [--seed N] [--runs K] [--trace[=LEVEL]]\n"
     "       quorumfs sim --list\n"
     "\n"
@@ -25,6 +26,7 @@ static const char help[] =
     "  --runs K        so many seeds, from the first on (default 1)\n"
     "  --faults LIST   each run has just these kinds of faults: \"kill,split\", \"all,-rot\", \"none\"; see --list.\n"
     "                  \"+churn\": these besides the drawn ones\n"
+    "  --mounts        add caching mounts, with and without write-back, that crash, pause and get cut off\n"
     "  --lab LAB       the titles of the Raft or the key/value lab, of both, or what goes beyond them, instead of random\n"
     "                  runs\n"
     "  --test TITLE    only this title\n"
@@ -38,7 +40,7 @@ struct sim_args {
     uint64_t seed, runs;
     const char *lab, *title, *faults;
     sim_fault_set only;
-    bool figures;
+    bool figures, mounts;
 };
 
 static int list(void)
@@ -98,21 +100,32 @@ static void print_sums(const struct sim_args *a, const struct sim_sums *s, doubl
     printf("\n");
 }
 
+static void print_mount_sums(const struct sim_mount_sums *s)
+{
+    printf("mounts: %" PRIu64 " calls, %" PRIu64 " cache hits, %" PRIu64 " local changes, %" PRIu64 " recalls; %" PRIu64
+           " crashes, %" PRIu64 " pauses, %" PRIu64 " partitions; %" PRIu64 " uncommitted changes lost\n",
+           s->calls, s->hits + s->kernel_hits, s->local_changes, s->recalls, s->crashes, s->pauses, s->partitions,
+           s->lost_changes);
+}
+
 static int run_swarms(const struct sim_args *a)
 {
     struct sim_sums sums = {0};
+    struct sim_mount_sums mount_sums = {0};
     double began = seconds();
     for (uint64_t seed = a->seed; seed < a->seed + a->runs; seed++) {
         struct sim_swarm w;
         struct sim_sums before = sums;
-        sim_report_begin(seed, NULL, "%s sim --seed %llu%s%s --trace", self_path(), (unsigned long long)seed,
-                         a->faults ? " --faults " : "", a->faults ? a->faults : "");
+        sim_report_begin(seed, NULL, "%s sim --seed %llu%s%s%s --trace", self_path(), (unsigned long long)seed,
+                         a->faults ? " --faults " : "", a->faults ? a->faults : "", a->mounts ? " --mounts" : "");
         bool draw = !a->faults || a->faults[0] == '+';
         sim_swarm_draw(seed, draw ? NULL : &a->only, draw ? a->only : 0, &w);
-        sim_swarm_run(&w, &sums);
+        if (a->mounts) sim_mounts_run(&w, &sums, &mount_sums);
+        else sim_swarm_run(&w, &sums);
         if (a->figures) print_run(seed, &w, &before, &sums);
     }
     print_sums(a, &sums, seconds() - began);
+    if (a->mounts) print_mount_sums(&mount_sums);
     sim_fault_set missing = sim_sums_missing(&sums) & (a->faults && a->faults[0] != '+' ? a->only : SIM_FAULT_ALL);
     if (a->runs < CAMPAIGN || !missing) return EXIT_OK;
     char text[400];
@@ -138,7 +151,7 @@ int cmd_sim(int argc, char **argv)
 {
     static const struct option options[] = {
         {"seed", 1, 0, 's'},  {"runs", 1, 0, 'r'},  {"faults", 1, 0, 'f'}, {"lab", 1, 0, 'l'}, {"test", 1, 0, 't'},
-        {"trace", 2, 0, 'v'}, {"figures", 0, 0, 'g'}, {"list", 0, 0, 'L'},   {"help", 0, 0, 'h'}, {0}};
+        {"trace", 2, 0, 'v'}, {"figures", 0, 0, 'g'}, {"list", 0, 0, 'L'},   {"help", 0, 0, 'h'}, {"mounts", 0, 0, 'm'}, {0}};
     struct sim_args a = {.seed = 1, .runs = 1};
     char bad[64];
     bool lists = false;
@@ -165,6 +178,9 @@ int cmd_sim(int argc, char **argv)
         case 'v':
             if (!set_trace(optarg)) return usage_error("sim", "--trace takes =story, =debug or =frames");
             break;
+        case 'm':
+            a.mounts = true;
+            break;
         case 'g':
             a.figures = true;
             break;
@@ -181,6 +197,7 @@ int cmd_sim(int argc, char **argv)
     if (optind < argc) return usage_error("sim", "what is '%s'?", argv[optind]);
     if (a.seed + a.runs < a.seed) return usage_error("sim", "there are no %llu seeds from that one on", (unsigned long long)a.runs);
     if (a.faults && (a.lab || a.title)) return usage_error("sim", "--faults is for random runs, not for titles");
+    if (a.mounts && (a.lab || a.title)) return usage_error("sim", "--mounts cannot be combined with --lab or --test");
     if (lists) return list();
     return a.lab || a.title ? run_titles(&a) : run_swarms(&a);
 }

@@ -234,7 +234,7 @@ void sim_swarm_heal(struct sim_cluster *c, struct sim_load *load)
 
 static bool enough(void *arg) { return sim_load_asked(arg) >= OPERATIONS; }
 
-static void add_up(struct sim_cluster *c, struct sim_load *load, const struct sim_nemesis *m, struct sim_sums *sums)
+void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim_nemesis *m, struct sim_sums *sums)
 {
     sums->runs++;
     sums->operations += sim_load_asked(load);
@@ -267,7 +267,7 @@ void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums)
     /* The append-only keys are changed by appends alone; the others also by files and transactions, if there are any. */
     bool all_keys = w->load.fs_percent == 0 && w->load.single_keys;
     sim_check_linear(c, sim_load_history(load), all_keys ? "" : SIM_APPEND_ONLY, &sums->linear);
-    add_up(c, load, nemesis, sums);
+    sim_sums_add(c, load, nemesis, sums);
     sim_nemesis_free(nemesis);
     sim_load_free(load);
     sim_cluster_free(c);

@@ -30,6 +30,8 @@ void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums);
 /* The end of a run: no more faults, so all has to come back. */
 void sim_swarm_heal(struct sim_cluster *c, struct sim_load *l);
 
+/* Adds a finished run to *sums. */
+void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim_nemesis *m, struct sim_sums *sums);
 /* Kinds of faults that never happened in all these runs. */
 sim_fault_set sim_sums_missing(const struct sim_sums *s);
 

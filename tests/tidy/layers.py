@@ -48,6 +48,7 @@ SUBFOLDERS = {
     "mr/lab": ". job shuffle task worker",
     "cli/monitor": ".",
     "sim/lab": ".",
+    "sim/mounts": ".",
 }
 
 # The only folders that may include each library header. Pure folders may call no library at all.

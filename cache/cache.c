@@ -1,0 +1,122 @@
+/* cache.c - the lifetime of the cache, its memory limit and its periodic work. */
+#include "cache/state.h"
+
+#include <stdlib.h>
+
+#define DATA_IDLE_NS  (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
+#define ENTRY_IDLE_NS (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
+#define IDLE_CHECK_NS (5 * NS_PER_S)
+#define ENTRIES_MAX   (KV_LEASES_MAX - 8 * KV_LEASE_BATCH_MAX)
+#define SKIPS_MAX     16u /* entries in use that one round of eviction passes over */
+
+static uint64_t metadata_bytes(const struct cache *c) { return c->entries.bytes + omap_bytes(c->fs->map); }
+
+/* Frees the least recently used entry. If that is still needed, it moves to the other end and the result is false. */
+static bool evict_oldest(struct cache *c)
+{
+    struct entry *e = container_of(c->entries.lru.next, struct entry, lru);
+    bool in_use = e->pins || e->demand.asking || cache__dirty(c, e);
+    if (!in_use) cache__release(c, e, KV_LEASE_NONE);
+    if (in_use || e->held != KV_LEASE_NONE) {
+        cache__entry(c, e->ino);
+        return false;
+    }
+    cache__entry_free(&c->entries, e);
+    return true;
+}
+
+/* Metadata may take half of the limit. Data gets whatever is left. */
+void cache__trim(struct cache *c)
+{
+    uint64_t limit = c->config.bytes;
+    for (unsigned skips = 0; skips < SKIPS_MAX && c->entries.count;) {
+        if (c->entries.count <= ENTRIES_MAX && metadata_bytes(c) <= limit / 2) break;
+        skips += !evict_oldest(c);
+    }
+    uint64_t taken = metadata_bytes(c) + c->stream.bytes_in_flight;
+    cache__ranges_trim(&c->data, limit - min_u64(limit, taken));
+    if (c->entries.count) cache__tick_by(c, c->now + IDLE_CHECK_NS);
+}
+
+static void shrink_if_idle(struct cache *c)
+{
+    bool shrunk = c->data_used && c->now - c->data_used >= DATA_IDLE_NS;
+    if (shrunk) {
+        cache__ranges_trim(&c->data, 0);
+        c->data_used = 0;
+    }
+    while (c->entries.count && c->now - container_of(c->entries.lru.next, struct entry, lru)->used >= ENTRY_IDLE_NS)
+        shrunk |= evict_oldest(c);
+    if (shrunk) c->config.hooks.shrunk(c->config.hooks.arg);
+}
+
+void cache__tick_by(struct cache *c, uint64_t at)
+{
+    if (at >= c->tick_at) return;
+    c->tick_at = at;
+    clock_arm(c->clock, &c->tick, at);
+}
+
+static void on_tick(struct timer *timer)
+{
+    struct cache *c = cache__enter(timer->arg);
+    c->tick_at = UINT64_MAX;
+    cache__release_idle(c);
+    shrink_if_idle(c);
+    cache__trim(c);
+    cache__epoch_step(c);
+}
+
+struct cache *cache_new(struct clock *clock, struct kv_client *client, const struct cache_config *config)
+{
+    struct cache *c = xmalloc(sizeof *c);
+    *c = (struct cache){.clock = clock, .client = client, .config = *config, .tick_at = UINT64_MAX};
+    c->tick = (struct timer){.fire = on_tick, .arg = c};
+    c->replica = kv_replica_new();
+    c->fs = kv_replica_fs(c->replica);
+    list_init(&c->fetches);
+    list_init(&c->leases.acquisitions);
+    list_init(&c->leases.exclusive);
+    list_init(&c->leases.deferred);
+    list_init(&c->kernel.lent);
+    cache__entries_init(&c->entries);
+    cache__ranges_init(&c->data);
+    cache__stream_init(c);
+    cache__requests_init(c);
+    return c;
+}
+
+void cache_retire(struct cache *c)
+{
+    c->retired = true;
+    if (c->epoch.state == EPOCH_OPENING) kv_cancel(c->client, &c->epoch.open);
+    if (c->epoch.polling) kv_cancel(c->client, &c->epoch.poll);
+    c->epoch.state = EPOCH_NONE;
+    cache__invalidate_all(cache__enter(c));
+    cache__wake(c);
+}
+
+void cache_free(struct cache *c)
+{
+    c->freeing = true;
+    cache_retire(c);
+    cache__acquisitions_free(c);
+    cache__stream_free(c);
+    cache__requests_free(c);
+    clock_disarm(c->clock, &c->tick);
+    cache__ranges_free(&c->data);
+    cache__entries_free(&c->entries);
+    kv_replica_free(c->replica);
+    free(c);
+}
+
+struct cache_stats cache_stats(const struct cache *c)
+{
+    struct cache_stats stats = c->stats;
+    stats.epoch = c->epoch.id;
+    stats.bytes = c->config.bytes ? metadata_bytes(c) + c->data.bytes : 0;
+    stats.limit_bytes = c->config.bytes;
+    if (c->stream.last_change > c->stream.committed)
+        stats.uncommitted_bytes = c->stream.bytes_in_flight + c->stream.records.n;
+    return stats;
+}

@@ -1,0 +1,71 @@
+/* cache.h - the public interface of cache/: a mount's coherent cache, between the FUSE adapter and the kv client.
+ *
+ * The cache answers an operation locally if it holds leases on every inode that the operation uses. Otherwise it
+ * forwards the operation and asks for the leases. Either way, operations are linearizable with those of all other
+ * clients. docs/CACHING.md describes the protocol. The code is pure and runs unchanged in the simulator. */
+#ifndef QFS_CACHE_H
+#define QFS_CACHE_H
+
+#include "kv/kv.h"
+
+#define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
+
+/* The hooks are required, and they must not call the cache. */
+struct cache_hooks {
+    void *arg;
+    /* Makes the kernel forget the inode's attributes. Returns false if a reply in flight could still install them. */
+    bool (*invalidate)(void *arg, uint64_t ino);
+    /* Changes of the inode that had completed locally may not have been committed, and never will be. */
+    void (*lost)(void *arg, uint64_t ino);
+    /* The idle cache has freed memory, which can go back to the system. */
+    void (*shrunk)(void *arg);
+};
+
+struct cache_config {
+    uint64_t bytes; /* The memory limit. With 0 the cache takes no leases and forwards everything. */
+    bool writeback;
+    struct cache_hooks hooks;
+    const struct trace *trace;
+};
+
+struct cache;
+
+/* All filesystem changes of the client's session must go through the cache from now on. */
+struct cache *cache_new(struct clock *clock, struct kv_client *client, const struct cache_config *config);
+/* Stops answering locally and stops polling, so that the client can be closed after a last cache_sync(). */
+void cache_retire(struct cache *c);
+/* Discards uncommitted changes. Unanswered calls get -EINTR. Call it before the client is freed. */
+void cache_free(struct cache *c);
+
+/* Like kv_call(), with these differences:
+ * - done() may run before this function returns, and reply->data is valid only until the cache is called again;
+ * - calls that are in progress together may take effect in any order;
+ * - the attributes in a READDIR reply have only a valid inode number and file type;
+ * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
+void cache_call(struct cache *c, struct kv_call *call);
+/* Completes `call` when all changes that have completed so far are committed. It fails with -EIO if changes were lost
+ * since the previous sync. call->op is not used. */
+void cache_sync(struct cache *c, struct kv_call *call);
+/* Like kv_cancel(). */
+void cache_cancel(struct cache *c, struct kv_call *call);
+/* Cancels the call only if it has not taken effect and never will. Returns whether it did. */
+bool cache_withdraw(struct cache *c, struct kv_call *call);
+
+/* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
+bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
+/* The same for the name under which a LOOKUP has found the inode. Only busy directories qualify. */
+bool cache_lend_name(struct cache *c, const struct fs_attr *attr);
+
+struct cache_stats {
+    uint64_t hits, misses; /* queries about inodes */
+    uint64_t local_changes, synchronous_changes;
+    uint64_t recalls;   /* leases that other clients took away */
+    uint64_t conflicts; /* changes that waited for another mount's lease */
+    uint64_t losses;    /* how often uncommitted changes were discarded */
+    uint64_t epoch;     /* 0 until the first one starts */
+    uint64_t leases, exclusive_leases;
+    uint64_t bytes, limit_bytes, uncommitted_bytes;
+};
+struct cache_stats cache_stats(const struct cache *c);
+
+#endif

@@ -1,0 +1,143 @@
+/* entry.c - the table of inodes that the mount has used recently, with or without a lease. */
+#include "cache/state.h"
+
+#include <stdlib.h>
+
+#define FIRST_BUCKETS     256u
+#define ENTRY_BYTES       (sizeof(struct entry) + 64) /* with its bucket and allocator headers */
+#define BACKOFF_MEMORY_NS (5 * NS_PER_S)
+
+static struct entry **bucket_of(const struct entries *table, uint64_t ino)
+{
+    return &table->buckets[(ino * 0x9e3779b97f4a7c15ULL >> 32) & (table->nbuckets - 1)];
+}
+
+static void link_entry(struct entries *table, struct entry *e)
+{
+    struct entry **bucket = bucket_of(table, e->ino);
+    e->next = *bucket;
+    *bucket = e;
+}
+
+static void resize(struct entries *table, size_t nbuckets)
+{
+    free(table->buckets);
+    table->buckets = xcalloc(nbuckets, sizeof(struct entry *));
+    table->nbuckets = nbuckets;
+    list_for_each(link, &table->lru) link_entry(table, container_of(link, struct entry, lru));
+}
+
+void cache__entries_init(struct entries *table)
+{
+    list_init(&table->lru);
+    resize(table, FIRST_BUCKETS);
+}
+
+void cache__entries_free(struct entries *table)
+{
+    list_for_each_safe(link, next, &table->lru) cache__entry_free(table, container_of(link, struct entry, lru));
+    free(table->buckets);
+}
+
+struct entry *cache__find(const struct cache *c, uint64_t ino)
+{
+    struct entry *e = *bucket_of(&c->entries, ino);
+    while (e && e->ino != ino) e = e->next;
+    return e;
+}
+
+static struct entry *entry_new(struct entries *table, uint64_t ino)
+{
+    struct entry *e = xcalloc(1, sizeof *e);
+    e->ino = ino;
+    list_init(&e->lru);
+    list_init(&e->aging);
+    list_init(&e->loan.link);
+    if (++table->count > table->nbuckets) resize(table, 2 * table->nbuckets);
+    link_entry(table, e);
+    table->bytes += ENTRY_BYTES;
+    return e;
+}
+
+struct entry *cache__entry(struct cache *c, uint64_t ino)
+{
+    struct entry *e = cache__find(c, ino);
+    if (!e) e = entry_new(&c->entries, ino);
+    e->used = c->now;
+    list_remove(&e->lru);
+    list_push_back(&c->entries.lru, &e->lru);
+    return e;
+}
+
+static void free_name(struct entries *table, struct entry *e)
+{
+    if (e->name) table->bytes -= strlen(e->name);
+    free(e->name);
+}
+
+void cache__entry_free(struct entries *table, struct entry *e)
+{
+    struct entry **at = bucket_of(table, e->ino);
+    while (*at != e) at = &(*at)->next;
+    *at = e->next;
+    list_remove(&e->lru);
+    list_remove(&e->aging);
+    list_remove(&e->loan.link);
+    table->count--;
+    table->bytes -= ENTRY_BYTES;
+    free_name(table, e);
+    free(e);
+}
+
+void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name)
+{
+    if (name.n == 0 || slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."))) return;
+    e->parent = parent;
+    if (e->name && slice_eq(slice_str(e->name), name)) return;
+    free_name(&c->entries, e);
+    e->name = memcpy(xcalloc(name.n + 1, 1), name.p, name.n);
+    c->entries.bytes += strlen(e->name);
+}
+
+const char *cache__path(const struct cache *c, const struct entry *e, char *out, size_t size)
+{
+    char *start = out + size - 1;
+    *start = '\0';
+    for (; e && e->name && strlen(e->name) + 2 <= (size_t)(start - out); e = cache__find(c, e->parent)) {
+        for (size_t i = strlen(e->name); i > 0; i--) {
+            *--start = e->name[i - 1];
+            if ((uint8_t)*start < ' ') *start = '?';
+        }
+        *--start = '/';
+    }
+    if (!e || e->ino != FS_ROOT_INO) *--start = '?';
+    return *start ? start : "/";
+}
+
+static void add_to_footprint(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct footprint *f = ctx;
+    check(f->n < FOOTPRINT_MAX);
+    f->entry[f->n] = cache__entry(f->cache, ino);
+    f->access[f->n++] = access;
+}
+
+struct footprint cache__footprint(struct cache *c, const struct kv_op *op)
+{
+    struct footprint f = {.cache = c};
+    if (op->code != KV_GET) kv_footprint(c->fs, op, add_to_footprint, &f);
+    return f;
+}
+
+uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window)
+{
+    if (now - burst->since > window) *burst = (struct burst){.since = now};
+    return ++burst->count;
+}
+
+void cache__back_off(struct backoff *backoff, uint64_t now, uint64_t first, uint64_t longest)
+{
+    bool repeated = backoff->pause && now < backoff->until + BACKOFF_MEMORY_NS;
+    backoff->pause = repeated ? min_u64(2 * backoff->pause, longest) : first;
+    backoff->until = now + backoff->pause;
+}

@@ -1,0 +1,114 @@
+/* epoch.c - keeps the leases valid, and starts over when they are in doubt.
+ *
+ * While the mount holds any lease, one LEASE_POLL is in flight. Its reply renews all leases and brings the recalls.
+ * The reply to each change renews them too.
+ *
+ * There is one recovery for every doubt, such as a lost reply, a cancelled change or a revocation: the cache stops
+ * answering, commits what it still can, forgets everything and opens a new epoch. */
+#include "cache/state.h"
+
+#define REOPEN_NS (1 * NS_PER_S) /* after the store has refused to open an epoch */
+
+void cache__epoch_close(struct cache *c)
+{
+    if (c->epoch.state != EPOCH_ACTIVE) return;
+    trace_debug(c->config.trace, "cache: closing epoch %llx", (unsigned long long)c->epoch.id);
+    c->epoch.state = EPOCH_CLOSING;
+    cache__invalidate_all(c);
+    cache__stream_flush(c);
+    cache__wake(c);
+    cache__tick_by(c, 0);
+}
+
+bool cache__renew(struct cache *c, struct reader *in, uint64_t sent)
+{
+    struct epoch *epoch = &c->epoch;
+    struct kv_lease_renewal renewal = kv_lease_renewal_decode(in);
+    if (renewal.epoch != epoch->id) {
+        epoch->refused = true;
+        cache__epoch_close(c);
+    }
+    if (epoch->state != EPOCH_ACTIVE) return false;
+    epoch->valid_until = max_u64(epoch->valid_until, sent + KV_LEASE_VALID_NS);
+    epoch->credit = renewal.credit;
+    epoch->wall = renewal.wall;
+    epoch->wall_at = c->now;
+    return true;
+}
+
+/* The store applies a local change with exactly this time, so programs never see a timestamp change afterwards. */
+int64_t cache__next_time(struct cache *c)
+{
+    struct epoch *epoch = &c->epoch;
+    epoch->last_time = fs_time_after(epoch->last_time, (int64_t)((uint64_t)epoch->wall + (c->now - epoch->wall_at)));
+    return epoch->last_time;
+}
+
+static void on_polled(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct cache *c = cache__enter(call->arg);
+    struct reader in = reader_of(reply->data);
+    struct kv_lease_request recall;
+    c->epoch.polling = false;
+    if (reply->status == -EINTR) return;
+    cache__renew(c, &in, c->epoch.polled);
+    while (kv_lease_request_next(&in, &recall)) cache__recall(c, &recall);
+    cache__stream_flush(c);
+    cache__epoch_step(c);
+}
+
+static void send_poll(struct cache *c)
+{
+    struct epoch *epoch = &c->epoch;
+    bool urgent = epoch->state == EPOCH_ACTIVE && epoch->valid_until < c->now + 2 * KV_LEASE_POLL_NS;
+    epoch->polling = true;
+    epoch->polled = c->now;
+    epoch->poll = (struct kv_call){.op = {.code = KV_LEASE_POLL, .off = epoch->id}, .done = on_polled, .arg = c};
+    epoch->poll.op.flags = urgent ? KV_LEASE_NO_WAIT : 0;
+    kv_call(c->client, &epoch->poll);
+}
+
+static void on_opened(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct cache *c = cache__enter(call->arg);
+    struct epoch *epoch = &c->epoch;
+    if (reply->status < 0) {
+        epoch->state = EPOCH_NONE;
+        epoch->open_after = c->now + REOPEN_NS;
+        return;
+    }
+    *epoch = (struct epoch){.state = EPOCH_ACTIVE, .id = reply->off, .credit = true, .last_time = epoch->last_time};
+    c->stream.position = 0;
+}
+
+static void send_open(struct cache *c)
+{
+    struct epoch *epoch = &c->epoch;
+    epoch->state = EPOCH_OPENING;
+    epoch->open = (struct kv_call){.op.code = KV_LEASE_OPEN, .done = on_opened, .arg = c};
+    epoch->open.op.flags = c->config.writeback ? KV_LEASE_WRITEBACK : 0;
+    kv_call(c->client, &epoch->open);
+}
+
+/* Opening the next epoch voids all leases, so it has to wait until the kernel no longer relies on any. */
+static void finish_closing(struct cache *c)
+{
+    cache__stream_flush(c);
+    if (c->stream.committed < c->stream.sent) return;
+    if (c->now < c->kernel.clear_at) {
+        cache__tick_by(c, c->kernel.clear_at);
+        return;
+    }
+    c->epoch.state = EPOCH_NONE;
+    if (c->epoch.polling) kv_cancel(c->client, &c->epoch.poll);
+    cache__release_epoch(c);
+}
+
+void cache__epoch_step(struct cache *c)
+{
+    struct epoch *epoch = &c->epoch;
+    if (c->retired) return;
+    if (epoch->state == EPOCH_CLOSING) finish_closing(c);
+    if (epoch->state == EPOCH_NONE && c->now >= epoch->open_after && kv_client_extended(c->client)) send_open(c);
+    if (c->stats.leases && !epoch->polling && !epoch->refused) send_poll(c);
+}

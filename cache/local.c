@@ -1,0 +1,156 @@
+/* local.c - answers queries, and with write-back executes changes, on the replica. */
+#include "cache/state.h"
+
+#include <sys/stat.h>
+
+#define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
+#define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
+
+/* Whether the inode's only name is in a directory that no change in flight uses. A blind change cannot touch it. */
+static bool is_anchored(const struct cache *c, const struct entry *e)
+{
+    struct fs_attr attr;
+    if (e->ino == FS_ROOT_INO) return true;
+    const struct entry *dir = cache__find(c, e->parent);
+    if (!dir || dir->pins || !e->name || fs_child(c->fs, dir->ino, slice_str(e->name), NULL) != e->ino) return false;
+    return fs_getattr(c->fs, e->ino, &attr) == 0 && (S_ISDIR(attr.mode) || attr.nlink == 1);
+}
+
+static bool is_settled(const struct cache *c, const struct entry *e)
+{
+    return e->pins == 0 && (c->requests.blind == 0 || is_anchored(c, e));
+}
+
+static enum kv_lease level_for(const struct kv_op *op, enum kv_access access)
+{
+    if (kv_is_change(op->code)) return KV_LEASE_EXCLUSIVE;
+    return access == KV_ACCESS_ATTR ? KV_LEASE_ATTR : KV_LEASE_SHARED;
+}
+
+/* VERDICT_DONE if the leases cover the operation, and VERDICT_STALL if all the missing ones have been requested. */
+static enum verdict check_leases(const struct footprint *f, const struct kv_op *op, bool may_ask)
+{
+    struct cache *c = f->cache;
+    bool missing = false;
+    bool hopeless = f->n == 0;
+    for (unsigned i = 0; i < f->n; i++) {
+        struct entry *e = f->entry[i];
+        enum kv_lease level = level_for(op, f->access[i]);
+        if (e->level >= level) {
+            hopeless |= !is_settled(c, e);
+            continue;
+        }
+        if (may_ask && !hopeless) cache__want(c, op, e, level);
+        missing = true;
+        hopeless |= !e->demand.asking;
+    }
+    if (hopeless) return VERDICT_FORWARD;
+    if (missing) return VERDICT_STALL;
+    return cache__valid_at(c, c->now) ? VERDICT_DONE : VERDICT_FORWARD;
+}
+
+/* A query never waits for a grant, because the leader answers faster than a commit. */
+static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
+{
+    struct footprint f = cache__footprint(c, op);
+    if (op->code == KV_LOOKUP && f.n == 2) cache__seen_at(c, f.entry[1], op->ino, op->name);
+    if (op->code == KV_READDIR && f.n == 1) f.entry[0]->demand.listed = c->now;
+    if (op->code == KV_SEEK || check_leases(&f, op, may_ask) != VERDICT_DONE) return VERDICT_FORWARD;
+    if (op->code == KV_READ) return cache__read(c, f.entry[0], op, may_ask, reply);
+    kv_replica_query(c->replica, op, reply);
+    return VERDICT_DONE;
+}
+
+/* ---- changes ---- */
+
+/* The store lists all keys below a renamed directory for watchers. */
+static bool is_heavy(const struct cache *c, const struct kv_op *op)
+{
+    uint32_t type;
+    return op->code == KV_RENAME && fs_child(c->fs, op->ino2, op->name2, &type) && S_ISDIR(type);
+}
+
+static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
+{
+    e->chunk = chunk;
+    cache__hold(c, e, KV_LEASE_EXCLUSIVE);
+}
+
+static void execute(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct cache *c = f->cache;
+    struct fs_attr attr;
+    int64_t time = cache__next_time(c);
+    kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
+    if (reply->status < 0) return;
+    uint64_t created = kv_created(op, reply);
+    uint64_t chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
+    c->stats.local_changes++;
+    for (unsigned i = 0; i < f->n; i++) mark_changed(c, f->entry[i], chunk);
+    if (created) {
+        struct entry *e = cache__entry(c, c->epoch.next_ino++);
+        cache__seen_at(c, e, op->ino, op->name);
+        mark_changed(c, e, chunk);
+    }
+    if (op->code == KV_RENAME) cache__seen_at(c, f->entry[1], op->ino2, op->name2);
+    cache__data_changed(c, op, reply);
+    for (unsigned i = 0; i < f->n; i++) {
+        if (f->access[i] != KV_ACCESS_MOVE || fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0) continue;
+        cache__release(c, f->entry[i], KV_LEASE_NONE);
+    }
+}
+
+static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
+{
+    if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
+    struct footprint f = cache__footprint(c, op);
+    enum verdict verdict = check_leases(&f, op, may_ask);
+    if (verdict == VERDICT_FORWARD) return verdict;
+    if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {
+        c->leases.want_inos = may_ask && !c->leases.asking_inos;
+        return may_ask || c->leases.asking_inos ? VERDICT_STALL : VERDICT_FORWARD;
+    }
+    if (verdict == VERDICT_STALL || cache__stream_full(c)) return VERDICT_STALL;
+    execute(&f, op, reply);
+    return VERDICT_DONE;
+}
+
+/* cp(1) uses copy_file_range for every file. A small copy becomes a read and a write, and a copy at the end of the
+ * source changes nothing, so neither needs a commit. */
+static enum verdict try_copy(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
+{
+    struct kv_reply source;
+    struct kv_op step = {.code = KV_GETATTR, .ino = op->ino};
+    if (op->ino == op->ino2 || try_query(c, &step, may_ask, &source) != VERDICT_DONE) return VERDICT_FORWARD;
+    step.ino = op->ino2;
+    if (try_query(c, &step, may_ask, reply) != VERDICT_DONE) return VERDICT_FORWARD;
+    if (!S_ISREG(source.attr.mode) || !S_ISREG(reply->attr.mode) || reply->attr.flags || op->off2 > FS_SIZE_MAX)
+        return VERDICT_FORWARD;
+    uint64_t length = min_u64(op->len, source.attr.size - min_u64(op->off, source.attr.size));
+    if (length == 0) return VERDICT_DONE;
+    if (length > LOCAL_COPY_MAX || !c->epoch.credit || cache__entry(c, op->ino2)->level != KV_LEASE_EXCLUSIVE)
+        return VERDICT_FORWARD;
+    step = (struct kv_op){.code = KV_READ, .ino = op->ino, .off = op->off, .len = length};
+    enum verdict verdict = try_query(c, &step, may_ask, &source);
+    if (verdict != VERDICT_DONE) return verdict;
+    step =
+        (struct kv_op){.code = KV_WRITE, .ino = op->ino2, .off = op->off2, .data = source.data, .caller = op->caller};
+    verdict = try_change(c, &step, may_ask, reply);
+    reply->off = length;
+    return verdict;
+}
+
+enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
+{
+    enum verdict verdict = VERDICT_FORWARD;
+    if (c->epoch.state != EPOCH_ACTIVE) return verdict;
+    if (!kv_is_change(op->code)) {
+        verdict = try_query(c, op, may_ask, reply);
+    } else if (op->code == KV_COPY_RANGE) {
+        verdict = try_copy(c, op, may_ask, reply);
+    } else if (c->config.writeback && c->epoch.credit) {
+        verdict = try_change(c, op, may_ask, reply);
+    }
+    cache__send_wanted(c);
+    return verdict;
+}

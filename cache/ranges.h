@@ -1,0 +1,27 @@
+/* ranges.h - cached file data: byte ranges that do not overlap, evicted least recently used first. */
+#ifndef QFS_CACHE_RANGES_H
+#define QFS_CACHE_RANGES_H
+
+#include "base/base.h"
+
+struct ranges {
+    struct omap *index; /* (inode, offset) to the address of a range */
+    struct list lru;
+    uint64_t bytes; /* including bookkeeping */
+    struct buf joined;
+};
+
+void cache__ranges_init(struct ranges *rs);
+void cache__ranges_free(struct ranges *rs);
+/* Overwrites the cached parts of [off, off + data.n). With `fill`, it also stores the other parts. */
+void cache__ranges_write(struct ranges *rs, uint64_t ino, uint64_t off, struct slice data, bool fill);
+/* The first offset in [off, end) that is not cached, or `end`. */
+uint64_t cache__ranges_gap(const struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
+/* The bytes [off, end), which must be cached. They are valid until the next call. */
+struct slice cache__ranges_read(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
+/* Drops the file's bytes from `size` on. */
+void cache__ranges_truncate(struct ranges *rs, uint64_t ino, uint64_t size);
+/* Evicts ranges until they take at most `limit` bytes. */
+void cache__ranges_trim(struct ranges *rs, uint64_t limit);
+
+#endif

@@ -1,0 +1,124 @@
+/* release.c - keeps track of the leases that the mount holds, and returns them. */
+#include "cache/state.h"
+
+#define EXCLUSIVE_IDLE_NS    (1 * NS_PER_S)
+#define SIBLING_IDLE_NS      (50 * NS_PER_MS)
+#define CHECK_NS             (50 * NS_PER_MS)
+#define CONTENDED_FIRST_NS   (1 * NS_PER_S)
+#define CONTENDED_LONGEST_NS (30 * NS_PER_S)
+#define NO_NAMES_NS          (10 * NS_PER_S)
+#define SWEEP_RECALLS        3u /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
+#define SWEEP_NS             (1 * NS_PER_S)
+
+static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
+{
+    c->stats.leases -= e->held != KV_LEASE_NONE;
+    c->stats.exclusive_leases -= e->held == KV_LEASE_EXCLUSIVE;
+    e->held = held;
+    c->stats.leases += held != KV_LEASE_NONE;
+    c->stats.exclusive_leases += held == KV_LEASE_EXCLUSIVE;
+}
+
+void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
+{
+    e->level = level;
+    set_held(c, e, level);
+    list_remove(&e->aging);
+    if (level != KV_LEASE_EXCLUSIVE) return;
+    e->changed = c->now;
+    list_push_back(&c->leases.exclusive, &e->aging);
+    cache__tick_by(c, c->now + EXCLUSIVE_IDLE_NS);
+}
+
+static void drop(struct cache *c, struct entry *e)
+{
+    if (e->level == KV_LEASE_NONE) return;
+    e->level = KV_LEASE_NONE;
+    e->demand.misses = 0;
+    fs_forget(c->fs, e->ino);
+    cache__data_truncate(c, e->ino, 0);
+    cache__invalidate(c, e);
+    cache__names_uncertain(c, e);
+}
+
+void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
+{
+    if (keep < KV_LEASE_ATTR) drop(c, e);
+    if (e->level > keep) e->level = keep;
+    enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
+    if (needed < e->held || (e->demand.asking && !e->demand.withdrawn)) {
+        e->demand.withdrawn = e->demand.asking;
+        set_held(c, e, needed);
+        cache__stream_return(c, e->ino, needed);
+    }
+    list_remove(&e->aging);
+    if (e->held == e->level) return;
+    list_push_back(&c->leases.deferred, &e->aging);
+    cache__tick_by(c, c->now + CHECK_NS);
+}
+
+static void share_unchanged(struct cache *c, uint64_t idle)
+{
+    list_for_each_safe(link, next, &c->leases.exclusive)
+    {
+        struct entry *e = container_of(link, struct entry, aging);
+        if (c->now - e->changed < idle) break;
+        cache__release(c, e, KV_LEASE_SHARED);
+    }
+}
+
+/* Another client that works through a directory would otherwise pay for one recall per file. */
+static void release_siblings(struct cache *c, uint64_t parent)
+{
+    struct entry *dir = cache__find(c, parent);
+    if (!dir || cache__burst(&dir->demand.child_recalls, c->now, SWEEP_NS) < SWEEP_RECALLS) return;
+    dir->demand.child_recalls.count = 0;
+    list_for_each(link, &c->entries.lru)
+    {
+        struct entry *e = container_of(link, struct entry, lru);
+        if (c->now - e->used < SIBLING_IDLE_NS) break;
+        if (e->parent == parent && e->level != KV_LEASE_NONE) cache__release(c, e, KV_LEASE_NONE);
+    }
+}
+
+void cache__recall(struct cache *c, const struct kv_lease_request *recall)
+{
+    struct entry *e = cache__find(c, recall->ino);
+    if (!e) return;
+    if (recall->level == KV_LEASE_NONE && c->now < e->loan.name_until) c->kernel.names_after = c->now + NO_NAMES_NS;
+    /* The leader repeats a recall until the return has been applied. */
+    if (e->level <= recall->level) return;
+    c->stats.recalls++;
+    if (e->level == KV_LEASE_EXCLUSIVE) {
+        cache__back_off(&e->demand.exclusive, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
+        share_unchanged(c, SIBLING_IDLE_NS);
+    }
+    cache__release(c, e, recall->level);
+    if (recall->level >= KV_LEASE_SHARED) return;
+    cache__back_off(&e->demand.shared, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
+    release_siblings(c, e->parent);
+}
+
+void cache__release_idle(struct cache *c)
+{
+    size_t queued = c->stream.records.n;
+    share_unchanged(c, EXCLUSIVE_IDLE_NS);
+    list_for_each_safe(link, next, &c->leases.deferred)
+    {
+        struct entry *e = container_of(link, struct entry, aging);
+        if (cache__kernel_needs(c, e) < e->held) cache__release(c, e, KV_LEASE_NONE);
+    }
+    if (c->stream.records.n != queued) cache__stream_flush(c);
+    if (!list_empty(&c->leases.exclusive) || !list_empty(&c->leases.deferred)) cache__tick_by(c, c->now + CHECK_NS);
+}
+
+void cache__release_epoch(struct cache *c)
+{
+    list_for_each(link, &c->entries.lru)
+    {
+        struct entry *e = container_of(link, struct entry, lru);
+        drop(c, e);
+        cache__hold(c, e, KV_LEASE_NONE);
+        e->demand.withdrawn = e->demand.asking;
+    }
+}

@@ -1,0 +1,267 @@
+/* state.h - what the files of cache/ share.
+ *
+ *   local.c     answers from the replica       request.c   forwards everything else
+ *   acquire.c   asks for leases                release.c   returns them
+ *   data.c      file data and read-ahead       stream.c    sends local changes and returns, in order
+ *   epoch.c     renews, and starts over        kernel.c    tracks what the kernel has cached
+ *   entry.c     the table of inodes            cache.c     lifetime, memory limit and statistics
+ *
+ * Invariant: while the epoch is active and renewed, the replica has the current rows of every entry whose level is at
+ * least KV_LEASE_ATTR, unless a synchronous change that may touch the entry is in flight. */
+#ifndef QFS_CACHE_STATE_H
+#define QFS_CACHE_STATE_H
+
+#include "cache/cache.h"
+#include "cache/ranges.h"
+
+#define FOOTPRINT_MAX 4u /* A rename uses two directories and two files. */
+
+/* Something is not tried again before `until`. */
+struct backoff {
+    uint64_t until, pause;
+};
+
+/* Counts events that happen close together. */
+struct burst {
+    uint64_t since;
+    uint32_t count;
+};
+
+/* What the kernel may have cached of an inode. The times include a safety margin. */
+struct loan {
+    struct list link;    /* in kernel.lent while the attributes have not been invalidated */
+    uint64_t attr_until; /* 0 after a successful invalidation */
+    uint64_t name_until;
+    struct burst lookups;
+};
+
+/* What decides when to ask for a lease. */
+struct demand {
+    bool asking;
+    bool withdrawn; /* A return follows the request, so its grant must be ignored. */
+    uint32_t misses;
+    uint64_t listed; /* when the directory was last read */
+    struct burst child_misses, child_recalls;
+    struct backoff shared, exclusive; /* after a recall */
+    struct backoff denied;
+};
+
+struct entry {
+    struct entry *next; /* in its hash bucket */
+    struct list lru;
+    struct list aging; /* in leases.exclusive or leases.deferred */
+    uint64_t ino;
+    uint64_t parent; /* With `name`, where the inode was last seen. This may be out of date. */
+    char *name;
+    enum kv_lease level; /* what the cache may rely on */
+    enum kv_lease held;  /* what the store will have after the queued returns; at least `level` */
+    uint32_t pins;       /* synchronous changes in flight that use the inode */
+    uint64_t chunk;      /* the last chunk with a change of the inode */
+    uint64_t used, changed;
+    uint64_t read_from, read_end; /* the current run of sequential reads */
+    struct demand demand;
+    struct loan loan;
+};
+
+struct entries {
+    struct entry **buckets;
+    size_t nbuckets, count;
+    uint64_t bytes;
+    struct list lru;
+};
+
+/* The inodes of one operation as far as the replica knows them. The pointers are valid until the cache is trimmed. */
+struct footprint {
+    struct cache *cache;
+    unsigned n;
+    struct entry *entry[FOOTPRINT_MAX];
+    enum kv_access access[FOOTPRINT_MAX];
+};
+
+enum epoch_state {
+    EPOCH_NONE,
+    EPOCH_OPENING,
+    EPOCH_ACTIVE,
+    EPOCH_CLOSING, /* Nothing is answered locally. The stream drains, and the kernel's timeouts run out. */
+};
+
+struct epoch {
+    enum epoch_state state;
+    uint64_t id;
+    uint64_t valid_until;
+    uint64_t open_after;
+    bool credit;
+    bool polling, refused;
+    struct kv_call open, poll;
+    uint64_t polled;         /* when `poll` was sent */
+    int64_t wall, last_time; /* the leader's clock at `wall_at`; the time of the last local change */
+    uint64_t wall_at;
+    uint64_t next_ino, end_ino;
+};
+
+struct leases {
+    struct buf wanted; /* requests that have not been sent */
+    bool want_inos, asking_inos;
+    struct list acquisitions;
+    struct list exclusive; /* entries, least recently changed first */
+    struct list deferred;  /* entries whose return waits for a kernel timeout */
+};
+
+/* Chunks are numbered from 1 over the lifetime of the cache. */
+struct stream {
+    struct buf records; /* of chunk `sent + 1` */
+    uint32_t work;
+    uint64_t sent, committed;
+    uint64_t last_change; /* the last chunk that has a change */
+    uint64_t position;    /* chunks sent in this epoch */
+    uint64_t bytes_in_flight;
+    struct list in_flight;
+    struct timer timer;
+    bool unreported_loss;
+};
+
+struct requests {
+    struct list stalled;  /* will try the cache again */
+    struct list draining; /* wait for a chunk to commit */
+    struct list sent;
+    uint32_t blind; /* changes in flight that may use inodes that the replica cannot name */
+    struct timer wake;
+};
+
+struct kernel {
+    struct list lent;     /* entries, oldest loan first */
+    uint64_t clear_at;    /* when every loan that cannot be invalidated has run out */
+    uint64_t names_after; /* No names are lent for a while after another client had to wait for one. */
+    uint64_t lendable;    /* the inode in the local reply that is being delivered */
+    bool lending;
+};
+
+struct cache {
+    struct clock *clock;
+    struct kv_client *client;
+    struct cache_config config;
+    uint64_t now; /* read at the start of each call and callback */
+    bool retired, freeing;
+    struct kv_replica *replica;
+    struct fs *fs;
+    struct entries entries;
+    struct ranges data;
+    struct list fetches;
+    uint64_t data_used;
+    struct epoch epoch;
+    struct leases leases;
+    struct stream stream;
+    struct requests requests;
+    struct kernel kernel;
+    struct timer tick;
+    uint64_t tick_at; /* UINT64_MAX: not armed */
+    struct cache_stats stats;
+};
+
+/* Reads the clock, and returns the cache for the convenience of callbacks. */
+static inline struct cache *cache__enter(struct cache *c)
+{
+    c->now = clock_now(c->clock);
+    return c;
+}
+
+/* ---- cache.c ---- */
+void cache__tick_by(struct cache *c, uint64_t at);
+/* Enforces the memory limit. This frees entries. */
+void cache__trim(struct cache *c);
+
+/* ---- entry.c ---- */
+void cache__entries_init(struct entries *table);
+void cache__entries_free(struct entries *table);
+struct entry *cache__find(const struct cache *c, uint64_t ino);
+/* Finds or adds the entry, and marks it as used. */
+struct entry *cache__entry(struct cache *c, uint64_t ino);
+void cache__entry_free(struct entries *table, struct entry *e);
+void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name);
+/* The last known path of the inode, for messages. It is stored in `out`. */
+const char *cache__path(const struct cache *c, const struct entry *e, char *out, size_t size);
+struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
+/* Records an event, and returns how many there have been in the current window. */
+uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);
+/* Starts a pause of `first`, or of twice the previous pause if that ended recently. */
+void cache__back_off(struct backoff *backoff, uint64_t now, uint64_t first, uint64_t longest);
+
+/* ---- local.c ---- */
+enum verdict {
+    VERDICT_DONE,
+    VERDICT_STALL, /* Try again after the next grant, commit or fetch. */
+    VERDICT_FORWARD,
+};
+/* Without `may_ask` it starts nothing new to wait for, which bounds how often a call stalls. */
+enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply);
+
+/* ---- request.c ---- */
+void cache__requests_init(struct cache *c);
+void cache__requests_free(struct cache *c);
+/* Sends a call to the cluster, after the local changes that it depends on. done() runs later. */
+void cache__forward(struct cache *c, struct kv_call *call);
+/* Schedules a look at the stalled and draining requests. */
+void cache__wake(struct cache *c);
+/* The entries of `dir` may differ from the replica's by the time that pinned changes are applied. */
+void cache__names_uncertain(struct cache *c, const struct entry *dir);
+/* Fails the waiting changes and syncs, because changes that precede them were lost. */
+void cache__fail_dependents(struct cache *c);
+
+/* ---- acquire.c ---- */
+/* Notes that `op` lacks a lease, and queues requests if that is worthwhile. */
+void cache__want(struct cache *c, const struct kv_op *op, struct entry *e, enum kv_lease level);
+void cache__send_wanted(struct cache *c);
+/* Applies the renewal and the images that came with the reply to a change sent at `sent`. */
+void cache__apply_update(struct cache *c, struct slice update, uint64_t sent);
+void cache__acquisitions_free(struct cache *c);
+
+/* ---- release.c ---- */
+/* Records a lease that the store has granted, or a change under an exclusive one. */
+void cache__hold(struct cache *c, struct entry *e, enum kv_lease level);
+/* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. */
+void cache__release(struct cache *c, struct entry *e, enum kv_lease keep);
+void cache__recall(struct cache *c, const struct kv_lease_request *recall);
+void cache__release_idle(struct cache *c);
+/* Forgets all leases without returning them. */
+void cache__release_epoch(struct cache *c);
+
+/* ---- stream.c ---- */
+void cache__stream_init(struct cache *c);
+void cache__stream_free(struct cache *c);
+/* Returns the number of the chunk that takes the change. */
+uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy);
+void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
+void cache__stream_flush(struct cache *c);
+/* Whether too much, or anything too old, is uncommitted for another local change. */
+bool cache__stream_full(const struct cache *c);
+static inline bool cache__dirty(const struct cache *c, const struct entry *e) { return e->chunk > c->stream.committed; }
+
+/* ---- epoch.c ---- */
+/* Opens an epoch, or polls, if that is due. */
+void cache__epoch_step(struct cache *c);
+/* Abandons the active epoch, because the replica may be wrong. */
+void cache__epoch_close(struct cache *c);
+/* Reads a renewal. Returns whether the epoch is still active. */
+bool cache__renew(struct cache *c, struct reader *in, uint64_t sent);
+int64_t cache__next_time(struct cache *c);
+static inline bool cache__valid_at(const struct cache *c, uint64_t time)
+{
+    return c->epoch.state == EPOCH_ACTIVE && time < c->epoch.valid_until;
+}
+
+/* ---- data.c ---- */
+enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *op, bool may_ask,
+                         struct kv_reply *reply);
+/* Brings the cached data in line with a successful change of this mount. */
+void cache__data_changed(struct cache *c, const struct kv_op *op, const struct kv_reply *reply);
+void cache__data_truncate(struct cache *c, uint64_t ino, uint64_t size);
+
+/* ---- kernel.c ---- */
+/* Completes a call that was answered locally. */
+void cache__deliver(struct cache *c, struct kv_call *call, const struct kv_reply *reply);
+void cache__invalidate(struct cache *c, struct entry *e);
+void cache__invalidate_all(struct cache *c);
+/* The lease that must be kept for the sake of the kernel's cache. */
+enum kv_lease cache__kernel_needs(const struct cache *c, const struct entry *e);
+
+#endif

@@ -1,0 +1,192 @@
+/* actor.c - a simulated mount: the production cache and client, a model of the kernel's cache, and threads that make
+ * calls and record the replies. */
+#include "sim/mounts/world.h"
+
+#include "sim/check_log.h"
+
+#define THINK_NS (2 * NS_PER_MS)
+#define REST_NS  (3 * NS_PER_S)
+
+uint64_t sim__tick(struct world *w)
+{
+    while (w->applied.n / sizeof(uint64_t) <= sim_applied_last(w->cluster->checks)) put_u64(&w->applied, ++w->tick);
+    return ++w->tick;
+}
+
+static struct clock *clock_of(const struct actor *a) { return sim_clock(a->world->cluster->world, a->proc); }
+
+/* ---- the kernel ---- */
+
+static bool on_invalidate(void *arg, uint64_t ino)
+{
+    struct actor *a = arg;
+    struct kernel_loan *loan = &a->loans[ino % LOANS_MAX];
+    if (loan->attr.ino == ino) loan->attr_until = 0;
+    return prng_chance(&a->world->rng, 95);
+}
+
+static void forget_names(struct actor *a)
+{
+    for (unsigned i = 0; i < LOANS_MAX; i++) a->loans[i].name_until = 0;
+}
+
+static void on_lost(void *arg, uint64_t ino) { forget_names(arg); }
+static void on_shrunk(void *arg) {}
+
+static void borrow(struct actor *a, const struct kv_op *op, const struct fs_attr *attr)
+{
+    uint64_t until = clock_now(clock_of(a)) + CACHE_KERNEL_NS;
+    struct kernel_loan *loan = &a->loans[attr->ino % LOANS_MAX];
+    if (loan->attr.ino != attr->ino) loan->name_until = 0;
+    loan->attr = *attr;
+    loan->attr_until = cache_lend_attr(a->cache, attr) ? until : 0;
+    if (op->code != KV_LOOKUP || !cache_lend_name(a->cache, attr)) return;
+    loan->name_until = until;
+    loan->parent = op->ino;
+    loan->name = op->name;
+}
+
+/* The kernel learns of its own renames only from their replies. docs/CACHING.md documents that window. */
+static bool is_removing_names(const struct actor *a)
+{
+    for (unsigned i = 0; i < THREADS_MAX; i++) {
+        enum kv_code code = a->threads[i].call.op.code;
+        if (a->threads[i].busy && (code == KV_RENAME || code == KV_RMDIR)) return true;
+    }
+    return false;
+}
+
+static bool kernel_answers(struct actor *a, const struct kv_op *op, struct event *event)
+{
+    uint64_t now = clock_now(clock_of(a));
+    for (const struct kernel_loan *loan = a->loans; loan < a->loans + LOANS_MAX; loan++) {
+        if (op->code == KV_GETATTR && op->ino == loan->attr.ino && now < loan->attr_until) {
+            event->digest = sim__reply_digest(op->code, &(struct kv_reply){.attr = loan->attr});
+            return true;
+        }
+        if (op->code != KV_LOOKUP || now >= loan->name_until || is_removing_names(a)) continue;
+        if (op->ino != loan->parent || !slice_eq(op->name, loan->name)) continue;
+        event->name_only = true;
+        event->digest = loan->attr.ino;
+        return true;
+    }
+    return false;
+}
+
+/* ---- threads ---- */
+
+static void schedule(struct thread *t)
+{
+    struct world *w = t->actor->world;
+    bool rests = prng_chance(&w->rng, t->actor->config.bytes ? w->rest_percent : 10 * w->rest_percent);
+    struct clock *clock = clock_of(t->actor);
+    clock_arm(clock, &t->timer, clock_now(clock) + 1 + prng_below(&w->rng, rests ? REST_NS : THINK_NS));
+}
+
+static void on_done(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct thread *t = call->arg;
+    struct actor *a = t->actor;
+    struct event *event = &a->world->events[t->event];
+    enum kv_code code = call->op.code;
+    if (a->ending) return;
+    struct cache_stats stats = cache_stats(a->cache);
+    t->busy = false;
+    event->returned = sim__tick(a->world);
+    event->status = reply->status;
+    event->digest = code ? sim__reply_digest(code, reply) : 0;
+    event->session = call->session;
+    event->seq = call->seq;
+    event->losses = stats.losses;
+    event->epoch = stats.local_changes > a->local_changes ? stats.epoch : 0;
+    a->local_changes = stats.local_changes;
+    sim_say(a->world->cluster, "mount %u: call %zu, %s of %llu: status %d, inode %llu%s", a->life, t->event,
+            code ? kv_code_name(code) : "sync", (unsigned long long)call->op.ino, reply->status,
+            (unsigned long long)reply->attr.ino, reply->index ? "" : " (local)");
+    if (event->epoch) memset(a->loans, 0, sizeof a->loans);
+    if (code == KV_RENAME || code == KV_RMDIR) forget_names(a);
+    if (reply->status >= 0 && (code == KV_LOOKUP || code == KV_GETATTR)) borrow(a, &call->op, &reply->attr);
+    sim__learn(a, &call->op, reply);
+    schedule(t);
+}
+
+static struct event *record(struct thread *t)
+{
+    struct world *w = t->actor->world;
+    if (w->nevents == w->capacity) {
+        w->capacity = 2 * w->capacity + KIB;
+        w->events = xrealloc(w->events, w->capacity * sizeof *w->events);
+    }
+    t->event = w->nevents++;
+    struct event *event = &w->events[t->event];
+    *event = (struct event){.life = t->actor->life, .invoked = sim__tick(w), .invoked_ms = sim_ms(w->cluster)};
+    if (t->call.op.code) kv_op_encode(&t->call.op, &event->op, NULL);
+    return event;
+}
+
+static void on_turn(struct timer *timer)
+{
+    struct thread *t = timer->arg;
+    struct actor *a = t->actor;
+    struct world *w = a->world;
+    if (t->busy) {
+        w->sums->cancellations++;
+        if (!cache_withdraw(a->cache, &t->call)) cache_cancel(a->cache, &t->call);
+        return;
+    }
+    if (w->finishing) return;
+    t->call = (struct kv_call){.op = sim__draw_op(a), .done = on_done, .arg = t};
+    struct event *event = record(t);
+    if (kernel_answers(a, &t->call.op, event)) {
+        event->returned = sim__tick(w);
+        event->losses = cache_stats(a->cache).losses;
+        w->sums->kernel_hits++;
+        schedule(t);
+        return;
+    }
+    t->busy = true;
+    if (w->faults && prng_below(&w->rng, 300) == 0) schedule(t);
+    (t->call.op.code ? cache_call : cache_sync)(a->cache, &t->call);
+}
+
+/* ---- lifetime ---- */
+
+void sim__actor_start(struct actor *a)
+{
+    struct world *w = a->world;
+    struct sim_cluster *c = w->cluster;
+    const char *addrs[SIM_SERVERS_MAX];
+    for (unsigned i = 0; i < c->opt.n; i++) addrs[i] = c->servers[i].addr;
+    const struct kv_client_config config = {
+        .addrs = addrs, .naddrs = c->opt.n, .name = "mount", .ttl_ms = w->ttl_ms, .seed = prng_u64(&w->rng)};
+    if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
+    a->life = ++w->lives;
+    a->ending = false;
+    a->local_changes = a->top = 0;
+    memset(a->loans, 0, sizeof a->loans);
+    memset(a->dirs, 0, sizeof a->dirs);
+    memset(a->files, 0, sizeof a->files);
+    a->config.hooks = (struct cache_hooks){a, on_invalidate, on_lost, on_shrunk};
+    a->config.trace = &c->trace;
+    a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
+    a->cache = cache_new(clock_of(a), a->client, &a->config);
+    for (struct thread *t = a->threads; t < a->threads + w->nthreads; t++) {
+        *t = (struct thread){.actor = a, .timer = {.fire = on_turn, .arg = t}};
+        schedule(t);
+    }
+}
+
+void sim__actor_kill(struct actor *a)
+{
+    struct sim_mount_sums *sums = a->world->sums;
+    struct cache_stats stats = cache_stats(a->cache);
+    sums->hits += stats.hits;
+    sums->local_changes += stats.local_changes;
+    sums->recalls += stats.recalls;
+    sums->conflicts += stats.conflicts;
+    sums->reported_losses += stats.losses;
+    a->ending = true;
+    sim_kill(a->world->cluster->world, a->proc);
+    cache_free(a->cache);
+    kv_client_free(a->client);
+}

@@ -1,0 +1,295 @@
+/* check.c - checks the history of the mounts against a store that knows nothing of leases.
+ *
+ * The checker constructs one order of all committed changes. A synchronous change takes effect when its log entry is
+ * first applied, and a local change when it returns. The reference store executes them in that order and must give the
+ * same replies. Every other call must agree with the reference store at some point between its start and its return.
+ *
+ * The suffix rule: a local change may be missing from the log only if its mount crashed or reported a loss, no later
+ * change before that point is in the log, and no sync claimed that it was committed. */
+#include "sim/mounts/world.h"
+
+#include <stdlib.h>
+
+#include "kv/store/query.h"
+#include "sim/check_log.h"
+
+struct step {
+    uint64_t tick, order;
+    uint64_t index;
+    struct kv_lease_record change;
+    uint64_t next_ino;   /* of the real store before a synchronous change */
+    struct event *event; /* NULL if nobody recorded a reply */
+};
+
+struct checker {
+    struct world *world;
+    struct kv__store *store;
+    struct buf steps;
+    struct omap *positions; /* finds events by (session, seq), and local changes by (0, epoch, tick) */
+    struct omap *executed;
+    struct reader batch;
+    uint64_t index, next_ino;
+    int64_t birth;
+    struct kv__result result;
+};
+
+#define PAIR(a, b) slice_of((const uint64_t[]){(a), (b)}, 2 * sizeof(uint64_t))
+
+__attribute__((noreturn)) static void reject(const struct world *w, const struct event *e, const char *why)
+{
+    struct kv_op op = {0};
+    kv_op_decode(buf_slice(&e->op), &op);
+    sim_fail(w->cluster, "%s: call %zu of mount %u at %llu ms, %s of inode %llu '%.*s', status %d", why,
+             (size_t)(e - w->events), e->life, (unsigned long long)e->invoked_ms,
+             op.code ? kv_code_name(op.code) : "sync", (unsigned long long)op.ino, (int)op.name.n,
+             op.name.n ? (const char *)op.name.p : "", e->status);
+}
+
+static struct kv_op decoded(struct slice bytes)
+{
+    struct kv_op op;
+    check(kv_op_decode(bytes, &op) == 0);
+    return op;
+}
+
+/* Leaves out what the cache does not promise: the log index, block counts and the attributes in a READDIR. */
+uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply)
+{
+    struct kv_reply plain = *reply;
+    struct buf bytes = {0};
+    struct slice name;
+    struct fs_attr attr;
+    bool lists = code == KV_READDIR || code == KV_LIST;
+    plain.index = plain.attr.blocks = 0;
+    if (lists || code == KV_TXN) plain.data.n = 0;
+    kv_reply_encode(code, &plain, &bytes);
+    for (struct reader in = reader_of(reply->data); lists && kv_dirent_next(&in, &name, &attr);) {
+        put_slice16(&bytes, name);
+        put_u64(&bytes, attr.ino);
+        put_u64(&bytes, code == KV_LIST ? attr.version : 0);
+    }
+    uint64_t digest = hash64(0, bytes.p, bytes.n);
+    buf_free(&bytes);
+    return digest;
+}
+
+static struct slice entry_at(const struct checker *k, uint64_t index)
+{
+    const struct blob *data = sim_applied_at(k->world->cluster->checks, index)->data;
+    return data ? blob_slice(data) : (struct slice){0};
+}
+
+/* ---- the committed changes ---- */
+
+static void add_step(struct checker *k, struct step step)
+{
+    step.order = k->steps.n;
+    step.index = k->index;
+    if (step.event) step.event->committed = true;
+    buf_append(&k->steps, &step, sizeof step);
+}
+
+static struct event *next_local_change(struct checker *k, uint64_t epoch)
+{
+    struct world *w = k->world;
+    struct omap_iter it;
+    uint8_t key[3 * sizeof(uint64_t)] = {0};
+    store_u64(key + sizeof epoch, epoch);
+    if (!omap_seek(&it, k->positions, slice_of(key, sizeof key)) ||
+        memcmp(omap_iter_key(&it).p, key, 2 * sizeof epoch) != 0)
+        sim_fail(w->cluster, "entry %llu has a streamed change that no mount made", (unsigned long long)k->index);
+    struct event *e = &w->events[load_u64(omap_iter_value(&it).p)];
+    omap_del(k->positions, omap_iter_key(&it));
+    return e;
+}
+
+static void add_chunk(struct checker *k, const struct kv_op *chunk)
+{
+    struct kv_lease_record change;
+    for (struct reader in = reader_of(chunk->data); kv_lease_record_next(&in, &change);) {
+        if (change.op.n == 0) continue;
+        struct event *e = next_local_change(k, chunk->off);
+        if (decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) change.op = buf_slice(&e->op);
+        if (!slice_eq(change.op, buf_slice(&e->op))) reject(k->world, e, "the stream skipped or reordered a change");
+        add_step(k, (struct step){.tick = e->returned, .change = change, .event = e});
+    }
+}
+
+static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code, const struct kv_reply *reply)
+{
+    struct checker *k = arg;
+    struct kv__record record;
+    struct slice found;
+    check(kv__batch_next(&k->batch, &record) == 0);
+    struct slice number = PAIR(record.session, record.seq);
+    struct step step = {.change = {.op = record.op, .time = k->store->wall}, .next_ino = k->next_ino};
+    k->next_ino = fs_reserve_inos(&k->store->fs, 0);
+    if (what != KV__ANSWER || omap_get(k->executed, number, &found)) return;
+    if (code == KV_LEASE_STREAM && reply->status < 0 && reply->status != -ESTALE && reply->status != QE_SESSION)
+        sim_fail(k->world->cluster, "the store rejected a chunk under a valid epoch: %s", err_name(reply->status));
+    if (reply->status < 0) return;
+    omap_put(k->executed, number, (struct slice){0});
+    struct kv_op op = decoded(record.op);
+    if (code == KV_LEASE_STREAM) add_chunk(k, &op);
+    if (code >= KV_SESSION_OPEN || code == KV_RELEASE) return;
+    step.tick = load_u64(k->world->applied.p + k->index * sizeof(uint64_t));
+    if (omap_get(k->positions, number, &found)) step.event = &k->world->events[load_u64(found.p)];
+    add_step(k, step);
+}
+
+static void index_events(struct checker *k)
+{
+    for (uint64_t i = 0; i < k->world->nevents; i++) {
+        const struct event *e = &k->world->events[i];
+        uint8_t key[3 * sizeof(uint64_t)] = {0};
+        store_u64(key + sizeof i, e->epoch);
+        store_be64(key + 2 * sizeof i, e->returned);
+        if (e->epoch) omap_put(k->positions, slice_of(key, sizeof key), slice_of(&i, sizeof i));
+        if (e->seq && e->status >= 0) omap_put(k->positions, PAIR(e->session, e->seq), slice_of(&i, sizeof i));
+    }
+}
+
+static void collect_steps(struct checker *k)
+{
+    k->store = kv__store_new(&(struct kv__store_cb){.arg = k, .outcome = on_outcome});
+    for (k->index = 1; k->index <= sim_applied_last(k->world->cluster->checks); k->index++) {
+        struct slice entry = entry_at(k, k->index);
+        if (entry.n == 0) continue;
+        k->batch = reader_of(slice_sub(entry, KV_BATCH_HEAD, entry.n - KV_BATCH_HEAD));
+        check(kv__store_apply(k->store, k->index, entry) == 0);
+        if (!k->birth) k->birth = k->store->wall;
+    }
+    kv__store_free(k->store);
+}
+
+/* ---- the suffix rule ---- */
+
+static void check_loss(struct world *w, const struct event *lost)
+{
+    const struct event *next_sync = NULL;
+    w->sums->lost_changes++;
+    for (const struct actor *a = w->actors; a < w->actors + w->nactors; a++)
+        if (a->life == lost->life && cache_stats(a->cache).losses == lost->losses)
+            reject(w, lost, "a loss was not reported");
+    for (struct event *e = w->events; e < w->events + w->nevents; e++) {
+        if (e->life != lost->life || e->returned <= lost->returned) continue;
+        bool later = e->invoked > lost->returned;
+        bool decisive = e->op.n == 0 && (e->status == -EIO || (later && e->status == 0));
+        if (decisive && (!next_sync || e->returned < next_sync->returned)) next_sync = e;
+        if (e->losses != lost->losses) continue;
+        e->excused = true;
+        if (later && e->committed) reject(w, e, "a change survived although an earlier one was lost");
+    }
+    if (next_sync && next_sync->status == 0) reject(w, next_sync, "a sync succeeded although a change was lost");
+}
+
+static void check_suffixes(struct world *w)
+{
+    for (const struct event *e = w->events; e < w->events + w->nevents; e++) {
+        if (e->epoch && !e->committed) check_loss(w, e);
+        if (e->seq && e->status >= 0 && !e->committed) reject(w, e, "an acknowledged change is not in the log");
+    }
+}
+
+/* ---- linearizability ---- */
+
+static uint64_t run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index,
+                           const uint8_t *entry)
+{
+    struct kv_op op = decoded(change->op);
+    struct kv_reply reply = {0};
+    k->store->fs.freed = 0;
+    k->store->streamed = change;
+    kv__history_open(&k->store->history, ++k->index);
+    kv__exec_unwatched(k->store, &op, index, entry, &reply);
+    kv__history_close(&k->store->history);
+    return sim__reply_digest(op.code, &reply);
+}
+
+static void take_step(struct checker *k, const struct step *step)
+{
+    uint64_t next_ino = fs_reserve_inos(&k->store->fs, 0);
+    if (step->next_ino > next_ino) fs_reserve_inos(&k->store->fs, step->next_ino - next_ino);
+    uint64_t digest = run_change(k, &step->change, step->index, entry_at(k, step->index).p);
+    if (step->event && digest != step->event->digest) reject(k->world, step->event, "a change is not linearizable");
+}
+
+/* A change that failed, or had no effect, is an observation as well. */
+static bool is_explained(struct checker *k, const struct event *e)
+{
+    struct kv_op op = decoded(buf_slice(&e->op));
+    struct kv__result *result = &k->result;
+    if (kv_is_change(op.code)) {
+        struct omap *before = omap_snapshot(k->store->map);
+        uint64_t digest = run_change(k, &(struct kv_lease_record){.op = buf_slice(&e->op)}, k->index, e->op.p);
+        omap_rollback(k->store->map, before);
+        return digest == e->digest;
+    }
+    kv__query(k->store, &op, &(struct kv_statfs){0}, result);
+    for (uint32_t i = 0; i < result->npieces; i++) {
+        const struct kv__piece *piece = &result->pieces[i];
+        memcpy(result->data.p + piece->at, entry_at(k, piece->index).p + piece->off, piece->len);
+    }
+    return e->digest == (e->name_only ? result->reply.attr.ino : sim__reply_digest(op.code, &result->reply));
+}
+
+static bool is_observation(const struct event *e)
+{
+    bool fault =
+        e->status == -EINTR || e->status == QE_SESSION || e->status == -ENOSPC || (e->status == -EIO && e->losses);
+    return e->op.n && e->returned && !e->committed && !e->epoch && !e->excused && !fault;
+}
+
+static int by_tick(const void *left, const void *right)
+{
+    const struct step *a = left;
+    const struct step *b = right;
+    if (a->tick != b->tick) return a->tick < b->tick ? -1 : 1;
+    return a->order < b->order ? -1 : 1;
+}
+
+static void replay(struct checker *k)
+{
+    struct world *w = k->world;
+    struct step *steps = (struct step *)k->steps.p;
+    size_t nsteps = k->steps.n / sizeof *steps;
+    size_t *open = xcalloc(w->nevents + 1, sizeof *open); /* observations that no state has explained yet */
+    size_t nopen = 0;
+    size_t started = 0;
+    if (nsteps) qsort(steps, nsteps, sizeof *steps, by_tick);
+    for (size_t s = 0; s <= nsteps; s++) {
+        uint64_t until = s < nsteps ? steps[s].tick : UINT64_MAX;
+        for (; started < w->nevents && w->events[started].invoked < until; started++)
+            if (is_observation(&w->events[started])) open[nopen++] = started;
+        for (size_t i = nopen; i-- > 0;) {
+            const struct event *e = &w->events[open[i]];
+            if (is_explained(k, e)) {
+                open[i] = open[--nopen];
+            } else if (e->returned < until) {
+                reject(w, e, "no state during the call explains its reply");
+            }
+        }
+        if (s < nsteps) take_step(k, &steps[s]);
+    }
+    free(open);
+}
+
+void sim__check_mounts(struct world *w)
+{
+    struct checker k = {.world = w, .positions = omap_new(), .executed = omap_new()};
+    sim__tick(w);
+    index_events(&k);
+    collect_steps(&k);
+    check_suffixes(w);
+    k.store = kv__store_new(&(struct kv__store_cb){0});
+    omap_free(k.store->map);
+    k.store->map = k.store->fs.map = omap_new();
+    k.store->fs.extended = true;
+    fs_format(&k.store->fs, k.birth);
+    replay(&k);
+    kv__store_free(k.store);
+    kv__result_free(&k.result);
+    omap_free(k.positions);
+    omap_free(k.executed);
+    buf_free(&k.steps);
+}

@@ -1,0 +1,165 @@
+/* draw.c - the random operations of the actors. */
+#include "sim/mounts/world.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#define SMALL_BYTES 400u
+#define LARGE_BYTES 12000u
+#define FAR_OFFSET  300000u
+
+static uint64_t below(struct actor *a, uint64_t n) { return prng_below(&a->world->rng, n); }
+static bool chance(struct actor *a, uint32_t percent) { return prng_chance(&a->world->rng, percent); }
+
+static struct slice some_name(struct actor *a)
+{
+    static const char names[] = "abcdefgh";
+    return slice_of(&names[below(a, a->world->names)], 1);
+}
+
+static uint64_t some_of(struct actor *a, const uint64_t *known)
+{
+    uint64_t ino = known[below(a, a->world->known)];
+    return ino && chance(a, 90) ? ino : a->top;
+}
+
+static struct slice some_data(struct actor *a)
+{
+    struct buf *data = &a->world->data;
+    size_t n = 1 + below(a, chance(a, 5) ? LARGE_BYTES : SMALL_BYTES);
+    buf_clear(data);
+    while (data->n < n) put_u64(data, prng_u64(&a->world->rng));
+    return slice_of(data->p, n);
+}
+
+static uint64_t some_offset(struct actor *a) { return below(a, chance(a, 2) ? FAR_OFFSET : SMALL_BYTES); }
+
+static struct slice some_key(struct actor *a)
+{
+    struct buf *keys = &a->world->key;
+    size_t start = keys->n;
+    put_bytes(keys, slice_str(TOP_NAME));
+    for (uint64_t depth = 1 + below(a, 3); depth > 0; depth--) {
+        put_u8(keys, '/');
+        put_bytes(keys, some_name(a));
+    }
+    return slice_of(keys->p + start, keys->n - start);
+}
+
+static struct slice some_transaction(struct actor *a, struct slice value)
+{
+    struct kv_txn txn = {.nconds = 1, .nsteps = {2, 2}};
+    txn.conds[0] = (struct kv_cond){.kind = KV_IF_PRESENT, .key = some_key(a)};
+    for (unsigned branch = 0; branch < 2; branch++) {
+        txn.steps[branch][branch] = (struct kv_step){.code = KV_DELETE, .key = some_key(a)};
+        txn.steps[branch][!branch] = (struct kv_step){.code = KV_PUT, .key = some_key(a), .value = value};
+    }
+    buf_clear(&a->world->txn);
+    check(kv_txn_encode(&txn, &a->world->txn) == 0);
+    return buf_slice(&a->world->txn);
+}
+
+static struct kv_op key_op(struct actor *a)
+{
+    static const enum kv_code codes[] = {KV_GET, KV_GET, KV_LIST, KV_PUT, KV_APPEND, KV_DELETE, KV_CAS, KV_TXN};
+    buf_clear(&a->world->key);
+    buf_reserve(&a->world->key, KIB);
+    struct kv_op op = {.code = codes[below(a, sizeof codes / sizeof *codes)]};
+    op.name = some_key(a);
+    if (op.code != KV_LIST) op.data = some_data(a);
+    if (op.code == KV_LIST) op.name.n -= below(a, 3);
+    if (op.code == KV_CAS) op.flags = chance(a, 50);
+    if (op.code == KV_TXN) op.data = some_transaction(a, op.data);
+    return op;
+}
+
+static struct kv_op name_op(struct actor *a, bool change)
+{
+    static const enum kv_code queries[] = {KV_LOOKUP, KV_LOOKUP, KV_LOOKUP, KV_LOOKUP, KV_READDIR, KV_GETATTR};
+    static const enum kv_code changes[] = {KV_CREATE, KV_CREATE, KV_MKNOD, KV_UNLINK, KV_RMDIR, KV_RENAME, KV_LINK};
+    struct kv_op op = {.len = MIB};
+    op.code = change ? changes[below(a, sizeof changes / sizeof *changes)]
+                     : queries[below(a, sizeof queries / sizeof *queries)];
+    op.ino = some_of(a, op.code == KV_LINK ? a->files : a->dirs);
+    if (op.code != KV_READDIR) op.name = some_name(a);
+    if (op.code == KV_RENAME || op.code == KV_LINK) op.ino2 = some_of(a, a->dirs);
+    if (op.code == KV_RENAME || op.code == KV_MKNOD) op.name2 = some_name(a);
+    if (op.code == KV_RENAME && chance(a, 20)) op.flags = FS_RENAME_EXCHANGE;
+    if (op.code == KV_CREATE) op.flags = chance(a, 50);
+    if (op.code == KV_MKNOD) op.mode = chance(a, 80) ? S_IFDIR : S_IFLNK;
+    return op;
+}
+
+static struct kv_op file_query(struct actor *a)
+{
+    static const enum kv_code codes[] = {KV_READ,    KV_READ,     KV_READ,      KV_GETATTR,
+                                         KV_GETATTR, KV_GETXATTR, KV_LISTXATTR, KV_READLINK};
+    struct kv_op op = {.code = codes[below(a, sizeof codes / sizeof *codes)]};
+    op.ino = some_of(a, a->files);
+    op.name = some_name(a);
+    op.off = chance(a, 50) ? 0 : some_offset(a);
+    op.len = below(a, LARGE_BYTES);
+    return op;
+}
+
+static struct kv_op file_change(struct actor *a)
+{
+    static const enum kv_code common[] = {KV_WRITE, KV_WRITE, KV_WRITE, KV_SETATTR};
+    static const enum kv_code rare[] = {KV_SETXATTR, KV_REMOVEXATTR, KV_COPY_RANGE, KV_FALLOCATE};
+    const enum kv_code *codes = chance(a, 75) ? common : rare;
+    struct kv_op op = {.code = codes[below(a, sizeof common / sizeof *common)]};
+    op.ino = some_of(a, a->files);
+    op.ino2 = some_of(a, a->files);
+    op.name = some_name(a);
+    op.off = some_offset(a);
+    op.off2 = some_offset(a);
+    op.len = some_offset(a);
+    op.mode = (uint32_t)below(a, ACCESSPERMS);
+    if (op.code == KV_WRITE || op.code == KV_SETXATTR) op.data = some_data(a);
+    if (op.code == KV_WRITE) op.flags = chance(a, 40);
+    if (op.code == KV_SETATTR) op.flags = chance(a, 60) ? FS_SET_SIZE : FS_SET_MODE;
+    if (op.code == KV_FALLOCATE) op.flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    return op;
+}
+
+/* Leases on the files of the swarm's workload make its pipelined changes wait for recalls. */
+static struct kv_op foreign_op(struct actor *a)
+{
+    return (struct kv_op){
+        .code = KV_READDIR, .ino = a->foreign && chance(a, 70) ? a->foreign : FS_ROOT_INO, .len = MIB};
+}
+
+struct kv_op sim__draw_op(struct actor *a)
+{
+    bool change = chance(a, a->change_percent);
+    if (!a->top) {
+        return (struct kv_op){.code = chance(a, 50) ? KV_MKNOD : KV_LOOKUP,
+                              .ino = FS_ROOT_INO,
+                              .name = slice_str(TOP_NAME),
+                              .mode = S_IFDIR};
+    }
+    if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
+    if (chance(a, 2)) return (struct kv_op){0};
+    if (chance(a, 4)) return foreign_op(a);
+    if (chance(a, 50)) return name_op(a, change);
+    return change ? file_change(a) : file_query(a);
+}
+
+static void learn_foreign(struct actor *a, struct slice listing)
+{
+    struct reader in = reader_of(listing);
+    struct slice name;
+    struct fs_attr attr;
+    for (uint64_t n = 1; kv_dirent_next(&in, &name, &attr); n++)
+        if (below(a, n) == 0) a->foreign = attr.ino;
+}
+
+void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return;
+    if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
+    if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;
+    if (op->ino == FS_ROOT_INO) a->top = reply->attr.ino;
+    uint64_t *known = S_ISDIR(reply->attr.mode) ? a->dirs : a->files;
+    known[below(a, a->world->known)] = reply->attr.ino;
+}

@@ -1,0 +1,20 @@
+/* mounts.h - simulated runs of several caching mounts and key/value clients that share a few files.
+ *
+ * A run adds to the cluster, workload and faults of a swarm. Mounts also crash, pause, lose their connections and
+ * cancel calls. Afterwards the run checks progress, the suffix rule of write-back, and linearizability. */
+#ifndef QFS_SIM_MOUNTS_H
+#define QFS_SIM_MOUNTS_H
+
+#include "sim/swarm.h"
+
+/* What happened in some runs. */
+struct sim_mount_sums {
+    uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
+    uint64_t crashes, pauses, partitions, cancellations;
+    uint64_t lost_changes, reported_losses;
+};
+
+/* Adds to both sums, or ends in sim_fail(). */
+void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct sim_mount_sums *mount_sums);
+
+#endif

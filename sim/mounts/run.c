@@ -1,0 +1,157 @@
+/* run.c - sets up a run with mounts, injects their faults and checks progress. See mounts.h. */
+#include "sim/mounts/world.h"
+
+#include <stdlib.h>
+
+#define FIRST_PROC   (SIM_CLIENT_PROC + 24u)
+#define CALLS        6000u
+#define RUN_MS       60000u
+#define PROGRESS_MS  60000u
+#define FAULT_GAP_NS (8 * NS_PER_S)
+#define OUTAGE_NS    (16 * NS_PER_S)
+#define DRIFT_PPM    50000
+
+static void set_cut(struct actor *a, bool outgoing, bool incoming)
+{
+    struct sim_cluster *c = a->world->cluster;
+    for (unsigned i = 0; i < c->opt.n; i++) {
+        sim_cut(c->net, a->proc, i, outgoing);
+        sim_cut(c->net, i, a->proc, incoming);
+    }
+}
+
+static void recover(struct sim_event *event)
+{
+    struct actor *a = event->arg;
+    sim_cancel(a->world->cluster->world, event);
+    sim_pause(a->world->cluster->world, a->proc, false);
+    set_cut(a, false, false);
+}
+
+/* A fault is most interesting while a mount has uncommitted changes. */
+static struct actor *pick_victim(struct world *w)
+{
+    for (struct actor *a = w->actors; a < w->actors + w->nactors; a++)
+        if (cache_stats(a->cache).uncommitted_bytes && prng_chance(&w->rng, 50)) return a;
+    return prng_chance(&w->rng, 2) ? &w->actors[prng_below(&w->rng, w->nactors)] : NULL;
+}
+
+static const char *injure(struct world *w, struct actor *a)
+{
+    switch (prng_below(&w->rng, 5)) {
+    case 0:
+        sim__actor_kill(a);
+        sim__actor_start(a);
+        w->sums->crashes++;
+        return "replaces a crashed mount";
+    case 1:
+        sim_pause(w->cluster->world, a->proc, true);
+        w->sums->pauses++;
+        return "is paused";
+    case 2:
+        sim_reset(w->cluster->net, a->proc, a->proc);
+        return "loses its connection";
+    default:
+        set_cut(a, prng_chance(&w->rng, 70), true);
+        w->sums->partitions++;
+        return "is cut off";
+    }
+}
+
+static void on_fault(struct sim_event *event)
+{
+    struct world *w = event->arg;
+    struct sim_world *world = w->cluster->world;
+    struct actor *a = pick_victim(w);
+    sim_at(world, event, sim_now(world) + prng_below(&w->rng, a ? FAULT_GAP_NS : 20 * NS_PER_MS));
+    if (!a) return;
+    const char *what = injure(w, a);
+    sim_say(w->cluster, "mount %u %s", a->life, what);
+    sim_at(world, &a->recovery, sim_now(world) + prng_below(&w->rng, OUTAGE_NS));
+}
+
+static void add_actor(struct world *w, bool caches)
+{
+    struct actor *a = &w->actors[w->nactors];
+    *a = (struct actor){.world = w, .proc = FIRST_PROC + w->nactors++, .recovery = {.run = recover, .arg = a}};
+    if (caches) a->config.bytes = prng_chance(&w->rng, 20) ? 24 * KIB : 4 * MIB;
+    a->config.writeback = caches && prng_chance(&w->rng, 60);
+    a->change_percent = prng_chance(&w->rng, 25) ? 0 : (uint32_t)prng_between(&w->rng, 5, 60);
+    sim_drift(w->cluster->world, a->proc, (int32_t)prng_below(&w->rng, DRIFT_PPM) - DRIFT_PPM / 2);
+    sim__actor_start(a);
+}
+
+static void populate(struct world *w)
+{
+    prng_seed(&w->rng, ~w->cluster->opt.seed);
+    w->nthreads = (unsigned)prng_between(&w->rng, 1, THREADS_MAX);
+    w->names = (unsigned)prng_between(&w->rng, 2, 8);
+    w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
+    w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
+    w->ttl_ms = prng_chance(&w->rng, 25) ? 2000 : 60000;
+    for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
+    if (prng_chance(&w->rng, 70)) add_actor(w, false);
+    w->fault = (struct sim_event){.run = on_fault, .arg = w};
+    if (w->faults) sim_at(w->cluster->world, &w->fault, prng_below(&w->rng, FAULT_GAP_NS));
+}
+
+static bool has_enough(void *arg) { return ((const struct world *)arg)->nevents >= CALLS; }
+
+static bool is_quiet(void *arg)
+{
+    const struct world *w = arg;
+    for (const struct actor *a = w->actors; a < w->actors + w->nactors; a++) {
+        struct cache_stats stats = cache_stats(a->cache);
+        if (stats.uncommitted_bytes || stats.exclusive_leases) return false;
+        for (unsigned i = 0; i < w->nthreads; i++)
+            if (a->threads[i].busy) return false;
+    }
+    return true;
+}
+
+static void check_progress(struct world *w)
+{
+    sim_cancel(w->cluster->world, &w->fault);
+    for (unsigned i = 0; i < w->nactors; i++) recover(&w->actors[i].recovery);
+    w->finishing = true;
+    if (!sim_wait(w->cluster, is_quiet, w, PROGRESS_MS))
+        sim_fail(w->cluster, "no progress: a mount still has calls or exclusive leases %u ms after the last fault",
+                 PROGRESS_MS);
+}
+
+static void world_free(struct world *w)
+{
+    for (unsigned i = 0; i < w->nactors; i++) sim__actor_kill(&w->actors[i]);
+    for (size_t i = 0; i < w->nevents; i++) buf_free(&w->events[i].op);
+    free(w->events);
+    buf_free(&w->applied);
+    buf_free(&w->data);
+    buf_free(&w->key);
+    buf_free(&w->txn);
+}
+
+void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct sim_mount_sums *mount_sums)
+{
+    const struct sim_load_options background = {
+        .clients = 2, .width = 6, .think_ms = 400, .read_percent = 30, .ttl_ms = swarm->load.ttl_ms};
+    struct sim_options options = swarm->cluster;
+    /* Leases need clocks of bounded drift, which the nemesis provides only where reads use the leader's lease. */
+    if (swarm->faults & SIM_FAULT(DRIFT)) options.node.lease_reads = true;
+    struct world w = {.cluster = sim_cluster_new(&options), .sums = mount_sums, .faults = swarm->faults != 0};
+    sim_start_all(w.cluster);
+    struct sim_load *load = sim_load_new(w.cluster, &background);
+    populate(&w);
+    sim_sleep(w.cluster, swarm->quiet_ms);
+    struct sim_nemesis *nemesis = sim_nemesis_new(w.cluster, load, swarm->faults, 4 * swarm->pause_ms);
+    sim_wait(w.cluster, has_enough, &w, RUN_MS);
+    sim_nemesis_stop(nemesis);
+    check_progress(&w);
+    sim_swarm_heal(w.cluster, load);
+    sim__check_mounts(&w);
+    mount_sums->calls += w.nevents;
+    sim_sums_add(w.cluster, load, nemesis, sums);
+    world_free(&w);
+    sim_nemesis_free(nemesis);
+    sim_load_free(load);
+    sim_cluster_free(w.cluster);
+}

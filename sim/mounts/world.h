@@ -1,0 +1,93 @@
+/* world.h - what the files of sim/mounts share. */
+#ifndef QFS_SIM_MOUNTS_WORLD_H
+#define QFS_SIM_MOUNTS_WORLD_H
+
+#include "cache/cache.h"
+#include "sim/mounts/mounts.h"
+
+#define ACTORS_MAX  5u
+#define THREADS_MAX 3u
+#define KNOWN_MAX   12u
+#define LOANS_MAX   16u
+#define TOP_NAME    "shared" /* Actors change only what is below this directory. */
+
+/* One call. Its times are ticks, which put all calls, replies and log entries into one order. */
+struct event {
+    unsigned life;
+    struct buf op;              /* empty for a sync */
+    uint64_t invoked, returned; /* returned 0: never */
+    uint64_t invoked_ms;
+    int32_t status;
+    uint64_t digest;
+    bool name_only;        /* The kernel answered a LOOKUP, so the digest is only the inode number. */
+    uint64_t epoch;        /* of a change that completed locally; otherwise 0 */
+    uint64_t losses;       /* how many the cache had reported when the call returned */
+    uint64_t session, seq; /* of a synchronous change */
+    bool committed;        /* Set by the checker. */
+    bool excused;          /* Set by the checker: the call may have seen a change that was lost. */
+};
+
+struct thread {
+    struct actor *actor;
+    struct timer timer;
+    struct kv_call call;
+    size_t event;
+    bool busy;
+};
+
+/* A model of the kernel's cache. */
+struct kernel_loan {
+    struct fs_attr attr;
+    uint64_t attr_until, name_until;
+    uint64_t parent;
+    struct slice name;
+};
+
+/* A mount, or a client without a cache. */
+struct actor {
+    struct world *world;
+    unsigned proc, life;
+    struct kv_client *client;
+    struct cache *cache;
+    struct cache_config config;
+    uint64_t local_changes;
+    struct thread threads[THREADS_MAX];
+    struct kernel_loan loans[LOANS_MAX];
+    uint64_t dirs[KNOWN_MAX], files[KNOWN_MAX];
+    uint64_t top, foreign; /* foreign: an inode of the swarm's workload */
+    uint32_t change_percent;
+    bool ending;
+    struct sim_event recovery;
+};
+
+struct world {
+    struct sim_cluster *cluster;
+    struct prng rng;
+    struct sim_mount_sums *sums;
+    struct actor actors[ACTORS_MAX];
+    unsigned nactors, lives;
+    unsigned nthreads, names, known;
+    uint32_t ttl_ms, rest_percent;
+    bool faults, finishing;
+    struct event *events;
+    size_t nevents, capacity;
+    uint64_t tick;
+    struct buf applied; /* the u64 tick at which each log entry was first applied */
+    struct buf data, key, txn;
+    struct sim_event fault;
+};
+
+/* actor.c */
+uint64_t sim__tick(struct world *w);
+void sim__actor_start(struct actor *a);
+void sim__actor_kill(struct actor *a);
+
+/* draw.c. The slices are valid until the next draw, except for file names, which are constants. Code 0 is a sync. */
+struct kv_op sim__draw_op(struct actor *a);
+void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *reply);
+
+/* check.c */
+uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply);
+void sim__check_mounts(struct world *w);
+
+#endif
