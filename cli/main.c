@@ -22,6 +22,7 @@ static const struct command commands[] = {
     {"recover", cmd_recover, "a majority is lost for good: go on from a copy that is left"},
     {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
+    {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"node", cmd_node, "run one member of a cluster"},
     {"kv", cmd_kv, "get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},

@@ -25,6 +25,7 @@ cli_sources = files(
   'node_process.c',
   'recover.c',
   'sim.c',
+  'stats.c',
   'status.c',
   'up.c',
   'util.c',

@@ -10,6 +10,9 @@
 
 #define DEFAULT_TIMEOUT_MS 30000
 #define DEFAULT_WAIT_MS    60000
+#define CACHE_SHARE_OF_RAM 8
+#define CACHE_DEFAULT_MAX  ((uint64_t)2048 * MIB)
+#define CACHE_MIN          ((uint64_t)1 * MIB)
 #define BACKGROUND_WAIT_MS 2000
 
 /* How an option is stored. The comments give the type of the field. */
@@ -51,6 +54,9 @@ static const struct option_row options[] = {
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
     {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
+    {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
+    {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
+     "cache memory (default: 1/8 of RAM, at most 2G); 0: no cache"},
     {"hard", OPTION_OFF, FIELD(soft), "block while the cluster is unavailable (default)"},
     {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
@@ -131,10 +137,17 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
     return expected ? usage_error("mount", "-o %s: this option takes %s", option, expected) : 0;
 }
 
+static uint64_t default_cache_bytes(void)
+{
+    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return min_u64(memory / CACHE_SHARE_OF_RAM, CACHE_DEFAULT_MAX);
+}
+
 void mount_config_init(struct mount_config *config, bool helper)
 {
     *config = (struct mount_config){.timeout_ms = DEFAULT_TIMEOUT_MS, .wait_ms = DEFAULT_WAIT_MS};
     config->mount.allow_other = geteuid() == 0;
+    config->mount.cache_bytes = default_cache_bytes();
     /* mount(8) removes suid and dev from the list. It expresses them by omitting nosuid and nodev. */
     config->mount.suid = config->mount.dev = helper && geteuid() == 0;
 }
@@ -160,6 +173,10 @@ int mount_config_finish(struct mount_config *config)
     if (config->remount_only && !config->remount)
         return usage_error("mount", "-o %s: this value cannot be set", config->remount_only);
     if (config->timeout_ms == 0) return usage_error("mount", "-o timeout must be greater than 0");
+    if (o->cache_bytes && o->cache_bytes < CACHE_MIN)
+        return usage_error("mount", "-o cache must be 0 or at least 1M; give the size a unit, as in cache=256M");
+    if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
+        return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
     /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
     if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
         fail(0, "warning: -o timeout has no effect without -o soft");

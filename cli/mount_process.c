@@ -17,7 +17,7 @@ struct process {
     struct kv_client *client;
     struct mount *mount;
     struct io_watch *watch, *events;
-    struct kv_call probe;
+    struct kv_call probe, drain;
     struct mount_log log;
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
@@ -50,6 +50,14 @@ static void client_closed(void *arg)
     io_loop_stop(p->loop);
 }
 
+static void drained(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    if (reply->status < 0)
+        report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
+    kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
+}
+
 static void finish(struct process *p)
 {
     if (p->closing) return;
@@ -60,7 +68,8 @@ static void finish(struct process *p)
     mount_record_mark_closing(&p->system_record);
     mount_record_mark_closing(&p->cluster_record);
     trace_info(&p->log.trace, "unmounted");
-    kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
+    p->drain = (struct kv_call){.done = drained, .arg = p};
+    mount_drain(p->mount, &p->drain);
 }
 
 static void fuse_readable(void *arg)
@@ -150,7 +159,8 @@ static void probe_failed(struct process *p, int err)
     int rejected = kv_client_rejected(p->client);
     if (rejected) {
         report(p, EXIT_FAILED, "cannot connect to the cluster %s: %s", spec,
-               rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE" : err_text(rejected));
+               rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE"
+                                           : err_text(rejected));
     } else if (p->args->config.retry_in_background && err == -ETIMEDOUT) {
         report(p, EXIT_OK, "no answer from the cluster %s (%s); retrying in the background as process %d", spec, reason,
                getpid());

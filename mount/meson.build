@@ -1,5 +1,6 @@
 mount_sources = files(
   'attach.c',
+  'caching.c',
   'caller.c',
   'dentry.c',
   'dir.c',
@@ -28,6 +29,7 @@ mount_sources = files(
   'request.c',
   'session.c',
   'signals.c',
+  'stats.c',
 )
-mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [kv_dep, fuse3, threads])
-mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [kv_dep, fuse3, threads])
+mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [cache_dep, jansson, fuse3, threads])
+mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [cache_dep, jansson, fuse3, threads])

@@ -1,5 +1,5 @@
 /* mount.h - the one door of mount/: FUSE requests become operations of a kv client, replies become FUSE replies.
- * Translation only: every operation runs where the data is. The only folder that includes libfuse headers.
+ * Translation only: every operation runs in cache/ or in the store. The only folder that includes libfuse headers.
  *
  * read(2) and write(2) bypass the kernel's page cache (handle.c); pages.h covers what remains in it.
  * One loop, one thread: the caller watches mount_fd() and calls mount_ready(). */
@@ -8,14 +8,19 @@
 
 #include <sys/types.h>
 
-#include "kv/kv.h"
+#include "cache/cache.h"
 
 #define MOUNT_TYPE "fuse.quorumfs"
+/* A virtual attribute of every file: the statistics of the mount as JSON. The kernel checks no permissions for this
+ * namespace, so reading it from the mount point needs no answer from the cluster. */
+#define MOUNT_STATS_XATTR "system.quorumfs.stats"
 
 struct mount_options {
     const char *mountpoint;
     bool allow_other;                  /* the default as root */
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
+    bool writeback;                    /* changes return before they are committed */
+    uint64_t cache_bytes;              /* 0: no cache and no leases */
     bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync, noatime;
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */
@@ -52,6 +57,9 @@ int mount_event_fd(const struct mount *m);
 bool mount_ready(struct mount *m);
 /* Begins to unmount; mount_ready() returns false when the kernel has let go. */
 void mount_unmount(struct mount *m);
+/* Stops caching and completes `call` when all changes are committed; with -EIO if some were lost and no fsync has
+ * reported that. Call it before closing the client. */
+void mount_drain(struct mount *m, struct kv_call *call);
 /* Unmounts if that has not happened; what is under way gets EINTR. Before the client is freed. */
 void mount_free(struct mount *m);
 /* Requests under way, for a clean stop. */

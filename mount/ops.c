@@ -1,9 +1,9 @@
 /* ops.c - which FUSE operations exist here. Each is one operation of the store; ops_*.c translate, by families.
  *
  * Left out on purpose, so that libfuse answers ENOSYS and the kernel stops asking:
- *  - fsync, fsyncdir: every write is durable on a majority already (the kernel writes out mappings first).
  *  - access: permissions are the kernel's, by default_permissions.
  *  - write_buf, bmap, poll, retrieve: there is nothing of the kind. */
+#include "mount/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -39,6 +39,8 @@ const struct fuse_lowlevel_ops mount__ops = {
     .release = mount__op_release,
     .read = mount__op_read,
     .write = mount__op_write,
+    .fsync = mount__op_fsync,
+    .fsyncdir = mount__op_fsyncdir,
     .fallocate = mount__op_fallocate,
     .lseek = mount__op_lseek,
     .copy_file_range = mount__op_copy_file_range,

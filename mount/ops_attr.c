@@ -11,6 +11,7 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     r->attr = reply->attr;
     r->node = mount__node_get(r->m, r->attr.ino);
+    r->node->checked_ctime = r->attr.ctime;
     struct refresh plan = pages__plan(&r->node->pages, &r->attr, r->flag && S_ISREG(r->attr.mode));
     mount__node_report(r->m, &r->attr);
     mount__refresh(r, plan, reply_refreshed);

@@ -2,6 +2,7 @@
  *
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
+#include "mount/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -60,11 +61,24 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
 /* The bytes are written, even if the set-id bits could not be cleared. */
 static void finish_written(struct request *r, const struct kv_reply *reply) { mount__reply_count(r, r->size); }
 
+static void finish_synchronous_write(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    mount__reply_count(r, r->size);
+}
+
+/* The kernel sends no FSYNC after a direct write with O_SYNC or O_DSYNC. */
+static void reply_written(struct request *r)
+{
+    if (r->fi.flags & O_DSYNC) return mount__commit(r, finish_synchronous_write);
+    mount__reply_count(r, r->size);
+}
+
 static void clear_set_ids(struct request *r)
 {
     uint32_t mode = r->attr.mode, flags = mount__set_no_ids(r);
     bool has_ids = mode & S_ISUID || (mode & S_ISGID && mode & S_IXGRP);
-    if (!has_ids || !flags || r->fi.writepage) return mount__reply_count(r, r->size);
+    if (!has_ids || !flags || r->fi.writepage) return reply_written(r);
     r->finish = finish_written;
     r->call.op = (struct kv_op){.code = KV_SETATTR, .ino = r->attr.ino, .flags = flags};
     mount__send(r);

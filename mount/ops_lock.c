@@ -145,6 +145,12 @@ static void on_flushed(struct kv_lock_call *call, int status)
     free(call);
 }
 
+static void on_flushed_after_loss(struct kv_lock_call *call, int status)
+{
+    mount__answer_err(call->arg, -EIO);
+    free(call);
+}
+
 /* Signals are ignored, so that the locks of a killed process are free when wait(2) reports its death. */
 void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -153,7 +159,7 @@ void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     *call = (struct kv_lock_call){.ino = ino,
                                   .lock = {.owner = fi->lock_owner, .last = KV_LOCK_EOF},
                                   .timeout = FLUSH_TIMEOUT_NS,
-                                  .done = on_flushed,
+                                  .done = mount__handle_of(fi)->lost_changes ? on_flushed_after_loss : on_flushed,
                                   .arg = req};
     kv_locks_submit(m->locks.client, call);
 }

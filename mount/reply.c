@@ -2,8 +2,9 @@
  * line), so does what the kernel would misread: ENOSYS switches an operation off for good, codes from 512 on are its
  * own.
  *
- * Everything is told with timeout 0: the kernel asks again each time. A reply can fail only
+ * caching.c chooses the timeouts. A reply can fail only
  * because nobody waits any more; for OPEN and CREATE that matters, as no RELEASE will come. */
+#include "mount/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -36,19 +37,12 @@ static struct stat stat_of(const struct fs_attr *a)
                          .st_ctim = time_of(a->ctime)};
 }
 
-/* Seconds for which the kernel may reuse the name and the attributes in a reply. */
-struct timeouts {
-    double entry, attr;
-};
-
-static struct timeouts timeouts_of(const struct request *r, const struct fs_attr *a) { return (struct timeouts){0}; }
-
 /* Also records the reference and the name that the kernel gains from the reply. */
 static struct fuse_entry_param entry_of(const struct request *r, const struct fs_attr *a)
 {
     mount__node_report(r->m, a)->lookups++;
     mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), S_ISREG(a->mode) ? a->ino : 0);
-    struct timeouts t = timeouts_of(r, a);
+    struct timeouts t = mount__timeouts(r, a);
     return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(a), .attr_timeout = t.attr, .entry_timeout = t.entry};
 }
 
@@ -72,7 +66,7 @@ void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 void mount__reply_attr(struct request *r, const struct fs_attr *attr)
 {
     struct stat st = stat_of(attr);
-    fuse_reply_attr(r->req, &st, timeouts_of(r, attr).attr);
+    fuse_reply_attr(r->req, &st, mount__timeouts(r, attr).attr);
     mount__end(r);
 }
 

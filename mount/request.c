@@ -35,6 +35,7 @@ struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
     list_init(&r->parked);
     list_init(&r->resolving);
     m->nactive++;
+    mount__stats_begin(r);
     mount__interrupt_watch(r);
     return r;
 }
@@ -51,6 +52,7 @@ void mount__end(struct request *r)
     list_remove(&r->link);
     clock_disarm(m->clock, &r->interrupt.timer);
     m->nactive--;
+    mount__stats_end(r);
     if (m->nfree >= FREE_MAX) {
         free(r);
     } else {
@@ -65,9 +67,9 @@ uint64_t mount__deadline(const struct mount *m)
     return m->soft_timeout_ms ? clock_now(m->clock) + m->soft_timeout_ms * NS_PER_MS : 0;
 }
 
-void mount__call(struct mount *m, struct kv_call *call) { kv_call(m->client, call); }
+void mount__call(struct mount *m, struct kv_call *call) { cache_call(m->cache, call); }
 
-void mount__call_cancel(struct mount *m, struct kv_call *call) { kv_cancel(m->client, call); }
+void mount__call_cancel(struct mount *m, struct kv_call *call) { cache_cancel(m->cache, call); }
 
 void mount__send(struct request *r)
 {
@@ -104,7 +106,7 @@ void mount__withdraw(struct request *r)
 {
     if (r->must_complete) return;
     if (r->phase != REQUEST_CALL) return mount__cancel(r);
-    kv_withdraw(r->m->client, &r->call);
+    cache_withdraw(r->m->cache, &r->call);
 }
 
 void mount__requests_init(struct mount *m)

@@ -3,6 +3,7 @@
  * Happy path: mount_new() mounts; mount_ready() reads requests until there are none and starts each (ops.c), which
  * replies when the store has answered; the kernel's end of the connection (ENODEV) is the end. Nothing here waits:
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
+#include "mount/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -97,6 +98,8 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;
+    m->stats.started = clock_now(clock);
+    mount__caching_init(m, o);
     mount__requests_init(m);
     mount__nodes_init(&m->nodes);
     mount__owed_init(m);
@@ -115,6 +118,7 @@ out:
 void mount_start(struct mount *m, struct kv_client *client)
 {
     m->client = client;
+    m->cache = cache_new(m->clock, client, &m->cache_config);
     mount__locks_start(m);
 }
 
@@ -180,6 +184,7 @@ void mount_free(struct mount *m)
     mount__notify_free(m);
     mount__dirs_free(m);
     mount__handles_free(m);
+    if (m->cache) cache_free(m->cache);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
     fuse_session_unmount(m->se);

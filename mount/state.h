@@ -14,6 +14,7 @@
 
 #include "mount/mount.h"
 #include "mount/pages.h"
+#include "mount/stats.h"
 
 #define MOUNT_LIBFUSE_HAS_TMPFILE (FUSE_VERSION >= FUSE_MAKE_VERSION(3, 17))
 #define MOUNT_IO_MAX (1u * 1024 * 1024)     /* of one READ or WRITE */
@@ -30,6 +31,7 @@ struct node {
     uint64_t handles;
     bool owed;                        /* has no name; the store keeps it until this mount releases it */
     struct fs_attr attr;              /* as last reported to the kernel */
+    int64_t checked_ctime;            /* in the last GETATTR reply */
     struct pages pages;               /* of a regular file */
     struct buf target;                /* of a symbolic link */
 };
@@ -53,6 +55,7 @@ struct nodes {
 struct handle {
     struct list link;                 /* mount.handles */
     bool fenced;                      /* it was open when the mount lost its locks */
+    bool lost_changes;                /* write-back lost changes of the file, which close(2) reports */
     struct node *node;
 };
 
@@ -91,6 +94,7 @@ struct request {
     struct kv_call call;
     void (*finish)(struct request *r, const struct kv_reply *reply);
     enum phase phase;
+    struct request_timing timing;
     struct {
         struct timer timer;
         uint64_t since;
@@ -168,6 +172,9 @@ struct mount {
     struct fuse_buf in;
     struct clock *clock;
     struct kv_client *client;
+    struct cache *cache;
+    struct cache_config cache_config;
+    struct mount_stats stats;
     const struct trace *trace;
     bool debug, dead, inited, tuned;
     bool strict;

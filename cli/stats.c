@@ -1,0 +1,134 @@
+/* stats.c - `quorumfs stats`: the operation rates, latencies and cache state of one mount. */
+#include "cli/cli.h"
+
+#include <getopt.h>
+#include <jansson.h>
+#include <linux/limits.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "mount/mount.h"
+
+#define CLEAR_SCREEN "\033[H\033[J"
+
+static const char help[] = "usage: quorumfs stats MOUNTPOINT [--json] [--once]\n"
+                           "\n"
+                           "Shows the operation rates and latencies of a mount, its cache hit rate, its leases and\n"
+                           "recalls, and how many bytes are not committed yet. It also works during an outage.\n"
+                           "\n"
+                           "On a terminal the display is updated every second until you press Ctrl-C, and the\n"
+                           "rates cover the last second. Otherwise they cover the time since mounting.\n"
+                           "\n"
+                           "  --json   print one JSON object and exit\n"
+                           "  --once   print one table and exit, even on a terminal\n";
+
+/* Returns NULL after printing an error. */
+static json_t *fetch(const char *path)
+{
+    char text[XATTR_SIZE_MAX];
+    ssize_t n = getxattr(path, MOUNT_STATS_XATTR, text, sizeof text);
+    json_t *stats = n < 0 ? NULL : json_loadb(text, (size_t)n, 0, NULL);
+    if (stats) return stats;
+    if (n >= 0 || errno == ENODATA || errno == EOPNOTSUPP) {
+        fail(EXIT_FAILED, "%s is not a mount of quorumfs 0.2.0 or later; list the mounts with: findmnt -t " MOUNT_TYPE,
+             path);
+    } else if (errno == ENOTCONN) {
+        fail(EXIT_FAILED, "the mount process of %s has exited; mount the cluster again", path);
+    } else {
+        fail(EXIT_FAILED, "cannot read the statistics of %s: %s", path, strerror(errno));
+    }
+    return NULL;
+}
+
+static double number(const json_t *object, const char *key) { return json_number_value(json_object_get(object, key)); }
+
+/* `before` is NULL for the time since mounting. */
+static double growth(const json_t *now, const json_t *before, const char *key)
+{
+    return number(now, key) - number(before, key);
+}
+
+static double ratio(double amount, double per) { return per > 0 ? amount / per : 0; }
+
+static void print_operations(json_t *now, const json_t *before, double seconds)
+{
+    const char *name;
+    json_t *operation;
+    printf("\n%-16s %12s %12s %10s %10s\n", "OPERATION", "TOTAL", "PER SECOND", "MEAN ms", "MAX ms");
+    json_object_foreach(now, name, operation)
+    {
+        const json_t *earlier = json_object_get(before, name);
+        double count = growth(operation, earlier, "count");
+        printf("%-16s %12.0f %12.1f %10.3f %10.3f\n", name, number(operation, "count"), ratio(count, seconds),
+               ratio(growth(operation, earlier, "total_us"), count) / 1e3, number(operation, "max_us") / 1e3);
+    }
+}
+
+static void print_table(const json_t *now, const json_t *before)
+{
+    double hits = growth(now, before, "cache_hits");
+    double queries = hits + growth(now, before, "cache_misses");
+    printf("mode         %s, mounted for %.0f s, %.0f requests waiting\n",
+           json_is_true(json_object_get(now, "writeback")) ? "write-back" : "default", number(now, "uptime_ms") / 1e3,
+           number(now, "waiting_requests"));
+    printf("cache        %.1f of %.0f MiB, hit rate %.1f %% of %.0f queries\n", number(now, "cache_bytes") / MIB,
+           number(now, "cache_limit_bytes") / MIB, 100 * ratio(hits, queries), queries);
+    printf("leases       %.0f, of which %.0f are exclusive\n", number(now, "leases"), number(now, "exclusive_leases"));
+    printf("recalls      %.0f received; %.0f changes waited for another mount\n", number(now, "recalls"),
+           number(now, "conflicts"));
+    printf("changes      %.0f local, %.0f synchronous\n", number(now, "local_changes"),
+           number(now, "synchronous_changes"));
+    printf("uncommitted  %.0f bytes\n", number(now, "uncommitted_bytes"));
+    if (number(now, "losses") > 0)
+        printf("LOSSES       %.0f; the log of the mount names the files\n", number(now, "losses"));
+    print_operations(json_object_get(now, "operations"), json_object_get(before, "operations"),
+                     growth(now, before, "uptime_ms") / 1e3);
+}
+
+static int watch(const char *path)
+{
+    json_t *before = NULL;
+    for (json_t *now = fetch(path); now; now = fetch(path)) {
+        fputs(CLEAR_SCREEN, stdout);
+        print_table(now, growth(now, before, "uptime_ms") > 0 ? before : NULL);
+        fflush(stdout);
+        json_decref(before);
+        before = now;
+        sleep(1);
+    }
+    json_decref(before);
+    return EXIT_FAILED;
+}
+
+static int print_once(const char *path, bool json)
+{
+    json_t *now = fetch(path);
+    if (!now) return EXIT_FAILED;
+    if (json) {
+        json_dumpf(now, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(6));
+        putchar('\n');
+    } else {
+        print_table(now, NULL);
+    }
+    json_decref(now);
+    return fflush(stdout) == 0 ? EXIT_OK : fail(EXIT_FAILED, "cannot write the output: %s", strerror(errno));
+}
+
+int cmd_stats(int argc, char **argv)
+{
+    static const struct option options[] = {{"json", 0, 0, 'j'}, {"once", 0, 0, 'o'}, {"help", 0, 0, 'h'}, {0}};
+    bool json = false;
+    bool once = !isatty(STDOUT_FILENO);
+    for (int c; (c = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
+        if (c == '?') return usage_option("stats");
+        if (c == 'h') {
+            fputs(help, stdout);
+            return EXIT_OK;
+        }
+        json |= c == 'j';
+        once = true;
+    }
+    if (optind == argc) return usage_error("stats", "the mount point is missing");
+    if (optind + 1 < argc) return usage_error("stats", "unexpected argument '%s'", argv[optind + 1]);
+    return once ? print_once(argv[optind], json) : watch(argv[optind]);
+}

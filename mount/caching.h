@@ -1,0 +1,20 @@
+/* caching.h - connects the FUSE adapter to cache/: kernel timeouts, fsync, and the reporting of lost changes. */
+#ifndef QFS_MOUNT_CACHING_H
+#define QFS_MOUNT_CACHING_H
+
+#include "mount/state.h"
+
+/* Seconds for which the kernel may reuse the name and the attributes in a reply. */
+struct timeouts {
+    double entry, attr;
+};
+
+void mount__caching_init(struct mount *m, const struct mount_options *options);
+/* Call it after the attributes have been recorded in their node, immediately before replying. */
+struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr);
+/* Calls `finish` when all completed changes of the mount are committed. */
+void mount__commit(struct request *r, void (*finish)(struct request *r, const struct kv_reply *reply));
+void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
+void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
+
+#endif

@@ -1,0 +1,107 @@
+/* stats.c - see stats.h. docs/CACHING.md describes the JSON fields. */
+#include "mount/state.h"
+
+#include <jansson.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+#define REPLY_PADDING 4096u
+
+static const char *const operation_names[MOUNT_OPCODES] = {
+    [FUSE_LOOKUP] = "lookup",       [FUSE_GETATTR] = "getattr",
+    [FUSE_SETATTR] = "setattr",     [FUSE_READLINK] = "readlink",
+    [FUSE_SYMLINK] = "symlink",     [FUSE_MKNOD] = "mknod",
+    [FUSE_MKDIR] = "mkdir",         [FUSE_UNLINK] = "unlink",
+    [FUSE_RMDIR] = "rmdir",         [FUSE_RENAME] = "rename",
+    [FUSE_LINK] = "link",           [FUSE_OPEN] = "open",
+    [FUSE_READ] = "read",           [FUSE_WRITE] = "write",
+    [FUSE_STATFS] = "statfs",       [FUSE_FSYNC] = "fsync",
+    [FUSE_SETXATTR] = "setxattr",   [FUSE_GETXATTR] = "getxattr",
+    [FUSE_LISTXATTR] = "listxattr", [FUSE_REMOVEXATTR] = "removexattr",
+    [FUSE_READDIR] = "readdir",     [FUSE_FSYNCDIR] = "fsyncdir",
+    [FUSE_GETLK] = "getlk",         [FUSE_SETLK] = "setlk",
+    [FUSE_SETLKW] = "setlkw",       [FUSE_CREATE] = "create",
+    [FUSE_IOCTL] = "ioctl",         [FUSE_FALLOCATE] = "fallocate",
+    [FUSE_LSEEK] = "lseek",         [FUSE_COPY_FILE_RANGE] = "copy_file_range",
+};
+
+void mount__stats_begin(struct request *r)
+{
+    const struct fuse_in_header *header = r->m->in.mem;
+    uint32_t opcode = header->opcode == FUSE_RENAME2 ? FUSE_RENAME : header->opcode;
+    if (opcode >= MOUNT_OPCODES || !operation_names[opcode]) return;
+    r->timing = (struct request_timing){&r->m->stats.operations[opcode], clock_now(r->m->clock)};
+}
+
+void mount__stats_end(const struct request *r)
+{
+    struct operation_stats *operation = r->timing.operation;
+    if (!operation) return;
+    uint64_t elapsed = clock_now(r->m->clock) - r->timing.started;
+    operation->count++;
+    operation->total_ns += elapsed;
+    operation->max_ns = max_u64(operation->max_ns, elapsed);
+}
+
+static void set_count(json_t *object, const char *key, uint64_t value)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static void set_ratio(json_t *object, const char *key, uint64_t amount, uint64_t per)
+{
+    json_object_set_new(object, key, json_real(per ? (double)amount / (double)per : 0));
+}
+
+static json_t *describe_operations(const struct mount_stats *stats, uint64_t uptime_ms)
+{
+    json_t *all = json_object();
+    for (unsigned opcode = 0; opcode < MOUNT_OPCODES; opcode++) {
+        const struct operation_stats *operation = &stats->operations[opcode];
+        if (operation->count == 0) continue;
+        json_t *one = json_object();
+        set_count(one, "count", operation->count);
+        set_ratio(one, "per_second", operation->count * (NS_PER_S / NS_PER_MS), uptime_ms);
+        set_ratio(one, "mean_us", operation->total_ns, operation->count * NS_PER_US);
+        set_count(one, "max_us", operation->max_ns / NS_PER_US);
+        set_count(one, "total_us", operation->total_ns / NS_PER_US);
+        json_object_set_new(all, operation_names[opcode], one);
+    }
+    return all;
+}
+
+static json_t *describe(const struct mount *m)
+{
+    struct cache_stats cache = cache_stats(m->cache);
+    uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
+    json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
+    set_count(root, "uptime_ms", uptime_ms);
+    set_count(root, "waiting_requests", m->nactive - 1);
+    set_count(root, "cache_hits", cache.hits);
+    set_count(root, "cache_misses", cache.misses);
+    set_ratio(root, "cache_hit_rate", cache.hits, cache.hits + cache.misses);
+    set_count(root, "cache_bytes", cache.bytes);
+    set_count(root, "cache_limit_bytes", cache.limit_bytes);
+    set_count(root, "leases", cache.leases);
+    set_count(root, "exclusive_leases", cache.exclusive_leases);
+    set_count(root, "recalls", cache.recalls);
+    set_count(root, "conflicts", cache.conflicts);
+    set_count(root, "local_changes", cache.local_changes);
+    set_count(root, "synchronous_changes", cache.synchronous_changes);
+    set_count(root, "uncommitted_bytes", cache.uncommitted_bytes);
+    set_count(root, "losses", cache.losses);
+    json_object_set_new(root, "operations", describe_operations(&m->stats, uptime_ms));
+    return root;
+}
+
+void mount__stats_reply(struct request *r)
+{
+    json_t *root = describe(r->m);
+    char *text = json_dumps(root, JSON_COMPACT);
+    check(text);
+    r->timing.operation = NULL;
+    /* A caller that asks for the size first needs room for a text that has grown in the meantime. */
+    mount__reply_xattr(r, slice_of(text, strlen(text) + (r->size ? 0 : REPLY_PADDING)));
+    free(text);
+    json_decref(root);
+}

@@ -1,0 +1,30 @@
+/* stats.h - counts and times FUSE requests, and reports them together with the state of the cache. */
+#ifndef QFS_MOUNT_STATS_H
+#define QFS_MOUNT_STATS_H
+
+#include <stdint.h>
+
+#define MOUNT_OPCODES 64u
+
+struct operation_stats {
+    uint64_t count, total_ns, max_ns;
+};
+
+struct mount_stats {
+    uint64_t started;
+    struct operation_stats operations[MOUNT_OPCODES]; /* by FUSE opcode */
+};
+
+struct request_timing {
+    struct operation_stats *operation; /* NULL: not counted */
+    uint64_t started;
+};
+
+struct request;
+/* Call it while the request is still in the mount's input buffer. */
+void mount__stats_begin(struct request *r);
+void mount__stats_end(const struct request *r);
+/* Answers a GETXATTR of MOUNT_STATS_XATTR. */
+void mount__stats_reply(struct request *r);
+
+#endif
