@@ -31,6 +31,8 @@ struct clock *io_clock(struct io_loop *l) { return &l->f.clock; }
 struct net *io_net(struct io_loop *l) { return &l->f.net; }
 void io_loop_stop(struct io_loop *l) { l->stopped = true; }
 void io_loop_run(struct io_loop *l) { fake_io_play(l); }
+void io_loop_trace(struct io_loop *l, const struct trace *trace) {}
+void io_tls_writers_only(struct io_loop *l) {}
 uint64_t io_random(void) { return 4711; }
 
 void io_on_signal(struct io_loop *l, int signum, void (*fired)(void *arg, int signum), void *arg)
