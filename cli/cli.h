@@ -31,6 +31,8 @@ int cmd_cert(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
+int cmd_locks(int argc, char **argv);
+int cmd_verify(int argc, char **argv);
 int cmd_sim(int argc, char **argv);
 
 /* Prints "quorumfs: text" to stderr and returns `code`. */

@@ -26,6 +26,8 @@ static const struct command commands[] = {
     {"node", cmd_node, "run one member of a cluster"},
     {"kv", cmd_kv, "get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
+    {"locks", cmd_locks, "list the holders of file locks and their waiters"},
+    {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
     {"sim", cmd_sim, "run clusters in virtual time under faults, by seed"},
 };
 

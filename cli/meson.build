@@ -10,6 +10,7 @@ cli_sources = files(
   'kv_print.c',
   'kv_txn.c',
   'kv_watch.c',
+  'locks.c',
   'main.c',
   'member.c',
   'mount.c',
@@ -29,5 +30,6 @@ cli_sources = files(
   'status.c',
   'up.c',
   'util.c',
+  'verify.c',
 )
 subdir('monitor')

@@ -1,7 +1,7 @@
 subdir('failpoint')
 
 # Unit tests: one folder a source folder, one program a file (tests/unit/<folder>/meson.build).
-foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr']
+foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr', 'verify']
   subdir('unit' / d)
 endforeach
 subdir('unit/cli')
