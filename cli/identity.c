@@ -53,6 +53,14 @@ int cli_identity(struct identity *out)
     return code;
 }
 
+static bool never_connects(const char *command)
+{
+    static const char *const commands[] = {"down", "recover", "sim", "verify"};
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (strcmp(command, commands[i]) == 0) return true;
+    return false;
+}
+
 int cli_identity_option(int *argc, char **argv)
 {
     const char *path = NULL;
@@ -69,6 +77,7 @@ int cli_identity_option(int *argc, char **argv)
     argv[kept] = NULL;
     *argc = kept;
     if (!path) return EXIT_OK;
+    if (kept > 1 && never_connects(argv[1])) return usage_error(argv[1], OPTION " does not apply to this command");
     return path[0] ? cli_identity_select(path) : fail(EXIT_USAGE, OPTION " needs the name of an identity file");
 }
 

@@ -61,6 +61,7 @@ expect 1 "a node needs the role node" q node --id 2 --data x --listen "$(addr 2)
 expect 2 "needs a TCP address" q node --id 2 --data x --listen unix:x.sock --join "$C" --identity node.pem
 expect 2 "unix sockets" q up --dir local --identity node.pem
 expect 2 "unix sockets" q status -C unix:x.sock --identity admin.pem
+for command in down recover sim; do expect 2 "does not apply" q $command --identity admin.pem; done
 connect() { timeout 20 openssl s_client -connect "$(addr 1)" -ign_eof -key "$1" -cert <(sed '1,/END/d' "$1") </dev/null; }
 expect 1 "alert certificate expired" connect expired.pem
 expect 1 "alert unsupported certificate" connect roleless.pem
