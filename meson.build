@@ -1,5 +1,5 @@
 project('quorumfs', 'c',
-  version: '0.1.0',
+  version: '0.2.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu11', 'buildtype=debugoptimized', 'warning_level=2', 'b_lundef=false'])
@@ -40,7 +40,8 @@ quorumfs_deps = [mount_dep, mr_dep, verify_dep, kv_dep, io_dep, jansson, microht
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)
-meson.add_install_script('sh', '-c', 'ln -sf ../bin/quorumfs "$DESTDIR$MESON_INSTALL_PREFIX/sbin/mount.quorumfs" 2>/dev/null || true')
+subdir('man')
+subdir('packaging')
 
 subdir('bench')
 if get_option('tests')
