@@ -302,6 +302,9 @@ replays it.
 	The kinds of faults, such as "kill,split", "all,-rot" or "none". A leading plus sign adds to the
 	random choice.
 
+*--mounts*
+	Add caching mounts, with and without write-back, that crash, pause and are partitioned.
+
 *--lab raft*|*kv*|*all*|*more*
 	Run fixed scenarios instead of random ones.
 

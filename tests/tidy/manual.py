@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""manual.py QUORUMFS checks that the man pages and the completion cover every command and option in --help, and that
+the Debian packaging agrees with the build."""
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+PROGRAM = sys.argv[1]
+OWN_PAGES = {"kv": "quorumfs-kv.1", "mr": "quorumfs-mr.1", "mount": "mount.quorumfs.8"}
+problems = []
+
+
+def output(*command):
+    return subprocess.check_output(command, text=True, stdin=subprocess.DEVNULL, timeout=60)
+
+
+def require(wanted, present, where):
+    problems.extend(f"{where} lacks {word}" for word in sorted(set(wanted) - set(present)))
+
+
+def page(name):
+    return (TOP / "man" / f"{name}.scd").read_text()
+
+
+def bold_words(text):
+    return re.findall(r"[\w-]+", " ".join(re.findall(r"\*([^*]+)\*", text)))
+
+
+def complete(*words):
+    script = '. "$0"; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _quorumfs "$1" "${@: -1}" "${@: -2:1}"'
+    script += '; echo "${COMPREPLY[*]}"'
+    return output("bash", "-c", script, TOP / "packaging/completion.bash", PROGRAM, *words).split()
+
+
+def check_command(path, documented, elsewhere):
+    """Returns the number of options. Those of another command, which a help text may cite, count as `elsewhere`."""
+    text, name = output(PROGRAM, *path, "--help"), " ".join(path)
+    options = set(re.findall(r"(?<![\w`'\"-])(--[a-z][a-z0-9-]*|-[A-Za-z0]\b)", text))
+    own_text = re.sub(rf"quorumfs (?!{path[0]})[a-z]+ .*", "", text)
+    verbs = set(re.findall(rf"^(?:usage:)? +quorumfs {name} ([a-z]+)\b", text, re.M))
+    if name == "kv":
+        verbs |= set(re.findall(r"^  ([a-z]+) \[?[A-Z]", text, re.M))
+        assert {"get", "watch"} <= verbs, verbs
+    require(verbs | {option for option in options if option in own_text}, documented, f"the man page on '{name}'")
+    require(options, documented + elsewhere, f"the man page on a command that '{name}' cites")
+    require(options, complete(*path, "-"), f"the completion of '{name}'")
+    require(verbs, complete(*path, ""), f"the completion of '{name}'")
+    return len(options) + sum(check_command([*path, verb], documented, elsewhere) for verb in verbs
+                              if output(PROGRAM, *path, verb, "--help") != text)
+
+
+def check_commands():
+    main = page("quorumfs.1")
+    sections = dict(re.findall(r"^##? ([^\n]+)\n(.*?)(?=^#|\Z)", main, re.M | re.S))
+    commands = re.findall(r"^  ([a-z]+) ", output(PROGRAM, "--help"), re.M)
+    require(commands, sections, "quorumfs(1)")
+    require(commands, complete(""), "the completion")
+    count = 0
+    for command in commands:
+        text = page(OWN_PAGES[command]) if command in OWN_PAGES else sections.get(command, "")
+        count += check_command([command], bold_words(sections["COMMON OPTIONS"] + text), bold_words(main))
+    assert len(commands) > 10 and count > 90, "the help texts were not parsed"
+
+
+def check_mount_options():
+    options = re.findall(r"^  (\w+=?)", output(PROGRAM, "mount", "--help").split("Mount options:")[1], re.M)
+    assert "timeout=" in options, options
+    require((option.rstrip("=") for option in options), bold_words(page("mount.quorumfs.8")), "mount.quorumfs(8)")
+    require(options, complete("mount", "-o", ""), "the completion of 'mount -o'")
+
+
+def check_completion_context():
+    assert complete("mount", "-o", "ro,noal") == ["ro,noallow_other"]
+    assert complete("member", "-C", "dir", "re") == ["remove", "replace"]
+    assert complete("member", "-C", "") == complete("kv", "get", "") == []
+
+
+def check_packaging():
+    libraries = set(re.findall(r"\S+-dev", output(TOP / "scripts/setup", "--list"))) - {"libc6-dev"}
+    declared = re.findall(r"\S+-dev", (TOP / "debian/control").read_text())
+    require(libraries, declared, "Build-Depends in debian/control")
+    require(declared, libraries, "scripts/setup")
+    version = output(PROGRAM, "--version").split()[1]
+    require([f"({version})"], (TOP / "debian/changelog").read_text().split()[:2], "the top of debian/changelog")
+    without_apt = output("env", "PATH=/nonexistent", "/bin/bash", TOP / "scripts/setup")
+    require(libraries, without_apt.split(), "the output of scripts/setup without apt")
+
+
+check_commands()
+check_mount_options()
+check_completion_context()
+check_packaging()
+sys.exit("\n".join(problems) or 0)
