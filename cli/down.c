@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "cli/identity.h"
 #include "cli/mount_record.h"
 #include "cli/up.h"
 #include "mount/mount.h"
@@ -144,6 +145,7 @@ int cmd_down(int argc, char **argv)
     struct down_args a = {.wait_ms = UP_WAIT_MS};
     struct cluster cluster;
     int code = parse_args(&a, argc, argv);
+    if (!code) code = cli_identity_unused();
     if (code) return code;
     int err = cluster_load(a.dir, &cluster);
     if (err) return fail(EXIT_FAILED, "%s is not a directory made by `quorumfs up`: %s", a.dir, err_text(err));
