@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# limit: 400
+# Locks are local to each mount on a 0.1.0 cluster. Held locks become global when it is upgraded.
+# shellcheck source=tests/real/lib.sh
+. "$TOP/tests/real/lib.sh"
+OLD=$("$TOP/tests/real/old/build.sh")
+C=$(addr 1)
+QFS=$OLD node 1 --cluster "1=$C" --new
+for mount in "$WORK/a" "$WORK/b"; do
+    mkdir "$mount"
+    mount_at --pidfile "$mount.pid" --log "$D/log/${mount##*/}" "$C" "$mount"
+done
+(
+    flock 9
+    touch "$WORK/held"
+    exec sleep 300
+) 9>"$WORK/a/file" &
+holder=$!
+until_ok 30 test -e "$WORK/held"
+must_fail flock -n "$WORK/a/file" true
+flock -n "$WORK/b/file" true
+must_fail q locks -C "$C" 2>"$WORK/err"
+grep -q upgraded "$WORK/err" || die "$(cat "$WORK/err")"
+
+end 1
+node 1 --cluster "1=$C"
+published() { q locks -C "$C" | grep -q '^held .* file$'; }
+until_ok 15 published
+must_fail flock -n "$WORK/b/file" true
+kill $holder
+flock -w 30 "$WORK/b/file" true

@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# limit: 400
+# The verify command passes on a local directory, rejects bad arguments and fails on mounts of 0.1.0.
+# shellcheck source=tests/real/lib.sh
+. "$TOP/tests/real/lib.sh"
+OLD=$("$TOP/tests/real/old/build.sh")
+# exits CODE TEXT ARGUMENT...: verify must exit with CODE and print TEXT.
+exits() {
+    local code=0
+    q verify "${@:3}" >"$WORK/out" 2>&1 || code=$?
+    cat "$WORK/out"
+    [ $code = "$1" ] || die "verify ${*:3} exited with $code instead of $1"
+    grep -q -- "$2" "$WORK/out" || die "verify ${*:3} did not print '$2'"
+}
+cd "$WORK"
+mkdir local other m2
+echo kept >local/file
+
+exits 0 linearizable --time 1s local "$WORK/local"
+exits 2 'same shared directory' local other
+exits 2 'cannot enter' local absent
+exits 2 'cannot create' local/file
+exits 2 'give the directories'
+exits 2 'unknown workload' --only append,nothing local
+exits 2 'needs a time' --time soon local
+exits 2 'in total' --processes 200 local local
+
+say "an interrupted run cleans up"
+"$QFS" verify --time 100s local &
+until_ok 30 compgen -G 'local/quorumfs-verify.*/*'
+kill $!
+must_fail wait $!
+[ "$(ls -A local) $(cat local/file)" = "file kept" ] || die "verify changed the directory: $(ls -A local)"
+
+say "0.1.0 has stale reads and no locks across mounts"
+"$OLD" up --dir "$D" --nodes 1
+"$OLD" mount --pidfile m2.pid "$D" m2
+exits 1 'pread returned' --time 60s --only overwrite "$M" m2
+must_fail q verify --json --time 6s --only flock,posix-lock,ofd-lock "$M" m2 >report
+python3 - <<'PYTHON'
+import json
+report = json.load(open("report"))
+assert not report["passed"] and len(report["workloads"]) == 3, report
+for workload in report["workloads"]:
+    assert {event["directory"] for event in workload["counterexample"]} == {1, 2}, workload
+PYTHON
+
+say "a mount that hangs is reported"
+kill -STOP "$(cat m2.pid)"
+exits 3 'stopped responding' --timeout 1s "$M" "$WORK/m2"
+kill -CONT "$(cat m2.pid)"
