@@ -86,6 +86,8 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     uint64_t created = kv_created(op, reply);
     uint64_t chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stats.local_changes++;
+    /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
+    if (op->code == KV_WRITE || op->code == KV_SETATTR) cache__invalidate(c, f->entry[0]);
     for (unsigned i = 0; i < f->n; i++) mark_changed(c, f->entry[i], chunk);
     if (created) {
         struct entry *e = cache__entry(c, c->epoch.next_ino++);

@@ -10,6 +10,10 @@ mkdir "$WORK/m3"
 mount_at --pidfile "$WORK/m3.pid" --log "$D/log/m3" "$D" "$WORK/m3"
 verify() { q verify --atomic-reads --processes 2 "$@" "$M" "$WORK/m2" "$WORK/m3"; }
 
+say "one mount alone keeps its leases, so its caches answer most calls"
+q verify --atomic-reads --time 5s --only overwrite,append "$M"
+
+say "three mounts under faults"
 # Each group of workloads repeats until the faults are over, so every fault hits all three groups.
 jobs=()
 for group in overwrite,rename append,create flock,posix-lock,ofd-lock; do
