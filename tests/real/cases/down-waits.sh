@@ -29,6 +29,24 @@ kv put still running
 expect 0 'killing the mount process' q down --dir "$D" --wait 100ms --force
 unlocked "$D/n1/lock"
 
+say "a write-back mount keeps its unsent changes until the nodes return"
+up
+expect 1 'without --writeback' q up --dir "$D" --writeback
+umount "$M"
+q up --dir "$D" --writeback
+q up --dir "$D" --writeback
+python3 - "$M/late" "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" <<'PYTHON'
+import os, signal, sys
+fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.write(fd, b"sent ")
+for pid in sys.argv[2:]:
+    os.kill(int(pid), signal.SIGKILL)
+os.write(fd, b"unsent")
+PYTHON
+expect 1 'may hold unsaved changes' q down --dir "$D" --wait 100ms
+up
+expect 0 '^sent unsent$' cat "$M/late"
+
 say "arguments that do not apply are refused"
 for command in up down status; do expect 2 "unexpected argument 'extra'" q "$command" --dir "$D" extra; done
 expect 2 'no-mount' q down --dir "$D" --no-mount
