@@ -13,6 +13,7 @@ export LC_ALL=C
 mkdir "$D"
 mount -t tmpfs -o size=900M none "$D"
 up
+for i in 1 2 3; do pid_of $i >"$WORK/n$i.pid"; done # cleanup unmounts $D before it reads the lock files
 uses 0 || die "an empty filesystem uses $(mib used) MiB"
 available=$(mib avail)
 share=$((available * 6 / 10))
@@ -41,3 +42,4 @@ dd if=/dev/zero of="$M/reserved" bs=1M count=$share conv=notrunc,fsync status=no
 rm "$M/filler" "$M/reserved"
 until_ok 30 uses 0
 down
+rm "$WORK"/n?.pid
