@@ -27,10 +27,10 @@
     X(QE_SESSION, 2002, "the session has expired or was fenced; its unanswered operations may or may not have run")    \
     X(QE_CORRUPT, 2003, "damaged data: a checksum does not match")                                                     \
     X(QE_FENCED, 2004, "this node is fenced: it lost part of its log and must catch up from its peers first")          \
-    X(QE_FRAME, 2005, "bytes that are no frame of this protocol")                                                      \
-    X(QE_VERSION, 2006, "a format version this program does not know")                                                 \
+    X(QE_FRAME, 2005, "invalid protocol frame")                                                                        \
+    X(QE_VERSION, 2006, "unsupported format version")                                                                  \
     X(QE_CLUSTER, 2007, "it belongs to another cluster")                                                               \
-    X(QE_BUSY, 2008, "too many operations are under way")                                                              \
+    X(QE_BUSY, 2008, "too many operations are in progress")                                                            \
     X(QE_GONE, 2009, "that part of the log is no longer kept")                                                         \
     X(QE_STOPPED, 2010, "the process is stopping")                                                                     \
     X(QE_LEASED, 2030, "another mount holds a conflicting lease")                                                      \

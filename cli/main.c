@@ -16,29 +16,29 @@ struct command {
 static const struct command commands[] = {
     {"up", cmd_up, "start a local cluster and its mount: up --dir DIR [--nodes 3]"},
     {"down", cmd_down, "stop what `up` started: down --dir DIR"},
-    {"status", cmd_status, "members, log, disk, mounts and space"},
+    {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
-    {"transfer", cmd_transfer, "hand leadership over: transfer [ID]"},
-    {"recover", cmd_recover, "a majority is lost for good: go on from a copy that is left"},
+    {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
+    {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
     {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"node", cmd_node, "run one member of a cluster"},
-    {"kv", cmd_kv, "get, put, append, delete, cas, list, txn, watch"},
+    {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"locks", cmd_locks, "list the holders of file locks and their waiters"},
     {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
-    {"sim", cmd_sim, "run clusters in virtual time under faults, by seed"},
+    {"sim", cmd_sim, "simulate clusters with injected faults"},
 };
 
 static void print_help(FILE *to)
 {
     fprintf(to, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
-                "usage: quorumfs COMMAND [OPTIONS]     (quorumfs COMMAND --help says more)\n\n");
+                "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n\n");
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         fprintf(to, "  %-8s %s\n", commands[i].name, commands[i].what);
     fprintf(to, "\nEvery command takes its TLS identity from --identity FILE or from " IO_IDENTITY_ENV ".\n");
-    fprintf(to, "\nbegin with:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
+    fprintf(to, "\nTo get started:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
 }
 
 /* Who started us may have closed them; no file of ours may get their numbers and be written to as if it were stderr. */
@@ -76,7 +76,7 @@ int main(int argc, char **argv)
         if (!strcmp(argv[1], commands[i].name)) return commands[i].run(argc - 1, argv + 1);
     /* Without an installed helper, mount.fuse3 runs "quorumfs CLUSTER MOUNTPOINT -o OPTIONS". */
     if (argc == 5 && strpbrk(argv[1], ":/") && !strcmp(argv[3], "-o")) return cmd_mount_helper(argc, argv);
-    fprintf(stderr, "quorumfs: there is no command '%s'\n\n", argv[1]);
+    fprintf(stderr, "quorumfs: unknown command '%s'\n\n", argv[1]);
     print_help(stderr);
     return EXIT_USAGE;
 }

@@ -18,23 +18,23 @@ static const char help[] =
     "       quorumfs sim --lab raft|kv|all|more [--test TITLE] [--seed N] [--runs K] [--trace[=LEVEL]]\n"
     "       quorumfs sim --list\n"
     "\n"
-    "Runs clusters of this very code in one process and virtual time, over simulated disks, networks and clocks.\n"
-    "Everything in a run follows from its seed: a cluster, clients, and faults of about ten kinds; what must hold is\n"
-    "checked at every step, then everything heals and has to come back. A failure prints the command that replays it.\n"
+    "Runs the production code as a cluster in one process, with simulated disks, networks and clocks.\n"
+    "The seed determines the cluster, the clients and about ten kinds of faults. Invariants are checked at every step.\n"
+    "The faults then stop, and the cluster must recover. A failure prints the command that replays it.\n"
     "\n"
     "  --seed N        the first seed (default 1)\n"
-    "  --runs K        so many seeds, from the first on (default 1)\n"
-    "  --faults LIST   each run has just these kinds of faults: \"kill,split\", \"all,-rot\", \"none\"; see --list.\n"
-    "                  \"+churn\": these besides the drawn ones\n"
+    "  --runs K        the number of consecutive seeds to run (default 1)\n"
+    "  --faults LIST   inject only these faults: \"kill,split\", \"all,-rot\", \"none\"; see --list.\n"
+    "                  \"+churn\" adds to the randomly chosen faults\n"
     "  --mounts        add caching mounts, with and without write-back, that crash, pause and get cut off\n"
-    "  --lab LAB       the titles of the Raft or the key/value lab, of both, or what goes beyond them, instead of random\n"
+    "  --lab LAB       run the Raft tests, the key/value tests, both, or the additional tests instead of random\n"
     "                  runs\n"
-    "  --test TITLE    only this title\n"
-    "  --trace         tells what happens: elections, commits, faults, operations; =debug and =frames tell more\n"
-    "  --figures       a line for each run\n"
-    "  --list          the titles and the kinds of faults\n"
+    "  --test TITLE    run only this test\n"
+    "  --trace         print elections, commits, faults and operations; =debug and =frames add detail\n"
+    "  --figures       print statistics for each run\n"
+    "  --list          list the tests and the kinds of faults\n"
     "\n"
-    "Exit code 0: all passed; 1: a run failed, stderr says how.\n";
+    "Exit code 0: all passed; 1: a run failed (details are on stderr).\n";
 
 struct sim_args {
     uint64_t seed, runs;
@@ -130,7 +130,7 @@ static int run_swarms(const struct sim_args *a)
     if (a->runs < CAMPAIGN || !missing) return EXIT_OK;
     char text[400];
     sim_faults_text(missing, text, sizeof text);
-    return fail(EXIT_FAILED, "in all these runs these faults never happened, so nothing is shown about them: %s", text);
+    return fail(EXIT_FAILED, "these faults never happened, so they were not tested (try more --runs): %s", text);
 }
 
 /* ---- titles ---- */
@@ -141,7 +141,7 @@ static int run_titles(const struct sim_args *a)
     struct lab_done done;
     const char *lab = a->lab && strcmp(a->lab, "all") == 0 ? NULL : a->lab;
     if (!lab_run(lab, a->title, a->seed, (unsigned)a->runs, self_path(), &done))
-        return usage_error("sim", "no such test: '%s'; --list shows the titles", a->title ? a->title : a->lab);
+        return usage_error("sim", "no such test: '%s'; --list shows the tests", a->title ? a->title : a->lab);
     printf("%u tests passed, %u runs in %.1f s (%.1f s of CPU)\n", done.titles, done.runs, seconds() - began,
            (double)clock() / CLOCKS_PER_SEC);
     return EXIT_OK;
@@ -158,16 +158,16 @@ int cmd_sim(int argc, char **argv)
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (c) {
         case 's':
-            if (!parse_u64(optarg, &a.seed)) return usage_error("sim", "--seed wants a number");
+            if (!parse_u64(optarg, &a.seed)) return usage_error("sim", "--seed requires a number");
             break;
         case 'r':
             if (!parse_u64(optarg, &a.runs) || !a.runs || a.runs > 1000000000)
-                return usage_error("sim", "--runs wants a number from 1 to 1000000000");
+                return usage_error("sim", "--runs requires a number from 1 to 1000000000");
             break;
         case 'f':
             a.faults = optarg;
             if (!sim_faults_parse(optarg + (optarg[0] == '+'), &a.only, bad, sizeof bad))
-                return usage_error("sim", "there is no kind of fault '%s'; --list shows them", bad);
+                return usage_error("sim", "unknown fault '%s'; --list shows the faults", bad);
             break;
         case 'l':
             a.lab = optarg;
@@ -194,9 +194,9 @@ int cmd_sim(int argc, char **argv)
             return usage_option("sim");
         }
     }
-    if (optind < argc) return usage_error("sim", "what is '%s'?", argv[optind]);
-    if (a.seed + a.runs < a.seed) return usage_error("sim", "there are no %llu seeds from that one on", (unsigned long long)a.runs);
-    if (a.faults && (a.lab || a.title)) return usage_error("sim", "--faults is for random runs, not for titles");
+    if (optind < argc) return usage_error("sim", "unexpected argument '%s'", argv[optind]);
+    if (a.seed + a.runs < a.seed) return usage_error("sim", "%llu runs would exceed the largest seed; lower --seed or --runs", (unsigned long long)a.runs);
+    if (a.faults && (a.lab || a.title)) return usage_error("sim", "--faults cannot be combined with --lab or --test");
     if (a.mounts && (a.lab || a.title)) return usage_error("sim", "--mounts cannot be combined with --lab or --test");
     if (lists) return list();
     return a.lab || a.title ? run_titles(&a) : run_swarms(&a);

@@ -64,7 +64,7 @@ static void report(void)
             run.title ? run.title : "", sim_commit);
     fprintf(stderr, "--- run %llu\n", (unsigned long long)run.runs);
     if (run.cluster) fprintf(stderr, "--- options: %s\n", run.cluster->opt.text);
-    fprintf(stderr, "--- again, with all that happens: %s\n", run.replay);
+    fprintf(stderr, "--- to replay with a trace: %s\n", run.replay);
     fflush(stderr);
 }
 

@@ -142,7 +142,7 @@ void kv__link_retry_later(struct kv_client *c)
 /* A leader that could not be reached a moment ago is no leader: those who still name it will elect another. */
 static void redirected(struct kv_client *c, uint64_t leader, const char *addr)
 {
-    trace_debug(c->trace, "client: %s says that node %llu leads (%s)", c->target, (unsigned long long)leader, addr);
+    trace_debug(c->trace, "client: %s reports that node %llu is the leader (%s)", c->target, (unsigned long long)leader, addr);
     bool good = leader && addr[0] && strcmp(addr, c->unreached) != 0;
     bool soon = good && strcmp(addr, c->target) != 0 && c->hops < HOPS_MAX;
     kv__reach_follower(c, leader, addr);
@@ -283,7 +283,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     struct kv__ack a;
     if (kv__ack_decode(payload, &a) || a.version != c->protocol.version ||
         (c->cluster && a.cluster && c->cluster != a.cluster)) {
-        trace_warn(c->trace, "client: %s is not a node of this cluster, or of another version", c->target);
+        trace_warn(c->trace, "client: %s belongs to another cluster or uses another protocol version", c->target);
         next(c, false);
         return;
     }

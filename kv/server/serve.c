@@ -57,7 +57,7 @@ void kv__conn_refuse(struct kv__conn *c, int err, const char *text)
     struct kv_server *s = c->server;
     uint64_t now = clock_now(s->clock);
     if (now >= s->refusal_said + NS_PER_S) {        /* a crowd of them must not fill the log */
-        trace_warn(s->trace, "refused a client at %s: %s (%u others since the last such line)", c->conn->peer, text,
+        trace_warn(s->trace, "refused a client at %s: %s (%u more refused since the last report)", c->conn->peer, text,
                    s->refusals_unsaid);
         s->refusal_said = now;
         s->refusals_unsaid = 0;
@@ -189,7 +189,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
     struct kv__hello h;
     uint64_t cluster = node_cluster(s->node);
     if (kv__hello_decode(payload, &h)) {
-        kv__conn_refuse(c, QE_FRAME, "its greeting cannot be decoded");
+        kv__conn_refuse(c, QE_FRAME, "the client's handshake cannot be decoded");
         return;
     }
     if (h.version != KV_VERSION && h.version != KV_VERSION_LEGACY)
@@ -274,7 +274,7 @@ static void on_call(struct kv__conn *c, struct slice payload)
     struct slice bytes;
     if (kv__call_decode(payload, &call, &bytes) || kv_op_decode(bytes, &op) || bytes.n > KV_OP_BYTES_MAX ||
         forbidden(&op)) {
-        kv__conn_refuse(c, QE_FRAME, "it sent an operation that cannot be decoded");
+        kv__conn_refuse(c, QE_FRAME, "the client sent an operation that cannot be decoded");
         return;
     }
     /* A session that is not the caller's is treated as expired. A new leader may not know all sessions yet. */
@@ -295,7 +295,7 @@ static void on_admin(struct kv__conn *c, struct slice payload)
 {
     struct kv__admin_ask ask;
     if (kv__admin_decode(payload, &ask)) {
-        kv__conn_refuse(c, QE_FRAME, "it sent a request that cannot be decoded");
+        kv__conn_refuse(c, QE_FRAME, "the client sent a request that cannot be decoded");
         return;
     }
     if (!kv__access_admin(c, &ask) || !become_client(c)) return;
@@ -310,7 +310,7 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     else if (type == KV_FRAME_CALL && c->client) on_call(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
-    else kv__conn_refuse(c, QE_FRAME, "it sent a frame that is out of place");
+    else kv__conn_refuse(c, QE_FRAME, "the client sent an unexpected frame");
 }
 
 static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
@@ -376,7 +376,7 @@ static void look_at(struct kv__conn *c, uint64_t now)
 {
     if (!c->conn) return;
     if (kv__flow_unread(c, now)) {
-        trace_warn(c->server->trace, "client at %s does not read its answers: closed", c->conn->peer);
+        trace_warn(c->server->trace, "client at %s is not reading its replies; connection closed", c->conn->peer);
         hang_up(c);
     } else if (!c->client && now - c->since >= KV_STRANGER_NS) {
         hang_up(c);

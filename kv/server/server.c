@@ -137,7 +137,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     s->unsent_max = KV_UNSENT_BYTES;
     if (!s->config.clients_max) s->config.clients_max = KV_CLIENTS_MAX;
     if (!s->config.strangers_max) s->config.strangers_max = KV_STRANGERS_MAX;
-    snprintf(s->full_text, sizeof s->full_text, "this node serves %u clients, as many as it can: end some or try another one",
+    snprintf(s->full_text, sizeof s->full_text, "this node has reached its limit of %u clients; close some clients or try another node",
              s->config.clients_max);
     s->trace = config->trace;
     if (!s->config.node.addr[0] && strlen(config->listen) < ADDR_MAX)

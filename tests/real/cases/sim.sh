@@ -39,17 +39,17 @@ for signal in SEGV ABRT VTALRM; do
     code=0
     wait $! || code=$?
     [ "$(kill -l "$code")" = "$signal" ] || die "it ends with exit code $code after SIG$signal"
-    for words in '--- the last of [1-9]' ' ms  ' '--- seed 3, commit ' '--- options: . servers' '--- again, with all that happens: '; do
+    for words in '--- the last of [1-9]' ' ms  ' '--- seed 3, commit ' '--- options: . servers' '--- to replay with a trace: '; do
         grep -q -e "$words" err || die "killed by SIG$signal, it does not tell: $words"
     done
 done
-again=$(sed -n 's/^--- again, with all that happens: //p' err)
+again=$(sed -n 's/^--- to replay with a trace: //p' err)
 $again >out || die "'$again' fails"
 grep -q '^1 runs passed (seeds 3 to 3' out || die "'$again' runs something else"
 
-refused 'no kind of fault' --faults kill,nonsense
-refused 'no kind of fault' --faults +nonsense
+refused 'unknown fault' --faults kill,nonsense
+refused 'unknown fault' --faults +nonsense
 refused 'no such test' --lab raft --test 'Test (9Z): nothing'
-refused 'wants a number' --seed x
-refused 'for random runs' --lab kv --faults kill
+refused 'requires a number' --seed x
+refused 'cannot be combined' --lab kv --faults kill
 say "fine"
