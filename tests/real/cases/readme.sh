@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# limit: 900
+# The README's installation and local examples work as typed, in a copy of the source tree. Its three-machine recipe is
+# the one in docs/SECURITY.md, which the case three-machines runs.
+. "$TOP/tests/real/lib.sh"
+python3 - > examples.sh <<'P'
+import os, pathlib, re
+top = pathlib.Path(os.environ["TOP"])
+for block in re.findall(r"^```sh\n(.*?)^```", (top / "README.md").read_text(), re.M | re.S):
+    if block.startswith("# On "):
+        assert block in (top / "docs/SECURITY.md").read_text(), f"README.md differs from docs/SECURITY.md in:\n{block}"
+    else:
+        print(block)
+P
+mkdir source bin
+tar c -C "$TOP" --anchored --exclude='./build*' --exclude=./.git --exclude=./quickstart.d . | tar x -C source
+# This sudo redirects the installation into the case's directory.
+cat > bin/sudo <<'S'
+#!/bin/sh
+DESTDIR=$WORK/root exec "$@"
+S
+chmod +x bin/sudo
+D=$WORK/qfs
+installed=$WORK/root/usr/local/bin
+env -C source HOME="$WORK" PATH="$WORK/bin:$installed:$PATH" bash -euo pipefail ../examples.sh > output ||
+    die "an example failed: $(cat output)"
+grep -q '^to be or not to be' output || die "cat did not print the value: $(cat output)"
+grep -P '^\w+\t\d+$' output | diff - <(printf '%s\t%d\n' be 2 not 1 or 1 to 2)
+must_fail mountpoint -q "$D/mnt"
+
+say "the installed program has the simulator and no failpoint"
+"$installed/quorumfs" sim --seed 1
+must_fail grep -q QFS_MR_STOP "$installed/quorumfs"
