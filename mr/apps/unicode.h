@@ -35,6 +35,11 @@ static inline bool unicode_needs_composing(struct mr_bytes text)
     bool needed = false;
     unsigned marks = 0;
     for (size_t at = 0; at < text.n;) {
+        if ((uint8_t)text.p[at] < 0x80) {
+            marks = 0;
+            at++;
+            continue;
+        }
         int32_t ch;
         utf8proc_ssize_t n = utf8proc_iterate((const uint8_t *)text.p + at, (utf8proc_ssize_t)(text.n - at), &ch);
         if (n <= 0) return false;
