@@ -106,6 +106,7 @@ static int check_options(const struct node_args *a)
     if (!node->id || !a->data || !a->config.listen)
         return usage_error("node", "--id, --data and --listen are needed, and --cluster or --join for the first start");
     if (a->members && a->join) return usage_error("node", "use --cluster to form a cluster or --join to join one, not both");
+    if (a->join && a->config.node.form_ms == 0) return usage_error("node", "--new forms a cluster; omit it with --join");
     if (strlen(a->config.listen) >= ADDR_MAX) return usage_error("node", "the address given to --listen is too long");
     uint32_t heartbeat = node->heartbeat_ms ? node->heartbeat_ms : 100, election = node->election_ms ? node->election_ms : 300;
     if (election < 2 * heartbeat)

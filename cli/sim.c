@@ -198,6 +198,8 @@ int cmd_sim(int argc, char **argv)
     if (a.seed + a.runs < a.seed) return usage_error("sim", "%llu runs would exceed the largest seed; lower --seed or --runs", (unsigned long long)a.runs);
     if (a.faults && (a.lab || a.title)) return usage_error("sim", "--faults cannot be combined with --lab or --test");
     if (a.mounts && (a.lab || a.title)) return usage_error("sim", "--mounts cannot be combined with --lab or --test");
+    if (a.figures && (a.lab || a.title)) return usage_error("sim", "--figures cannot be combined with --lab or --test");
+    if (lists && argc > 2) return usage_error("sim", "--list takes no other options");
     if (lists) return list();
     return a.lab || a.title ? run_titles(&a) : run_swarms(&a);
 }

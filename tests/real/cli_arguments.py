@@ -1,0 +1,98 @@
+"""Every subcommand refuses a stray argument and each option that does not apply to it, before it changes anything."""
+import os
+import re
+import subprocess
+import tempfile
+import unittest
+
+QFS = os.environ["QFS"]
+NOBODY = "unix:" + os.environ["WORK"] + "/nobody"
+JOB = "--input in --output out"
+
+# Each row is a valid command line, followed by what must be refused when it is appended. {c} is a cluster address
+# where nothing listens. Commands that take any number of operands have no "stray" entry.
+USAGE_ERRORS = {
+    "up --dir d": "stray, --no-mount --writeback, --json",
+    "down --dir d": "stray, --nodes=3",
+    "status -C {c}": "stray, --learner",
+    "locks -C {c}": "stray, --learner",
+    "stats m": "stray, --learner",
+    "verify a b": "--learner",
+    "member list -C {c}": "stray, --learner",
+    "member add 4={c} -C {c}": "stray",
+    "member promote 4 -C {c}": "stray, --learner",
+    "member remove 4 -C {c}": "stray, --learner",
+    "member replace 3 4={c} -C {c}": "stray",
+    "transfer 2 -C {c}": "stray, --learner",
+    "recover --from-survivor d --address {c}": "stray",
+    "cert init --ca d": "stray, --name=n, --role=admin, --out=f, --serial=1, --timeout=1s, -C {c}",
+    "cert issue --ca d --name n --role admin --out f": "stray, --serial=1, --timeout=1s, -C {c}",
+    "cert show f": "stray, --ca=d, --days=1, -C {c}",
+    "cert revoke f -C {c}": "stray, --serial=1, --days=1, --role=admin",
+    "cert list -C {c}": "stray, --ca=d, --name=n",
+    "mount {c} m": "stray, -o bogus",
+    "node --id 1 --data d --listen {c} --join {c}": "stray, --new, --cluster=1={c}",
+    "sim": "stray",
+    "sim --list": "stray, --seed=2, --runs=2, --faults=none, --trace, --figures",
+    "sim --lab raft": "--faults=none, --figures, --mounts",
+    "kv get k -C {c}": "stray, --absent, --from=1, --to=k, --limit=1, --exact, -l, -0, --encoding=latin1",
+    "kv put k v -C {c}": "stray, --absent stray, --from=1, --exact",
+    "kv append k v -C {c}": "stray, --absent",
+    "kv delete k -C {c}": "stray, --absent, --to=z",
+    "kv cas k a b -C {c}": "stray, --absent, --limit=1",
+    "kv list p -C {c}": "stray, --absent, --exact, --json -0",
+    "kv txn f -C {c}": "stray, --absent, -0",
+    "kv watch p -C {c}": "stray, --to=z, -l",
+    f"mr run {JOB} --reduce cat --map sh": "stray, -x, --force, --reducers=0, --standby, --only=map:0, --all, "
+                                           "--record-size=1 --input-format=csv, --then --app=wc --output=other",
+    "mr run --resume j": "stray, --reducers=2, --split-size=1M, --set=a=b, --header, --compress=gzip, --dry-run",
+    f"mr coordinator {JOB} --listen {{c}} --map cat --reduce sh": "stray, --local, --workers=1",
+    "mr task --only map:0 --input in --map cat --reduce sh": "stray, --output=o, --workers=1, --json, --replace",
+    "mr worker j": "stray, --json, --memory=1G",
+    "mr status j": "--workdir=d, --local",
+    "mr cancel j": "stray, --all, --force",
+    "mr lab sequential f": "--limit=1",
+    "mr lab master {c} f": "--limit=1",
+    "mr lab worker {c} {c}": "stray, --app=ii, --job=j, --reducers=2, --dir=d",
+    "mr lab clean f": "--limit=1, --workdir=d",
+}
+
+# Whether these apply depends on the job's programs, so they fail the job instead. The message names the last option.
+JOB_ERRORS = {
+    "--app wc": "--field-separator=;, --key-fields=2, --pipe=pairs, --set=a=b, --raw-input --encoding=latin1, "
+                "--input-format=files --header",
+    "--app sort": "--field-separator=;, --set=key=1 --sort-key=2, --sort-key=1R",
+    "--map cat --reducers 0": "--combine=sum, --partition=range, --sort-key=1, --sort-values, --key-fields=2",
+}
+
+
+def run(line, cwd=None):
+    words = [word.format(c=NOBODY) for word in line.split()]
+    return subprocess.run([QFS, *words], cwd=cwd, input="", capture_output=True, text=True, timeout=20)
+
+
+class Arguments(unittest.TestCase):
+    def check_refused(self, line, status, message):
+        with self.subTest(line), tempfile.TemporaryDirectory(dir=os.environ["WORK"]) as scratch:
+            done = run(line, scratch)
+            self.assertEqual(done.returncode, status, done.stderr)
+            self.assertIn(message, done.stderr)
+            self.assertEqual(os.listdir(scratch), [])
+
+    def test_the_table_has_every_command(self):
+        commands = set(re.findall(r"^  ([a-z]+) ", run("--help").stdout, re.M)) - {"quorumfs"}
+        self.assertEqual(commands, {line.split()[0] for line in USAGE_ERRORS})
+
+    def test_usage_errors(self):
+        for line, additions in USAGE_ERRORS.items():
+            for addition in additions.split(", "):
+                self.check_refused(f"{line} {addition}", 2, "quorumfs")
+            self.check_refused(f"{line} --bogus", 2, "--bogus")
+
+    def test_job_errors(self):
+        for programs, additions in JOB_ERRORS.items():
+            for addition in additions.split(", "):
+                self.check_refused(f"mr run {JOB} {programs} {addition}", 1, addition.split()[-1].split("=")[0])
+
+
+unittest.main()
