@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# writeback: long
 # A large file written, read back, truncated, deleted; its space comes back on the nodes' disks by itself.
 . "$TOP/tests/real/lib.sh"
 up

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# writeback: long
 # tier: quick
 # kv on the command line and files in the mount are the same namespace, byte for byte.
 . "$TOP/tests/real/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# writeback: long
 # 20,000 small files in one directory list, stat and delete correctly.
 . "$TOP/tests/real/lib.sh"
 up

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# writeback: long
 # tier: quick
 # The worked examples of docs/MAPREDUCE.md, extracted and run as written, in a mount and with --local: they print what it says.
 . "$TOP/tests/real/lib.sh"

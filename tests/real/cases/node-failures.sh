@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# writeback: long
 # Nodes are killed and frozen while files are copied and read. No program sees an error, and every copy is exact.
 . "$TOP/tests/real/lib.sh"
 up

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# writeback: yes
 # All processes are killed at a random moment during writes, repeatedly: what was fsynced, or answered to `kv put`, is there.
 . "$TOP/tests/real/lib.sh"
 up

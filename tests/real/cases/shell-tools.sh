@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# writeback: yes
 # tier: quick
 # What people do in a directory all day, in the mount and in a local directory: the same trees.
 . "$TOP/tests/real/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# writeback: yes
 # tier: quick
 # Two mounts of one cluster: what a command finished on one, the next command sees on the other, with no sleep.
 . "$TOP/tests/real/lib.sh"
