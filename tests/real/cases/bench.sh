@@ -7,7 +7,7 @@ bench() {
     "$TOP/bench/run" fs "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" --tree tree.tar \
         --keep-caches --scale 0.01 --rounds 1 "$@"
 }
-bench --systems default,ext4 --rows big,small,alternate,latency,kv_failover > table
+bench --systems default,writeback,ext4 --rows big,small,alternate,latency,kv_failover > table
 grep -E '^\| seq_write .*x ext4 \(.* 0.24x\)' table
 PYTHONPATH=$TOP/bench python3 - <<'P'
 import json, tarfile

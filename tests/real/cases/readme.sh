@@ -31,3 +31,9 @@ must_fail mountpoint -q "$D/mnt"
 say "the installed program has the simulator and no failpoint"
 "$installed/quorumfs" sim --seed 1
 must_fail grep -q QFS_MR_STOP "$installed/quorumfs"
+
+say "scripts/quickstart --writeback counts words on a write-back mount"
+source/scripts/quickstart --writeback --dir "$D" --input "$TOP/LICENSE"
+grep -Fx "$(printf 'Apache\t%d' "$(grep -ow Apache "$TOP/LICENSE" | wc -l)")" "$D"/mnt/quickstart/out/part-*
+q up --dir "$D" --writeback     # This fails if the existing mount is in the default mode.
+down
