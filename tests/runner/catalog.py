@@ -16,7 +16,7 @@ FUZZ = os.path.join(TOP, "scripts", "fuzz")
 # A simulated crash abandons pending disk requests, as a real crash does, so these programs get no leak check.
 SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
 # --quick leaves out these programs, as well as those in the meson suite "slow".
-SLOW = {"mutants", "sim-space", "lab-sim-kv", "kv-limits", "mr-job", "mr-resume", "mr-chain", "mr-syscalls"}
+SLOW = {"mutants", "sim-space", "lab-sim-kv", "kv-limits", "io-net", "mr-job", "mr-resume", "mr-chain", "mr-syscalls"}
 
 
 class Selection:

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # limit: 300
-# tier: quick
 # up, down, status: starts what does not run, continues with all data, stops exactly what it started.
 . "$TOP/tests/real/lib.sh"
 up
