@@ -242,7 +242,8 @@ static void test_stop_before_run(void **state)
 
 static void test_far_deadline(void **state)
 {
-    struct probe never = {0}, soon = {0};
+    static struct probe never; /* It is still armed when the teardown frees the loop. */
+    struct probe soon = {0};
     arm(&never, 1, UINT64_MAX);
     arm(&soon, 2, clock_now(io_clock(loop)) + NS_PER_MS);
     run_until(loop, fired == 1);
