@@ -98,7 +98,6 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;
-    m->stats.started = clock_now(clock);
     mount__caching_init(m, o);
     mount__requests_init(m);
     mount__nodes_init(&m->nodes);
@@ -118,6 +117,7 @@ out:
 void mount_start(struct mount *m, struct kv_client *client)
 {
     m->client = client;
+    m->stats.started = clock_now(m->clock);
     m->cache = cache_new(m->clock, client, &m->cache_config);
     mount__locks_start(m);
 }
