@@ -228,7 +228,9 @@ static bool is_explained(struct checker *k, const struct event *e)
     kv__query(k->store, &op, &(struct kv_statfs){0}, result);
     for (uint32_t i = 0; i < result->npieces; i++) {
         const struct kv__piece *piece = &result->pieces[i];
-        memcpy(result->data.p + piece->at, entry_at(k, piece->index).p + piece->off, piece->len);
+        const uint8_t *entry = entry_at(k, piece->index).p;
+        check(entry);
+        memcpy(result->data.p + piece->at, entry + piece->off, piece->len);
     }
     return e->digest == (e->name_only ? result->reply.attr.ino : sim__reply_digest(op.code, &result->reply));
 }

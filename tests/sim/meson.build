@@ -13,3 +13,8 @@ foreach name : ['locks', 'lock_faults']
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'lock_rig.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: 'unit', timeout: 600)
 endforeach
+
+test('sim-cache', executable('test_sim_cache', 'test_sim_cache.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
+test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: ['unit', 'slow'], timeout: 900)

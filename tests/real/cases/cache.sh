@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# writeback: yes
+# Reads come from the cache, every kind of client recalls it, its memory is bounded, and `stats` shows all of that.
+. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/cache.sh"
+up
+old=$("$TOP/tests/real/old/build.sh")
+
+look() { cat "$M/$1/f" && ls -l "$M/$1" && readlink "$M/$1/link" && [ ! -e "$M/$1/absent" ]; }
+is_cached() {
+    local misses
+    misses=$(stat_of cache_misses)
+    look "$1" && [ "$(stat_of cache_misses)" = "$misses" ]
+}
+# recalls NAME COMMAND...: the command replaces the cached file NAME/f.
+recalls() {
+    local name=$1 before
+    shift
+    mkdir "$M/$name"
+    printf old >"$M/$name/f"
+    ln -s f "$M/$name/link"
+    until_ok 30 is_cached "$name"
+    before=$(stat_of recalls)
+    "$@"
+    expect "$(stat -c %s "$M/$name/f") $(cat "$M/$name/f")" "5 newer"
+    [ "$(stat_of recalls)" -gt "$before" ] || die "$name did not recall a lease"
+}
+write_newer() { printf newer >"$1"; }
+
+say "every kind of client recalls leases"
+second_mount
+mkdir "$WORK/old"
+"$old" mount --pidfile "$WORK/old.pid" "$D" "$WORK/old"
+recalls mount write_newer "$WORK/m2/mount/f"
+recalls put kv put put/f newer
+recalls cas kv cas cas/f old newer
+recalls txn kv txn <<<"then put txn/f newer"
+recalls old-kv "$old" kv -C "$D" put old-kv/f newer
+recalls old-mount write_newer "$WORK/old/old-mount/f"
+umount "$WORK/old" "$WORK/m2"
+
+say "stats"
+q stats "$M" | grep -Eq '^create +6 ' || die "stats does not count 6 creates"
+script -qec "timeout --foreground 4 '$QFS' stats '$M'" /dev/null >screen || true
+[ "$(grep -c 'hit rate' screen)" -ge 2 ] || die "stats does not refresh on a terminal"
+must_fail q stats "$WORK" 2>error
+grep -q 'not a mount of quorumfs' error
+for options in cache=lots cache=64 writeback,cache=0 writeback,sync; do
+    must_fail q mount -o "$options" "$D" "$WORK/m2" 2>error
+    grep -q cache error
+done
+
+say "cache=SIZE bounds the memory"
+head -c 128M /dev/urandom >big
+cp big "$M/big"
+mount_at -o cache=8M --pidfile "$WORK/small.pid" "$D" "$WORK/m2"
+cmp big "$WORK/m2/big"
+bytes=$(M=$WORK/m2 stat_of cache_bytes)
+((bytes > 1 << 20 && bytes <= 8 << 20)) || die "the cache holds $bytes bytes"
+peak=$(awk '/^VmHWM/ { print $2 }' "/proc/$(cat "$WORK/small.pid")/status")
+((peak < 48 << 10)) || die "the mount process used $peak KiB"
+umount "$WORK/m2"
+down

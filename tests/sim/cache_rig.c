@@ -1,0 +1,125 @@
+/* cache_rig.c - see cache_rig.h. */
+#include "tests/sim/cache_rig.h"
+
+static bool on_invalidate(void *arg, uint64_t ino) { return true; }
+static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
+static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
+
+static void join(struct party *p, struct sim_cluster *c, unsigned number, struct cache_config config)
+{
+    const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
+    const struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
+    *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
+    config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk};
+    p->client = kv_client_new(sim_net_door(c->net, p->proc), sim_clock(c->world, p->proc), &client);
+    p->cache = cache_new(sim_clock(c->world, p->proc), p->client, &config);
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(p, (struct kv_op){.code = KV_RELEASE}), 0);
+}
+
+void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)
+{
+    struct sim_options options;
+    sim_options_default(&options, 1);
+    options.node.log.segment_bytes = MIB;
+    options.node.checkpoint_bytes = 4ULL * MIB;
+    rig->cluster = sim_cluster_new(&options);
+    sim_start_all(rig->cluster);
+    join(&rig->a, rig->cluster, 0, (struct cache_config){.bytes = cache_bytes, .writeback = writeback});
+    join(&rig->b, rig->cluster, 1, (struct cache_config){.bytes = 64ULL * MIB});
+    join(&rig->kv, rig->cluster, 2, (struct cache_config){0});
+}
+
+static void leave(struct party *p)
+{
+    sim_kill(p->cluster->world, p->proc);
+    cache_free(p->cache);
+    kv_client_free(p->client);
+    buf_free(&p->data);
+}
+
+void rig_stop(struct rig *rig)
+{
+    leave(&rig->a);
+    leave(&rig->b);
+    leave(&rig->kv);
+    sim_cluster_free(rig->cluster);
+}
+
+void rig_pause(struct party *p, bool paused) { sim_pause(p->cluster->world, p->proc, paused); }
+
+static void on_done(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct party *p = call->arg;
+    p->busy = false;
+    p->took_ns = sim_now(p->cluster->world) - p->started;
+    p->reply = *reply;
+    p->name_lent = p->borrows_names && cache_lend_name(p->cache, &reply->attr);
+    buf_clear(&p->data);
+    put_bytes(&p->data, reply->data);
+    put_u8(&p->data, 0);
+    p->reply.data.p = p->data.p;
+}
+
+void rig_begin(struct party *p, struct kv_op op)
+{
+    p->busy = true;
+    p->started = sim_now(p->cluster->world);
+    p->call = (struct kv_call){.op = op, .done = on_done, .arg = p};
+    (op.code ? cache_call : cache_sync)(p->cache, &p->call);
+}
+
+static bool is_idle(void *arg) { return !((struct party *)arg)->busy; }
+
+int rig_finish(struct party *p)
+{
+    assert_true(sim_wait(p->cluster, is_idle, p, 30000));
+    return p->reply.status;
+}
+
+int rig_call(struct party *p, struct kv_op op)
+{
+    rig_begin(p, op);
+    return rig_finish(p);
+}
+
+static const char *succeed(struct party *p, struct kv_op op)
+{
+    assert_int_equal(rig_call(p, op), 0);
+    return (const char *)p->data.p;
+}
+
+uint64_t rig_make(struct party *p, uint64_t dir, const char *name, uint32_t type)
+{
+    succeed(p, (struct kv_op){.code = KV_MKNOD, .ino = dir, .name = slice_str(name), .mode = type});
+    return p->reply.attr.ino;
+}
+
+void rig_append(struct party *p, uint64_t ino, const char *text)
+{
+    succeed(p, (struct kv_op){.code = KV_WRITE, .ino = ino, .flags = 1, .data = slice_str(text)});
+}
+
+const char *rig_read(struct party *p, uint64_t ino)
+{
+    return succeed(p, (struct kv_op){.code = KV_READ, .ino = ino, .len = KIB});
+}
+
+void rig_put(struct party *p, const char *key, const char *value)
+{
+    succeed(p, (struct kv_op){.code = KV_PUT, .name = slice_str(key), .data = slice_str(value)});
+}
+
+const char *rig_get(struct party *p, const char *key)
+{
+    return succeed(p, (struct kv_op){.code = KV_GET, .name = slice_str(key)});
+}
+
+uint64_t rig_warm(struct party *p, uint64_t dir, const char *name)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        sim_sleep(p->cluster, 20);
+        succeed(p, (struct kv_op){.code = KV_LOOKUP, .ino = dir, .name = slice_str(name)});
+    }
+    assert_int_equal(p->took_ns, 0);
+    return p->reply.attr.ino;
+}

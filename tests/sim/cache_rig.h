@@ -1,0 +1,52 @@
+/* cache_rig.h - two caching mounts and a plain client on a simulated cluster, driven one call at a time. */
+#ifndef QFS_TESTS_SIM_CACHE_RIG_H
+#define QFS_TESTS_SIM_CACHE_RIG_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "cache/cache.h"
+#include "sim/cluster.h"
+
+struct party {
+    struct sim_cluster *cluster;
+    unsigned proc;
+    struct kv_client *client;
+    struct cache *cache;
+    struct kv_call call;
+    bool busy;
+    struct kv_reply reply; /* Its data is in `data`, followed by a NUL. */
+    struct buf data;
+    uint64_t started, took_ns;
+    bool borrows_names, name_lent;
+    unsigned lost_inodes, shrinks;
+};
+
+struct rig {
+    struct sim_cluster *cluster;
+    struct party a, b, kv;
+};
+
+/* The options apply to mount A. Mount B uses the default mode. */
+void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
+void rig_stop(struct rig *rig);
+void rig_pause(struct party *p, bool paused);
+
+/* Code 0 is a sync. */
+void rig_begin(struct party *p, struct kv_op op);
+int rig_finish(struct party *p);
+int rig_call(struct party *p, struct kv_op op);
+
+/* These assert that they succeed. */
+uint64_t rig_make(struct party *p, uint64_t dir, const char *name, uint32_t type);
+void rig_append(struct party *p, uint64_t ino, const char *text);
+const char *rig_read(struct party *p, uint64_t ino);
+void rig_put(struct party *p, const char *key, const char *value);
+const char *rig_get(struct party *p, const char *key);
+/* Looks the name up until the cache answers, and returns its inode. */
+uint64_t rig_warm(struct party *p, uint64_t dir, const char *name);
+
+#endif

@@ -1,0 +1,36 @@
+/* Random runs of caching mounts under faults. sim/mounts/check.c judges each of them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "sim/mounts/mounts.h"
+
+#define SEEDS 500u
+
+static struct sim_sums sums;
+static struct sim_mount_sums seen;
+
+static void run_seed(uint64_t seed)
+{
+    struct sim_swarm swarm;
+    sim_swarm_draw(seed, NULL, 0, &swarm);
+    sim_mounts_run(&swarm, &sums, &seen);
+}
+
+static void random_runs(void **state)
+{
+    sim_seeds(50, SEEDS, run_seed);
+    if (sums.runs < SEEDS / 10) return; /* A replayed seed need not contain every fault. */
+    assert_true(seen.hits && seen.kernel_hits && seen.local_changes && seen.recalls && seen.conflicts);
+    assert_true(seen.crashes && seen.pauses && seen.partitions && seen.cancellations);
+    assert_true(seen.lost_changes && seen.reported_losses);
+    assert_true(sums.crashes && sums.snapshots);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
