@@ -1,0 +1,119 @@
+#!/usr/bin/env bash
+# limit: 240
+# What -o writeback promises: which calls wait for the commit, and that losses and full disks are reported.
+. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/cache.sh"
+q up --dir "$D" --no-mount
+M=$WORK/m
+mkdir "$M"
+
+start_mount() {
+    "$QFS" mount -f -o writeback "$D" "$M" 2>>"$D/log/writeback" &
+    mounter=$!
+    until_ok 30 mountpoint -q "$M"
+}
+signal_nodes() { kill "-$1" "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"; }
+writes_locally() {
+    local before
+    before=$(stat_of local_changes)
+    truncate -s 0 "$1" && [ "$(stat_of local_changes)" -gt "$before" ]
+}
+# Opens NAME as descriptor 3, commits "synced" to it and freezes the nodes. The lease outlasts that by about a second.
+freeze_with_lease() {
+    until_ok 30 writes_locally "$M/$1"
+    exec 3>>"$M/$1"
+    printf synced >&3
+    sync "$M/$1"
+    signal_nodes STOP
+}
+has_uncommitted() { [ "$(stat_of uncommitted_bytes)" -gt 0 ]; }
+# The process must still be running while the nodes are frozen, and must succeed afterwards.
+waits_for_commit() {
+    sleep 0.5
+    kill -0 "$1" || die "$2 did not wait for the commit"
+    signal_nodes CONT
+    wait "$1"
+    expect "$(kv get "$2")" synced+more
+}
+
+start_mount
+for how in conv=fsync oflag=sync oflag=dsync; do
+    say "dd $how waits"
+    freeze_with_lease "$how"
+    printf +more | dd of="$M/$how" conv=notrunc oflag=append "$how" status=none &
+    until_ok 10 has_uncommitted
+    waits_for_commit $! "$how"
+done
+
+for how in umount sigterm; do
+    say "the mount process finishes sending after $how"
+    freeze_with_lease $how
+    printf +more >&3
+    exec 3>&-
+    has_uncommitted
+    if [ $how = umount ]; then umount -c "$M"; else kill "$mounter"; fi
+    sleep 2.5
+    waits_for_commit "$mounter" $how
+    start_mount
+done
+
+say "a revoked mount reports what it lost"
+freeze_with_lease lost
+printf +more >&3
+has_uncommitted
+# A close waits for the mount process, so a process that starts no others keeps the descriptor during the pause.
+mkfifo resume
+{
+    read -r <resume
+    must_fail dd if=/dev/zero count=1 >&3
+    must_fail python3 -c 'import os; os.close(3)'
+} &
+holder=$!
+exec 3>&-
+kill -STOP "$mounter"
+for n in 1 2 3; do kill_node $n; done
+q up --dir "$D" --no-mount
+expect "$(kv get lost)" synced
+kill -CONT "$mounter"
+must_fail sync "$M"
+echo >resume
+wait $holder
+grep -q 'lost changes to /lost ' "$D/log/writeback"
+expect "$(cat "$M/lost") $(stat_of losses)" "synced 1"
+
+say "a crash leaves a prefix"
+mkdir "$M/crash"
+(for ((i = 1; i < 1000000; i++)); do echo $i >"$M/crash/$i" || break; done) 2>/dev/null &
+writer=$!
+until_ok 60 test -e "$M/crash/501"
+sync "$M"
+kill -0 $writer
+kill -9 "$mounter"
+wait $writer "$mounter" || true
+umount -l "$M"
+start_mount
+count=$(find "$M/crash" -type f | wc -l)
+((count > 500)) || die "only $count files survived"
+(cd "$M/crash" && seq $((count - 1)) | xargs cat) | cmp - <(seq $((count - 1)))
+umount "$M"
+down
+wait "$mounter"
+
+say "a full disk fails the write that does not fit, and no earlier one"
+D=$WORK/small
+mkdir "$D"
+mount -t tmpfs -o size=1200M none "$D"
+q up --dir "$D" --no-mount
+start_mount
+until_ok 30 writes_locally "$M/fill"
+must_fail dd if=/dev/zero of="$M/fill" bs=1M count=1000 2>dd.out
+grep -q 'No space left' dd.out
+(($(stat_of local_changes) > 20)) || die "the writes did not use write-back"
+timeout 60 sync "$M"
+second_mount
+expect "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' dd.out)"
+rm "$M/fill"
+umount "$WORK/m2"
+umount "$M"
+down
+wait "$mounter"
