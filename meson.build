@@ -15,6 +15,7 @@ root = include_directories('.')
 
 libuv = dependency('libuv', version: '>=1.44')
 fuse3 = dependency('fuse3', version: '>=3.14')
+libmount = dependency('mount')
 jansson = dependency('jansson')
 openssl = dependency('openssl', version: '>=3.0')
 zlib = dependency('zlib')
@@ -36,7 +37,7 @@ subdir('sim')
 subdir('verify')
 subdir('cli')
 
-quorumfs_deps = [mount_dep, mr_dep, verify_dep, kv_dep, io_dep, jansson, microhttpd, lab_dep]
+quorumfs_deps = [mount_dep, mr_dep, verify_dep, kv_dep, io_dep, jansson, libmount, microhttpd, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/mount_caller.h"
 #include "cli/mount_process.h"
 #include "cli/mount_record.h"
 #include "cli/identity.h"
@@ -63,6 +64,16 @@ static int take_option(struct mount_args *a, int option)
     }
 }
 
+/* mount.fuse3, which runs the program under its plain name, adds suid and dev without being asked. So does libmount
+ * when it sees user=NAME. */
+static void find_privileges(struct mount_args *a, const char *program)
+{
+    struct mount_privileges request = {0};
+    bool added = a->config.names_user || strncmp(basename(program), "mount.", strlen("mount.")) != 0;
+    if (mount_caller_request(a->cluster_spec, a->config.mount.mountpoint, a->config.remount, &request) || added)
+        mount_config_request(&a->config, request);
+}
+
 static int parse_args(struct mount_args *a, int argc, char **argv)
 {
     /* The first pass looks for -s, which also applies to the option lists before it. */
@@ -71,7 +82,7 @@ static int parse_args(struct mount_args *a, int argc, char **argv)
         a->sloppy |= c == 's';
     }
     optind = 0;
-    mount_config_init(&a->config, a->helper);
+    mount_config_init(&a->config);
     for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
         int code = take_option(a, c);
         if (code) return code;
@@ -83,6 +94,7 @@ static int parse_args(struct mount_args *a, int argc, char **argv)
         return usage_error("mount", "-f, --pidfile and --trace do not apply to -o remount");
     a->cluster_spec = argv[optind];
     a->config.mount.mountpoint = argv[optind + 1];
+    if (a->helper) find_privileges(a, argv[0]);
     return mount_config_finish(&a->config);
 }
 

@@ -39,9 +39,11 @@ static const struct option_row options[] = {
     {"noexec", OPTION_ON, FIELD(mount.noexec), "do not allow programs to be executed"},
     {"exec", OPTION_OFF, FIELD(mount.noexec), NULL},
     {"suid", OPTION_ON, FIELD(mount.suid), "honour set-user-id and set-group-id bits (root only)"},
-    {"nosuid", OPTION_OFF, FIELD(mount.suid), "ignore those bits (default, except through mount(8))"},
+    {"nosuid", OPTION_OFF, FIELD(mount.suid), "ignore those bits (default)"},
     {"dev", OPTION_ON, FIELD(mount.dev), "allow device files to be opened (root only)"},
-    {"nodev", OPTION_OFF, FIELD(mount.dev), "refuse to open device files (default, except through mount(8))"},
+    {"nodev", OPTION_OFF, FIELD(mount.dev), "refuse to open device files (default)"},
+    {"allow_suid", OPTION_ON, FIELD(allowed.suid), "like suid, for callers that drop that word; nosuid overrides it"},
+    {"allow_dev", OPTION_ON, FIELD(allowed.dev), "like dev, for callers that drop that word; nodev overrides it"},
     {"nosymfollow", OPTION_ON, FIELD(mount.nosymfollow), "do not follow symbolic links (root only)"},
     {"symfollow", OPTION_OFF, FIELD(mount.nosymfollow), NULL},
     {"sync", OPTION_ON, FIELD(mount.sync), NULL},
@@ -124,6 +126,7 @@ static const char *store(struct mount_config *config, const struct option_row *r
 static int apply(struct mount_config *config, const char *option, bool sloppy)
 {
     const struct option_row *row = find_row(option);
+    config->names_user |= fnmatch("user=*", option, 0) == 0;
     if (!row && needs_no_action(option)) return 0;
     if (!row && is_listed_by_kernel(option)) {
         config->remount_only = option;
@@ -131,6 +134,8 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
     }
     if (!row && sloppy) return fail(0, "ignoring the unknown mount option '%s'", option);
     if (!row) return usage_error("mount", "-o %s: there is no such option", option);
+    if (row->offset == FIELD(mount.suid)) config->denied.suid = row->kind == OPTION_OFF;
+    if (row->offset == FIELD(mount.dev)) config->denied.dev = row->kind == OPTION_OFF;
     config->given |= UINT64_C(1) << (row - options);
     const char *equals = strchr(option, '=');
     const char *expected = store(config, row, equals ? equals + 1 : NULL);
@@ -143,13 +148,11 @@ static uint64_t default_cache_bytes(void)
     return min_u64(memory / CACHE_SHARE_OF_RAM, CACHE_DEFAULT_MAX);
 }
 
-void mount_config_init(struct mount_config *config, bool helper)
+void mount_config_init(struct mount_config *config)
 {
     *config = (struct mount_config){.timeout_ms = DEFAULT_TIMEOUT_MS, .wait_ms = DEFAULT_WAIT_MS};
     config->mount.allow_other = geteuid() == 0;
     config->mount.cache_bytes = default_cache_bytes();
-    /* mount(8) removes suid and dev from the list. It expresses them by omitting nosuid and nodev. */
-    config->mount.suid = config->mount.dev = helper && geteuid() == 0;
 }
 
 int mount_config_parse(struct mount_config *config, char *list, bool sloppy)
@@ -167,6 +170,19 @@ static bool is_given(const struct mount_config *config, const struct option_row 
     return (config->given >> (row - options)) & 1;
 }
 
+void mount_config_request(struct mount_config *config, struct mount_privileges request)
+{
+    config->mount.suid = request.suid && !config->denied.suid;
+    config->mount.dev = request.dev && !config->denied.dev;
+}
+
+/* mount(8) moves nosuid and nodev to the front of the list, so their position cannot decide. */
+static bool is_allowed(const char *flag, bool allowed, bool denied)
+{
+    if (allowed && denied) fail(0, "warning: no%s overrides allow_%s", flag, flag);
+    return allowed && !denied;
+}
+
 int mount_config_finish(struct mount_config *config)
 {
     struct mount_options *o = &config->mount;
@@ -180,6 +196,8 @@ int mount_config_finish(struct mount_config *config)
     /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
     if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
         fail(0, "warning: -o timeout has no effect without -o soft");
+    o->suid |= is_allowed("suid", config->allowed.suid, config->denied.suid);
+    o->dev |= is_allowed("dev", config->allowed.dev, config->denied.dev);
     if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))
         return usage_error("mount", "only root can use the options suid, dev and nosymfollow");
     if (config->retry_in_background && !is_given(config, find_row("wait"))) config->wait_ms = BACKGROUND_WAIT_MS;
@@ -190,9 +208,10 @@ int mount_config_finish(struct mount_config *config)
 /* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
 static bool is_fixed(const struct option_row *row)
 {
-    static const size_t others[] = {
-        FIELD(mount.readonly), FIELD(mount.noexec),  FIELD(mount.suid), FIELD(mount.dev), FIELD(mount.nosymfollow),
-        FIELD(mount.sync),     FIELD(mount.noatime), FIELD(remount),    FIELD(wait_ms),   FIELD(retry_in_background)};
+    static const size_t others[] = {FIELD(mount.readonly),      FIELD(mount.noexec),      FIELD(mount.suid),
+                                    FIELD(mount.dev),           FIELD(mount.nosymfollow), FIELD(mount.sync),
+                                    FIELD(mount.noatime),       FIELD(remount),           FIELD(wait_ms),
+                                    FIELD(retry_in_background), FIELD(allowed.suid),      FIELD(allowed.dev)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (row->offset == others[i]) return false;
     return true;

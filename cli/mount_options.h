@@ -9,26 +9,36 @@
 
 #include "mount/mount.h"
 
+struct mount_privileges {
+    bool suid, dev;
+};
+
 struct mount_config {
     struct mount_options mount; /* passed to mount_new() */
     uint64_t timeout_ms;        /* limit for one operation of a soft mount */
     uint64_t wait_ms;           /* limit for the first reply of the cluster */
     const char *log;
     const char *identity;
+    struct mount_privileges allowed; /* by allow_suid and allow_dev */
+    struct mount_privileges denied;  /* by a final nosuid or nodev */
     bool soft;
     bool retry_in_background;
     bool remount;
+    bool names_user;          /* user=NAME was given */
     const char *remount_only; /* a given option that is valid only with remount */
     uint64_t given;           /* bit N is set if the option in row N of the table was given */
 };
 
-/* Sets the defaults for the calling user. `helper` is true if mount(8) supplies the options. */
-void mount_config_init(struct mount_config *config, bool helper);
+/* Sets the defaults for the calling user. */
+void mount_config_init(struct mount_config *config);
 
 /* Applies a comma-separated list; of two contradictory options the later one wins. The list is split in place, and
  * `config` keeps pointers into it. With `sloppy`, an unknown option is only a warning. Returns 0, or prints the error
  * and returns EXIT_USAGE. */
 int mount_config_parse(struct mount_config *config, char *list, bool sloppy);
+
+/* Replaces the words suid and dev of the parsed lists with `request`. A final nosuid or nodev stays in force. */
+void mount_config_request(struct mount_config *config, struct mount_privileges request);
 
 /* Checks the combination of options after the last list was applied. Returns 0, or prints the error and returns
  * EXIT_USAGE. */

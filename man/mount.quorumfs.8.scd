@@ -48,10 +48,17 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	See *mount*(8). The other access time options are accepted and have no effect.
 
 *suid*, *nosuid*, *dev*, *nodev*
-	Allow or ignore set-user-id bits and device files. Only root can allow them. Both are allowed by
-	default when root mounts through *mount*(8), as for other filesystems, and ignored by default with
-	*quorumfs mount*. Give *nosuid,nodev* unless every client that can write is trusted with root on
-	this machine.
+	Allow or ignore set-user-id bits and device files. Only root can allow them. The default is
+	*nosuid,nodev*, also with *defaults*. Change it only if every client that can write is trusted with
+	root on this machine.
+
+	*mount*(8) does not pass *suid* and *dev* to a helper, so the helper reads them from the command line
+	of *mount*(8) and from the fstab entry in use. Duplicate entries must agree.
+
+*allow_suid*, *allow_dev*
+	Like *suid* and *dev*, but always passed to the helper. Use them when another program mounts
+	through libmount, and when *mount*(8) is told to prefix the target or to change how it merges options.
+	*nosuid* and *nodev* override them in any position.
 
 *nosymfollow*
 	Do not follow symbolic links. Only root can use it.
@@ -119,7 +126,7 @@ uses the codes of *quorumfs*(1).
 An entry in /etc/fstab:
 
 ```
-a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,nosuid,nodev,identity=/etc/quorumfs/mount.pem 0 0
+a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,identity=/etc/quorumfs/mount.pem 0 0
 ```
 
 # SEE ALSO

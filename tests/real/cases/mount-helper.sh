@@ -71,6 +71,43 @@ for _ in helper fuse3; do
 done
 expect 0 '^2$' grep -c " mounted $D" "$WORK/log"
 
+say "suid and dev apply only on request, with the helper and through mount.fuse3"
+# mounts_with FLAGS ARGUMENT... runs mount(8) and checks the flags between rw and relatime.
+mounts_with() {
+    mount -T /run/fstab "${@:2}"
+    expect 0 "^r[ow],${1:+$1,}relatime" flags
+}
+once_with() { mounts_with "$@"; umount "$P"; }
+entry() { echo "$D/ /run/link/ $type $1 0 0"; }
+ln -s "$P" /run/link
+for type in quorumfs fuse.quorumfs; do
+    { echo "$D /run/elsewhere $type noauto,suid,dev"; entry defaults,x-note=suid; } >/run/fstab
+    once_with nosuid,nodev -a
+    once_with nosuid,nodev -t $type -o user=nobody "$D" "$P"
+    once_with nosuid "$P" -nodev     # This is -n -o dev.
+    once_with nodev --types $type --options=dev,suid -o nodev "$D" "$P"
+    once_with '' -o allow_suid,allow_dev "$P"
+    once_with nosuid -o allow_suid,allow_dev,nosuid "$P"
+    mounts_with nosuid,nodev "$P"
+    mounts_with nosuid,nodev -o remount,ro "$P"
+    once_with nodev -o remount,suid "$P"
+    entry suid,dev >/run/fstab
+    once_with '' -a --fork
+    once_with nosuid -o nosuid --target "$P"
+    once_with nosuid,nodev -t $type "$D" "$P"
+    once_with nosuid,nodev --options-mode ignore "$P"
+    : >/run/fstab
+    mounts_with nodev -t $type -o suid "$D" "$P"
+    mounts_with nodev -o remount,ro "$P"
+    once_with '' -o remount,dev "$P"
+done
+mount.quorumfs "$D" "$P" -o rw,user=nobody,exec,suid,dev     # libmount makes this out of user=nobody.
+expect 0 '^rw,nosuid,nodev' flags
+umount "$P"
+mount.quorumfs "$D" "$P" -o rw,dev
+expect 0 '^rw,nosuid,relatime' flags
+umount "$P"
+
 say "the last option wins; -f, -s and exit codes"
 q mount -o ro,rw,noexec -o exec "$D" "$P"
 expect 0 '^rw,nosuid,nodev,relatime' flags
