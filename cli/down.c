@@ -1,6 +1,7 @@
 /* down.c - `quorumfs down`: stops the processes that `quorumfs up` started. Mount processes exit first, because a
  * write-back mount needs the nodes to store its last changes. */
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,10 +11,12 @@
 
 #include "cli/identity.h"
 #include "cli/mount_record.h"
+#include "cli/proc.h"
 #include "cli/up.h"
 #include "mount/mount.h"
 
 #define OPEN_FILES_MS 3000
+#define MOUNT_EXIT_MS 3000
 #define NODE_STOP_MS  10000
 #define POLL_MS       10
 
@@ -23,7 +26,7 @@ static const char help[] =
     "Unmounts DIR/mnt, waits until the mount has stored all its changes, and stops the nodes. The data is kept.\n"
     "\n"
     "  --dir DIR     the directory given to `quorumfs up`\n"
-    "  --wait TIME   how long to wait for a mount process (default 60s); after that, fail and leave the nodes running\n"
+    "  --wait TIME   how long to wait for a write-back mount (default 60s); then fail and leave the nodes running\n"
     "  --force       after the wait, kill the mount process instead; changes that it has not stored are lost\n";
 
 struct down_args {
@@ -75,19 +78,34 @@ static bool exits_on(pid_t pid, int signum, int fd, uint64_t ms)
     return unlocked_within(fd, ms);
 }
 
+/* The command line decides, because a mount has no record if 0.1.0 started it or if the disk was full. */
+static bool may_be_writeback(pid_t pid)
+{
+    int count = 0;
+    char **arguments = proc_arguments(pid, &count);
+    bool found = count == 0;
+    for (int i = 0; i < count; i++) found |= fnmatch("?(-*o|*,)writeback?(,*)", arguments[i], FNM_EXTMATCH) == 0;
+    proc_arguments_free(arguments);
+    return found;
+}
+
 int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
 {
     int fd = open(pidfile, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return 0;
     pid_t pid = pidfile_holder(pidfile);
+    /* Any other mount has stored every change that returned, so killing it loses nothing. */
+    bool writeback = may_be_writeback(pid);
+    if (!writeback) wait_ms = min_u64(wait_ms, MOUNT_EXIT_MS);
     /* The second SIGTERM makes the process give up on open files. It still stores its changes. */
     bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, wait_ms);
-    if (!gone && force) {
-        fail(0, "killing the mount process %d; changes that it has not stored are lost", pid);
+    if (!gone && (force || !writeback)) {
+        if (writeback) fail(0, "killing the mount process %d; changes that it has not stored are lost", pid);
         gone = exits_on(pid, SIGKILL, fd, NODE_STOP_MS);
     }
     close(fd);
     if (gone) return 0;
+    if (force || !writeback) return fail(EXIT_FAILED, "the mount process (pid %d) does not stop", pid);
     return fail(
         EXIT_FAILED,
         "the mount process %d has not exited and may hold unsaved changes, so the nodes keep running. Start any "

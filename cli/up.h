@@ -10,8 +10,8 @@
 /* Locks the directory against another `up` or `down`. Returns the descriptor that holds the lock, or a negative error.
  */
 int up_lock(const char *dir);
-/* Asks the mount process that locks `pidfile` to exit, and waits for it. Only `force` kills it. Returns an exit code.
- */
+/* Asks the mount process that locks `pidfile` to exit, and waits for it. A process that does not exit is killed,
+ * but a write-back mount only with `force`. Returns an exit code. */
 int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force);
 /* Stops the process of `up --http`, if there is one. Returns an exit code. */
 int up_stop_http(const char *dir);

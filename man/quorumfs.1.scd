@@ -68,8 +68,8 @@ processes of all unmounted filesystems have stored their changes and exited. The
 	The directory given to *up*. Required.
 
 *--wait* _TIME_
-	How long to wait for a mount process. After that, the command fails and the nodes keep running. The
-	default is 60s.
+	How long to wait for a write-back mount. After that, the command fails and the nodes keep running.
+	The default is 60s. Other mounts hold no unsaved changes and are killed after at most six seconds.
 
 *--force*
 	After the wait, kill the mount process. Changes that it has not stored are lost.

@@ -20,9 +20,20 @@ expect 0 '^one$' kv get first
 expect 0 '^two$' kv get second
 expect 0 'mounts: 0' q status -C "$D"      # Both mounts ended their sessions while the nodes ran.
 
-say "a mount process that does not exit is killed only by --force"
-bash -c 'trap "" TERM; flock 1; echo $$; exec sleep 100' >"$D/mnt.pid" &
-until_ok 10 grep -qx $! "$D/mnt.pid"
+# stuck_mount OPTIONS stands in for a mount process that ignores SIGTERM.
+stuck_mount() {
+    bash -c 'trap "" TERM; flock 1; echo $$; exec python3 -c "import time; time.sleep(100)" -o "$0"' "$1" >"$D/mnt.pid" &
+    until_ok 10 grep -qx $! "$D/mnt.pid"
+}
+
+say "a default mount that does not exit is killed, as in 0.1.0"
+stuck_mount rw,log=/writeback
+expect 0 '^stopped 3 nodes' q down --dir "$D" --wait 100ms
+unlocked "$D/mnt.pid"
+up --no-mount
+
+say "a write-back mount that does not exit is killed only by --force"
+stuck_mount soft,writeback
 expect 1 'nodes keep running' q down --dir "$D" --wait 100ms
 must_fail unlocked "$D/mnt.pid"
 kv put still running
