@@ -33,9 +33,14 @@ void cache__trim(struct cache *c)
         if (c->entries.count <= ENTRIES_MAX && metadata_bytes(c) <= limit / 2) break;
         skips += !evict_oldest(c);
     }
-    uint64_t taken = metadata_bytes(c) + c->stream.bytes_in_flight;
+    uint64_t taken = metadata_bytes(c) + c->charged + c->stream.bytes_in_flight;
     cache__ranges_trim(&c->data, limit - min_u64(limit, taken));
     if (c->entries.count) cache__tick_by(c, c->now + IDLE_CHECK_NS);
+}
+
+void cache_charge(struct cache *c, uint64_t bytes)
+{
+    c->charged = min_u64(bytes, c->config.bytes / CACHE_CHARGE_SHARE);
 }
 
 static void shrink_if_idle(struct cache *c)
@@ -80,7 +85,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     list_init(&c->leases.deferred);
     list_init(&c->kernel.lent);
     cache__entries_init(&c->entries);
-    cache__ranges_init(&c->data);
+    cache__ranges_init(&c->data, config->blocks);
     cache__stream_init(c);
     cache__requests_init(c);
     return c;
@@ -114,7 +119,7 @@ struct cache_stats cache_stats(const struct cache *c)
 {
     struct cache_stats stats = c->stats;
     stats.epoch = c->epoch.id;
-    stats.bytes = c->config.bytes ? metadata_bytes(c) + c->data.bytes : 0;
+    stats.bytes = c->config.bytes ? metadata_bytes(c) + c->charged + c->data.bytes : 0;
     stats.limit_bytes = c->config.bytes;
     if (c->stream.last_change > c->stream.committed)
         stats.uncommitted_bytes = c->stream.bytes_in_flight + c->stream.records.n;

@@ -21,10 +21,18 @@ struct cache_hooks {
     void (*shrunk)(void *arg);
 };
 
+/* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
+#define CACHE_BLOCK ((size_t)2 * MIB)
+struct cache_allocator {
+    void *(*alloc)(size_t bytes); /* NULL: use the heap */
+    void (*free)(void *block, size_t bytes);
+};
+
 struct cache_config {
     uint64_t bytes; /* The memory limit. With 0 the cache takes no leases and forwards everything. */
     bool writeback;
     struct cache_hooks hooks;
+    struct cache_allocator blocks;
     const struct trace *trace;
 };
 
@@ -55,6 +63,10 @@ bool cache_withdraw(struct cache *c, struct kv_call *call);
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
 /* The same for the name under which a LOOKUP has found the inode. Only busy directories qualify. */
 bool cache_lend_name(struct cache *c, const struct fs_attr *attr);
+
+/* Counts the current size of the caller's own tables against the memory limit, up to 1/CACHE_CHARGE_SHARE of it. */
+#define CACHE_CHARGE_SHARE 4u
+void cache_charge(struct cache *c, uint64_t bytes);
 
 struct cache_stats {
     uint64_t hits, misses; /* queries about inodes */

@@ -6,8 +6,7 @@
 
 #define PAGE        ((uint64_t)4 * KIB)
 #define SMALL_FETCH ((uint64_t)128 * KIB) /* for the start of a file and for short runs of reads */
-#define LARGE_FETCH ((uint64_t)1 * MIB)
-#define AHEAD_MAX   (4 * LARGE_FETCH)
+#define AHEAD_MAX   (3 * CACHE_BLOCK)
 /* Large writes beyond the start of a file are not kept, so that copying a big file does not flush the cache. */
 #define KEPT_START     ((uint64_t)4 * MIB)
 #define KEPT_WRITE_MAX ((uint64_t)16 * KIB)
@@ -60,7 +59,7 @@ static void fetch(struct cache *c, uint64_t ino, uint64_t off, uint64_t end)
 static void read_ahead(struct cache *c, const struct entry *e, uint64_t size)
 {
     uint64_t window = min_u64(min_u64(2 * (e->read_end - e->read_from), AHEAD_MAX), c->config.bytes / 4);
-    uint64_t unit = window >= LARGE_FETCH ? LARGE_FETCH : SMALL_FETCH;
+    uint64_t unit = window >= 2 * CACHE_BLOCK ? CACHE_BLOCK : SMALL_FETCH;
     uint64_t limit = min_u64(size, e->read_end + window);
     for (uint64_t at = e->read_end; (at = cache__ranges_gap(&c->data, e->ino, at, limit)) < limit;) {
         const struct fetch *f = find_fetch(c, e->ino, at, at + 1);

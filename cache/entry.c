@@ -9,7 +9,7 @@
 
 static struct entry **bucket_of(const struct entries *table, uint64_t ino)
 {
-    return &table->buckets[(ino * 0x9e3779b97f4a7c15ULL >> 32) & (table->nbuckets - 1)];
+    return &table->buckets[hash_mix(ino) & (table->nbuckets - 1)];
 }
 
 static void link_entry(struct entries *table, struct entry *e)

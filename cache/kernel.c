@@ -8,7 +8,8 @@
 #include <sys/stat.h>
 
 #define LOAN_NS      (CACHE_KERNEL_NS + 900 * NS_PER_MS)
-#define BUSY_LOOKUPS 8u /* within CACHE_KERNEL_NS */
+#define BUSY_LOOKUPS 8u               /* within CACHE_KERNEL_NS */
+#define RENEW_NS     (20 * NS_PER_MS) /* A name that is looked up this soon after its timeout is still busy. */
 
 static struct entry *lendable(struct cache *c, const struct fs_attr *attr)
 {
@@ -32,7 +33,9 @@ bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)
 bool cache_lend_name(struct cache *c, const struct fs_attr *attr)
 {
     struct entry *e = S_ISDIR(attr->mode) && c->now >= c->kernel.names_after ? lendable(c, attr) : NULL;
-    if (!e || cache__burst(&e->loan.lookups, c->now, CACHE_KERNEL_NS) < BUSY_LOOKUPS) return false;
+    if (!e) return false;
+    bool still_busy = c->now + LOAN_NS < e->loan.name_until + CACHE_KERNEL_NS + RENEW_NS;
+    if (!still_busy && cache__burst(&e->loan.lookups, c->now, CACHE_KERNEL_NS) < BUSY_LOOKUPS) return false;
     c->kernel.clear_at = e->loan.name_until = c->now + LOAN_NS;
     return true;
 }

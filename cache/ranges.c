@@ -63,13 +63,20 @@ static struct range *range_new(struct ranges *rs, uint64_t ino, uint64_t off)
     return r;
 }
 
+/* A block is never resized, because it is larger than GROW_MAX. */
+static bool is_block(const struct ranges *rs, size_t capacity) { return rs->blocks.alloc && capacity == CACHE_BLOCK; }
+
 static void range_free(struct ranges *rs, struct range *r)
 {
     uint8_t key[KEY_BYTES];
     omap_del(rs->index, key_of(key, r->ino, r->off));
     list_remove(&r->lru);
     rs->bytes -= RANGE_OVERHEAD + r->capacity;
-    free(r->bytes);
+    if (is_block(rs, r->capacity)) {
+        rs->blocks.free(r->bytes, r->capacity);
+    } else {
+        free(r->bytes);
+    }
     free(r);
 }
 
@@ -77,7 +84,7 @@ static void append(struct ranges *rs, struct range *r, struct slice data)
 {
     if (!r->bytes || r->length + data.n > r->capacity) {
         size_t capacity = max_u64(r->length + data.n, min_u64(2 * r->capacity, GROW_MAX));
-        r->bytes = xrealloc(r->bytes, capacity);
+        r->bytes = is_block(rs, capacity) ? rs->blocks.alloc(capacity) : xrealloc(r->bytes, capacity);
         rs->bytes += capacity - r->capacity;
         r->capacity = capacity;
     }
@@ -150,9 +157,9 @@ void cache__ranges_trim(struct ranges *rs, uint64_t limit)
     if (limit == 0) buf_free(&rs->joined);
 }
 
-void cache__ranges_init(struct ranges *rs)
+void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks)
 {
-    *rs = (struct ranges){.index = omap_new()};
+    *rs = (struct ranges){.index = omap_new(), .blocks = blocks};
     list_init(&rs->lru);
 }
 

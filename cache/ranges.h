@@ -2,16 +2,17 @@
 #ifndef QFS_CACHE_RANGES_H
 #define QFS_CACHE_RANGES_H
 
-#include "base/base.h"
+#include "cache/cache.h"
 
 struct ranges {
     struct omap *index; /* (inode, offset) to the address of a range */
     struct list lru;
     uint64_t bytes; /* including bookkeeping */
     struct buf joined;
+    struct cache_allocator blocks;
 };
 
-void cache__ranges_init(struct ranges *rs);
+void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks);
 void cache__ranges_free(struct ranges *rs);
 /* Overwrites the cached parts of [off, off + data.n). With `fill`, it also stores the other parts. */
 void cache__ranges_write(struct ranges *rs, uint64_t ino, uint64_t off, struct slice data, bool fill);

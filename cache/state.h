@@ -148,6 +148,7 @@ struct cache {
     struct ranges data;
     struct list fetches;
     uint64_t data_used;
+    uint64_t charged; /* by cache_charge() */
     struct epoch epoch;
     struct leases leases;
     struct stream stream;

@@ -1,6 +1,22 @@
 /* cache_rig.c - see cache_rig.h. */
 #include "tests/sim/cache_rig.h"
 
+#include <stdlib.h>
+
+unsigned rig_blocks;
+
+static void *block_alloc(size_t bytes)
+{
+    rig_blocks++;
+    return xmalloc(bytes);
+}
+
+static void block_free(void *block, size_t bytes)
+{
+    rig_blocks--;
+    free(block);
+}
+
 static bool on_invalidate(void *arg, uint64_t ino) { return true; }
 static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
 static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
@@ -11,6 +27,7 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     const struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk};
+    config.blocks = (struct cache_allocator){block_alloc, block_free};
     p->client = kv_client_new(sim_net_door(c->net, p->proc), sim_clock(c->world, p->proc), &client);
     p->cache = cache_new(sim_clock(c->world, p->proc), p->client, &config);
     for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(p, (struct kv_op){.code = KV_RELEASE}), 0);
@@ -43,6 +60,7 @@ void rig_stop(struct rig *rig)
     leave(&rig->b);
     leave(&rig->kv);
     sim_cluster_free(rig->cluster);
+    assert_int_equal(rig_blocks, 0);
 }
 
 void rig_pause(struct party *p, bool paused) { sim_pause(p->cluster->world, p->proc, paused); }

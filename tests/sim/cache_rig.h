@@ -30,6 +30,8 @@ struct rig {
     struct party a, b, kv;
 };
 
+extern unsigned rig_blocks; /* blocks that the caches hold now */
+
 /* The options apply to mount A. Mount B uses the default mode. */
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
 void rig_stop(struct rig *rig);

@@ -147,6 +147,27 @@ static void a_rename_waits_for_a_name_in_the_kernel(void **state)
     rig_stop(&r);
 }
 
+static void a_name_stays_lent_only_while_it_is_busy(void **state)
+{
+    struct rig r;
+    const struct kv_op lookup = {.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str("d")};
+    rig_start(&r, false, 8ULL * MIB);
+    rig_make(&r.kv, FS_ROOT_INO, "d", S_IFDIR);
+    rig_warm(&r.a, FS_ROOT_INO, "d");
+    r.a.borrows_names = true;
+    for (unsigned i = 1; i <= 8; i++) {
+        rig_call(&r.a, lookup);
+        assert_int_equal(r.a.name_lent, i == 8);
+    }
+    sim_sleep(r.cluster, 105);
+    rig_call(&r.a, lookup);
+    assert_true(r.a.name_lent);
+    sim_sleep(r.cluster, 150);
+    rig_call(&r.a, lookup);
+    assert_false(r.a.name_lent);
+    rig_stop(&r);
+}
+
 static void a_reader_recalls_uncommitted_changes(void **state)
 {
     struct rig r;
@@ -271,7 +292,8 @@ static void scans_are_prefetched(void **state)
 static void sequential_reads_are_read_ahead(void **state)
 {
     struct rig r;
-    rig_start(&r, false, 8ULL * MIB);
+    rig_start(&r, false, 20ULL * MIB);
+    cache_charge(r.a.cache, 5ULL * MIB);
     uint64_t file = rig_make(&r.kv, FS_ROOT_INO, "big", S_IFREG);
     for (unsigned i = 0; i < 512; i++) {
         struct kv_op mark = {.code = KV_WRITE, .ino = file, .off = 64ULL * KIB * i, .data = slice_str(numbered(i))};
@@ -284,9 +306,10 @@ static void sequential_reads_are_read_ahead(void **state)
         assert_string_equal(r.a.data.p, numbered(i));
         waits += r.a.took_ns > 0;
         sim_sleep(r.cluster, 1);
-        assert_in_range(cache_stats(r.a.cache).bytes, 1, 8ULL * MIB);
+        assert_in_range(cache_stats(r.a.cache).bytes, 5ULL * MIB, 20ULL * MIB);
     }
     assert_in_range(waits, 1, 3);
+    assert_in_range(rig_blocks, 5, 7);
     rig_stop(&r);
 }
 
@@ -299,6 +322,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_honours_old_leases),
         cmocka_unit_test(blocked_changes_of_a_client_keep_their_order),
         cmocka_unit_test(a_rename_waits_for_a_name_in_the_kernel),
+        cmocka_unit_test(a_name_stays_lent_only_while_it_is_busy),
         cmocka_unit_test(a_reader_recalls_uncommitted_changes),
         cmocka_unit_test(a_revoked_writer_reports_its_loss),
         cmocka_unit_test(losing_read_leases_keeps_the_stream),
