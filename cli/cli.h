@@ -62,6 +62,8 @@ struct cluster {
 int cluster_parse(const char *command, const char *spec, struct cluster *out);
 /* An "ADDR,ADDR,..." or "ID=ADDR,ID=ADDR,..." of different ids into an empty *out. 0 or -EINVAL. */
 int cluster_list(const char *spec, struct cluster *out);
+/* Finds the cluster in $QUORUMFS_CLUSTER, else that of the mount that contains `path` (NULL: the current directory). */
+bool cluster_of_path(const char *path, struct cluster *out);
 bool address_is_local(const char *addr); /* true for a unix socket */
 /* Reads DIR/cluster. 0 or a negative errno. */
 int cluster_load(const char *dir, struct cluster *out);

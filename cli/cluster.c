@@ -114,6 +114,18 @@ static bool find_around(char *dir, size_t size)
     }
 }
 
+bool cluster_of_path(const char *path, struct cluster *out)
+{
+    char source[PATH_MAX];
+    const char *spec = getenv("QUORUMFS_CLUSTER");
+    if (!spec || !spec[0]) spec = realpath(path ? path : ".", source) && find_mount(source, sizeof source) ? source : NULL;
+    if (!spec) return false;
+    *out = (struct cluster){0};
+    int err = spec[0] == '/' || !strchr(spec, ':') ? cluster_load(spec, out) : cluster_list(spec, out);
+    if (err) fail(0, "warning: cannot use the cluster '%s': %s", spec, err_text(err));
+    return err == 0;
+}
+
 static int check_identity(const struct cluster *c)
 {
     struct identity self;

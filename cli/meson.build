@@ -27,6 +27,7 @@ cli_sources = files(
   'node_process.c',
   'proc.c',
   'recover.c',
+  'revocations.c',
   'sim.c',
   'stats.c',
   'status.c',

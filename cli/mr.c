@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/mr_format.h"
+#include "cli/revocations.h"
 #include "mr/mr.h"
 #include "mr/text.h"
 
@@ -417,6 +418,7 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     if (of == OF_TASK) return mr_task_with(&a->o, &a->x);
     char *rerun = rerun_text(&a->o, &a->x);
     a->o.rerun = rerun;
+    mr_tls_expect(a->o.listen);
     code = mr_run_with(&a->o, &a->x);
     free(rerun);
     return code;
@@ -518,6 +520,7 @@ static int run_stages(struct mr_args *v, size_t n)
         x[i] = v[i].x;
         o[i].rerun = rerun[i] = rerun_text(&o[i], &x[i]);
     }
+    mr_tls_expect(o->listen);
     int code = mr_chain_with(o, x, n);
     for (size_t i = 0; i < n; i++) free(rerun[i]);
     free(rerun);
@@ -575,6 +578,7 @@ int cmd_mr(int argc, char **argv)
         fputs(mr_help, stdout);
         return EXIT_OK;
     }
+    mr_tls_init(revocations_follow);
     if (strcmp(argv[1], "lab") == 0) return mr_lab(argc - 1, argv + 1);
     if (strcmp(argv[1], "executor") == 0 && argc == 2) return mr_executor();
     for (size_t i = 0; i < sizeof subs / sizeof *subs; i++)

@@ -24,6 +24,8 @@ void io_loop_stop(struct io_loop *l);
 /* Closes what is left (connections: closed(QE_STOPPED); timers, watches, children: forgotten; io_work: waited for) and
  * frees. Disks must have been closed. */
 void io_loop_free(struct io_loop *l);
+/* Has io_loop_free() call fn(arg), after closing what was created before this call and before closing the rest. */
+void io_on_free(struct io_loop *l, void (*fn)(void *arg), void *arg);
 /* Where connections say what is wrong with what they receive; NULL (the beginning) is silence. */
 void io_loop_trace(struct io_loop *l, const struct trace *trace);
 struct clock *io_clock(struct io_loop *l);

@@ -101,6 +101,26 @@ void io_loop_run(struct io_loop *l)
 
 void io_loop_stop(struct io_loop *l) { uv_stop(&l->uv); }
 
+struct finalizer {
+    struct io__owned owned;
+    void (*fn)(void *arg);
+    void *arg;
+};
+
+static void finalize(struct io__owned *o)
+{
+    struct finalizer *f = container_of(o, struct finalizer, owned);
+    f->fn(f->arg);
+    free(f);
+}
+
+void io_on_free(struct io_loop *l, void (*fn)(void *arg), void *arg)
+{
+    struct finalizer *f = xmalloc(sizeof *f);
+    *f = (struct finalizer){.owned.close = finalize, .fn = fn, .arg = arg};
+    list_push_back(&l->owned, &f->owned.link);
+}
+
 void io_loop_free(struct io_loop *l)
 {
     check(list_empty(&l->disks));

@@ -31,7 +31,9 @@ void io__warn_failed(const struct io__conn *c, int err)
     if (!worth_logging(c, err)) return;
     const char *peer = c->addr ? c->addr : c->base.peer, *name = c->base.identity.name;
     const char *port = c->addr ? NULL : strrchr(peer, ':'); /* a client's port changes with every attempt */
-    if (!io__warn_due(c->net, port ? slice_of(peer, (size_t)(port - peer)) : slice_str(peer), err)) return;
+    /* Identities that share a host are reported separately. */
+    uint64_t who = hash64(hash64(0, name, strlen(name)), peer, port ? (size_t)(port - peer) : strlen(peer));
+    if (!io__warn_due(c->net, slice_of(&who, sizeof who), err)) return;
     trace_warn(c->net->loop->trace, "net: %s %s%s%s: %s", c->addr ? "cannot connect to" : "closed the connection from",
                name, name[0] ? " at " : "", peer, err_text(err));
 }

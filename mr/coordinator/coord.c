@@ -944,6 +944,19 @@ static char *own_address(const char *listen)
     return mr__strf("%s", listen);
 }
 
+static void signal_children(void *arg, int signum)
+{
+    struct coord *c = arg;
+    list_for_each(it, &c->children) io_child_kill(container_of(it, struct child, link)->process, signum);
+}
+
+static void prepare_tls(struct coord *c)
+{
+    mr__loop_reloads(c->loop, signal_children, c);
+    if (!mr__loop_follow(c->loop, c->run->place.path, true))
+        mr__say("warning: the output is not on a quorumfs mount; set QUORUMFS_CLUSTER to reject revoked certificates");
+}
+
 static int start_listening(struct coord *c)
 {
     const struct mr_options *o = c->run->o;
@@ -1009,6 +1022,7 @@ int mr__coordinate(struct run *r)
     list_init(&c.peers);
     list_init(&c.homes);
     list_init(&c.children);
+    if (mr__uses_tls(r->o->listen)) prepare_tls(&c);
     c.tick = (struct timer){.fire = on_tick, .arg = &c};
     c.spawn = (struct timer){.fire = on_spawn, .arg = &c};
     c.goodbye = (struct timer){.fire = on_goodbye_over, .arg = &c};

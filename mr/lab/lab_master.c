@@ -274,6 +274,10 @@ int mr_lab_master(const struct mr_lab_options *o)
     if (rc == 0) {
         list_init(&m.peers);
         m.loop = mr__loop_new();
+        if (mr__uses_tls(o->address)) {
+            mr__loop_reloads(m.loop, NULL, NULL);
+            mr__loop_follow(m.loop, NULL, true);
+        }
         rc = m.rc = run(&m);
         m.leaving = m.over = true;
         io_loop_free(m.loop);

@@ -203,6 +203,10 @@ int mr_lab_worker(const struct mr_lab_options *o)
     struct buf why = {0};
 
     w.loop = mr__loop_new();
+    if (mr__uses_tls(o->master)) {
+        mr__loop_reloads(w.loop, NULL, NULL);
+        mr__loop_follow(w.loop, NULL, true);
+    }
     if (mr__workdir_make(o->workdir, &w.dir, &w.lock, &why) == 0) {
         run(&w);
     } else {

@@ -55,6 +55,7 @@ struct adoption {
 struct worker {
     const struct mr_worker_options *o;
     struct io_loop *loop;
+    bool needs_revocations; /* it uses TLS and knows no cluster yet */
     struct conn *conn; /* to the coordinator; NULL: none */
     char *coordinator; /* its address */
     char *host, *dir, *addr;
@@ -409,6 +410,7 @@ static void take_job(struct worker *w, struct job *j)
     mr__repath_in(&w->job.cwd, &w->moved);
     w->site = mr__jobdir_site(w->place);
     w->server.job = w->job.id;
+    if (w->needs_revocations) w->needs_revocations = !mr__loop_follow(w->loop, w->place, false);
     struct runner_options o = {
         .loop = w->loop, .dir = w->dir, .job = &w->job, .touch = on_touch, .weigh = on_weigh, .result = on_result, .arg = w};
     w->runner = mr__runner_new(&o);
@@ -711,6 +713,14 @@ static int find_job(struct worker *w, struct buf *why)
     return 0;
 }
 
+/* A worker that does not know its coordinator's address yet listens on TCP. */
+static void prepare_tls(struct worker *w)
+{
+    if (!mr__uses_tls(w->coordinator ? w->coordinator : "*") && !mr__uses_tls(w->o->listen)) return;
+    mr__loop_reloads(w->loop, NULL, NULL);
+    w->needs_revocations = !mr__loop_follow(w->loop, w->place, true);
+}
+
 int mr_worker(const struct mr_worker_options *o)
 {
     struct worker w = {.o = o, .list = -1, .code = MR_EXIT_FAILED};
@@ -724,6 +734,7 @@ int mr_worker(const struct mr_worker_options *o)
     w.adopt = (struct timer){.fire = on_adopt, .arg = &w};
     w.host = o->host ? mr__strf("%s", o->host) : mr__this_host();
     int rc = find_job(&w, &why);
+    if (rc == 0) prepare_tls(&w);
     if (rc == 0) rc = mr__workdir_make(o->workdir, &w.dir, &lock, &why);
     if (rc == 0) {
         add_dir(&w, w.dir, lock);

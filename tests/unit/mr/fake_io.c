@@ -33,6 +33,9 @@ void io_loop_stop(struct io_loop *l) { l->stopped = true; }
 void io_loop_run(struct io_loop *l) { fake_io_play(l); }
 void io_loop_trace(struct io_loop *l, const struct trace *trace) {}
 void io_tls_writers_only(struct io_loop *l) {}
+const char *io_identity_path(void) { return NULL; }
+bool io_tls_reload(struct io_loop *l) { return false; }
+void io_on_free(struct io_loop *l, void (*fn)(void *arg), void *arg) { check(!"only TLS uses this"); }
 uint64_t io_random(void) { return 4711; }
 
 void io_on_signal(struct io_loop *l, int signum, void (*fired)(void *arg, int signum), void *arg)
