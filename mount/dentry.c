@@ -1,9 +1,12 @@
-/* dentry.c - records the names under which the kernel has cached regular files.
+/* dentry.c - records the names under which the kernel has cached regular files and directories.
  *
  * A removed file stays in the store while the kernel refers to it (owed.c). After a removal on another mount, a cached
  * name alone would keep that reference indefinitely, so the mount asks the kernel to drop the file's names. The kernel
- * then sends FORGET unless a process still uses the file. No request ever waits for these notifications. */
+ * then sends FORGET unless a process still uses the file. No request ever waits for these notifications.
+ * moved.c uses the names of directories. */
 #include "mount/state.h"
+
+#include <sys/stat.h>
 
 #define INO_SIZE sizeof(uint64_t)
 
@@ -26,12 +29,17 @@ void mount__dentry_key(struct buf *key, uint64_t parent, const char *name)
     buf_append(key, name, strlen(name));
 }
 
+uint64_t mount__dentry_get(const struct dentries *d, struct slice dentry)
+{
+    struct slice value;
+    return omap_get(d->by_name, dentry, &value) ? load_u64(value.p) : 0;
+}
+
 uint64_t mount__dentry_set(struct dentries *d, struct slice dentry, uint64_t ino)
 {
     struct inode_key key;
-    struct slice value;
     if (dentry.n == 0) return 0;
-    uint64_t old = omap_get(d->by_name, dentry, &value) ? load_u64(value.p) : 0;
+    uint64_t old = mount__dentry_get(d, dentry);
     if (old == ino) return old;
     if (old) omap_del(d->by_inode, inode_key(&key, old, dentry));
     if (ino) {
@@ -62,17 +70,36 @@ void mount__dentry_forget(struct dentries *d, uint64_t ino)
     while (take_name(d, ino, &storage).n) continue;
 }
 
+uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node *n)
+{
+    if (!n || !S_ISDIR(n->attr.mode)) return mount__dentry_set(d, dentry, n && S_ISREG(n->attr.mode) ? n->ino : 0);
+    if (dentry.n == 0) return 0;
+    n->parent = load_u64(dentry.p);
+    uint64_t old = mount__dentry_set(d, dentry, n->ino);
+    if (old == n->ino) return old;
+    mount__dentry_forget(d, n->ino); /* a directory has only one name */
+    mount__dentry_set(d, dentry, n->ino);
+    return old;
+}
+
+bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice)
+{
+    struct inode_key storage;
+    struct slice dentry = take_name(&m->nodes.dentries, ino, &storage);
+    if (dentry.n == 0) return false;
+    notice->ino = load_u64(dentry.p);
+    memcpy(notice->name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
+    mount__notify(m, notice);
+    return true;
+}
+
 /* One notification is in flight at a time, which leaves the other notifier threads free for pages. */
 static void evict_next(struct mount *m, const struct notice *previous)
 {
     struct dentries *d = &m->nodes.dentries;
     for (; d->evicting.n; d->evicting.n -= INO_SIZE) {
-        struct inode_key storage;
-        struct slice dentry = take_name(d, load_u64(d->evicting.p + d->evicting.n - INO_SIZE), &storage);
-        if (dentry.n == 0) continue;
-        struct notice notice = {.ino = load_u64(dentry.p), .done = evict_next};
-        memcpy(notice.name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
-        return mount__notify(m, &notice);
+        uint64_t ino = load_u64(d->evicting.p + d->evicting.n - INO_SIZE);
+        if (mount__dentry_drop(m, ino, &(struct notice){.done = evict_next})) return;
     }
 }
 

@@ -9,6 +9,7 @@ mount_sources = files(
   'handle.c',
   'init.c',
   'interrupt.c',
+  'moved.c',
   'node.c',
   'notify.c',
   'ops.c',
@@ -29,6 +30,7 @@ mount_sources = files(
   'request.c',
   'session.c',
   'signals.c',
+  'size.c',
   'stats.c',
 )
 mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [cache_dep, jansson, fuse3, threads])

@@ -1,8 +1,8 @@
 /* notify.c - sends the kernel notifications that can block, from threads of their own.
  *
  * The kernel takes page or directory locks for these notifications. A request that waits for the cluster may hold those
- * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads only write to the device (see
- * guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
+ * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
+ * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
 #include "mount/state.h"
 
 #include <linux/fuse.h>
@@ -48,6 +48,7 @@ static void deliver(int device, struct notice *n)
     if (n->name[0]) n->status = drop_name(device, n);
     if (n->drop) n->status = drop_pages(device, n);
     if (n->size) raise_size(device, n);
+    if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);
 }
 
 static void *run(void *arg)

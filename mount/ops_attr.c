@@ -30,7 +30,7 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 static void finish_setattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    mount__node_report(r->m, &reply->attr);
+    mount__node_report(r->m, &reply->attr)->pages.oversize = false; /* the kernel never ignores this reply */
     mount__reply_attr(r, &reply->attr);
 }
 

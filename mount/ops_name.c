@@ -34,6 +34,7 @@ static void finish_lookup(struct request *r, const struct kv_reply *reply)
     if (reply->status == -ENOENT) mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);
+    if (S_ISDIR(reply->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &reply->attr);
     if (!S_ISLNK(reply->attr.mode) || mount__node_get(r->m, reply->attr.ino)->target.n) return finish_entry(r, reply);
     r->attr = reply->attr;
     r->call.op = (struct kv_op){.code = KV_READLINK, .ino = r->attr.ino};
@@ -47,7 +48,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     bool itself = strcmp(name, ".") == 0;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;
-    if (!itself) mount__dentry_key(&r->dentry[0], parent, name);
+    if (!itself && strcmp(name, "..") != 0) mount__dentry_key(&r->dentry[0], parent, name);
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
     mount__send(r);
@@ -124,15 +125,15 @@ void mount__op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 
 #define HELD 1u     /* the kernel still refers to the file that loses its name (owed.c) */
 
-/* Follows the kernel's change to its cached names. Returns the regular file that lost a name, or 0. */
+/* Follows the kernel's change to its cached names. Returns the inode that lost a name, or 0. */
 static uint64_t move_dentries(struct request *r)
 {
     struct dentries *d = &r->m->nodes.dentries;
     uint64_t source = mount__dentry_set(d, buf_slice(&r->dentry[0]), 0);
     if (r->call.op.code != KV_RENAME) return source;
-    uint64_t target = mount__dentry_set(d, buf_slice(&r->dentry[1]), source);
+    uint64_t target = mount__dentry_bind(d, buf_slice(&r->dentry[1]), mount__node_find(r->m, source));
     if (!(r->call.op.flags & FS_RENAME_EXCHANGE)) return target;
-    mount__dentry_set(d, buf_slice(&r->dentry[0]), target);
+    mount__dentry_bind(d, buf_slice(&r->dentry[0]), mount__node_find(r->m, target));
     return 0;
 }
 

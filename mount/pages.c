@@ -4,15 +4,17 @@
 struct refresh pages__plan(const struct pages *p, const struct fs_attr *attr, bool needs_size)
 {
     /* Only a reply can reduce the size, so it must not be ignored. The kernel drops the pages when it applies it. */
-    if (attr->size < p->size) return (struct refresh){0};
+    if (attr->size < p->size) return (struct refresh){.reload = needs_size};
     bool drop = pages__stale(p, attr);
-    return (struct refresh){.drop = drop, .raise = (drop || needs_size) && attr->size > p->size_min};
+    return (struct refresh){
+        .drop = drop, .raise = (drop || needs_size) && attr->size > p->size_min, .reload = needs_size && p->oversize};
 }
 
 void pages__reported(struct pages *p, const struct fs_attr *attr)
 {
     if (!p->known) p->size_min = attr->size;
     if (!pages__cached(p)) p->version = attr->version;
+    if (attr->size < p->size) p->oversize = true;
     pages__cut(p, attr->size);
     p->size = attr->size;
     p->known = true;

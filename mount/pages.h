@@ -18,13 +18,15 @@ struct pages {
     uint64_t size;            /* the kernel's file size, if it has ignored no reply */
     uint64_t size_min;        /* the kernel's file size is at least this */
     _Atomic uint64_t shrinks; /* times that the size was reduced; notifier threads read it */
+    bool oversize;            /* the kernel may have ignored a reply that reduced the size */
     bool known;               /* attributes have been reported */
 };
 
 /* Notifications to send before a GETATTR reply. They make the kernel ignore that reply for its own inode. */
 struct refresh {
-    bool drop;  /* drop all pages */
-    bool raise; /* raise the kernel's file size */
+    bool drop;   /* drop all pages */
+    bool raise;  /* raise the kernel's file size */
+    bool reload; /* make the kernel ask for the size until it accepts a reply (size.c) */
 };
 
 static inline bool pages__cached(const struct pages *p) { return p->fills != p->dropped; }

@@ -13,6 +13,7 @@ static void on_refreshed(struct mount *m, const struct notice *notice)
         pages__dropped(pages, notice->fills, notice->version);
     }
     if (notice->size && notice->shrinks == pages->shrinks) pages__grown(pages, notice->size);
+    if (notice->reload && notice->shrinks == pages->shrinks) pages->oversize = false;
     if (notice->request) notice->resume(notice->request);
     mount__node_unpin(m, notice->node);
 }
@@ -30,9 +31,12 @@ static void submit(struct request *r, struct notice *notice)
 
 void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r))
 {
-    if (!plan.drop && !plan.raise) return resume(r);
+    bool reload = plan.reload && r->m->notifier.under < RELOAD_NOTICES_MAX;
+    if (!plan.drop && !plan.raise && !reload) return resume(r);
     submit(r, &(struct notice){.drop = plan.drop,
                                .size = plan.raise ? r->attr.size : 0,
+                               .reload = reload ? r->m->device : 0,
+                               .caller = fuse_req_ctx(r->req)->pid,
                                .version = r->attr.version,
                                .shrinks = r->serial,
                                .resume = resume});

@@ -40,8 +40,9 @@ static struct stat stat_of(const struct fs_attr *a)
 /* Also records the reference and the name that the kernel gains from the reply. */
 static struct fuse_entry_param entry_of(const struct request *r, const struct fs_attr *a)
 {
-    mount__node_report(r->m, a)->lookups++;
-    mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), S_ISREG(a->mode) ? a->ino : 0);
+    struct node *n = mount__node_report(r->m, a);
+    n->lookups++;
+    mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
     struct timeouts t = mount__timeouts(r, a);
     return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(a), .attr_timeout = t.attr, .entry_timeout = t.entry};
 }

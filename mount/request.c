@@ -51,6 +51,7 @@ void mount__end(struct request *r)
     buf_free(&r->data);
     list_remove(&r->link);
     clock_disarm(m->clock, &r->interrupt.timer);
+    clock_disarm(m->clock, &r->delay.timer);
     m->nactive--;
     mount__stats_end(r);
     if (m->nfree >= FREE_MAX) {

@@ -33,6 +33,8 @@ struct node {
     struct fs_attr attr;              /* as last reported to the kernel */
     int64_t checked_ctime;            /* in the last GETATTR reply */
     struct pages pages;               /* of a regular file */
+    uint64_t parent;                  /* of a directory: where the kernel has its entry, or 0 */
+    uint64_t keep_until;              /* moved.c does not drop that entry before this time */
     struct buf target;                /* of a symbolic link */
 };
 
@@ -99,6 +101,10 @@ struct request {
         struct timer timer;
         uint64_t since;
     } interrupt;                      /* interrupt.c */
+    struct {
+        struct timer timer;
+        uint64_t since;
+    } delay;                          /* moved.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     struct kv_lock_call *lock;        /* of a lock request */
@@ -133,6 +139,9 @@ struct owed {
 /* ---- the notifier threads (notify.c) ---- */
 
 #define NOTIFIERS_MAX 32u
+/* These notices can wait for a request that needs a thread itself, so together they must leave some threads free. */
+#define MOVED_NOTICES_MAX  8u
+#define RELOAD_NOTICES_MAX 16u
 
 struct notice {
     struct list link;
@@ -142,6 +151,8 @@ struct notice {
     uint64_t off, len;
     uint64_t size, shrinks;           /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
     struct node *node;
+    dev_t reload;                     /* if not 0: the mount's device; reload the size through the caller's descriptor */
+    pid_t caller;
     uint64_t fills, version;          /* for pages__dropped() */
     struct request *request;          /* waits for the notice; NULL if there is none or it was cancelled */
     void (*resume)(struct request *r);
@@ -195,6 +206,7 @@ struct mount {
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
+    pid_t moved_callers[MOVED_NOTICES_MAX]; /* moved.c: the callers whose notices are in flight */
     struct buf scratch;               /* directory replies are built here */
     pthread_t unmounter;
     bool unmounting;
@@ -318,9 +330,20 @@ struct node *mount__node_report(struct mount *m, const struct fs_attr *attr); /*
 void mount__dentries_init(struct dentries *d);
 void mount__dentries_free(struct dentries *d);
 void mount__dentry_key(struct buf *key, uint64_t parent, const char *name);
+uint64_t mount__dentry_get(const struct dentries *d, struct slice dentry);         /* 0 if it is not recorded */
 uint64_t mount__dentry_set(struct dentries *d, struct slice dentry, uint64_t ino); /* 0 removes; returns the old inode */
 void mount__dentry_forget(struct dentries *d, uint64_t ino);
 void mount__dentry_evict(struct mount *m, uint64_t ino);                 /* makes the kernel drop all names of ino */
+/* Completes and sends a notice that drops one name of ino. Returns false if no name is recorded. */
+bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice);
+/* The kernel now has n, which may be NULL, under this name. Returns the inode that had the name. */
+uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node *n);
+
+/* moved.c. Replies to a LOOKUP that found a directory, if necessary after a delay. */
+void mount__moved_reply(struct request *r, const struct fs_attr *attr);
+
+/* size.c. It sends requests to this mount, so only a notifier thread may call it. */
+void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
 
 /* removed.c. For an operation that failed with ENOENT: returns true if *reply is the answer to use instead. */
 bool mount__removed_answer(struct mount *m, const struct kv_op *op, struct kv_reply *reply);

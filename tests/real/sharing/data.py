@@ -23,6 +23,13 @@ class Fresh(Case):
                 os.write(writer, b"x")
                 self.assertEqual(os.lseek(seeker, 0, os.SEEK_END), size)
 
+    def test_seek_end_after_shrinking(self):
+        writer, seeker = self.open(self.a / "f"), self.open(self.b / "f")
+        with self.meanwhile(*[lambda: os.fstat(seeker), (self.b / "f").stat] * 2):
+            for size in reversed(range(2 * ROUNDS)):
+                os.ftruncate(writer, size)
+                self.assertEqual(os.lseek(seeker, 0, os.SEEK_END), size)
+
     def test_append_set_by_fcntl(self):
         def append(path, letter):
             fd = os.open(path, os.O_WRONLY | os.O_CREAT)

@@ -33,6 +33,46 @@ class Replaced(Case):
         self.race(os.mkfifo, lambda path: (path.stat(), os.utime(path)))
 
 
+class Moved(Case):
+    """Mount A moves directories that the kernel of mount B has cached under another parent."""
+
+    def setUp(self):
+        super().setUp()
+        for name in ("new/job/sub", "running", "done"):
+            (self.a / name).mkdir(parents=True)
+        (self.b / "new/job/sub/f").write_text("text")
+
+    def test_moved_on(self):
+        for _ in range(3):
+            os.rename(self.a / "new/job", self.a / "running/job")
+            os.rename(self.b / "running/job", self.b / "done/job")
+            os.rename(self.a / "done/job", self.a / "running/job")
+            os.rename(self.b / "running/job", self.b / "new/job")
+        self.assertEqual((self.a / "new/job/sub/f").read_text(), "text")
+
+    def test_moved_back(self):
+        os.rename(self.a / "new/job", self.a / "running/job")
+        os.rename(self.b / "running/job", self.b / "new/job")
+        self.assertEqual((self.a / "new/job/sub/f").read_text(), "text")
+
+    def test_read_beside_other_renames(self):
+        def rename():
+            os.rename(self.b / "other", self.b / "done/other")
+            os.rename(self.b / "done/other", self.b / "other")
+
+        (self.b / "other").touch()
+        with self.meanwhile(rename):
+            for source, target in [("new/job", "running/job"), ("running/job", "new/job")] * 10:
+                os.rename(self.a / source, self.a / target)
+                self.assertEqual((self.b / target / "sub/f").read_text(), "text")
+
+    def test_open_directory_follows(self):
+        fd = self.open(self.b / "new/job", os.O_RDONLY)
+        os.rename(self.a / "new/job", self.a / "done/job")
+        self.assertEqual(os.listdir(self.b / "done/job"), os.listdir(fd))
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.b / "done/job"))
+
+
 class Removed(Case):
     def descriptors(self, make, remove, flags):
         for top in (self.a, self.b):
