@@ -83,25 +83,32 @@ static int check_dir(struct checker *c, const struct inode *n)
                                                                      INO(n->a.ino));
 }
 
+static void count_extent(struct checker *c, const struct extent *e)
+{
+    struct border b[2] = {{e->loc.index, e->loc.off, 1}, {e->loc.index, (uint64_t)e->loc.off + e->len, -1}};
+    c->extents++;
+    if (fs__extent_in_log(e)) buf_append(&c->borders, b, sizeof(b));
+}
+
 static int check_extents(struct checker *c, const struct inode *n)
 {
     struct extent_iter i;
     struct extent e;
-    uint64_t blocks = 0;
+    uint64_t blocks = 0, bytes = 0;
     int got = fs__extent_first(&i, c->fs->map, n->contents, 0, &e);
     for (; got > 0; got = fs__extent_next(&i, &e)) {
         if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data beyond its end", INO(n->a.ino));
         blocks += fs__blocks(e.len);
-        c->extents++;
+        bytes += e.len;
         if (e.reserved) c->found.reserved += e.len;
-        if (!fs__extent_in_log(&e)) continue;
-        struct border b[2] = {{e.loc.index, e.loc.off, 1}, {e.loc.index, (uint64_t)e.loc.off + e.len, -1}};
-        buf_append(&c->borders, b, sizeof(b));
+        count_extent(c, &e);
     }
     if (got < 0) return wrong(c, "file %llu has an invalid extent", INO(n->a.ino));
-    if (blocks != n->a.blocks)
-        return wrong(c, "file %llu holds %llu blocks, not %llu", INO(n->a.ino), INO(blocks), INO(n->a.blocks));
-    c->found.blocks += blocks;
+    if (blocks != fs__rounded_blocks(n))
+        return wrong(c, "file %llu holds %llu blocks, not %llu", INO(n->a.ino), INO(blocks), INO(fs__rounded_blocks(n)));
+    if (bytes > fs__allocated(n))
+        return wrong(c, "file %llu holds %llu bytes, not %llu", INO(n->a.ino), INO(bytes), INO(fs__allocated(n)));
+    c->found.blocks += n->a.blocks;
     return 0;
 }
 
@@ -180,14 +187,33 @@ static int check_debt(struct checker *c, struct slice key)
     return owed ? check_owner(c, key, S_IFREG) : 0;
 }
 
+static int check_discard(struct checker *c, struct slice key, struct slice value)
+{
+    struct discard range;
+    struct omap_iter it;
+    struct key k;
+    struct extent e;
+    uint64_t contents = fs__key_get_id(key);
+    if (!fs__discard_decode(key, value, &range) || fs__discard_next(c->fs->map, contents, range.lo).hi != range.hi)
+        return wrong(c, "a discarded range is unreadable or overlaps another");
+    omap_seek(&it, c->fs->map, fs__key_pair(&k, ROW_EXTENT, contents, range.lo));
+    struct slice end = fs__key_pair(&k, ROW_EXTENT, contents, range.hi);
+    for (; it.valid && slice_cmp(omap_iter_key(&it), end) < 0; omap_next(&it)) {
+        if (fs__extent_decode(omap_iter_key(&it), omap_iter_value(&it), &e)) return wrong(c, "a discarded extent is invalid");
+        count_extent(c, &e);
+    }
+    return 0;
+}
+
 static int check_row(struct checker *c, struct slice key, struct slice value)
 {
     struct run x;
     uint8_t kind = key.p[0];
-    if (!memchr("abegilmopqx", kind, 11)) return 0;
+    if (!memchr("Wabegilmopqx", kind, 12)) return 0;
     if (kind == ROW_COUNTERS ? key.n != 1 : !fs__key_has_id(key)) return wrong(c, "a row of kind '%c' has a bad key", kind);
     switch (kind) {
     case ROW_COUNTERS: return 0;
+    case ROW_DISCARD: return check_discard(c, key, value);
     case ROW_INODE: return check_inode(c, key);
     case ROW_NAME: return check_link(c, key, value);
     case ROW_ENTRY: return check_owner(c, key, S_IFDIR);

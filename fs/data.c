@@ -98,7 +98,7 @@ int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struc
     if (got < 0) return got;
     if (got == 0) {
         struct extent e = {.off = off, .len = (uint32_t)data.n, .loc = loc};
-        int err = fs__plan_init(&d->plan, fs->map, d->inode.contents, off, off + data.n);
+        int err = fs__plan_init_bounded(&d->plan, fs, d->inode.contents, off, off + data.n);
         if (!err) err = fs__plan_add(&d->plan, fs->map, &e, false);
         if (err) return err;
     }
@@ -137,13 +137,23 @@ static bool most_inside(const struct omap *map, uint64_t contents, uint64_t lo, 
     return false;
 }
 
+/* Returns whether the extents outside [lo, hi) are few enough to be copied in one step. */
+static bool few_outside(const struct fs *fs, uint64_t contents, uint64_t lo, uint64_t hi)
+{
+    unsigned max = fs__budget(fs) / 2;
+    uint64_t reach;
+    return fs__extent_reach(fs->map, contents, 0, lo, max, &reach) == 0 && reach == lo &&
+           fs__extent_reach(fs->map, contents, hi, FS_SIZE_MAX, max, &reach) == 0 && reach == FS_SIZE_MAX;
+}
+
 int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64_t hi)
 {
     uint64_t contents = d->inode.contents;
     bool any = lo < d->inode.a.size || (lo < hi && d->counters.reserved && d->inode.a.blocks);
-    bool much = fs->freed > PIECES_MAX || d->inode.a.blocks > PIECES_MAX;
+    bool much = fs->freed > fs__step(fs) || fs__rounded_blocks(&d->inode) > fs__step(fs);
+    if (any && much && fs->extended) much = few_outside(fs, contents, lo, hi);
     d->leaves = any && much && most_inside(fs->map, contents, lo, hi) && fs__must_wait(fs, &d->inode);
-    if (any && !d->leaves) return fs__plan_init(&d->plan, fs->map, contents, lo, hi);
+    if (any && !d->leaves) return fs__plan_init_bounded(&d->plan, fs, contents, lo, hi);
     d->plan = fs__plan_blank(contents, 0, FS_SIZE_MAX);
     if (!d->leaves) return 0;
     int err = fs__data_plan_copy(d, fs, contents, 0, 0, lo);
@@ -162,6 +172,7 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
 {
     if (data.n == 0 || data.n > FS_INLINE_MAX || !fs__extent_swap(fs->map, n, data)) return false;
     n->a.size = data.n;
+    n->allocation = (struct allocation){0};
     fs__strip_on_write(fs, ctx, n);
     fs__touch_data(n, ctx->now);
     fs__inode_put(fs->map, n);
@@ -179,8 +190,13 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
 {
     if (d->leaves) fs__leave_contents(fs, &d->inode, &d->counters);
     d->plan.contents = d->inode.contents;
-    if (fs->partial) d->inode.a.blocks = estimate_blocks(d, size);
-    else fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
+    if (fs->partial) {
+        d->inode.a.blocks = estimate_blocks(d, size);
+        d->inode.allocation = (struct allocation){0};
+    } else {
+        fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
+    }
+    if (fs->on_fragment && d->plan.add.n && d->plan.add.v[0].len < size) fs->on_fragment(fs->on_fragment_arg, d->inode.a.ino);
     d->inode.a.size = size;
     fs__strip_on_write(fs, ctx, &d->inode);
     fs__touch_data(&d->inode, ctx->now);

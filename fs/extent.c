@@ -4,7 +4,7 @@
  * are in the log, or, where the whole file was small when they were written, in the extent row itself. Payload is
  * immutable: an overwrite cuts the old extents at its borders and puts a new one between.
  *
- * A file's blocks are the sum over its extents of their lengths, each rounded up to blocks. */
+ * A file's blocks follow from the lengths of its extents: see struct allocation. */
 #include "fs/extent.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@ enum { EXTENT_INLINE = 0, EXTENT_LOG = 1, EXTENT_RESERVED = 2 };
 
 #define EXTENT_ROW_MAX (1u + (FS_INLINE_MAX > 3 * VARINT_MAX ? FS_INLINE_MAX : 3 * VARINT_MAX))
 
-static int extent_decode(struct slice key, struct slice row, struct extent *e)
+int fs__extent_decode(struct slice key, struct slice row, struct extent *e)
 {
     struct reader r = reader_of(row);
     *e = (struct extent){0};
@@ -61,11 +61,12 @@ static struct slice extent_encode(const struct extent *e, const uint8_t *bytes, 
     return slice_of(row, (size_t)(p - row));
 }
 
-static void extent_put(struct omap *map, uint64_t contents, const struct extent *e, const uint8_t *bytes)
+static void extent_put(struct fs *fs, uint64_t contents, const struct extent *e, const uint8_t *bytes)
 {
     uint8_t row[EXTENT_ROW_MAX];
     struct key k;
-    omap_put(map, fs__key_pair(&k, ROW_EXTENT, contents, e->off), extent_encode(e, bytes, row));
+    fs__discard_reuse(fs, contents, e->off);
+    omap_put(fs->map, fs__key_pair(&k, ROW_EXTENT, contents, e->off), extent_encode(e, bytes, row));
 }
 
 struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi)
@@ -81,13 +82,41 @@ struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi)
     return part;
 }
 
-static int extent_here(struct extent_iter *i, struct extent *out)
+static int row_here(const struct extent_iter *i, struct extent *out)
 {
     if (!i->it.valid || !fs__key_of(omap_iter_key(&i->it), ROW_EXTENT, i->contents)) return 0;
-    int err = extent_decode(omap_iter_key(&i->it), omap_iter_value(&i->it), out);
-    if (err || out->off < i->end) return -EUCLEAN;
+    return fs__extent_decode(omap_iter_key(&i->it), omap_iter_value(&i->it), out) ? -EUCLEAN : 1;
+}
+
+static bool is_discarded(struct extent_iter *i, uint64_t off)
+{
+    if (off == 0) return false;
+    if (off >= i->discard.hi) i->discard = fs__discard_next(i->it.m, i->contents, off);
+    return off >= i->discard.lo;
+}
+
+static int extent_here(struct extent_iter *i, struct extent *out)
+{
+    struct key k;
+    int got;
+    while ((got = row_here(i, out)) > 0 && is_discarded(i, out->off))
+        omap_seek(&i->it, i->it.m, fs__key_pair(&k, ROW_EXTENT, i->contents, i->discard.hi));
+    if (got <= 0) return got;
+    if (out->off < i->end) return -EUCLEAN;
     i->end = fs__extent_end(out);
     return 1;
+}
+
+/* Moves to the last row at or before `off` that is not discarded. It may be a row of another file or kind. */
+static bool seek_back(struct extent_iter *i, const struct omap *map, uint64_t off)
+{
+    struct key k;
+    struct extent e;
+    for (;; off = i->discard.lo - 1) {
+        i->discard = (struct discard){0};
+        if (!omap_seek_le(&i->it, map, fs__key_pair(&k, ROW_EXTENT, i->contents, off))) return false;
+        if (off == 0 || row_here(i, &e) <= 0 || !is_discarded(i, e.off)) return true;
+    }
 }
 
 int fs__extent_first(struct extent_iter *i, const struct omap *map, uint64_t contents, uint64_t off, struct extent *out)
@@ -96,7 +125,7 @@ int fs__extent_first(struct extent_iter *i, const struct omap *map, uint64_t con
     struct slice key = fs__key_pair(&k, ROW_EXTENT, contents, off);
     i->contents = contents;
     i->end = 0;
-    if (omap_seek_le(&i->it, map, key)) {
+    if (seek_back(i, map, off)) {
         int got = extent_here(i, out);
         if (got < 0 || (got && i->end > off)) return got;
         omap_next(&i->it);
@@ -170,8 +199,8 @@ bool fs__extent_swap(struct omap *map, const struct inode *n, struct slice data)
     struct omap_spot spot;
     struct extent e;
     check(data.n > 0 && data.n <= FS_INLINE_MAX);
-    if (n->a.blocks != 1 || !omap_get_at(map, key, &old, &spot)) return false;
-    if (extent_decode(key, old, &e) != 0 || !e.inlined) return false;
+    if (fs__rounded_blocks(n) != 1 || !omap_get_at(map, key, &old, &spot)) return false;
+    if (fs__extent_decode(key, old, &e) != 0 || !e.inlined) return false;
     e.len = (uint32_t)data.n;
     omap_put_at(map, key, extent_encode(&e, data.p, row), &spot);
     return true;
@@ -197,17 +226,31 @@ static struct extent planned(struct plan *p, const struct extent *e)
     return own;
 }
 
+static void count_gone(struct plan *p, const struct extent *e)
+{
+    uint64_t inside = min_u64(p->hi, fs__extent_end(e)) - max_u64(p->lo, e->off);
+    p->blocks_gone += fs__blocks(e->len);
+    p->bytes_gone += inside;
+    if (e->reserved) p->reserved_gone += inside;
+}
+
+static void plan_discard(struct plan *p, const struct extent *e)
+{
+    count_gone(p, e);
+    if (!p->discard.hi) p->discard.lo = e->off;
+    p->discard.hi = e->off + 1;
+}
+
 /* One extent that overlaps the range of the plan: it goes, its parts outside come. */
 static int plan_old(struct plan *p, const struct omap *map, const struct extent *found)
 {
     struct extent e = planned(p, found);
-    if (e.reserved) p->reserved_gone += fs__extent_part(&e, p->lo, p->hi).len;
     if (fs__extent_in_log(&e)) {
         struct extent cut = fs__extent_part(&e, p->lo, p->hi);
         if (fs__payload_check(map, cut.loc, cut.len, true) != 0) return -EUCLEAN;
     }
     extents_push(&p->old, &e);
-    p->blocks_gone += fs__blocks(e.len);
+    count_gone(p, &e);
     struct extent rest[2];
     size_t n = 0;
     if (e.off < p->lo) rest[n++] = fs__extent_part(&e, 0, p->lo);
@@ -219,7 +262,7 @@ static int plan_old(struct plan *p, const struct omap *map, const struct extent 
     return 0;
 }
 
-int fs__plan_init(struct plan *p, const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi)
+static int plan_clear(struct plan *p, const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi, size_t max)
 {
     check(lo <= hi && hi <= FS_SIZE_MAX);
     *p = fs__plan_blank(contents, lo, hi);
@@ -227,10 +270,22 @@ int fs__plan_init(struct plan *p, const struct omap *map, uint64_t contents, uin
     struct extent e;
     int got = lo < hi ? fs__extent_first(&i, map, contents, lo, &e) : 0;
     for (; got > 0 && e.off < hi; got = fs__extent_next(&i, &e)) {
-        int err = plan_old(p, map, &e);
+        int err = 0;
+        if (p->old.n >= max && fs__extent_end(&e) <= hi) plan_discard(p, &e);
+        else err = plan_old(p, map, &e);
         if (err) return err;
     }
     return got < 0 ? got : 0;
+}
+
+int fs__plan_init(struct plan *p, const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi)
+{
+    return plan_clear(p, map, contents, lo, hi, SIZE_MAX);
+}
+
+int fs__plan_init_bounded(struct plan *p, const struct fs *fs, uint64_t contents, uint64_t lo, uint64_t hi)
+{
+    return plan_clear(p, fs->map, contents, lo, hi, fs->extended ? fs__budget(fs) : SIZE_MAX);
 }
 
 int fs__plan_add(struct plan *p, const struct omap *map, const struct extent *e, bool live)
@@ -244,6 +299,7 @@ int fs__plan_add(struct plan *p, const struct omap *map, const struct extent *e,
     struct extent own = planned(p, e);
     extents_push(&p->add, &own);
     p->blocks_come += fs__blocks(e->len);
+    p->bytes_come += e->len;
     return 0;
 }
 
@@ -258,7 +314,7 @@ void fs__plan_free(struct plan *p)
 
 int fs__plan_check(const struct plan *p, const struct inode *n, const struct counters *c)
 {
-    return n->a.blocks < p->blocks_gone || c->blocks < n->a.blocks || c->reserved < p->reserved_gone ? -EUCLEAN : 0;
+    return fs__rounded_blocks(n) < p->blocks_gone || c->blocks < n->a.blocks || c->reserved < p->reserved_gone ? -EUCLEAN : 0;
 }
 
 /* Will a row at that place be put? `add` ascends, and so do the questions: *next is where the search goes on. */
@@ -269,6 +325,15 @@ static bool put_again(const struct plan *p, uint64_t off, size_t *next)
     for (size_t i = 0; i < p->rest.n; i++)
         if (p->rest.v[i].off == off) return true;
     return false;
+}
+
+static void count_blocks(const struct plan *p, const struct fs *fs, struct inode *n)
+{
+    uint64_t rounded = fs__rounded_blocks(n) - p->blocks_gone + p->blocks_come;
+    uint64_t bytes = fs__allocated(n) - min_u64(fs__allocated(n), p->bytes_gone) + p->bytes_come;
+    if (fs__blocks(bytes) > rounded) bytes = rounded * BLOCK_BYTES;     /* it was only an upper bound */
+    n->a.blocks = fs->extended ? fs__blocks(bytes) : rounded;
+    if (fs->extended) n->allocation = (struct allocation){.bytes = bytes, .rounding = rounded - n->a.blocks};
 }
 
 void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct counters *c)
@@ -285,10 +350,12 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
         struct extent cut = fs__extent_part(&p->old.v[i], p->lo, p->hi);
         fs__payload_adjust(fs, cut.loc, cut.len, -1);
     }
-    for (size_t i = 0; i < p->rest.n; i++) extent_put(fs->map, p->contents, &p->rest.v[i], fs__plan_bytes(p, &p->rest.v[i]));
-    for (size_t i = 0; i < p->add.n; i++) extent_put(fs->map, p->contents, &p->add.v[i], fs__plan_bytes(p, &p->add.v[i]));
-    n->a.blocks = n->a.blocks - p->blocks_gone + p->blocks_come;
-    c->blocks = c->blocks - p->blocks_gone + p->blocks_come;
+    if (p->discard.hi) fs__discard_add(fs, p->contents, p->discard);
+    for (size_t i = 0; i < p->rest.n; i++) extent_put(fs, p->contents, &p->rest.v[i], fs__plan_bytes(p, &p->rest.v[i]));
+    for (size_t i = 0; i < p->add.n; i++) extent_put(fs, p->contents, &p->add.v[i], fs__plan_bytes(p, &p->add.v[i]));
+    c->blocks -= n->a.blocks;
+    count_blocks(p, fs, n);
+    c->blocks += n->a.blocks;
     c->reserved = c->reserved - p->reserved_gone + p->reserved_come;
     fs->freed += p->old.n + p->add.n;
 }

@@ -2,6 +2,7 @@
 #ifndef QFS_FS_EXTENT_H
 #define QFS_FS_EXTENT_H
 
+#include "fs/discard.h"
 #include "fs/inode.h"
 
 struct extent {
@@ -15,6 +16,8 @@ struct extent {
 
 static inline uint64_t fs__extent_end(const struct extent *e) { return e->off + e->len; }
 static inline bool fs__extent_in_log(const struct extent *e) { return !e->inlined && !e->reserved; }
+/* Returns 0 or -EUCLEAN. */
+int fs__extent_decode(struct slice key, struct slice row, struct extent *e);
 /* The part of *e inside [lo, hi), which must overlap it. */
 struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi);
 
@@ -23,6 +26,7 @@ struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi);
 struct extent_iter {
     struct omap_iter it;
     uint64_t contents, end;
+    struct discard discard;  /* the next range to skip; looked up again after its end */
 };
 int fs__extent_first(struct extent_iter *i, const struct omap *map, uint64_t contents, uint64_t off, struct extent *out);
 int fs__extent_next(struct extent_iter *i, struct extent *out);
@@ -30,6 +34,10 @@ int fs__extent_next(struct extent_iter *i, struct extent *out);
 /* How far one operation goes: to `end`, or to the end of the max-th extent from `off` on. 0 or -EUCLEAN. */
 #define PIECES_MAX 16384u        /* the most */
 #define PIECES_LATE 64u          /* where the entry of the log has done enough: fs->freed */
+#define PIECES_STEP 2048u        /* the most with fs.extended */
+#define PIECES_FEW 4u            /* freed at once even then, because discarding them would cost as much */
+static inline unsigned fs__step(const struct fs *fs) { return fs->extended ? PIECES_STEP : PIECES_MAX; }
+static inline unsigned fs__budget(const struct fs *fs) { return fs->freed > fs__step(fs) ? PIECES_FEW : fs__step(fs); }
 int fs__extent_reach(const struct omap *map, uint64_t contents, uint64_t off, uint64_t end, unsigned max,
                      uint64_t *reach);
 
@@ -48,7 +56,9 @@ struct plan {
     struct extents rest;         /* what stays of them outside */
     struct extents add;          /* new ones, inside */
     struct buf bytes;            /* of all inlined ones: `bytes` is NULL in a plan, loc.off the place in here */
+    struct discard discard;      /* further old extents, which are left to fs_sweep; zero: none */
     uint64_t blocks_gone, blocks_come;
+    uint64_t bytes_gone, bytes_come;
     uint64_t reserved_gone, reserved_come;      /* bytes */
 };
 
@@ -59,6 +69,8 @@ static inline struct plan fs__plan_blank(uint64_t contents, uint64_t lo, uint64_
 }
 /* Plans to clear [lo, hi). fs__plan_free in any case. */
 int fs__plan_init(struct plan *p, const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi);
+/* The same, but with fs.extended the extents beyond one step are only counted and discarded. */
+int fs__plan_init_bounded(struct plan *p, const struct fs *fs, uint64_t contents, uint64_t lo, uint64_t hi);
 /* Adds an extent inside [lo, hi), not overlapping another one added; inlined bytes are copied. live: its payload is
  * referred to already. -EINVAL, -EUCLEAN as fs__payload_check. */
 int fs__plan_add(struct plan *p, const struct omap *map, const struct extent *e, bool live);

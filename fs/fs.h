@@ -12,6 +12,7 @@
 #define QFS_FS_H
 
 #include "base/base.h"
+#include "fs/defrag.h"
 #include "fs/partial.h"
 
 #define FS_ROOT_INO 1u
@@ -89,6 +90,9 @@ struct fs {
     /* References to log payload change: `len` bytes at loc come to life (+1) or die (-1). May be NULL. */
     void (*on_live)(void *arg, struct fs_loc loc, uint32_t len, int sign);
     void *on_live_arg;
+    /* Called when a change may have fragmented a file. May be NULL. */
+    void (*on_fragment)(void *arg, uint64_t ino);
+    void *on_fragment_arg;
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
@@ -179,7 +183,7 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
 int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mode, uint64_t off, uint64_t len,
                  struct fs_attr *out);
 /* Shares the extents of [off, off + len) of one file with another; returns the bytes "copied": fewer where either side
- * has more than 16,384 extents there, or this entry of the log has done enough. */
+ * has more extents there than one step frees (see fs_sweep), or this entry of the log has done enough. */
 int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
                       uint64_t to_off, uint64_t len, struct fs_attr *out);
 /* flags: XATTR_CREATE 1, XATTR_REPLACE 2. ENOSPC: one more than FS_XATTR_MAX. */
@@ -195,7 +199,8 @@ void fs_release(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino);
 /* Nameless files about which this session still owes an answer, ascending, behind `after`, at most max: how many.
  * Session 0: those that wait for fs_sweep. */
 uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t *inos, uint32_t max);
-/* One entry of the log frees some 16,384 extents and files. What is beyond that waits, and each call frees as much of it. */
+/* One entry of the log frees some 2,048 extents, or 16,384 extents and files if those are small or without fs.extended.
+ * What is beyond that waits, and each call frees as much of it. */
 void fs_sweep(struct fs *fs);
 bool fs_unswept(const struct fs *fs);                       /* does anything wait? */
 

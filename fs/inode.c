@@ -2,16 +2,16 @@
  *
  * Inode row: u8 flags, mode, nlink, uid, gid, size, blocks, version, u64 btime (little-endian), then as zigzag
  * differences atime - btime, mtime - btime, ctime - mtime; then rdev if FLAG_RDEV, parent if FLAG_PARENT, contents if
- * FLAG_CONTENTS, u8 FS_FLAG_* if FLAG_CHATTR.
+ * FLAG_CONTENTS, u8 FS_FLAG_* if FLAG_CHATTR, bytes and rounding if FLAG_ALLOCATION.
  * A fresh small file takes about 30 bytes. Whatever does not decode to a sensible inode is -EUCLEAN. */
 #include "fs/inode.h"
 
 #include "fs/varint.h"
 
 enum { FLAG_IMPLICIT = 1, FLAG_XATTR = 2, FLAG_RDEV = 4, FLAG_PARENT = 8, FLAG_CONTENTS = 16, FLAG_CHATTR = 32,
-       FLAG_LINKABLE = 64, FLAGS_ALL = 127 };
+       FLAG_LINKABLE = 64, FLAG_ALLOCATION = 128 };
 
-#define INODE_ROW_MAX (2u + 8u + 13u * VARINT_MAX)
+#define INODE_ROW_MAX (2u + 8u + 15u * VARINT_MAX)
 
 static bool known_type(uint32_t mode)
 {
@@ -35,7 +35,7 @@ static uint64_t minus(int64_t a, int64_t base) { return zigzag((int64_t)((uint64
 static bool sensible(const struct inode *n, uint8_t flags)
 {
     if (!known_type(n->a.mode) || n->a.mode > 0177777 || n->a.size > FS_SIZE_MAX) return false;
-    if (fs__is_dir(n) != (n->parent != 0) || (flags & ~FLAGS_ALL)) return false;
+    if (fs__is_dir(n) != (n->parent != 0) || (flags & FLAG_ALLOCATION && !fs__is_regular(n))) return false;
     if (flags & FLAG_CONTENTS && (!fs__is_regular(n) || n->contents == n->a.ino)) return false;
     if (n->a.flags & ~FS_FLAGS_ALL || (flags & FLAG_CHATTR && !n->a.flags) || (n->linkable && n->a.nlink)) return false;
     return fs__is_dir(n) ? n->a.nlink >= 2 : !n->implicit;
@@ -61,6 +61,10 @@ static int inode_decode(struct slice row, uint64_t ino, struct inode *n)
     if (flags & FLAG_PARENT) n->parent = varint_get(&r);
     if (flags & FLAG_CONTENTS) n->contents = varint_get(&r);
     if (flags & FLAG_CHATTR) n->a.flags = get_u8(&r);
+    if (flags & FLAG_ALLOCATION) {
+        n->allocation.bytes = varint_get(&r);
+        n->allocation.rounding = varint_get(&r);
+    }
     n->linkable = flags & FLAG_LINKABLE;
     n->a.has_xattr = flags & FLAG_XATTR;
     n->implicit = flags & FLAG_IMPLICIT;
@@ -78,6 +82,10 @@ int fs__inode_get(const struct omap *map, uint64_t ino, struct inode *out)
     return err;
 }
 
+static uint64_t implied_bytes(const struct inode *n) { return min_u64(n->a.blocks * BLOCK_BYTES, n->a.size); }
+
+uint64_t fs__allocated(const struct inode *n) { return n->allocation.bytes ? n->allocation.bytes : implied_bytes(n); }
+
 void fs__inode_put(struct omap *map, const struct inode *n)
 {
     uint8_t row[INODE_ROW_MAX], *p = row + 1;
@@ -85,6 +93,7 @@ void fs__inode_put(struct omap *map, const struct inode *n)
                        (n->a.rdev ? FLAG_RDEV : 0) | (n->parent ? FLAG_PARENT : 0) |
                        (n->contents != n->a.ino ? FLAG_CONTENTS : 0) | (n->a.flags ? FLAG_CHATTR : 0) |
                        (n->linkable ? FLAG_LINKABLE : 0));
+    if (n->allocation.rounding || fs__allocated(n) != implied_bytes(n)) row[0] |= FLAG_ALLOCATION;
     check(sensible(n, row[0]));
     p = varint_put(p, n->a.mode);
     p = varint_put(p, n->a.nlink);
@@ -101,6 +110,7 @@ void fs__inode_put(struct omap *map, const struct inode *n)
     if (n->parent) p = varint_put(p, n->parent);
     if (n->contents != n->a.ino) p = varint_put(p, n->contents);
     if (n->a.flags) *p++ = n->a.flags;
+    if (row[0] & FLAG_ALLOCATION) p = varint_put(varint_put(p, n->allocation.bytes), n->allocation.rounding);
     struct key k;
     omap_put_at(map, fs__key_id(&k, ROW_INODE, n->a.ino), slice_of(row, (size_t)(p - row)), &n->spot);
 }

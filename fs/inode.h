@@ -8,12 +8,19 @@
 
 #define BLOCK_BYTES 512u
 
+/* With fs.extended, a file's blocks follow from the total length of its extents. Before, each extent was rounded up. */
+struct allocation {
+    uint64_t bytes;          /* 0: not stored; see fs__allocated() */
+    uint64_t rounding;       /* the blocks that rounding up each extent would add */
+};
+
 struct inode {
     struct fs_attr a;        /* a.size of a directory: its entries */
     uint64_t parent;         /* of a directory; the root is its own parent. Else 0 */
     bool implicit;           /* a directory that only a put has made */
     bool linkable;           /* made by fs_tmpfile and not linked yet */
     uint64_t contents;       /* the number its extents are found by: its own until it was emptied by fs__leave_contents */
+    struct allocation allocation;
     struct omap_spot spot;   /* of its row, if it was read */
 };
 
@@ -46,6 +53,10 @@ void fs__inode_init(struct inode *n, struct counters *c, const struct fs_ctx *ct
                     uint32_t mode, uint64_t rdev);
 
 static inline uint64_t fs__blocks(uint64_t bytes) { return (bytes + BLOCK_BYTES - 1) / BLOCK_BYTES; }
+/* The sum over the extents, each rounded up to blocks. It is an upper bound on their number. */
+static inline uint64_t fs__rounded_blocks(const struct inode *n) { return n->a.blocks + n->allocation.rounding; }
+/* The total length of the extents. For a sparse file that 0.1.0 wrote, it is an upper bound. */
+uint64_t fs__allocated(const struct inode *n);
 static inline void fs__attr_out(const struct inode *n, struct fs_attr *out)
 {
     if (out) *out = n->a;

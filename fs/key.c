@@ -6,6 +6,7 @@
  *
  *   key                      value                                             what it is
  *   ----------------------------------------------------------------------------------------------------------------
+ *   W | contents | end       start                                             discarded extent rows: see fs/discard.h
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry

@@ -5,6 +5,7 @@
 #include "fs/fs.h"
 
 enum {
+    ROW_DISCARD = 'W',
     ROW_XATTR = 'a',
     ROW_NAME = 'b',
     ROW_ENTRY = 'e',

@@ -43,7 +43,7 @@ int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uin
     if (ino == to_ino && len && off < to_off + len && to_off < off + len) return -EINVAL;
     if (len) {
         uint64_t end, to_end;
-        unsigned max = fs->freed > PIECES_MAX ? PIECES_LATE : PIECES_MAX;
+        unsigned max = fs->freed > fs__step(fs) ? PIECES_LATE : fs__step(fs);
         err = fs__extent_reach(fs->map, source.contents, off, off + len, max, &end);
         if (!err) err = fs__extent_reach(fs->map, d.inode.contents, to_off, to_off + len, max, &to_end);
         if (err) return err;

@@ -97,6 +97,18 @@ int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, b
     return must_live && pos < hi ? -EUCLEAN : 0;
 }
 
+bool fs__payload_shared(const struct omap *map, struct fs_loc loc, uint32_t len)
+{
+    uint64_t hi = (uint64_t)loc.off + len;
+    bool shared = false;
+    struct runs rows;
+    runs_init(&rows);
+    int err = runs_load(map, loc.index, loc.off, hi, &rows);
+    for (size_t i = 0; !err && i < rows.n; i++) shared |= rows.v[i].refs > 1 && rows.v[i].lo < hi && rows.v[i].hi > loc.off;
+    runs_free(&rows);
+    return shared;
+}
+
 /* What one change is about, while the new runs are computed. */
 struct adjust {
     struct fs *fs;

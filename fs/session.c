@@ -106,8 +106,9 @@ static void owe_all(struct omap *map, const struct fs_ctx *ctx, bool held, uint6
 bool fs__must_wait(const struct fs *fs, const struct inode *n)
 {
     uint64_t reach;
+    unsigned max = fs__budget(fs);
     if (fs->freed > PIECES_MAX) return true;
-    return n->a.blocks > PIECES_MAX && fs__extent_reach(fs->map, n->contents, 0, FS_SIZE_MAX, PIECES_MAX, &reach) == 0 &&
+    return fs__rounded_blocks(n) > max && fs__extent_reach(fs->map, n->contents, 0, FS_SIZE_MAX, max, &reach) == 0 &&
            reach < FS_SIZE_MAX;
 }
 
@@ -124,6 +125,7 @@ void fs__leave_contents(struct fs *fs, struct inode *n, struct counters *c)
     owe(fs->map, 0, old.a.ino);
     n->contents = old.a.ino;
     n->a.blocks = 0;
+    n->allocation = (struct allocation){0};
 }
 
 int fs__unname_init(struct unname *u, const struct fs *fs, const struct fs_ctx *ctx, bool held, struct inode *inode)
@@ -179,13 +181,13 @@ static void answer(struct fs *fs, uint64_t session, uint64_t ino)
     if (!fs__seek_rows(&it, fs->map, ROW_OWED, ino)) bury(fs, ino);
 }
 
-/* The first PIECES_MAX extents. */
+/* The first fs__step() extents. */
 static int free_portion(struct fs *fs, uint64_t ino)
 {
     struct data d;
     uint64_t end;
     int err = fs__data_init(&d, fs, ino);
-    if (!err) err = fs__extent_reach(fs->map, d.inode.contents, 0, FS_SIZE_MAX, PIECES_MAX, &end);
+    if (!err) err = fs__extent_reach(fs->map, d.inode.contents, 0, FS_SIZE_MAX, fs__step(fs), &end);
     if (!err) err = fs__plan_init(&d.plan, fs->map, d.inode.contents, 0, end);
     if (!err) err = fs__plan_check(&d.plan, &d.inode, &d.counters);
     if (!err) {
@@ -201,7 +203,7 @@ static void answer_all(struct fs *fs, uint64_t session)
 {
     struct omap_iter it;
     uint64_t ino;
-    for (; fs->freed <= PIECES_MAX && fs__seek_rows(&it, fs->map, ROW_OWING, session); fs->freed++) {
+    for (; fs->freed <= fs__step(fs) && fs__seek_rows(&it, fs->map, ROW_OWING, session); fs->freed++) {
         if (fs__key_second(omap_iter_key(&it), &ino)) {
             answer(fs, session, ino);
         } else {
@@ -229,18 +231,19 @@ void fs_sweep(struct fs *fs)
     struct key k;
     uint64_t ino, session;
     fs->freed = 0;
-    while (fs->freed < PIECES_MAX && fs_owed(fs, 0, 0, &ino, 1)) {
+    fs__discard_sweep(fs);
+    while (fs->freed < fs__step(fs) && fs_owed(fs, 0, 0, &ino, 1)) {
         omap_del(fs->map, fs__key_pair(&k, ROW_OWING, 0, ino));
         omap_del(fs->map, fs__key_pair(&k, ROW_OWED, ino, 0));
         if (!free_portion(fs, ino)) bury(fs, ino);
     }
-    while (fs->freed < PIECES_MAX && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
+    while (fs->freed < fs__step(fs) && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
 }
 
 bool fs_unswept(const struct fs *fs)
 {
     uint64_t ino;
-    return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map);
+    return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map);
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)

@@ -57,7 +57,7 @@ static int get(struct kv__store *st, const struct kv_step *s, struct buf *out, u
     if (!err && (attr.mode & 0170000) == 0040000) err = -EISDIR;
     if (!err && attr.size > KV_DATA_MAX - *bytes) err = -EFBIG;
     /* Each extent takes a block more than its bytes do, at most: so many blocks are more pieces than are counted below. */
-    if (!err && attr.blocks > KV_TXN_ANSWER_MAX / PIECE_BYTES_MIN + (attr.size + fs_reserved(&st->fs)) / 512) err = -EFBIG;
+    if (!err && fs_extents_bound(&st->fs, attr.ino) > KV_TXN_ANSWER_MAX / PIECE_BYTES_MIN + (attr.size + fs_reserved(&st->fs)) / 512) err = -EFBIG;
     if (err && err != -ENOENT) return err;
     put_head(out, KV_GET, err, &attr);
     if (err) return 0;
