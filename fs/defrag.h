@@ -28,8 +28,8 @@ uint64_t fs_extents_bound(const struct fs *fs, uint64_t ino);
 bool fs_next_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run *run);
 /* Returns whether another extent refers to any of the run's data, as after copy_file_range. */
 bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *run);
-/* Returns a hash of the addresses of a range's data, or 0 if data does not fill the range. Data in the log is immutable,
- * so equal fingerprints mean equal contents. */
+/* Returns a hash of the addresses of a range's data, or 0 if data does not fill the range. Data in the log is
+ * immutable, so equal fingerprints mean equal contents. */
 uint64_t fs_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len);
 /* Points a range at the copy of its contents that the log holds at `loc`. Times, version, mode and size stay as they
  * are, and inode flags do not prevent it. Returns -ESTALE if the range no longer has that fingerprint. */

@@ -183,7 +183,7 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
 int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mode, uint64_t off, uint64_t len,
                  struct fs_attr *out);
 /* Shares the extents of [off, off + len) of one file with another; returns the bytes "copied": fewer where either side
- * has more extents there than one step frees (see fs_sweep), or this entry of the log has done enough. */
+ * has more than 16,384 extents there (one step's worth while fs_sweep has work), or this entry of the log has done enough. */
 int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
                       uint64_t to_off, uint64_t len, struct fs_attr *out);
 /* flags: XATTR_CREATE 1, XATTR_REPLACE 2. ENOSPC: one more than FS_XATTR_MAX. */

@@ -43,12 +43,13 @@ int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uin
     if (ino == to_ino && len && off < to_off + len && to_off < off + len) return -EINVAL;
     if (len) {
         uint64_t end, to_end;
-        unsigned max = fs->freed > fs__step(fs) ? PIECES_LATE : fs__step(fs);
+        unsigned most = fs_unswept(fs) ? fs__step(fs) : PIECES_MAX;     /* copies must not outrun fs_sweep */
+        unsigned max = fs->freed > most ? PIECES_LATE : most;
         err = fs__extent_reach(fs->map, source.contents, off, off + len, max, &end);
         if (!err) err = fs__extent_reach(fs->map, d.inode.contents, to_off, to_off + len, max, &to_end);
         if (err) return err;
         len = min_u64(end - off, to_end - to_off);
-        err = fs__plan_init(&d.plan, fs->map, d.inode.contents, to_off, to_off + len);
+        err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, to_off, to_off + len);
         if (!err) err = fs__data_plan_copy(&d, fs, source.contents, off, to_off, len);
         if (!err) {
             fs__data_apply(&d, fs, ctx, max_u64(d.inode.a.size, to_off + len));

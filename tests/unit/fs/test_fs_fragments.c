@@ -19,7 +19,7 @@ static struct world *start(bool extended, uint64_t records, uint64_t *ino)
     uint8_t record[RECORD];
     w->fs.extended = extended;
     *ino = world_file(w, FS_ROOT_INO, "log");
-    for (uint64_t i = 0; i < records; i++) {
+    for (uint64_t i = records; i-- > 0;) { /* backwards, so that no record is stored inline */
         memset(record, (uint8_t)i, RECORD);
         assert_int_equal(world_write(w, *ino, i * RECORD, record, RECORD), 0);
     }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fs/discard.h"
+
 static void on_live(void *arg, struct fs_loc loc, uint32_t len, int sign)
 {
     struct world *w = arg;
@@ -89,14 +91,14 @@ static bool mark_extent(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc
     return true;
 }
 
-/* Extents name what is live, all of it. */
+/* Extents name what is live: all of it, unless discarded extents wait for fs_sweep. */
 static void check_extents(const struct world *w)
 {
     struct tally t = {.w = w, .seen = xcalloc(w->entries + 1, sizeof *t.seen)};
     for (uint64_t i = 0; i < w->entries; i++) t.seen[i] = xcalloc(w->log[i].n + 1, sizeof **t.seen);
     struct fs_extent_at at = {0};
     while (fs_some_extents(&w->fs, &at, 3, mark_extent, &t)) {}
-    assert_int_equal(t.bytes, w->live_bytes);
+    if (!fs__discard_pending(w->fs.map)) assert_int_equal(t.bytes, w->live_bytes);
     for (uint64_t i = 0; i < w->entries; i++) free(t.seen[i]);
     free(t.seen);
 }
