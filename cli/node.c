@@ -30,6 +30,7 @@ static const char help[] =
     "  --election TIME    the election timeout (default 300ms)\n"
     "  --no-lease-reads   confirm every read with a majority; needed if clocks drift by more than 0.1%\n"
     "                     or virtual machines are paused or migrated\n"
+    "  --no-defrag        do not rewrite fragmented files while this node is the leader\n"
     "  --checkpoint SIZE  take a checkpoint after this much new log (default 64M)\n"
     "  --eager            take it even if the checkpoint is larger than that log\n"
     "  --trail SIZE       the log retained from before a checkpoint, for slow followers (default 32M)\n"
@@ -87,6 +88,7 @@ static int parse_option(struct node_args *a, int letter, const char *value)
     case 'l': a->config.listen = value; break;
     case 'c': a->members = value; break;
     case 'j': a->join = value; break;
+    case 'F': a->config.defrag = KV_DEFRAG_OFF; break;
     case 'N': a->config.node.form_ms = 0; break;
     case 't': a->level = TRACE_DEBUG; break;
     case 'H':
@@ -144,6 +146,7 @@ int cmd_node(int argc, char **argv)
 {
     static const struct option options[] = {
         {"id", 1, 0, 'i'},        {"data", 1, 0, 'd'},     {"listen", 1, 0, 'l'},         {"cluster", 1, 0, 'c'},
+        {"no-defrag", 0, 0, 'F'},
         {"heartbeat", 1, 0, 'b'}, {"election", 1, 0, 'e'}, {"no-lease-reads", 0, 0, 'n'}, {"checkpoint", 1, 0, 'k'},
         {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},           {"http", 1, 0, 'H'},
         {"segment", 1, 0, 's'},   {"trace", 0, 0, 't'},    {"new", 0, 0, 'N'},            {"help", 0, 0, 'h'}, {0}};

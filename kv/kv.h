@@ -59,6 +59,7 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(RELEASE, 28, KV_CHANGE, A_DATA, 0)                             /* u64 inos: fs_release of each */                           \
     X(TMPFILE, 29, KV_CHANGE, A_INO | A_MODE | A_OWNER | A_FLAGS, R_ATTR)  /* INO: the directory; FLAGS 1: excl */               \
     X(SETFLAGS, 30, KV_CHANGE, A_INO | A_FLAGS | A_MODE, R_ATTR)     /* FLAGS FS_FLAG_*; MODE: the flags that may change */      \
+    X(REWRITE, 116, KV_CHANGE, A_INO | A_OFF | A_OFF2 | A_DATA, 0)   /* leader only: fs_rewrite; OFF2: the fingerprint */        \
     /* key/value: NAME is the key */                                                                                             \
     X(GET, 40, KV_QUERY, A_NAME, R_ATTR | R_DATA)                    /* EFBIG above KV_DATA_MAX */                                \
     /* prefix NAME, from NAME2 (included), before DATA (empty: no end), <= LEN keys; as READDIR. An entry of mode 0 is no key: */  \
@@ -213,12 +214,19 @@ bool kv_event_next(struct reader *r, struct kv_event *out);
 
 /* ---- server: one a node ------------------------------------------------------------------------------------------ */
 
+enum kv_defrag {
+    KV_DEFRAG_ON,
+    KV_DEFRAG_OFF,
+    KV_DEFRAG_EAGER,                    /* for the simulator: rewrites any two fragments, even while they are being written */
+};
+
 struct kv_server_config {
     const char *listen;                 /* address for peers and clients */
     struct node_config node;
     const struct trace *trace;
     void (*fatal)(void *arg, int err, const char *text);        /* stop the process */
     void *fatal_arg;
+    enum kv_defrag defrag;
     /* Connections: of clients, and of those that have not said yet who they are (5 s at most). 0: the most there may
      * be. A process that may open fewer files sets less; it also needs some 300 for its disk and its peers. */
     uint32_t clients_max, strangers_max;

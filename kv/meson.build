@@ -21,6 +21,7 @@ kv_sources = files(
   'server/answer.c',
   'server/blocked.c',
   'server/cas.c',
+  'server/defrag.c',
   'server/flow.c',
   'server/group.c',
   'server/holders.c',

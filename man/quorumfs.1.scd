@@ -108,6 +108,9 @@ reloads its identity.
 	Confirm each read with a majority. Use it if clocks drift by more than 0.1% or virtual machines are
 	paused or migrated.
 
+*--no-defrag*
+	Do not rewrite fragmented files while this node is the leader.
+
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log. The default is 64M.
 

@@ -119,6 +119,9 @@ bool node_read_valid(struct node *n);
  * QE_GONE (no peer has it), QE_CORRUPT. node_try_payload: 0 or -EAGAIN (use node_payload). */
 int node_try_payload(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint8_t *p);
 void node_payload(struct node *n, struct log_read *r);
+/* The same for several reads, merging neighbours on disk. node_try_payloads sets `n` of each completed read to 0. */
+void node_try_payloads(struct node *n, struct log_read *reads, size_t count);
+void node_payloads(struct node *n, struct log_read *reads, size_t count);
 bool node_has(const struct node *n, uint64_t index, uint32_t off, uint32_t len);    /* here, rotten or not */
 bool node_installing(const struct node *n);     /* a snapshot, or one is awaited that had no space: what is here is about to change */
 void node_live_add(struct node *n, uint64_t index, int64_t delta);

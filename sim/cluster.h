@@ -27,6 +27,7 @@ struct sim_options {
     bool careless; /* after a start they do not look for bytes that they lack, which mends what an install has left out */
     bool unwatched; /* what no run may show is the test's very subject: nothing is checked at each step */
     bool vary;     /* each life of a server has other options than `node`, as when they are changed node by node */
+    enum kv_defrag defrag;
     struct sim_net_config net;
     struct sim_disk_config disk;
     struct node_config node; /* id, members, seed and trace are filled in */

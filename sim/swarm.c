@@ -116,6 +116,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->faults |= also;
     draw_net(&r, out->faults, &out->cluster.net);
     draw_disk(&r, &out->cluster.disk, &out->cluster.node);
+    out->cluster.defrag = seed % 2 ? KV_DEFRAG_EAGER : KV_DEFRAG_ON;
     draw_load(&r, &out->load);
     out->pause_ms = ONE_OF(&r, 200, 1000, 1000, 3000);
     out->run_ms = ONE_OF(&r, 5000, 10000, 20000);

@@ -138,6 +138,8 @@ static const struct metric metrics[] = {
     {"directories", "gauge", plain, "dirs", "Number of directories."},
     {"mounts", "gauge", plain, "mounts", "Number of mounts with a session."},
     {"clients", "gauge", plain, "clients", "Number of connected clients."},
+    {"defrag_pending_files", "gauge", plain, "defrag_pending", "Files that the leader has yet to check for fragments."},
+    {"defrag_bytes_total", "counter", plain, "defrag_bytes", "Bytes rewritten by defragmentation."},
     {"snapshots_sent_total", "counter", plain, "snapshots_sent", "Snapshots sent to peers."},
     {"snapshots_installed_total", "counter", plain, "snapshots_installed", "Snapshots received from a leader."},
     {"repairs_total", "counter", plain, "repairs", "Damaged ranges repaired from a peer."},

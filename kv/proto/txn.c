@@ -165,7 +165,13 @@ static void skip(struct reader *r, uint32_t n, bool *in_log)
     }
 }
 
-static void one_result(struct reader *r, struct kv__result *res, bool gone)
+static bool is_current(const struct kv__store *st, const struct fs_attr *attr)
+{
+    struct fs_attr now;
+    return st && fs_getattr(&st->fs, attr->ino, &now) == 0 && now.nlink && now.version == attr->version && now.size == attr->size;
+}
+
+static void one_result(struct reader *r, const struct kv__store *st, struct kv__result *res, bool gone)
 {
     unsigned code = get_u8(r);
     int32_t status = (int32_t)get_u32(r);
@@ -180,6 +186,12 @@ static void one_result(struct reader *r, struct kv__result *res, bool gone)
     uint32_t size = get_u32(r), n = get_u32(r);
     struct reader ahead = *r;
     bool in_log = false;
+    if (is_current(st, &attr)) {
+        skip(r, n, &in_log);
+        put_u32(&res->data, size);
+        if (kv__query_contents(st, attr.ino, size, res)) r->bad = true;
+        return;
+    }
     if (gone) skip(&ahead, n, &in_log);
     if (!in_log) {
         fill(r, res, size, n);
@@ -190,17 +202,22 @@ static void one_result(struct reader *r, struct kv__result *res, bool gone)
     put_u32(&res->data, (uint32_t)QE_GONE);
 }
 
-static int build(const struct kv_reply *draft, struct kv__result *res, bool gone)
+static int build(const struct kv_reply *draft, const struct kv__store *st, struct kv__result *res, bool gone)
 {
     struct reader r = reader_of(draft->data);
     buf_clear(&res->data);
     res->npieces = 0;
     if (draft->status < 0 || draft->off == KV_TXN_FAILED) put_bytes(&res->data, get_bytes(&r, reader_left(&r)));
-    while (!r.bad && reader_left(&r)) one_result(&r, res, gone);
+    while (!r.bad && reader_left(&r)) one_result(&r, st, res, gone);
     res->reply = *draft;
     res->reply.data = buf_slice(&res->data);
     return r.bad ? QE_FRAME : 0;
 }
 
-int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res) { return build(draft, res, false); }
-int kv__txn_reply_gone(const struct kv_reply *draft, struct kv__result *res) { return build(draft, res, true); }
+int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res) { return build(draft, NULL, res, false); }
+int kv__txn_reply_gone(const struct kv_reply *draft, struct kv__result *res) { return build(draft, NULL, res, true); }
+
+int kv__txn_reply_current(const struct kv_reply *draft, const struct kv__store *st, struct kv__result *res)
+{
+    return build(draft, st, res, false);
+}

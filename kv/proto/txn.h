@@ -11,6 +11,9 @@
 /* kv/txn.c */
 /* A draft's reply, with gaps where bytes of the log belong: they are res->pieces. 0 or QE_FRAME. */
 int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res);
+/* The same, but a file that still has the version that was read gives its current pieces. Defragmentation may have
+ * replaced those in the draft. */
+int kv__txn_reply_current(const struct kv_reply *draft, const struct kv__store *st, struct kv__result *res);
 /* The same, but those GETs say QE_GONE. */
 int kv__txn_reply_gone(const struct kv_reply *draft, struct kv__result *res);
 /* Do all conditions come from a client: none is the leader's? */

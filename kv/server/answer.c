@@ -351,12 +351,16 @@ static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
     uint32_t end = (uint32_t)min_u64(res->npieces, (uint64_t)q->passed + most);
     q->portion = q->passed;
     q->passed = end;
-    for (uint32_t i = q->portion; i < end; i++) {
-        const struct kv__piece p = res->pieces[i];
-        bool later = i + 1 == end && end < res->npieces;
-        if (later || node_try_payload(q->server->node, p.index, p.off, p.len, res->data.p + p.at))
-            res->pieces[q->portion + left++] = p;
+    uint32_t n = end - q->portion;
+    if (n == 1 && end == res->npieces) {
+        const struct kv__piece *p = &res->pieces[q->portion];
+        return node_try_payload(q->server->node, p->index, p->off, p->len, res->data.p + p->at) != 0;
     }
+    struct log_read *reads = kv__piece_reads(res, q->portion, n, NULL, NULL);
+    node_try_payloads(q->server->node, reads, n - (end < res->npieces));
+    for (uint32_t i = 0; i < n; i++)
+        if (reads[i].n) res->pieces[q->portion + left++] = res->pieces[q->portion + i];
+    free(reads);
     return left;
 }
 
@@ -380,16 +384,10 @@ static void piece_read(struct log_read *r, int err)
 static void begin_reads(struct kv__query *q, uint32_t n)
 {
     struct kv_server *s = q->server;
-    q->reads = xcalloc(n, sizeof *q->reads);
+    q->reads = kv__piece_reads(&q->res, q->portion, n, piece_read, q);
     q->reading = n;
     q->read_err = 0;
-    struct log_read *reads = q->reads;
-    for (uint32_t i = 0; i < n; i++) {
-        const struct kv__piece *p = &q->res.pieces[q->portion + i];
-        reads[i] = (struct log_read){
-            .index = p->index, .off = p->off, .n = p->len, .p = q->res.data.p + p->at, .done = piece_read, .arg = q};
-    }
-    for (uint32_t i = 0; i < n; i++) node_payload(s->node, &reads[i]);
+    node_payloads(s->node, q->reads, n);
 }
 
 /* Some pieces wait for the disk: the buffer goes over to the query until they are all there. */

@@ -257,6 +257,7 @@ static void release(struct kv_server *s, struct kv__waiter *w)
 {
     if (w->cas) kv__query_drop(w->cas);
     else if (w->conn) kv__conn_end(w->conn, w->bytes);
+    else if (w->code == KV_REWRITE) kv__defrag_finished(s);
     else if (w->code == KV_SESSION_EXPIRE && w->id) s->ends--;
     else if (w->code == KV_SESSION_EXPIRE) s->sweeping = false;
 }

@@ -238,7 +238,7 @@ static bool forbidden(const struct kv_op *op)
 {
     struct kv_txn t;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
-    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE) return true;
+    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }

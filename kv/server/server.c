@@ -76,6 +76,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
         s->wall = s->store->wall;
         s->behind = 0;
     }
+    if (won || lost) kv__defrag_reset(s);
     if (won || lost) kv__leases_reset(s);
     if (lost) {
         kv__propose_orphan(s);
@@ -121,6 +122,7 @@ static void tick_fired(struct timer *t)
     kv__leases_tick(s);
     kv__locks_tick(s);
     kv__propose_tick(s);
+    kv__defrag_tick(s);
 }
 
 /* ---- life ---- */
@@ -156,6 +158,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     kv__admin_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .outcome = kv__propose_outcome};
     s->store = kv__store_new(&cb);
+    kv__defrag_init(s);
     return s;
 }
 
@@ -224,6 +227,7 @@ void kv_server_free(struct kv_server *s)
     s->node = NULL;
     node_free(node);
     kv__propose_free(s);
+    kv__defrag_free(s);
     kv__query_free_all(s);
     kv__leases_free(s);
     kv__lost_free(s);

@@ -8,6 +8,7 @@
 #ifndef QFS_KV_SERVER_H
 #define QFS_KV_SERVER_H
 
+#include "kv/server/defrag.h"
 #include "kv/server/group.h"
 #include "kv/server/leases.h"
 #include "kv/server/traffic.h"
@@ -197,6 +198,7 @@ struct kv_server {
     uint64_t members_index;                 /* of the configuration that clients were told */
     bool announced_extended;                /* clients have been sent the switch to the extended formats */
     struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
+    struct kv__defrag defrag;
     struct kv__traffic traffic;
     struct kv__lost lost;
     struct kv__missing missing;

@@ -106,7 +106,7 @@ void kv__txn_fill(struct kv__query *q)
 {
     struct kv__result *res = &q->server->res;
     struct kv_reply draft = draft_of(q);
-    if (kv__txn_reply(&draft, res)) damaged(q);
+    if (kv__txn_reply_current(&draft, q->server->store, res)) damaged(q);
     else if (res->npieces) kv__query_payload(q, res);
     else kv__query_answer(q, &res->reply);
 }

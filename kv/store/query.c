@@ -31,6 +31,18 @@ void kv__result_piece(struct kv__result *res, const struct kv__piece *p)
     res->pieces[res->npieces++] = *p;
 }
 
+struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
+                                 void (*done)(struct log_read *r, int err), void *arg)
+{
+    struct log_read *reads = xmalloc(max_u64(n, 1) * sizeof *reads);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct kv__piece *p = &res->pieces[from + i];
+        reads[i] =
+            (struct log_read){.index = p->index, .off = p->off, .n = p->len, .p = res->data.p + p->at, .done = done, .arg = arg};
+    }
+    return reads;
+}
+
 static void add_piece(struct kv__result *res, const struct fs_piece *piece, uint32_t at)
 {
     struct kv__piece p = {.index = piece->loc.index, .off = piece->loc.off, .len = piece->len, .at = at};

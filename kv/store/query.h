@@ -31,6 +31,9 @@ int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, s
 void kv__query_blank(const struct kv__store *st, struct kv__result *res);
 /* Leaves a gap of p->len bytes at p->at, which is within res->data. */
 void kv__result_piece(struct kv__result *res, const struct kv__piece *p);
+/* Returns the reads that fill n pieces, starting with piece `from`. The caller frees the array. */
+struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
+                                 void (*done)(struct log_read *r, int err), void *arg);
 void kv__result_free(struct kv__result *res);
 
 #endif

@@ -261,6 +261,14 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
     st->leases.op = NULL;
 }
 
+/* It bypasses leases and watches, because it changes nothing that a client can see. */
+static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry)
+{
+    struct fs_loc loc = {.index = index, .off = op->data.n ? (uint32_t)(op->data.p - entry) : 0};
+    if (fs_rewrite(&st->fs, op->ino, op->off, (uint32_t)op->data.n, op->off2, loc) == 0) st->rewritten_bytes += op->data.n;
+    else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
+}
+
 static int apply_record(struct kv__store *st, const struct kv__record *rec, uint64_t index, uint32_t pos,
                         const uint8_t *entry)
 {
@@ -275,6 +283,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     switch (op.code) {
     case KV_LEASE_REVOKE:
         kv__lease_revoke(st, &op);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_REWRITE:
+        rewrite(st, &op, index, entry);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

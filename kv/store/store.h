@@ -44,6 +44,7 @@ struct kv__store {
     uint64_t live_index;        /* what cb.live is to hear next: an entry has many pieces, and they come together */
     int64_t live_delta;
     bool lock_notices;          /* a lock poll may have news; not part of the state */
+    uint64_t rewritten_bytes;   /* by defragmentation; not part of the state */
     bool holding;
     struct buf held;            /* what was not yet said to cb.live: u64 index, i64 delta each */
     struct kv__history history; /* what happened to keys lately; not part of the state */

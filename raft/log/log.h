@@ -124,6 +124,12 @@ struct log_read {
 /* 0: done at once (from memory or the page cache), -EAGAIN: would wait, QE_CORRUPT, QE_GONE. */
 int log_try_read(struct log *log, uint64_t index, uint32_t off, uint32_t n, uint8_t *p);
 void log_read(struct log *log, struct log_read *r);
+/* Both merge reads that are neighbours on disk; none may be `staged`. The first completes what it can without waiting, sets
+ * `n` of those reads to 0, and does not call done(). The second passes a read to single() if it cannot be merged or the
+ * merged read fails. */
+void log_try_read_many(struct log *log, struct log_read *reads, size_t n);
+typedef void log_read_fn(void *arg, struct log_read *r);
+void log_read_many(struct log *log, struct log_read *reads, size_t n, log_read_fn *single, void *arg);
 bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n);
 /* Of a read's n > 0 bytes from off on: so many at the beginning are all here (*here), or all not. At least 1; there may be
  * more. */

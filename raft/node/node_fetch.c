@@ -433,6 +433,15 @@ void node_payload(struct node *n, struct log_read *r)
     log_read(n->log, &rp->mine);
 }
 
+void node_try_payloads(struct node *n, struct log_read *reads, size_t count) { log_try_read_many(n->log, reads, count); }
+
+static void read_single(void *node, struct log_read *r) { node_payload(node, r); }
+
+void node_payloads(struct node *n, struct log_read *reads, size_t count)
+{
+    log_read_many(n->log, reads, count, read_single, n);
+}
+
 struct mend {
     struct node *node;
     struct log_read read;

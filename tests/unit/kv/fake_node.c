@@ -290,6 +290,17 @@ void node_payload(struct node *n, struct log_read *r)
           0);
 }
 
+void node_try_payloads(struct node *n, struct log_read *reads, size_t count)
+{
+    for (struct log_read *r = reads; r < reads + count; r++)
+        if (node_try_payload(n, r->index, r->off, r->n, r->p) == 0) r->n = 0;
+}
+
+void node_payloads(struct node *n, struct log_read *reads, size_t count)
+{
+    for (size_t i = 0; i < count; i++) node_payload(n, &reads[i]);
+}
+
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
 bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_full; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }

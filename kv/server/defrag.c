@@ -1,0 +1,232 @@
+/* defrag.c - see defrag.h. */
+#include <stdlib.h>
+
+#include "kv/server/space.h"
+
+enum {
+    FRAGMENTS_MIN = 8,
+    FRAGMENT_BYTES = 32 * KIB, /* A run with a smaller average is fragmented. */
+    PERIOD_TICKS = 5,          /* A run is rewritten after one to two periods without writes. */
+    QUEUE_MAX = 65536,         /* Beyond it, all files are scanned instead. */
+    STEP_WORK = 2048,          /* files and extents examined between two pauses */
+    BUSY_REST_FACTOR = 9,      /* While clients are active, rewriting takes a tenth of the time. */
+    SPARE_SEGMENTS = 8,        /* free space that is left to clients */
+};
+#define PAUSE_NS    (10 * NS_PER_MS)
+#define REST_NS_MAX (2 * NS_PER_S)
+
+static bool is_enabled(const struct kv_server *s)
+{
+    return s->leading && s->store->fs.extended && s->config.defrag != KV_DEFRAG_OFF;
+}
+
+static bool is_eager(const struct kv_server *s) { return s->config.defrag == KV_DEFRAG_EAGER; }
+
+static void continue_in(struct kv_server *s, uint64_t ns)
+{
+    clock_arm(s->clock, &s->defrag.timer, clock_now(s->clock) + ns);
+}
+
+/* ---- choosing files ---- */
+
+static void enqueue(void *arg, uint64_t ino)
+{
+    struct kv_server *s = arg;
+    struct kv__defrag *d = &s->defrag;
+    uint8_t key[ORDERED_MAX];
+    if (ino == d->queued_last || !is_enabled(s)) return;
+    if (omap_count(d->queue) >= QUEUE_MAX) {
+        d->scan_wanted = true;
+        return;
+    }
+    omap_put(d->queue, slice_of(key, store_ordered(key, ino)), (struct slice){0});
+    d->queued_last = ino;
+}
+
+/* Returns 0 at the end of a pass. A file that is queued again waits for the next pass. */
+static uint64_t dequeue(struct kv__defrag *d)
+{
+    uint8_t key[ORDERED_MAX];
+    struct omap_iter it;
+    uint64_t ino = 0;
+    if (omap_seek(&it, d->queue, slice_of(key, store_ordered(key, d->queue_from)))) {
+        load_ordered(omap_iter_key(&it), &ino);
+        omap_del(d->queue, omap_iter_key(&it));
+        d->queued_last = 0;
+    }
+    d->queue_from = ino ? ino + 1 : UINT64_MAX;
+    return ino;
+}
+
+static bool next_file(struct kv_server *s)
+{
+    struct kv__defrag *d = &s->defrag;
+    uint64_t ino = dequeue(d);
+    if (!ino && d->scan_from) {
+        ino = fs_next_inode(&s->store->fs, d->scan_from);
+        d->scan_from = ino ? ino + 1 : 0;
+    }
+    d->at = (struct fs_extent_at){.ino = ino};
+    return ino != 0;
+}
+
+/* ---- rewriting one run ---- */
+
+static bool has_space(struct kv_server *s, uint64_t bytes)
+{
+    bytes += kv__flow_bytes(s) + kv__leases_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
+    return bytes <= kv__space_available(s) && !node_disk_full(s->node, FS_RUN_BYTES_MAX);
+}
+
+void kv__defrag_finished(struct kv_server *s)
+{
+    struct kv__defrag *d = &s->defrag;
+    uint64_t activity = s->store->applied + s->nasked;
+    bool busy = activity > d->activity + 1; /* The rewrite is an entry itself. */
+    uint64_t rest = (clock_now(s->clock) - d->rewrite.started) * (busy ? BUSY_REST_FACTOR : 1);
+    d->activity = activity;
+    d->rewrite.active = false;
+    continue_in(s, max_u64(PAUSE_NS, min_u64(rest, REST_NS_MAX)));
+}
+
+static void free_buffers(struct kv__rewrite *rewrite)
+{
+    kv__result_free(&rewrite->contents);
+    free(rewrite->reads);
+    rewrite->reads = NULL;
+}
+
+/* A run with lost data is left alone. One whose data is on an unreachable member is tried again. */
+static void propose(struct kv_server *s)
+{
+    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    rewrite->op.data = buf_slice(&rewrite->contents.data);
+    if (rewrite->err == -ENOTCONN) enqueue(s, rewrite->op.ino);
+    if (!rewrite->err && is_enabled(s))
+        kv__propose_own(s, &rewrite->op);
+    else
+        kv__defrag_finished(s);
+    free_buffers(rewrite);
+}
+
+static void read_more(struct kv_server *s)
+{
+    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    struct log_read *reads = rewrite->reads + rewrite->issued;
+    rewrite->reading =
+        rewrite->err ? 0 : (uint32_t)min_u64(rewrite->contents.npieces - rewrite->issued, KV_READ_PIECES);
+    rewrite->issued += rewrite->reading;
+    if (rewrite->reading)
+        node_payloads(s->node, reads, rewrite->reading);
+    else
+        propose(s);
+}
+
+static void on_read(struct log_read *read, int err)
+{
+    struct kv_server *s = read->arg;
+    if (err) s->defrag.rewrite.err = err;
+    if (--s->defrag.rewrite.reading == 0) read_more(s);
+}
+
+static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run *run)
+{
+    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    struct kv__result *contents = &rewrite->contents;
+    uint64_t fingerprint = fs_fingerprint(&s->store->fs, ino, run->off, run->len);
+    *rewrite = (struct kv__rewrite){.active = true, .started = clock_now(s->clock)};
+    rewrite->op = (struct kv_op){.code = KV_REWRITE, .ino = ino, .off = run->off, .off2 = fingerprint};
+    kv__query(s->store, &(struct kv_op){.code = KV_READ, .ino = ino, .off = run->off, .len = run->len}, NULL, contents);
+    rewrite->err = contents->reply.status;
+    rewrite->reads = kv__piece_reads(contents, 0, contents->npieces, on_read, s);
+    read_more(s);
+}
+
+/* ---- choosing runs ---- */
+
+static bool is_fragmented(const struct kv_server *s, const struct fs_run *run)
+{
+    return run->fragments >= (is_eager(s) ? 2 : FRAGMENTS_MIN) && run->len / run->fragments < FRAGMENT_BYTES;
+}
+
+/* A rewrite gives a file its own copy of shared data, which must never fill the disks. */
+static bool may_copy(struct kv_server *s, uint64_t ino, const struct fs_run *run)
+{
+    struct fs_usage usage;
+    fs_usage(&s->store->fs, &usage);
+    return has_space(s, usage.bytes) || !fs_run_is_shared(&s->store->fs, ino, run);
+}
+
+/* Returns the work done. */
+static uint32_t examine_run(struct kv_server *s)
+{
+    struct kv__defrag *d = &s->defrag;
+    struct fs_run run;
+    if (!fs_next_run(&s->store->fs, d->at.ino, d->at.off, &run)) {
+        d->at.ino = 0;
+        return 1;
+    }
+    d->at.off = run.off + run.len;
+    if (!is_fragmented(s, &run)) return run.extents;
+    if (run.newest > d->settled && !is_eager(s))
+        enqueue(s, d->at.ino);
+    else if (may_copy(s, d->at.ino, &run))
+        start_rewrite(s, d->at.ino, &run);
+    return run.extents;
+}
+
+static void step(struct timer *timer)
+{
+    struct kv_server *s = timer->arg;
+    struct kv__defrag *d = &s->defrag;
+    if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX)) return;
+    for (uint32_t work = 0; work < STEP_WORK; work += examine_run(s))
+        if (d->rewrite.active || (!d->at.ino && !next_file(s))) return;
+    if (!d->rewrite.active) continue_in(s, PAUSE_NS);
+}
+
+void kv__defrag_tick(struct kv_server *s)
+{
+    struct kv__defrag *d = &s->defrag;
+    if (!is_enabled(s) || (++d->ticks % PERIOD_TICKS && !is_eager(s))) return;
+    d->settled = d->sampled;
+    d->sampled = s->store->applied;
+    if (d->queue_from == UINT64_MAX) d->queue_from = 0;
+    if (d->scan_wanted && !d->scan_from) {
+        d->scan_wanted = false;
+        d->scan_from = FS_ROOT_INO;
+    }
+    if (kv__defrag_pending(s)) continue_in(s, 0);
+}
+
+uint64_t kv__defrag_pending(const struct kv_server *s)
+{
+    const struct kv__defrag *d = &s->defrag;
+    return is_enabled(s) ? omap_count(d->queue) + (d->at.ino || d->scan_from || d->scan_wanted) : 0;
+}
+
+/* A rewrite in progress ends by itself. */
+void kv__defrag_reset(struct kv_server *s)
+{
+    struct kv__defrag *d = &s->defrag;
+    omap_free(d->queue);
+    d->queue = omap_new();
+    d->queued_last = d->queue_from = d->scan_from = d->at.ino = 0;
+    d->sampled = s->store->applied;
+    d->scan_wanted = true;
+}
+
+void kv__defrag_init(struct kv_server *s)
+{
+    s->defrag.timer = (struct timer){.fire = step, .arg = s};
+    s->store->fs.on_fragment = enqueue;
+    s->store->fs.on_fragment_arg = s;
+    kv__defrag_reset(s);
+}
+
+void kv__defrag_free(struct kv_server *s)
+{
+    clock_disarm(s->clock, &s->defrag.timer);
+    free_buffers(&s->defrag.rewrite);
+    omap_free(s->defrag.queue);
+}

@@ -1,0 +1,329 @@
+/* Merged reads and background defragmentation on a simulated cluster. */
+#include "tests/sim/cache_rig.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "kv/server/server.h"
+#include "raft/log/log_priv.h"
+#include "raft/node/node_priv.h"
+
+enum { RECORD = 100, RECORDS = 1500, SIZE = RECORD * RECORDS, SETTLE_MS = 16000 };
+
+static struct rig rig;
+static uint64_t file;
+static uint8_t contents[SIZE];
+
+static struct sim_server *leader(void)
+{
+    assert_true(sim_leader(rig.cluster) >= 0);
+    return &rig.cluster->servers[sim_leader(rig.cluster)];
+}
+
+static struct fs *leader_fs(void) { return &leader()->kv->store->fs; }
+
+static uint32_t extents(uint64_t ino)
+{
+    struct fs_run run = {0};
+    uint32_t total = 0;
+    while (fs_next_run(leader_fs(), ino, run.off + run.len, &run)) total += run.extents;
+    return total;
+}
+
+static void write_record(struct party *p, uint64_t number)
+{
+    uint8_t *record = contents + number * RECORD;
+    for (size_t i = 0; i < RECORD; i++) record[i] = (uint8_t)prng_below(&rig.cluster->rng, UINT8_MAX);
+    struct kv_op op = {.code = KV_WRITE, .ino = file, .off = number * RECORD, .data = slice_of(record, RECORD)};
+    assert_int_equal(rig_call(p, op), 0);
+}
+
+static void expect_contents(struct party *p, uint64_t ino)
+{
+    assert_int_equal(rig_call(p, (struct kv_op){.code = KV_READ, .ino = ino, .len = SIZE}), 0);
+    assert_int_equal(p->reply.data.n, SIZE);
+    assert_memory_equal(p->reply.data.p, contents, SIZE);
+}
+
+/* Moves the file's entries out of the log cache and the trail. */
+static void age_the_log(void)
+{
+    static const uint8_t filler[256 * KIB];
+    struct kv_op op = {.code = KV_PUT, .name = slice_str("filler"), .data = slice_of(filler, sizeof filler)};
+    for (unsigned i = 0; i < 24; i++) assert_int_equal(rig_call(&rig.kv, op), 0);
+    sim_sleep(rig.cluster, 500);
+}
+
+/* The records are written in a scattered order, so neighbours in the file are not neighbours on disk. */
+static int setup(void **state)
+{
+    rig_start(&rig, true, 64ULL * MIB);
+    file = rig_make(&rig.a, FS_ROOT_INO, "log", S_IFREG);
+    for (uint64_t i = 0; i < RECORDS; i++) write_record(&rig.a, (i * 7 + 5) % RECORDS);
+    assert_int_equal(rig_call(&rig.a, (struct kv_op){0}), 0);
+    assert_int_equal(extents(file), RECORDS);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    assert_int_equal(fs_check(leader_fs(), NULL), 0);
+    rig_stop(&rig);
+    return 0;
+}
+
+/* ---- merged reads ---- */
+
+static struct {
+    const struct disk_ops *real;
+    struct disk_ops ops;
+    bool cached;
+    uint64_t bytes;
+} meter;
+
+static int64_t metered_try_read(struct disk *disk, const char *name, uint64_t off, void *p, uint32_t n)
+{
+    if (!meter.cached) return -EAGAIN;
+    meter.bytes += n;
+    return meter.real->load(disk, name, off, p, n);
+}
+
+static void metered_submit(struct disk *disk, struct disk_io *io)
+{
+    if (io->op == DISK_READ) meter.bytes += io->n;
+    meter.real->submit(disk, io);
+}
+
+static void install_meter(void)
+{
+    meter.real = leader()->gate.door.ops;
+    meter.ops = *meter.real;
+    meter.ops.try_read = metered_try_read;
+    meter.ops.submit = metered_submit;
+    leader()->gate.door.ops = &meter.ops;
+}
+
+/* One read per record would be 40 times the file's size. */
+static void neighbouring_reads_are_merged(void **state)
+{
+    age_the_log();
+    install_meter();
+    for (unsigned cached = 0; cached < 2; cached++) {
+        meter.cached = cached;
+        meter.bytes = 0;
+        expect_contents(&rig.kv, file);
+        assert_in_range(meter.bytes, SIZE, 3 * SIZE);
+    }
+    assert_int_equal(extents(file), RECORDS);
+}
+
+static void corrupt_piece(void *server, const struct fs_piece *piece)
+{
+    struct sim_server *s = server;
+    char name[DISK_NAME_MAX];
+    const struct piece *stored = raft__place_find(&s->node->log->places, piece->loc.index, piece->loc.off);
+    const struct seg *seg = raft__seg_at(s->node->log, stored->seg);
+    uint64_t pos = stored->pos + piece->loc.off - stored->off;
+    raft__seg_name(name, seg->kind, seg->no);
+    s->suspect = true;
+    assert_true(sim_disk_flip(s->disk, name, pos / PAGE_DATA * PAGE_BYTES + pos % PAGE_DATA, 1));
+}
+
+static void a_merged_read_repairs_corruption(void **state)
+{
+    age_the_log();
+    install_meter();
+    meter.cached = true;
+    fs_read(leader_fs(), file, SIZE / 2, 1, corrupt_piece, leader());
+    expect_contents(&rig.kv, file);
+    assert_true(leader()->node->repairs > 0);
+}
+
+/* ---- defragmentation ---- */
+
+static void count_event(struct kv_watch *watch, const struct kv_event *event) { ++*(unsigned *)watch->arg; }
+
+static void watch_ended(struct kv_watch *watch, int err, uint64_t from, struct slice why) { fail(); }
+
+static void caches_and_watches_notice_nothing(void **state)
+{
+    unsigned events = 0;
+    struct kv_watch watch = {.prefix = true, .event = count_event, .ended = watch_ended, .arg = &events};
+    sim_sleep(rig.cluster, 2500);
+    kv_watch(rig.kv.client, &watch);
+    rig_warm(&rig.b, FS_ROOT_INO, "log");
+    struct fs_attr before = rig.b.reply.attr;
+    struct fs_attr after;
+    assert_int_equal(before.blocks, (SIZE + 511) / 512);
+    expect_contents(&rig.b, file);
+    assert_int_equal(extents(file), RECORDS);
+    for (unsigned ms = 0; ms < SETTLE_MS; ms += 100) {
+        sim_sleep(rig.cluster, 100);
+        expect_contents(&rig.b, file);
+        assert_int_equal(rig.b.took_ns, 0);
+    }
+    assert_int_equal(extents(file), 1);
+    assert_int_equal(kv__defrag_pending(leader()->kv), 0);
+    assert_int_equal(cache_stats(rig.a.cache).recalls + cache_stats(rig.b.cache).recalls, 0);
+    assert_int_equal(fs_getattr(leader_fs(), file, &after), 0);
+    assert_memory_equal(&before, &after, offsetof(struct fs_attr, has_xattr));
+    expect_contents(&rig.kv, file);
+    assert_int_equal(events, 0);
+    write_record(&rig.kv, 0);
+    sim_sleep(rig.cluster, 100);
+    assert_int_equal(events, 1);
+    kv_watch_cancel(rig.kv.client, &watch);
+}
+
+static void a_busy_range_waits_until_it_is_quiet(void **state)
+{
+    for (unsigned second = 0; second < 30; second++) {
+        write_record(&rig.a, second);
+        sim_sleep(rig.cluster, 1000);
+    }
+    assert_int_equal(leader()->kv->store->rewritten_bytes, 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    for (uint64_t i = 0; i < 20; i++) write_record(&rig.a, i * 70);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    expect_contents(&rig.kv, file);
+}
+
+static bool is_reading(void *server) { return ((struct kv_server *)server)->defrag.rewrite.reading > 0; }
+
+static struct disk_io *held[RECORDS];
+static size_t nheld;
+
+static void holding_submit(struct disk *disk, struct disk_io *io)
+{
+    if (io->op == DISK_READ)
+        held[nheld++] = io;
+    else
+        meter.real->submit(disk, io);
+}
+
+static void a_write_during_a_rewrite_is_kept(void **state)
+{
+    age_the_log();
+    install_meter();
+    meter.ops.submit = holding_submit;
+    assert_true(sim_wait(rig.cluster, is_reading, leader()->kv, SETTLE_MS));
+    write_record(&rig.kv, 3);
+    assert_true(is_reading(leader()->kv));
+    meter.ops = *meter.real;
+    while (nheld) meter.real->submit(&leader()->gate.door, held[--nheld]);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    expect_contents(&rig.kv, file);
+}
+
+static void a_new_leader_finishes_the_work(void **state)
+{
+    assert_true(sim_wait(rig.cluster, is_reading, leader()->kv, SETTLE_MS));
+    sim_server_end(rig.cluster, leader()->at, SIM_POWER_CUT);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    expect_contents(&rig.kv, file);
+}
+
+static void lost_data_is_not_replaced(void **state)
+{
+    age_the_log();
+    for (unsigned i = 0; i < 3; i++) fs_read(leader_fs(), file, SIZE / 2, 1, corrupt_piece, &rig.cluster->servers[i]);
+    assert_true(sim_wait(rig.cluster, is_reading, leader()->kv, SETTLE_MS));
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(kv__defrag_pending(leader()->kv), 0);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_READ, .ino = file, .len = SIZE}), -EIO);
+}
+
+static void leave_free(uint64_t bytes)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        struct sim_disk *disk = rig.cluster->servers[i].disk;
+        sim_disk_capacity(disk, sim_disk_used(disk) + bytes);
+    }
+    sim_sleep(rig.cluster, SETTLE_MS);
+}
+
+static void rewriting_waits_for_free_space(void **state)
+{
+    leave_free(4ULL * MIB);
+    assert_int_equal(extents(file), RECORDS);
+    leave_free(1024ULL * MIB);
+    assert_int_equal(extents(file), 1);
+}
+
+static bool has_marker(void *arg)
+{
+    struct fs_attr attr;
+    return fs_walk(leader_fs(), slice_str("marker"), &attr) == 0;
+}
+
+/* The stored reply names extents that no longer exist when the client retries. */
+static void a_repeated_transaction_reads_the_new_extents(void **state)
+{
+    static struct kv_txn txn = {.nsteps[KV_TXN_THEN] = 2};
+    struct buf request = {0};
+    struct kv_txn_result result;
+    txn.steps[KV_TXN_THEN][0] = (struct kv_step){.code = KV_GET, .key = slice_str("log")};
+    txn.steps[KV_TXN_THEN][1] = (struct kv_step){.code = KV_PUT, .key = slice_str("marker")};
+    assert_int_equal(kv_txn_encode(&txn, &request), 0);
+    age_the_log();
+    rig_begin(&rig.kv, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
+    assert_true(sim_wait(rig.cluster, has_marker, NULL, SETTLE_MS));
+    rig_pause(&rig.kv, true);
+    sim_server_end(rig.cluster, leader()->at, SIM_POWER_CUT);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    rig_pause(&rig.kv, false);
+    assert_int_equal(rig_finish(&rig.kv), 0);
+    struct reader in = reader_of(rig.kv.reply.data);
+    assert_true(kv_txn_next(&in, &result));
+    assert_int_equal(result.status, 0);
+    assert_true(slice_eq(result.value, slice_of(contents, SIZE)));
+    buf_free(&request);
+}
+
+static uint64_t copy_to(const char *name, uint64_t source, uint64_t size, unsigned times)
+{
+    uint64_t copy = rig_make(&rig.kv, FS_ROOT_INO, name, S_IFREG);
+    struct kv_op op = {.code = KV_COPY_RANGE, .ino = source, .ino2 = copy, .len = size};
+    for (; op.off2 < times * size; op.off2 += size) assert_int_equal(rig_call(&rig.kv, op), 0);
+    return copy;
+}
+
+static void copies_are_rewritten_only_if_everything_would_fit(void **state)
+{
+    age_the_log();
+    copy_to("clones", rig.kv.reply.attr.ino, rig.kv.reply.attr.size, 2000);
+    uint64_t copy = copy_to("copy", file, SIZE, 1);
+    leave_free(200ULL * MIB);
+    assert_int_equal(extents(file) + extents(copy), 2 * RECORDS);
+    assert_int_equal(kv__defrag_pending(leader()->kv), 0);
+    leave_free(4096ULL * MIB);
+    sim_server_end(rig.cluster, leader()->at, SIM_KILLED);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file) + extents(copy), 2);
+    expect_contents(&rig.kv, copy);
+}
+
+#define SCENARIO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SCENARIO(neighbouring_reads_are_merged),
+        SCENARIO(a_merged_read_repairs_corruption),
+        SCENARIO(caches_and_watches_notice_nothing),
+        SCENARIO(a_busy_range_waits_until_it_is_quiet),
+        SCENARIO(a_write_during_a_rewrite_is_kept),
+        SCENARIO(a_new_leader_finishes_the_work),
+        SCENARIO(lost_data_is_not_replaced),
+        SCENARIO(rewriting_waits_for_free_space),
+        SCENARIO(a_repeated_transaction_reads_the_new_extents),
+        SCENARIO(copies_are_rewritten_only_if_everything_would_fit),
+    };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
