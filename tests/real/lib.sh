@@ -12,18 +12,26 @@ skip() { echo "skipped: $*"; exit 77; }
 [ -e /dev/fuse ] || skip "there is no /dev/fuse here"
 [ "$(id -u)" = 0 ] || skip "this case needs root"
 
+# unmount_all PATTERN detaches the filesystems below WORK whose type matches, the newest first.
+unmount_all() {
+    for m in $(awk -v w="$WORK/" -v type="$1" 'index($2, w) == 1 && $3 ~ type { print $2 }' /proc/mounts | tac); do
+        umount -f -l "$m" || true
+    done
+}
+
 # Whatever happens, nothing of this case is left running.
 cleanup() {
     code=$?
     trap - EXIT
     set +e
     cd /
-    for m in $(awk -v w="$WORK/" 'index($2, w) == 1 { print $2 }' /proc/mounts); do umount -f -l "$m" || true; done
+    unmount_all '^fuse'         # a tmpfs stays until the end, because it may hold pid files and logs
     for p in "$D"/n*/lock "$WORK"/*/n*/lock "$WORK"/*.pid "$D"/*.pid; do
         [ -s "$p" ] && kill -CONT "$(cat "$p")" 2>/dev/null && kill -9 "$(cat "$p")" 2>/dev/null
     done
     for j in $(jobs -p); do kill -9 "$j" 2>/dev/null; done
     [ $code = 0 ] || for f in "$D"/log/*; do [ -s "$f" ] && { echo "## the end of $f"; tail -15 "$f"; }; done
+    unmount_all .
     exit $code
 }
 trap cleanup EXIT
