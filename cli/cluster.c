@@ -114,11 +114,17 @@ static bool find_around(char *dir, size_t size)
     }
 }
 
+static const char *cluster_variable(void)
+{
+    const char *spec = getenv("QUORUMFS_CLUSTER");
+    return spec && spec[0] ? spec : NULL;
+}
+
 bool cluster_of_path(const char *path, struct cluster *out)
 {
     char source[PATH_MAX];
-    const char *spec = getenv("QUORUMFS_CLUSTER");
-    if (!spec || !spec[0]) spec = realpath(path ? path : ".", source) && find_mount(source, sizeof source) ? source : NULL;
+    const char *spec = cluster_variable();
+    if (!spec) spec = realpath(path ? path : ".", source) && find_mount(source, sizeof source) ? source : NULL;
     if (!spec) return false;
     *out = (struct cluster){0};
     int err = spec[0] == '/' || !strchr(spec, ':') ? cluster_load(spec, out) : cluster_list(spec, out);
@@ -134,11 +140,22 @@ static int check_identity(const struct cluster *c)
     return cli_identity_unused();
 }
 
+/* This is not an error, because the other addresses may be enough to reach the cluster. */
+static void warn_about_ports(const struct cluster *c)
+{
+    for (unsigned i = 0; i < c->n; i++) {
+        const char *addr = c->members[i].addr;
+        uint64_t port;
+        if (!address_is_local(addr) && (!parse_u64(strrchr(addr, ':') + 1, &port) || port == 0 || port > UINT16_MAX))
+            fail(0, "warning: the address '%s' does not end with a port from 1 to 65535", addr);
+    }
+}
+
 int cluster_parse(const char *command, const char *spec, struct cluster *out)
 {
     char around[4096];
     *out = (struct cluster){0};
-    if (!spec) spec = getenv("QUORUMFS_CLUSTER");
+    if (!spec) spec = cluster_variable();
     if (!spec && find_around(around, sizeof around)) spec = around;
     if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");
     struct stat st;
@@ -152,6 +169,7 @@ int cluster_parse(const char *command, const char *spec, struct cluster *out)
     }
     if (cluster_list(spec, out))
         return usage_error(command, "'%s' is not a valid list of addresses (HOST:PORT or unix:/PATH, comma-separated)", spec);
+    warn_about_ports(out);
     return check_identity(out);
 }
 

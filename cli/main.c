@@ -41,6 +41,25 @@ static void print_help(FILE *to)
     fprintf(to, "\nTo get started:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
 }
 
+static const struct command *find_command(const char *name)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (!strcmp(name, commands[i].name)) return &commands[i];
+    return NULL;
+}
+
+static int run_help(char **words)
+{
+    if (!words[0]) {
+        print_help(stdout);
+        return EXIT_OK;
+    }
+    const struct command *command = find_command(words[0]);
+    if (!command) return fail(EXIT_USAGE, "unknown command '%s'; `quorumfs --help` lists the commands", words[0]);
+    if (words[1]) return usage_error(words[0], "unexpected argument '%s'", words[1]);
+    return command->run(2, (char *[]){words[0], "--help", NULL});
+}
+
 /* Who started us may have closed them; no file of ours may get their numbers and be written to as if it were stderr. */
 static void keep_standard_descriptors(void)
 {
@@ -64,16 +83,14 @@ int main(int argc, char **argv)
         print_help(stderr);
         return EXIT_USAGE;
     }
-    if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help")) {
-        print_help(stdout);
-        return EXIT_OK;
-    }
+    if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help")) return run_help(argv + 2);
     if (!strcmp(argv[1], "--version")) {
+        if (argc > 2) return fail(EXIT_USAGE, "unexpected argument '%s' after --version", argv[2]);
         printf("quorumfs " QFS_VERSION "\n");
         return EXIT_OK;
     }
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        if (!strcmp(argv[1], commands[i].name)) return commands[i].run(argc - 1, argv + 1);
+    const struct command *command = find_command(argv[1]);
+    if (command) return command->run(argc - 1, argv + 1);
     /* Without an installed helper, mount.fuse3 runs "quorumfs CLUSTER MOUNTPOINT -o OPTIONS". */
     if (argc == 5 && strpbrk(argv[1], ":/") && !strcmp(argv[3], "-o")) return cmd_mount_helper(argc, argv);
     fprintf(stderr, "quorumfs: unknown command '%s'\n\n", argv[1]);

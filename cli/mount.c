@@ -1,6 +1,7 @@
 /* mount.c - the command lines of `quorumfs mount` and of the mount(8) helper. */
 #include <getopt.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/mount_caller.h"
@@ -123,6 +124,14 @@ static int find_cluster(struct mount_args *a, struct cluster *cluster)
     return code;
 }
 
+/* An existing mount is not asked, because its cluster may be unavailable. */
+static int check_directory(const char *point)
+{
+    struct stat st;
+    if (mount_is_at(point) || stat(point, &st) != 0 || S_ISDIR(st.st_mode)) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot mount at %s: it is not a directory", point);
+}
+
 static int run(bool helper, int argc, char **argv)
 {
     struct mount_args a = {.helper = helper};
@@ -140,7 +149,9 @@ static int run(bool helper, int argc, char **argv)
                 o->mountpoint);
     if (a.config.remount)
         code = remount(&a);
-    else if (!a.dry_run)
+    else if (a.dry_run)
+        code = check_directory(o->mountpoint);
+    else
         code = mount_process_run(&a, &cluster);
     free(point);
     return code;

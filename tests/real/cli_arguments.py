@@ -89,6 +89,16 @@ class Arguments(unittest.TestCase):
                 self.check_refused(f"{line} {addition}", 2, "quorumfs")
             self.check_refused(f"{line} --bogus", 2, "--bogus")
 
+    def test_version_and_help(self):
+        for line in "--version", "--help", "help up":
+            self.check_refused(f"{line} stray", 2, "'stray'")
+        for command in {line.split()[0] for line in USAGE_ERRORS}:
+            self.assertIn(f"quorumfs {command}", run(f"help {command}").stdout.splitlines()[0])
+
+    def test_an_invalid_port_is_named(self):
+        for address in "localhost:70000", "localhost:", "localhost:71OO":
+            self.check_refused(f"status -C {address}", 3, "port from 1 to 65535")
+
     def test_job_errors(self):
         for programs, additions in JOB_ERRORS.items():
             for addition in additions.split(", "):

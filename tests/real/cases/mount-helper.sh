@@ -114,6 +114,7 @@ expect 0 '^rw,nosuid,nodev,relatime' flags
 umount "$P"
 mount -f -t quorumfs "$D" "$P"
 must_fail flags
+expect 32 'not a directory' mount -f -t quorumfs "$D" /run/fstab
 expect 32 'no such option' mount -f -t quorumfs -o frob "$D" "$P"
 expect 0 'ignoring.*frob' mount.quorumfs "$D" "$P" -o frob -s
 expect 32 'already mounted' mount -t quorumfs "$D" "$P"
@@ -122,6 +123,7 @@ expect 32 'no answer' mount -t quorumfs -o wait=100ms "unix:$WORK/none" "$P"
 expect 32 'log file' mount -t quorumfs -o log=/run/none/log "$D" "$P"
 for bad in ro=1 wait wait=soon log= timeout=0 user_id=5 fooatime; do expect 2 "${bad%=*}" q mount -o "$bad" "$D" "$P"; done
 expect 2 "unexpected argument 'extra'" q mount "$D" "$P" extra
+QUORUMFS_CLUSTER='' expect 0 leader env -C "$M" "$QFS" status
 
 say "SIGHUP reopens the log and keeps the mount"
 mv "$D/log/mnt.log" "$WORK/rotated"
