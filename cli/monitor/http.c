@@ -60,7 +60,7 @@ static int open_listener(const char *addr, const char **why)
     char host[NI_MAXHOST];
     struct addrinfo *list, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     const char *port = split_address(addr, host);
-    int err = port ? getaddrinfo(host, port, &hints, &list) : EAI_NONAME;
+    int err = port ? getaddrinfo(strcmp(host, "*") == 0 ? "0.0.0.0" : host, port, &hints, &list) : EAI_NONAME;
     if (err) {
         *why = gai_strerror(err);
         return -1;

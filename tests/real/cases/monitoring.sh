@@ -82,7 +82,8 @@ D=$WORK/local
 for bad in 7180 :7180 127.0.0.1:0 127.0.0.1:70000; do expect 2 HOST:PORT up --http "$bad"; done
 up --no-mount
 expect 0 '^$' ss -Hltn
-up --no-mount --http 127.0.0.1:7180
+up --no-mount --http '*:7180'
+expect 0 ' 0.0.0.0:7180 ' ss -Hltn
 get 0 /metrics | promtool check metrics
 kill_node 1
 until_ok 20 shows 0 /metrics '^quorumfs_up.node="1". 0'
