@@ -290,7 +290,7 @@ void facts_strangers(FILE *to, const struct cluster_facts *f)
     char id[64];
     for (unsigned i = 0; i < f->n; i++)
         if (f->nodes[i].stranger)
-            fprintf(to, "node %llu at %s is of ANOTHER CLUSTER (%s): see \"Two clusters\" in OPERATIONS.md\n",
+            fprintf(to, "node %llu at %s belongs to ANOTHER CLUSTER (%s): see \"Two clusters\" in OPERATIONS.md\n",
                     (unsigned long long)f->nodes[i].member.id, f->nodes[i].member.addr,
                     facts_value(&f->nodes[i], "cluster", id, sizeof id));
 }

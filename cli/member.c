@@ -276,7 +276,7 @@ static int replace(struct job *j, uint64_t old, uint64_t id, const char *addr)
     int code = add(j, id, addr);
     if (code) return code;
     if (!is_member(j, old)) {
-        say(j, old, slice_str("no member any more"));
+        say(j, old, slice_str("is no longer a member"));
         if (j->learner && !is_voter(j, id)) say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
         return EXIT_OK;
     }
@@ -337,11 +337,11 @@ static int transfer(struct job *j, uint64_t id)
         say(j, id, slice_str("leads already"));
     else if (err)
         code = fail(err == -ETIMEDOUT || err == QE_NOT_LEADER ? EXIT_UNREACHABLE : EXIT_FAILED,
-                    "leadership was not handed over: %.*s", (int)why.n, (const char *)why.p);
+                    "leadership was not transferred: %.*s", (int)why.n, (const char *)why.p);
     else if (!(code = find_leader(j))) {
         uint64_t leads = j->f.nodes[j->f.leader].member.id;
         if (id && leads != id)
-            code = fail(EXIT_FAILED, "leadership was not handed over to node %llu: node %llu was elected",
+            code = fail(EXIT_FAILED, "leadership was not transferred to node %llu: node %llu was elected",
                         (unsigned long long)id, (unsigned long long)leads);
         else
             say(j, leads, slice_str("leads"));

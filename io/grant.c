@@ -83,7 +83,7 @@ static void look(struct timer *t)
     {
         struct io__conn *c = container_of(l, struct io__conn, granting);
         if (c->paused || now < c->granted_at + n->stall_ns) continue;
-        trace_warn(n->loop->trace, "net: %s does not finish a large frame while others wait: closed", c->base.peer);
+        trace_warn(n->loop->trace, "net: closed the connection from %s: it stalled in a large frame while others were waiting", c->base.peer);
         io__conn_fail(c, -ETIMEDOUT);
         return;     /* the list may have changed; the others are looked at next time */
     }

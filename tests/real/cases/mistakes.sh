@@ -50,9 +50,9 @@ q transfer 2 -C "$a"
 end 1
 rm -r "$D/n1"
 node 1 --cluster "1=$a" --new
-until_ok 30 sh -c "'$QFS' status -C '$b' | grep -q 'node 1 at $a is of ANOTHER CLUSTER'"
+until_ok 30 sh -c "'$QFS' status -C '$b' | grep -q 'node 1 at $a belongs to ANOTHER CLUSTER'"
 q member list -C "$b" > "$WORK/out"
-says "node 1 at $a is of ANOTHER CLUSTER"
+says "node 1 at $a belongs to ANOTHER CLUSTER"
 grep -q "^1 .*no answer" "$WORK/out" || die "the stranger counts: $(cat "$WORK/out")"
 until_ok 20 grep -q "member 1 at $a belongs to cluster" "$D/log/n2"
 end 3
