@@ -3,7 +3,7 @@
 
 #include <sys/mman.h>
 
-#include "base/base.h"
+#include "io/io.h"
 
 void *io__huge_alloc(size_t bytes)
 {
@@ -19,3 +19,7 @@ void *io__huge_alloc(size_t bytes)
 }
 
 void io__huge_free(void *p, size_t bytes) { check(munmap(p, bytes) == 0); }
+
+void *io_huge_alloc(size_t bytes) { return io__huge_alloc(bytes); }
+
+void io_huge_free(void *p, size_t bytes) { io__huge_free(p, bytes); }

@@ -98,6 +98,10 @@ void io_child_kill(struct io_child *c, int signum);
 /* Forget the child: no exited() any more. */
 void io_child_release(struct io_child *c);
 
+/* Memory in transparent huge pages, if the kernel has them. `bytes` is a multiple of 2 MiB. Allocation cannot fail. */
+void *io_huge_alloc(size_t bytes);
+void io_huge_free(void *p, size_t bytes);
+
 /* A trace sink that writes "time level text" lines to a file descriptor (stderr, a log file). */
 void io_trace_fd(struct trace *t, int fd, enum trace_level level);
 /* 64 random bits from the kernel: seeds, nonces, ids. */

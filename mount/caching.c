@@ -34,6 +34,7 @@ void mount__caching_init(struct mount *m, const struct mount_options *options)
     m->cache_config = (struct cache_config){
         .bytes = options->cache_bytes,
         .writeback = options->writeback,
+        .blocks = options->cache_blocks,
         .hooks = {.arg = m, .invalidate = invalidate_attributes, .lost = fence_lost_file, .shrunk = return_memory},
         .trace = options->trace,
     };
@@ -49,6 +50,12 @@ static bool needs_refresh(const struct mount *m, const struct node *node, const 
            (node->handles && !m->kernel.direct_mmap);
 }
 
+/* Only a GETATTR is certain to make the kernel drop an ACL, or the absence of one, that it has cached. */
+static bool acl_may_be_stale(const struct node *node, const struct fs_attr *attr)
+{
+    return attr->ctime != node->checked_ctime && (node->checked_ctime == 0 || node->acl_read || attr->has_xattr);
+}
+
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr)
 {
     const double seconds = (double)CACHE_KERNEL_NS / (double)NS_PER_S;
@@ -59,8 +66,7 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     /* A notification cannot defeat the reply that first makes an inode known to the kernel. */
     if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
     if (lookup && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
-    /* Only a GETATTR is certain to make the kernel drop an ACL that it has cached. */
-    if (lookup && attr->ctime != node->checked_ctime) return timeouts;
+    if (lookup && acl_may_be_stale(node, attr)) return timeouts;
     if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
     return timeouts;
 }

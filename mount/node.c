@@ -8,11 +8,12 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define IDLE_MAX 16384u
+#define IDLE_MAX_FLOOR 16384u
 
-void mount__nodes_init(struct nodes *t)
+void mount__nodes_init(struct nodes *t, uint64_t cache_bytes)
 {
     *t = (struct nodes){.nbuckets = 256};
+    t->idle_max = max_u64(IDLE_MAX_FLOOR, min_u64(cache_bytes / CACHE_CHARGE_SHARE / NODE_BYTES, KV_LEASES_MAX));
     t->buckets = xcalloc(t->nbuckets, sizeof *t->buckets);
     list_init(&t->idle);
     mount__dentries_init(&t->dentries);
@@ -85,7 +86,7 @@ struct node *mount__node_get(struct mount *m, uint64_t ino)
         list_push_back(&t->idle, &n->idle);
         return n;
     }
-    if (t->nidle >= IDLE_MAX) drop(t, container_of(t->idle.next, struct node, idle));
+    if (t->nidle >= t->idle_max) drop(t, container_of(t->idle.next, struct node, idle));
     if (t->count >= t->nbuckets) grow(t);
     n = xcalloc(1, sizeof(*n));
     n->ino = ino;

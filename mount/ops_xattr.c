@@ -58,6 +58,7 @@ static void finish_getxattr(struct request *r, const struct kv_reply *reply)
 static void finish_get_interpreted(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status == -ENOENT) return mount__reply_err(r, -ENODATA);
+    if (reply->status >= 0) mount__node_get(r->m, r->call.op.ino)->acl_read = true;
     finish_getxattr(r, reply);
 }
 

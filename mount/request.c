@@ -68,7 +68,11 @@ uint64_t mount__deadline(const struct mount *m)
     return m->soft_timeout_ms ? clock_now(m->clock) + m->soft_timeout_ms * NS_PER_MS : 0;
 }
 
-void mount__call(struct mount *m, struct kv_call *call) { cache_call(m->cache, call); }
+void mount__call(struct mount *m, struct kv_call *call)
+{
+    cache_charge(m->cache, m->nodes.count * NODE_BYTES);
+    cache_call(m->cache, call);
+}
 
 void mount__call_cancel(struct mount *m, struct kv_call *call) { cache_cancel(m->cache, call); }
 

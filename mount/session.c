@@ -100,7 +100,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->unsure = 1;
     mount__caching_init(m, o);
     mount__requests_init(m);
-    mount__nodes_init(&m->nodes);
+    mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__notify_init(m);
 out:

@@ -32,6 +32,7 @@ struct node {
     bool owed;                        /* has no name; the store keeps it until this mount releases it */
     struct fs_attr attr;              /* as last reported to the kernel */
     int64_t checked_ctime;            /* in the last GETATTR reply */
+    bool acl_read;                    /* the kernel has been given an ACL or a capability */
     struct pages pages;               /* of a regular file */
     uint64_t parent;                  /* of a directory: where the kernel has its entry, or 0 */
     uint64_t keep_until;              /* moved.c does not drop that entry before this time */
@@ -49,6 +50,7 @@ struct nodes {
     size_t nbuckets, count;
     struct list idle;
     size_t nidle;
+    size_t idle_max;
     struct dentries dentries;
 };
 
@@ -315,7 +317,8 @@ void mount__answer_none(fuse_req_t req);
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
 
 /* node.c */
-void mount__nodes_init(struct nodes *t);
+#define NODE_BYTES (sizeof(struct node) + 160)                           /* with a typical name and overhead */
+void mount__nodes_init(struct nodes *t, uint64_t cache_bytes);
 void mount__nodes_free(struct nodes *t);
 struct node *mount__node_find(struct mount *m, uint64_t ino);            /* NULL */
 struct node *mount__node_get(struct mount *m, uint64_t ino);             /* made if it is not there */

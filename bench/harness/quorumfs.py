@@ -42,8 +42,10 @@ class Quorumfs(System):
         return [*self.launcher, self.program, "mount", "-f", *self.options, ",".join(self.addresses.values()), point]
 
     def peak_mount_mib(self) -> float:
+        """Excludes the pages of the program and its shared libraries."""
         status = Path(f"/proc/{self.clients[self.point].pid}/status").read_text()
-        return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024
+        peak, code = (int(re.findall(rf"{field}:\s*(\d+)", status)[0]) for field in ("VmHWM", "RssFile"))
+        return (peak - code) / 1024
 
     def load(self, operation: str, size: int, clients: int, seconds: float) -> dict[str, float]:
         return load_result(run(self.build / "bench/kvload", self.members, operation, size, clients, seconds))

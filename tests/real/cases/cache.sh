@@ -37,6 +37,34 @@ recalls cas kv cas cas/f old newer
 recalls txn kv txn <<<"then put txn/f newer"
 recalls old-kv "$old" kv -C "$D" put old-kv/f newer
 recalls old-mount write_newer "$WORK/old/old-mount/f"
+
+say "the kernel keeps no stale ACL when it finds a cached file under a new name"
+nobody_opens() {
+    cd "$M/acl" || return
+    setpriv --reuid 65534 --regid 65534 --clear-groups sh -c ": <$1 && echo allowed" 2>/dev/null || echo denied
+}
+# This takes the lease again without a request that would make the kernel drop the ACL.
+descriptor_is_cached() {
+    local misses
+    misses=$(stat_of cache_misses)
+    python3 -c 'import os; os.pread(7, 1, 0)'
+    [ ! -e "$M/acl/absent" ] && [ "$(stat_of cache_misses)" = "$misses" ]
+}
+mkdir -m 755 "$WORK/m2/acl"
+echo text | install -m 644 /dev/stdin "$WORK/m2/acl/f"
+ln "$WORK/m2/acl/f" "$WORK/m2/acl/g"
+ln "$WORK/m2/acl/f" "$WORK/m2/acl/h"
+exec 7<"$M/acl/f"
+expect "$(nobody_opens f)" allowed
+setfacl -m u:65534:- "$WORK/m2/acl/f"
+until_ok 30 descriptor_is_cached
+expect "$(nobody_opens g)" denied
+setfacl -m u:65534:r,o::- "$WORK/m2/acl/f"
+expect "$(nobody_opens f)" allowed
+setfacl -b "$WORK/m2/acl/f"
+until_ok 30 descriptor_is_cached
+expect "$(nobody_opens h)" denied
+exec 7<&-
 umount "$WORK/old" "$WORK/m2"
 
 say "stats"
