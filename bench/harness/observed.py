@@ -58,7 +58,7 @@ class Observed(Quorumfs):
         command = [str(self.program), "status", "-C", self.members, "--json"]
         return list(json.loads(subprocess.run(command, capture_output=True).stdout or "{}").get("members", []))
 
-    def wait_for_member(self, what: str, condition: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
+    def wait_for_member(self, what: str, condition: Callable[[dict[str, Any]], object]) -> dict[str, Any]:
         start = time.monotonic()
         while (waited := time.monotonic() - start) < COMMAND_SECONDS:
             for member in self.member_status():
@@ -90,7 +90,8 @@ def verdict(met: bool, target: str) -> str:
     return f"{'meets' if met else '**misses**'} {target}"
 
 
-def run_benchmark(parser: argparse.ArgumentParser, measure: Callable[[argparse.Namespace, Path, Settings], None]) -> None:
+def run_benchmark(parser: argparse.ArgumentParser,
+                  measure: Callable[[argparse.Namespace, Path, Settings], None]) -> None:
     add = parser.add_argument
     add("--scale", type=float, default=1.0, metavar="F", help="multiply sizes and counts by F (at least 0.001)")
     add("--build-dir", type=Path, metavar="DIR", help="measure this build as it is, instead of a new release build")

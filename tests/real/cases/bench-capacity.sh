@@ -5,7 +5,7 @@
 bench() { "$TOP/bench/$1" --scale "$2" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" > table; cat table; }
 bench capacity 0.002
 bytes=$(awk -F '|' '/^\| Map/ { print $5 + 0 }' table)
-[ "$bytes" -gt 100 ] && [ "$bytes" -le 300 ] || die "a file of 100 bytes takes $bytes bytes in the map"
+((bytes > 100 && bytes <= 300)) || die "a file of 100 bytes takes $bytes bytes in the map"
 if [ "$TIER" = long ]; then
     bench fragments 0.02
     [ "$(awk -F '|' '/settled/ && $6 + 0 >= 1 && $6 + 0 <= 2' table | wc -l)" = 2 ] || die "read amplification"
