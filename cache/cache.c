@@ -2,6 +2,7 @@
 #include "cache/state.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define DATA_IDLE_NS  (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
 #define ENTRY_IDLE_NS (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
@@ -9,15 +10,38 @@
 #define ENTRIES_MAX   (KV_LEASES_MAX - 8 * KV_LEASE_BATCH_MAX)
 #define SKIPS_MAX     16u /* entries in use that one round of eviction passes over */
 
+#define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
+#define OVERSIZED_FIRST_NS   (2 * NS_PER_S)
+#define OVERSIZED_LONGEST_NS (60 * NS_PER_S)
+
 static uint64_t metadata_bytes(const struct cache *c) { return c->entries.bytes + omap_bytes(c->fs->map); }
+
+/* Returns the lease. A listing that filled much of the cache would soon be evicted again, so it is not requested for a
+ * while. The result says whether that is the case. */
+static bool shed(struct cache *c, struct entry *e)
+{
+    uint64_t before = metadata_bytes(c);
+    cache__release(c, e, KV_LEASE_NONE);
+    bool oversized = metadata_bytes(c) + c->config.bytes / 4 < before;
+    if (oversized) cache__back_off(&e->demand.shared, c->now, OVERSIZED_FIRST_NS, OVERSIZED_LONGEST_NS);
+    return oversized;
+}
+
+void cache__limit_listing(struct cache *c, struct entry *e)
+{
+    struct fs_attr attr;
+    uint64_t quarter = c->config.bytes / 4;
+    if (e->level < KV_LEASE_SHARED || metadata_bytes(c) <= 3 * quarter || fs_getattr(c->fs, e->ino, &attr)) return;
+    if (S_ISDIR(attr.mode) && attr.size > quarter / NAME_BYTES_MAX) shed(c, e);
+}
 
 /* Frees the least recently used entry. If that is still needed, it moves to the other end and the result is false. */
 static bool evict_oldest(struct cache *c)
 {
     struct entry *e = container_of(c->entries.lru.next, struct entry, lru);
     bool in_use = e->pins || e->demand.asking || cache__dirty(c, e);
-    if (!in_use) cache__release(c, e, KV_LEASE_NONE);
-    if (in_use || e->held != KV_LEASE_NONE) {
+    if (in_use) cache__limit_listing(c, e);
+    if (in_use || shed(c, e) || e->held != KV_LEASE_NONE) {
         cache__entry(c, e->ino);
         return false;
     }

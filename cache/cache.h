@@ -52,7 +52,8 @@ void cache_free(struct cache *c);
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
 void cache_call(struct cache *c, struct kv_call *call);
 /* Completes `call` when all changes that have completed so far are committed. It fails with -EIO if changes were lost
- * since the previous sync. call->op is not used. */
+ * since the previous sync, or changes of the inode call->op.ino since the previous sync of that inode. */
+#define CACHE_SYNC_PEEK 1u /* in call->op.flags: the next sync reports the loss again */
 void cache_sync(struct cache *c, struct kv_call *call);
 /* Like kv_cancel(). */
 void cache_cancel(struct cache *c, struct kv_call *call);

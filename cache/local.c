@@ -97,6 +97,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     if (op->code == KV_RENAME) cache__seen_at(c, f->entry[1], op->ino2, op->name2);
     cache__data_changed(c, op, reply);
     for (unsigned i = 0; i < f->n; i++) {
+        cache__limit_listing(c, f->entry[i]);
         if (f->access[i] != KV_ACCESS_MOVE || fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0) continue;
         cache__release(c, f->entry[i], KV_LEASE_NONE);
     }

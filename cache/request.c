@@ -228,9 +228,8 @@ static void proceed(struct request *r)
         if (r->chunk > c->stream.sent) cache__stream_flush(c);
         wait_in(r, &c->requests.draining);
     } else if (r->op.code == 0) {
-        bool lost = r->failure || c->stream.unreported_loss;
-        c->stream.unreported_loss = false;
-        finish_with(r, lost ? -EIO : 0);
+        bool lost = r->op.flags & CACHE_SYNC_PEEK ? c->stream.unreported_loss : cache__take_loss(c, r->op.ino);
+        finish_with(r, lost || r->failure ? -EIO : 0);
     } else if (r->failure) {
         finish_with(r, r->failure);
     } else {
@@ -345,7 +344,8 @@ void cache_call(struct cache *c, struct kv_call *call)
 
 void cache_sync(struct cache *c, struct kv_call *call)
 {
-    struct request *r = request_new(cache__enter(c), call, &(struct kv_op){0});
+    const struct kv_op op = {.ino = call->op.ino, .flags = call->op.flags};
+    struct request *r = request_new(cache__enter(c), call, &op);
     r->chunk = c->stream.last_change;
     proceed(r);
 }

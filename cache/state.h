@@ -118,6 +118,7 @@ struct stream {
     struct list in_flight;
     struct timer timer;
     bool unreported_loss;
+    struct omap *lost; /* the inodes with lost changes that no sync of that inode has reported */
 };
 
 struct requests {
@@ -170,6 +171,8 @@ static inline struct cache *cache__enter(struct cache *c)
 void cache__tick_by(struct cache *c, uint64_t at);
 /* Enforces the memory limit. This frees entries. */
 void cache__trim(struct cache *c);
+/* Drops a large directory if the metadata is far over its share. Eviction misses one that is changed without pause. */
+void cache__limit_listing(struct cache *c, struct entry *e);
 
 /* ---- entry.c ---- */
 void cache__entries_init(struct entries *table);
@@ -233,6 +236,8 @@ void cache__stream_free(struct cache *c);
 uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy);
 void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
 void cache__stream_flush(struct cache *c);
+/* Whether a sync of the inode has a loss to report. The loss then counts as reported. */
+bool cache__take_loss(struct cache *c, uint64_t ino);
 /* Whether too much, or anything too old, is uncommitted for another local change. */
 bool cache__stream_full(const struct cache *c);
 static inline bool cache__dirty(const struct cache *c, const struct entry *e) { return e->chunk > c->stream.committed; }

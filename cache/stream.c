@@ -30,6 +30,7 @@ static void report_loss(struct cache *c, int status)
     {
         const struct entry *e = container_of(link, struct entry, lru);
         if (!cache__dirty(c, e)) continue;
+        omap_put(c->stream.lost, slice_of(&e->ino, sizeof e->ino), (struct slice){0});
         c->config.hooks.lost(c->config.hooks.arg, e->ino);
         if (inodes++ >= LOGGED_PATHS_MAX) continue;
         trace_error(c->config.trace, "write-back: lost changes to %s (inode %llu)",
@@ -43,6 +44,13 @@ static void report_loss(struct cache *c, int status)
                 revoked ? "the mount was paused or disconnected until the cluster revoked its leases"
                         : err_text(status));
     cache__fail_dependents(c);
+}
+
+bool cache__take_loss(struct cache *c, uint64_t ino)
+{
+    bool lost = omap_del(c->stream.lost, slice_of(&ino, sizeof ino)) || c->stream.unreported_loss;
+    c->stream.unreported_loss = false;
+    return lost;
 }
 
 static void abandon(struct cache *c, int status)
@@ -131,6 +139,7 @@ static void on_timer(struct timer *timer) { cache__stream_flush(cache__enter(tim
 void cache__stream_init(struct cache *c)
 {
     list_init(&c->stream.in_flight);
+    c->stream.lost = omap_new();
     c->stream.timer = (struct timer){.fire = on_timer, .arg = c};
 }
 
@@ -140,4 +149,5 @@ void cache__stream_free(struct cache *c)
     while (!list_empty(&s->in_flight)) kv_cancel(c->client, &container_of(s->in_flight.prev, struct chunk, link)->call);
     clock_disarm(c->clock, &s->timer);
     buf_free(&s->records);
+    omap_free(s->lost);
 }

@@ -79,12 +79,12 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     r->finish(r, reply);
 }
 
-void mount__commit(struct request *r, void (*finish)(struct request *r, const struct kv_reply *reply))
+void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply))
 {
     r->phase = REQUEST_CALL;
     r->must_complete = true;
     r->finish = finish;
-    r->call = (struct kv_call){.deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
+    r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
     cache_sync(r->m->cache, &r->call);
 }
 
@@ -98,7 +98,7 @@ static void start_fsync(fuse_req_t req, fuse_ino_t ino, bool fenced)
     struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
     if (!r) return;
     r->flag = fenced;
-    mount__commit(r, finish_fsync);
+    mount__commit(r, ino, finish_fsync);
 }
 
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
@@ -109,6 +109,12 @@ void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_
 void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
 {
     start_fsync(req, ino, false);
+}
+
+void mount_flush(struct mount *m, struct kv_call *call)
+{
+    call->op = (struct kv_op){.flags = CACHE_SYNC_PEEK};
+    cache_sync(m->cache, call);
 }
 
 void mount_drain(struct mount *m, struct kv_call *call)

@@ -13,7 +13,7 @@ void mount__caching_init(struct mount *m, const struct mount_options *options);
 /* Call it after the attributes have been recorded in their node, immediately before replying. */
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr);
 /* Calls `finish` when all completed changes of the mount are committed. */
-void mount__commit(struct request *r, void (*finish)(struct request *r, const struct kv_reply *reply));
+void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply));
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
 void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
 

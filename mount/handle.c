@@ -18,6 +18,7 @@ struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse
 {
     struct handle *h = xcalloc(1, sizeof *h);
     h->node = node;
+    h->synchronous = fi->flags & O_DSYNC;
     list_push_back(&m->handles, &h->link);
     node->handles++;
     fi->fh = (uint64_t)(uintptr_t)h;

@@ -58,6 +58,9 @@ int mount_event_fd(const struct mount *m);
 bool mount_ready(struct mount *m);
 /* Begins to unmount; mount_ready() returns false when the kernel has let go. */
 void mount_unmount(struct mount *m);
+/* Completes `call` when the changes made so far are committed. It fails like mount_drain(), but the mount keeps serving,
+ * and the next fsync still reports the loss. */
+void mount_flush(struct mount *m, struct kv_call *call);
 /* Stops caching and completes `call` when all changes are committed; with -EIO if some were lost and no fsync has
  * reported that. Call it before closing the client. */
 void mount_drain(struct mount *m, struct kv_call *call);

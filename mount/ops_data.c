@@ -70,7 +70,7 @@ static void finish_synchronous_write(struct request *r, const struct kv_reply *r
 /* The kernel sends no FSYNC after a direct write with O_SYNC or O_DSYNC. */
 static void reply_written(struct request *r)
 {
-    if (r->fi.flags & O_DSYNC) return mount__commit(r, finish_synchronous_write);
+    if (r->fi.flags & O_DSYNC) return mount__commit(r, r->node->ino, finish_synchronous_write);
     mount__reply_count(r, r->size);
 }
 
@@ -172,7 +172,8 @@ static void finish_copy(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     if (reply->off) pages__grown(&mount__node_get(r->m, r->call.op.ino2)->pages, r->call.op.off2 + reply->off);
-    mount__reply_count(r, reply->off);
+    r->size = reply->off;
+    reply_written(r);
 }
 
 void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi,
@@ -182,6 +183,8 @@ void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
     if (mount__fence_handle(req, from_fi) || mount__fence_handle(req, to_fi)) return;
     struct request *r = mount__begin(req, KV_COPY_RANGE, from, finish_copy);
     if (!r) return;
+    r->node = mount__handle_of(to_fi)->node;
+    r->fi.flags = mount__handle_of(to_fi)->synchronous ? O_DSYNC : 0;
     r->call.op.off = (uint64_t)from_off;
     r->call.op.ino2 = to;
     r->call.op.off2 = (uint64_t)to_off;

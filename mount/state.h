@@ -59,6 +59,7 @@ struct nodes {
 struct handle {
     struct list link;                 /* mount.handles */
     bool fenced;                      /* it was open when the mount lost its locks */
+    bool synchronous;                 /* O_SYNC or O_DSYNC; a COPY_FILE_RANGE request carries no open flags */
     bool lost_changes;                /* write-back lost changes of the file, which close(2) reports */
     struct node *node;
 };

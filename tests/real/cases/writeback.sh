@@ -45,6 +45,23 @@ for how in conv=fsync oflag=sync oflag=dsync; do
     waits_for_commit $! "$how"
 done
 
+say "copy_file_range to an O_SYNC descriptor waits"
+until_ok 30 writes_locally "$M/source"
+printf +more >"$M/source"
+mkfifo start-copy
+python3 - "$M/source" "$M/copy" <<'PYTHON' &
+import os, sys
+source = os.open(sys.argv[1], os.O_RDONLY)
+target = os.open(sys.argv[2], os.O_WRONLY | os.O_CREAT | os.O_SYNC)
+open("start-copy").read()
+os.copy_file_range(source, target, 5, 0, 6)
+PYTHON
+exec 4>start-copy
+freeze_with_lease copy
+exec 4>&-
+until_ok 10 has_uncommitted
+waits_for_commit $! copy
+
 for how in umount sigterm; do
     say "the mount process finishes sending after $how"
     freeze_with_lease $how
