@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-__attribute__((format(printf, 2, 0))) static void vformat(struct buf *b, const char *format, va_list args)
+void mr__vfmt(struct buf *b, const char *format, va_list args)
 {
     va_list again;
     va_copy(again, args);
@@ -29,7 +29,7 @@ void mr__fmt(struct buf *b, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    vformat(b, format, args);
+    mr__vfmt(b, format, args);
     va_end(args);
 }
 
@@ -38,7 +38,7 @@ char *mr__strf(const char *format, ...)
     struct buf b = {0};
     va_list args;
     va_start(args, format);
-    vformat(&b, format, args);
+    mr__vfmt(&b, format, args);
     va_end(args);
     return (char *)b.p;
 }
@@ -57,7 +57,7 @@ void mr__say(const char *format, ...)
     va_list args;
     va_start(args, format);
     mr__fmt(&b, "quorumfs mr: ");
-    vformat(&b, format, args);
+    mr__vfmt(&b, format, args);
     mr__fmt(&b, "\n");
     va_end(args);
     struct buf shown = {0};

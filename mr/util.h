@@ -2,12 +2,15 @@
 #ifndef QFS_MR_UTIL_H
 #define QFS_MR_UTIL_H
 
+#include <stdarg.h>
 #include <sys/types.h>
 
 #include "base/base.h"
 #include "mr/text.h"
 
 __attribute__((format(printf, 2, 3))) void mr__fmt(struct buf *b, const char *format, ...);      /* appends */
+/* Like mr__fmt(), it leaves a NUL after the text. */
+__attribute__((format(printf, 2, 0))) void mr__vfmt(struct buf *b, const char *format, va_list args);
 __attribute__((format(printf, 1, 2), malloc)) char *mr__strf(const char *format, ...);          /* free() it */
 char *mr__str(struct slice s);                                   /* a copy with a NUL behind it; free() it */
 __attribute__((format(printf, 1, 2))) void mr__say(const char *format, ...);   /* "quorumfs mr: ...\n" to stderr */

@@ -2,8 +2,6 @@
 #include "mr/job/warning.h"
 
 #include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "mr/util.h"
 
@@ -37,16 +35,15 @@ void mr__warnings_merge(struct buf *list, struct slice other)
 void mr__warn(struct buf *list, const char *format, ...)
 {
     struct buf line = {0};
-    char *text = NULL;
+    struct buf text = {0};
     va_list args;
     va_start(args, format);
-    int n = vasprintf(&text, format, args);
+    mr__vfmt(&text, format, args);
     va_end(args);
-    check(n >= 0);
-    text_escape(&line, slice_str(text), "");
+    text_escape(&line, buf_slice(&text), "");
     mr__warnings_merge(list, buf_slice(&line));
     buf_free(&line);
-    free(text);
+    buf_free(&text);
 }
 
 void mr__warnings_print(struct slice list)

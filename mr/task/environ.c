@@ -10,15 +10,14 @@
 
 void mr__environment_add(struct environment *e, const char *format, ...)
 {
-    char *text = NULL;
+    struct buf text = {0};
     va_list args;
 
     va_start(args, format);
-    int n = vasprintf(&text, format, args);
+    mr__vfmt(&text, format, args);
     va_end(args);
-    check(n >= 0);
     e->v = xrealloc(e->v, (e->n + 2) * sizeof *e->v);
-    e->v[e->n++] = text;
+    e->v[e->n++] = (char *)text.p;
     e->v[e->n] = NULL;
 }
 
