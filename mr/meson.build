@@ -46,6 +46,7 @@ mr_sources = files(
   'job/sortkey.c',
   'job/taskmsg.c',
   'job/validate.c',
+  'job/version_order.c',
   'job/warning.c',
   'lab/lab_json.c',
   'lab/lab_master.c',

@@ -6,6 +6,7 @@
 #include <utf8proc.h>
 
 #include "mr/job/sortkey.h"
+#include "mr/job/version_order.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
@@ -15,6 +16,7 @@ void mr__collator_free(struct collator *c)
 {
     buf_free(&c->out);
     buf_free(&c->unquoted);
+    buf_free(&c->filtered);
     buf_free(&c->scratch);
 }
 
@@ -176,6 +178,21 @@ static void put_filtered(struct buf *out, struct slice text, uint32_t flags)
     }
 }
 
+static struct slice filter(struct collator *c, struct slice text, uint32_t flags)
+{
+    if (!(flags & (SORT_FOLD | SORT_DICTIONARY | SORT_PRINTABLE))) return text;
+    buf_clear(&c->filtered);
+    put_filtered(&c->filtered, text, flags);
+    return buf_slice(&c->filtered);
+}
+
+/* The seed is fixed, because all tasks must agree on the order. The text separates keys whose hashes collide. */
+static void put_shuffled(struct buf *out, struct slice text)
+{
+    put_u64(out, hash64(0, text.p, text.n));
+    put_bytes(out, text);
+}
+
 static void check_number(struct collator *c, struct slice text, size_t used)
 {
     if (!c->warnings || c->warned_number || text_trim(mr__after(text, used)).n == 0) return;
@@ -197,10 +214,12 @@ struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct s
         check_number(c, text, put_human(&c->scratch, text));
     else if (flags & SORT_MONTH)
         put_month(&c->scratch, text);
-    else if (flags & (SORT_FOLD | SORT_DICTIONARY | SORT_PRINTABLE))
-        put_filtered(&c->scratch, text, flags);
+    else if (flags & SORT_RANDOM)
+        put_shuffled(&c->scratch, filter(c, text, flags));
+    else if (flags & SORT_VERSION)
+        mr__version_order_encode(&c->scratch, filter(c, text, flags));
     else
-        return text;
+        return filter(c, text, flags);
     return buf_slice(&c->scratch);
 }
 

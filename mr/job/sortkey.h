@@ -18,6 +18,8 @@ enum sort_flag {
     SORT_PRINTABLE = 1 << 7,  /* i */
     SORT_BLANKS = 1 << 8,     /* b after the first position */
     SORT_END_BLANKS = 1 << 9, /* b after the second position */
+    SORT_VERSION = 1 << 10,   /* V */
+    SORT_RANDOM = 1 << 11,    /* R */
 };
 
 /* Fields and characters count from 1. A character of 0 means the whole field. */
@@ -40,7 +42,7 @@ struct collator {
     struct dialect dialect;
     struct buf *warnings; /* gets the first missing field and the first invalid number; may be NULL */
     struct buf out;
-    struct buf unquoted, scratch;
+    struct buf unquoted, filtered, scratch;
     bool warned_field, warned_number;
 };
 
