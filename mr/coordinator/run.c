@@ -157,7 +157,9 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
 
 static void count(struct run *r, const struct counters *c)
 {
-    mr__counters_merge(&r->so_far, c);
+    if (!mr__counters_merge(&r->so_far, c))
+        mr__warn(&r->plan.warnings, "the job has more than %u counters, so some are missing; use fewer names",
+                 MR_COUNTERS_MAX);
     buf_clear(&r->so_far.skipped);
 }
 
@@ -167,9 +169,9 @@ void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32
     struct counters *at = phase == SCHED_MAP ? &r->of_maps[task] : &r->of_reduces[task];
     mr__warnings_merge(&r->plan.warnings, buf_slice(&c->warnings));
     buf_free(&c->warnings);
-    mr__progress_warnings(&r->progress, buf_slice(&r->plan.warnings));
     r->recount = r->recount || memcmp(at, &nothing, sizeof nothing) != 0;
     if (!r->recount) count(r, c);
+    mr__progress_warnings(&r->progress, buf_slice(&r->plan.warnings));
     mr__counters_free(at);
     *at = *c;
     *c = (struct counters){0};

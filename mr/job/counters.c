@@ -47,18 +47,20 @@ bool mr__counters_add(struct counters *c, struct slice name, int64_t n)
     return good_name(name) && add_at(c, place_of(c, 0, name), name, n);
 }
 
-void mr__counters_merge(struct counters *into, const struct counters *from)
+bool mr__counters_merge(struct counters *into, const struct counters *from)
 {
     size_t at = 0;
+    bool complete = true;
     for (int i = 0; i < MR_COUNTERS_BUILT_IN; i++) into->built_in[i] += from->built_in[i];
     for (size_t i = 0; i < from->user_n; i++) {
         struct slice name = slice_str(from->user[i].name);
         at = place_of(into, at, name);
-        add_at(into, at, name, from->user[i].n);
+        if (!add_at(into, at, name, from->user[i].n)) complete = false;
     }
     if (from->heavy && !into->heavy) into->heavy = xcalloc(1, sizeof *into->heavy);
     for (uint32_t i = 0; from->heavy && i < from->heavy->n; i++) mr__heavy_offer(into->heavy, &from->heavy->top[i]);
     put_bytes(&into->skipped, buf_slice(&from->skipped));
+    return complete;
 }
 
 void mr__counters_encode(struct buf *b, const struct counters *c)
@@ -97,6 +99,48 @@ bool mr__counters_decode(struct slice in, struct counters *c)
     return false;
 }
 
+void mr__counters_plain_name(struct buf *b, struct slice name)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    for (size_t i = 0; i < name.n; i++) put_u8(b, name.p[i] && strchr(plain, name.p[i]) ? name.p[i] : '_');
+}
+
+/* Returns the plain spelling of GROUP:NAME, or a copy of a name that has no group. The caller frees it. */
+static char *alias_of(const char *name)
+{
+    struct buf alias = {0};
+    const char *at = name;
+    for (; *at && *at != ':'; at++) {
+        if (at[0] == '\\' && at[1]) at++;
+        mr__counters_plain_name(&alias, slice_of(at, 1));
+    }
+    put_u8(&alias, ':');
+    if (*at) mr__counters_plain_name(&alias, slice_str(at + 1));
+    char *result = mr__str(*at ? buf_slice(&alias) : slice_str(name));
+    buf_free(&alias);
+    return result;
+}
+
+static void put_member(struct buf *b, const char *name, int64_t n)
+{
+    mr__fmt(b, ",\n  ");
+    mr__json_str(b, slice_str(name));
+    mr__fmt(b, ": %lld", (long long)n);
+}
+
+static void put_aliases(struct buf *b, const struct counters *c)
+{
+    char *aliases[MR_COUNTERS_MAX];
+    size_t n = c->user_n;
+    for (size_t i = 0; i < n; i++) aliases[i] = alias_of(c->user[i].name);
+    for (size_t i = 0; i < n; i++) {
+        bool wanted = strcmp(aliases[i], c->user[i].name) != 0;
+        for (size_t k = 0; k < n && wanted; k++) wanted = k == i || strcmp(aliases[k], aliases[i]) != 0;
+        if (wanted) put_member(b, aliases[i], c->user[i].n);
+    }
+    for (size_t i = 0; i < n; i++) free(aliases[i]);
+}
+
 void mr__counters_json(struct buf *b, const struct counters *c)
 {
     static const char *const names[] = {
@@ -106,10 +150,7 @@ void mr__counters_json(struct buf *b, const struct counters *c)
     };
     for (int i = 0; i < MR_COUNTERS_BUILT_IN; i++)
         mr__fmt(b, "%s\"%s\": %llu", i ? ",\n  " : "{\n  ", names[i], (unsigned long long)c->built_in[i]);
-    for (size_t i = 0; i < c->user_n; i++) {
-        mr__fmt(b, ",\n  ");
-        mr__json_str(b, slice_str(c->user[i].name));
-        mr__fmt(b, ": %lld", (long long)c->user[i].n);
-    }
+    for (size_t i = 0; i < c->user_n; i++) put_member(b, c->user[i].name, c->user[i].n);
+    put_aliases(b, c);
     mr__fmt(b, "\n}\n");
 }
