@@ -74,6 +74,31 @@ static void check_padding(const struct program_context *task, struct slice key)
                  task->path);
 }
 
+/* Several CSV fields become a key without quotes and with TABs between them, as mr__key_dialect() expects. */
+static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice rest)
+{
+    struct dialect d = mr__input_dialect(f);
+    struct buf key = {0}, space = {0};
+    bool ok = true, more = true;
+
+    for (uint32_t i = 0; i < f->key_fields && more && ok; i++) {
+        size_t n = mr__fields_length(d, rest, 1);
+        struct slice field = mr__fields_unquote(d, slice_of(rest.p, n), &space);
+        ok = mr__find(field, '\t') == field.n;
+        if (!ok) c->fail(c, "the key field '%s' contains a TAB; use a mapper that replaces it", text_show(field).text);
+        check_padding(mr__context_task(c), field);
+        if (i) put_u8(&key, '\t');
+        put_bytes(&key, field);
+        more = n < rest.n;
+        rest = mr__after(rest, n + more);
+    }
+    if (mr__fields_count(d, rest) == 1) rest = mr__fields_unquote(d, rest, &space);
+    if (ok) c->emit(c, mr__bytes(key.n ? buf_slice(&key) : slice_str("")), mr__bytes(rest));
+    buf_free(&key);
+    buf_free(&space);
+    return !ok;
+}
+
 static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 {
     const struct format *f = mr__context_task(c)->format;
@@ -85,11 +110,13 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         c->emit(c, r->key, r->text);
     } else if (f->order.map_only && f->output != MR_OUT_PAIRS) {
         c->emit(c, r->text, (struct mr_bytes){"", 0});
+    } else if (f->input == MR_IN_CSV && f->key_fields > 1) {
+        return map_csv_fields(c, f, line);
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = mr__after(line, min_u64(key.n + 1, line.n));
         if (value.n) check_padding(mr__context_task(c), key);
-        if (f->key_fields == 1) key = mr__fields_unquote(d, key, &key_space);
+        key = mr__fields_unquote(d, key, &key_space);
         if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
         c->emit(c, mr__bytes(key), mr__bytes(value));
         buf_free(&key_space);
