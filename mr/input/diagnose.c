@@ -3,8 +3,11 @@
 
 #include <strings.h>
 
+#include "mr/input/decode.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
+
+#define BOM_FIRST_BYTE 0xef
 
 static void check_separator(const struct format *f, const char *path, struct slice record, struct buf *warnings)
 {
@@ -33,6 +36,26 @@ static void check_header(const struct format *f, const char *path, struct slice 
                  path, text_show(header).text);
 }
 
+static bool has_padded_quote(struct dialect dialect, struct slice record)
+{
+    while (record.n) {
+        size_t n = mr__fields_length(dialect, record, 1);
+        if (record.p[0] == ' ' && mr__starts_with(text_trim(slice_of(record.p, n)), slice_str("\""))) return true;
+        record = mr__after(record, min_u64(n + 1, record.n));
+    }
+    return false;
+}
+
+static void check_quotes(const struct format *f, const char *path, struct slice records, struct buf *warnings)
+{
+    for (struct format_record record; mr__format_record(f, &records, &record);) {
+        if (!has_padded_quote(mr__input_dialect(f), record.text)) continue;
+        mr__warn(warnings, "%s has a space before a quote in '%s', so that field is read as unquoted; remove the space",
+                 path, text_show(record.text).text);
+        return;
+    }
+}
+
 void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings)
 {
     struct format_record first;
@@ -41,13 +64,27 @@ void mr__diagnose_start(const struct format *f, const char *path, struct slice r
                  "%s contains NUL bytes; use --encoding NAME if it is UTF-16 text (such as UTF-16LE), or --raw-input "
                  "if it is binary",
                  path);
+    if (f->input == MR_IN_CSV) check_quotes(f, path, records, warnings);
     if (!mr__format_record(f, &records, &first)) return;
     if (f->input == MR_IN_CSV) check_separator(f, path, first.text, warnings);
     if (f->text.header) check_header(f, path, first.text, records, warnings);
 }
 
+static bool has_line_with_bom(struct slice text)
+{
+    for (size_t at = 0; (at += mr__find(mr__after(text, at), BOM_FIRST_BYTE)) < text.n; at++)
+        if ((at == 0 || text.p[at - 1] == '\n') && mr__bom_length(mr__after(text, at))) return true;
+    return false;
+}
+
 void mr__diagnose_encoding(const char *path, struct slice records, struct buf *warnings)
 {
+    if (text_ascii_prefix(records) == records.n) return;
+    if (has_line_with_bom(records))
+        mr__warn(warnings,
+                 "%s has a byte order mark after its start, which is read as data; if it was joined from several "
+                 "files, give those as the input",
+                 path);
     if (text_valid_prefix(records) < records.n)
         mr__warn(
             warnings,

@@ -116,6 +116,28 @@ class Csv(JobCase):
         self.assertEqual(self.job("--map=identity", "--reduce=sum", *options), b'5" nail\t4\na,b\t31.5\n')
         self.assertEqual(self.job("--app=wc", *options), b"a\t2\nb\t2\nnail\t1\n")
 
+    def test_keys_of_several_fields(self):
+        write("in", '"a",b,1\na,"b",2\n"c,d",e,4\n')
+        options = ("--input-format=csv", "--map=identity", "--key-fields=2")
+        self.assertEqual(self.job(*options, "--reduce=sum"), b"a\tb\t3\nc,d\te\t4\n")
+        self.assertEqual(self.job(*options, "--reduce=sum", "--sort-key=2,2r"), b"c,d\te\t4\na\tb\t3\n")
+        write("in", "".join(f"a,{n},1\n" for n in range(20)))
+        sizes = self.job(*options, "--reduce=wc -l", "--partition=field:1", "--reducers=3")
+        self.assertCountEqual(sizes.split(), [b"0", b"0", b"20"])
+        write("in", "a\tb,c,1\n")
+        self.refused("contains a TAB", *options, "--reduce=sum")
+
+    def test_a_space_before_a_quote_is_reported(self):
+        write("in", 'a, b\n1, "two\nlines"\n')
+        self.job(*CAT, "--input-format=csv", warning="space before a quote")
+        write("in", 'a,"he said, ""no"""\n')
+        self.job(*CAT, "--input-format=csv")
+
+    def test_concatenated_exports_are_reported(self):
+        write("in", "\ufeffa,1\n" * 2)
+        for size in "1M", "7":
+            self.job(*CAT, "--split-size", size, warning="byte order mark")
+
     def test_mistakes_are_reported(self):
         write("in/t.CSV", "a;b\n" * 10)
         self.job(*CAT, "--split-size=20", warning="--input-format csv.*--header")
