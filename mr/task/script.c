@@ -43,6 +43,7 @@ int mr__script_check(const char *path, struct buf *why)
 
 struct search {
     const char *cwd;
+    char *entered; /* the target of the last cd; NULL: none */
     void (*each)(void *arg, const char *path);
     void *arg;
     struct buf outputs; /* redirection targets so far, each with its NUL */
@@ -70,14 +71,55 @@ static void search_path(const struct search *s, const char *word)
     }
 }
 
+/* Expands a leading ~, $NAME or ${NAME}, and makes the result absolute. The caller frees it. */
+static char *resolve(const char *cwd, const char *word)
+{
+    size_t n = strcspn(word, "/");
+    const char *value = n == 1 && *word == '~' ? getenv("HOME") : NULL;
+    if (*word == '$') {
+        const char *start = word + 1 + (word[1] == '{');
+        char *name = mr__str(slice_of(start, strcspn(start, "}/")));
+        value = strcmp(name, "PWD") == 0 ? cwd : getenv(name);
+        free(name);
+    }
+    const char *head = value ? value : word;
+    const char *tail = value ? word + n : "";
+    return *head == '/' ? mr__strf("%s%s", head, tail) : mr__strf("%s/%s%s", cwd, head, tail);
+}
+
+/* A cd may have been confined to a subshell, so the job's directory is searched as well. */
+static char *locate(const struct search *s, const char *word)
+{
+    char *path = s->entered ? resolve(s->entered, word) : NULL;
+    if (path && access(path, F_OK) == 0) return path;
+    free(path);
+    return resolve(s->cwd, word);
+}
+
 static void visit_word(const struct search *s, const char *word)
 {
-    char *path = *word == '/' ? mr__strf("%s", word) : mr__strf("%s/%s", s->cwd, word);
+    char *path = locate(s, word);
     if (strncmp(path, "/dev/std", strlen("/dev/std")) != 0 && has_content(path))
         s->each(s->arg, path);
     else if (!strchr(word, '/'))
         search_path(s, word);
     free(path);
+}
+
+/* Handles the argument of `cd` and of Python's `-m`. */
+static void visit_argument(struct search *s, struct slice previous, const char *word)
+{
+    if (slice_eq(previous, slice_str("cd"))) {
+        char *target = locate(s, word);
+        free(s->entered);
+        s->entered = target;
+    } else if (slice_eq(previous, slice_str("-m"))) {
+        char *file = mr__strf("%s.py", word);
+        for (size_t i = 0; word[i]; i++)
+            if (file[i] == '.') file[i] = '/';
+        visit_word(s, file);
+        free(file);
+    }
 }
 
 /* Copies the word at `text` without its quoting, and returns what follows it. */
@@ -110,14 +152,18 @@ static bool is_output(const struct search *s, const char *word)
 static void visit_command(struct search *s, const char *command, struct buf *nested)
 {
     struct buf word = {0};
+    struct slice previous = slice_str("");
     while (*command) {
         size_t gap = strspn(command, BREAKS);
         bool output = memchr(command, '>', gap) != NULL;
-        command = take_word(command + gap, &word);
+        const char *start = command + gap;
+        command = take_word(start, &word);
         const char *text = (const char *)word.p;
         if (output) put_bytes(&s->outputs, buf_slice(&word));
         if (!*text || is_output(s, text)) continue;
         visit_word(s, text);
+        visit_argument(s, previous, text);
+        previous = slice_of(start, (size_t)(command - start));
         if (strpbrk(text, BREAKS)) mr__fmt(nested, "%s\n", text);
     }
     buf_free(&word);
@@ -125,7 +171,7 @@ static void visit_command(struct search *s, const char *command, struct buf *nes
 
 void mr__script_files(const char *command, const char *cwd, void (*each)(void *arg, const char *path), void *arg)
 {
-    struct search s = {cwd ? cwd : "", each, arg, {0}};
+    struct search s = {.cwd = cwd ? cwd : "", .each = each, .arg = arg};
     char *text = mr__strf("%s", command);
     for (unsigned level = 0; level <= NESTING_MAX; level++) {
         struct buf nested = {0};
@@ -135,6 +181,7 @@ void mr__script_files(const char *command, const char *cwd, void (*each)(void *a
         buf_free(&nested);
     }
     buf_free(&s.outputs);
+    free(s.entered);
     free(text);
 }
 

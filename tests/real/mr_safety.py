@@ -2,6 +2,7 @@
 import glob
 import os
 import unittest
+from unittest import mock
 
 from mr_case import CAT, JobCase, parts, script, tool, write
 
@@ -47,6 +48,16 @@ class Resume(JobCase):
         script("my map", 'printf "new\\t1\\n"')
         self.assertIn("has changed", self.mr("run", "--resume=out", "--workers=1"))
         self.assertEqual(parts(), b"new\t2\n")
+
+    def test_changed_program_with_an_indirect_name(self):
+        commands = "sh ~/job.py", 'sh "$HOME/job.py"', "sh ${PWD}/lib/job.py", "cd lib && ./job.py", "echo -m lib.job"
+        with mock.patch.dict(os.environ, HOME=os.path.abspath("lib")):
+            for command in commands:
+                with self.subTest(command):
+                    script("lib/job.py", "echo old")
+                    self.job("--map", command, "--reduce=false", status=1)
+                    script("lib/job.py", "echo new")
+                    self.assertIn("has changed", self.mr("run", "--resume=out", "--local", status=1))
 
     def test_changed_reducer(self):
         script("reduce", '[ "$MR_TASK" = 0 ] && echo old')
