@@ -1,6 +1,9 @@
 /* ere.c - see ere.h. */
 #include "mr/apps/ere.h"
 
+#include <ctype.h>
+#include <stdlib.h>
+
 #include "mr/apps/unicode.h"
 #include "mr/util.h"
 
@@ -40,12 +43,16 @@ static const struct spelling operators[] = {
     {"\\b", "\\b"}, {"\\B", "\\B"}, {"\\<", "\\b(?m:^)"}, {"\\>", "\\b(?m:$)"}, {NULL, NULL},
 };
 
-#define NO_OPERAND SIZE_MAX
+#define NO_OPERAND         SIZE_MAX
+#define UNBOUNDED          SIZE_MAX
+#define COUNT_MAX          32767U /* as in the C library */
+#define UNROLLED_BYTES_MAX MIB
 
 struct translation {
     const char *at;
     struct buf *out;
-    bool framed;
+    struct ere_options options;
+    struct ere_notes *notes;
     size_t operand;    /* where in `out` the expression starts that a quantifier would repeat */
     struct buf groups; /* a stack of u64: where each open group starts */
 };
@@ -96,23 +103,67 @@ static bool take_bracket(struct translation *t)
     return true;
 }
 
+static const char *find_mistake(const char *atom)
+{
+    if (atom[0] == '\n') return "a newline in the pattern is an ordinary character; separate alternatives with |";
+    if (atom[0] == '\\' && isalpha((unsigned char)atom[1]))
+        return "in a POSIX pattern, an escape such as \\d or \\t matches only that letter; write [0-9] or a real TAB";
+    for (const struct spelling *c = classes; c->posix; c++)
+        if (strncmp(atom, c->posix, strlen(c->posix)) == 0)
+            return "a character class needs two pairs of brackets, as in [[:digit:]]";
+    return NULL;
+}
+
 /* Takes an expression that matches one character. */
 static bool take_atom(struct translation *t)
 {
-    if (*t->at == '[') return take_bracket(t);
     if (take_spelling(t, sets)) return true;
-    if (*t->at != '\\') return take_character(t);
-    t->at++;
-    return (*t->at < '1' || *t->at > '9') && take_character(t);
+    if (!t->notes->mistake) t->notes->mistake = find_mistake(t->at);
+    if (*t->at == '[') return take_bracket(t);
+    if (*t->at == '\\') t->at++;
+    return take_character(t);
 }
 
-static bool take_count(struct translation *t)
+/* Returns `absent` if there are no digits, and COUNT_MAX + 1 for any larger number. */
+static size_t take_count(struct translation *t, size_t absent)
 {
-    while (t->at[0] == '0' && t->at[1] >= '0' && t->at[1] <= '9') t->at++;
-    size_t n = strspn(t->at, "0123456789");
-    buf_append(t->out, t->at, n);
-    t->at += n;
-    return n < sizeof "32767";
+    const char *start = t->at;
+    size_t n = 0;
+    for (; *t->at >= '0' && *t->at <= '9'; t->at++) n = min_u64(n * 10 + (size_t)(*t->at - '0'), COUNT_MAX + 1);
+    return t->at == start ? absent : n;
+}
+
+/* Replaces the operand x with copies: x{2,4} becomes xx(x(x)?)?. */
+static bool unroll(struct translation *t, size_t least, size_t most)
+{
+    struct slice operand = mr__after(buf_slice(t->out), t->operand);
+    size_t optional = most == UNBOUNDED ? 1 : most - least;
+    if (t->operand + (uint64_t)operand.n * (least + optional) > UNROLLED_BYTES_MAX) return false;
+    char *copy = mr__str(operand);
+    t->out->n = t->operand;
+    for (size_t i = 0; i < least + optional; i++) mr__fmt(t->out, i < least ? "%s" : "(%s", copy);
+    for (size_t i = 0; i < optional; i++) mr__fmt(t->out, most == UNBOUNDED ? ")*" : ")?");
+    free(copy);
+    return true;
+}
+
+static bool take_interval(struct translation *t)
+{
+    if (*t->at == '}') return false;
+    size_t least = take_count(t, 0);
+    size_t most = least;
+    if (*t->at == ',') {
+        t->at++;
+        most = take_count(t, UNBOUNDED);
+    }
+    if (*t->at != '}' || least > most || (most == UNBOUNDED ? least : most) > COUNT_MAX) return false;
+    t->at++;
+    if (t->options.unrolled) return unroll(t, least, most);
+    if (most == UNBOUNDED)
+        mr__fmt(t->out, "{%zu,}", least);
+    else
+        mr__fmt(t->out, "{%zu,%zu}", least, most);
+    return true;
 }
 
 /* The operand gets a group of its own, because RE2 gives a second quantifier another meaning. */
@@ -122,13 +173,10 @@ static bool take_quantifier(struct translation *t)
     put_u8(t->out, 0);
     memmove(t->out->p + t->operand + 1, t->out->p + t->operand, t->out->n - t->operand - 1);
     t->out->p[t->operand] = '(';
-    mr__fmt(t->out, ")%c", *t->at);
-    if (*t->at++ != '{') return true;
-    if (*t->at == ',') put_u8(t->out, '0');
-    if (*t->at == '}' || !take_count(t)) return false;
-    if (*t->at == ',') put_u8(t->out, (uint8_t)*t->at++);
-    if (!take_count(t) || *t->at != '}') return false;
-    put_u8(t->out, (uint8_t)*t->at++);
+    put_u8(t->out, ')');
+    char quantifier = *t->at++;
+    if (quantifier == '{') return take_interval(t);
+    put_u8(t->out, (uint8_t)quantifier);
     return true;
 }
 
@@ -143,20 +191,26 @@ static bool take_token(struct translation *t)
         t->groups.n -= sizeof(uint64_t);
         t->operand = load_u64(t->groups.p + t->groups.n);
         put_u8(t->out, (uint8_t)*t->at++);
+    } else if (t->at[0] == '\\' && t->at[1] >= '1' && t->at[1] <= '9') {
+        t->operand = t->out->n;
+        t->notes->approximate = true;
+        t->at += 2;
+        mr__fmt(t->out, ".*");
     } else if (!take_spelling(t, operators)) {
         t->operand = t->out->n;
-        if (t->framed) mr__fmt(t->out, "\\C");
+        if (t->options.framed) mr__fmt(t->out, "\\C");
         if (!take_atom(t)) return false;
-        if (t->framed) mr__fmt(t->out, "\\C");
+        if (t->options.framed) mr__fmt(t->out, "\\C");
     }
     return true;
 }
 
-bool mr__ere_translate(const char *pattern, bool framed, struct buf *out)
+bool mr__ere_translate(const char *pattern, struct ere_options options, struct buf *out, struct ere_notes *notes)
 {
-    struct translation t = {.at = pattern, .out = out, .framed = framed, .operand = NO_OPERAND};
+    struct translation t = {.at = pattern, .out = out, .options = options, .notes = notes, .operand = NO_OPERAND};
     bool ok = true;
-    mr__fmt(out, framed ? "^(\\C.\\C)*?(" : "("); /* A match must start between two frames. */
+    *notes = (struct ere_notes){0};
+    mr__fmt(out, options.framed ? "^(\\C.\\C)*?(" : "("); /* A match must start between two frames. */
     while (ok && *t.at) ok = take_token(&t);
     put_u8(out, ')');
     ok = ok && t.groups.n == 0;

@@ -10,8 +10,18 @@
 
 bool mr__ere_needs_frames(const char *pattern);
 
-/* `pattern` must be valid UTF-8. Returns false if it is malformed or has a back reference. */
-bool mr__ere_translate(const char *pattern, bool framed, struct buf *out);
+struct ere_options {
+    bool framed;
+    bool unrolled; /* write counted repetitions out, because RE2 counts only to 1,000 */
+};
+
+struct ere_notes {
+    bool approximate;    /* back references match any text, so a match has to be confirmed */
+    const char *mistake; /* a warning about syntax that is valid but probably not meant; NULL: none */
+};
+
+/* `pattern` must be valid UTF-8. Returns false if it is malformed or too large. */
+bool mr__ere_translate(const char *pattern, struct ere_options options, struct buf *out, struct ere_notes *notes);
 
 /* Appends the framed form of valid UTF-8 text. */
 void mr__ere_frame(struct slice text, struct buf *out);

@@ -40,6 +40,8 @@ static int grep_begin(struct mr_ctx *c)
     if (!g.pattern) return 1;
     if (task->counters && !mr__pattern_is_linear(g.pattern))
         mr__warn(&task->counters->warnings, "the pattern has a back reference or a huge repetition, so long lines may be slow");
+    const char *mistake = mr__pattern_mistake(g.pattern);
+    if (task->counters && mistake) mr__warn(&task->counters->warnings, "%s", mistake);
     c->user = memcpy(xmalloc(sizeof g), &g, sizeof g);
     return 0;
 }

@@ -19,6 +19,7 @@ struct pattern {
     bool ignore_case, bytes, framed;
     bool literal; /* `required` is the whole pattern */
     struct buf required, prepared, frames;
+    struct ere_notes notes;
     struct automaton *automaton; /* NULL: the fallback matches */
     struct {
         regex_t regex;
@@ -70,16 +71,22 @@ static bool compile_fallback(struct pattern *p, const char *text, struct buf *wh
     return false;
 }
 
-static bool compile(struct pattern *p, struct buf *why)
+static void compile_automaton(struct pattern *p, const char *text, bool unrolled)
 {
     struct buf translated = {0};
+    if (mr__ere_translate(text, (struct ere_options){p->framed, unrolled}, &translated, &p->notes))
+        p->automaton = automaton_new(translated.p, translated.n, p->ignore_case);
+    buf_free(&translated);
+}
+
+static bool compile(struct pattern *p, struct buf *why)
+{
     char *text = mr__str(prepare(p, slice_str(p->text)));
     find_required(p, p->text);
     p->framed = mr__ere_needs_frames(text);
-    if (mr__ere_translate(text, p->framed, &translated))
-        p->automaton = automaton_new(translated.p, translated.n, p->ignore_case);
-    bool ok = p->automaton || compile_fallback(p, text, why);
-    buf_free(&translated);
+    compile_automaton(p, text, false);
+    if (!p->automaton) compile_automaton(p, text, true);
+    bool ok = mr__pattern_is_linear(p) || compile_fallback(p, text, why);
     free(text);
     return ok;
 }
@@ -119,6 +126,16 @@ static bool fallback_matches(const struct pattern *p, struct slice line)
     return rc == 0;
 }
 
+static bool automaton_matches(struct pattern *p, struct slice line)
+{
+    if (p->framed) {
+        buf_clear(&p->frames);
+        mr__ere_frame(line, &p->frames);
+        line = buf_slice(&p->frames);
+    }
+    return automaton_finds(p->automaton, line.p, line.n);
+}
+
 bool mr__pattern_matches(struct pattern *p, struct slice line)
 {
     if (p->required.n) {
@@ -128,15 +145,12 @@ bool mr__pattern_matches(struct pattern *p, struct slice line)
         if (p->literal && (end == line.n || line.p[end] < 0x80)) return true;
     }
     line = prepare(p, line);
-    if (!p->automaton) return fallback_matches(p, line);
-    if (p->framed) {
-        buf_clear(&p->frames);
-        mr__ere_frame(line, &p->frames);
-        line = buf_slice(&p->frames);
-    }
-    return automaton_finds(p->automaton, line.p, line.n);
+    if (p->automaton && !automaton_matches(p, line)) return false;
+    return mr__pattern_is_linear(p) || fallback_matches(p, line);
 }
 
 struct slice mr__pattern_required(const struct pattern *p) { return buf_slice(&p->required); }
 
-bool mr__pattern_is_linear(const struct pattern *p) { return p->automaton != NULL; }
+bool mr__pattern_is_linear(const struct pattern *p) { return p->automaton && !p->notes.approximate; }
+
+const char *mr__pattern_mistake(const struct pattern *p) { return p->notes.mistake; }

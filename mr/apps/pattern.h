@@ -20,4 +20,7 @@ struct slice mr__pattern_required(const struct pattern *p);
 
 bool mr__pattern_is_linear(const struct pattern *p);
 
+/* Returns a warning if the pattern uses the syntax of another dialect, or else NULL. */
+const char *mr__pattern_mistake(const struct pattern *p);
+
 #endif

@@ -48,6 +48,12 @@ class Applications(JobCase):
         write("in", "denied " + "user," * 400000 + "\nuser denied\n")
         self.assertEqual(self.grep("user.*denied"), [b"user denied"])
 
+    def test_grep_warns_about_other_dialects(self):
+        write("in", "a1\n")
+        for pattern, advice in (r"a\d", r"\[0-9\]"), ("[:digit:]", "two pairs of brackets"), ("a\n1", r"with \|"):
+            self.job("--app=grep", "--set=pattern=" + pattern, warning=advice)
+        self.assertEqual(self.grep(r"\\d|[:,]|\w[[:digit:]]"), [b"a1"])
+
 
 class Order(JobCase):
     def test_sort_keys_agree_with_sort(self):
@@ -61,6 +67,22 @@ class Order(JobCase):
             oracle = ["sort", "-t,", "in"] + ["-k" + key for key in keys.split()]
             self.assertEqual(self.job("--app=sort", *options), tool(*oracle, "-s"), keys)
             self.assertEqual(self.job("--map=cat", "--reduce=cut -f1", *options), tool(*oracle), keys)
+
+    def test_version_order_agrees_with_sort(self):
+        rng = random.Random(5)
+        pieces = ["", ".", ".", "0", "00", "9", "10", "~", "-", "a", "B", "rc", ".tar", "_"]
+        write("in", "".join("".join(rng.choices(pieces, k=rng.randrange(7))) + "\n" for _ in range(3000)))
+        for key in "1V", "1Vr", "1Vf", "1Vd":
+            self.assertEqual(self.job("--app=sort", "--sort-key", key), tool("sort", "-sk", key, "in"), key)
+        self.refused("incompatible", "--app=sort", "--sort-key=1Vn")
+
+    def test_random_order_keeps_equal_keys_together(self):
+        keys = [b"%02d" % n for n in range(50)]
+        write("in", b"\n".join(keys * 2))
+        got = self.job("--app=sort", "--sort-key=1R", "--reducers=3").split()
+        self.assertEqual(got[::2], got[1::2])
+        self.assertCountEqual(got[::2], keys)
+        self.assertNotEqual(got[::2], keys)
 
     def test_secondary_sort(self):
         write("in", "b\t9\na\t1\nb\t-3\nb\t21\n")
@@ -100,7 +122,19 @@ class Streaming(JobCase):
         write("in", "".join(f"reporter:counter:{line}\n" for line in lines))
         self.job("--map=cat >&2", "--reduce=cat", how="--workers=1")
         own = {name: n for name, n in counters().items() if ":" in name}
-        self.assertEqual(own, {"城:東京": 5, "城:大阪": 2, "a\\:b:c": 8, "a:b:c": 16})
+        self.assertEqual(own, {"城:東京": 5, "城:大阪": 2, "a\\:b:c": 8, "a:b:c": 16, "a_b:c": 8, "a:b_c": 16})
+
+    def test_counters_keep_their_names_of_release_0_1_0(self):
+        write("in", "".join(f"reporter:counter:{line}\n" for line in ("my log,bad lines,1", "g,a b,2", "g,a_b,4")))
+        self.job("--map=cat >&2", "--reduce=cat")
+        own = {name: n for name, n in counters().items() if ":" in name}
+        self.assertEqual(own, {"my log:bad lines": 1, "my_log:bad_lines": 1, "g:a b": 2, "g:a_b": 4})
+
+    def test_lost_counters_are_reported(self):
+        write("in", "".join(f"reporter:counter:g,{n},1\n" for n in range(300)))
+        for how in "--local", "--workers=1":
+            self.job("--map=cat >&2", "--reduce=cat", "--split-size=4k", how=how, warning="more than 256 counters")
+        self.job("--map=echo reporter:counter:g,n,1.5 >&2", "--reduce=cat", warning="'g,n,1.5'.*integer")
 
     def test_stderr_is_progress(self):
         mapper = "for i in $(seq 30); do printf . >&2; sleep 0.1; done; cat"

@@ -69,8 +69,45 @@ static void unusual_patterns(void **state)
     buf_free(&why);
 }
 
+static void large_repetitions(void **state)
+{
+    static const struct {
+        const char *pattern;
+        size_t least, most;
+    } cases[] = {{"^a{1500}$", 1500, 1500},
+                 {"^.{1001,1200}\\b", 1001, 1200},
+                 {"^(a{40}){40}b{0}c{,2}$", 1600, 1600},
+                 {"^(a|b){1100,}", 1100, SIZE_MAX}};
+    char line[1700];
+    struct buf why = {0};
+    memset(line, 'a', sizeof line);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct pattern *p = mr__pattern_get(cases[i].pattern, false, false, &why);
+        assert_true(p && mr__pattern_is_linear(p));
+        for (size_t n = 0; n < sizeof line; n++)
+            assert_int_equal(mr__pattern_matches(p, slice_of(line, n)), n >= cases[i].least && n <= cases[i].most);
+    }
+    assert_null(mr__pattern_get("a{2000,1500}", false, false, &why));
+    assert_null(mr__pattern_get("a{40000}", false, false, &why));
+    buf_free(&why);
+}
+
+/* The C library alone would need hours for the long line. */
+static void back_references(void **state)
+{
+    struct buf why = {0};
+    struct buf line = {0};
+    struct pattern *p = mr__pattern_get("\\<(\\w+) .*\\1!", false, false, &why);
+    assert_true(mr__pattern_matches(p, slice_str("so far so!")));
+    assert_false(mr__pattern_matches(p, slice_str("so far off!")));
+    while (line.n < MIB) mr__fmt(&line, "user ");
+    assert_false(mr__pattern_matches(p, buf_slice(&line)));
+    buf_free(&line);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_patterns), cmocka_unit_test(unusual_patterns)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_patterns), cmocka_unit_test(unusual_patterns),
+                                       cmocka_unit_test(large_repetitions), cmocka_unit_test(back_references)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
