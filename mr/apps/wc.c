@@ -19,6 +19,8 @@ static int wc_map(struct mr_ctx *c, const struct mr_record *r)
         void *composed = words_compose(&words, &word);
         c->emit_number(c, word, 1);
         if (composed) free(composed);
+        struct word_batch batch = words_take_batch(&words);
+        for (struct mr_bytes plain; word_batch_next(&batch, &plain);) c->emit_number(c, plain, 1);
     }
     return 0;
 }

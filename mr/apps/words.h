@@ -164,6 +164,32 @@ static inline bool words_next(struct words *w, struct mr_bytes *word)
     return true;
 }
 
+/* Words that lie within 64 bytes and need no normalization. A caller's loop can keep all of this in registers. */
+struct word_batch {
+    const char *base;
+    uint64_t starts, ends;
+};
+
+/* Takes such words from the current position. Call words_next() for the word that follows them. */
+static inline struct word_batch words_take_batch(struct words *w)
+{
+    uint64_t left = w->left;
+    if (w->composable && w->composable >= w->base) return (struct word_batch){0};
+    struct word_batch batch = {(const char *)w->base, left & ~(left << 1), ~left & left << 1};
+    w->left &= ~0ull << (63 - __builtin_clzll(batch.ends | 1));
+    return batch;
+}
+
+static inline bool word_batch_next(struct word_batch *batch, struct mr_bytes *word)
+{
+    if (batch->ends == 0) return false;
+    unsigned from = (unsigned)__builtin_ctzll(batch->starts), to = (unsigned)__builtin_ctzll(batch->ends);
+    *word = (struct mr_bytes){batch->base + from, to - from};
+    batch->starts &= batch->starts - 1;
+    batch->ends &= batch->ends - 1;
+    return true;
+}
+
 /* unicode_compose() for the word that words_next() has just returned. It costs nothing for most words. */
 static inline void *words_compose(const struct words *w, struct mr_bytes *word)
 {

@@ -1,4 +1,5 @@
 """The built-in applications and the conventions of Hadoop streaming, checked against sort, grep and Python."""
+import collections
 import decimal
 import random
 import unittest
@@ -14,6 +15,14 @@ class Applications(JobCase):
     def test_words_include_their_marks(self):
         write("in", "".join(" " * n + "Zu\u0308rich Zürich किताब ❤\ufe0f\n" for n in range(130)))
         self.assertEqual(self.job("--app=wc").decode(), "Zürich\t260\nकिताब\t130\n")
+
+    def test_words_at_every_alignment(self):
+        rng = random.Random(6)
+        vocabulary = ["a", "otter", "été", "e\u0301t", "東京", "x" * 63, "y" * 130]
+        words = rng.choices(vocabulary, [20, 20, 3, 1, 3, 1, 1], k=9000)
+        write("in", "".join(word + rng.choice([" ", ",\n", "…"]) for word in words))
+        want = collections.Counter(word.replace("e\u0301", "é") for word in words)
+        self.assertEqual(self.job("--app=wc").decode(), "".join(f"{word}\t{want[word]}\n" for word in sorted(want)))
 
     def test_documents_have_distinct_names(self):
         for name in "a/x/day", "b/x/day", "c/day", "c/today":
