@@ -1,5 +1,6 @@
 /* down.c - `quorumfs down`: stops the processes that `quorumfs up` started. Mount processes exit first, because a
  * write-back mount needs the nodes to store its last changes. */
+#include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <getopt.h>
@@ -23,11 +24,12 @@
 static const char help[] =
     "usage: quorumfs down --dir DIR [--wait TIME] [--force]\n"
     "\n"
-    "Unmounts DIR/mnt, waits until the mount has stored all its changes, and stops the nodes. The data is kept.\n"
+    "Unmounts DIR/mnt, waits until all mounts have stored their changes, and stops the nodes. The data is kept.\n"
+    "Other mounts of the cluster stay mounted and continue after the next `quorumfs up`.\n"
     "\n"
     "  --dir DIR     the directory given to `quorumfs up`\n"
     "  --wait TIME   how long to wait for a write-back mount (default 60s); then fail and leave the nodes running\n"
-    "  --force       after the wait, kill the mount process instead; changes that it has not stored are lost\n";
+    "  --force       after the wait, stop anyway; the unsaved changes of unmounted filesystems are lost\n";
 
 struct down_args {
     const char *dir;
@@ -113,13 +115,72 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
         pid);
 }
 
+static int await_flush(const char *record, pid_t pid, uint64_t wait_ms)
+{
+    int fd = open(record, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return errno == ENOENT ? 0 : -errno;
+    int err = mount_record_request_flush(fd, pid);
+    for (uint64_t waited = 0; !err && !mount_record_is_flushed(fd); waited += POLL_MS) {
+        if (waited >= wait_ms) err = -ETIMEDOUT;
+        pause_ms(POLL_MS);
+    }
+    close(fd);
+    return err;
+}
+
+static int flush_mount(const char *record, const struct down_args *a)
+{
+    pid_t pid = pidfile_holder(record);
+    int err = pid > 0 && mount_record_is_writeback(record) ? await_flush(record, pid, a->wait_ms) : 0;
+    if (!err) return 0;
+    if (a->force) return fail(0, "the mount process %d has not confirmed that its changes are stored", pid);
+    return fail(EXIT_FAILED,
+                "the mount process %d may hold unsaved changes (%s), so the nodes keep running. %s and try again, or "
+                "use `quorumfs down --force`",
+                pid, err_text(err),
+                err == -ETIMEDOUT ? "Resume it if it is stopped, start any missing nodes with `quorumfs up`"
+                                  : "Unmount it");
+}
+
+static int flush_mounts(const char *records, const struct down_args *a)
+{
+    char record[UP_PATH_MAX + NAME_MAX + 1];
+    int code = 0;
+    DIR *entries = opendir(records);
+    if (!entries) return 0;
+    for (struct dirent *e; !code && (e = readdir(entries));) {
+        snprintf(record, sizeof record, "%s/%s", records, e->d_name);
+        code = flush_mount(record, a);
+    }
+    closedir(entries);
+    return code;
+}
+
+/* The mounts that `up` did not start keep running unless they are unmounted already. */
 static int stop_mounts(const char *dir, const struct down_args *a)
 {
     char path[UP_PATH_MAX], record[PATH_MAX];
     snprintf(path, sizeof path, "%s/mnt.pid", dir);
     int code = up_stop_mount(path, a->wait_ms, a->force);
     snprintf(path, sizeof path, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    if (!code) code = flush_mounts(path, a);
     while (!code && mount_record_find_unmounted(path, record)) code = up_stop_mount(record, a->wait_ms, a->force);
+    return code;
+}
+
+/* Nobody else sees the exit code of a mount process in the background. */
+static int report_losses(const char *dir)
+{
+    char records[UP_PATH_MAX], record[PATH_MAX];
+    int code = 0;
+    snprintf(records, sizeof records, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    while (mount_record_find_loss(records, record)) {
+        code = fail(EXIT_FAILED,
+                    "the write-back mount process %s lost changes; its log names the files (%s/log/mnt.log if `up` "
+                    "started it)",
+                    strrchr(record, '.') + 1, dir);
+        if (unlink(record) != 0) break;
+    }
     return code;
 }
 
@@ -174,6 +235,7 @@ int cmd_down(int argc, char **argv)
         code = remove_dead_mount(cluster.dir);
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;
         if (stop_nodes(&cluster)) code = EXIT_FAILED;
+        if (report_losses(cluster.dir)) code = EXIT_FAILED;
     }
     close(lock);
     return code;

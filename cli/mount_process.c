@@ -1,6 +1,7 @@
 /* mount_process.c - the process that serves one mount. */
 #include "cli/mount_process.h"
 
+#include <libgen.h>
 #include <stdarg.h>
 #include <unistd.h>
 
@@ -17,11 +18,12 @@ struct process {
     struct kv_client *client;
     struct mount *mount;
     struct io_watch *watch, *events;
-    struct kv_call probe, drain;
+    struct kv_call probe, flush, drain;
+    unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
     struct mount_log log;
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
-    bool signalled, closing;
+    bool signalled, closing, lost_changes;
     int code;
 };
 
@@ -53,8 +55,8 @@ static void client_closed(void *arg)
 static void drained(struct kv_call *call, const struct kv_reply *reply)
 {
     struct process *p = call->arg;
-    if (reply->status < 0)
-        report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
+    p->lost_changes = reply->status < 0;
+    if (p->lost_changes) report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
     kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
 }
 
@@ -99,6 +101,28 @@ static void on_hangup(void *arg, int signum)
     io_tls_reload(p->loop);
 }
 
+static void on_flush_signal(void *arg, int signum);
+
+static void flushed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    bool requested_again = p->flush_requests > 1;
+    p->flush_requests = 0;
+    if (requested_again)
+        on_flush_signal(p, MOUNT_FLUSH_SIGNAL);
+    else
+        mount_record_confirm_flush(&p->cluster_record);
+}
+
+/* A closing process answers by exiting. */
+static void on_flush_signal(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (!p->mount || p->closing || p->flush_requests++ > 0) return;
+    p->flush = (struct kv_call){.done = flushed, .arg = p};
+    mount_flush(p->mount, &p->flush);
+}
+
 static void lost(void *arg)
 {
     struct process *p = arg;
@@ -122,11 +146,25 @@ static void create_record(struct process *p, struct mount_record *record, const 
     buf_free(&options);
 }
 
+/* Finds the directory made by `up`, also if the mount was given the sockets in it. */
+static bool find_local_cluster(const struct cluster *given, struct cluster *local)
+{
+    char socket[ADDR_MAX];
+    *local = *given;
+    if (given->dir[0]) return true;
+    if (!address_is_local(given->members[0].addr)) return false;
+    snprintf(socket, sizeof socket, "%s", given->members[0].addr + strlen("unix:"));
+    return cluster_load(dirname(socket), local) == 0;
+}
+
 static void create_records(struct process *p)
 {
     char dir[sizeof p->cluster->dir + sizeof MOUNT_RECORDS_CLUSTER];
-    snprintf(dir, sizeof dir, "%s/" MOUNT_RECORDS_CLUSTER, p->cluster->dir);
-    if (p->cluster->dir[0]) create_record(p, &p->cluster_record, dir);
+    struct cluster local;
+    if (find_local_cluster(p->cluster, &local)) {
+        snprintf(dir, sizeof dir, "%s/" MOUNT_RECORDS_CLUSTER, local.dir);
+        create_record(p, &p->cluster_record, dir);
+    }
     if (geteuid() == 0) create_record(p, &p->system_record, MOUNT_RECORDS_SYSTEM);
 }
 
@@ -214,12 +252,14 @@ static void serve(struct process *p)
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
     io_on_signal(p->loop, SIGHUP, on_hangup, p);
+    io_on_signal(p->loop, MOUNT_FLUSH_SIGNAL, on_flush_signal, p);
     io_loop_run(p->loop);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
     if (p->mount) mount_free(p->mount);
     kv_client_free(p->client);
     mount_record_remove(&p->system_record);
+    if (p->lost_changes) mount_record_leave_loss(&p->cluster_record);
     mount_record_remove(&p->cluster_record);
     io_loop_free(p->loop);
 }

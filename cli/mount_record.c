@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -48,13 +49,23 @@ int mount_record_create(struct mount_record *record, const char *dir, dev_t devi
     return lseek(record->fd, 0, SEEK_END) < 0 || write(record->fd, options.p, options.n) < 0 ? -errno : 0;
 }
 
-void mount_record_mark_closing(struct mount_record *record)
+static void rename_record(struct mount_record *record, const char *state)
 {
     char path[PATH_MAX];
     const char *slash = strrchr(record->path, '/');
     if (!slash) return;
-    int length = snprintf(path, sizeof path, "%.*s/closing.%d", (int)(slash - record->path), record->path, getpid());
+    int length = snprintf(path, sizeof path, "%.*s/%s.%d", (int)(slash - record->path), record->path, state, getpid());
     if (length < PATH_MAX && rename(record->path, path) == 0) memcpy(record->path, path, sizeof path);
+}
+
+void mount_record_mark_closing(struct mount_record *record) { rename_record(record, "closing"); }
+
+void mount_record_leave_loss(struct mount_record *record)
+{
+    if (!record->path[0]) return;
+    rename_record(record, "lost");
+    close(record->fd);
+    record->path[0] = '\0';
 }
 
 void mount_record_remove(struct mount_record *record)
@@ -105,4 +116,33 @@ static bool is_unmounted(const char *path)
 bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX])
 {
     return find(dir, "", is_unmounted, path) || find(dir, "closing.", is_live, path);
+}
+
+bool mount_record_find_loss(const char *dir, char path[PATH_MAX]) { return find(dir, "lost.", is_stale, path); }
+
+bool mount_record_is_writeback(const char *path)
+{
+    char *options = read_text(path);
+    bool writeback = options && strstr(options, "\nwriteback 1\n");
+    free(options);
+    return writeback;
+}
+
+int mount_record_request_flush(int fd, pid_t pid)
+{
+    const struct timespec cleared[2] = {0};
+    if (futimens(fd, cleared) != 0) return -errno;
+    if (kill(pid, MOUNT_FLUSH_SIGNAL) != 0 && errno != ESRCH) return -errno;
+    return 0;
+}
+
+void mount_record_confirm_flush(const struct mount_record *record)
+{
+    if (record->path[0]) futimens(record->fd, NULL);
+}
+
+bool mount_record_is_flushed(int fd)
+{
+    struct stat st;
+    return (fstat(fd, &st) == 0 && st.st_mtime != 0) || flock(fd, LOCK_SH | LOCK_NB) == 0;
 }

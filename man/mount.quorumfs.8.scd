@@ -110,7 +110,7 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 SIGTERM and SIGINT detach the mount, and the process exits when the last file is closed. A second
 signal stops it from waiting for open files. SIGHUP reopens the log file, reloads the identity and
-keeps the mount.
+keeps the mount. *quorumfs down* sends SIGUSR1 to make a write-back mount commit its changes.
 
 A write-back mount can still be sending changes after *umount*(8) returns. At shutdown,
 quorumfs-mounts.service waits up to five minutes for the mount processes of root before the node and

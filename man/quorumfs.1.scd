@@ -62,7 +62,8 @@ the same command resumes after *down* or a crash.
 ## down
 
 Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the
-processes of all unmounted filesystems have stored their changes and exited. The data is kept.
+processes of all unmounted filesystems have stored their changes and exited. Other write-back mounts
+commit their changes and stay mounted. The data is kept.
 
 *--dir* _DIR_
 	The directory given to *up*. Required.
@@ -72,7 +73,8 @@ processes of all unmounted filesystems have stored their changes and exited. The
 	The default is 60s. Other mounts hold no unsaved changes and are killed after at most six seconds.
 
 *--force*
-	After the wait, kill the mount process. Changes that it has not stored are lost.
+	After the wait, stop the nodes anyway. The processes of unmounted filesystems are killed, and changes
+	that they have not stored are lost.
 
 ## node
 

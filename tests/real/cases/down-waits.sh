@@ -40,13 +40,9 @@ kv put still running
 expect 0 'killing the mount process' q down --dir "$D" --wait 100ms --force
 unlocked "$D/n1/lock"
 
-say "a write-back mount keeps its unsent changes until the nodes return"
-up
-expect 1 'without --writeback' q up --dir "$D" --writeback
-umount "$M"
-q up --dir "$D" --writeback
-q up --dir "$D" --writeback
-python3 - "$M/late" "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" <<'PYTHON'
+# write_unsent FILE kills the nodes between two writes.
+write_unsent() {
+    python3 - "$1" "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" <<'PYTHON'
 import os, signal, sys
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
 os.write(fd, b"sent ")
@@ -54,9 +50,45 @@ for pid in sys.argv[2:]:
     os.kill(int(pid), signal.SIGKILL)
 os.write(fd, b"unsent")
 PYTHON
+}
+
+say "a write-back mount keeps its unsent changes until the nodes return"
+up
+expect 1 'without --writeback' q up --dir "$D" --writeback
+umount "$M"
+q up --dir "$D" --writeback
+q up --dir "$D" --writeback
+write_unsent "$M/late"
 expect 1 'may hold unsaved changes' q down --dir "$D" --wait 100ms
 up
 expect 0 '^sent unsent$' cat "$M/late"
+
+say "a write-back mount that up did not start commits its changes and stays mounted"
+umount "$M"
+for cluster in "$D" "$(addr 1),$(addr 2),$(addr 3)"; do
+    q mount -o writeback --pidfile "$WORK/m2.pid" "$cluster" "$WORK/m2"
+    write_unsent "$(mktemp "$WORK/m2/XXXXXX" | tee name)"
+    expect 1 'may hold unsaved changes' q down --dir "$D" --wait 100ms
+    expect 0 'has not confirmed' q down --dir "$D" --wait 100ms --force
+    up --no-mount
+    down
+    expect 0 '"uncommitted_bytes": 0,' q stats "$WORK/m2" --json
+    up --no-mount
+    expect 0 '^sent unsent$' kv get "$(basename "$(cat name)")"
+    umount "$WORK/m2"
+    until_ok 10 unlocked "$WORK/m2.pid"
+done
+
+say "a loss that no fsync has reported is reported once"
+q up --dir "$D" --writeback
+touch "$M/lost"
+write_unsent "$M/lost"
+kill -STOP "$(cat "$D/mnt.pid")"
+up --no-mount
+kv put lost replaced
+expect 1 'lost changes' down
+unlocked "$D/n1/lock"
+down
 
 say "arguments that do not apply are refused"
 for command in up down status; do expect 2 "unexpected argument 'extra'" q "$command" --dir "$D" extra; done
