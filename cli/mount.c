@@ -120,7 +120,7 @@ static int find_cluster(struct mount_args *a, struct cluster *cluster)
     int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
     if (!code) code = cluster_parse("mount", a->cluster_spec, cluster);
     if (!code && !address_is_local(cluster->members[0].addr)) code = cli_identity(&self);
-    if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = true;
+    if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = a->config.mount.shared_locks_only = true;
     return code;
 }
 

@@ -22,6 +22,7 @@ struct mount_options {
     bool writeback;                    /* changes return before they are committed */
     uint64_t cache_bytes;              /* 0: no cache and no leases */
     struct cache_allocator cache_blocks;
+    bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */
     bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync, noatime;
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */

@@ -100,6 +100,9 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_LOCK, call.ino, on_cancel);
     if (!r) return;
+    /* The nodes apply the same rule, but they do not see a request that is made under a delegation. */
+    if (r->m->locks.shared_only && call.lock.type == KV_LOCK_EXCLUSIVE && !call.test)
+        return mount__reply_err(r, -EROFS);
     call.handle = fi->fh;
     call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
     call.done = on_done;

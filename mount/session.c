@@ -95,6 +95,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->clock = clock;
     m->trace = o->trace;
     m->strict = o->strict;
+    m->locks.shared_only = o->shared_locks_only;
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;

@@ -206,6 +206,7 @@ struct mount {
         struct kv_locks *client;
         struct list reads;            /* parked while the locks are in doubt */
         struct list former_holders;
+        bool shared_only;
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
