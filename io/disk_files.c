@@ -28,6 +28,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "io/cow.h"
 #include "io/huge.h"
 #include "io/io_priv.h"
 
@@ -51,6 +52,7 @@ struct file {
 
 struct io__files {
     int dir, lock;
+    struct io__cow cow;
     uv_mutex_t mutex; /* the cache and the counters; never held across a system call */
     uv_cond_t hurried;
     bool hurry;
@@ -372,7 +374,9 @@ static int set_length(struct io__files *f, struct file *file, const struct disk_
     int err = 0, r = 0;
     struct statfs fs;
     /* What cannot fit is refused before the attempt: fallocate would first take all the space there is from everyone. */
-    if (old < n && fstatfs(file->fd, &fs) == 0 && (n - old) / (uint64_t)fs.f_bsize > fs.f_bavail) return -ENOSPC;
+    if (old < n && fstatfs(file->fd, &fs) == 0 && n - old > io__cow_available(&f->cow, fs.f_bavail * (uint64_t)fs.f_bsize))
+        return -ENOSPC;
+    if (old == 0) io__cow_disable(&f->cow, file->fd);
     if (old > n) r = ftruncate(file->fd, (off_t)n);
     if (r == 0 && n) {
         do r = fallocate(file->fd, 0, 0, (off_t)n);
@@ -442,10 +446,16 @@ static int64_t run(struct io__files *f, const struct disk_io *io)
     return -EINVAL;
 }
 
+/* An exhausted quota counts as a full disk. */
+static bool is_full(int64_t result) { return result == -ENOSPC || result == -EDQUOT; }
+
 int64_t io__files_run(struct io__files *f, const struct disk_io *io)
 {
     int64_t r = run(f, io);
-    return r == -EDQUOT ? -ENOSPC : r; /* a user's quota is a full disk, too */
+    bool repeatable = io->op == DISK_WRITE || io->op == DISK_RENAME;
+    if (is_full(r) && repeatable && io__cow_release(&f->cow)) r = run(f, io);
+    if (r >= 0 && io->lane == DISK_LANE_BULK) io__cow_refill(&f->cow);
+    return is_full(r) ? -ENOSPC : r;
 }
 
 int64_t io__files_read(struct io__files *f, const char *name, uint64_t off, void *p, size_t n)
@@ -491,7 +501,7 @@ int io__files_space(struct io__files *f, uint64_t *total, uint64_t *avail)
     struct statvfs v;
     if (fstatvfs(f->dir, &v) < 0) return -errno;
     *total = (uint64_t)v.f_blocks * v.f_frsize;
-    *avail = (uint64_t)v.f_bavail * v.f_frsize;
+    *avail = io__cow_available(&f->cow, (uint64_t)v.f_bavail * v.f_frsize);
     return 0;
 }
 
@@ -533,9 +543,29 @@ static int held_by(int fd, const char *dir, struct buf *why)
     return explain(why, QE_BUSY, "the directory %s is in use by process %s", dir, *pid ? pid : "(unknown)");
 }
 
-static int take_lock(int dirfd, const char *dir, struct buf *why)
+/* Newlines pad the file to a block on a copy-on-write filesystem, because btrfs cannot overwrite a smaller one in place. */
+static int write_pid(int fd, const struct io__cow *cow)
 {
-    int fd = openat(dirfd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), err;
+    char text[DISK_BLOCK];
+    size_t n = (size_t)snprintf(text, sizeof(text), "%d\n", (int)getpid());
+    memset(text + n, '\n', sizeof(text) - n);
+    if (cow->active) n = sizeof(text);
+    int err = write_all(fd, text, n, 0);
+    return !err && ftruncate(fd, (off_t)n) < 0 ? -errno : err;
+}
+
+/* The node can run without a recorded pid, but an old one must not stay, because `down` would signal that process. */
+static int record_pid(int fd, struct io__cow *cow)
+{
+    if (lseek(fd, 0, SEEK_END) == 0) io__cow_disable(cow, fd);
+    int err = write_pid(fd, cow);
+    while (is_full(err) && io__cow_release(cow)) err = write_pid(fd, cow);
+    return is_full(err) && ftruncate(fd, 0) == 0 ? 0 : err;
+}
+
+static int take_lock(struct io__cow *cow, const char *dir, struct buf *why)
+{
+    int fd = openat(cow->dir, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), err;
     if (fd < 0) return explain(why, -errno, "cannot open %s/" LOCK_NAME ": %s", dir, err_text(-errno));
     if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
         err = errno == EWOULDBLOCK ? held_by(fd, dir, why)
@@ -543,10 +573,9 @@ static int take_lock(int dirfd, const char *dir, struct buf *why)
         close(fd);
         return err;
     }
-    char pid[16];
-    int n = snprintf(pid, sizeof(pid), "%d\n", (int)getpid());
-    if (ftruncate(fd, 0) == 0 && pwrite(fd, pid, (size_t)n, 0) == n) return fd;
-    err = explain(why, errno ? -errno : -EIO, "cannot write %s/" LOCK_NAME ": %s", dir, err_text(-errno));
+    err = record_pid(fd, cow);
+    if (!err) return fd;
+    explain(why, err, "cannot write %s/" LOCK_NAME ": %s", dir, err_text(err));
     close(fd);
     return err;
 }
@@ -555,7 +584,9 @@ int io__files_open(const char *dir, struct io__files **out, struct buf *why)
 {
     int fd = open_dir(dir, why);
     if (fd < 0) return fd;
-    int lock = take_lock(fd, dir, why);
+    struct io__cow cow;
+    io__cow_init(&cow, fd);
+    int lock = take_lock(&cow, dir, why);
     if (lock < 0) {
         close(fd);
         return lock;
@@ -563,6 +594,8 @@ int io__files_open(const char *dir, struct io__files **out, struct buf *why)
     struct io__files *f = xcalloc(1, sizeof(*f));
     f->dir = fd;
     f->lock = lock;
+    f->cow = cow;
+    io__cow_refill(&f->cow);
     f->stage = io__huge_alloc(STAGE_MAX);
     f->zeros = io__huge_alloc(IO_HUGE_PAGE);
     f->made = 1; /* who knows what a process before us left unsynced */

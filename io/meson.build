@@ -3,6 +3,7 @@ io_sources = files(
   'ca.c',
   'clock.c',
   'conn.c',
+  'cow.c',
   'disk.c',
   'disk_files.c',
   'grant.c',

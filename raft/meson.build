@@ -18,6 +18,7 @@ raft_sources = files(
   'log/log_ckpt.c',
   'log/log_gc.c',
   'log/log_image.c',
+  'log/log_lane.c',
   'log/log_merge.c',
   'log/log_meta.c',
   'log/log_open.c',

@@ -48,7 +48,7 @@ struct sim_disk {
         int err;
         const char *prefix;
     } fault;
-    bool hangs;
+    bool hangs, exhausted;
     char lie[DISK_NAME_MAX];            /* the file of sim_disk_lies(); "": none */
     uint64_t done[OPS];
     struct sim_disk_stats stats;
@@ -352,6 +352,11 @@ static struct disk_io *head_of(const struct sim_disk *d, int lane)
 static int64_t happen(struct sim_disk *d, struct disk_io *io)
 {
     d->done[io->op]++;
+    if (d->exhausted && (io->op == DISK_WRITE || io->op == DISK_ALLOC)) {
+        if (io->op == DISK_WRITE) partial_write(d, io);
+        d->stats.nospace++;
+        return -ENOSPC;
+    }
     bool meant = (d->fault.ops >> io->op & 1) && (!d->fault.prefix || strncmp(io->name, d->fault.prefix, strlen(d->fault.prefix)) == 0);
     bool faulty = d->fault.nth && meant && --d->fault.nth == 0;
     int64_t result = faulty ? perform_faulty(d, io) : perform(d, io);
@@ -470,7 +475,7 @@ static int op_space(struct disk *door, uint64_t *total, uint64_t *avail)
     struct sim_disk *d = container_of(door, struct sim_disk, door);
     uint64_t used = sim_disk_used(d);
     *total = d->cfg.capacity ? d->cfg.capacity : ENDLESS;
-    *avail = *total > used ? *total - used : 0;
+    *avail = d->exhausted ? 0 : *total > used ? *total - used : 0;
     return 0;
 }
 
@@ -787,6 +792,8 @@ bool sim_disk_delete(struct sim_disk *d, const char *name)
 }
 
 void sim_disk_slow(struct sim_disk *d, uint32_t factor) { d->slow = factor ? factor : 1; }
+void sim_disk_exhaust(struct sim_disk *d, bool on) { d->exhausted = on; }
+
 void sim_disk_capacity(struct sim_disk *d, uint64_t bytes) { d->cfg.capacity = bytes; }
 void sim_disk_stats(const struct sim_disk *d, struct sim_disk_stats *out) { *out = d->stats; }
 bool sim_disk_lies(const struct sim_disk *d) { return d->lie[0] != 0; }

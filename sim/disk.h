@@ -76,6 +76,8 @@ void sim_disk_hang(struct sim_disk *d, bool on);                /* nothing compl
  * durable: nothing on it gives the lie away yet. */
 bool sim_disk_lies(const struct sim_disk *d);
 void sim_disk_capacity(struct sim_disk *d, uint64_t bytes);
+/* A full copy-on-write disk: no space is free, and even overwrites fail with -ENOSPC, possibly after a partial write. */
+void sim_disk_exhaust(struct sim_disk *d, bool on);
 
 /* What has gone wrong so far. */
 struct sim_disk_stats {

@@ -18,7 +18,10 @@ void raft__submit(struct log *log, struct disk_io *io)
     check(!log->failed || io->op == DISK_READ);
     if (io->op != DISK_READ) raft__log_start(log);
     log->inflight++;
-    disk_submit(log->disk, io);
+    if (io->lane == DISK_LANE_LOG && io->op != DISK_READ)
+        raft__lane_submit(log, io);
+    else
+        disk_submit(log->disk, io);
 }
 
 bool raft__submitted(struct log *log)

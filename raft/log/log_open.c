@@ -254,7 +254,7 @@ static struct log *log_new(struct disk *disk, struct clock *clock, const struct 
     log->room = UINT64_MAX;             /* as long as the disk does not tell */
     log->w.seg = log->pay.seg = log->gc.victim = SEG_NONE;
     struct list *lists[] = {&log->ops, &log->zombies, &log->images, &log->jobs, &log->late, &log->block_reads,
-                            &log->pay.queue, &log->pay.writing, &log->pay.written};
+                            &log->pay.queue, &log->pay.writing, &log->pay.written, &log->lane.queue};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
     raft__log_timers(log);
     return log;
@@ -297,7 +297,7 @@ out:
 
 void log_close(struct log *log)
 {
-    struct timer *timers[] = {&log->turn, &log->mark, &log->retry, &log->local, &log->gc.timer};
+    struct timer *timers[] = {&log->turn, &log->mark, &log->retry, &log->local, &log->gc.timer, &log->lane.retry};
     for (size_t i = 0; i < sizeof timers / sizeof *timers; i++) clock_disarm(log->clock, timers[i]);
     raft__ckpt_drop(log);
     raft__jobs_drop(log);

@@ -4,7 +4,7 @@
  * by itself; one sync makes all that was written
  * durable, and only then an item's new place counts. A record tells (index, offset, length), and any valid copy of these is
  * right, so a crash at any step leaves at worst a copy too many. Items are cut where a segment ends. No space: the items
- * fail with -ENOSPC. A failed write or sync is fatal: what the file holds then is not known (ATC'20). */
+ * fail with -ENOSPC. Any other failed write or sync is fatal: what the file holds then is not known (ATC'20). */
 #include "raft/log/log_priv.h"
 
 #define SYNC_BYTES (4u * MIB)
@@ -44,6 +44,28 @@ void raft__pay_sync(struct log *log)
 static void move_all(struct list *from, struct list *to)
 {
     for (struct list *l; (l = list_pop_front(from));) list_push_back(to, l);
+}
+
+/* Fails every item that is not durable yet, and gives up the segment, whose unsynced part is now unknown. */
+static void out_of_space(struct log *log)
+{
+    struct pay *p = &log->pay;
+    struct list failed;
+    list_init(&failed);
+    move_all(&p->written, &failed);
+    move_all(&p->writing, &failed);
+    move_all(&p->queue, &failed);
+    if (p->seg != SEG_NONE) {
+        raft__seg_at(log, p->seg)->sealed = true;
+        raft__gc_wake(log);
+    }
+    p->seg = SEG_NONE;
+    p->busy = false;
+    p->queued = p->unsynced = 0;
+    while (!list_empty(&failed)) {
+        struct pay_item *it = container_of(failed.next, struct pay_item, link);
+        it->done(log, it, -ENOSPC);
+    }
 }
 
 /* ---- writing ---- */
@@ -103,6 +125,10 @@ static void written(struct disk_io *io, int64_t result)
     struct log *log = io->arg;
     struct pay *p = &log->pay;
     if (raft__submitted(log)) return;
+    if (result == -ENOSPC) {
+        out_of_space(log);
+        return;
+    }
     if (result != (int64_t)io->n) {
         raft__log_fail(log, result < 0 ? (int)result : -EIO, "writing payload");
         return;
@@ -142,6 +168,10 @@ static void synced(struct disk_io *io, int64_t result)
     struct log *log = io->arg;
     struct pay *p = &log->pay;
     if (raft__submitted(log)) return;
+    if (result == -ENOSPC) {
+        out_of_space(log);
+        return;
+    }
     if (result < 0) {
         raft__log_fail(log, (int)result, "syncing payload");
         return;
@@ -175,14 +205,7 @@ static void rolled(struct log *log, int err, uint32_t slot)
     p->busy = false;
     raft__log_wake(log);
     if (err == -ENOSPC) {
-        struct list failed;
-        list_init(&failed);
-        move_all(&p->queue, &failed);
-        p->queued = 0;
-        while (!list_empty(&failed)) {
-            struct pay_item *it = container_of(failed.next, struct pay_item, link);
-            it->done(log, it, err);
-        }
+        out_of_space(log);
         return;
     }
     if (err) {

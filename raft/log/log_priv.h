@@ -318,6 +318,16 @@ struct meta {
 int raft__meta_load(struct log *log, bool data_files, bool *lost);
 void raft__meta_turn(struct log *log);
 
+/* ---- the LOG lane: log_lane.c ---- */
+
+struct log_lane {
+    struct list queue;                  /* disk_io.link */
+    struct disk_io io;                  /* a copy of the first, which is in flight */
+    struct timer retry;
+    bool stalled;                       /* the first is a write that found no space */
+};
+void raft__lane_submit(struct log *log, struct disk_io *io);
+
 /* ---- the log ---- */
 
 struct ent {
@@ -430,6 +440,7 @@ struct log {
     uint64_t live_total;
 
     struct meta meta;
+    struct log_lane lane;
     struct writer w;
     struct pay pay;
     struct gc gc;

@@ -375,7 +375,7 @@ void raft__space_check(struct log *log)
     next -= min_u64(next, log->images_leaving);
     uint64_t need = (3 + spares) * log->cfg.segment_bytes + next;
     if (log->room == 0) need += log->cfg.segment_bytes;
-    bool tight = log_tight(log), full = avail < need || log->denied;
+    bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     if (log_tight(log) && !tight) raft__gc_wake(log);
 }

@@ -6,7 +6,7 @@
  * entries are durable (`persisted`) and their places known.
  *
  * No space for a segment: the entries wait, and so does the cluster for this node; deletions of others or compaction make
- * room. A failed write is fatal. */
+ * room. A write that finds no space is repeated (log_lane.c); any other failed write is fatal. */
 #include "raft/log/log_priv.h"
 
 /* Bytes of records that still fit into the current segment as one batch. */

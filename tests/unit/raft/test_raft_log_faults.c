@@ -73,6 +73,8 @@ static void test_write_error(void **state) { every_ordinal(SIM_DISK_ERROR, DISK_
 static void test_short_write(void **state) { every_ordinal(SIM_DISK_SHORT, DISK_WRITE, NULL, true); }
 static void test_sync_error(void **state) { every_ordinal(SIM_DISK_ERROR, DISK_SYNC, NULL, true); }
 static void test_rename_error(void **state) { every_ordinal(SIM_DISK_ERROR, DISK_RENAME, NULL, true); }
+static void test_write_without_space(void **state) { every_ordinal_err(SIM_DISK_ERROR, DISK_WRITE, NULL, -ENOSPC, false); }
+static void test_payload_sync_without_space(void **state) { every_ordinal_err(SIM_DISK_ERROR, DISK_SYNC, "pay-", -ENOSPC, false); }
 /* A full disk may have no block for the directory, which a new name can need. (The log failed, and the node stopped.) */
 static void test_rename_without_space(void **state) { every_ordinal_err(SIM_DISK_ERROR, DISK_RENAME, NULL, -ENOSPC, false); }
 /* Some filesystems find out only now that a file has no space. (That was taken for a disk that fails, too.) */
@@ -350,6 +352,8 @@ int main(void)
         cmocka_unit_test(test_write_error),   cmocka_unit_test(test_short_write),       cmocka_unit_test(test_sync_error),
         cmocka_unit_test(test_rename_error),  cmocka_unit_test(test_segment_error),     cmocka_unit_test(test_spare_error),
         cmocka_unit_test(test_sync_without_space),
+        cmocka_unit_test(test_write_without_space),
+        cmocka_unit_test(test_payload_sync_without_space),
         cmocka_unit_test(test_rename_without_space), cmocka_unit_test(test_full_is_said_once),
         cmocka_unit_test(test_remove_error),  cmocka_unit_test(test_lost_write),        cmocka_unit_test(test_misdirected_write),
         cmocka_unit_test(test_disk_full),     cmocka_unit_test(test_no_space_at_all),   cmocka_unit_test(test_checkpoint_without_space),
