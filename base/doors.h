@@ -69,6 +69,7 @@ struct disk_io {
     enum disk_op op;
     enum disk_lane lane;
     bool durable;
+    bool uncached;                         /* READ: from the device, not the page cache; aligned like a WRITE */
     char name[DISK_NAME_MAX], to[DISK_NAME_MAX];
     uint64_t off;
     void *p;                               /* the caller's, untouched by it until done */

@@ -310,8 +310,26 @@ static int64_t do_write(struct io__files *f, const struct disk_io *io)
     return err ? err : (int64_t)io->n;
 }
 
+/* Opens the file again, because a cached descriptor would hide that it was deleted or replaced. */
+static int64_t read_device(struct io__files *f, const struct disk_io *io, int flags)
+{
+    int fd;
+    do fd = openat(f->dir, io->name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | flags);
+    while (fd < 0 && (errno == EMFILE || errno == ENFILE) && shed(f));
+    if (fd < 0) return -errno;
+    /* btrfs serves direct reads of compressed data from the page cache. */
+    if (!(flags & O_DIRECT) || f->cow.active) (void)posix_fadvise(fd, (off_t)io->off, io->n, POSIX_FADV_DONTNEED);
+    int64_t r = read_all(fd, io->p, io->n, io->off);
+    close(fd);
+    return r;
+}
+
 static int64_t do_read(struct io__files *f, const struct disk_io *io)
 {
+    if (io->uncached) {
+        int64_t r = read_device(f, io, O_DIRECT);
+        return r == -EINVAL ? read_device(f, io, 0) : r;
+    }
     return io__files_read(f, io->name, io->off, io->p, io->n);
 }
 

@@ -28,6 +28,7 @@ raft_sources = files(
   'log/log_read.c',
   'log/log_scan.c',
   'log/log_seg.c',
+  'log/log_verify.c',
   'log/log_write.c',
   'node/node.c',
   'node/node_digest.c',
@@ -35,6 +36,8 @@ raft_sources = files(
   'node/node_formats.c',
   'node/node_members.c',
   'node/node_peer.c',
+  'node/node_scrub.c',
+  'node/node_scrub_repair.c',
   'node/node_snap.c',
 )
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])

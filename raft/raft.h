@@ -5,6 +5,7 @@
 
 #include "raft/core/core.h"
 #include "raft/log/log.h"
+#include "raft/log/verify.h"
 
 /* Frame types of raft/ (base/frame.h). */
 enum {
@@ -17,6 +18,7 @@ enum {
     RAFT_FRAME_FETCH,                   /* payload repair: give me (index, off, n) */
     RAFT_FRAME_FETCH_RESP,
     RAFT_FRAME_DIGEST,                  /* u64 index, u64 state digest there: who differs from most stops itself */
+    RAFT_FRAME_ADVANCE,                 /* u64 index: asks the leader to append an entry if its log ends there */
 };
 
 /* Payload, by its place in the log. */
@@ -57,7 +59,7 @@ struct node_sm {
     /* The node cannot go on (disk error, digest differs): text for the user. The process should stop. */
     void (*fatal)(void *arg, int err, const char *text);
     /* A snapshot was installed without these bytes, ascending: no member has them any more. Comes after restore_end; v lives
-     * during the call. May be NULL. */
+     * during the call. A scrub also reports its losses here. May be NULL. */
     void (*lost)(void *arg, const struct node_range *v, size_t n);
 };
 
@@ -69,6 +71,12 @@ struct node_watch {
     void (*applying)(void *arg, uint64_t index, uint64_t term, struct slice command);
     void (*applied)(void *arg, uint64_t index, uint64_t digest);        /* a turn's end */
     void (*restored)(void *arg, uint64_t index, uint64_t digest);       /* the state is that of a checkpoint or snapshot */
+};
+
+#define NODE_SCRUB_OFF UINT64_MAX
+struct node_scrub_config {
+    uint64_t interval_s;                        /* between the starts of two passes; 0: a week; or NODE_SCRUB_OFF */
+    uint64_t rate;                              /* bytes read per second; 0: 32 MiB */
 };
 
 struct node_config {
@@ -86,6 +94,7 @@ struct node_config {
     uint64_t checkpoint_bytes;                  /* log behind the checkpoint that makes a new one; 0: 64 MiB */
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
+    struct node_scrub_config scrub;
     uint64_t seed;
     const struct trace *trace;
     const struct node_watch *watch;             /* NULL: nobody */
@@ -159,7 +168,18 @@ struct node_formats node_formats(const struct node *n);
 /* Records that the cluster uses the extended formats. This cannot be undone. */
 void node_extend(struct node *n);
 
+/* Starts a scrub from the beginning, at `rate` bytes per second (0: as configured). Returns the value that record.passes
+ * will have when it has finished. */
+uint64_t node_scrub(struct node *n, uint64_t rate);
+struct node_scrub_status {
+    struct scrub_record record;
+    bool running, waiting;              /* waiting: the running pass is paused until the node has caught up */
+    uint32_t percent;                   /* an estimate */
+    uint64_t due;                       /* the next pass, in seconds since 1970; 0: none is scheduled */
+};
+
 struct node_status {
+    struct node_scrub_status scrub;
     struct raft_status raft;
     struct log_stats log;
     uint64_t cluster_id;

@@ -71,6 +71,20 @@ static void storage(const struct node_status *st, struct buf *out)
     number(out, "damaged", st->damaged);
 }
 
+static void scrubbing(const struct node_scrub_status *st, struct buf *out)
+{
+    line(out, "scrub_state %s", st->waiting ? "waiting" : st->running ? "running" : "idle");
+    number(out, "scrub_percent", st->percent);
+    if (st->due) number(out, "scrub_due", st->due);
+    number(out, "scrub_passes", st->record.passes);
+    number(out, "scrub_repairs", st->record.repaired_total);
+    number(out, "scrub_last_finished", st->record.last_finished);
+    number(out, "scrub_last_seconds", st->record.last_seconds);
+    number(out, "scrub_last_bytes", st->record.last.bytes);
+    number(out, "scrub_last_repaired", st->record.last.repaired);
+    number(out, "scrub_last_unrepaired", st->record.last.unrepaired);
+}
+
 /* A snapshot that comes in, and for whom it waits. */
 static void waiting(const struct node_status *st, struct buf *out)
 {
@@ -127,6 +141,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     security(s, out);
     consensus(s, &st, out);
     storage(&st, out);
+    scrubbing(&st.scrub, out);
     kv__traffic_status(&s->traffic, out);
     waiting(&st, out);
     kv__lost_status(s, out);

@@ -17,7 +17,8 @@
 #define META_MAGIC 0x54454d51u      /* "QMET" */
 #define META_EXTENDED 2u            /* the layout of format 1; the number keeps 0.1.0 from opening the directory */
 #define COPY_BYTES 512u
-#define COPIES 4u                   /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
+#define SCRUB_OFFSET 88u
+#define COPIES META_PAGES           /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
 
 enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
 
@@ -44,6 +45,7 @@ static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t bl
     store_u64(p + 64, m->dur_seq);
     store_u64(p + 72, committed);
     store_u64(p + 80, m->hard.hold_ns);
+    raft__scrub_put(p + SCRUB_OFFSET, &m->scrub);
     store_u32(p + COPY_BYTES - 4, crc32c(0, p, COPY_BYTES - 4));
 }
 
@@ -71,6 +73,13 @@ static struct copy copy_get(const uint8_t *p, uint32_t block)
     if (c.committed >= NUMBER_MAX || c.hard.hold_ns >= NUMBER_MAX) return c;
     c.state = COPY_GOOD;
     return c;
+}
+
+bool raft__meta_intact(const uint8_t *file)
+{
+    for (uint32_t i = 0; i < COPIES; i++)
+        if (copy_get(file + (size_t)i * PAGE_BYTES, i).state != COPY_GOOD) return false;
+    return true;
 }
 
 int raft__meta_load(struct log *log, bool data_files, bool *lost)
@@ -108,6 +117,7 @@ int raft__meta_load(struct log *log, bool data_files, bool *lost)
     m->dur_seg = best->dur_seg;
     m->dur_seq = m->marked_seq = best->dur_seq;
     m->committed = best->committed;
+    raft__scrub_get(m->mem.p + (size_t)(best - c) * PAGE_BYTES + SCRUB_OFFSET, &m->scrub);
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "raft/log/log.h"
+#include "raft/log/verify.h"
 
 #define LOG_FORMAT 1u
 #define PAGE_BYTES DISK_BLOCK
@@ -221,6 +222,8 @@ struct job {                            /* reads spans, one disk operation at a 
     struct pages mem;
     int err;
     uint32_t bad_seg;
+    bool verify;                        /* bypasses the page cache and copies nothing */
+    uint64_t disk_bytes;                /* read so far */
     void (*done)(struct job *j);        /* frees it by raft__job_free */
     void (*drop)(struct job *j);        /* the log is closed: frees priv; may be NULL */
     void *user;
@@ -228,6 +231,7 @@ struct job {                            /* reads spans, one disk operation at a 
 };
 struct job *raft__job_new(struct log *log, void (*done)(struct job *j), void *user);
 void raft__job_span(struct job *j, struct span s);
+bool raft__job_range(struct job *j, const struct places *m, uint64_t index, uint32_t off, uint32_t n, uint8_t *to);
 void raft__job_start(struct job *j);    /* done() comes later, also of an empty job or one with err set */
 void raft__job_free(struct job *j);
 void raft__jobs_drop(struct log *log);
@@ -293,6 +297,7 @@ static inline struct image *raft__image_newest(const struct log *log);
 #define CKPT_FOOT_MAGIC 0x464b4351u     /* "QCKF" */
 #define CKPT_TMP "tmp-ckpt"
 #define META_NAME "meta"
+#define META_PAGES 4u
 void raft__ckpt_turn(struct log *log);  /* goes on with a commit that waits for the log */
 void raft__ckpt_drop(struct log *log);
 
@@ -310,6 +315,7 @@ struct meta {
     uint64_t committed;                 /* as read at open: entries up to it were known to be */
     uint64_t marked_seq;                /* the durable position that the newest slot tells */
     uint64_t writing_seq;
+    struct scrub_record scrub;
     struct pages mem;
     struct disk_io io;
 };
@@ -317,6 +323,10 @@ struct meta {
  * QE_VERSION, -errno. */
 int raft__meta_load(struct log *log, bool data_files, bool *lost);
 void raft__meta_turn(struct log *log);
+bool raft__meta_intact(const uint8_t *file);    /* checks every copy */
+/* The encoding of the scrub record: log_verify.c */
+void raft__scrub_put(uint8_t *to, const struct scrub_record *record);
+void raft__scrub_get(const uint8_t *from, struct scrub_record *record);
 
 /* ---- the LOG lane: log_lane.c ---- */
 

@@ -84,7 +84,7 @@ static void job_copy(struct job *j, uint32_t npages)
             }
             seen[k] = GOOD;
         }
-        raft__stream_get(j->mem.p, pos - begin, sp->to + j->at_off, step);
+        if (!j->verify) raft__stream_get(j->mem.p, pos - begin, sp->to + j->at_off, step);
         j->at_off += (uint32_t)step;
         if (j->at_off < sp->len) return;
         j->at++;
@@ -124,7 +124,8 @@ static void job_step(struct job *j)
     uint32_t n = (uint32_t)min_u64(end - page0, SPAN_PAGES_MAX);
     raft__pages_reserve(&j->mem, n);
     j->io = (struct disk_io){.op = DISK_READ, .lane = DISK_LANE_READ, .off = page0 * PAGE_BYTES, .p = j->mem.p,
-                             .n = n * PAGE_BYTES, .done = job_got};
+                             .n = n * PAGE_BYTES, .uncached = j->verify, .done = job_got};
+    j->disk_bytes += j->io.n;
     raft__seg_name(j->io.name, s->kind, s->no);
     raft__submit(j->log, &j->io);
 }
@@ -229,7 +230,7 @@ int log_try_read(struct log *log, uint64_t index, uint32_t off, uint32_t n, uint
 }
 
 /* Adds the spans of a range of an entry; false: not all of it is here. */
-static bool add_range(struct job *j, const struct places *m, uint64_t index, uint32_t off, uint32_t n, uint8_t *to)
+bool raft__job_range(struct job *j, const struct places *m, uint64_t index, uint32_t off, uint32_t n, uint8_t *to)
 {
     uint64_t end = (uint64_t)off + n;
     while (off < end) {
@@ -238,7 +239,7 @@ static bool add_range(struct job *j, const struct places *m, uint64_t index, uin
         uint32_t step = (uint32_t)min_u64(end, pc->off + pc->len) - off;
         raft__job_span(j, (struct span){.seg = pc->seg, .pos = pc->pos + (off - pc->off), .len = step, .to = to});
         off += step;
-        to += step;
+        if (to) to += step;
     }
     return true;
 }
@@ -257,7 +258,7 @@ void log_read(struct log *log, struct log_read *r)
     int got = r->staged ? 0 : from_memory(log, r->index, r->off, r->n, r->p);
     if (got < 0)
         j->err = got;
-    else if (got == 0 && !add_range(j, places_of(log, r), r->index, r->off, r->n, r->p))
+    else if (got == 0 && !raft__job_range(j, places_of(log, r), r->index, r->off, r->n, r->p))
         j->err = QE_GONE;
     raft__job_start(j);
 }
@@ -322,7 +323,7 @@ void log_fetch(struct log *log, struct log_fetch *f)
         x->index = i;
         check(raft__log_term_at(log, i, &x->term));
         x->data = e->data ? blob_ref(e->data) : blob_new(e->len);
-        if (!e->data && !add_range(j, &log->places, i, 0, e->len, x->data->p)) j->err = QE_CORRUPT;
+        if (!e->data && !raft__job_range(j, &log->places, i, 0, e->len, x->data->p)) j->err = QE_CORRUPT;
     }
     raft__job_start(j);
 }

@@ -594,6 +594,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     if (stray)
         trace_info(n->trace, "node %llu: not a member yet; waiting to be added with: quorumfs member add %llu=%s -C ...",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->cfg.id, node__own_addr(n));
+    node__scrub_init(n);
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);
     return 0;
@@ -609,6 +610,7 @@ void node_free(struct node *n)
     node__ckpt_abort(n);
     node__snap_in_abort(n);
     node__fetch_stop(n);
+    node__scrub_free(n);
     node__peers_stop(n);
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);
@@ -696,6 +698,7 @@ void node_status(struct node *n, struct node_status *out)
     log_stats(n->log, &out->log);
     if (disk_space(n->disk, &out->disk_total, &out->disk_avail)) out->disk_total = out->disk_avail = 0;
     node__snap_status(n, out);
+    node__scrub_status(n, out);
     for (uint32_t i = 0; i < n->npeers; i++) out->peers_connected += n->peers[i].up && n->peers[i].is_member;
 }
 

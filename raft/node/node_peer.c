@@ -328,6 +328,9 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_FETCH:
         node__fetch_frame(p->node, c, payload);
         break;
+    case RAFT_FRAME_ADVANCE:
+        node__scrub_advance(p->node, payload);
+        break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);
         break;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "raft/node/scrub.h"
 #include "raft/raft.h"
 
 #define NODE_WIRE_VERSION 8u
@@ -189,6 +190,7 @@ struct node {
     uint64_t ckpt_begun_at;
     uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
 
+    struct scrub scrub;
     struct snap_in in;
     uint64_t in_pause_until, in_pause_ns;   /* none is begun before; how long that was for want of space */
     uint64_t in_lacks;                  /* so much space was missing */

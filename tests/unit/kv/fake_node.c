@@ -325,6 +325,8 @@ struct node_formats node_formats(const struct node *n)
 
 void node_extend(struct node *n) {}
 
+uint64_t node_scrub(struct node *n, uint64_t rate) { return 1; }
+
 void node_status(struct node *n, struct node_status *out)
 {
     *out = (struct node_status){
