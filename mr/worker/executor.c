@@ -7,6 +7,8 @@
  * Failure modes: the worker is gone (end of input, or SIGKILL by PR_SET_PDEATHSIG): it exits. A message that makes no
  * sense: it exits with status 1. */
 #include <fcntl.h>
+#include <limits.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -17,6 +19,8 @@
 #include "mr/util.h"
 
 #define TOUCH_NS (100 * NS_PER_MS)
+#define HEAP_BLOCK_MAX (32 * MIB) /* the largest mmap threshold that the C library accepts */
+#define HEAP_BLOCK_SHARE 16U      /* Blocks above this fraction of --memory are always returned. */
 
 struct executor {
     int in, out;
@@ -63,6 +67,13 @@ static void weigh(void *arg, uint64_t bytes)
     if (mr__exec_send(x->out, MR_EXEC_WEIGHT, slice_of(payload, sizeof payload)) < 0) _exit(1);
 }
 
+/* Keeps the memory that a task frees for the next task, which would otherwise fault every page in again. */
+static void retain_heap(uint64_t memory)
+{
+    mallopt(M_MMAP_THRESHOLD, (int)min_u64(memory / HEAP_BLOCK_SHARE, HEAP_BLOCK_MAX));
+    mallopt(M_TRIM_THRESHOLD, (int)min_u64(memory / 2, INT_MAX));
+}
+
 static int take_job(struct executor *x, struct slice in)
 {
     struct reader r = reader_of(in);
@@ -71,6 +82,7 @@ static int take_job(struct executor *x, struct slice in)
     x->dir = mr__str(dir);
     int rc = mr__job_decode(get_bytes(&r, reader_left(&r)), &x->job);
     if (rc < 0) return rc;
+    retain_heap(x->job.memory);
     /* Commands are given relative to where the job was started. On a machine without that directory they fail by name.
      */
     (void)!chdir(x->job.cwd ? x->job.cwd : "/");
