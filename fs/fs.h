@@ -130,6 +130,9 @@ int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
 int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
 int fs_getxattr(const struct fs *fs, uint64_t ino, struct slice name, struct slice *value); /* ENODATA */
 int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names); /* NUL-terminated; E2BIG */
+/* Finds the first attribute whose name sorts after `after`, which has at most FS_XATTR_NAME_MAX bytes. The results borrow
+ * from the map. */
+bool fs_next_xattr(const struct fs *fs, uint64_t ino, struct slice after, struct slice *name, struct slice *value);
 struct fs_usage {
     uint64_t files, dirs, bytes;      /* inodes of each kind (files: all that are no directory); sum of blocks * 512 */
 };

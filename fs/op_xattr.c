@@ -37,6 +37,18 @@ int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names)
     return 0;
 }
 
+bool fs_next_xattr(const struct fs *fs, uint64_t ino, struct slice after, struct slice *name, struct slice *value)
+{
+    struct key k;
+    struct omap_iter it;
+    struct slice from = fs__key_name(&k, ROW_XATTR, ino, after);
+    if (omap_seek(&it, fs->map, from) && slice_eq(omap_iter_key(&it), from)) omap_next(&it);
+    if (!it.valid || !fs__key_of(omap_iter_key(&it), ROW_XATTR, ino)) return false;
+    *name = fs__key_tail(omap_iter_key(&it));
+    *value = omap_iter_value(&it);
+    return true;
+}
+
 static bool has_most(const struct fs *fs, uint64_t ino)
 {
     struct omap_iter it;

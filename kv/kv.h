@@ -10,6 +10,7 @@
 
 #include "fs/fs.h"
 #include "kv/proto/lease.h"
+#include "kv/proto/snapshot.h"
 #include "kv/lock/lock.h"
 #include "raft/raft.h"
 
@@ -87,6 +88,11 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(LEASE_REVOKE, 83, KV_CHANGE, A_INO | A_OFF | A_FLAGS, 0)       /* leader only: the leases of session INO */                \
     X(LEASE_POLL, 84, KV_QUERY, A_OFF | A_FLAGS, R_DATA)                                                                         \
     X(LEASE_WAIT, 85, KV_QUERY, A_DATA, 0)                           /* replies when no lease conflicts with change DATA */      \
+    /* pinned snapshots: see kv/proto/snapshot.h. OFF is the session */                                                          \
+    X(SNAPSHOT_PREPARE, 102, KV_CHANGE, 0, 0)                                                                                    \
+    X(SNAPSHOT_OPEN, 103, KV_CHANGE, 0, 0)                                                                                       \
+    X(SNAPSHOT_SCAN, 104, KV_QUERY, A_OFF | A_LEN | A_NAME | A_DATA, R_DATA) /* directory NAME, cursor DATA, about LEN bytes */  \
+    X(SNAPSHOT_READ, 105, KV_QUERY, A_OFF | A_LEN | A_DATA, R_DATA)  /* DATA: file ranges, LEN bytes in total */                 \
     /* certificates: NAME is a serial number */                                                                                  \
     X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
     X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \

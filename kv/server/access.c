@@ -31,6 +31,8 @@ static bool only_reads(const struct kv_op *op)
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL:
+    case KV_SNAPSHOT_PREPARE:
+    case KV_SNAPSHOT_OPEN:
         return true;
     case KV_LEASE_OPEN:
         return !(op->flags & KV_LEASE_WRITEBACK);

@@ -42,6 +42,7 @@ static size_t cost_of(const struct kv__query *q)
 {
     if (q->want) return q->want;
     if (q->op.code == KV_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
+    if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
     if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;

@@ -58,7 +58,7 @@ static void sm_restore_ranges(void *arg, void (*emit)(void *ctx, uint64_t index,
 
 static void sm_live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
 {
-    fs_live_ranges(&((struct kv_server *)arg)->store->fs, index, emit, ctx);
+    kv__pins_live_ranges(((struct kv_server *)arg)->store, index, emit, ctx);
 }
 
 static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t leader)

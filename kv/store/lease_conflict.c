@@ -6,6 +6,7 @@
 #include "kv/store/query.h"
 
 #define DIRENT_BYTES_MIN 24u /* A READDIR entry takes at least this much of a page. */
+#define SNAPSHOT_RECALLS 4096u /* A snapshot recalls this many leases of a holder at a time. */
 
 struct search {
     const struct kv__store *st;
@@ -90,6 +91,17 @@ static void check_list(struct search *s, const struct kv_op *op)
     }
 }
 
+/* A snapshot reads every inode. */
+static void check_snapshot(struct search *s)
+{
+    struct kv__holder holder = {0};
+    while (kv__holder_next(s->st->map, holder.session, &holder)) {
+        uint64_t ino = 0;
+        for (unsigned n = 0; n < SNAPSHOT_RECALLS && (ino = kv__lease_next_exclusive(s->st->map, &holder, ino)); n++)
+            check_inode(s, ino, KV_ACCESS_READ);
+    }
+}
+
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
                    void *ctx)
 {
@@ -98,6 +110,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     kv_footprint(&st->fs, op, check_inode, &s);
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
+    if (op->code == KV_SNAPSHOT_OPEN) check_snapshot(&s);
     return s.found;
 }
 

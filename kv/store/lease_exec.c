@@ -50,7 +50,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         if (unwanted || attr.size > *entries) return KV_LEASE_ATTR;
         *entries -= attr.size;
     }
-    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback;
+    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback && !kv__pins_preparing(r->st);
     return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 

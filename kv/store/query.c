@@ -63,14 +63,14 @@ static void gather_piece(void *ctx, const struct fs_piece *piece)
     }
 }
 
-static int read_bytes(const struct kv__store *st, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res)
+int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res)
 {
     struct fs_attr attr;
-    int err = fs_getattr(&st->fs, ino, &attr);
+    int err = fs_getattr(fs, ino, &attr);
     if (err) return err;
     buf_reserve(&res->data, off < attr.size ? min_u64(len, attr.size - off) : 0);
     struct gather g = {.res = res, .begin = off, .at = res->data.n};
-    int64_t n = fs_read(&st->fs, ino, off, len, gather_piece, &g);
+    int64_t n = fs_read(fs, ino, off, len, gather_piece, &g);
     if (n < 0) return (int)n;
     check((uint64_t)n == res->data.n - g.at);
     res->reply.data = buf_slice(&res->data);
@@ -87,7 +87,7 @@ void kv__query_blank(const struct kv__store *st, struct kv__result *res)
 
 int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, struct kv__result *res)
 {
-    return read_bytes(st, ino, 0, len, res);
+    return kv__query_range(&st->fs, ino, 0, len, res);
 }
 
 static int get(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
@@ -96,7 +96,7 @@ static int get(const struct kv__store *st, const struct kv_op *op, struct kv__re
     if (err) return err;
     if ((res->reply.attr.mode & 0170000) == 0040000) return -EISDIR;
     if (res->reply.attr.size > KV_DATA_MAX) return -EFBIG;
-    return read_bytes(st, res->reply.attr.ino, 0, (uint32_t)res->reply.attr.size, res);
+    return kv__query_range(&st->fs, res->reply.attr.ino, 0, (uint32_t)res->reply.attr.size, res);
 }
 
 /* ---- pages ---- */
@@ -225,7 +225,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_READLINK: err = fs_readlink(fs, op->ino, &r->data); break;
     case KV_READDIR: err = read_dir(st, op, res); break;
     case KV_READ:
-        err = op->len > KV_DATA_MAX ? -EINVAL : read_bytes(st, op->ino, op->off, (uint32_t)op->len, res);
+        err = op->len > KV_DATA_MAX ? -EINVAL : kv__query_range(&st->fs, op->ino, op->off, (uint32_t)op->len, res);
         break;
     case KV_SEEK: err = seek(st, op, res); break;
     case KV_GETXATTR: err = fs_getxattr(fs, op->ino, op->name, &r->data); break;
@@ -236,6 +236,8 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;
     case KV_GET: err = get(st, op, res); break;
     case KV_LIST: err = list(st, op, res); break;
+    case KV_SNAPSHOT_SCAN:
+    case KV_SNAPSHOT_READ: err = kv__pins_query(st, op, res); break;
     case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_SESSIONS: err = sessions_text(st, res); break;
     default: break;

@@ -27,6 +27,8 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
                struct kv__result *res);
 /* The first `len` bytes of a file, behind what res->data has already: for comparing it. 0 or an error. */
 int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, struct kv__result *res);
+/* The same for any range of a file in any tree. */
+int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res);
 /* Empties res, for contents. */
 void kv__query_blank(const struct kv__store *st, struct kv__result *res);
 /* Leaves a gap of p->len bytes at p->at, which is within res->data. */

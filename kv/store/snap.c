@@ -135,6 +135,7 @@ int kv__restore_end(struct kv__store *st, uint64_t index)
     struct kv__restore *re = st->restore;
     check(re);
     if (!re->header || omap_count(re->map) != re->rows || omap_digest(re->map) != re->digest) return QE_CORRUPT;
+    kv__pins_clear(st);
     omap_free(st->map);
     st->map = re->map;
     re->map = NULL;

@@ -22,6 +22,7 @@ void kv__store_tell_live(struct kv__store *st)
 
 void kv__store_live(struct kv__store *st, uint64_t index, int64_t delta)
 {
+    if (delta < 0 && kv__pins_defer(st, index, (uint64_t)-delta)) return;
     if (index != st->live_index) kv__store_tell_live(st);
     st->live_index = index;
     st->live_delta += delta;
@@ -73,6 +74,7 @@ void kv__store_free(struct kv__store *st)
 {
     if (!st) return;
     kv__restore_cancel(st);
+    kv__pins_clear(st);
     omap_free(st->map);
     buf_free(&st->scratch);
     buf_free(&st->draft);
@@ -139,6 +141,7 @@ static void session_ends(struct kv__store *st)
     struct kv__session *s = &st->cur;
     kv__session_drop(st->map, s);
     kv__lease_session_ends(st, s->id);
+    kv__pins_session_ends(st, s->id);
     st->sessions--;
     if (s->mount) {
         st->mounts--;
@@ -336,6 +339,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     select_session(st, 0);
     kv__lease_batch_ends(st);
     save_state(st);
+    kv__pins_batch_ends(st, index);
     kv__store_tell_live(st);
     st->applied = st->as_of = index;
     kv__history_close(&st->history);

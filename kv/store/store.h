@@ -5,6 +5,7 @@
 
 #include "kv/store/history.h"
 #include "kv/store/lease_exec.h"
+#include "kv/store/pins.h"
 #include "kv/store/session.h"
 #include "kv/proto/wire.h"
 
@@ -50,6 +51,7 @@ struct kv__store {
     struct kv__history history; /* what happened to keys lately; not part of the state */
     struct kv__restore *restore;
     struct kv__lease_state leases;
+    struct kv__pins pins;
     const struct kv__record *record;        /* the one being applied */
     const struct kv_lease_record *streamed; /* gives the change being executed its time and inode number; usually NULL */
 };

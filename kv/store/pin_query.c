@@ -1,0 +1,186 @@
+/* pin_query.c - scans and reads a pinned tree. The position of a scan is in its cursor, so any leader can continue it.
+ */
+#include "kv/store/query.h"
+
+#include <sys/stat.h>
+
+/* A page also ends once it may have visited this many extents, as estimated from the lengths of its ranges. */
+#define PAGE_EXTENTS_MAX (16 * FS_SEEK_MAX)
+
+struct scan {
+    const struct fs *fs;
+    struct buf *out;
+    uint64_t extents;
+    bool finished;
+    struct fs_attr attr; /* the current object */
+    /* The cursor consists of attr.ino and the following fields. */
+    enum kv_scan_kind next;
+    uint64_t parent, off;
+    struct buf path, xattr; /* xattr: the name that was sent last */
+};
+
+/* ---- moving through the tree ---- */
+
+static bool enter_child(void *ctx, struct slice name, const struct fs_attr *attr)
+{
+    struct scan *s = ctx;
+    if (s->path.n) put_u8(&s->path, '/');
+    put_bytes(&s->path, name);
+    s->attr = *attr;
+    return false;
+}
+
+/* Moves to the next entry of the parent. Returns 1 and moves to the parent itself if there is none. */
+static int next_sibling(struct scan *s)
+{
+    uint8_t name[FS_NAME_MAX];
+    struct fs_attr above;
+    size_t start = s->path.n;
+    while (start && s->path.p[start - 1] != '/') start--;
+    size_t length = s->path.n - start;
+    if (length > sizeof name) return -EINVAL;
+    memcpy(name, s->path.p + start, length);
+    s->path.n = start ? start - 1 : 0;
+    int ended = fs_readdir(s->fs, s->parent, slice_of(name, length), enter_child, s);
+    if (ended != 1) return ended;
+    int err = fs_lookup(s->fs, s->parent, slice_str(".."), &above);
+    if (err) return err;
+    s->parent = above.ino;
+    return 1;
+}
+
+static int next_object(struct scan *s)
+{
+    uint64_t ino = s->attr.ino;
+    int ended = S_ISDIR(s->attr.mode) ? fs_readdir(s->fs, ino, slice_str(""), enter_child, s) : 1;
+    if (ended == 0) s->parent = ino;
+    while (ended == 1 && s->path.n) ended = next_sibling(s);
+    s->finished = ended == 1;
+    return ended < 0 ? ended : 0;
+}
+
+/* ---- records ---- */
+
+static int emit_object(struct scan *s)
+{
+    struct kv_scan_record record = {.kind = KV_SCAN_OBJECT, .name = buf_slice(&s->path), .attr = s->attr};
+    int err = S_ISLNK(s->attr.mode) ? fs_readlink(s->fs, s->attr.ino, &record.value) : 0;
+    if (err) return err;
+    kv_scan_record_encode(&record, s->out);
+    buf_clear(&s->xattr);
+    s->off = 0;
+    s->next = s->attr.has_xattr ? KV_SCAN_XATTR : KV_SCAN_RANGE;
+    return 0;
+}
+
+static int emit_xattr(struct scan *s)
+{
+    struct kv_scan_record record = {.kind = KV_SCAN_XATTR};
+    if (!fs_next_xattr(s->fs, s->attr.ino, buf_slice(&s->xattr), &record.name, &record.value)) {
+        s->next = KV_SCAN_RANGE;
+        return 0;
+    }
+    kv_scan_record_encode(&record, s->out);
+    buf_clear(&s->xattr);
+    put_bytes(&s->xattr, record.name);
+    return 0;
+}
+
+static int emit_range_or_end(struct scan *s)
+{
+    bool more, has_data = S_ISREG(s->attr.mode) && s->off < s->attr.size;
+    int64_t start = has_data ? fs_seek(s->fs, s->attr.ino, s->off, false, NULL) : -ENXIO;
+    if (start == -ENXIO) {
+        kv_scan_record_encode(&(struct kv_scan_record){.kind = KV_SCAN_END}, s->out);
+        s->next = KV_SCAN_OBJECT;
+        return next_object(s);
+    }
+    int64_t end = start < 0 ? start : fs_seek(s->fs, s->attr.ino, (uint64_t)start, true, &more);
+    if (end < 0) return (int)end;
+    struct kv_scan_record record = {.kind = KV_SCAN_RANGE, .off = (uint64_t)start, .len = (uint64_t)(end - start)};
+    kv_scan_record_encode(&record, s->out);
+    s->off = (uint64_t)end;
+    s->extents += min_u64(record.len / FS_INLINE_MAX, FS_SEEK_MAX);
+    return 0;
+}
+
+static int emit_next(struct scan *s)
+{
+    if (s->next == KV_SCAN_OBJECT) return emit_object(s);
+    return s->next == KV_SCAN_XATTR ? emit_xattr(s) : emit_range_or_end(s);
+}
+
+/* ---- pages ---- */
+
+static void emit_cursor(const struct scan *s)
+{
+    struct buf cursor = {0};
+    put_u64(&cursor, s->attr.ino);
+    put_u8(&cursor, (uint8_t)s->next);
+    put_u64(&cursor, s->parent);
+    put_u64(&cursor, s->off);
+    put_slice32(&cursor, buf_slice(&s->path));
+    put_slice16(&cursor, buf_slice(&s->xattr));
+    kv_scan_record_encode(&(struct kv_scan_record){.kind = KV_SCAN_CURSOR, .value = buf_slice(&cursor)}, s->out);
+    buf_free(&cursor);
+}
+
+static int resume(struct scan *s, struct slice cursor)
+{
+    struct reader in = reader_of(cursor);
+    uint64_t ino = get_u64(&in);
+    s->next = get_u8(&in);
+    s->parent = get_u64(&in);
+    s->off = get_u64(&in);
+    put_bytes(&s->path, get_slice32(&in));
+    put_bytes(&s->xattr, get_slice16(&in));
+    if (s->path.n > KV_PAGE_MAX) return -ENAMETOOLONG;
+    return reader_done(&in) && s->xattr.n <= FS_XATTR_NAME_MAX ? fs_getattr(s->fs, ino, &s->attr) : -EINVAL;
+}
+
+static int start_at(struct scan *s, struct slice dir)
+{
+    int err = dir.n ? fs_walk(s->fs, dir, &s->attr) : fs_getattr(s->fs, FS_ROOT_INO, &s->attr);
+    if (err) return err;
+    s->next = KV_SCAN_OBJECT;
+    return S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
+}
+
+static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *out)
+{
+    struct scan s = {.fs = fs, .out = out};
+    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name);
+    while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents < PAGE_EXTENTS_MAX)
+        err = emit_next(&s);
+    if (!err && !s.finished) emit_cursor(&s);
+    buf_free(&s.path);
+    buf_free(&s.xattr);
+    return err;
+}
+
+/* ---- file data ---- */
+
+static int read_ranges(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_file_range range;
+    if (op->len > KV_DATA_MAX) return -EINVAL;
+    uint64_t left = op->len;
+    buf_reserve(&res->data, left);
+    for (unsigned n = 0; n < KV_SNAPSHOT_RANGES_MAX && kv_file_range_next(&in, &range); n++) {
+        int err = range.len > left ? -EINVAL : kv__query_range(fs, range.ino, range.off, (uint32_t)range.len, res);
+        if (err) return err;
+        left -= range.len;
+    }
+    return reader_done(&in) && res->data.n == op->len ? 0 : -EINVAL;
+}
+
+int kv__pins_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs fs;
+    int err = kv__pins_find(st, op->off, &fs);
+    if (!err) err = op->code == KV_SNAPSHOT_SCAN ? scan_page(&fs, op, &res->data) : read_ranges(&fs, op, res);
+    if (err) kv__query_blank(st, res);
+    res->reply.data = buf_slice(&res->data);
+    return err;
+}

@@ -1,0 +1,141 @@
+/* pins.c - see pins.h. */
+#include "kv/store/store.h"
+
+#include <stdlib.h>
+
+enum { ROW_PREPARING = 'S', PREPARING_KEY_MAX = 1 + ORDERED_MAX };
+
+static struct slice preparing_key(uint8_t key[PREPARING_KEY_MAX], uint64_t session)
+{
+    key[0] = ROW_PREPARING;
+    return slice_of(key, 1 + store_ordered(key + 1, session));
+}
+
+bool kv__pins_preparing(const struct kv__store *st)
+{
+    uint8_t key[PREPARING_KEY_MAX];
+    struct omap_iter it;
+    return omap_seek(&it, st->map, preparing_key(key, 0)) && omap_iter_key(&it).p[0] == ROW_PREPARING;
+}
+
+/* ---- payload ---- */
+
+/* Bytes that were written before a pin and die after it are part of its tree. Considers the oldest `count` pins. */
+static bool defer(struct kv__pins *pins, unsigned count, uint64_t index, uint64_t bytes)
+{
+    while (count && pins->v[count - 1].index < index) count--;
+    if (count == 0) return false;
+    struct omap *deferred = pins->v[count - 1].deferred;
+    struct slice key = slice_of(&index, sizeof index), earlier;
+    if (omap_get(deferred, key, &earlier)) bytes += load_u64(earlier.p);
+    omap_put(deferred, key, slice_of(&bytes, sizeof bytes));
+    return true;
+}
+
+bool kv__pins_defer(struct kv__store *st, uint64_t index, uint64_t bytes)
+{
+    return defer(&st->pins, st->pins.n, index, bytes);
+}
+
+struct range {
+    uint32_t off, end;
+};
+
+static void collect_range(void *ranges, uint32_t off, uint32_t len)
+{
+    buf_append(ranges, &(struct range){off, off + len}, sizeof(struct range));
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const struct range *x = a, *y = b;
+    return (x->off > y->off) - (x->off < y->off);
+}
+
+void kv__pins_live_ranges(const struct kv__store *st, uint64_t index,
+                          void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
+{
+    struct buf all = {0};
+    fs_live_ranges(&st->fs, index, collect_range, &all);
+    for (unsigned i = 0; i < st->pins.n; i++) {
+        struct fs pinned = kv__store_fs_of(st->pins.v[i].map);
+        if (pinned.map) fs_live_ranges(&pinned, index, collect_range, &all);
+    }
+    struct range *ranges = (struct range *)all.p;
+    size_t count = all.n / sizeof *ranges;
+    if (count && st->pins.n) qsort(ranges, count, sizeof *ranges, by_offset);
+    for (size_t i = 0; i < count;) {
+        struct range joined = ranges[i];
+        while (++i < count && ranges[i].off <= joined.end) joined.end = (uint32_t)max_u64(joined.end, ranges[i].end);
+        emit(ctx, joined.off, joined.end - joined.off);
+    }
+    buf_free(&all);
+}
+
+/* ---- opening and closing ---- */
+
+static unsigned position_of(const struct kv__pins *pins, uint64_t session)
+{
+    unsigned at = 0;
+    while (at < pins->n && pins->v[at].session != session) at++;
+    return at;
+}
+
+static void remove_pin(struct kv__pins *pins, unsigned at)
+{
+    omap_free(pins->v[at].map);
+    omap_free(pins->v[at].deferred);
+    pins->n--;
+    memmove(pins->v + at, pins->v + at + 1, (pins->n - at) * sizeof *pins->v);
+}
+
+void kv__pins_session_ends(struct kv__store *st, uint64_t session)
+{
+    uint8_t key[PREPARING_KEY_MAX];
+    struct omap_iter it;
+    unsigned at = position_of(&st->pins, session);
+    omap_del(st->map, preparing_key(key, session));
+    if (at == st->pins.n) return;
+    kv__store_tell_live(st);
+    for (omap_seek(&it, st->pins.v[at].deferred, slice_of("", 1)); it.valid; omap_next(&it)) {
+        uint64_t index = load_u64(omap_iter_key(&it).p), bytes = load_u64(omap_iter_value(&it).p);
+        if (!defer(&st->pins, at, index, bytes) && st->cb.live) st->cb.live(st->cb.arg, index, -(int64_t)bytes);
+    }
+    remove_pin(&st->pins, at);
+}
+
+void kv__pins_clear(struct kv__store *st)
+{
+    while (st->pins.n) remove_pin(&st->pins, st->pins.n - 1);
+}
+
+int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
+{
+    uint8_t key[PREPARING_KEY_MAX];
+    if (!st->fs.extended) return -EOPNOTSUPP;
+    kv__pins_session_ends(st, st->cur.id);
+    if (op->code == KV_SNAPSHOT_PREPARE)
+        omap_put(st->map, preparing_key(key, st->cur.id), slice_str(""));
+    else if (st->pins.n < KV_SNAPSHOTS_MAX)
+        st->pins.v[st->pins.n++] = (struct kv__pin){.session = st->cur.id, .deferred = omap_new()};
+    return 0;
+}
+
+void kv__pins_batch_ends(struct kv__store *st, uint64_t index)
+{
+    for (unsigned i = 0; i < st->pins.n; i++) {
+        struct kv__pin *pin = &st->pins.v[i];
+        if (pin->map) continue;
+        pin->map = omap_snapshot(st->map);
+        pin->index = index;
+    }
+}
+
+int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out)
+{
+    unsigned at = position_of(&st->pins, session);
+    if (at == KV_SNAPSHOTS_MAX) return -EUSERS;
+    if (at == st->pins.n || !st->pins.v[at].map) return -ESTALE;
+    *out = (struct fs){.map = st->pins.v[at].map, .extended = true};
+    return 0;
+}

@@ -1,0 +1,49 @@
+/* pins.h - snapshots that sessions have pinned (kv/proto/snapshot.h).
+ *
+ * Each replica that applies SNAPSHOT_OPEN retains the root of its map and delays releasing the payload under it, so a
+ * pin survives a leader change. Pins are not part of the replicated state: a replica that loads a later image has none,
+ * and the outcome of a change never depends on them.
+ *
+ *   key            value
+ *   S | session    empty; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */
+#ifndef QFS_KV_PINS_H
+#define QFS_KV_PINS_H
+
+#include "kv/kv.h"
+
+struct kv__store;
+struct kv__result;
+
+struct kv__pin {
+    uint64_t session;
+    uint64_t index;        /* 0 until the batch that opens it has ended */
+    struct omap *map;      /* NULL until then */
+    struct omap *deferred; /* log index to the bytes that died while this was the newest pin */
+};
+
+struct kv__pins {
+    struct kv__pin v[KV_SNAPSHOTS_MAX]; /* oldest first */
+    unsigned n;
+};
+
+/* Executes SNAPSHOT_PREPARE or SNAPSHOT_OPEN. A session's new pin replaces its old one. */
+int kv__pins_exec(struct kv__store *st, const struct kv_op *op);
+/* Whether some session is waiting for all exclusive leases to end. */
+bool kv__pins_preparing(const struct kv__store *st);
+void kv__pins_batch_ends(struct kv__store *st, uint64_t index);
+void kv__pins_session_ends(struct kv__store *st, uint64_t session);
+/* Drops all pins without releasing payload, for when the log's counts start again from zero. */
+void kv__pins_clear(struct kv__store *st);
+
+/* Returns true if a pin needs these dead bytes of an entry. They are then released when no pin needs them. */
+bool kv__pins_defer(struct kv__store *st, uint64_t index, uint64_t bytes);
+/* As fs_live_ranges(), for the current tree and all pinned trees together. */
+void kv__pins_live_ranges(const struct kv__store *st, uint64_t index,
+                          void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
+
+/* Finds the tree that a session has pinned. Returns 0, -ESTALE or -EUSERS. */
+int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out);
+/* Answers SNAPSHOT_SCAN or SNAPSHOT_READ (pin_query.c). */
+int kv__pins_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
+
+#endif
