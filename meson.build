@@ -35,9 +35,10 @@ subdir('mount')
 subdir('mr')
 subdir('sim')
 subdir('verify')
+subdir('backup')
 subdir('cli')
 
-quorumfs_deps = [mount_dep, mr_dep, verify_dep, kv_dep, io_dep, jansson, libmount, microhttpd, lab_dep]
+quorumfs_deps = [mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

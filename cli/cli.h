@@ -27,6 +27,8 @@ int cmd_mount(int argc, char **argv);
 int cmd_mount_helper(int argc, char **argv);
 int cmd_kv(int argc, char **argv);
 int cmd_mr(int argc, char **argv);
+int cmd_backup(int argc, char **argv);
+int cmd_restore(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);

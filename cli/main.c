@@ -21,6 +21,8 @@ static const struct command commands[] = {
     {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
     {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
     {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
+    {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
+    {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"node", cmd_node, "run one member of a cluster"},

@@ -1,4 +1,7 @@
 cli_sources = files(
+  'backup.c',
+  'backup_file.c',
+  'backup_meter.c',
   'cert.c',
   'cluster.c',
   'diagnose.c',

@@ -179,6 +179,38 @@ majority is permanently lost, because it can lose acknowledged writes.
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
 
+## backup
+
+*backup* [_OPTIONS_] _FILE_
+	Write a consistent snapshot of the tree to a pax tar archive while the cluster stays in use. A _FILE_
+	that ends in .zst is compressed, and - means standard output. An existing _FILE_ is replaced when the
+	new backup is complete.
+
+*--path* _DIR_
+	Archive only the contents of this directory of the cluster.
+
+*--verify*
+	Check the backup in _FILE_, without a cluster. Here - means standard input.
+
+*--stall-timeout* _TIME_
+	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.
+
+*--timeout* _TIME_
+	How long to wait for each reply of the cluster. The default is 30s, and 0 means no limit.
+
+*-q*, *--quiet*
+	Print only errors.
+
+## restore
+
+*restore* [_OPTIONS_] _FILE_
+	Load a backup or another tar archive into an empty cluster or directory. The command needs no mount
+	and never overwrites a file. A _FILE_ of - means standard input. *--timeout*, *-q* and *--quiet* work as
+	for *backup*.
+
+*--to* _DIR_
+	Restore into this directory of the cluster, which must be empty or absent.
+
 ## cert
 
 *cert init --ca* _DIR_ [*--days* _N_]

@@ -58,6 +58,7 @@ static void storage(const struct node_status *st, struct buf *out)
     number(out, "log_disk_bytes", st->log.disk_bytes);
     number(out, "log_live_bytes", st->log.live_bytes);
     number(out, "log_replay_bytes", st->log.log_bytes);
+    number(out, "log_compactions", st->log.compactions);
     number(out, "disk_total", st->disk_total);
     number(out, "disk_avail", st->disk_avail);
     number(out, "sync_us_p50", st->log.sync_ns_p50 / NS_PER_US);

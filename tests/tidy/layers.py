@@ -12,7 +12,8 @@ FOLDERS = {
     "mr": "base io",
     "sim": "base raft fs kv cache",
     "verify": "base io",
-    "cli": "base raft fs kv cache io mount mr sim verify",
+    "backup": "base fs kv io",
+    "cli": "base raft fs kv cache io mount mr sim verify backup",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
@@ -55,6 +56,8 @@ SUBFOLDERS = {
 LIBRARIES = {
     "uv.h": "io",
     "ssl.h": "io",
+    "archive.h": "backup",
+    "archive_entry.h": "backup",
     "fuse.h": "mount",
     "fuse_lowlevel.h": "mount",
     "fuse_opt.h": "mount",

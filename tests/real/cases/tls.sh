@@ -40,6 +40,8 @@ expect 1 "alert certificate required" timeout 20 openssl s_client -connect "$(ad
 
 say "roles"
 expect 1 "role read-only" as reader kv put key changed
+expect 0 "^backed up" as reader backup backup.tar
+expect 1 "identity is read-only" as reader restore --to copy backup.tar
 for name in reader writer n1; do
     expect 1 "needs the role admin" as $name member remove 3
     expect 1 "needs the role admin" as $name transfer

@@ -1,0 +1,92 @@
+/* acl.c - translates between the attribute that holds a POSIX ACL and libarchive's form. See member.h. */
+#include "backup/member.h"
+
+#include <archive.h>
+#include <grp.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+#include <pwd.h>
+
+static const struct kind {
+    const char *xattr;
+    int type;
+} KINDS[] = {{FS_XATTR_ACL_ACCESS, ARCHIVE_ENTRY_ACL_TYPE_ACCESS},
+             {FS_XATTR_ACL_DEFAULT, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT}};
+
+/* The attribute lists its entries in this order. */
+static const struct tag {
+    uint16_t kernel;
+    int archive;
+} TAGS[] = {{ACL_USER_OBJ, ARCHIVE_ENTRY_ACL_USER_OBJ},   {ACL_USER, ARCHIVE_ENTRY_ACL_USER},
+            {ACL_GROUP_OBJ, ARCHIVE_ENTRY_ACL_GROUP_OBJ}, {ACL_GROUP, ARCHIVE_ENTRY_ACL_GROUP},
+            {ACL_MASK, ARCHIVE_ENTRY_ACL_MASK},           {ACL_OTHER, ARCHIVE_ENTRY_ACL_OTHER}};
+
+enum { KIND_COUNT = sizeof KINDS / sizeof *KINDS, TAG_COUNT = sizeof TAGS / sizeof *TAGS };
+
+static void add_entries(struct archive_entry *entry, int type, struct slice value)
+{
+    struct reader in = reader_of(value);
+    if (get_u32(&in) != POSIX_ACL_XATTR_VERSION) return;
+    while (reader_left(&in) >= sizeof(struct posix_acl_xattr_entry)) {
+        uint16_t tag = get_u16(&in), permissions = get_u16(&in);
+        int id = (int)get_u32(&in);
+        /* libarchive would write an id of 2^31 or more as 0. The attribute itself still has the entry. */
+        if (id < 0 && (tag == ACL_USER || tag == ACL_GROUP)) continue;
+        for (size_t i = 0; i < TAG_COUNT; i++)
+            if (TAGS[i].kernel == tag) archive_entry_acl_add_entry(entry, type, permissions, TAGS[i].archive, id, NULL);
+    }
+}
+
+void backup__acl_to_entry(struct slice name, struct slice value, struct archive_entry *entry)
+{
+    for (size_t i = 0; i < KIND_COUNT; i++)
+        if (slice_eq(name, slice_str(KINDS[i].xattr))) add_entries(entry, KINDS[i].type, value);
+}
+
+/* GNU tar stores names without numbers. Returns -1 for an unknown name. */
+static int id_of(uint16_t tag, const char *name)
+{
+    const struct passwd *user = name && tag == ACL_USER ? getpwnam(name) : NULL;
+    const struct group *group = name && tag == ACL_GROUP ? getgrnam(name) : NULL;
+    if (user) return (int)user->pw_uid;
+    return group ? (int)group->gr_gid : -1;
+}
+
+static bool encode_tag(struct archive_entry *entry, int wanted_type, const struct tag *wanted, struct buf *value)
+{
+    bool named = wanted->kernel == ACL_USER || wanted->kernel == ACL_GROUP;
+    int type, permissions, tag, id;
+    const char *name;
+    archive_entry_acl_reset(entry, wanted_type);
+    while (archive_entry_acl_next(entry, wanted_type, &type, &permissions, &tag, &id, &name) == ARCHIVE_OK) {
+        if (tag != wanted->archive) continue;
+        if (named && id == -1) id = id_of(wanted->kernel, name);
+        if (named && id == -1) return false;
+        put_u16(value, wanted->kernel);
+        put_u16(value, (uint16_t)permissions);
+        put_u32(value, (uint32_t)(named ? id : ACL_UNDEFINED_ID));
+    }
+    return true;
+}
+
+static bool has_xattr(const struct backup__member *member, const char *name)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); get_slice32(&in))
+        if (slice_eq(get_slice32(&in), slice_str(name))) return true;
+    return false;
+}
+
+const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry)
+{
+    bool known = true;
+    if (archive_entry_acl_types(entry) & ARCHIVE_ENTRY_ACL_TYPE_NFS4) return "NFSv4 ACLs are not supported";
+    for (const struct kind *kind = KINDS; kind < KINDS + KIND_COUNT; kind++) {
+        struct buf value = {0};
+        if (archive_entry_acl_count(entry, kind->type) == 0 || has_xattr(member, kind->xattr)) continue;
+        put_u32(&value, POSIX_ACL_XATTR_VERSION);
+        for (size_t i = 0; i < TAG_COUNT && known; i++) known = encode_tag(entry, kind->type, &TAGS[i], &value);
+        backup__member_add_xattr(member, slice_str(kind->xattr), buf_slice(&value));
+        buf_free(&value);
+    }
+    return known ? NULL : "its ACL names a user or group that this machine does not have";
+}

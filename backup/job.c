@@ -1,0 +1,119 @@
+/* job.c - see job.h. */
+#include "backup/job.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+int backup_fail(struct backup_job *job, int err, const char *format, ...)
+{
+    va_list args;
+    if (job->err) return job->err;
+    va_start(args, format);
+    vsnprintf(job->message, sizeof job->message, format, args);
+    va_end(args);
+    for (char *p = job->message; *p; p++)
+        if (iscntrl((unsigned char)*p)) *p = '?';
+    io_loop_stop(job->loop);
+    job->err = err;
+    return err;
+}
+
+/* ---- requests ---- */
+
+void backup__send(struct backup_job *job, struct kv_call *call)
+{
+    if (job->timeout_ms) call->deadline = clock_now(io_clock(job->loop)) + job->timeout_ms * NS_PER_MS;
+    kv_call(job->kv, call);
+}
+
+static void keep_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct backup__request *request = container_of(call, struct backup__request, call);
+    buf_clear(&request->data);
+    if (reply->data.n) put_bytes(&request->data, reply->data);
+    request->reply = *reply;
+    request->reply.data = buf_slice(&request->data);
+    request->pending = false;
+    io_loop_stop(call->arg);
+}
+
+void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op)
+{
+    request->call = (struct kv_call){.op = *op, .done = keep_reply, .arg = job->loop};
+    request->pending = true;
+    backup__send(job, &request->call);
+}
+
+int backup__finish(struct backup_job *job, struct backup__request *request)
+{
+    while (request->pending && !job->err) io_loop_run(job->loop);
+    if (request->pending) kv_cancel(job->kv, &request->call);
+    return request->reply.status;
+}
+
+int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct backup__request request = {.reply.status = job->err};
+    if (!job->err) backup__start(job, &request, op);
+    int status = backup__finish(job, &request);
+    *reply = request.reply;
+    return status;
+}
+
+static void stop_loop(struct timer *timer) { io_loop_stop(timer->arg); }
+
+void backup__run_for(struct backup_job *job, uint64_t ns)
+{
+    struct clock *clock = io_clock(job->loop);
+    struct timer timer = {.fire = stop_loop, .arg = job->loop};
+    clock_arm(clock, &timer, ns ? clock_now(clock) + ns : 0);
+    io_loop_run(job->loop);
+    clock_disarm(clock, &timer);
+}
+
+/* ---- paths ---- */
+
+const char *backup__text(struct buf *text)
+{
+    put_u8(text, 0);
+    text->n--;
+    return (const char *)text->p;
+}
+
+struct slice backup__path_next(struct slice *path)
+{
+    const uint8_t *slash = memchr(path->p, '/', path->n);
+    struct slice name = slice_of(path->p, slash ? (size_t)(slash - path->p) : path->n);
+    size_t used = name.n + (slash != NULL);
+    *path = slice_sub(*path, used, path->n - used);
+    return name;
+}
+
+struct slice backup__path_last(struct slice *path)
+{
+    const uint8_t *slash = memrchr(path->p, '/', path->n);
+    size_t start = slash ? (size_t)(slash - path->p) + 1 : 0;
+    struct slice name = slice_sub(*path, start, path->n - start);
+    path->n = start ? start - 1 : 0;
+    return name;
+}
+
+bool backup__path_normalize(const char *path, struct buf *out)
+{
+    buf_clear(out);
+    for (struct slice rest = slice_str(path); rest.n;) {
+        struct slice name = backup__path_next(&rest);
+        if (slice_eq(name, slice_str(".."))) return false;
+        if (name.n == 0 || slice_eq(name, slice_str("."))) continue;
+        if (out->n) put_u8(out, '/');
+        put_bytes(out, name);
+    }
+    return true;
+}
+
+int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out)
+{
+    if (backup__path_normalize(dir, out)) return job->err;
+    return backup_fail(job, -EINVAL, PATH_FORMAT " contains '..'; give the path from the root of the cluster", dir);
+}

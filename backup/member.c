@@ -1,0 +1,149 @@
+/* member.c - see member.h. */
+#include "backup/member.h"
+
+#include <ctype.h>
+#include <linux/fs.h>
+#include <stdlib.h>
+
+/* libarchive reads at most 1 MiB of extended header. Escaping can triple a name. */
+enum { HEADER_XATTR_BYTES = 512 * 1024, ESCAPE_BYTES = 3, RECORD_OVERHEAD = 32 };
+
+static const struct {
+    uint8_t ours;
+    unsigned long kernel;
+} FLAGS[] = {{FS_FLAG_IMMUTABLE, FS_IMMUTABLE_FL},
+             {FS_FLAG_APPEND, FS_APPEND_FL},
+             {FS_FLAG_NODUMP, FS_NODUMP_FL},
+             {FS_FLAG_NOATIME, FS_NOATIME_FL}};
+
+void backup__member_free(struct backup__member *member)
+{
+    buf_free(&member->path);
+    buf_free(&member->link);
+    buf_free(&member->xattrs);
+    buf_free(&member->ranges);
+}
+
+void backup__member_add_xattr(struct backup__member *member, struct slice name, struct slice value)
+{
+    put_slice32(&member->xattrs, name);
+    put_slice32(&member->xattrs, value);
+}
+
+/* ---- to libarchive ---- */
+
+static void put_xattrs(struct reader *xattrs, struct archive_entry *entry)
+{
+    struct buf name = {0};
+    for (size_t bytes = 0; reader_left(xattrs) && bytes < HEADER_XATTR_BYTES;) {
+        buf_clear(&name);
+        put_bytes(&name, get_slice32(xattrs));
+        struct slice value = get_slice32(xattrs);
+        archive_entry_xattr_add_entry(entry, backup__text(&name), value.p, value.n);
+        backup__acl_to_entry(buf_slice(&name), value, entry);
+        bytes += RECORD_OVERHEAD + ESCAPE_BYTES * name.n + value.n;
+    }
+    buf_free(&name);
+}
+
+void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry)
+{
+    const struct fs_attr *attr = &member->attr;
+    const int64_t second = NS_PER_S;
+    unsigned long flags = 0;
+    archive_entry_copy_pathname(entry, member->path.n ? backup__text(&member->path) : ".");
+    archive_entry_set_mode(entry, attr->mode);
+    archive_entry_set_uid(entry, attr->uid);
+    archive_entry_set_gid(entry, attr->gid);
+    archive_entry_set_rdev(entry, attr->rdev);
+    archive_entry_set_atime(entry, attr->atime / second, attr->atime % second);
+    archive_entry_set_mtime(entry, attr->mtime / second, attr->mtime % second);
+    archive_entry_set_size(entry, S_ISREG(attr->mode) && !member->hard_link ? (int64_t)attr->size : 0);
+    if (member->hard_link)
+        archive_entry_copy_hardlink(entry, backup__text(&member->link));
+    else if (S_ISLNK(attr->mode))
+        archive_entry_copy_symlink(entry, backup__text(&member->link));
+    for (size_t i = 0; i < sizeof FLAGS / sizeof *FLAGS; i++)
+        if (attr->flags & FLAGS[i].ours) flags |= FLAGS[i].kernel;
+    archive_entry_set_fflags(entry, flags, 0);
+    put_xattrs(xattrs, entry);
+}
+
+/* ---- from libarchive ---- */
+
+/* Writers escape bytes of a SCHILY.xattr name as %XX, and libarchive does not undo that. */
+static void unescape(const char *text, struct buf *out)
+{
+    buf_clear(out);
+    while (*text) {
+        bool escaped = text[0] == '%' && isxdigit((unsigned char)text[1]) && isxdigit((unsigned char)text[2]);
+        put_u8(out, (uint8_t)(escaped ? strtol((char[]){text[1], text[2], 0}, NULL, 16) : *text));
+        text += escaped ? ESCAPE_BYTES : 1;
+    }
+}
+
+static void get_xattrs(struct backup__member *member, struct archive_entry *entry)
+{
+    struct buf name = {0};
+    buf_clear(&member->xattrs);
+    for (int left = archive_entry_xattr_reset(entry); left > 0; left--) {
+        const char *escaped;
+        const void *value;
+        size_t size;
+        archive_entry_xattr_next(entry, &escaped, &value, &size);
+        unescape(escaped, &name);
+        backup__member_add_xattr(member, buf_slice(&name), slice_of(value, size));
+    }
+    buf_free(&name);
+}
+
+/* Clamps a time to the range of the filesystem. */
+static int64_t nanoseconds(time_t seconds, long fraction)
+{
+    __int128 exact = (__int128)seconds * NS_PER_S + fraction;
+    if (exact > INT64_MAX) return INT64_MAX;
+    return exact < INT64_MIN ? INT64_MIN : (int64_t)exact;
+}
+
+static struct fs_attr get_attr(struct archive_entry *entry, bool own)
+{
+    unsigned long set, cleared;
+    struct fs_attr attr = {.mode = archive_entry_mode(entry),
+                           .uid = (uint32_t)archive_entry_uid(entry),
+                           .gid = (uint32_t)archive_entry_gid(entry),
+                           .rdev = archive_entry_rdev(entry),
+                           .size = (uint64_t)archive_entry_size(entry),
+                           .atime = nanoseconds(archive_entry_atime(entry), archive_entry_atime_nsec(entry)),
+                           .mtime = nanoseconds(archive_entry_mtime(entry), archive_entry_mtime_nsec(entry))};
+    /* A backup omits the access time only if it is zero. */
+    if (!own && !archive_entry_atime_is_set(entry)) attr.atime = attr.mtime;
+    if (S_ISLNK(attr.mode)) attr.mode |= ACCESSPERMS;
+    archive_entry_fflags(entry, &set, &cleared);
+    for (size_t i = 0; i < sizeof FLAGS / sizeof *FLAGS; i++)
+        if (set & FLAGS[i].kernel) attr.flags |= FLAGS[i].ours;
+    return attr;
+}
+
+static bool stays_inside(const char *path, struct buf *out)
+{
+    return path[0] != '/' && backup__path_normalize(path, out);
+}
+
+const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry, bool own)
+{
+    const char *path = archive_entry_pathname(entry), *hard = archive_entry_hardlink(entry);
+    const char *target = archive_entry_symlink(entry);
+    member->attr = get_attr(entry, own);
+    member->hard_link = hard != NULL;
+    buf_clear(&member->link);
+    if (target) put_bytes(&member->link, slice_str(target));
+    if (!path) return "its name cannot be read";
+    if (!stays_inside(path, &member->path)) return "its path leaves the target directory";
+    if (hard && !stays_inside(hard, &member->link)) return "it is a hard link that leaves the target directory";
+    if (hard && member->attr.size) return "it is a hard link with data of its own";
+    if (member->path.n == 0 && (hard || !S_ISDIR(member->attr.mode))) return "it would replace the target directory";
+    if (member->attr.uid != archive_entry_uid(entry) || member->attr.gid != archive_entry_gid(entry))
+        return "its owner or group does not fit in 32 bits";
+    get_xattrs(member, entry);
+    return backup__acl_from_entry(member, entry);
+}

@@ -1,0 +1,32 @@
+/* member.h - the metadata of an archive member, and its translation to and from libarchive. */
+#ifndef QFS_BACKUP_MEMBER_H
+#define QFS_BACKUP_MEMBER_H
+
+#include <archive_entry.h>
+#include <sys/stat.h>
+
+#include "backup/job.h"
+
+struct backup__member {
+    struct buf path; /* normalized; empty for the top directory */
+    struct buf link; /* the target of a symlink, or the earlier member that a hard link refers to */
+    bool hard_link;
+    struct fs_attr attr;
+    struct buf xattrs; /* slice32 name and slice32 value of each, including ACLs */
+    struct buf ranges; /* for writing: the struct kv_file_range of its data, ascending and not adjacent */
+};
+
+void backup__member_free(struct backup__member *member);
+void backup__member_add_xattr(struct backup__member *member, struct slice name, struct slice value);
+/* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
+void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
+/* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */
+const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry, bool own);
+
+/* acl.c */
+/* If the attribute is an ACL, adds the text form that `tar --acls` uses. */
+void backup__acl_to_entry(struct slice name, struct slice value, struct archive_entry *entry);
+/* Adds the ACLs that the entry has only as text. Returns NULL or the reason for a failure. */
+const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry);
+
+#endif

@@ -1,0 +1,206 @@
+/* pipeline.c - see pipeline.h. */
+#include "backup/pipeline.h"
+
+#include <stdlib.h>
+
+#define CHANGES_MAX ((size_t)4 * KV_WINDOW)
+#define BYTES_MAX   ((size_t)12 * MIB)
+
+struct backup__inode {
+    struct backup__pipeline *pipeline;
+    uint64_t ino; /* 0: not known yet */
+    struct list waiting;
+    unsigned refs;
+    uint8_t final_flags;
+    char path[];
+};
+
+struct change {
+    struct list link; /* pipeline.sent or inode.waiting */
+    struct kv_call call;
+    struct backup__inode *inode, *created;
+    struct buf encoded; /* the operation, while it waits */
+    size_t bytes;
+};
+
+int backup__restore_failed(struct backup_job *job, int err, const char *path)
+{
+    const char *cause = err_text(err);
+    if (err == -EEXIST) cause = "a file of that name exists already, and restore never overwrites";
+    if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
+    if (err == -EROFS) cause = "this identity is read-only; use one with the role read-write";
+    return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
+}
+
+/* ---- inodes ---- */
+
+struct backup__inode *backup__inode_existing(struct backup__pipeline *p, uint64_t ino, struct slice path)
+{
+    size_t length = min_u64(path.n, BACKUP_MESSAGE_MAX);
+    struct backup__inode *inode = xcalloc(1, sizeof *inode + length + 1);
+    inode->pipeline = p;
+    inode->ino = ino;
+    inode->refs = 1;
+    list_init(&inode->waiting);
+    if (length) memcpy(inode->path, path.p, length);
+    return inode;
+}
+
+void backup__inode_release(struct backup__inode *inode)
+{
+    if (!inode || --inode->refs) return;
+    if (inode->final_flags) {
+        put_u64(&inode->pipeline->protections, inode->ino);
+        put_u8(&inode->pipeline->protections, inode->final_flags);
+    }
+    free(inode);
+}
+
+/* ---- changes ---- */
+
+static void on_reply(struct kv_call *call, const struct kv_reply *reply);
+
+static void send_change(struct change *change, const struct kv_op *op)
+{
+    struct backup__inode *inode = change->inode;
+    change->call = (struct kv_call){.op = *op, .done = on_reply, .arg = change};
+    if (op->code == KV_LINK)
+        change->call.op.ino2 = inode->ino;
+    else
+        change->call.op.ino = inode->ino;
+    list_push_back(&inode->pipeline->sent, &change->link);
+    backup__send(inode->pipeline->job, &change->call);
+}
+
+static void submit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created)
+{
+    struct backup__pipeline *p = inode->pipeline;
+    if (p->job->err) return;
+    struct change *change = xmalloc(sizeof *change);
+    *change = (struct change){.inode = inode, .created = created, .bytes = op->data.n + op->name.n + op->name2.n};
+    list_init(&change->link);
+    inode->refs++;
+    if (created) created->refs++;
+    p->changes++;
+    p->bytes += change->bytes;
+    if (inode->ino) {
+        send_change(change, op);
+    } else {
+        kv_op_encode(op, &change->encoded, NULL);
+        list_push_back(&inode->waiting, &change->link);
+    }
+}
+
+/* Also drops the changes that wait for an inode that was not created. */
+static void free_change(struct change *change)
+{
+    struct backup__pipeline *p = change->inode->pipeline;
+    for (struct list *link; change->created && (link = list_pop_front(&change->created->waiting));)
+        free_change(container_of(link, struct change, link));
+    p->changes--;
+    p->bytes -= change->bytes;
+    backup__inode_release(change->inode);
+    backup__inode_release(change->created);
+    buf_free(&change->encoded);
+    free(change);
+}
+
+static struct kv_op flags_op(uint8_t flags)
+{
+    return (struct kv_op){.code = KV_SETFLAGS, .flags = flags, .mode = FS_FLAGS_ALL};
+}
+
+static void drop_inherited(struct backup__inode *inode, bool flags, bool acls)
+{
+    struct kv_op op = flags_op(0);
+    op.mode = FS_FLAGS_INHERITED;
+    if (flags) submit(inode, &op, NULL);
+    if (!acls) return;
+    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_ACCESS)}, NULL);
+    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_DEFAULT)}, NULL);
+}
+
+void backup__inode_reset(struct backup__inode *inode)
+{
+    if (kv_client_extended(inode->pipeline->job->kv)) drop_inherited(inode, true, true);
+}
+
+static void on_created(struct backup__inode *inode, const struct fs_attr *attr)
+{
+    struct kv_op op;
+    inode->ino = attr->ino;
+    drop_inherited(inode, attr->flags != 0, attr->has_xattr);
+    for (struct list *link; (link = list_pop_front(&inode->waiting));) {
+        struct change *change = container_of(link, struct change, link);
+        check(kv_op_decode(buf_slice(&change->encoded), &op) == 0);
+        send_change(change, &op);
+        buf_free(&change->encoded);
+    }
+}
+
+static void on_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct change *change = call->arg;
+    struct backup__inode *subject = change->created ? change->created : change->inode;
+    struct backup_job *job = subject->pipeline->job;
+    if (reply->status < 0) backup__restore_failed(job, reply->status, subject->path);
+    if (call->op.code == KV_MKNOD && !job->err) on_created(subject, &reply->attr);
+    job->changed |= reply->status != -EROFS;
+    list_remove(&change->link);
+    free_change(change);
+    io_loop_stop(job->loop);
+}
+
+static void admit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created)
+{
+    struct backup__pipeline *p = inode->pipeline;
+    if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, inode->path);
+    while ((p->changes >= CHANGES_MAX || p->bytes >= BYTES_MAX) && !p->job->err) io_loop_run(p->job->loop);
+    submit(inode, op, created);
+}
+
+void backup__inode_change(struct backup__inode *inode, const struct kv_op *op) { admit(inode, op, NULL); }
+
+struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path)
+{
+    struct backup__inode *inode = backup__inode_existing(parent->pipeline, 0, path);
+    admit(parent, op, inode);
+    return inode;
+}
+
+void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags)
+{
+    struct kv_op op = flags_op(flags);
+    if (flags & FS_FLAGS_PROTECTING)
+        inode->final_flags = flags;
+    else if (flags)
+        admit(inode, &op, NULL);
+}
+
+/* ---- the pipeline ---- */
+
+void backup__pipeline_init(struct backup__pipeline *p, struct backup_job *job)
+{
+    *p = (struct backup__pipeline){.job = job};
+    list_init(&p->sent);
+}
+
+int backup__pipeline_drain(struct backup__pipeline *p)
+{
+    while (p->changes && !p->job->err) io_loop_run(p->job->loop);
+    while (!list_empty(&p->sent)) kv_cancel(p->job->kv, &container_of(p->sent.prev, struct change, link)->call);
+    return p->job->err;
+}
+
+void backup__pipeline_finish(struct backup__pipeline *p)
+{
+    backup__pipeline_drain(p);
+    for (struct reader in = reader_of(buf_slice(&p->protections)); reader_left(&in);) {
+        struct backup__inode *inode = backup__inode_existing(p, get_u64(&in), slice_str("chattr flags"));
+        struct kv_op op = flags_op(get_u8(&in));
+        admit(inode, &op, NULL);
+        backup__inode_release(inode);
+    }
+    backup__pipeline_drain(p);
+    buf_free(&p->protections);
+}

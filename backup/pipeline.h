@@ -1,0 +1,39 @@
+/* pipeline.h - sends the changes of a restore without waiting for each reply.
+ *
+ * A change can be submitted for an inode that is still being created. It is sent when the inode's number is known, and
+ * the changes of one inode keep their order. The first failure goes to the job and ends all sending. */
+#ifndef QFS_BACKUP_PIPELINE_H
+#define QFS_BACKUP_PIPELINE_H
+
+#include "backup/job.h"
+
+struct backup__pipeline {
+    struct backup_job *job;
+    struct list sent;
+    size_t changes, bytes;  /* submitted and not answered */
+    struct buf protections; /* u64 inode and u8 flags, to be set at the end */
+};
+struct backup__inode;
+
+void backup__pipeline_init(struct backup__pipeline *pipeline, struct backup_job *job);
+/* Waits for all replies. Returns job->err. */
+int backup__pipeline_drain(struct backup__pipeline *pipeline);
+/* Drains the pipeline, sets the protecting flags and frees it. All inodes must have been released. */
+void backup__pipeline_finish(struct backup__pipeline *pipeline);
+
+/* Both functions return a reference for the caller to release. The path is for messages. */
+struct backup__inode *backup__inode_existing(struct backup__pipeline *pipeline, uint64_t ino, struct slice path);
+/* Submits a KV_MKNOD or KV_LINK in `parent`. A new inode does not keep the ACLs and flags that it inherits. */
+struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path);
+/* Submits a change of the inode. Waits if the pipeline is full. */
+void backup__inode_change(struct backup__inode *inode, const struct kv_op *op);
+/* Removes the ACLs and flags of a directory that existed before its member was read. */
+void backup__inode_reset(struct backup__inode *inode);
+/* Protecting flags would forbid later links and entries, so they are set when the restore has succeeded. */
+void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags);
+void backup__inode_release(struct backup__inode *inode);
+
+/* Makes the job fail because of a request about `path`. */
+int backup__restore_failed(struct backup_job *job, int err, const char *path);
+
+#endif

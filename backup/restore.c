@@ -1,0 +1,251 @@
+/* restore.c - turns the members of an archive into changes of the cluster.
+ *
+ * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
+ * therefore cannot overwrite a file or leave its target. */
+#include "backup/pipeline.h"
+#include "backup/reader.h"
+
+#include <unistd.h>
+
+#define WRITE_BYTES  ((size_t)MIB)
+#define IMPLIED_MODE (S_IFDIR | 0755) /* for a directory that the archive does not list */
+
+/* An open directory. Its times are set when it is closed, because creating an entry changes them. */
+struct directory {
+    struct backup__inode *inode;
+    size_t path_length;
+    int64_t mtime;
+};
+
+struct restore {
+    struct backup_job *job;
+    struct backup__reader reader;
+    struct backup__pipeline pipeline;
+    struct fs_attr target;
+    struct buf stack; /* the struct directory from the target down to the current one */
+    struct buf path;  /* of the current directory */
+    struct buf data;  /* of the next write */
+};
+
+/* ---- lookups ---- */
+
+/* Follows a path from the directory *at and stores the result there. With `create`, it makes missing directories. */
+static int walk(struct backup_job *job, struct slice path, bool create, struct fs_attr *at)
+{
+    while (path.n) {
+        struct kv_reply reply;
+        struct kv_op op = {.code = KV_LOOKUP,
+                           .ino = at->ino,
+                           .name = backup__path_next(&path),
+                           .mode = IMPLIED_MODE,
+                           .uid = at->uid,
+                           .gid = at->gid};
+        int err = backup__call(job, &op, &reply);
+        op.code = KV_MKNOD;
+        if (err == -ENOENT && create) err = backup__call(job, &op, &reply);
+        if (err) return err;
+        *at = reply.attr;
+    }
+    return 0;
+}
+
+static int find_target(struct restore *r, struct buf *dir, bool create)
+{
+    struct kv_reply root;
+    int err = backup__call(r->job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
+    r->target = root.attr;
+    if (!err) err = walk(r->job, buf_slice(dir), create, &r->target);
+    if (err == -ENOENT && !create) return 0;
+    if (err && err != -ENOTDIR) return backup__restore_failed(r->job, err, backup__text(dir));
+    if (!err && S_ISDIR(r->target.mode) && r->target.size == 0) return 0;
+    return backup_fail(r->job, -EEXIST,
+                       PATH_FORMAT " is not an empty directory, and restore never overwrites; name a new one with --to",
+                       dir->n ? backup__text(dir) : "/");
+}
+
+/* Finds an earlier member, whose creation may still be in the pipeline. Returns its inode number, or 0 on failure. */
+static uint64_t find_restored(struct restore *r, struct buf *path)
+{
+    struct fs_attr at = r->target;
+    int err = walk(r->job, buf_slice(path), false, &at);
+    if (err == -ENOENT && backup__pipeline_drain(&r->pipeline) == 0) {
+        at = r->target;
+        err = walk(r->job, buf_slice(path), false, &at);
+    }
+    if (err) backup__restore_failed(r->job, err, backup__text(path));
+    return err ? 0 : at.ino;
+}
+
+/* ---- directories ---- */
+
+static struct directory *current(struct restore *r) { return (struct directory *)(r->stack.p + r->stack.n) - 1; }
+
+static void open_directory(struct restore *r, struct backup__inode *inode, struct slice path, int64_t mtime)
+{
+    buf_clear(&r->path);
+    put_bytes(&r->path, path);
+    buf_append(&r->stack, &(struct directory){inode, path.n, mtime}, sizeof(struct directory));
+}
+
+static void close_directory(struct restore *r)
+{
+    struct directory *dir = current(r);
+    backup__inode_change(dir->inode, &(struct kv_op){.code = KV_SETATTR, .flags = FS_SET_MTIME, .mtime = dir->mtime});
+    backup__inode_release(dir->inode);
+    r->stack.n -= sizeof *dir;
+    if (r->stack.n) r->path.n = current(r)->path_length;
+}
+
+static bool contains(struct slice dir, struct slice path)
+{
+    if (dir.n == 0) return true;
+    return path.n >= dir.n && memcmp(dir.p, path.p, dir.n) == 0 && (path.n == dir.n || path.p[dir.n] == '/');
+}
+
+/* Makes `path` the current directory. In a backup it is already open, but other archives can have any order. */
+static int enter(struct restore *r, struct slice path)
+{
+    while (!contains(buf_slice(&r->path), path)) close_directory(r);
+    if (r->path.n == path.n || backup__pipeline_drain(&r->pipeline)) return r->job->err;
+    struct fs_attr at = r->target;
+    for (struct slice rest = path; rest.n;) {
+        struct slice name = backup__path_next(&rest), prefix = slice_of(path.p, (size_t)(name.p - path.p) + name.n);
+        int err = walk(r->job, name, true, &at);
+        if (!err && !S_ISDIR(at.mode)) err = -ENOTDIR;
+        if (err) return backup__restore_failed(r->job, err, backup__text(&r->reader.member.path));
+        r->job->changed = true;
+        if (prefix.n > r->path.n)
+            open_directory(r, backup__inode_existing(&r->pipeline, at.ino, prefix), prefix, at.mtime);
+    }
+    return 0;
+}
+
+/* ---- members ---- */
+
+static void flush_data(struct restore *r, struct backup__inode *inode, uint64_t end)
+{
+    struct kv_op op = {.code = KV_WRITE, .off = end - r->data.n, .data = buf_slice(&r->data)};
+    if (r->data.n) backup__inode_change(inode, &op);
+    buf_clear(&r->data);
+}
+
+/* Returns the offset after the last byte of data. */
+static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
+{
+    struct slice bytes;
+    uint64_t off, end = 0;
+    while (backup__reader_data(&r->reader, &bytes, &off)) {
+        for (; bytes.n; off = end) {
+            if (off != end || r->data.n == WRITE_BYTES) flush_data(r, inode, end);
+            size_t n = min_u64(bytes.n, WRITE_BYTES - r->data.n);
+            buf_append(&r->data, bytes.p, n);
+            bytes = slice_sub(bytes, n, bytes.n - n);
+            end = off + n;
+        }
+    }
+    flush_data(r, inode, end);
+    return end;
+}
+
+static void restore_xattrs(const struct backup__member *member, struct backup__inode *inode)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
+        struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
+        op.data = get_slice32(&in);
+        backup__inode_change(inode, &op);
+    }
+}
+
+/* The attributes come last, because a write or a change of owner removes file capabilities. */
+static void restore_inode(struct restore *r, struct backup__inode *inode)
+{
+    const struct fs_attr *attr = &r->reader.member.attr;
+    struct kv_op op = {.code = KV_SETATTR,
+                       .flags = FS_SET_MODE | FS_SET_UID | FS_SET_GID | FS_SET_ATIME | FS_SET_MTIME,
+                       .mode = attr->mode,
+                       .uid = attr->uid,
+                       .gid = attr->gid,
+                       .len = attr->size,
+                       .atime = attr->atime,
+                       .mtime = attr->mtime};
+    if (S_ISREG(attr->mode) && restore_data(r, inode) != attr->size) op.flags |= FS_SET_SIZE;
+    backup__inode_change(inode, &op);
+    restore_xattrs(&r->reader.member, inode);
+    backup__inode_set_flags(inode, attr->flags);
+}
+
+static void create_member(struct restore *r, struct backup__member *member)
+{
+    const struct fs_attr *attr = &member->attr;
+    struct slice path = buf_slice(&member->path), parent = path;
+    struct kv_op op = {.code = member->hard_link ? KV_LINK : KV_MKNOD,
+                       .ino = member->hard_link ? find_restored(r, &member->link) : 0,
+                       .name = backup__path_last(&parent),
+                       .name2 = buf_slice(&member->link),
+                       .mode = attr->mode & (S_IFMT | S_IRWXU),
+                       .uid = attr->uid,
+                       .gid = attr->gid,
+                       .rdev = attr->rdev};
+    if (enter(r, parent)) return;
+    struct backup__inode *inode = backup__inode_create(current(r)->inode, &op, path);
+    if (!member->hard_link) restore_inode(r, inode);
+    if (!member->hard_link && S_ISDIR(attr->mode))
+        open_directory(r, inode, path, attr->mtime);
+    else
+        backup__inode_release(inode);
+}
+
+static void restore_member(struct restore *r, struct backup__member *member)
+{
+    struct slice path = buf_slice(&member->path);
+    bool may_exist = S_ISDIR(member->attr.mode) && (path.n == 0 || !r->job->index);
+    if (r->reader.repeated) {
+        struct backup__inode *inode = backup__inode_existing(&r->pipeline, find_restored(r, &member->path), path);
+        if (member->xattrs.n && backup__pipeline_drain(&r->pipeline) == 0) restore_xattrs(member, inode);
+        backup__inode_release(inode);
+    } else if (!may_exist) {
+        create_member(r, member);
+    } else if (enter(r, path) == 0) {
+        current(r)->mtime = member->attr.mtime;
+        backup__inode_reset(current(r)->inode);
+        restore_inode(r, current(r)->inode);
+    }
+}
+
+static void extract(struct restore *r, int fd)
+{
+    struct slice top = slice_str("");
+    backup__pipeline_init(&r->pipeline, r->job);
+    backup__reader_open(&r->reader, r->job, fd);
+    open_directory(r, backup__inode_existing(&r->pipeline, r->target.ino, top), top,
+                   clock_wall(io_clock(r->job->loop)));
+    while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
+    while (r->stack.n) close_directory(r);
+    backup__pipeline_finish(&r->pipeline);
+    backup__reader_close(&r->reader);
+}
+
+static int verify_if_seekable(struct backup_job *job, int fd)
+{
+    struct stat st;
+    off_t start = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+    if (start < 0 || backup__reader_check(job, fd)) return job->err;
+    job->progress = (struct backup_progress){.total_bytes = job->progress.bytes};
+    return lseek(fd, start, SEEK_SET) < 0 ? backup_fail(job, -EIO, "cannot rewind the archive: %m") : 0;
+}
+
+int backup_restore(struct backup_job *job, int fd, const char *dir)
+{
+    struct restore r = {.job = job};
+    struct buf target = {0};
+    int err = backup__path_argument(job, dir, &target);
+    if (!err) err = find_target(&r, &target, false);
+    if (!err) err = verify_if_seekable(job, fd);
+    if (!err) err = find_target(&r, &target, true);
+    if (!err) extract(&r, fd);
+    buf_free(&target);
+    buf_free(&r.stack);
+    buf_free(&r.path);
+    buf_free(&r.data);
+    return job->err;
+}

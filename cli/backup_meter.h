@@ -1,0 +1,20 @@
+/* backup_meter.h - reports the progress and the result of a backup or restore on stderr. */
+#ifndef QFS_CLI_BACKUP_METER_H
+#define QFS_CLI_BACKUP_METER_H
+
+#include "backup/backup.h"
+
+struct backup_meter {
+    const struct backup_job *job;
+    const char *verb; /* such as "restored" */
+    struct timer timer;
+    uint64_t started;
+    bool terminal;
+};
+
+/* Rewrites one line on a terminal, and otherwise prints a line every few seconds. */
+void backup_meter_start(struct backup_meter *meter, const struct backup_job *job, const char *verb);
+/* Prints a summary if the job has succeeded. Does nothing with a zeroed meter. */
+void backup_meter_stop(struct backup_meter *meter);
+
+#endif
