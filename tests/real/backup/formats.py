@@ -141,7 +141,8 @@ class Formats(Case):
     def test_a_failed_backup_keeps_the_previous_one(self):
         (self.tree / "f").write_bytes(bytes(3 * MIB))
         self.archive.write_text("previous")
-        self.backup(status=1, says="too large", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (MIB, MIB)))
+        self.backup(status=1, says="too large",
+                    preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (MIB, MIB)))
         self.q("backup", "--path", "absent", self.archive, status=1, says="no such directory")
         self.q("backup", "--path", f"{self.name}/f", self.archive, status=1, says="ot a directory")
         self.q("backup", "-C", f"unix:{self.local.parent}/none", "--timeout", "50ms", self.archive, status=3)
