@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "kv/lock/table.h"
 #include "kv/store/revoked.h"
 
 #define NONCE_TAG_MASK (UINT64_MAX << 40)
@@ -18,6 +19,16 @@ static bool txn_only_reads(struct slice request)
     return true;
 }
 
+/* The store refuses malformed records. */
+static bool has_exclusive_lock(struct slice records)
+{
+    struct reader r = reader_of(records);
+    struct kv_lock lock;
+    while (reader_left(&r) && kv__lock_decode(&r, &lock))
+        if (lock.type == KV_LOCK_EXCLUSIVE) return true;
+    return false;
+}
+
 /* The rule for the role read-only: all queries, and the changes listed here, which leave every file as it is. */
 static bool only_reads(const struct kv_op *op)
 {
@@ -28,14 +39,16 @@ static bool only_reads(const struct kv_op *op)
     case KV_RELEASE:
     case KV_LEASE_ACQUIRE:
     case KV_LEASE_STREAM: /* It can carry changes only in a write-back epoch. */
-    case KV_LOCK:
-    case KV_LOCK_RETURN:
     case KV_LOCK_RECALL:
     case KV_SNAPSHOT_PREPARE:
     case KV_SNAPSHOT_OPEN:
         return true;
     case KV_LEASE_OPEN:
         return !(op->flags & KV_LEASE_WRITEBACK);
+    case KV_LOCK:
+        return op->mode == LOCK_TEST || !has_exclusive_lock(op->data);
+    case KV_LOCK_RETURN:
+        return !has_exclusive_lock(op->data);
     case KV_TXN:
         return txn_only_reads(op->data);
     default:

@@ -53,6 +53,7 @@ expect 0 "audit: admin \(admin\) at .* requested: transfer 2" cat "$D"/log/n?
 q mount --pidfile m.pid --log "$D/log/mount" -o identity=writer.pem "$C" "$M"
 q mount --pidfile ro.pid --log "$D/log/ro" -o identity=reader.pem "$C" ro
 expect 0 "^before$" timeout 60 flock -s ro/key cat ro/key
+expect 65 "Read-only file system" timeout 60 flock -x ro/key true
 head -c 9000001 /dev/urandom | tee "$M/key" >random
 timeout 60 cmp random ro/key
 expect 1 "Read-only file system" touch ro/new

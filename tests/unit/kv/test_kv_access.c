@@ -2,6 +2,7 @@
 #include "world.h"
 
 #include "kv/client/client.h"
+#include "kv/lock/table.h"
 #include "kv/store/revoked.h"
 
 static struct world *w;
@@ -75,6 +76,28 @@ static void a_reader_changes_nothing(void **state)
     assert_int_equal(run_txn(reader, KV_GET), 0);
     assert_int_equal(run(reader, op_get("key")), 0);
     assert_true(slice_eq(buf_slice(&result.data), slice_str("value")));
+}
+
+static int run_lock(struct kv_client *c, enum kv_code code, enum lock_action action, struct kv_lock lock)
+{
+    struct buf record = {0};
+    kv__lock_encode(&lock, &record);
+    struct kv_op op = {.code = code, .ino = FS_ROOT_INO, .mode = action, .flags = 1, .data = buf_slice(&record)};
+    int status = run(c, op);
+    buf_free(&record);
+    return status;
+}
+
+static void a_reader_takes_only_shared_locks(void **state)
+{
+    const struct kv_lock shared = {.type = KV_LOCK_SHARED}, exclusive = {.type = KV_LOCK_EXCLUSIVE};
+    struct kv_client *reader = connect_as("reader", ROLE_READ_ONLY);
+    assert_int_equal(run_lock(reader, KV_LOCK, LOCK_SET, exclusive), -EROFS);
+    assert_int_equal(run_lock(reader, KV_LOCK, LOCK_WAIT, exclusive), -EROFS);
+    assert_int_equal(run_lock(reader, KV_LOCK, LOCK_TEST, exclusive), 0);
+    assert_int_equal(run_lock(reader, KV_LOCK_RETURN, LOCK_TEST, exclusive), -EROFS);
+    assert_int_equal(run_lock(reader, KV_LOCK_RETURN, LOCK_SET, shared), 0);
+    assert_int_equal(run_lock(reader, KV_LOCK, LOCK_SET, shared), 0);
 }
 
 static void a_reader_cannot_use_another_session(void **state)
@@ -180,6 +203,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_reader_changes_nothing),
+        TEST(a_reader_takes_only_shared_locks),
         TEST(a_reader_cannot_use_another_session),
         TEST(a_reader_keeps_its_session_with_a_new_leader),
         TEST(only_nodes_replicate),
