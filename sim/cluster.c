@@ -183,9 +183,18 @@ static void on_ending(struct sim_event *e)
     sim_server_end(s->cluster, s->at, SIM_KILLED);
 }
 
+static uint64_t read_errors(const struct sim_server *s)
+{
+    struct sim_disk_stats stats;
+    sim_disk_stats(s->disk, &stats);
+    return stats.read_errors;
+}
+
 /* Errors that a disk tells of may end a server, but they damage nothing for which its directory would have to be emptied. */
 static bool excused(const struct sim_server *s, const char *text)
 {
+    /* A node repeats a failed read once. It cannot distinguish a second injected error from a bad block. */
+    if (read_errors(s) >= s->earlier_read_errors + 2 && strstr(text, "cannot be read back")) return true;
     return s->suspect || (s->may_end && !strstr(text, LOG_EMPTY_IT));
 }
 
@@ -289,6 +298,7 @@ int sim_server_try_start(struct sim_cluster *c, unsigned i)
     check(!s->node);
     if (!sim_alive(c->world, i)) sim_start(c->world, i);
     s->incarnation++;
+    s->earlier_read_errors = read_errors(s);
     s->gate.shut = s->stopping = false;
     s->crash_in = 0;
     s->last_received = 0;

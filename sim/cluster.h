@@ -59,6 +59,7 @@ struct sim_server {
     struct node *node;
     struct trace trace;
     unsigned incarnation;
+    uint64_t earlier_read_errors; /* those injected before this incarnation */
     bool lost;    /* its disk was wiped, and it is no voter again yet */
     bool may_end; /* its disk gives errors: then its end is no fault of ours */
     bool suspect; /* its disk may hold damage: it may find it, and end itself or come up fenced */
