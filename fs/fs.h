@@ -128,6 +128,9 @@ int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
  * hole before the offset, which is the place to go on from. */
 #define FS_SEEK_MAX 65536u
 int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
+/* The same, but a 4 KiB block with any data counts as data, because GNU tar needs aligned holes. `more` is required. */
+int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
+enum { FS_SEEK_HOLE = 1, FS_SEEK_BLOCKS = 2 };    /* flags of KV_SEEK */
 int fs_getxattr(const struct fs *fs, uint64_t ino, struct slice name, struct slice *value); /* ENODATA */
 int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names); /* NUL-terminated; E2BIG */
 /* Finds the first attribute whose name sorts after `after`, which has at most FS_XATTR_NAME_MAX bytes. The results borrow

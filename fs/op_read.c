@@ -2,6 +2,8 @@
  * with -EUCLEAN after the pieces before it; the caller then has no use for them. */
 #include "fs/extent.h"
 
+#define SEEK_BLOCK 4096u
+
 struct reading {
     uint64_t pos, end;
     void (*emit)(void *ctx, const struct fs_piece *piece);
@@ -70,6 +72,31 @@ int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool
             break;
         }
         off = fs__extent_end(&e);
+    }
+    return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
+}
+
+static uint64_t block_start(uint64_t off) { return off - off % SEEK_BLOCK; }
+
+int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more)
+{
+    *more = false;
+    struct inode n;
+    int err = fs__regular_get(fs->map, ino, &n);
+    if (err) return err;
+    if (off >= n.a.size) return -ENXIO;
+    if (!hole) {
+        int64_t data = fs_seek(fs, ino, block_start(off), false, NULL);
+        return data < 0 ? data : (int64_t)max_u64(off, block_start((uint64_t)data));
+    }
+    struct extent_iter i;
+    struct extent e;
+    int got = fs__extent_first(&i, fs->map, n.contents, block_start(off), &e);
+    for (unsigned seen = 0; got > 0 && block_start(e.off) <= off && off < n.a.size; got = fs__extent_next(&i, &e)) {
+        if (e.reserved) continue;
+        *more = seen++ == FS_SEEK_MAX;
+        if (*more) break;
+        off = block_start(fs__extent_end(&e) + SEEK_BLOCK - 1);
     }
     return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
 }

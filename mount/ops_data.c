@@ -164,7 +164,7 @@ void mount__op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, stru
     struct request *r = mount__begin(req, KV_SEEK, ino, finish_lseek);
     if (!r) return;
     r->call.op.off = (uint64_t)off;
-    r->call.op.flags = whence == SEEK_HOLE;
+    r->call.op.flags = FS_SEEK_BLOCKS | (whence == SEEK_HOLE ? FS_SEEK_HOLE : 0);
     mount__send(r);
 }
 

@@ -207,7 +207,9 @@ static int listxattr(const struct kv__store *st, const struct kv_op *op, struct 
 
 static int seek(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
-    int64_t n = fs_seek(&st->fs, op->ino, op->off, op->flags & 1, &res->more);
+    bool hole = op->flags & FS_SEEK_HOLE;
+    int64_t n = op->flags & FS_SEEK_BLOCKS ? fs_seek_blocks(&st->fs, op->ino, op->off, hole, &res->more)
+                                           : fs_seek(&st->fs, op->ino, op->off, hole, &res->more);
     if (n < 0) return (int)n;
     res->reply.off = (uint64_t)n;
     return 0;

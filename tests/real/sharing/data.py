@@ -1,6 +1,7 @@
 """read(2) and write(2) are linearizable for any number of processes per mount."""
 import fcntl
 import os
+import subprocess
 
 from harness import PAGE, ROUNDS, Case
 
@@ -29,6 +30,18 @@ class Fresh(Case):
             for size in reversed(range(2 * ROUNDS)):
                 os.ftruncate(writer, size)
                 self.assertEqual(os.lseek(seeker, 0, os.SEEK_END), size)
+
+    def test_holes_are_whole_blocks(self):
+        writer, seeker = self.open(self.a / "f"), self.open(self.b / "f")
+        for offset in (3, 700, PAGE + 9, 9 * PAGE + 1):
+            os.pwrite(writer, b"hi", offset)
+        for offset, data, hole in [(0, 0, 2 * PAGE), (PAGE + 99, PAGE + 99, 2 * PAGE),
+                                   (2 * PAGE + 1, 9 * PAGE, 2 * PAGE + 1), (9 * PAGE, 9 * PAGE, 9 * PAGE + 3)]:
+            self.assertEqual([os.lseek(seeker, offset, kind) for kind in (os.SEEK_DATA, os.SEEK_HOLE)], [data, hole])
+        archive = subprocess.check_output(["tar", "-cS", "f"], cwd=self.b)
+        (self.a / "copy").mkdir()
+        subprocess.run(["tar", "-x"], input=archive, cwd=self.a / "copy", check=True)
+        self.assertEqual((self.a / "copy/f").read_bytes(), (self.a / "f").read_bytes())
 
     def test_append_set_by_fcntl(self):
         def append(path, letter):
