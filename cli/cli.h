@@ -30,6 +30,7 @@ int cmd_mr(int argc, char **argv);
 int cmd_backup(int argc, char **argv);
 int cmd_restore(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
+int cmd_scrub(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);
 int cmd_recover(int argc, char **argv);

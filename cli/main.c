@@ -18,6 +18,7 @@ static const struct command commands[] = {
     {"down", cmd_down, "stop what `up` started: down --dir DIR"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
+    {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
     {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
     {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
     {"cert", cmd_cert, "create, inspect and revoke TLS identities"},

@@ -31,6 +31,8 @@ cli_sources = files(
   'proc.c',
   'recover.c',
   'revocations.c',
+  'scrub.c',
+  'scrub_text.c',
   'sim.c',
   'stats.c',
   'status.c',

@@ -2,6 +2,7 @@
 #include "cli/node.h"
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
+#include "cli/scrub.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -31,6 +32,8 @@ static const char help[] =
     "  --no-lease-reads   confirm every read with a majority; needed if clocks drift by more than 0.1%\n"
     "                     or virtual machines are paused or migrated\n"
     "  --no-defrag        do not rewrite fragmented files while this node is the leader\n"
+    "  --scrub-interval TIME  verify all data on disk this often, or never with `off` (default 7d)\n"
+    "  --scrub-rate SIZE  the bytes that a scrub reads per second (default 32M)\n"
     "  --checkpoint SIZE  take a checkpoint after this much new log (default 64M)\n"
     "  --eager            take it even if the checkpoint is larger than that log\n"
     "  --trail SIZE       the log retained from before a checkpoint, for slow followers (default 32M)\n"
@@ -58,6 +61,8 @@ static int parse_tuning(struct node_config *node, int letter, const char *value)
     switch (letter) {
     case 'n': node->lease_reads = false; break;
     case 'E': node->checkpoint_eager = true; break;
+    case 'S': return scrub_parse_interval("node", value, &node->scrub.interval_s);
+    case 'R': return scrub_parse_rate("node", value, &node->scrub.rate);
     case 'b':
     case 'e':
         if (!parse_ms(value, &v) || v < 5 || v > 60000) return usage_error("node", "'%s' is not a time between 5ms and 60s", value);
@@ -146,7 +151,7 @@ int cmd_node(int argc, char **argv)
 {
     static const struct option options[] = {
         {"id", 1, 0, 'i'},        {"data", 1, 0, 'd'},     {"listen", 1, 0, 'l'},         {"cluster", 1, 0, 'c'},
-        {"no-defrag", 0, 0, 'F'},
+        {"no-defrag", 0, 0, 'F'}, {"scrub-interval", 1, 0, 'S'}, {"scrub-rate", 1, 0, 'R'},
         {"heartbeat", 1, 0, 'b'}, {"election", 1, 0, 'e'}, {"no-lease-reads", 0, 0, 'n'}, {"checkpoint", 1, 0, 'k'},
         {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},           {"http", 1, 0, 'H'},
         {"segment", 1, 0, 's'},   {"trace", 0, 0, 't'},    {"new", 0, 0, 'N'},            {"help", 0, 0, 'h'}, {0}};

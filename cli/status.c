@@ -2,6 +2,7 @@
 #include "cli/cli.h"
 #include "cli/monitor/health.h"
 #include "cli/diagnose.h"
+#include "cli/scrub.h"
 
 #include <getopt.h>
 #include <jansson.h>
@@ -234,6 +235,7 @@ int cmd_status(int argc, char **argv)
     } else {
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
+        scrub_print_status(&f);
         if (!healthy) print_missing(&f);
         if (healthy && degraded) print_verdict(&f, problems);
         print_needs(&f);

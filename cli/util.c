@@ -97,8 +97,8 @@ bool parse_bytes(const char *s, uint64_t *out)
 
 bool parse_ms(const char *s, uint64_t *out)
 {
-    static const char *const units[] = {"", "ms", "s", "m", "h", NULL};
-    static const uint64_t factors[] = {1000, 1, 1000, 60 * 1000, 3600 * 1000};
+    static const char *const units[] = {"", "ms", "s", "m", "h", "d", NULL};
+    static const uint64_t factors[] = {1000, 1, 1000, 60 * 1000, 3600 * 1000, 24 * 3600 * 1000};
     return parse_scaled(s, units, factors, out);
 }
 

@@ -328,6 +328,7 @@ static int64_t do_read(struct io__files *f, const struct disk_io *io)
 {
     if (io->uncached) {
         int64_t r = read_device(f, io, O_DIRECT);
+        if (r == -ENOENT && io->lane == DISK_LANE_LOG) forget(f, io->name); /* so that the next write recreates it */
         return r == -EINVAL ? read_device(f, io, 0) : r;
     }
     return io__files_read(f, io->name, io->off, io->p, io->n);

@@ -15,7 +15,7 @@ available while a majority of the voting nodes runs. Clients mount it or use it 
 store.
 
 An _ADDR_ is _HOST_:_PORT_ or unix:_PATH_. A _TIME_ is a whole number of seconds, or has the unit
-ms, s, m or h. A _SIZE_ is a number of bytes, or has the binary unit k, M, G or T.
+ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G or T.
 
 # COMMON OPTIONS
 
@@ -113,6 +113,12 @@ reloads its identity.
 *--no-defrag*
 	Do not rewrite fragmented files while this node is the leader.
 
+*--scrub-interval* _TIME_
+	Verify all data on disk this often, or never with *off*. The default is 7d, seven days.
+
+*--scrub-rate* _SIZE_
+	The bytes that a scrub reads per second, at least 1M. The default is 32M.
+
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log. The default is 64M.
 
@@ -159,6 +165,24 @@ reachable.
 
 *--timeout* _TIME_
 	How long to wait. A change that has started continues. The default is 60s.
+
+## scrub
+
+Makes every member verify its data on disk now and repair damage from the other members. A running
+pass starts again, and the pass continues if the command is interrupted. The exit code is 1 if damage
+remains or a member refuses, and otherwise 3 if a member does not answer.
+
+*--node* _ID_
+	Scrub only this member.
+
+*--rate* _SIZE_
+	The bytes that each member reads per second in this pass. The default is its own setting.
+
+*--timeout* _TIME_
+	Give up on a member that stops answering or is catching up for this long. The default is 60s.
+
+*--json*
+	Print the summary as a JSON object.
 
 ## transfer
 

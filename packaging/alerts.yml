@@ -56,6 +56,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} repaired damaged data. Check its disk.
+      - alert: QuorumfsScrubOverdue
+        expr: time() - quorumfs_scrub_due_timestamp_seconds > 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The scrub of node {{ $labels.node }} is stuck or too slow for its interval.
+      - alert: QuorumfsScrubUnrepaired
+        expr: quorumfs_scrub_last_unrepaired_ranges > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} has damage that its last scrub could not repair. Check its log.
       - alert: QuorumfsDataLost
         expr: quorumfs_lost_ranges > 0
         for: 1m

@@ -64,6 +64,8 @@ json_t *health_problems(const struct cluster_facts *f)
         add(problems, n, replication_fault(f, n));
         if (is_low_on_space(n)) add(problems, n, "is low on disk space");
         if (facts_number(n, "lost_parts")) add(problems, n, "reports lost file data");
+        if (facts_number(n, "scrub_last_unrepaired"))
+            add(problems, n, "has damage that its last scrub could not repair");
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }
     return problems;

@@ -48,6 +48,11 @@ static void fenced(FILE *to, const struct metric *m, const struct node_facts *n)
     sample(to, m, n, facts_is(n, m->key, "fenced"));
 }
 
+static void active(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    sample(to, m, n, !facts_is(n, m->key, "idle"));
+}
+
 static void seconds(FILE *to, const struct metric *m, const struct node_facts *n)
 {
     begin(to, m, "", n);
@@ -143,6 +148,16 @@ static const struct metric metrics[] = {
     {"snapshots_sent_total", "counter", plain, "snapshots_sent", "Snapshots sent to peers."},
     {"snapshots_installed_total", "counter", plain, "snapshots_installed", "Snapshots received from a leader."},
     {"repairs_total", "counter", plain, "repairs", "Damaged ranges repaired from a peer."},
+    {"scrub_running", "gauge", active, "scrub_state", "1 while a scrub is in progress."},
+    {"scrub_due_timestamp_seconds", "gauge", plain, "scrub_due", "When the next scrub is due."},
+    {"scrub_passes_total", "counter", plain, "scrub_passes", "Scrubs completed."},
+    {"scrub_repairs_total", "counter", plain, "scrub_repairs", "Damaged ranges repaired by scrubs."},
+    {"scrub_last_timestamp_seconds", "gauge", plain, "scrub_last_finished", "When the last scrub finished, or 0."},
+    {"scrub_last_duration_seconds", "gauge", plain, "scrub_last_seconds", "How long the last scrub took."},
+    {"scrub_last_bytes", "gauge", plain, "scrub_last_bytes", "Bytes that the last scrub checked."},
+    {"scrub_last_repaired_ranges", "gauge", plain, "scrub_last_repaired", "Ranges that the last scrub repaired."},
+    {"scrub_last_unrepaired_ranges", "gauge", plain, "scrub_last_unrepaired",
+     "Ranges that the last scrub left damaged."},
     {"lost_ranges", "gauge", plain, "lost_parts", "Known ranges of file data that no member can read."},
     {"certificate_expiry_timestamp_seconds", "gauge", plain, "tls_expires", "When the node's certificate expires."},
 };

@@ -87,6 +87,8 @@ static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
 {
     if (!a->conn->conn) { /* nobody waits any more */
         drop(a);
+    } else if (a->ask.what == KV_ADMIN_SCRUB) {
+        answer(s, a, 0, "%llu", (unsigned long long)node_scrub(s->node, a->ask.id));
     } else if (a->ask.what == KV_ADMIN_TRANSFER) {
         look_at_transfer(s, a);
     } else if (a->index && node_change_done(s->node, a->index)) {

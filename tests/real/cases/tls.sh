@@ -45,6 +45,7 @@ expect 1 "identity is read-only" as reader restore --to copy backup.tar
 for name in reader writer n1; do
     expect 1 "needs the role admin" as $name member remove 3
     expect 1 "needs the role admin" as $name transfer
+    expect 1 "needs the role admin" as $name scrub
     expect 1 "needs the role admin" as $name cert revoke admin.pem
 done
 until_ok 30 as admin transfer 2
