@@ -64,7 +64,7 @@ USAGE_ERRORS = {
 JOB_ERRORS = {
     "--app wc": "--field-separator=;, --key-fields=2, --pipe=pairs, --set=a=b, --raw-input --encoding=latin1, "
                 "--input-format=files --header",
-    "--app sort": "--field-separator=;, --set=key=1 --sort-key=2, --sort-key=1R",
+    "--app sort": "--field-separator=;, --set=key=1 --sort-key=2, --sort-key=1Z",
     "--map cat --reducers 0": "--combine=sum, --partition=range, --sort-key=1, --sort-values, --key-fields=2",
 }
 
