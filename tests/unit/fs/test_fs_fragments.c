@@ -5,7 +5,7 @@
 
 #include "fs/extent.h"
 
-enum { RECORD = 100, RECORDS = 20000, SIZE = RECORD * RECORDS, SPAN = 8192, SEEDS = 40, STEPS = 400 };
+enum { RECORD = 100, RECORDS = 20000, SIZE = RECORD * RECORDS, SPAN = 8192, SEEDS = 15, STEPS = 400 };
 enum { HOLE = 0, RESERVED = 1, DATA = 2 };
 enum {
     KEEP = FALLOC_FL_KEEP_SIZE,

@@ -48,7 +48,7 @@ struct fs_loc world_log(struct world *w, struct slice data)
     e.live = xcalloc(e.n, sizeof(bool));
     memset(e.bytes, 0xee, e.n);
     if (data.n) memcpy(e.bytes + lead, data.p, data.n);
-    w->log = xrealloc(w->log, (w->entries + 1) * sizeof(*w->log));
+    if (w->entries % 1024 == 0) w->log = xrealloc(w->log, (w->entries + 1024) * sizeof(*w->log));
     w->log[w->entries] = e;
     return (struct fs_loc){.index = w->entries++, .off = lead};
 }
