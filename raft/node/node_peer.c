@@ -560,6 +560,7 @@ void node__peers_stop(struct node *n)
         if (!p->used) continue;
         clock_disarm(n->clock, &p->redial);
         drop_deferred(p);
+        buf_free(&p->snap.last);
         p->up = false;
         hang_up(&p->out);
         hang_up(&p->in);
