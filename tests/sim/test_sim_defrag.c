@@ -308,6 +308,60 @@ static void copies_are_rewritten_only_if_everything_would_fit(void **state)
     expect_contents(&rig.kv, copy);
 }
 
+/* ---- with a backup ---- */
+
+static void rewriting_waits_for_a_backup(void **state)
+{
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_OPEN}), 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_in_range(leader()->node->log->live_total, 1, SIZE);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SESSION_CLOSE}), 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+}
+
+static void expect_pinned_contents(void)
+{
+    struct buf ranges = {0};
+    kv_file_range_encode(&(struct kv_file_range){file, 0, SIZE}, &ranges);
+    struct kv_op op = {
+        .code = KV_SNAPSHOT_READ, .off = kv_client_session(rig.kv.client), .len = SIZE, .data = buf_slice(&ranges)};
+    assert_int_equal(rig_call(&rig.kv, op), 0);
+    assert_memory_equal(rig.kv.reply.data.p, contents, SIZE);
+    buf_free(&ranges);
+}
+
+/* The pin starts during a rewrite. One follower loses it in a restart, so only the other can repair its data. */
+static void pinned_data_survives_a_rewrite_a_restart_and_corruption(void **state)
+{
+    struct fs pinned;
+    age_the_log();
+    install_meter();
+    meter.ops.submit = holding_submit;
+    assert_true(sim_wait(rig.cluster, is_reading, leader()->kv, SETTLE_MS));
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_OPEN}), 0);
+    meter.ops = *meter.real;
+    while (nheld) meter.real->submit(&leader()->gate.door, held[--nheld]);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(file), 1);
+    age_the_log();
+    struct sim_server *restarted = &rig.cluster->servers[(leader()->at + 1) % 3];
+    sim_server_end(rig.cluster, restarted->at, SIM_POWER_CUT);
+    sim_server_start(rig.cluster, restarted->at);
+    assert_int_equal(kv__pins_find(leader()->kv->store, kv_client_session(rig.kv.client), &pinned), 0);
+    fs_read(&pinned, file, SIZE / 2, 1, corrupt_piece, leader());
+    node_scrub(leader()->node, 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(restarted->kv->store->pins.n, 0);
+    assert_true(leader()->node->scrub.record->last.repaired > 0);
+    assert_int_equal(leader()->node->scrub.record->last.unrepaired, 0);
+    expect_pinned_contents();
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SESSION_CLOSE}), 0);
+    sim_sleep(rig.cluster, 1000);
+    assert_int_equal(leader()->node->log->live_total, restarted->node->log->live_total);
+    assert_int_equal(kv__store_digest(leader()->kv->store), kv__store_digest(restarted->kv->store));
+}
+
 #define SCENARIO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -323,6 +377,8 @@ int main(void)
         SCENARIO(rewriting_waits_for_free_space),
         SCENARIO(a_repeated_transaction_reads_the_new_extents),
         SCENARIO(copies_are_rewritten_only_if_everything_would_fit),
+        SCENARIO(rewriting_waits_for_a_backup),
+        SCENARIO(pinned_data_survives_a_rewrite_a_restart_and_corruption),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
