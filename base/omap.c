@@ -55,6 +55,30 @@ void omap_free(struct omap *m)
     free(m);
 }
 
+static void retire_page(struct omap_page *page, struct buf *retired) { buf_append(retired, &page, sizeof(void *)); }
+
+void omap_retire(struct omap *m, struct buf *retired)
+{
+    if (m) retire_page(m->root, retired);
+    free(m);
+}
+
+void omap_reclaim(struct buf *retired, size_t pages)
+{
+    for (; pages && retired->n; pages--) {
+        struct omap_page *p;
+        retired->n -= sizeof(void *);
+        memcpy(&p, retired->p + retired->n, sizeof(void *));
+        if (p->level == 0 || p->refs > 1) {
+            omap__page_unref(p);
+            continue;
+        }
+        for (unsigned i = 0; i <= p->n; i++) retire_page(omap__child(p, i), retired);
+        free(p);
+    }
+    if (retired->n == 0) buf_free(retired);
+}
+
 struct omap *omap_snapshot(const struct omap *m)
 {
     struct omap *s = xmalloc(sizeof(*s));

@@ -18,6 +18,10 @@ struct omap;
 struct omap *omap_new(void);
 /* Releases a map or a snapshot; in either order, they do not depend on each other. NULL is allowed. */
 void omap_free(struct omap *m);
+/* Releases a map in steps, which bounds the pause for a large one. omap_retire() moves it to `retired`, which starts
+ * empty. omap_reclaim() then releases up to `pages` pages per call, until `retired` is empty again. NULL is allowed. */
+void omap_retire(struct omap *m, struct buf *retired);
+void omap_reclaim(struct buf *retired, size_t pages);
 /* An immutable map that shares the nodes of m; every reading function and omap_snapshot() work on it, a change of it is
  * a caller's mistake. */
 struct omap *omap_snapshot(const struct omap *m);

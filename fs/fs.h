@@ -130,6 +130,8 @@ int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
 int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
 /* The same, but a 4 KiB block with any data counts as data, because GNU tar needs aligned holes. `more` is required. */
 int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
+/* As fs_seek() for a hole, but it passes at most *budget extents and subtracts those that it has passed. */
+int64_t fs_data_end(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t *budget);
 enum { FS_SEEK_HOLE = 1, FS_SEEK_BLOCKS = 2 };    /* flags of KV_SEEK */
 int fs_getxattr(const struct fs *fs, uint64_t ino, struct slice name, struct slice *value); /* ENODATA */
 int fs_listxattr(const struct fs *fs, uint64_t ino, struct buf *names); /* NUL-terminated; E2BIG */

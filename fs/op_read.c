@@ -76,6 +76,19 @@ int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool
     return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
 }
 
+int64_t fs_data_end(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t *budget)
+{
+    struct inode n;
+    struct extent_iter i;
+    struct extent e;
+    int err = fs__regular_get(fs->map, ino, &n);
+    if (err) return err;
+    int got = fs__extent_first(&i, fs->map, n.contents, off, &e);
+    for (; got > 0 && e.off <= off && !e.reserved && *budget; got = fs__extent_next(&i, &e), --*budget)
+        off = fs__extent_end(&e);
+    return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
+}
+
 static uint64_t block_start(uint64_t off) { return off - off % SEEK_BLOCK; }
 
 int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more)

@@ -14,6 +14,19 @@
 #include <stdlib.h>
 
 #define STOP_NS (1 * NS_PER_S)
+#define UNPIN_PAUSE_NS (5 * NS_PER_MS)
+
+/* ---- ended pins ---- */
+
+/* No step runs while a snapshot is being installed, because the log's counts may already be those of the new state. */
+static void unpin(struct kv_server *s)
+{
+    if (!kv__pins_releasing(s->store)) return;
+    if (!s->store->restore) kv__pins_release_step(s->store);
+    clock_arm(s->clock, &s->unpin, clock_now(s->clock) + UNPIN_PAUSE_NS);
+}
+
+static void unpin_fired(struct timer *t) { unpin(t->arg); }
 
 /* ---- what the node calls ---- */
 
@@ -34,6 +47,7 @@ static void sm_applied(void *arg, uint64_t index)
     kv__blocked_applied(s);
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
     kv__locks_wake(s);
+    unpin(s);
     kv__flow_turn(s);
 }
 
@@ -146,6 +160,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
         memcpy(s->config.node.addr, config->listen, strlen(config->listen) + 1);
     s->turn = (struct timer){.fire = turn_fired, .arg = s};
     s->tick = (struct timer){.fire = tick_fired, .arg = s};
+    s->unpin = (struct timer){.fire = unpin_fired, .arg = s};
     s->group_timer = (struct timer){.fire = group_fired, .arg = s};
     list_init(&s->conns);
     list_init(&s->queue);
@@ -235,6 +250,7 @@ void kv_server_free(struct kv_server *s)
     kv__missing_free(s);
     check(list_empty(&s->conns));
     clock_disarm(s->clock, &s->turn);
+    clock_disarm(s->clock, &s->unpin);
     clock_disarm(s->clock, &s->group_timer);
     clock_disarm(s->clock, &s->watch_timer);
     kv__store_free(s->store);

@@ -151,6 +151,7 @@ struct kv_server {
     bool leading;
     uint64_t term, leader;
     struct timer turn, tick;
+    struct timer unpin;                     /* the next kv__pins_release_step() */
 
     struct list conns;
     uint32_t nclients, nstrangers;

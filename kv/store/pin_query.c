@@ -4,13 +4,10 @@
 
 #include <sys/stat.h>
 
-/* A page also ends once it may have visited this many extents, as estimated from the lengths of its ranges. */
-#define PAGE_EXTENTS_MAX (16 * FS_SEEK_MAX)
-
 struct scan {
     const struct fs *fs;
     struct buf *out;
-    uint64_t extents;
+    uint32_t extents_left; /* The page ends when it has visited FS_SEEK_MAX extents. */
     bool finished;
     struct fs_attr attr; /* the current object */
     /* The cursor consists of attr.ino and the following fields. */
@@ -88,19 +85,18 @@ static int emit_xattr(struct scan *s)
 
 static int emit_range_or_end(struct scan *s)
 {
-    bool more, has_data = S_ISREG(s->attr.mode) && s->off < s->attr.size;
+    bool has_data = S_ISREG(s->attr.mode) && s->off < s->attr.size;
     int64_t start = has_data ? fs_seek(s->fs, s->attr.ino, s->off, false, NULL) : -ENXIO;
     if (start == -ENXIO) {
         kv_scan_record_encode(&(struct kv_scan_record){.kind = KV_SCAN_END}, s->out);
         s->next = KV_SCAN_OBJECT;
         return next_object(s);
     }
-    int64_t end = start < 0 ? start : fs_seek(s->fs, s->attr.ino, (uint64_t)start, true, &more);
+    int64_t end = start < 0 ? start : fs_data_end(s->fs, s->attr.ino, (uint64_t)start, &s->extents_left);
     if (end < 0) return (int)end;
     struct kv_scan_record record = {.kind = KV_SCAN_RANGE, .off = (uint64_t)start, .len = (uint64_t)(end - start)};
     kv_scan_record_encode(&record, s->out);
     s->off = (uint64_t)end;
-    s->extents += min_u64(record.len / FS_INLINE_MAX, FS_SEEK_MAX);
     return 0;
 }
 
@@ -148,10 +144,9 @@ static int start_at(struct scan *s, struct slice dir)
 
 static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *out)
 {
-    struct scan s = {.fs = fs, .out = out};
+    struct scan s = {.fs = fs, .out = out, .extents_left = FS_SEEK_MAX};
     int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name);
-    while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents < PAGE_EXTENTS_MAX)
-        err = emit_next(&s);
+    while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents_left) err = emit_next(&s);
     if (!err && !s.finished) emit_cursor(&s);
     buf_free(&s.path);
     buf_free(&s.xattr);

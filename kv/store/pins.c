@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 enum { ROW_PREPARING = 'S', PREPARING_KEY_MAX = 1 + ORDERED_MAX };
+enum { STEP_ENTRIES = 1024, STEP_PAGES = 1024 };
 
 static struct slice preparing_key(uint8_t key[PREPARING_KEY_MAX], uint64_t session)
 {
@@ -20,13 +21,16 @@ bool kv__pins_preparing(const struct kv__store *st)
 
 /* ---- payload ---- */
 
+static bool holds(const struct kv__pin *pin, uint64_t index) { return pin->released < index && index <= pin->index; }
+
 /* Bytes that were written before a pin and die after it are part of its tree. Considers the oldest `count` pins. */
 static bool defer(struct kv__pins *pins, unsigned count, uint64_t index, uint64_t bytes)
 {
-    while (count && pins->v[count - 1].index < index) count--;
+    uint8_t ordered[ORDERED_MAX];
+    while (count && !holds(&pins->v[count - 1], index)) count--;
     if (count == 0) return false;
     struct omap *deferred = pins->v[count - 1].deferred;
-    struct slice key = slice_of(&index, sizeof index), earlier;
+    struct slice key = slice_of(ordered, store_ordered(ordered, index)), earlier;
     if (omap_get(deferred, key, &earlier)) bytes += load_u64(earlier.p);
     omap_put(deferred, key, slice_of(&bytes, sizeof bytes));
     return true;
@@ -59,7 +63,7 @@ void kv__pins_live_ranges(const struct kv__store *st, uint64_t index,
     fs_live_ranges(&st->fs, index, collect_range, &all);
     for (unsigned i = 0; i < st->pins.n; i++) {
         struct fs pinned = kv__store_fs_of(st->pins.v[i].map);
-        if (pinned.map) fs_live_ranges(&pinned, index, collect_range, &all);
+        if (holds(&st->pins.v[i], index)) fs_live_ranges(&pinned, index, collect_range, &all);
     }
     struct range *ranges = (struct range *)all.p;
     size_t count = all.n / sizeof *ranges;
@@ -83,8 +87,8 @@ static unsigned position_of(const struct kv__pins *pins, uint64_t session)
 
 static void remove_pin(struct kv__pins *pins, unsigned at)
 {
-    omap_free(pins->v[at].map);
-    omap_free(pins->v[at].deferred);
+    omap_retire(pins->v[at].map, &pins->retired);
+    omap_retire(pins->v[at].deferred, &pins->retired);
     pins->n--;
     memmove(pins->v + at, pins->v + at + 1, (pins->n - at) * sizeof *pins->v);
 }
@@ -92,21 +96,45 @@ static void remove_pin(struct kv__pins *pins, unsigned at)
 void kv__pins_session_ends(struct kv__store *st, uint64_t session)
 {
     uint8_t key[PREPARING_KEY_MAX];
-    struct omap_iter it;
     unsigned at = position_of(&st->pins, session);
     omap_del(st->map, preparing_key(key, session));
+    if (at < st->pins.n) st->pins.v[at].session = 0;
+}
+
+/* Passes up to `entries` entries of the oldest ended pin to an older pin or to the log. */
+static void release_entries(struct kv__store *st, size_t entries)
+{
+    uint8_t key[ORDERED_MAX];
+    struct omap_iter it;
+    unsigned at = position_of(&st->pins, 0);
     if (at == st->pins.n) return;
+    struct kv__pin *pin = &st->pins.v[at];
     kv__store_tell_live(st);
-    for (omap_seek(&it, st->pins.v[at].deferred, slice_of("", 1)); it.valid; omap_next(&it)) {
-        uint64_t index = load_u64(omap_iter_key(&it).p), bytes = load_u64(omap_iter_value(&it).p);
-        if (!defer(&st->pins, at, index, bytes) && st->cb.live) st->cb.live(st->cb.arg, index, -(int64_t)bytes);
+    omap_seek(&it, pin->deferred, slice_of(key, store_ordered(key, pin->released + 1)));
+    for (; it.valid && entries; omap_next(&it), entries--) {
+        uint64_t bytes = load_u64(omap_iter_value(&it).p);
+        load_ordered(omap_iter_key(&it), &pin->released);
+        if (!defer(&st->pins, at, pin->released, bytes) && st->cb.live)
+            st->cb.live(st->cb.arg, pin->released, -(int64_t)bytes);
     }
-    remove_pin(&st->pins, at);
+    if (!it.valid) remove_pin(&st->pins, at);
+}
+
+bool kv__pins_releasing(const struct kv__store *st)
+{
+    return st->pins.retired.n || position_of(&st->pins, 0) < st->pins.n;
+}
+
+void kv__pins_release_step(struct kv__store *st)
+{
+    release_entries(st, STEP_ENTRIES);
+    omap_reclaim(&st->pins.retired, STEP_PAGES);
 }
 
 void kv__pins_clear(struct kv__store *st)
 {
     while (st->pins.n) remove_pin(&st->pins, st->pins.n - 1);
+    omap_reclaim(&st->pins.retired, SIZE_MAX);
 }
 
 int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
@@ -114,6 +142,7 @@ int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
     uint8_t key[PREPARING_KEY_MAX];
     if (!st->fs.extended) return -EOPNOTSUPP;
     kv__pins_session_ends(st, st->cur.id);
+    if (st->pins.n == KV_SNAPSHOTS_MAX) release_entries(st, SIZE_MAX); /* An ended pin must not cause a refusal. */
     if (op->code == KV_SNAPSHOT_PREPARE)
         omap_put(st->map, preparing_key(key, st->cur.id), slice_str(""));
     else if (st->pins.n < KV_SNAPSHOTS_MAX)
@@ -135,7 +164,7 @@ int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out)
 {
     unsigned at = position_of(&st->pins, session);
     if (at == KV_SNAPSHOTS_MAX) return -EUSERS;
-    if (at == st->pins.n || !st->pins.v[at].map) return -ESTALE;
+    if (!session || at == st->pins.n || !st->pins.v[at].map) return -ESTALE;
     *out = (struct fs){.map = st->pins.v[at].map, .extended = true};
     return 0;
 }

@@ -2,7 +2,8 @@
  *
  * Each replica that applies SNAPSHOT_OPEN retains the root of its map and delays releasing the payload under it, so a
  * pin survives a leader change. Pins are not part of the replicated state: a replica that loads a later image has none,
- * and the outcome of a change never depends on them.
+ * and the outcome of a change never depends on them. When its session ends, a pin releases its payload in steps, in
+ * the order of the log. For each entry, it is either fully in force or gone.
  *
  *   key            value
  *   S | session    empty; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */
@@ -15,7 +16,8 @@ struct kv__store;
 struct kv__result;
 
 struct kv__pin {
-    uint64_t session;
+    uint64_t session;      /* 0 once the pin has ended */
+    uint64_t released;     /* it no longer holds the entries up to this index */
     uint64_t index;        /* 0 until the batch that opens it has ended */
     struct omap *map;      /* NULL until then */
     struct omap *deferred; /* log index to the bytes that died while this was the newest pin */
@@ -24,6 +26,7 @@ struct kv__pin {
 struct kv__pins {
     struct kv__pin v[KV_SNAPSHOTS_MAX]; /* oldest first */
     unsigned n;
+    struct buf retired; /* the maps of removed pins: see omap_retire() */
 };
 
 /* Executes SNAPSHOT_PREPARE or SNAPSHOT_OPEN. A session's new pin replaces its old one. */
@@ -32,6 +35,9 @@ int kv__pins_exec(struct kv__store *st, const struct kv_op *op);
 bool kv__pins_preparing(const struct kv__store *st);
 void kv__pins_batch_ends(struct kv__store *st, uint64_t index);
 void kv__pins_session_ends(struct kv__store *st, uint64_t session);
+/* Whether ended pins still hold payload or memory. Each kv__pins_release_step() frees a bounded amount of it. */
+bool kv__pins_releasing(const struct kv__store *st);
+void kv__pins_release_step(struct kv__store *st);
 /* Drops all pins without releasing payload, for when the log's counts start again from zero. */
 void kv__pins_clear(struct kv__store *st);
 

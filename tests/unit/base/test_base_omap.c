@@ -738,6 +738,24 @@ static void test_nothing_leaks(void **state)
     assert_int_equal(mallinfo2().uordblks, before);
 }
 
+static void test_reclaim_in_steps(void **state)
+{
+    enum { ROWS = 20000 };
+    struct omap *m = omap_new();
+    struct buf retired = {0};
+    uint64_t steps = 0;
+    for (uint64_t i = 0; i < ROWS; i++) omap_put(m, slice_of(&i, sizeof i), slice_str("value"));
+    omap_retire(omap_snapshot(m), &retired);
+    for (; retired.n; steps++) {
+        assert_true(omap_del(m, slice_of(&steps, sizeof steps)));
+        omap_reclaim(&retired, 1);
+    }
+    assert_true(steps > 20);
+    validate(m);
+    assert_int_equal(omap_count(m), ROWS - steps);
+    omap_free(m);
+}
+
 /* Deep trees: the longest keys make the narrowest inner pages; a snapshot of each size of the tree. */
 static void test_longest_keys(void **state)
 {
@@ -776,6 +794,7 @@ int main(void)
         cmocka_unit_test(test_memory_is_compact),
         cmocka_unit_test(test_memory_shrinks),
         cmocka_unit_test(test_nothing_leaks),
+        cmocka_unit_test(test_reclaim_in_steps),
         cmocka_unit_test(test_longest_keys),
         cmocka_unit_test(test_random_in_place),
         cmocka_unit_test(test_random_with_snapshots),

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-enum { REPLICAS = 3, FILE_BYTES = 1000 };
+enum { REPLICAS = 3, FILE_BYTES = 1000, ENTRIES = 5000, RECORD_BYTES = 300 };
 
 struct rig {
     struct world *world;
@@ -115,6 +115,62 @@ static void overlapping_pins_end_in_either_order(void **state)
     }
 }
 
+static uint64_t append_entries(struct rig *r, const char *key)
+{
+    static const uint8_t record[RECORD_BYTES];
+    struct kv_op op = {.code = KV_APPEND, .name = slice_str(key), .data = slice_of(record, sizeof record)};
+    for (unsigned i = 0; i < ENTRIES; i++) change(r, op);
+    return r->last.reply.attr.ino;
+}
+
+static uint64_t named_bytes(struct rig *r)
+{
+    uint64_t named = 0;
+    for (unsigned id = 1; id <= REPLICAS; id++)
+        for (uint64_t index = 1; index <= r->world->c->last; index++)
+            kv__pins_live_ranges(r->world->servers[id]->store, index, add_length, &named);
+    return named;
+}
+
+/* Compaction and scrubbing run between the steps, so the ranges must always agree with the counts. */
+static void a_pin_releases_its_data_in_steps(void **state)
+{
+    struct rig *r = *state;
+    fill(r, "early", 'a');
+    append_entries(r, "log");
+    fill(r, "late", 'a');
+    ask(r, r->reader, KV_SNAPSHOT_OPEN);
+    change(r, op_put("log", ""));
+    fake_run(&r->world->f, 3 * S);
+    assert_live(r, ENTRIES * RECORD_BYTES + 2 * FILE_BYTES);
+    int64_t all = r->world->c->live;
+    ask(r, r->reader, KV_SESSION_CLOSE);
+    for (unsigned n = 0; n < 1000 && r->world->c->live == all; n++) fake_run(&r->world->f, MS / 10);
+    assert_in_range(r->world->c->live, all / 4 * 3, all - 1);
+    change(r, op_put("early", ""));
+    change(r, op_put("late", ""));
+    assert_true(r->world->c->live > 0);
+    for (unsigned n = 0; n < 20; n++) {
+        assert_int_equal(named_bytes(r), r->world->c->live);
+        fake_run(&r->world->f, MS);
+    }
+    assert_live(r, 0);
+}
+
+static void ended_pins_do_not_count_towards_the_limit(void **state)
+{
+    struct rig *r = *state;
+    struct sync opens[KV_SNAPSHOTS_MAX + 1] = {0};
+    fill(r, "f", 'a');
+    ask(r, r->reader, KV_SNAPSHOT_OPEN);
+    uint64_t ino = fill(r, "f", 'b');
+    for (unsigned i = 0; i <= KV_SNAPSHOTS_MAX; i++)
+        start(r->reader, &opens[i], (struct kv_op){.code = KV_SNAPSHOT_OPEN});
+    assert_live(r, FILE_BYTES);
+    assert_int_equal(read_pinned(r, r->reader, ino, FILE_BYTES), 'b');
+    for (unsigned i = 0; i <= KV_SNAPSHOTS_MAX; i++) buf_free(&opens[i].data);
+}
+
 static void unreadable_data_and_too_many_pins_are_errors(void **state)
 {
     struct rig *r = *state;
@@ -172,6 +228,20 @@ static void a_scan_continues_from_any_record(void **state)
     }
 }
 
+static void a_scan_page_visits_a_bounded_number_of_extents(void **state)
+{
+    struct rig *r = *state;
+    uint64_t ino = append_entries(r, "log");
+    struct kv_op copy = {.code = KV_COPY_RANGE, .ino = ino, .ino2 = ino, .len = (uint64_t)ENTRIES * RECORD_BYTES};
+    for (copy.off2 = copy.len; copy.off2 < 14 * copy.len; copy.off2 += r->last.reply.off) change(r, copy);
+    ask(r, r->reader, KV_SNAPSHOT_OPEN);
+    assert_scan(r, "", KV_PAGE_MAX, "|log 0+19660800 19660800+1339200 |");
+    struct reader in = reader_of(buf_slice(&r->last.data));
+    struct kv_scan_record first_of_last_page;
+    assert_true(kv_scan_record_next(&in, &first_of_last_page));
+    assert_int_equal(first_of_last_page.off, FS_SEEK_MAX * RECORD_BYTES);
+}
+
 static enum kv_lease acquire_exclusive(struct rig *r, uint64_t epoch, uint64_t ino)
 {
     struct buf request = {0};
@@ -216,6 +286,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(unreadable_data_and_too_many_pins_are_errors, setup, teardown),
         cmocka_unit_test_setup_teardown(a_scan_continues_from_any_record, setup, teardown),
         cmocka_unit_test_setup_teardown(opening_waits_for_write_back_changes, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pin_releases_its_data_in_steps, setup, teardown),
+        cmocka_unit_test_setup_teardown(ended_pins_do_not_count_towards_the_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_scan_page_visits_a_bounded_number_of_extents, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
