@@ -85,6 +85,8 @@ static void print_rest(const struct node_facts *leader)
     human_bytes(facts_value(leader, "bytes", a, sizeof a), used, sizeof used);
     printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
            facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
+    if (facts_number(leader, "backups"))
+        printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, "backups", a, sizeof a));
     printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
     facts_each_line(leader, print_mount, NULL);
 }

@@ -108,6 +108,7 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, "map_bytes", omap_bytes(s->store->map));
     number(out, "defrag_pending", kv__defrag_pending(s));
     number(out, "defrag_bytes", s->store->rewritten_bytes);
+    number(out, "backups", s->store->pins.n);
     number(out, "sessions", s->store->sessions);
     number(out, "mounts", s->store->mounts);
     number(out, "clients", s->nclients);

@@ -82,12 +82,14 @@ class Live(Case):
                    "stalled": self.blocked_backup("--stall-timeout", "500ms")}
         self.q("kv", "put", f"{self.name}/f", "")
         self.assertGreaterEqual(self.leader_field("log_live_bytes"), before + 8 * MIB)
+        self.assertRegex(self.q("status"), b"backups: [23] running")
         backups["SIGTERM"].terminate()
         backups["roken pipe"].stdout.close()
         for message, process in backups.items():
             self.assertEqual(process.wait(30), 1)
             self.assertIn(message, process.stderr.read().decode())
         wait_until(lambda: self.leader_field("log_live_bytes") <= before, "the space is free")
+        wait_until(lambda: self.leader_field("backups") == 0, "no backup is listed")
 
     def test_a_whole_cluster_moves_to_an_empty_one(self):
         for n in range(7000):
