@@ -69,20 +69,13 @@ static bool encode_tag(struct archive_entry *entry, int wanted_type, const struc
     return true;
 }
 
-static bool has_xattr(const struct backup__member *member, const char *name)
-{
-    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); get_slice32(&in))
-        if (slice_eq(get_slice32(&in), slice_str(name))) return true;
-    return false;
-}
-
 const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry)
 {
     bool known = true;
     if (archive_entry_acl_types(entry) & ARCHIVE_ENTRY_ACL_TYPE_NFS4) return "NFSv4 ACLs are not supported";
     for (const struct kind *kind = KINDS; kind < KINDS + KIND_COUNT; kind++) {
         struct buf value = {0};
-        if (archive_entry_acl_count(entry, kind->type) == 0 || has_xattr(member, kind->xattr)) continue;
+        if (archive_entry_acl_count(entry, kind->type) == 0 || backup__member_has_xattr(member, kind->xattr)) continue;
         put_u32(&value, POSIX_ACL_XATTR_VERSION);
         for (size_t i = 0; i < TAG_COUNT && known; i++) known = encode_tag(entry, kind->type, &TAGS[i], &value);
         backup__member_add_xattr(member, slice_str(kind->xattr), buf_slice(&value));

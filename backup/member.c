@@ -30,6 +30,13 @@ void backup__member_add_xattr(struct backup__member *member, struct slice name, 
     put_slice32(&member->xattrs, value);
 }
 
+bool backup__member_has_xattr(const struct backup__member *member, const char *name)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); get_slice32(&in))
+        if (slice_eq(get_slice32(&in), slice_str(name))) return true;
+    return false;
+}
+
 /* ---- to libarchive ---- */
 
 static void put_xattrs(struct reader *xattrs, struct archive_entry *entry)

@@ -15,6 +15,7 @@ struct directory {
     struct backup__inode *inode;
     size_t path_length;
     int64_t mtime;
+    bool implicit;
 };
 
 struct restore {
@@ -84,13 +85,14 @@ static void open_directory(struct restore *r, struct backup__inode *inode, struc
 {
     buf_clear(&r->path);
     put_bytes(&r->path, path);
-    buf_append(&r->stack, &(struct directory){inode, path.n, mtime}, sizeof(struct directory));
+    buf_append(&r->stack, &(struct directory){inode, path.n, mtime, false}, sizeof(struct directory));
 }
 
 static void close_directory(struct restore *r)
 {
     struct directory *dir = current(r);
-    backup__inode_change(dir->inode, &(struct kv_op){.code = KV_SETATTR, .flags = FS_SET_MTIME, .mtime = dir->mtime});
+    uint32_t flags = FS_SET_MTIME | (dir->implicit && kv_client_extended(r->job->kv) ? FS_SET_IMPLICIT : 0);
+    backup__inode_change(dir->inode, &(struct kv_op){.code = KV_SETATTR, .flags = flags, .mtime = dir->mtime});
     backup__inode_release(dir->inode);
     r->stack.n -= sizeof *dir;
     if (r->stack.n) r->path.n = current(r)->path_length;
@@ -152,6 +154,7 @@ static void restore_xattrs(const struct backup__member *member, struct backup__i
     for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
         struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
         op.data = get_slice32(&in);
+        if (S_ISDIR(member->attr.mode) && slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT))) continue;
         backup__inode_change(inode, &op);
     }
 }
@@ -189,10 +192,12 @@ static void create_member(struct restore *r, struct backup__member *member)
     if (enter(r, parent)) return;
     struct backup__inode *inode = backup__inode_create(current(r)->inode, &op, path);
     if (!member->hard_link) restore_inode(r, inode);
-    if (!member->hard_link && S_ISDIR(attr->mode))
+    if (!member->hard_link && S_ISDIR(attr->mode)) {
         open_directory(r, inode, path, attr->mtime);
-    else
+        current(r)->implicit = backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
+    } else {
         backup__inode_release(inode);
+    }
 }
 
 static void restore_member(struct restore *r, struct backup__member *member)

@@ -135,12 +135,24 @@ static int finish_job(struct command *c)
     return code;
 }
 
+static bool implies_other_compression(const char *suffix)
+{
+    static const char *const suffixes[] = {".gz",  ".tgz", ".bz2", ".tbz2", ".xz",
+                                           ".txz", ".lz4", ".zip", ".zstd", ".tzst"};
+    for (size_t i = 0; suffix && i < sizeof suffixes / sizeof *suffixes; i++)
+        if (strcmp(suffix, suffixes[i]) == 0) return true;
+    return false;
+}
+
 static int write_archive(struct command *c)
 {
     struct backup_file file;
     const char *suffix = strrchr(c->file, '.');
     if (strcmp(c->file, "-") == 0 && isatty(STDOUT_FILENO))
         return usage_error(c->name, "stdout is a terminal; redirect it or name a file");
+    if (implies_other_compression(suffix))
+        return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
+                           suffix);
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
     start_job(c, "backed up");

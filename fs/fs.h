@@ -177,6 +177,7 @@ enum {
     FS_SET_ATIME_NOW = 64, FS_SET_MTIME_NOW = 128, FS_SET_CTIME = 256,
     FS_SET_IF_NAMED = 512,            /* with SIZE: ENOENT for a file that has lost its last name */
     FS_SET_NO_IDS = 1024,             /* takes the set-id bits away, whatever the mode is */
+    FS_SET_IMPLICIT = 2048,           /* extended only: a directory goes with its last key, as if a put had created it */
 };
 int fs_setattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mask, const struct fs_attr *in,
                struct fs_attr *out);

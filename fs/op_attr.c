@@ -29,7 +29,7 @@ static void set_plain(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, 
     } else if (mask & FS_SET_MTIME) {
         n->a.mtime = in->mtime;
     }
-    n->implicit = false;             /* somebody cares about this directory */
+    n->implicit = mask & FS_SET_IMPLICIT && fs__is_dir(n);  /* Any other change makes a directory permanent. */
 }
 
 static int set_with_size(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mask,
@@ -58,7 +58,7 @@ int fs_setattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t m
                struct fs_attr *out)
 {
     struct inode n;
-    if (mask & ~(uint32_t)MASK_ALL) return -EINVAL;
+    if (mask & ~(uint32_t)(MASK_ALL | (fs->extended ? FS_SET_IMPLICIT : 0))) return -EINVAL;
     if (mask & FS_SET_SIZE) return set_with_size(fs, ctx, ino, mask, in, out);
     int err = fs__inode_get(fs->map, ino, &n);
     if (!err && mask) err = fs__may_setattr(&n, mask);

@@ -10,6 +10,8 @@
 
 #define KV_SNAPSHOTS_MAX       16u
 #define KV_SNAPSHOT_RANGES_MAX 512u /* in one SNAPSHOT_READ */
+/* A scan reports this empty attribute for a subdirectory that only puts have created (FS_SET_IMPLICIT). */
+#define KV_SNAPSHOT_IMPLICIT "trusted.quorumfs.implicit"
 
 /* A scan visits a directory before its entries, and those in byte order. Each object is one OBJECT record, its XATTR
  * and RANGE records, and an END record. A page can end anywhere in that sequence. */

@@ -64,6 +64,10 @@ static int emit_object(struct scan *s)
     int err = S_ISLNK(s->attr.mode) ? fs_readlink(s->fs, s->attr.ino, &record.value) : 0;
     if (err) return err;
     kv_scan_record_encode(&record, s->out);
+    if (s->path.n && S_ISDIR(s->attr.mode) && fs_prunable(s->fs, s->attr.ino, UINT64_MAX)) {
+        record = (struct kv_scan_record){.kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_IMPLICIT)};
+        kv_scan_record_encode(&record, s->out);
+    }
     buf_clear(&s->xattr);
     s->off = 0;
     s->next = s->attr.has_xattr ? KV_SCAN_XATTR : KV_SCAN_RANGE;

@@ -77,6 +77,21 @@ class Formats(Case):
         self.restore(input=shell("tar -c a/b/c/link setuid a/small", self.tree))
         self.assertTrue((self.copy / "a/b/c/link").samefile(self.copy / "a/small"))
 
+    def test_restored_keys_take_their_directories_with_them(self):
+        (self.tree / "made").mkdir()
+        self.q("kv", "put", f"{self.name}/made/a/b/key", "1")
+        self.backup()
+        self.restore()
+        self.assert_copied()
+        self.q("kv", "delete", f"{self.copy.name}/made/a/b/key")
+        self.assertEqual(os.listdir(self.copy / "made"), [])
+        self.q("kv", "put", f"{self.copy.name}/made/a", "2")
+
+    def test_a_suffix_of_another_compressor_is_refused(self):
+        for name in "b.tar.gz", "b.tgz", "b.tar.xz", "b.tar.zstd":
+            self.q("backup", self.local / name, status=2, says="end the name in .zst")
+        self.assertEqual(os.listdir(self.local), [])
+
     def test_the_first_format_is_restored(self):
         self.archive = Path(os.environ["TOP"], "tests/fixtures/backup-1.tar.zst")
         self.restore(says="as of log index")

@@ -214,6 +214,7 @@ static void assert_scan(struct rig *r, const char *dir, uint64_t page_bytes, con
 static void a_scan_continues_from_any_record(void **state)
 {
     struct rig *r = *state;
+    change(r, (struct kv_op){.code = KV_MKNOD, .ino = FS_ROOT_INO, .name = slice_str("a"), .mode = S_IFDIR});
     uint64_t ino = fill(r, "a/b/f", 'a');
     change(r, (struct kv_op){.code = KV_WRITE, .ino = ino, .off = 5000, .data = slice_str("x")});
     change(r, (struct kv_op){.code = KV_SETXATTR, .ino = ino, .name = slice_str("user.1")});
@@ -223,8 +224,8 @@ static void a_scan_continues_from_any_record(void **state)
     ask(r, r->reader, KV_SNAPSHOT_OPEN);
     change(r, (struct kv_op){.code = KV_DELETE, .name = slice_str("a/b/f")});
     for (uint64_t page_bytes = 0; page_bytes < 600; page_bytes += 50) {
-        assert_scan(r, "", page_bytes, "|a |a/b |a/b/f user.1 user.2 0+1000 5000+1 |e |z |");
-        assert_scan(r, "a", page_bytes, "|b |b/f user.1 user.2 0+1000 5000+1 |");
+        assert_scan(r, "", page_bytes, "|a |a/b " KV_SNAPSHOT_IMPLICIT " |a/b/f user.1 user.2 0+1000 5000+1 |e |z |");
+        assert_scan(r, "a", page_bytes, "|b " KV_SNAPSHOT_IMPLICIT " |b/f user.1 user.2 0+1000 5000+1 |");
     }
 }
 
