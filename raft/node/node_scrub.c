@@ -146,9 +146,11 @@ void node__scrub_continue(struct node *n)
 
 static uint64_t last_entry(const struct node *n) { return min_u64(n->scrub.record->end - 1, log_sure(n->log)); }
 
-/* Before the log is applied, deleted data would look live, and the peers would report it as lost. */
+/* Before the log is applied, deleted data would look live, and the peers would report it as lost. Any entry
+ * that the node had at its start may have freed data, even one after the end of a resumed pass. */
 static bool must_wait(const struct node *n)
 {
+    if (n->scrub.repair.nsuspects && n->applied < min_u64(n->scrub.recovered, log_last(n->log))) return true;
     return node_installing(n) || min_u64(n->applied, log_durable(n->log)) < last_entry(n);
 }
 
@@ -309,6 +311,7 @@ void node__scrub_init(struct node *n)
     s->timer = (struct timer){.fire = step, .arg = n};
     s->verify.arg = n;
     s->next = s->record->at;
+    s->recovered = log_last(n->log);
     s->renewal.needed = s->record->current.repaired > 0;
     if (!s->record->since) s->record->since = wall_seconds(n); /* the next election or entry saves it */
     if (n->cfg.scrub.interval_s == NODE_SCRUB_OFF) s->record->end = 0;

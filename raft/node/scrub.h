@@ -39,6 +39,7 @@ struct scrub {
     bool requested; /* the next step starts a new pass */
     uint64_t rate;  /* of the requested pass; 0: as configured */
     uint64_t step_at, saved_at;
+    uint64_t recovered; /* the last log index when the node started */
     struct log_verify verify;
     struct log_range batch[LOG_VERIFY_RANGES];
     uint32_t nbatch;

@@ -264,6 +264,25 @@ static void test_rate_limit_and_resumption(void **state)
     assert_in_range(status(s).record.last.bytes, 24 * sizeof value, 25 * sizeof value);
 }
 
+/* The node has freed the data, but after the restart it cannot apply the deletion again until it finds a leader. */
+static void test_deleted_data_is_no_damage_after_a_restart(void **state)
+{
+    struct sim_server *s = after_leader(*state, 0);
+    for (char key[] = "c"; key[0] >= 'a'; key[0]--)
+        assert_int_equal(scene_ask(*state, &(struct kv_op){.code = KV_DELETE, .name = slice_str(key)}), 0);
+    sim_sleep(*state, 20);
+    uint64_t deleted_at = s->node->applied;
+    sim_isolate(*state, s->at, true);
+    sim_server_end(*state, s->at, SIM_KILLED);
+    restart_on_day(s, 7);
+    sim_sleep(*state, 20000);
+    assert_true(s->node->applied < deleted_at);
+    sim_isolate(*state, s->at, false);
+    assert_true(sim_wait(*state, is_idle, s, WAIT_MS));
+    assert_int_equal(status(s).record.passes, 1);
+    assert_int_equal(status(s).record.last.unrepaired + status(s).record.last.repaired, 0);
+}
+
 static void test_continuous_scrubbing_under_faults(void **state)
 {
     struct sim_sums sums = {0};
@@ -290,6 +309,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_weekly_schedule_survives_daily_restarts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_wrong_clock_does_not_postpone_the_schedule, setup, teardown),
         cmocka_unit_test_teardown(test_rate_limit_and_resumption, teardown),
+        cmocka_unit_test_setup_teardown(test_deleted_data_is_no_damage_after_a_restart, setup, teardown),
         cmocka_unit_test(test_continuous_scrubbing_under_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
