@@ -20,7 +20,7 @@ static struct fs_attr attr_of(uint64_t ino, int64_t mtime, uint64_t size, uint64
 static void begin(struct mount *m)
 {
     *m = (struct mount){0};
-    mount__nodes_init(&m->nodes);
+    mount__nodes_init(&m->nodes, 0);
 }
 
 static void open_node(struct mount *m, uint64_t ino)
