@@ -5,7 +5,7 @@
 
 #include "kv/store/query.h"
 
-#define DIRENT_BYTES_MIN 24u /* A READDIR entry takes at least this much of a page. */
+#define DIRENT_BYTES_MIN 24u   /* A READDIR entry takes at least this much of a page. */
 #define SNAPSHOT_RECALLS 4096u /* A snapshot recalls this many leases of a holder at a time. */
 
 struct search {

@@ -17,6 +17,7 @@ USAGE_ERRORS = {
     "status -C {c}": "stray, --learner",
     "locks -C {c}": "stray, --learner",
     "stats m": "stray, --learner",
+    "scrub -C {c}": "stray, --learner, --rate=fast, --node=x, --timeout=soon",
     "verify a b": "--learner",
     "backup f -C {c}": "stray, --to=d, --verify, --path=a --path=b, --timeout=soon",
     "backup --verify f": "stray, --path=d, --timeout=1s, --stall-timeout=1s",
