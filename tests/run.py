@@ -82,8 +82,8 @@ def run_tests(args, selection, base, results):
         build.make(targets, args.jobs)
     if fuzzers:
         run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
-    run_all(programs + fuzzers, args.jobs, results)
-    run_all(cases, args.jobs + 1, results)      # Most cases spend their time waiting.
+    run_all(programs + fuzzers, args.jobs + 1, results)
+    run_all(cases, args.jobs + 2, results)      # Most cases spend their time waiting.
 
 
 def run_on_old_kernel(args):
