@@ -208,3 +208,12 @@ void fs__data_store(struct data *d, struct fs *fs)
     if (d->counters.blocks != d->blocks_before || d->plan.reserved_come || d->plan.reserved_gone || d->leaves)
         fs__counters_put(fs->map, &d->counters);
 }
+
+int fs__data_store_extents(struct data *d, struct fs *fs)
+{
+    int err = fs__plan_check(&d->plan, &d->inode, &d->counters);
+    if (err) return err;
+    fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
+    fs__data_store(d, fs);
+    return 0;
+}

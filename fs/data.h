@@ -39,5 +39,7 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
 /* Carries the (checked) plan out; size, times and version change in memory. */
 void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uint64_t size);
 void fs__data_store(struct data *d, struct fs *fs);
+/* Checks and applies the plan and stores the inode. Its size, times and version stay as they are. */
+int fs__data_store_extents(struct data *d, struct fs *fs);
 
 #endif

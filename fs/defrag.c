@@ -99,11 +99,7 @@ int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, off, off + len);
     if (!err) err = fs__plan_add(&d.plan, fs->map, &(struct extent){.off = off, .len = len, .loc = loc}, false);
-    if (!err) err = fs__plan_check(&d.plan, &d.inode, &d.counters);
-    if (!err) {
-        fs__plan_apply(&d.plan, fs, &d.inode, &d.counters);
-        fs__data_store(&d, fs);
-    }
+    if (!err) err = fs__data_store_extents(&d, fs);
     fs__plan_free(&d.plan);
     return err;
 }

@@ -189,11 +189,7 @@ static int free_portion(struct fs *fs, uint64_t ino)
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__extent_reach(fs->map, d.inode.contents, 0, FS_SIZE_MAX, fs__step(fs), &end);
     if (!err) err = fs__plan_init(&d.plan, fs->map, d.inode.contents, 0, end);
-    if (!err) err = fs__plan_check(&d.plan, &d.inode, &d.counters);
-    if (!err) {
-        fs__plan_apply(&d.plan, fs, &d.inode, &d.counters);
-        fs__data_store(&d, fs);
-    }
+    if (!err) err = fs__data_store_extents(&d, fs);
     fs__plan_free(&d.plan);
     return err;
 }
