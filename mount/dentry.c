@@ -75,11 +75,9 @@ uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node
     if (!n || !S_ISDIR(n->attr.mode)) return mount__dentry_set(d, dentry, n && S_ISREG(n->attr.mode) ? n->ino : 0);
     if (dentry.n == 0) return 0;
     n->parent = load_u64(dentry.p);
-    uint64_t old = mount__dentry_set(d, dentry, n->ino);
-    if (old == n->ino) return old;
+    if (mount__dentry_get(d, dentry) == n->ino) return n->ino;
     mount__dentry_forget(d, n->ino); /* a directory has only one name */
-    mount__dentry_set(d, dentry, n->ino);
-    return old;
+    return mount__dentry_set(d, dentry, n->ino);
 }
 
 bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice)
