@@ -303,7 +303,7 @@ static void sequential_reads_are_read_ahead(void **state)
     unsigned waits = 0;
     for (unsigned i = 0; i < 512; i++) {
         rig_call(&r.a, (struct kv_op){.code = KV_READ, .ino = file, .off = 64ULL * KIB * i, .len = 64ULL * KIB});
-        assert_string_equal(r.a.data.p, numbered(i));
+        assert_string_equal((const char *)r.a.data.p, numbered(i));
         waits += r.a.took_ns > 0;
         sim_sleep(r.cluster, 1);
         assert_in_range(cache_stats(r.a.cache).bytes, 5ULL * MIB, 20ULL * MIB);
