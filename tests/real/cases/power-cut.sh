@@ -34,17 +34,19 @@ for r, top in last.items():
         assert got == (b"%d " % i) * (1 + (i * 7919) % 3000), (r, i, len(got)); n += 1
 print(n, "acknowledged files intact")
 P
+made_progress() { grep -qx "$1 2" "$WORK/notes" && grep -q "^p$1/2 " "$WORK/puts"; }
 : > "$WORK/notes"; : > "$WORK/puts"
 for r in $(seq "$(sized 8 20)"); do
-    python3 "$WORK/writer.py" "$M" "$WORK/notes" $r 2>/dev/null & w=$!
-    (i=0; while kv --timeout 20s put "p$r/$i" "value $r $i" 2>/dev/null; do echo "p$r/$i value $r $i" >> "$WORK/puts"; i=$((i + 1)); done) & p=$!
-    sleep "0.$((RANDOM % 9 + 1))"; sleep $((RANDOM % 2))
+    python3 "$WORK/writer.py" "$M" "$WORK/notes" $r 2> "$D/log/writer" & w=$!
+    (i=0; while kv --timeout 20s put "p$r/$i" "value $r $i" 2> "$D/log/put"; do echo "p$r/$i value $r $i" >> "$WORK/puts"; i=$((i + 1)); done) & p=$!
+    until_ok 60 made_progress $r    # The first writes wait until the killed mount's leases are revoked.
+    sleep "0.$((RANDOM % 10))"
+    kill -0 $w && kill -0 $p || die "a writer ended before the power cut of round $r"
     kill -9 "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" "$(cat "$D/mnt.pid")"
     kill -9 $w $p 2>/dev/null; wait $w $p 2>/dev/null || true
     pkill -9 -f "kv -C $D" || true
     up >/dev/null
 done
-[ "$(wc -l < "$WORK/notes")" -gt 20 ] || die "hardly anything was written: $(wc -l < "$WORK/notes")"
 python3 "$WORK/verify.py" "$M" "$WORK/notes"
 while read -r k v; do [ "$(cat "$M/$k")" = "$v" ] || die "put $k is gone"; done < "$WORK/puts"
 echo "$(wc -l < "$WORK/puts") acknowledged puts intact"
