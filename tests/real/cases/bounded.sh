@@ -34,13 +34,13 @@ start "$down_node"; agree
 [ "$(field "$down_node" snapshots_installed)" -ge 1 ] || die "no snapshot was installed"
 (cd "$M/keep" && sha256sum -c --quiet "$WORK/sums") || die "kept files"
 say "and can lead: every byte is there"
-for n in 1 2 3; do [ $n = "$down_node" ] || { kill -9 "$(pid_of $n)"; sleep 0.2; start $n; }; done
+for n in 1 2 3; do [ $n = "$down_node" ] || { kill_node $n; start $n; }; done
 agree; (cd "$M/keep" && sha256sum -c --quiet "$WORK/sums") || die "kept files after restarts"
 say "an emptied disk comes back by itself"
-e=$(follower); kill -9 "$(pid_of "$e")"; rm -rf "$D/n$e"; start "$e"; agree
+e=$(follower); kill_node "$e"; rm -rf "$D/n$e"; start "$e"; agree
 votes() { [ "$(field "$e" standing)" = voter ]; }
 until_ok 10 votes
-kill -9 "$(pid_of "$(leader)")"; until_ok 20 kv put last one
+kill_node "$(leader)"; until_ok 20 kv put last one
 (cd "$M/keep" && sha256sum -c --quiet "$WORK/sums") || die "kept files at the end"
 for n in 1 2 3; do kill -0 "$(pid_of $n)" 2>/dev/null || start $n; done; agree
 umount "$M"; until_ok 10 sh -c "! kill -0 $(cat "$D/mnt.pid") 2>/dev/null"
