@@ -82,11 +82,19 @@ def case_variants(path, headers):
         yield name + "-writeback", "long" if "long" in (tier, writeback) else "default", {"MOUNT_OPTIONS": "writeback"}
 
 
+def private_mounts():
+    """Returns a command prefix that gives a case its own mount namespace, or nothing if that is not permitted.
+
+    A namespace that a case creates would otherwise copy the mounts of the cases beside it and keep them alive."""
+    prefix = ["unshare", "--mount"]
+    return prefix if subprocess.run([*prefix, "true"], stderr=subprocess.DEVNULL).returncode == 0 else []
+
+
 def cases(build, selection, base):
     """Yields the selected cases of tests/real. Each needs quorumfs and the build targets that its text mentions."""
     common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
               "PATH": "/usr/sbin:/sbin:" + os.environ["PATH"]}
-    tools = build.tools()
+    tools, launcher = build.tools(), private_mounts()
     for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
         with open(path, errors="replace") as f:
             text = f.read()
@@ -95,7 +103,7 @@ def cases(build, selection, base):
         for name, tier, env in case_variants(path, headers):
             if selection.includes("real/" + name, tier):
                 work = os.path.join(base, name)
-                yield Test("real/" + name, [path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
+                yield Test("real/" + name, [*launcher, path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
                            {**common, **env, "WORK": work, "TMPDIR": work}, work, targets, scratch=True,
                            alone=headers.get("alone") == "yes", show=headers.get("show") == "yes")
 
