@@ -77,6 +77,19 @@ int mount__attach(struct fuse_session *se, const char *point, const struct mount
     return o->nosymfollow ? attach_directly(se, point, o) : attach_through_libfuse(se, point);
 }
 
+/* libfuse unmounts by path unless its descriptor reports POLLERR, which it does not while another namespace has a copy
+ * of the mount. A broken pipe in place of the descriptor keeps it from removing whatever else is mounted there. */
+void mount__detach(struct fuse_session *se, const char *point, dev_t device)
+{
+    int ends[2];
+    if (mount__place_device(point) != device && pipe2(ends, O_CLOEXEC) == 0) {
+        dup3(ends[1], fuse_session_fd(se), O_CLOEXEC);
+        close(ends[0]);
+        close(ends[1]);
+    }
+    fuse_session_unmount(se);
+}
+
 int mount_change_flags(const struct mount_options *o)
 {
     unsigned long flags = MS_REMOUNT | kernel_flags(o) | (o->noatime ? 0 : MS_RELATIME);

@@ -188,7 +188,7 @@ void mount_free(struct mount *m)
     if (m->cache) cache_free(m->cache);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
-    fuse_session_unmount(m->se);
+    mount__detach(m->se, m->point, m->device);
     fuse_session_destroy(m->se);
     free(m->in.mem);
     buf_free(&m->scratch);

@@ -217,9 +217,10 @@ struct mount {
 };
 
 /* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or a
- * negative errno after writing the reason to the libfuse log. */
+ * negative errno after writing the reason to the libfuse log. The third one unmounts if `device` is still at `point`. */
 int mount__attach_options(const struct mount_options *o, char **list);
 int mount__attach(struct fuse_session *se, const char *point, const struct mount_options *o);
+void mount__detach(struct fuse_session *se, const char *point, dev_t device);
 
 /* place.c: the mount point */
 int mount__place_prepare(const struct mount_options *o, char **point, struct buf *why);

@@ -131,6 +131,21 @@ kill -HUP "$(cat "$D/mnt.pid")"
 until_ok 10 test -e "$D/log/mnt.log"
 echo alive >"$M/new"
 
+say "a process whose mount survives in another namespace does not remove its successor"
+q mount --pidfile "$WORK/old.pid" "$D" "$P"
+unshare --mount sh -c 'touch copied; exec sleep 100' &
+holder=$!
+until_ok 10 test -e copied
+umount "$P"
+q mount "$D" "$P"
+must_fail unlocked "$WORK/old.pid"
+terminate_old() { unlocked "$WORK/old.pid" || ! kill "$(cat "$WORK/old.pid")"; }
+until_ok 20 terminate_old
+expect 0 alive cat "$P/new"
+kill $holder
+wait $holder || true
+umount "$P"
+
 say "bg returns without a cluster and mounts when it appears"
 down
 expect 0 'retrying in the background' mount -t quorumfs -o bg,wait=100ms "$D" "$P"
