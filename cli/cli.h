@@ -152,6 +152,8 @@ bool pidfile_stop(const char *path, uint64_t grace_ms);
 int daemonize(const char *logfile);
 void daemon_ready(int code, const char *text);
 bool daemon_awaited(void);              /* false: the parent is gone, interrupted */
+/* Keeps the allocator from returning each freed buffer of file data to the kernel and faulting the next one in. */
+void reuse_data_buffers(void);
 /* Path of this very program. */
 const char *self_path(void);
 

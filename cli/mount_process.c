@@ -233,6 +233,7 @@ static void serve(struct process *p)
 {
     char name[512], host[128] = "?";
     const char *addrs[RAFT_PEERS_MAX];
+    reuse_data_buffers();
     p->loop = io_loop_new();
     io_loop_trace(p->loop, &p->log.trace);
     gethostname(host, sizeof host - 1);

@@ -229,6 +229,8 @@ void daemon_ready(int code, const char *text)
     ready_fd = -1;
 }
 
+void reuse_data_buffers(void) { io_retain_heap(2 * KV_DATA_MAX, 32 * MIB); }
+
 const char *self_path(void)
 {
     static char path[4096];

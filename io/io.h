@@ -98,6 +98,9 @@ void io_child_kill(struct io_child *c, int signum);
 /* Forget the child: no exited() any more. */
 void io_child_release(struct io_child *c);
 
+/* Makes malloc serve requests below `allocation_max` from the heap, and keep up to `retained` freed bytes for reuse. */
+void io_retain_heap(uint64_t allocation_max, uint64_t retained);
+
 /* Memory in transparent huge pages, if the kernel has them. `bytes` is a multiple of 2 MiB. Allocation cannot fail. */
 void *io_huge_alloc(size_t bytes);
 void io_huge_free(void *p, size_t bytes);

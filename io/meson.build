@@ -11,6 +11,7 @@ io_sources = files(
   'identity.c',
   'listen.c',
   'loop.c',
+  'memory.c',
   'net.c',
   'process.c',
   'resolve.c',

@@ -7,13 +7,12 @@
  * Failure modes: the worker is gone (end of input, or SIGKILL by PR_SET_PDEATHSIG): it exits. A message that makes no
  * sense: it exits with status 1. */
 #include <fcntl.h>
-#include <limits.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "io/io.h"
 #include "mr/job/msg.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
@@ -70,8 +69,7 @@ static void weigh(void *arg, uint64_t bytes)
 /* Keeps the memory that a task frees for the next task, which would otherwise fault every page in again. */
 static void retain_heap(uint64_t memory)
 {
-    mallopt(M_MMAP_THRESHOLD, (int)min_u64(memory / HEAP_BLOCK_SHARE, HEAP_BLOCK_MAX));
-    mallopt(M_TRIM_THRESHOLD, (int)min_u64(memory / 2, INT_MAX));
+    io_retain_heap(min_u64(memory / HEAP_BLOCK_SHARE, HEAP_BLOCK_MAX), memory / 2);
 }
 
 static int take_job(struct executor *x, struct slice in)
