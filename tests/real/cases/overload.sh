@@ -56,8 +56,8 @@ say "more of them than there may be"
 mkfifo "$WORK/hold2"; : > "$WORK/crowd2.out"; 
 "$LOAD" hello "$addr" 7000 < "$WORK/hold2" > "$WORK/crowd2.out" & more=$!
 exec 8> "$WORK/hold2"; until_ok 120 grep -q ready "$WORK/crowd2.out"
-c=0; kv get big --timeout 2s > /dev/null 2>"$WORK/err" || c=$?; [ $c = 3 ] && grep -q "serves 16384 clients" "$WORK/err" || die "exit $c: $(cat "$WORK/err")"
-c=0; kv watch --timeout 2s 2>"$WORK/err" || c=$?; [ $c = 3 ] && grep -q "serves 16384 clients" "$WORK/err" || die "watch: exit $c: $(cat "$WORK/err")"
+c=0; kv get big --timeout 2s > /dev/null 2>"$WORK/err" || c=$?; [ $c = 3 ] && grep -q "limit of 16384 clients" "$WORK/err" || die "exit $c: $(cat "$WORK/err")"
+c=0; kv watch --timeout 2s 2>"$WORK/err" || c=$?; [ $c = 3 ] && grep -q "limit of 16384 clients" "$WORK/err" || die "watch: exit $c: $(cat "$WORK/err")"
 [ "$(field "$L" clients)" -eq 16384 ] || die "$(field "$L" clients) clients"
 exec 8>&-; wait $more; cat "$WORK/crowd2.out"; grep -q "acks 638[0-9] .*refused 61[0-9] " "$WORK/crowd2.out" || die "not all of the rest were refused"
 below 300000 "16,384 clients"; gone; grep -q "acks 10000 replies 10000 refused 0" "$WORK/crowd.out" || die "the first ten thousand"
