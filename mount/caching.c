@@ -65,6 +65,8 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     bool lookup = r->call.op.code == KV_LOOKUP;
     /* A notification cannot defeat the reply that first makes an inode known to the kernel. */
     if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
+    /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
+    if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;
     if (lookup && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
     if (lookup && acl_may_be_stale(node, attr)) return timeouts;
     if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
@@ -98,7 +100,7 @@ static void start_fsync(fuse_req_t req, fuse_ino_t ino, bool fenced)
     struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
     if (!r) return;
     r->flag = fenced;
-    mount__commit(r, ino, finish_fsync);
+    mount__commit(r, mount__inode_of(ino), finish_fsync);
 }
 
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)

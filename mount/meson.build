@@ -1,4 +1,5 @@
 mount_sources = files(
+  'alias.c',
   'attach.c',
   'caching.c',
   'caller.c',

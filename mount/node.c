@@ -34,7 +34,7 @@ void mount__nodes_free(struct nodes *t)
 
 static struct node **bucket_of(const struct nodes *t, uint64_t ino)
 {
-    return &t->buckets[hash_mix(ino) & (t->nbuckets - 1)];
+    return &t->buckets[hash_mix(mount__inode_of(ino)) & (t->nbuckets - 1)];
 }
 
 static void grow(struct nodes *t)
@@ -69,9 +69,11 @@ static void drop(struct nodes *t, struct node *n)
     free(n);
 }
 
+struct node *mount__node_bucket(struct mount *m, uint64_t ino) { return *bucket_of(&m->nodes, ino); }
+
 struct node *mount__node_find(struct mount *m, uint64_t ino)
 {
-    struct node *n = *bucket_of(&m->nodes, ino);
+    struct node *n = mount__node_bucket(m, ino);
     while (n && n->ino != ino) n = n->next;
     return n;
 }

@@ -74,7 +74,7 @@ static bool needs_up(struct request *r)
     if (r->off >= 2 || d->parent) return false;
     if (d->asking_up) return true;
     d->asking_up = true;
-    const struct kv_op op = {.code = KV_LOOKUP, .ino = d->ino, .name = slice_str("..")};
+    const struct kv_op op = {.code = KV_LOOKUP, .ino = mount__inode_of(d->ino), .name = slice_str("..")};
     d->up = (struct kv_call){.op = op, .deadline = mount__deadline(d->m), .done = on_up, .arg = d};
     mount__call(d->m, &d->up);
     return d->asking_up;
@@ -149,7 +149,7 @@ static bool add(struct request *r, struct buf *out, const char *name, const stru
 static bool add_dots(struct request *r, struct buf *out)
 {
     for (uint64_t at = r->off; at < 2; at++) {
-        struct stat st = {.st_ino = at ? r->dir->parent : r->dir->ino, .st_mode = S_IFDIR};
+        struct stat st = {.st_ino = mount__inode_of(at ? r->dir->parent : r->dir->ino), .st_mode = S_IFDIR};
         if (!add(r, out, at ? ".." : ".", &st, at + 1)) return false;
     }
     return true;

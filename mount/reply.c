@@ -31,7 +31,8 @@ static struct timespec time_of(int64_t ns)
 
 static struct stat stat_of(const struct fs_attr *a)
 {
-    return (struct stat){.st_ino = a->ino, .st_mode = a->mode, .st_nlink = a->nlink, .st_uid = a->uid, .st_gid = a->gid,
+    return (struct stat){.st_ino = mount__inode_of(a->ino), .st_mode = a->mode, .st_nlink = a->nlink,
+                         .st_uid = a->uid, .st_gid = a->gid,
                          .st_rdev = a->rdev, .st_size = (off_t)a->size, .st_blocks = (blkcnt_t)a->blocks,
                          .st_blksize = IO_SIZE, .st_atim = time_of(a->atime), .st_mtim = time_of(a->mtime),
                          .st_ctim = time_of(a->ctime)};

@@ -11,7 +11,8 @@
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
-    struct kv_reply removed;
+    struct kv_reply aliased, removed;
+    reply = mount__alias_restore(r, reply, &aliased);
     if (mount__fence_reply(r, reply)) return;
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) r->must_complete = true;
@@ -37,6 +38,7 @@ struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
     m->nactive++;
     mount__stats_begin(r);
     mount__interrupt_watch(r);
+    mount__moved_note_use(r);
     return r;
 }
 
@@ -85,6 +87,7 @@ void mount__send(struct request *r)
     r->call.done = on_done;
     r->call.arg = r;
     r->call.deadline = mount__deadline(m);
+    mount__alias_remove(r);
     mount__call(m, &r->call);
 }
 

@@ -21,10 +21,16 @@
 
 /* ---- inodes that the kernel knows (node.c) ---- */
 
+#define ALIAS_SHIFT    56u            /* alias.c */
+#define PARENT_UNKNOWN UINT64_MAX
+
+/* The inode number of a node id, which may be an alias. */
+static inline uint64_t mount__inode_of(uint64_t id) { return id & ((UINT64_C(1) << ALIAS_SHIFT) - 1); }
+
 struct node {
     struct node *next;                /* in its bucket */
     struct list idle;                 /* in mount.idle while nothing holds it, oldest first */
-    uint64_t ino;
+    uint64_t ino;                     /* the node id */
     uint64_t lookups;                 /* entry replies that FORGET has not yet returned */
     uint64_t pins;                    /* directory streams and notifications in flight */
     uint64_t opens;                   /* handles, and OPENs under way */
@@ -34,7 +40,7 @@ struct node {
     int64_t checked_ctime;            /* in the last GETATTR reply */
     bool acl_read;                    /* the kernel has been given an ACL or a capability */
     struct pages pages;               /* of a regular file */
-    uint64_t parent;                  /* of a directory: where the kernel has its entry, or 0 */
+    uint64_t parent;                  /* of a directory: where the kernel has its entry, 0 or PARENT_UNKNOWN */
     uint64_t keep_until;              /* moved.c does not drop that entry before this time */
     struct buf target;                /* of a symbolic link */
 };
@@ -97,6 +103,7 @@ struct request {
     struct mount *m;
     fuse_req_t req;
     struct kv_call call;
+    uint64_t ids[2];                  /* the node ids of call.op while the call is in flight */
     void (*finish)(struct request *r, const struct kv_reply *reply);
     enum phase phase;
     struct request_timing timing;
@@ -181,6 +188,22 @@ struct notifier {
     atomic_bool any_done;
 };
 
+/* ---- directories that another mount has moved (moved.c) ---- */
+
+#define MOVE_ATTEMPTS_MAX 32u
+
+struct move_attempt {
+    pid_t caller;                     /* 0: a free slot */
+    uint64_t id;                      /* of the directory; 0 once the attempt counts as failed */
+    uint64_t parent, name_hash;
+    uint64_t since;
+};
+
+struct moved {
+    pid_t dropping[MOVED_NOTICES_MAX]; /* the callers whose notices are in flight */
+    struct move_attempt attempts[MOVE_ATTEMPTS_MAX];
+};
+
 struct mount {
     struct fuse_session *se;
     struct fuse_buf in;
@@ -210,7 +233,7 @@ struct mount {
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
-    pid_t moved_callers[MOVED_NOTICES_MAX]; /* moved.c: the callers whose notices are in flight */
+    struct moved moved;
     struct buf scratch;               /* directory replies are built here */
     pthread_t unmounter;
     bool unmounting;
@@ -324,6 +347,7 @@ bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
 void mount__nodes_init(struct nodes *t, uint64_t cache_bytes);
 void mount__nodes_free(struct nodes *t);
 struct node *mount__node_find(struct mount *m, uint64_t ino);            /* NULL */
+struct node *mount__node_bucket(struct mount *m, uint64_t ino);          /* a chain with the inode and its aliases */
 struct node *mount__node_get(struct mount *m, uint64_t ino);             /* made if it is not there */
 /* Call it after a reference count of the node has changed. It frees a node that nothing refers to. */
 void mount__node_settle(struct mount *m, struct node *n);
@@ -347,6 +371,17 @@ uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node
 
 /* moved.c. Replies to a LOOKUP that found a directory, if necessary after a delay. */
 void mount__moved_reply(struct request *r, const struct fs_attr *attr);
+void mount__moved_note_use(const struct request *r);                     /* of each new request */
+
+/* alias.c */
+/* The node id that the kernel has for the directory under this parent, or else the inode number. */
+uint64_t mount__alias_under(struct mount *m, uint64_t id, uint64_t parent);
+uint64_t mount__alias_unused(struct mount *m, uint64_t id);              /* `id` if all 255 aliases are in use */
+/* Whether the kernel has more than one inode for the directory, or may get a second one soon. */
+bool mount__alias_possible(struct mount *m, uint64_t id);
+/* These translate a request's node ids before its call and after it. The result is `reply` or `copy`. */
+void mount__alias_remove(struct request *r);
+const struct kv_reply *mount__alias_restore(struct request *r, const struct kv_reply *reply, struct kv_reply *copy);
 
 /* size.c. It sends requests to this mount, so only a notifier thread may call it. */
 void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);

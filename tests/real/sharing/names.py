@@ -1,8 +1,17 @@
 """A path that always exists never fails, and descriptors outlive their names."""
+import ctypes
 import os
 import stat
+import time
 
 from harness import ROUNDS, Case
+
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
+
+
+def exchange(first, second):
+    if ctypes.CDLL(None, use_errno=True).renameat2(AT_FDCWD, bytes(first), AT_FDCWD, bytes(second), RENAME_EXCHANGE):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(first))
 
 
 class Replaced(Case):
@@ -55,13 +64,12 @@ class Moved(Case):
         os.rename(self.b / "running/job", self.b / "new/job")
         self.assertEqual((self.a / "new/job/sub/f").read_text(), "text")
 
-    def test_read_beside_other_renames(self):
-        def rename():
-            os.rename(self.b / "other", self.b / "done/other")
-            os.rename(self.b / "done/other", self.b / "other")
-
+    def rename_other(self):
         (self.b / "other").touch()
-        with self.meanwhile(rename):
+        os.rename(self.b / "other", self.b / "done/other")
+
+    def test_read_beside_other_renames(self):
+        with self.meanwhile(self.rename_other):
             for source, target in [("new/job", "running/job"), ("running/job", "new/job")] * 10:
                 os.rename(self.a / source, self.a / target)
                 self.assertEqual((self.b / target / "sub/f").read_text(), "text")
@@ -71,6 +79,48 @@ class Moved(Case):
         os.rename(self.a / "new/job", self.a / "done/job")
         self.assertEqual(os.listdir(self.b / "done/job"), os.listdir(fd))
         self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.b / "done/job"))
+
+    def test_moved_on_while_in_use(self):
+        fd = self.open(self.b / "new/job/sub/f")
+        inode = (self.a / "new/job").stat().st_ino
+        for target in ("done/job", "running/renamed", "new/job"):
+            self.open(self.b / "new/job/sub", os.O_RDONLY)
+            os.rename(self.a / "new/job", self.a / "running/job")
+            os.rename(self.b / "running/job", self.b / target)
+            self.assertEqual((self.b / target).stat().st_ino, inode)
+            self.assertEqual((self.b / target / "sub/f").read_text(), "text")
+            os.rename(self.a / target, self.a / "new/job")
+        self.assertEqual(os.pread(fd, 9, 0), b"text")
+
+    def test_descriptors_of_old_and_new_path_agree(self):
+        old = self.open(self.b / "new/job", os.O_RDONLY)
+        os.rename(self.a / "new/job", self.a / "running/job")
+        os.rename(self.b / "running/job", self.b / "done/job")
+        new = self.open(self.b / "done/job", os.O_RDONLY)
+        writer, reader, end = old, new, time.monotonic() + 3    # Caching resumes a second after a recall.
+        while time.monotonic() < end:
+            writer, reader = reader, writer
+            os.fstat(reader)        # The kernel may cache these attributes.
+            os.mknod("child", dir_fd=writer)
+            self.assertEqual(os.fstat(reader).st_mtime_ns, os.fstat(writer).st_mtime_ns)
+            self.assertEqual(sorted(os.listdir(reader)), ["child", "sub"])
+            os.unlink("child", dir_fd=reader)
+            os.fsync(writer)
+        os.rename("sub", self.b / "sub", src_dir_fd=new)
+        os.rmdir(self.a / "done/job")
+        self.assertEqual([os.fstat(fd).st_nlink for fd in (old, new)], [0, 0])
+
+    def test_exchanged_while_in_use(self):
+        def read(name):
+            return lambda: self.assertEqual((self.b / name / "sub/f").read_text(), "text")
+
+        (self.a / "current/sub").mkdir(parents=True)
+        (self.a / "current/sub/f").write_text("text")
+        for name in ("current", "new/job"):
+            self.open(self.b / name / "sub/f")
+        with self.meanwhile(read("current"), read("current"), read("new/job"), self.rename_other):
+            for _ in range(ROUNDS):
+                exchange(self.a / "current", self.a / "new/job")
 
 
 class Removed(Case):
