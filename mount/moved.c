@@ -82,8 +82,9 @@ void mount__moved_note_use(const struct request *r)
     struct move_attempt *a = attempt_by(r->m, caller_id(r));
     if (!a) return;
     struct node *n = a->id == r->call.op.ino ? mount__node_find(r->m, a->id) : NULL;
-    if (n && n->parent == PARENT_UNKNOWN) n->parent = a->parent;
-    if (n || !may_resolve_path(r->call.op.code)) *a = (struct move_attempt){0};
+    bool succeeded = n && n->parent == PARENT_UNKNOWN;
+    if (succeeded) n->parent = a->parent;
+    if (succeeded || !may_resolve_path(r->call.op.code)) *a = (struct move_attempt){0};
 }
 
 static void note_failure(const struct request *r)
@@ -97,10 +98,16 @@ static void note_failure(const struct request *r)
 
 /* ---- replies ---- */
 
+static void reply(struct request *r)
+{
+    mount__node_get(r->m, r->attr.ino)->replied = clock_now(r->m->clock);
+    mount__reply_entry(r, &r->attr);
+}
+
 static void reply_with_alias(struct request *r)
 {
     r->attr.ino = mount__alias_unused(r->m, r->attr.ino);
-    mount__reply_entry(r, &r->attr);
+    reply(r);
 }
 
 static void reply_with_attempt(struct request *r, struct move_attempt *slot, uint64_t now)
@@ -109,19 +116,19 @@ static void reply_with_attempt(struct request *r, struct move_attempt *slot, uin
     struct move_attempt *earlier = attempt_on(r->m, n->ino);
     if (earlier) earlier->id = 0;
     *slot = (struct move_attempt){caller_id(r), n->ino, parent_of(r), name_hash(r), now};
-    mount__reply_entry(r, &r->attr);
+    reply(r);
     n->parent = PARENT_UNKNOWN;
     n->keep_until = now + WAIT_NS / 2;
 }
 
-/* Returns false if the request should wait for the outcome of another caller's attempt. */
+/* Returns false if the request should wait for the outcome of another caller's attempt. No attempt closely follows
+ * another reply for the directory, because the kernel could process the two in either order. */
 static bool reply_in_use(struct request *r, uint64_t now)
 {
     struct move_attempt *slot = attempt_by(r->m, caller_id(r)) ? NULL : attempt_by(r->m, 0);
-    const struct move_attempt *other = attempt_on(r->m, r->attr.ino);
-    bool busy = other && now < other->since + WAIT_NS;
-    if (slot && busy && now < r->delay.since + 2 * WAIT_NS) return false;
-    if (slot && !busy) {
+    bool quiet = now >= mount__node_find(r->m, r->attr.ino)->replied + WAIT_NS;
+    if (slot && !quiet && attempt_on(r->m, r->attr.ino) && now < r->delay.since + 2 * WAIT_NS) return false;
+    if (slot && quiet) {
         reply_with_attempt(r, slot, now);
     } else {
         reply_with_alias(r);
@@ -135,7 +142,7 @@ static void poll_kernel(struct timer *timer)
     uint64_t now = clock_now(r->m->clock);
     r->attr.ino = mount__alias_under(r->m, r->attr.ino, parent_of(r));
     bool misplaced = is_misplaced(r), expired = now >= r->delay.since + WAIT_NS;
-    if (!misplaced && (expired || !is_dropping(r))) return mount__reply_entry(r, &r->attr);
+    if (!misplaced && (expired || !is_dropping(r))) return reply(r);
     if (expired && reply_in_use(r, now)) return;
     if (misplaced && !expired && now >= mount__node_find(r->m, r->attr.ino)->keep_until) drop_old_entry(r);
     clock_arm(r->m->clock, timer, now + POLL_NS); /* mount__end() disarms it */
@@ -156,7 +163,7 @@ void mount__moved_reply(struct request *r, const struct fs_attr *attr)
 {
     r->attr = *attr;
     r->attr.ino = mount__alias_under(r->m, attr->ino, parent_of(r));
-    if (!is_misplaced(r) && !is_dropping(r)) return mount__reply_entry(r, &r->attr);
+    if (!is_misplaced(r) && !is_dropping(r)) return reply(r);
     note_failure(r);
     uint64_t recorded = mount__dentry_get(&r->m->nodes.dentries, buf_slice(&r->dentry[0]));
     if (is_misplaced(r) && recorded && recorded != r->attr.ino) return reply_replaced(r);

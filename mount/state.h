@@ -42,6 +42,7 @@ struct node {
     struct pages pages;               /* of a regular file */
     uint64_t parent;                  /* of a directory: where the kernel has its entry, 0 or PARENT_UNKNOWN */
     uint64_t keep_until;              /* moved.c does not drop that entry before this time */
+    uint64_t replied;                 /* when a lookup last returned the directory */
     struct buf target;                /* of a symbolic link */
 };
 
