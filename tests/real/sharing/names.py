@@ -64,12 +64,13 @@ class Moved(Case):
         os.rename(self.b / "running/job", self.b / "new/job")
         self.assertEqual((self.a / "new/job/sub/f").read_text(), "text")
 
-    def rename_other(self):
-        (self.b / "other").touch()
-        os.rename(self.b / "other", self.b / "done/other")
-
     def test_read_beside_other_renames(self):
-        with self.meanwhile(self.rename_other):
+        def rename():
+            os.rename(self.b / "other", self.b / "done/other")
+            os.rename(self.b / "done/other", self.b / "other")
+
+        (self.b / "other").touch()
+        with self.meanwhile(rename):
             for source, target in [("new/job", "running/job"), ("running/job", "new/job")] * 10:
                 os.rename(self.a / source, self.a / target)
                 self.assertEqual((self.b / target / "sub/f").read_text(), "text")
@@ -114,11 +115,15 @@ class Moved(Case):
         def read(name):
             return lambda: self.assertEqual((self.b / name / "sub/f").read_text(), "text")
 
+        def create_and_rename():
+            (self.b / "other").touch()
+            os.rename(self.b / "other", self.b / "done/other")
+
         (self.a / "current/sub").mkdir(parents=True)
         (self.a / "current/sub/f").write_text("text")
         for name in ("current", "new/job"):
             self.open(self.b / name / "sub/f")
-        with self.meanwhile(read("current"), read("current"), read("new/job"), self.rename_other):
+        with self.meanwhile(read("current"), read("current"), read("new/job"), create_and_rename):
             for _ in range(ROUNDS):
                 exchange(self.a / "current", self.a / "new/job")
 
