@@ -4,6 +4,8 @@
 . "$TOP/tests/real/lib.sh"
 up
 echo before > "$M/f"
+# Each writer has its own directory. A writer that waits for the kernel's lock on a directory cannot be killed.
+mkdir "$M/w" "$M/i" "$M/k"
 a=$(follower); l=$(leader)
 mkfifo "$WORK/go"
 timeout=$(command -v timeout)   # a shell that looks for a program asks its directory
@@ -17,9 +19,9 @@ c=0; wait $inside || c=$?
 [ $c = 3 ] || die "status from within the mount: exit $c, $(cat "$WORK/inside")"
 c=0; timeout 30 "$QFS" mount -o wait=1s "$D" "$M/" 2> "$WORK/err" || c=$?
 [ $c = 3 ] && grep -q "no answer from the cluster" "$WORK/err" || die "mounting there again: exit $c, $(cat "$WORK/err")"
-sh -c "echo waiting > $M/w" & writer=$!
-sh -c "echo int > $M/i" & int=$!
-sh -c "exec dd if=/dev/zero of=$M/k bs=1 count=1" 2>/dev/null & killed=$!
+sh -c "echo waiting > $M/w/f" & writer=$!
+sh -c "echo int > $M/i/f" & int=$!
+sh -c "exec dd if=/dev/zero of=$M/k/f bs=1 count=1" 2>/dev/null & killed=$!
 c=0; q kv -C "$D" --timeout 2s put k v 2>"$WORK/err" || c=$?
 [ $c = 3 ] || die "a put without a quorum: exit $c"
 grep -q "may or may not" "$WORK/err" || die "the message does not say what is known: $(cat "$WORK/err")"
@@ -34,7 +36,7 @@ say "one returns: the write goes on"
 q up --dir "$D" > "$WORK/up.log" & up=$!
 wait $writer || die "the waiting write failed"
 wait $up
-[ "$(cat "$M/w")" = waiting ] && [ "$(cat "$M/f")" = before ] || die contents
+[ "$(cat "$M/w/f")" = waiting ] && [ "$(cat "$M/f")" = before ] || die contents
 agree
 say "up says what each node says when nobody serves"
 a=$(follower); l=$(leader)

@@ -93,6 +93,19 @@ class Outage(Case):
                 os.kill(writer.pid, fatal)
                 self.join(writer, -fatal)
 
+    def test_killing_the_first_writer_releases_the_second(self):
+        """The second writer waits for the kernel's lock on the file, and that wait ignores signals."""
+        fd, other = (self.open(self.a / "f", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC) for _ in range(2))
+        with outage():
+            first = self.blocked(lambda: os.write(fd, b"1"))
+            self.wait_until(lambda: Path(f"/proc/{first.pid}/wchan").read_text() == "request_wait_answer")
+            second = self.blocked(lambda: os.write(other, b"2"))
+            self.wait_until(lambda: Path(f"/proc/{second.pid}/stat").read_text().split()[2] == "D")
+            second.kill()
+            first.kill()
+            self.join(first, -signal.SIGKILL)
+            self.join(second, -signal.SIGKILL)
+
     def test_uncommitted_write_is_invisible(self):
         (self.a / "f").write_bytes(b"o" * PAGE)
         fd = self.open(self.a / "f", (os.O_RDWR if DIRECT_MMAP else os.O_WRONLY) | os.O_SYNC)
