@@ -20,7 +20,7 @@ jansson = dependency('jansson')
 openssl = dependency('openssl', version: '>=3.0')
 zlib = dependency('zlib')
 zstd = dependency('libzstd')
-microhttpd = dependency('libmicrohttpd', version: '>=0.9.71')
+microhttpd_headers = dependency('libmicrohttpd', version: '>=0.9.71').partial_dependency(compile_args: true, includes: true)
 cmocka = dependency('cmocka', required: get_option('tests'))
 threads = dependency('threads')
 
@@ -38,7 +38,7 @@ subdir('verify')
 subdir('backup')
 subdir('cli')
 
-quorumfs_deps = [mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd, lab_dep]
+quorumfs_deps = [mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

@@ -1,7 +1,6 @@
 /* acl.c - translates between the attribute that holds a POSIX ACL and libarchive's form. See member.h. */
 #include "backup/member.h"
 
-#include <archive.h>
 #include <grp.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
@@ -33,7 +32,8 @@ static void add_entries(struct archive_entry *entry, int type, struct slice valu
         /* libarchive would write an id of 2^31 or more as 0. The attribute itself still has the entry. */
         if (id < 0 && (tag == ACL_USER || tag == ACL_GROUP)) continue;
         for (size_t i = 0; i < TAG_COUNT; i++)
-            if (TAGS[i].kernel == tag) archive_entry_acl_add_entry(entry, type, permissions, TAGS[i].archive, id, NULL);
+            if (TAGS[i].kernel == tag)
+                libarchive.entry_acl_add_entry(entry, type, permissions, TAGS[i].archive, id, NULL);
     }
 }
 
@@ -57,8 +57,8 @@ static bool encode_tag(struct archive_entry *entry, int wanted_type, const struc
     bool named = wanted->kernel == ACL_USER || wanted->kernel == ACL_GROUP;
     int type, permissions, tag, id;
     const char *name;
-    archive_entry_acl_reset(entry, wanted_type);
-    while (archive_entry_acl_next(entry, wanted_type, &type, &permissions, &tag, &id, &name) == ARCHIVE_OK) {
+    libarchive.entry_acl_reset(entry, wanted_type);
+    while (libarchive.entry_acl_next(entry, wanted_type, &type, &permissions, &tag, &id, &name) == ARCHIVE_OK) {
         if (tag != wanted->archive) continue;
         if (named && id == -1) id = id_of(wanted->kernel, name);
         if (named && id == -1) return false;
@@ -72,10 +72,11 @@ static bool encode_tag(struct archive_entry *entry, int wanted_type, const struc
 const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry)
 {
     bool known = true;
-    if (archive_entry_acl_types(entry) & ARCHIVE_ENTRY_ACL_TYPE_NFS4) return "NFSv4 ACLs are not supported";
+    if (libarchive.entry_acl_types(entry) & ARCHIVE_ENTRY_ACL_TYPE_NFS4) return "NFSv4 ACLs are not supported";
     for (const struct kind *kind = KINDS; kind < KINDS + KIND_COUNT; kind++) {
         struct buf value = {0};
-        if (archive_entry_acl_count(entry, kind->type) == 0 || backup__member_has_xattr(member, kind->xattr)) continue;
+        if (libarchive.entry_acl_count(entry, kind->type) == 0 || backup__member_has_xattr(member, kind->xattr))
+            continue;
         put_u32(&value, POSIX_ACL_XATTR_VERSION);
         for (size_t i = 0; i < TAG_COUNT && known; i++) known = encode_tag(entry, kind->type, &TAGS[i], &value);
         backup__member_add_xattr(member, slice_str(kind->xattr), buf_slice(&value));

@@ -178,6 +178,7 @@ static void write_tree(struct creation *c, int fd, bool compress)
 
 int backup_create(struct backup_job *job, const char *dir, int fd, bool compress)
 {
+    if (backup__libarchive_load(job)) return job->err;
     struct creation c = {.job = job, .links = omap_new(), .fetch.job = job};
     if (backup__path_argument(job, dir, &c.dir) == 0 && pin_snapshot(&c) == 0) write_tree(&c, fd, compress);
     backup__fetch_free(&c.fetch);

@@ -46,7 +46,7 @@ static void put_xattrs(struct reader *xattrs, struct archive_entry *entry)
         buf_clear(&name);
         put_bytes(&name, get_slice32(xattrs));
         struct slice value = get_slice32(xattrs);
-        archive_entry_xattr_add_entry(entry, backup__text(&name), value.p, value.n);
+        libarchive.entry_xattr_add_entry(entry, backup__text(&name), value.p, value.n);
         backup__acl_to_entry(buf_slice(&name), value, entry);
         bytes += RECORD_OVERHEAD + ESCAPE_BYTES * name.n + value.n;
     }
@@ -58,21 +58,21 @@ void backup__member_to_entry(struct backup__member *member, struct reader *xattr
     const struct fs_attr *attr = &member->attr;
     const int64_t second = NS_PER_S;
     unsigned long flags = 0;
-    archive_entry_copy_pathname(entry, member->path.n ? backup__text(&member->path) : ".");
-    archive_entry_set_mode(entry, attr->mode);
-    archive_entry_set_uid(entry, attr->uid);
-    archive_entry_set_gid(entry, attr->gid);
-    archive_entry_set_rdev(entry, attr->rdev);
-    archive_entry_set_atime(entry, attr->atime / second, attr->atime % second);
-    archive_entry_set_mtime(entry, attr->mtime / second, attr->mtime % second);
-    archive_entry_set_size(entry, S_ISREG(attr->mode) && !member->hard_link ? (int64_t)attr->size : 0);
+    libarchive.entry_copy_pathname(entry, member->path.n ? backup__text(&member->path) : ".");
+    libarchive.entry_set_mode(entry, attr->mode);
+    libarchive.entry_set_uid(entry, attr->uid);
+    libarchive.entry_set_gid(entry, attr->gid);
+    libarchive.entry_set_rdev(entry, attr->rdev);
+    libarchive.entry_set_atime(entry, attr->atime / second, attr->atime % second);
+    libarchive.entry_set_mtime(entry, attr->mtime / second, attr->mtime % second);
+    libarchive.entry_set_size(entry, S_ISREG(attr->mode) && !member->hard_link ? (int64_t)attr->size : 0);
     if (member->hard_link)
-        archive_entry_copy_hardlink(entry, backup__text(&member->link));
+        libarchive.entry_copy_hardlink(entry, backup__text(&member->link));
     else if (S_ISLNK(attr->mode))
-        archive_entry_copy_symlink(entry, backup__text(&member->link));
+        libarchive.entry_copy_symlink(entry, backup__text(&member->link));
     for (size_t i = 0; i < sizeof FLAGS / sizeof *FLAGS; i++)
         if (attr->flags & FLAGS[i].ours) flags |= FLAGS[i].kernel;
-    archive_entry_set_fflags(entry, flags, 0);
+    libarchive.entry_set_fflags(entry, flags, 0);
     put_xattrs(xattrs, entry);
 }
 
@@ -93,11 +93,11 @@ static void get_xattrs(struct backup__member *member, struct archive_entry *entr
 {
     struct buf name = {0};
     buf_clear(&member->xattrs);
-    for (int left = archive_entry_xattr_reset(entry); left > 0; left--) {
+    for (int left = libarchive.entry_xattr_reset(entry); left > 0; left--) {
         const char *escaped;
         const void *value;
         size_t size;
-        archive_entry_xattr_next(entry, &escaped, &value, &size);
+        libarchive.entry_xattr_next(entry, &escaped, &value, &size);
         unescape(escaped, &name);
         backup__member_add_xattr(member, buf_slice(&name), slice_of(value, size));
     }
@@ -115,17 +115,17 @@ static int64_t nanoseconds(time_t seconds, long fraction)
 static struct fs_attr get_attr(struct archive_entry *entry, bool own)
 {
     unsigned long set, cleared;
-    struct fs_attr attr = {.mode = archive_entry_mode(entry),
-                           .uid = (uint32_t)archive_entry_uid(entry),
-                           .gid = (uint32_t)archive_entry_gid(entry),
-                           .rdev = archive_entry_rdev(entry),
-                           .size = (uint64_t)archive_entry_size(entry),
-                           .atime = nanoseconds(archive_entry_atime(entry), archive_entry_atime_nsec(entry)),
-                           .mtime = nanoseconds(archive_entry_mtime(entry), archive_entry_mtime_nsec(entry))};
+    struct fs_attr attr = {.mode = libarchive.entry_mode(entry),
+                           .uid = (uint32_t)libarchive.entry_uid(entry),
+                           .gid = (uint32_t)libarchive.entry_gid(entry),
+                           .rdev = libarchive.entry_rdev(entry),
+                           .size = (uint64_t)libarchive.entry_size(entry),
+                           .atime = nanoseconds(libarchive.entry_atime(entry), libarchive.entry_atime_nsec(entry)),
+                           .mtime = nanoseconds(libarchive.entry_mtime(entry), libarchive.entry_mtime_nsec(entry))};
     /* A backup omits the access time only if it is zero. */
-    if (!own && !archive_entry_atime_is_set(entry)) attr.atime = attr.mtime;
+    if (!own && !libarchive.entry_atime_is_set(entry)) attr.atime = attr.mtime;
     if (S_ISLNK(attr.mode)) attr.mode |= ACCESSPERMS;
-    archive_entry_fflags(entry, &set, &cleared);
+    libarchive.entry_fflags(entry, &set, &cleared);
     for (size_t i = 0; i < sizeof FLAGS / sizeof *FLAGS; i++)
         if (set & FLAGS[i].kernel) attr.flags |= FLAGS[i].ours;
     return attr;
@@ -138,8 +138,8 @@ static bool stays_inside(const char *path, struct buf *out)
 
 const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry, bool own)
 {
-    const char *path = archive_entry_pathname(entry), *hard = archive_entry_hardlink(entry);
-    const char *target = archive_entry_symlink(entry);
+    const char *path = libarchive.entry_pathname(entry), *hard = libarchive.entry_hardlink(entry);
+    const char *target = libarchive.entry_symlink(entry);
     member->attr = get_attr(entry, own);
     member->hard_link = hard != NULL;
     buf_clear(&member->link);
@@ -149,7 +149,7 @@ const char *backup__member_from_entry(struct backup__member *member, struct arch
     if (hard && !stays_inside(hard, &member->link)) return "it is a hard link that leaves the target directory";
     if (hard && member->attr.size) return "it is a hard link with data of its own";
     if (member->path.n == 0 && (hard || !S_ISDIR(member->attr.mode))) return "it would replace the target directory";
-    if (member->attr.uid != archive_entry_uid(entry) || member->attr.gid != archive_entry_gid(entry))
+    if (member->attr.uid != libarchive.entry_uid(entry) || member->attr.gid != libarchive.entry_gid(entry))
         return "its owner or group does not fit in 32 bits";
     get_xattrs(member, entry);
     return backup__acl_from_entry(member, entry);

@@ -2,10 +2,10 @@
 #ifndef QFS_BACKUP_MEMBER_H
 #define QFS_BACKUP_MEMBER_H
 
-#include <archive_entry.h>
 #include <sys/stat.h>
 
 #include "backup/job.h"
+#include "backup/libarchive.h"
 
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */

@@ -3,6 +3,7 @@ backup_sources = files(
   'create.c',
   'fetch.c',
   'job.c',
+  'libarchive.c',
   'member.c',
   'pipeline.c',
   'reader.c',
@@ -12,6 +13,7 @@ backup_sources = files(
   'source.c',
   'writer.c',
 )
-backup_deps = [kv_dep, io_dep, dependency('libarchive', version: '>=3.6'), zstd]
+libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)
+backup_deps = [kv_dep, io_dep, libarchive_headers, zstd]
 backup_lib = static_library('qfs_backup', backup_sources, include_directories: root, dependencies: backup_deps)
 backup_dep = declare_dependency(link_with: backup_lib, include_directories: root, dependencies: backup_deps)

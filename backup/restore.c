@@ -243,7 +243,8 @@ int backup_restore(struct backup_job *job, int fd, const char *dir)
 {
     struct restore r = {.job = job};
     struct buf target = {0};
-    int err = backup__path_argument(job, dir, &target);
+    int err = backup__libarchive_load(job);
+    if (!err) err = backup__path_argument(job, dir, &target);
     if (!err) err = find_target(&r, &target, false);
     if (!err) err = verify_if_seekable(job, fd);
     if (!err) err = find_target(&r, &target, true);

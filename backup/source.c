@@ -1,11 +1,11 @@
 /* source.c - see source.h. */
 #include "backup/source.h"
 
-#include <archive.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/libarchive.h"
 #include "backup/seal.h"
 
 enum { BUFFER_BYTES = 256 * 1024, POLL_MS = 5 };
@@ -35,7 +35,7 @@ static void damaged(struct backup__source *s, const char *cause)
 
 void backup__source_fail(struct backup__source *s, struct archive *decoder)
 {
-    const char *cause = archive_error_string(decoder);
+    const char *cause = libarchive.error_string(decoder);
     damaged(s, cause ? cause : "it ends unexpectedly");
 }
 
@@ -59,7 +59,7 @@ static la_ssize_t read_raw(struct archive *decompressor, void *source, const voi
 static void refill(struct backup__source *s)
 {
     backup__run_for(s->job, 0);
-    la_ssize_t n = s->job->err ? 0 : archive_read_data(s->decompressor, s->plain, sizeof s->plain);
+    la_ssize_t n = s->job->err ? 0 : libarchive.read_data(s->decompressor, s->plain, sizeof s->plain);
     if (n < 0) backup__source_fail(s, s->decompressor);
     s->unread = slice_of(s->plain, n < 0 ? 0 : (size_t)n);
     size_t content = s->unread.n;
@@ -70,14 +70,15 @@ static void refill(struct backup__source *s)
 static void open_decompressor(struct backup__source *s)
 {
     struct archive_entry *entry;
-    struct archive *a = s->decompressor = archive_read_new();
+    struct archive *a = s->decompressor = libarchive.read_new();
     check(a);
-    archive_read_support_filter_zstd(a);
-    archive_read_support_filter_gzip(a);
-    archive_read_support_filter_bzip2(a);
-    archive_read_support_filter_xz(a);
-    archive_read_support_format_raw(a);
-    if (archive_read_open(a, s, NULL, read_raw, NULL) || archive_read_next_header(a, &entry)) backup__source_fail(s, a);
+    libarchive.read_support_filter_zstd(a);
+    libarchive.read_support_filter_gzip(a);
+    libarchive.read_support_filter_bzip2(a);
+    libarchive.read_support_filter_xz(a);
+    libarchive.read_support_format_raw(a);
+    if (libarchive.read_open(a, s, NULL, read_raw, NULL) || libarchive.read_next_header(a, &entry))
+        backup__source_fail(s, a);
 }
 
 struct backup__source *backup__source_open(struct backup_job *job, int fd, struct buf *member)
@@ -140,6 +141,6 @@ void backup__source_finish(struct backup__source *s, uint64_t end)
 
 void backup__source_free(struct backup__source *s)
 {
-    archive_read_free(s->decompressor);
+    libarchive.read_free(s->decompressor);
     free(s);
 }

@@ -1,7 +1,6 @@
 /* writer.c - see writer.h. */
 #include "backup/writer.h"
 
-#include <archive.h>
 #include <locale.h>
 #include <stdlib.h>
 
@@ -56,18 +55,18 @@ static la_ssize_t on_output(struct archive *encoder, void *writer, const void *b
 static void require(struct backup__writer *w, bool succeeded)
 {
     if (succeeded) return;
-    const char *cause = archive_error_string(w->encoder);
+    const char *cause = libarchive.error_string(w->encoder);
     backup_fail(w->job, -EIO, "cannot encode the archive: %s", cause ? cause : "libarchive failed");
 }
 
 static struct archive *new_encoder(struct backup__writer *w, const char *options)
 {
-    w->encoder = archive_write_new();
+    w->encoder = libarchive.write_new();
     check(w->encoder);
-    require(w, archive_write_set_format_pax(w->encoder) == ARCHIVE_OK &&
-                   archive_write_set_options(w->encoder, options) == ARCHIVE_OK &&
-                   archive_write_set_bytes_per_block(w->encoder, 0) == ARCHIVE_OK &&
-                   archive_write_open(w->encoder, w, NULL, on_output, NULL) == ARCHIVE_OK);
+    require(w, libarchive.write_set_format_pax(w->encoder) == ARCHIVE_OK &&
+                   libarchive.write_set_options(w->encoder, options) == ARCHIVE_OK &&
+                   libarchive.write_set_bytes_per_block(w->encoder, 0) == ARCHIVE_OK &&
+                   libarchive.write_open(w->encoder, w, NULL, on_output, NULL) == ARCHIVE_OK);
     return w->encoder;
 }
 
@@ -78,7 +77,7 @@ struct backup__writer *backup__writer_open(struct backup_job *job, int fd, bool 
                                  .sink = backup__sink_open(job, fd, compress),
                                  .seal = {.id = io_random(), .index = job->index},
                                  .utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL),
-                                 .entry = archive_entry_new()};
+                                 .entry = libarchive.entry_new()};
     check(w->entry);
     w->binary = new_encoder(w, "xattrheader=SCHILY,hdrcharset=BINARY");
     w->text = new_encoder(w, "xattrheader=SCHILY");
@@ -98,7 +97,7 @@ static void write_header(struct backup__writer *w, struct backup__member *member
 {
     locale_t previous = uselocale(w->utf8);
     w->encoder = is_text(&member->path) && is_text(&member->link) ? w->text : w->binary;
-    require(w, archive_write_header(w->encoder, w->entry) >= ARCHIVE_WARN);
+    require(w, libarchive.write_header(w->encoder, w->entry) >= ARCHIVE_WARN);
     uselocale(previous);
 }
 
@@ -111,14 +110,14 @@ uint64_t backup__writer_begin(struct backup__writer *w, struct backup__member *m
         backup_fail(w->job, -ENAMETOOLONG, "a path is longer than 128 KiB: " PATH_FORMAT, backup__text(&member->path));
     if (w->seal.offset - w->sealed_at >= SEAL_INTERVAL) emit_seal(w, false);
     w->xattrs = reader_of(buf_slice(&member->xattrs));
-    backup__member_to_entry(member, &w->xattrs, archive_entry_clear(w->entry));
+    backup__member_to_entry(member, &w->xattrs, libarchive.entry_clear(w->entry));
     for (size_t i = 0; i < count; i++) bytes += ranges[i].len;
-    w->sparse = (int64_t)bytes < archive_entry_size(w->entry);
+    w->sparse = (int64_t)bytes < libarchive.entry_size(w->entry);
     for (size_t i = 0; w->sparse && i < count; i++)
-        archive_entry_sparse_add_entry(w->entry, (int64_t)ranges[i].off, (int64_t)ranges[i].len);
-    if (w->sparse && count == 0) archive_entry_sparse_add_entry(w->entry, archive_entry_size(w->entry), 0);
+        libarchive.entry_sparse_add_entry(w->entry, (int64_t)ranges[i].off, (int64_t)ranges[i].len);
+    if (w->sparse && count == 0) libarchive.entry_sparse_add_entry(w->entry, libarchive.entry_size(w->entry), 0);
     write_header(w, member);
-    if (w->sparse) require(w, archive_write_data(w->encoder, "", 0) == 0); /* This writes the map of holes. */
+    if (w->sparse) require(w, libarchive.write_data(w->encoder, "", 0) == 0); /* This writes the map of holes. */
     return bytes;
 }
 
@@ -130,7 +129,7 @@ void backup__writer_data(struct backup__writer *w, struct slice bytes)
         emit(w, bytes);
         w->bypassed += bytes.n;
     } else {
-        require(w, archive_write_data(w->encoder, bytes.p, bytes.n) == (la_ssize_t)bytes.n);
+        require(w, libarchive.write_data(w->encoder, bytes.p, bytes.n) == (la_ssize_t)bytes.n);
     }
 }
 
@@ -138,12 +137,12 @@ void backup__writer_data(struct backup__writer *w, struct slice bytes)
 void backup__writer_end(struct backup__writer *w, struct backup__member *member)
 {
     while (!w->job->err) {
-        require(w, archive_write_finish_entry(w->encoder) == ARCHIVE_OK && w->bypassed == 0);
+        require(w, libarchive.write_finish_entry(w->encoder) == ARCHIVE_OK && w->bypassed == 0);
         if (reader_left(&w->xattrs) == 0) return;
         member->hard_link = !S_ISDIR(member->attr.mode);
         buf_clear(&member->link);
         put_bytes(&member->link, buf_slice(&member->path));
-        backup__member_to_entry(member, &w->xattrs, archive_entry_clear(w->entry));
+        backup__member_to_entry(member, &w->xattrs, libarchive.entry_clear(w->entry));
         write_header(w, member);
     }
 }
@@ -152,12 +151,12 @@ void backup__writer_close(struct backup__writer *w)
 {
     /* tar closes a pipe at the end marker, so the marker and the last seal must enter it in one atomic write. */
     backup__sink_flush(w->sink);
-    require(w, archive_write_close(w->encoder) == ARCHIVE_OK);
+    require(w, libarchive.write_close(w->encoder) == ARCHIVE_OK);
     emit_seal(w, true);
     w->encoder = NULL;
-    archive_write_free(w->text);
-    archive_write_free(w->binary);
-    archive_entry_free(w->entry);
+    libarchive.write_free(w->text);
+    libarchive.write_free(w->binary);
+    libarchive.entry_free(w->entry);
     if (w->utf8) freelocale(w->utf8);
     backup__sink_close(w->sink);
     free(w);

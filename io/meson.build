@@ -9,6 +9,7 @@ io_sources = files(
   'grant.c',
   'huge.c',
   'identity.c',
+  'library.c',
   'listen.c',
   'loop.c',
   'memory.c',

@@ -1,12 +1,12 @@
 /* http.c - a read-only HTTP server that runs on the event loop. */
 #include "cli/monitor/http.h"
 
-#include <microhttpd.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/monitor/libmicrohttpd.h"
 
 #define CONNECTIONS_MAX          128u
 #define CONNECTIONS_PER_HOST_MAX 32u
@@ -77,15 +77,16 @@ static int open_listener(const char *addr, const char **why)
 
 static enum MHD_Result respond(struct MHD_Connection *c, enum http_status status, const char *type, struct slice body)
 {
-    struct MHD_Response *response = MHD_create_response_from_buffer(body.n, (void *)body.p, MHD_RESPMEM_MUST_COPY);
+    struct MHD_Response *response =
+        microhttpd.create_response_from_buffer(body.n, (void *)body.p, MHD_RESPMEM_MUST_COPY);
     if (!response) return MHD_NO;
-    MHD_add_response_header(response, "Content-Type", type ? type : "text/plain; charset=utf-8");
-    MHD_add_response_header(response, "Content-Security-Policy", CONTENT_POLICY);
-    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-    MHD_add_response_header(response, "Cache-Control", "no-store");
-    if (status == HTTP_BAD_METHOD) MHD_add_response_header(response, "Allow", "GET, HEAD");
-    enum MHD_Result result = MHD_queue_response(c, status, response);
-    MHD_destroy_response(response);
+    microhttpd.add_response_header(response, "Content-Type", type ? type : "text/plain; charset=utf-8");
+    microhttpd.add_response_header(response, "Content-Security-Policy", CONTENT_POLICY);
+    microhttpd.add_response_header(response, "X-Content-Type-Options", "nosniff");
+    microhttpd.add_response_header(response, "Cache-Control", "no-store");
+    if (status == HTTP_BAD_METHOD) microhttpd.add_response_header(response, "Allow", "GET, HEAD");
+    enum MHD_Result result = microhttpd.queue_response(c, status, response);
+    microhttpd.destroy_response(response);
     return result;
 }
 
@@ -93,7 +94,7 @@ static enum MHD_Result suspend(struct http *h, struct MHD_Connection *c)
 {
     if (h->nsuspended == CONNECTIONS_MAX) return MHD_NO;
     h->suspended[h->nsuspended++] = c;
-    MHD_suspend_connection(c);
+    microhttpd.suspend_connection(c);
     return MHD_YES;
 }
 
@@ -121,7 +122,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
 
 static unsigned count_connections(const struct http *h)
 {
-    return MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+    return microhttpd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
 }
 
 static void run(void *arg)
@@ -129,11 +130,11 @@ static void run(void *arg)
     struct http *h = arg;
     MHD_UNSIGNED_LONG_LONG ms = 0;
     bool was_full = count_connections(h) >= CONNECTIONS_MAX;
-    MHD_run(h->daemon);
+    microhttpd.run(h->daemon);
     /* At its limit the library stops watching the listener, and only another run makes it watch again. */
     bool reopen = was_full && count_connections(h) < CONNECTIONS_MAX;
     /* The delay of at least 1 ms keeps a busy HTTP client from starving the rest of the loop. */
-    if (reopen || MHD_get_timeout(h->daemon, &ms) == MHD_YES)
+    if (reopen || microhttpd.get_timeout(h->daemon, &ms) == MHD_YES)
         clock_arm(h->clock, &h->timer, clock_now(h->clock) + max_u64(ms, 1) * NS_PER_MS);
 }
 
@@ -145,23 +146,24 @@ struct http *http_start(struct io_loop *loop, const char *addr, http_handler *ha
     if (fd < 0) return NULL;
     struct http *h = xmalloc(sizeof *h);
     *h = (struct http){.clock = io_clock(loop), .timer = {.fire = on_timer, .arg = h}, .handler = handler, .arg = arg};
-    h->daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h,
-                                 MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
-                                 MHD_OPTION_PER_IP_CONNECTION_LIMIT, CONNECTIONS_PER_HOST_MAX,
-                                 MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_END);
+    h->daemon = microhttpd.start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h,
+                                        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+                                        MHD_OPTION_PER_IP_CONNECTION_LIMIT, CONNECTIONS_PER_HOST_MAX,
+                                        MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_END);
     if (!h->daemon) {
         *why = "libmicrohttpd failed to start";
         free(h);
         return NULL;
     }
-    h->watch = io_watch_readable(loop, MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, run, h);
+    h->watch =
+        io_watch_readable(loop, microhttpd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, run, h);
     check(h->watch);
     return h;
 }
 
 void http_resume(struct http *h)
 {
-    while (h->nsuspended) MHD_resume_connection(h->suspended[--h->nsuspended]);
+    while (h->nsuspended) microhttpd.resume_connection(h->suspended[--h->nsuspended]);
     clock_arm(h->clock, &h->timer, 0);
 }
 
@@ -170,6 +172,6 @@ void http_stop(struct http *h)
     http_resume(h); /* The library aborts if it is stopped with suspended connections. */
     clock_disarm(h->clock, &h->timer);
     io_watch_stop(h->watch);
-    MHD_stop_daemon(h->daemon);
+    microhttpd.stop_daemon(h->daemon);
     free(h);
 }

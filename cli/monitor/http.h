@@ -22,7 +22,7 @@ struct http;
 
 /* True for HOST:PORT and [IPV6]:PORT. */
 bool http_address_valid(const char *addr);
-/* Returns NULL and a static text in `why` if it cannot listen. */
+/* Returns NULL and a static text in `why` if it cannot listen. microhttpd_load() must have succeeded. */
 struct http *http_start(struct io_loop *loop, const char *addr, http_handler *handler, void *arg, const char **why);
 void http_resume(struct http *h);
 void http_stop(struct http *h);

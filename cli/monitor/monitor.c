@@ -8,6 +8,7 @@
 
 #include "cli/monitor/health.h"
 #include "cli/monitor/http.h"
+#include "cli/monitor/libmicrohttpd.h"
 #include "cli/monitor/report.h"
 #include "cli/monitor/survey.h"
 
@@ -131,8 +132,15 @@ int monitor_check_address(const char *command, const char *addr)
     return usage_error(command, "--http takes HOST:PORT, such as 127.0.0.1:7180 or 0.0.0.0:7180, not '%s'", addr);
 }
 
+static int load_library(void)
+{
+    const char *error = microhttpd_load();
+    return error ? fail(EXIT_FAILED, "cannot serve HTTP: %s, or omit --http", error) : EXIT_OK;
+}
+
 struct monitor *monitor_start(struct io_loop *loop, const char *addr, struct kv_server *node, const char *listen)
 {
+    if (load_library()) return NULL;
     const char *why = NULL;
     struct monitor *m = xmalloc(sizeof *m);
     *m = (struct monitor){.loop = loop, .node = node, .cluster = {.n = 1, .guessed = true}};
@@ -177,6 +185,7 @@ static int run_in_background(const char *addr, const struct cluster *cluster, co
 
 int monitor_spawn(const char *addr, const struct cluster *cluster, const char *pidfile, const char *logfile)
 {
+    if (load_library()) return EXIT_FAILED;
     int status;
     pid_t child = fork();
     if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));

@@ -71,6 +71,7 @@ quietly ninja -C clone/build uninstall
 rm -r clone /sbin/mount{,.fuse}.quorumfs
 
 say "the package"
+expect 0 'libarchive13.*libmicrohttpd12' dpkg-deb --field quorumfs.deb Depends # dpkg-shlibdeps does not see these.
 quietly dpkg --no-triggers --path-include='*' -i quorumfs.deb
 has_files "" /usr
 works /usr

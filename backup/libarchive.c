@@ -1,0 +1,21 @@
+/* libarchive.c - see libarchive.h. */
+#include "backup/libarchive.h"
+
+#include "io/library.h"
+
+_Static_assert(ARCHIVE_VERSION_NUMBER < 4000000, "check the soname of this version of libarchive");
+
+struct libarchive libarchive;
+
+#define IMPORT(name) {"archive_" #name, &libarchive.name},
+static const struct io_import imports[] = {LIBARCHIVE_FUNCTIONS(IMPORT)};
+static struct io_library library = {.soname = "libarchive.so.13",
+                                    .product = "libarchive 3.6 or later",
+                                    .imports = imports,
+                                    .count = sizeof imports / sizeof *imports};
+
+int backup__libarchive_load(struct backup_job *job)
+{
+    const char *error = io_library_load(&library);
+    return error ? backup_fail(job, -ELIBACC, "%s", error) : job->err;
+}
