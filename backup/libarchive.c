@@ -9,13 +9,10 @@ struct libarchive libarchive;
 
 #define IMPORT(name) {"archive_" #name, &libarchive.name},
 static const struct io_import imports[] = {LIBARCHIVE_FUNCTIONS(IMPORT)};
-static struct io_library library = {.soname = "libarchive.so.13",
-                                    .product = "libarchive 3.6 or later",
-                                    .imports = imports,
-                                    .count = sizeof imports / sizeof *imports};
 
 int backup__libarchive_load(struct backup_job *job)
 {
-    const char *error = io_library_load(&library);
+    const char *error =
+        io_library_load("libarchive.so.13", "libarchive 3.6 or later", imports, sizeof imports / sizeof *imports);
     return error ? backup_fail(job, -ELIBACC, "%s", error) : job->err;
 }

@@ -5,24 +5,25 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *describe_failure(struct io_library *library)
+#define MESSAGE_MAX 512
+
+static const char *describe_failure(const char *soname, const char *product)
 {
+    static char message[MESSAGE_MAX];
     const char *cause = dlerror();
-    snprintf(library->error, sizeof library->error, "cannot load %s (%s); install %s", library->soname,
-             cause ? cause : "a function is missing", library->product);
-    return library->error;
+    snprintf(message, sizeof message, "cannot load %s (%s); install %s", soname,
+             cause ? cause : "a function is missing", product);
+    return message;
 }
 
-const char *io_library_load(struct io_library *library)
+const char *io_library_load(const char *soname, const char *product, const struct io_import *imports, size_t count)
 {
-    if (library->loaded) return NULL;
-    void *handle = dlopen(library->soname, RTLD_NOW | RTLD_LOCAL);
-    if (!handle) return describe_failure(library);
-    for (size_t i = 0; i < library->count; i++) {
-        void *address = dlsym(handle, library->imports[i].symbol);
-        if (!address) return describe_failure(library);
-        memcpy(library->imports[i].pointer, &address, sizeof address);
+    void *handle = dlopen(soname, RTLD_NOW | RTLD_LOCAL);
+    if (!handle) return describe_failure(soname, product);
+    for (size_t i = 0; i < count; i++) {
+        void *address = dlsym(handle, imports[i].symbol);
+        if (!address) return describe_failure(soname, product);
+        memcpy(imports[i].pointer, &address, sizeof address);
     }
-    library->loaded = true;
     return NULL;
 }

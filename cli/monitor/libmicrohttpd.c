@@ -9,9 +9,9 @@ struct microhttpd microhttpd;
 
 #define IMPORT(name) {"MHD_" #name, &microhttpd.name},
 static const struct io_import imports[] = {MICROHTTPD_FUNCTIONS(IMPORT)};
-static struct io_library library = {.soname = "libmicrohttpd.so.12",
-                                    .product = "libmicrohttpd 0.9.71 or later",
-                                    .imports = imports,
-                                    .count = sizeof imports / sizeof *imports};
 
-const char *microhttpd_load(void) { return io_library_load(&library); }
+const char *microhttpd_load(void)
+{
+    return io_library_load("libmicrohttpd.so.12", "libmicrohttpd 0.9.71 or later", imports,
+                           sizeof imports / sizeof *imports);
+}
