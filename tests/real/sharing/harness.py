@@ -16,6 +16,13 @@ DIRECT_MMAP = KERNEL >= (6, 6)
 FORK = multiprocessing.get_context("fork")
 
 
+def thread_states(pid):
+    try:
+        return [path.read_text().split()[2] for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+    except (FileNotFoundError, ProcessLookupError):
+        return []
+
+
 class Case(unittest.TestCase):
     """self.a and self.b are the same empty directory, seen through the two mounts."""
 

@@ -8,14 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import PAGE, Case
-
-
-def thread_states(pid):
-    try:
-        return [path.read_text().split()[2] for path in Path(f"/proc/{pid}/task").glob("*/stat")]
-    except (FileNotFoundError, ProcessLookupError):
-        return []
+from harness import PAGE, Case, thread_states
 
 
 class Killed(Case):

@@ -8,7 +8,7 @@ import signal
 import time
 from pathlib import Path
 
-from harness import DIRECT_MMAP, FORK, PAGE, Case
+from harness import DIRECT_MMAP, FORK, PAGE, Case, thread_states
 
 LONGER_THAN_GRACE = 3      # seconds; the mount waits 2 s before it returns EINTR, and leases last 2 s
 LIBC = ctypes.CDLL(None, use_errno=True)      # Python's own wrappers would hide EINTR.
@@ -42,7 +42,7 @@ class Outage(Case):
 
         process = self.start(run)
         self.wait_until(ready.is_set)
-        self.wait_until(lambda: Path(f"/proc/{process.pid}/stat").read_text().split()[2] in "SD")
+        self.wait_until(lambda: thread_states(process.pid) in (["S"], ["D"]))
         return process
 
     def test_signals_that_do_not_kill(self):
@@ -100,7 +100,7 @@ class Outage(Case):
             first = self.blocked(lambda: os.write(fd, b"1"))
             self.wait_until(lambda: Path(f"/proc/{first.pid}/wchan").read_text() == "request_wait_answer")
             second = self.blocked(lambda: os.write(other, b"2"))
-            self.wait_until(lambda: Path(f"/proc/{second.pid}/stat").read_text().split()[2] == "D")
+            self.wait_until(lambda: thread_states(second.pid) == ["D"])
             second.kill()
             first.kill()
             self.join(first, -signal.SIGKILL)
