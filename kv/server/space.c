@@ -3,16 +3,26 @@
 
 #include <fcntl.h>
 
-/* The log adds headers and leaves the end of each segment unused, so a reservation needs a fraction more than its size.
- */
-enum { HEADROOM_DIVISOR = 16 };
+/* The log adds headers and leaves the end of each segment unused. A segment of 16 MiB holds 15 writes of about 1 MiB,
+ * which makes an overhead of up to a thirteenth. */
+enum { OVERHEAD_DIVISOR = 12 };
+
+/* node_room() can understate the free space by two segments. It omits the rest of the open segment, and it counts a
+ * spare segment twice while that is being prepared. The third segment is for the last writes in flight, which
+ * node_disk_full() counts twice. */
+enum { MARGIN_SEGMENTS = 3 };
+
+/* Returns the free space that is needed to write `reserved` bytes. */
+static uint64_t held_back(const struct kv_server *s, uint64_t reserved)
+{
+    if (reserved == 0) return 0;
+    return reserved + reserved / OVERHEAD_DIVISOR + MARGIN_SEGMENTS * node_room_step(s->node);
+}
 
 uint64_t kv__space_available(struct kv_server *s)
 {
     uint64_t room = node_room(s->node);
-    uint64_t reserved = fs_reserved(&s->store->fs);
-    if (reserved == 0) return room;
-    return room - min_u64(room, reserved + reserved / HEADROOM_DIVISOR + node_room_step(s->node));
+    return room - min_u64(room, held_back(s, fs_reserved(&s->store->fs)));
 }
 
 /* An invalid operation reserves nothing; it gets its own error when it is applied. */
@@ -39,13 +49,14 @@ static uint64_t reserved_by_batches(const struct fs *fs, struct list *batches)
     return total;
 }
 
-static bool reservation_fits(struct kv_server *s, const struct kv_op *op)
+/* `promised` is the space for changes in flight and for write-back credit. */
+static bool reservation_fits(struct kv_server *s, const struct kv_op *op, uint64_t promised)
 {
     const struct fs *fs = &s->store->fs;
     uint64_t bytes = bytes_to_reserve(fs, op);
     if (bytes == 0) return true;
     bytes += reserved_by_batches(fs, &s->queue) + reserved_by_batches(fs, &s->inflight);
-    return bytes + bytes / HEADROOM_DIVISOR <= kv__space_available(s);
+    return promised + held_back(s, fs_reserved(fs) + bytes) <= node_room(s->node);
 }
 
 static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
@@ -59,9 +70,14 @@ static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
 {
     const struct fs *fs = &s->store->fs;
-    uint64_t needed = kv__flow_bytes(s) + kv__leases_credit(s) + bytes;
-    if (node_disk_full(s->node, needed)) return kv__full_disk_error(s->store, op);
-    if (op->code == KV_FALLOCATE) return reservation_fits(s, op) ? 0 : -ENOSPC;
-    if (fs_reserved(fs) == 0 || needed <= kv__space_available(s) || writes_allocated_range(fs, op)) return 0;
+    uint64_t in_flight = kv__flow_bytes(s) + bytes;
+    uint64_t needed = in_flight + kv__leases_credit(s);
+    bool has_reservations = fs_reserved(fs) > 0;
+    if (!node_disk_full(s->node, needed)) {
+        if (op->code == KV_FALLOCATE) return reservation_fits(s, op, needed) ? 0 : -ENOSPC;
+        if (!has_reservations || needed <= kv__space_available(s)) return 0;
+    }
+    /* Write-back credit is granted only from unreserved space, so it does not count against these writes. */
+    if (has_reservations && writes_allocated_range(fs, op) && !node_disk_full(s->node, in_flight)) return 0;
     return kv__full_disk_error(s->store, op);
 }

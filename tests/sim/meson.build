@@ -23,3 +23,5 @@ test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependenci
   suite: ['unit', 'slow'], timeout: 900)
 test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)

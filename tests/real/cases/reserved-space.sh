@@ -11,7 +11,7 @@ no_space() {
 }
 export LC_ALL=C
 mkdir "$D"
-mount -t tmpfs -o size=900M none "$D"
+mount -t tmpfs -o size=1200M none "$D"
 up
 for i in 1 2 3; do pid_of $i >"$WORK/n$i.pid"; done # cleanup unmounts $D before it reads the lock files
 uses 0 || die "an empty filesystem uses $(mib used) MiB"
@@ -37,7 +37,10 @@ uses $share || die "df reports $(mib used) MiB used instead of $share"
 no_space fallocate -l ${share}M "$M/second"
 
 say "the reserved range can be written after another file has filled the filesystem"
-no_space dd if=/dev/zero of="$M/filler" bs=1M conv=fsync status=none
+# The nodes share the disk, so a follower that lags would leave its part to the filler.
+append_filler() { dd if=/dev/zero of="$M/filler" bs=1M count=16 oflag=append conv=notrunc,fsync status=none; }
+while append_filler 2>"$WORK/error"; do agree; done
+grep -q "No space left" "$WORK/error" || die "the filler failed: $(cat "$WORK/error")"
 dd if=/dev/zero of="$M/reserved" bs=1M count=$share conv=notrunc,fsync status=none
 rm "$M/filler" "$M/reserved"
 until_ok 30 uses 0

@@ -1,0 +1,138 @@
+/* A range that fallocate has granted can be written completely, however full the disks are. */
+#include "tests/sim/cache_rig.h"
+
+#include <sys/stat.h>
+
+#include "kv/server/space.h"
+
+/* The rig's segments of 1 MiB hold 15 writes of this size, as segments of 16 MiB hold 15 writes of 1 MiB. */
+enum { WRITE_BYTES = 64800, PHASES = 4 };
+
+struct fixture {
+    struct rig rig;
+    uint64_t file, filler;
+};
+
+static void set_free_bytes(struct fixture *f, uint64_t free_bytes)
+{
+    struct sim_cluster *c = f->rig.cluster;
+    for (unsigned i = 0; i < c->opt.n; i++)
+        sim_disk_capacity(c->servers[i].disk, sim_disk_used(c->servers[i].disk) + free_bytes);
+    sim_sleep(c, 1000);
+}
+
+static void begin(struct fixture *f, uint64_t free_bytes)
+{
+    rig_start(&f->rig, true, 64ULL * MIB);
+    f->file = rig_make(&f->rig.kv, FS_ROOT_INO, "reserved", S_IFREG);
+    f->filler = rig_make(&f->rig.kv, FS_ROOT_INO, "filler", S_IFREG);
+    set_free_bytes(f, free_bytes);
+}
+
+static int reserve(struct fixture *f, uint64_t writes)
+{
+    return rig_call(&f->rig.kv, (struct kv_op){.code = KV_FALLOCATE, .ino = f->file, .len = writes * WRITE_BYTES});
+}
+
+/* Returns how many of the writes succeed before the first is refused. */
+static uint64_t write_file(struct fixture *f, uint64_t ino, uint64_t writes)
+{
+    static const uint8_t data[WRITE_BYTES] = {1};
+    struct kv_op op = {.code = KV_WRITE, .ino = ino, .data = slice_of(data, sizeof data)};
+    for (uint64_t done = 0; done < writes; done++) {
+        op.off = done * WRITE_BYTES;
+        int status = rig_call(&f->rig.kv, op);
+        if (status == -ENOSPC) return done;
+        assert_int_equal(status, 0);
+    }
+    return writes;
+}
+
+static void fill_disks(struct fixture *f) { assert_in_range(write_file(f, f->filler, 10000), 1, 9999); }
+
+static struct kv_server *leader(const struct fixture *f)
+{
+    return f->rig.cluster->servers[sim_leader(f->rig.cluster)].kv;
+}
+
+static uint64_t free_bytes_of(const struct fixture *f)
+{
+    uint64_t total = 0, available = 0;
+    assert_int_equal(disk_space(sim_disk_door(f->rig.cluster->servers[0].disk), &total, &available), 0);
+    return available;
+}
+
+/* On a real disk, a spare segment occupies space before the log counts it as ready. The simulated disk allocates in one
+ * step, so the test takes that segment away itself. */
+static void reservation_survives_a_full_disk(void **state)
+{
+    for (uint64_t phase = 0; phase < PHASES; phase++) {
+        struct fixture f;
+        uint64_t writes = 20 + phase * 4;
+        begin(&f, 14ULL * MIB + phase * MIB / PHASES);
+        assert_int_equal(reserve(&f, writes), 0);
+        fill_disks(&f);
+        sim_sleep(f.rig.cluster, 1000);
+        set_free_bytes(&f, free_bytes_of(&f) - MIB);
+        assert_int_equal(write_file(&f, f.file, writes), writes);
+        rig_stop(&f.rig);
+    }
+}
+
+static void write_largest_reservation(uint64_t free_bytes)
+{
+    struct fixture f;
+    begin(&f, free_bytes);
+    uint64_t writes = kv__space_available(leader(&f)) / WRITE_BYTES + 1;
+    assert_int_equal(reserve(&f, writes), -ENOSPC);
+    while (writes > 0 && reserve(&f, writes) == -ENOSPC) writes--;
+    assert_true(writes * WRITE_BYTES > free_bytes / 3);
+    assert_int_equal(write_file(&f, f.file, writes), writes);
+    rig_stop(&f.rig);
+}
+
+static void first_reservation_leaves_a_margin(void **state) { write_largest_reservation(12ULL * MIB); }
+
+static void large_reservation_covers_the_log_overhead(void **state) { write_largest_reservation(160ULL * MIB); }
+
+static void take_write_back_credit(struct fixture *f)
+{
+    uint64_t cached = rig_make(&f->rig.a, FS_ROOT_INO, "cached", S_IFREG);
+    for (unsigned i = 0; i < 3; i++) rig_append(&f->rig.a, cached, "x");
+    assert_int_equal(kv__leases_credit(leader(f)), KV_LEASE_CREDIT);
+}
+
+static void write_back_credit_does_not_block_reserved_writes(void **state)
+{
+    enum { WRITES = 200 };
+    struct fixture f;
+    begin(&f, 44ULL * MIB);
+    assert_int_equal(reserve(&f, WRITES), 0);
+    take_write_back_credit(&f);
+    assert_int_equal(write_file(&f, f.file, WRITES), WRITES);
+    assert_int_equal(kv__leases_credit(leader(&f)), KV_LEASE_CREDIT);
+    rig_stop(&f.rig);
+}
+
+static void write_back_credit_cannot_be_reserved(void **state)
+{
+    struct fixture f;
+    begin(&f, 44ULL * MIB);
+    take_write_back_credit(&f);
+    uint64_t unpromised = kv__space_available(leader(&f)) - KV_LEASE_CREDIT;
+    assert_int_equal(reserve(&f, unpromised / WRITE_BYTES + 1), -ENOSPC);
+    assert_int_equal(reserve(&f, unpromised / 2 / WRITE_BYTES), 0);
+    rig_stop(&f.rig);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(reservation_survives_a_full_disk),
+        cmocka_unit_test(first_reservation_leaves_a_margin),
+        cmocka_unit_test(large_reservation_covers_the_log_overhead),
+        cmocka_unit_test(write_back_credit_does_not_block_reserved_writes),
+        cmocka_unit_test(write_back_credit_cannot_be_reserved),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
