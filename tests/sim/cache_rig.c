@@ -65,6 +65,14 @@ void rig_stop(struct rig *rig)
 
 void rig_pause(struct party *p, bool paused) { sim_pause(p->cluster->world, p->proc, paused); }
 
+void rig_leave_free(struct rig *rig, uint64_t bytes)
+{
+    for (unsigned i = 0; i < rig->cluster->opt.n; i++) {
+        struct sim_disk *disk = rig->cluster->servers[i].disk;
+        sim_disk_capacity(disk, sim_disk_used(disk) + bytes);
+    }
+}
+
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct party *p = call->arg;

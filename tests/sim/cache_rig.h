@@ -36,6 +36,8 @@ extern unsigned rig_blocks; /* blocks that the caches hold now */
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
 void rig_stop(struct rig *rig);
 void rig_pause(struct party *p, bool paused);
+/* Resizes each disk so that it has this much free space. */
+void rig_leave_free(struct rig *rig, uint64_t bytes);
 
 /* Code 0 is a sync. */
 void rig_begin(struct party *p, struct kv_op op);

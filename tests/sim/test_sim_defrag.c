@@ -239,10 +239,7 @@ static void lost_data_is_not_replaced(void **state)
 
 static void leave_free(uint64_t bytes)
 {
-    for (unsigned i = 0; i < 3; i++) {
-        struct sim_disk *disk = rig.cluster->servers[i].disk;
-        sim_disk_capacity(disk, sim_disk_used(disk) + bytes);
-    }
+    rig_leave_free(&rig, bytes);
     sim_sleep(rig.cluster, SETTLE_MS);
 }
 

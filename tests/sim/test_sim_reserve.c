@@ -15,10 +15,8 @@ struct fixture {
 
 static void set_free_bytes(struct fixture *f, uint64_t free_bytes)
 {
-    struct sim_cluster *c = f->rig.cluster;
-    for (unsigned i = 0; i < c->opt.n; i++)
-        sim_disk_capacity(c->servers[i].disk, sim_disk_used(c->servers[i].disk) + free_bytes);
-    sim_sleep(c, 1000);
+    rig_leave_free(&f->rig, free_bytes);
+    sim_sleep(f->rig.cluster, 1000);
 }
 
 static void begin(struct fixture *f, uint64_t free_bytes)

@@ -38,9 +38,12 @@ no_space fallocate -l ${share}M "$M/second"
 
 say "the reserved range can be written after another file has filled the filesystem"
 # The nodes share the disk, so a follower that lags would leave its part to the filler.
-append_filler() { dd if=/dev/zero of="$M/filler" bs=1M count=16 oflag=append conv=notrunc,fsync status=none; }
-while append_filler 2>"$WORK/error"; do agree; done
-grep -q "No space left" "$WORK/error" || die "the filler failed: $(cat "$WORK/error")"
+fill() {
+    while agree; do
+        dd if=/dev/zero of="$M/filler" bs=1M count=16 oflag=append conv=notrunc,fsync status=none || return
+    done
+}
+no_space fill
 dd if=/dev/zero of="$M/reserved" bs=1M count=$share conv=notrunc,fsync status=none
 rm "$M/filler" "$M/reserved"
 until_ok 30 uses 0
