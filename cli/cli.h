@@ -93,7 +93,7 @@ int cli_node_status(struct io_loop *loop, const char *addr, uint64_t timeout_ms,
 /* The value behind "key " in such a text; false if there is none. */
 bool status_value(struct slice text, const char *key, char *out, size_t size);
 
-/* ---- who is in the cluster: cli/facts.c ---- */
+/* ---- who is in the cluster: cli/admin/facts.c ---- */
 
 /* One node, as it answers and as the leader sees it. */
 struct node_facts {

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "cli/identity.h"
-#include "cli/mount_record.h"
+#include "cli/mount/mount_record.h"
 #include "cli/proc.h"
 #include "cli/up.h"
 #include "mount/mount.h"

@@ -2,7 +2,7 @@
 #include "cli/node.h"
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
-#include "cli/scrub.h"
+#include "cli/admin/scrub.h"
 
 #include <getopt.h>
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #include "cli/up.h"
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
-#include "cli/mount_record.h"
+#include "cli/mount/mount_record.h"
 #include "mount/mount.h"
 
 #include <dirent.h>

@@ -4,7 +4,7 @@
  *
  * caching.c chooses the timeouts. A reply can fail only
  * because nobody waits any more; for OPEN and CREATE that matters, as no RELEASE will come. */
-#include "mount/caching.h"
+#include "mount/kernel/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 

@@ -1,10 +1,11 @@
 /* request.c - a FUSE request from its arrival to its reply. */
+#include "mount/caller/caller.h"
+#include "mount/caller/interrupt.h"
 #include "mount/locks.h"
-#include "mount/caller.h"
 
 #include <stdlib.h>
 
-#include "mount/signals.h"
+#include "mount/caller/signals.h"
 
 #define FREE_MAX 256u
 

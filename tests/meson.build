@@ -7,7 +7,6 @@ endforeach
 subdir('unit/cli')
 subdir('sim')
 subdir('lab')
-subdir('labreal')
 subdir('fuzz')
 subdir('fault')
 subdir('explore')

@@ -2,7 +2,7 @@
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
 #include "mr/job/warning.h"
-#include "mr/task/context.h"
+#include "mr/job/context.h"
 #include "mr/util.h"
 
 static bool is_blank(struct slice key, struct mr_bytes value)

@@ -14,7 +14,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
-#include "mr/task/context.h"
+#include "mr/job/context.h"
 
 struct sorting {
     unsigned long field, bytes;

@@ -21,7 +21,7 @@
 #include "io/io.h"
 #include "mr/coordinator/face.h"
 #include "mr/job/msg.h"
-#include "mr/job/output.h"
+#include "mr/coordinator/output.h"
 #include "mr/job/owner.h"
 #include "mr/coordinator/scribe.h"
 #include "mr/util.h"

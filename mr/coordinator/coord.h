@@ -4,7 +4,7 @@
 
 #include "mr/job/fingerprint.h"
 #include "mr/job/jobfile.h"
-#include "mr/job/output.h"
+#include "mr/coordinator/output.h"
 #include "mr/coordinator/progress.h"
 
 #define MR_ATTEMPTS_DEFAULT 4u

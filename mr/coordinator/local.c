@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/job/output.h"
+#include "mr/coordinator/output.h"
 #include "mr/util.h"
 
 struct local {

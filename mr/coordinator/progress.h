@@ -4,8 +4,8 @@
 
 #include "mr/job/counters.h"
 #include "mr/job/job.h"
-#include "mr/coordinator/sched.h"
-#include "mr/task/split.h"
+#include "mr/sched/sched.h"
+#include "mr/job/split.h"
 #include "mr/task/task.h"
 
 struct progress {

@@ -15,7 +15,7 @@
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/coordinator/resume.h"
-#include "mr/job/sample.h"
+#include "mr/task/sample.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_MR_JOB_CUT_H
 #define QFS_MR_JOB_CUT_H
 
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 
 /* Fills in the splits of a plan that has its files. Only files larger than a split are opened. The result does not
  * depend on the number of workers. Returns 0, or a negative error and `why`. */

@@ -2,7 +2,7 @@
 #ifndef QFS_MR_JOB_DOCUMENT_H
 #define QFS_MR_JOB_DOCUMENT_H
 
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 
 /* Sets name_depth so that each file is named by the shortest end of its path that no other file shares. */
 void mr__name_documents(struct input_file *files, size_t n);

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "mr/task/script.h"
-#include "mr/task/split.h"
+#include "mr/job/script.h"
+#include "mr/job/split.h"
 #include "mr/util.h"
 
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */

@@ -7,7 +7,7 @@
 #include "io/io.h"
 #include "mr/job/extras.h"
 #include "mr/job/validate.h"
-#include "mr/task/context.h"
+#include "mr/job/context.h"
 #include "mr/util.h"
 
 #define MEMORY_DEFAULT         (256ull * MIB)

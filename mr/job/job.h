@@ -4,7 +4,7 @@
 
 #include "mr/job/format.h"
 #include "mr/mr.h"
-#include "mr/task/program.h"
+#include "mr/job/program.h"
 
 #define MR_REDUCERS_MAX 65536u
 

@@ -3,7 +3,7 @@
 #define QFS_MR_JOBFILE_H
 
 #include "mr/job/job.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 
 struct jobfile {
     struct job job;

@@ -5,7 +5,7 @@
 #define QFS_MR_JOURNAL_H
 
 #include "mr/job/counters.h"
-#include "mr/coordinator/sched.h"
+#include "mr/sched/sched.h"
 
 enum journal_kind {
     JOURNAL_EPOCH = 1,                 /* first in each file: the token's inode, as this coordinator found it */

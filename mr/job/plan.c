@@ -1,7 +1,7 @@
 /* plan.c - finds the input files of a job (split.h), with one stat for each file. cut.c then makes the splits.
  *
  * Failure modes: no such file, an input that cannot be read, that is neither file nor directory. */
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 
 #include <dirent.h>
 #include <glob.h>

@@ -4,7 +4,7 @@
 #include "mr/apps/apps.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
-#include "mr/task/script.h"
+#include "mr/job/script.h"
 #include "mr/util.h"
 
 static const char *check_input(const struct format *f, const struct mr_options *o)

@@ -7,7 +7,7 @@
 
 #include "mr/job/document.h"
 #include "mr/lab/lab.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 

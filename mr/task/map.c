@@ -9,11 +9,11 @@
 #include "mr/job/document.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
-#include "mr/task/context.h"
+#include "mr/job/context.h"
 #include "mr/task/environ.h"
 #include "mr/task/reporter.h"
 #include "mr/task/skip.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 #include "mr/task/stream.h"
 #include "mr/util.h"
 

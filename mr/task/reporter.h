@@ -7,7 +7,7 @@
 #ifndef QFS_MR_REPORTER_H
 #define QFS_MR_REPORTER_H
 
-#include "mr/task/program.h"
+#include "mr/job/program.h"
 
 struct reporter {
     const struct program_context *c;

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "mr/job/format.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 #include "mr/util.h"
 
 #define READ_BYTES   (256u * 1024)

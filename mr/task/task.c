@@ -19,7 +19,7 @@
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
 #include "mr/task/skip.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 #include "mr/util.h"
 
 #define TOUCH_PAIRS 1024u

@@ -3,9 +3,9 @@
 #define QFS_MR_TASK_H
 
 #include "mr/job/job.h"
-#include "mr/coordinator/sched.h"
+#include "mr/sched/sched.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 
 #define MR_STDERR_MAX (64u * 1024)     /* of a failed attempt's stderr, its end is kept */
 

@@ -1,5 +1,5 @@
 /* host.h - the world that the lab titles run in: a cluster, its network, and time. Two make it up: tests/lab/sim_host.c
- * in the simulator, and tests/labreal/ with processes, disks and sockets in real time. The titles (lab_raft.c,
+ * in the simulator, and tests/lab/ with processes, disks and sockets in real time. The titles (lab_raft.c,
  * lab_kv.c) are written once, against this.
  *
  * Servers are 0 .. n-1, their ids one more. Unless said otherwise, everything is called by the title's own flow of

@@ -19,7 +19,7 @@ struct host {
 };
 
 /* The labs' network carries calls. So between servers a raft message is a request or a reply by itself, as on real
- * processes (tests/labreal/proxy.c): lost where the way is cut; else requests take 0 to 26 ms more in an unreliable
+ * processes (tests/lab/proxy.c): lost where the way is cut; else requests take 0 to 26 ms more in an unreliable
  * network, and long reordering holds two of three replies back for 0.2 to 2.2 s. Messages overtake each other. */
 static uint64_t travels(void *arg, uint8_t type, struct slice payload)
 {

@@ -81,7 +81,7 @@ static void status(const char *text)
 
 /* ---- scripts of transactions ----
  *
- * kv_txn() as it is, with what it calls of cli/kv.c and the cluster played here. */
+ * kv_txn() as it is, with what it calls of cli/kv/kv.c and the cluster played here. */
 
 static struct {
     struct slice script, answer;

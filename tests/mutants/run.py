@@ -81,7 +81,7 @@ class Mutant:
         self.cpu = self.wall = 0.0
 
     def patch(self, *options):
-        return subprocess.run(["patch", "-p1", "-F1", "--no-backup-if-mismatch", "-r-", *options, "-i", self.path], cwd=TREE,
+        return subprocess.run(["patch", "-p1", "-F0", "--no-backup-if-mismatch", "-r-", *options, "-i", self.path], cwd=TREE,
                               text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def apply(self):

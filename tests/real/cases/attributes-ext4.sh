@@ -2,7 +2,7 @@
 # limit: 600
 # writeback: yes
 # ACLs, set-id bits, capabilities, inode flags, whiteouts, O_TMPFILE and file times behave on two mounts as on ext4.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 mkdir "$WORK/ext4"
 truncate -s 64M "$WORK/image"
 mkfs.ext4 -q -I 256 "$WORK/image"

@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: yes
 # setfacl, setcap, chattr, rsync and overlayfs work on a mount, and other mounts and kv clients obey what they set.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 as_user() { setpriv --reuid 4321 --regid 4321 --clear-groups "$@"; }
 same() { [ "$1" = "$2" ] || die "line ${BASH_LINENO[0]}: expected '$2', got '$1'"; }
 not_permitted() {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A backup is consistent while a write-back mount writes, compaction runs and the leader fails.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 for n in 1 2 3; do node $n --cluster "$C" --new --checkpoint 2M --segment 2M --trail 2M; done
 mkdir "$M"

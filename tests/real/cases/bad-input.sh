@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # Bad command lines, wrong directories, ports in use, garbage on the wire: a clear error that names the thing; never a crash or a hang.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 refuses() {     # EXIT TEXT COMMAND...
     want=$1; text=$2; shift 2; c=0
     timeout 20 "$@" > "$WORK/out" 2>&1 || c=$?

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # bench/capacity and, in the long tier, bench/fragments run at a small scale. No speed is required.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 bench() { "$TOP/bench/$1" --scale "$2" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" > table; cat table; }
 bench capacity 0.002
 bytes=$(awk -F '|' '/^\| Map/ { print $5 + 0 }' table)

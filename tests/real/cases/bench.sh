@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # bench/run works from the checkout alone, with bench/fsops, bench/delay and bench/kvload. No speed is required.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 tar cf tree.tar -C "$TOP" base
 bench() {
     "$TOP/bench/run" fs "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" --tree tree.tar \

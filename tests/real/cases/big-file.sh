@@ -2,7 +2,7 @@
 # limit: 900
 # writeback: long
 # A large file written, read back, truncated, deleted; its space comes back on the nodes' disks by itself.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 used() { du -s -k --apparent-size "$D"/n1 "$D"/n2 "$D"/n3 | awk '{s += $1} END {print int(s / 1024)}'; }
 before=$(used)

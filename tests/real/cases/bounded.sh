@@ -2,7 +2,7 @@
 # limit: 900
 # A cluster that never stops taking small puts keeps its log, disk and memory bounded, and a node that was down meanwhile catches
 # up, by snapshot. (Small segments and checkpoints, so that many rounds of compaction fit into the time.)
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 mkdir -p "$D/log"
 members=$(for i in 1 2 3; do printf '%s%d=unix:%s/n%d.sock' "$([ $i = 1 ] || echo ,)" $i "$D" $i; done)
 printf 'quorumfs cluster 1\n1 unix:n1.sock\n2 unix:n2.sock\n3 unix:n3.sock\n' > "$D/cluster"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # writeback: yes
 # Reads come from the cache, every kind of client recalls it, its memory is bounded, and `stats` shows all of that.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/cache.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/cache.sh"
 up
 old=$("$TOP/tests/real/old/build.sh")
 

@@ -2,7 +2,7 @@
 # limit: 600
 # Damaged files of one node - log segment, checkpoint, vote slots, truncated or with flipped bits: the node says so and is repaired
 # or refuses to start; never a wrong byte, a crash, or a loss while the others are clean.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 mkdir "$M/d"
 for i in $(seq 40); do head -c $((i * 5000)) /dev/urandom > "$M/d/$i"; done

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 120
 # `down` stops the nodes only after the mount processes have exited.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 
 say "open files delay neither the mount of up nor another one that was detached"
 up

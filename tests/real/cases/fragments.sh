@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # Fragmented files have the right size in du, are rewritten unnoticed, and survive truncation followed by a crash.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 mkdir "$WORK/m2"
 q mount -o writeback --pidfile "$WORK/m2.pid" --log "$WORK/m2.log" "$D" "$WORK/m2"

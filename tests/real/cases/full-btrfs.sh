@@ -2,7 +2,7 @@
 # limit: 300
 # Another program fills the btrfs disk of all nodes. They keep serving reads and deletions, refuse writes, restart, and
 # accept writes again when space returns.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 disk=$WORK/disk
 D=$disk/c M=$WORK/m
 addr() { echo "unix:$WORK/n$1.sock"; }

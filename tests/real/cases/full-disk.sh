@@ -2,7 +2,7 @@
 # limit: 300
 # Many large values come at once, more than fits on the disk that all nodes share: some are refused, and deleting works. (All
 # were taken, and the nodes had no space left to log a deletion.)
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 mkdir "$D"
 mount -t tmpfs -o size=200M none "$D"
 members=1=$(addr 1),2=$(addr 2),3=$(addr 3)

@@ -3,7 +3,7 @@
 # tier: long
 # alone: yes
 # Idle nodes and mount burn no CPU; a node with 100,000 small files stays under 150 MB.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 cpu() { awk '{print $14 + $15}' "/proc/$1/stat"; }
 say "100,000 small files"

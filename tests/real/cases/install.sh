@@ -2,8 +2,8 @@
 # limit: 1500
 # Installs a clone with meson, and separately its Debian package, and uses each without the sources. The system
 # directories are overlays in a private mount namespace, so the machine is not changed.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 needs dpkg-buildpackage dh lintian systemd-analyze man git curl
 if [ -e /var/lib/quorumfs ] || [ -e /etc/quorumfs ]; then skip "this machine has the data or settings of a real node"; fi
 isolate --net

@@ -3,7 +3,7 @@
 # writeback: long
 # tier: quick
 # kv on the command line and files in the mount are the same namespace, byte for byte.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 kv put a/b hello
 [ "$(cat "$M/a/b")" = hello ] || die "put is not in the mount"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # kv obeys --absent, refuses impossible prefixes, and reads transaction scripts as editors save them.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up --no-mount
 has() { [ "$(kv get "$1")" = "$2" ] || die "$1 does not have the value $2"; }
 

@@ -3,4 +3,4 @@
 # alone: yes
 # show: yes
 # The key/value titles of the labs on real processes, disks and sockets, through a network that cuts, loses and delays.
-exec "$(dirname "$QFS")/tests/labreal/lab_real" --lab kv --jobs 9 --dir "$WORK/lab"
+exec "$(dirname "$QFS")/tests/lab/lab_real" --lab kv --jobs 9 --dir "$WORK/lab"

@@ -3,5 +3,5 @@
 # alone: yes
 # show: yes
 # Titles of the labs' later editions on real processes: bytes of RPCs, speed, linearizability under faults.
-# lab_real starts tests/labreal/raft_node.
-exec "$(dirname "$QFS")/tests/labreal/lab_real" --lab later --dir "$WORK/lab"
+# lab_real starts tests/lab/raft_node.
+exec "$(dirname "$QFS")/tests/lab/lab_real" --lab later --dir "$WORK/lab"

@@ -2,8 +2,8 @@
 # limit: 900
 # show: yes
 # The lab's MapReduce suite by name on real processes, in the lab's mode: its files, its checks, its worker limits.
-. "$TOP/tests/real/lib.sh"
-cc -O2 -Wall -shared -fPIC -I "$TOP/mr" -o "$WORK/app.so" "$TOP/tests/real/lab_app.c"
+. "$TOP/tests/real/lib/lib.sh"
+cc -O2 -Wall -shared -fPIC -I "$TOP/mr" -o "$WORK/app.so" "$TOP/tests/real/mr/lab_app.c"
 seq 0 99999 > "$WORK/numbers"
 sort "$WORK/numbers" > "$WORK/want"
 lab() { q mr lab "$@"; }

@@ -3,7 +3,7 @@
 # A leader that is stopped hands over, and one that is killed is noticed by its broken connections: with an election
 # timeout of 10 s the next one leads at once, or as soon as the dead one's word binds nobody any more (half of it). With
 # --no-lease-reads a leader answers no read by itself.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 start() { node "$@" --cluster "$list" --heartbeat 500ms --election 10s; }

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 120
 # libarchive and libmicrohttpd are loaded only by the commands that use them, and those commands report a missing library.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 isolate --net
 
 # replace FILE puts FILE in the place of both libraries.

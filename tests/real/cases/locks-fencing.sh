@@ -2,8 +2,8 @@
 # limit: 400
 # writeback: long
 # A leader dies, then mounts that hold locks are frozen or killed.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 up
 mounts=("$WORK/frozen" "$WORK/idle" "$WORK/killed")
 for mount in "${mounts[@]}"; do

@@ -2,8 +2,8 @@
 # limit: 400
 # writeback: yes
 # SQLite databases stay consistent when several mounts use them.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 up
 second_mount
 victim=$(leader)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 400
 # Locks are local to each mount on a 0.1.0 cluster. Held locks become global when it is upgraded.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh")
 C=$(addr 1)
 QFS=$OLD node 1 --cluster "1=$C" --new

@@ -2,8 +2,8 @@
 # limit: 400
 # writeback: long
 # flock, POSIX and OFD locks on one mount and across two, and the locks command.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 up
 second_mount
 QUORUMFS_CLUSTER=$D python3 -B "$TOP/tests/real/locks/semantics.py" "$M" "$WORK/m2" "$WORK"

@@ -2,7 +2,7 @@
 # limit: 900
 # writeback: long
 # 20,000 small files in one directory list, stat and delete correctly.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 python3 - "$M/d" <<'P'
 import os, sys

@@ -2,7 +2,7 @@
 # limit: 900
 # writeback: yes
 # Word count and inverted index over 16 documents, through the mount, with workers killed on the way and the leader, too.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 text=$WORK/text; "$TOP/tests/real/corpus.py" "$text"
 up
 mkdir "$M/in"; cp "$text"/*.txt "$M/in/"

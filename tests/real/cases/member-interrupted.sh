@@ -2,7 +2,7 @@
 # limit: 100
 # The leader dies while it removes a member: the command goes on with the next leader, which finds the change begun and
 # completes it, and says that it is done.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 for i in 1 2 3; do node $i --cluster "$list" --new --election 3s; done

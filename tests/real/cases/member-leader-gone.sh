@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 100
 # The leader's machine vanishes without a word while it waits for a learner to promote: the command goes on with the next leader.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 if [ "${1:-}" != inside ]; then
     exec unshare -n "$0" inside
 fi

@@ -2,7 +2,7 @@
 # limit: 300
 # Members change while writes run: a fourth is added and promoted, a dead one replaced, the leader removed; an emptied
 # disk is refilled and votes again; what would lose quorum or makes no sense is refused, with the reason.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 all=$(addr 1),$(addr 2),$(addr 3),$(addr 4),$(addr 5),$(addr 6)
 C=$all

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # Nodes started with wrong addresses, numbers or directories: the logs, `status` and `member` say plainly what is wrong.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 a=$(addr 1) b=$(addr 2) c=$(addr 3)
 list="1=$a,2=$b,3=$c"
 says() { grep -q -- "$1" "$WORK/out" || die "it does not say '$1': $(cat "$WORK/out")"; }

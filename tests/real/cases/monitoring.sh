@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 180
 # /metrics, /health, the alert rules and `status --check` follow the state of the cluster.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 needs promtool curl
 isolate --net
 get() { curl -s --noproxy '*' -m 20 "http://127.0.0.1:718$1$2" "${@:3}"; }

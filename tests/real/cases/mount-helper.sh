@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 180
 # The conventions of mount(8), through the real mount(8): flags, remount, fstab, bg, logging and exit codes.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 isolate
 shadow "$(realpath /sbin)" /usr/bin
 cp --remove-destination "$QFS" /usr/bin/quorumfs

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `quorumfs mr` as people use it wrongly or in odd places: a clear error at once, nothing left behind; strange names, full disks,
 # closed descriptors, two jobs at once, 10,000 files.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 chmod 755 "$WORK"; cd "$WORK"; mkdir work; seq 1000 | sed 's/.*/the w/' > in
 run() { "$QFS" mr run "$@"; }
 refuses() {     # EXIT TEXT COMMAND...; and no trace of a job

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What a lost worker costs: its unfinished task, nothing else, and the time until it is noticed: a second where it dies, --worker-timeout
 # and an eighth where it hangs. Another worker of the machine takes over what it had finished.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"; mkdir in work; for i in $(seq 40); do echo "w$i" > "in/$i"; done; for i in $(seq 40); do printf 'w%d\t1\n' "$i"; done | sort > want
 cat > map <<'P'
 #!/bin/sh

@@ -3,7 +3,7 @@
 # writeback: long
 # tier: quick
 # The worked examples of docs/MAPREDUCE.md, extracted and run as written, in a mount and with --local: they print what it says.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()

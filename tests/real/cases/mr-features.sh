@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 900
 # What a job can do, each against an independent tool: sort, grep, uniq, awk. With workers and --local, the same bytes.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"; mkdir in
 python3 - <<'P'
 import random

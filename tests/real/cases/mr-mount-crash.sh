@@ -2,7 +2,7 @@
 # writeback: yes
 # A mount is killed right after a job succeeds, during a job, and while publishing. Reported output
 # must survive, and an interrupted job must resume with every record exactly once.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"
 mkdir m work
 seq -f 'key%04g' 3000 > in

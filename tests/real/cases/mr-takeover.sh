@@ -3,7 +3,7 @@
 # writeback: yes
 # A job on a mount outlives its coordinator: killed, frozen and replaced from another mount, by hand and by a standby; workers join
 # from another mount and leave; status, cancel, Ctrl-C; a failing task's command reruns just that task.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up; second_mount
 m2=$WORK/m2
 mkdir "$M/in" "$WORK/w1" "$WORK/w2"

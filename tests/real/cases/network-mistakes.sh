@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 240
 # Common network mistakes either work or produce a message that names them.
-# shellcheck source=tests/real/net.sh
-. "$TOP/tests/real/net.sh"
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
 addr() { echo "name$1:710$1"; }
 C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 

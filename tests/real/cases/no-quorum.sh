@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # With two of three nodes dead, writes wait - killable - and go on when one returns; nothing is reported done that is not.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 echo before > "$M/f"
 # Each writer has its own directory. A writer that waits for the kernel's lock on a directory cannot be killed.

@@ -2,7 +2,7 @@
 # limit: 900
 # writeback: long
 # Nodes are killed and frozen while files are copied and read. No program sees an error, and every copy is exact.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 src=$WORK/src
 mkdir "$src"

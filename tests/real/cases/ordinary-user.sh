@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 120
 # Who is not root has a cluster of his own by `up`, and can use its mount.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 for t in unshare setpriv fusermount3; do command -v $t > /dev/null || skip "there is no $t here"; done
 chmod 755 "$WORK"; mkdir "$D"; chown 65534:65534 "$D"
 cp "$QFS" "$WORK/quorumfs"

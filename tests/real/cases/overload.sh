@@ -4,7 +4,7 @@
 # alone: yes
 # Whatever clients do to a node - ten thousand of them, such as never read, such as send without end or never finish, a
 # dead follower - its memory stays bounded, beyond its limits it says why it refuses, and normal clients go on.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 LOAD=$(dirname "$QFS")/tests/overload
 ulimit -Hn 65536 2>/dev/null || true
 [ "$(ulimit -Hn)" -ge 18500 ] || skip "a process may open $(ulimit -Hn) files here; 18,500 are needed"

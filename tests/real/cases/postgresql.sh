@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: long
 # PostgreSQL keeps every committed transaction when it crashes on one mount and recovers on another.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 
 bin=$(find /usr/lib/postgresql -maxdepth 2 -name bin | sort -V | tail -1)

@@ -2,7 +2,7 @@
 # limit: 900
 # writeback: yes
 # All processes are killed at a random moment during writes, repeatedly: what was fsynced, or answered to `kv put`, is there.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 cat > "$WORK/writer.py" <<'P'
 """writes numbered files with fsync, appends to one file with fsync, renames; notes what was acknowledged, outside the mount"""

@@ -3,7 +3,7 @@
 # writeback: yes
 # tier: quick
 # git and sqlite, as people use them.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 export GIT_CONFIG_GLOBAL=$WORK/gitconfig HOME=$WORK
 git config --global user.name t; git config --global user.email t@example.org; git config --global init.defaultBranch main

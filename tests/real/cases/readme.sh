@@ -2,7 +2,7 @@
 # limit: 900
 # The README's installation and local examples work as typed, in a copy of the source tree. Its three-machine recipe is
 # the one in docs/SECURITY.md, which the case three-machines runs.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 python3 - > examples.sh <<'P'
 import os, pathlib, re
 top = pathlib.Path(os.environ["TOP"])

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 100
 # Two copies go equally far, one of a node that was being refilled: `recover` takes the other, wherever it stands in the command.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 for i in 1 2 3; do node $i --cluster "$list" --new --election 4s --checkpoint 1M --trail 1k; done

@@ -2,7 +2,7 @@
 # limit: 300
 # Two of three nodes are lost for good: the third becomes a cluster of its own, with all that it had; former members are
 # refused; with two new ones it is three voters again, any of which may be lost, and all data is there.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 all=$(addr 1),$(addr 2),$(addr 3)
 for i in 1 2 3; do node $i --cluster "$list" --new; done

@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: long
 # fallocate refuses what cannot fit and keeps what it grants free for its file, and df reports what the files use.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 mib() { df -B1M --output="$1" "$M" | tail -1; }
 uses() { [ "$(mib used)" -eq "$1" ]; }
 no_space() {

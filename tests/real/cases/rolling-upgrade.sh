@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 400
 # Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh")
 NEW=$QFS
 C=$(addr 1),$(addr 2),$(addr 3)

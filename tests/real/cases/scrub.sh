@@ -2,7 +2,7 @@
 # limit: 240
 # A scrub repairs cold data on one node, and that copy later saves the other two. Node 1 runs on a loop device, so that
 # its disk can be corrupted underneath a page cache that still holds the good data.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 C=$(addr 1),$(addr 2),$(addr 3)
 cd "$WORK"
 mkdir -p "$D/n1" "$M"

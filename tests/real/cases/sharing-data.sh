@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: yes
 # File data and mappings are coherent when several processes use each of two mounts.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o rw
 run_python data.Fresh mappings

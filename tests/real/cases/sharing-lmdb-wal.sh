@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: yes
 # LMDB and SQLite in WAL mode run with several processes on one mount.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o rw
 run_python lmdb_store sqlite_wal

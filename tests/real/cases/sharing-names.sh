@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: yes
 # Renames and removals cause no ESTALE.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o rw
 run_python names

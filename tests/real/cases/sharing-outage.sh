@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: long
 # Signals during an outage, and SIGKILL for the mount process.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o rw
 run_python outage killed

@@ -2,7 +2,7 @@
 # limit: 300
 # writeback: long
 # With -o strict, reads and writes are atomic on every kernel.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o strict
 run_python data

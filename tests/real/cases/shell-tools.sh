@@ -3,7 +3,7 @@
 # writeback: yes
 # tier: quick
 # What people do in a directory all day, in the mount and in a local directory: the same trees.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 mkdir "$WORK/local" "$WORK/src"
 src=$WORK/src

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # `quorumfs sim` runs, tells the same story twice for one seed, prints what the labs print, and refuses nonsense.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 
 refused() { # words of the message, arguments
     local words=$1 code=0

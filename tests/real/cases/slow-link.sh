@@ -2,7 +2,7 @@
 # limit: 400
 # Three nodes and their client share a link of 50 Mbit/s: values that take longer than an election timeout are written and
 # read, and the leader stays.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 if [ "${1:-}" != inside ]; then
     exec unshare -n "$0" inside
 fi

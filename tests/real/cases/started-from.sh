@@ -2,7 +2,7 @@
 # limit: 120
 # tier: quick
 # What goes on in the background keeps nothing of whoever started it: no descriptor, thus no lock, and no directory.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 say "flock(1) around \`up\` and \`mount\`: free when they return"
 flock "$WORK/lock" "$QFS" up --dir "$D"
 flock -n "$WORK/lock" true || die "the nodes or the mount hold a lock of the one who called \`up\`"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 300
 # The status page in headless Chromium: live charts, a leader change, and mount names that contain HTML or are not UTF-8.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/admin.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
 needs chromium chromedriver
 isolate --net
 up --http 127.0.0.1:7180

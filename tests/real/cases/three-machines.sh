@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 240
 # Runs the recipe in docs/SECURITY.md on three simulated Debian machines, each with its own network, name and /etc.
-# shellcheck source=tests/real/net.sh
-. "$TOP/tests/real/net.sh"
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
 
 # The machines have no sshd, so ssh and scp enter their namespaces.
 ssh() { nsenter -t "$(cat "$WORK/$1.pid")" --net --mount --uts "${@:2}"; }

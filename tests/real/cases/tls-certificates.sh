@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 240
 # Checks the cert command, unusable identity files, certificates from another CA, and MapReduce over TLS.
-# shellcheck source=tests/real/net.sh
-. "$TOP/tests/real/net.sh"
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
 
 say "the cert command"
 q cert init --ca ca

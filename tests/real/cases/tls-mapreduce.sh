@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 180
 # Coordinators and workers follow the cluster's revocations and reload their identities on SIGHUP.
-# shellcheck source=tests/real/net.sh
-. "$TOP/tests/real/net.sh"
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
 q cert init --ca ca
 issue n1 node
 issue admin admin

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 240
 # Turns TLS on for a cluster that holds data, then checks roles, revocation and reloading.
-# shellcheck source=tests/real/net.sh
-. "$TOP/tests/real/net.sh"
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
 as() { q "${@:2}" -C "$C" --identity "$1.pem"; }
 start() { node "$1" --identity "n$1.pem" --checkpoint 1K --eager; }
 

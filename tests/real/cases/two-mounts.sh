@@ -3,7 +3,7 @@
 # writeback: yes
 # tier: quick
 # Two mounts of one cluster: what a command finished on one, the next command sees on the other, with no sleep.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up; second_mount
 m2=$WORK/m2
 say "one by one"

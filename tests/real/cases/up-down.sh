@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # up, down, status: starts what does not run, continues with all data, stops exactly what it started.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 up
 echo hello > "$M/f"
 q status -C "$D" | tee "$WORK/status"

@@ -3,11 +3,11 @@
 # tier: quick
 # What the program of an older version has written is taken over: one node has a checkpoint of what the others replay, and all
 # come to the same state.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 mkdir -p "$D" "$M"
-tar -xJf "$TOP/tests/real/old/${FIXTURE:-0.1.0}.tar.xz" -C "$D"
+tar -xJf "$TOP/tests/fixtures/${FIXTURE:-0.1.0}.tar.xz" -C "$D"
 for i in 1 2 3; do node $i --cluster "$list"; done
 agree
 mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"

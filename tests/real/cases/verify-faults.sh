@@ -2,8 +2,8 @@
 # limit: 400
 # writeback: yes
 # Three mounts stay linearizable while nodes are killed and mounts are frozen.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 up
 second_mount
 mkdir "$WORK/m3"

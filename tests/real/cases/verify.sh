@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 400
 # The verify command passes on a local directory, rejects bad arguments and fails on mounts of 0.1.0.
-# shellcheck source=tests/real/lib.sh
-. "$TOP/tests/real/lib.sh"
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh")
 # exits CODE TEXT ARGUMENT...: verify must exit with CODE and print TEXT.
 exits() {

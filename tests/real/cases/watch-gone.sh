@@ -2,7 +2,7 @@
 # limit: 200
 # A change of more keys than history can tell ends watches with exit code 6 and the revision from which they may go on;
 # nothing else is lost.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 gone() {        # what a watch that has ended said: TEXT; prints the revision from which events are there
     grep -q "no longer kept" "$1" || die "it does not say why: $(cat "$1")"
     sed -n 's/.*watch --from \([0-9]*\)$/\1/p' "$1"

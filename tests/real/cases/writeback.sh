@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 240
 # What -o writeback promises: which calls wait for the commit, and that losses and full disks are reported.
-. "$TOP/tests/real/lib.sh"
-. "$TOP/tests/real/cache.sh"
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/cache.sh"
 q up --dir "$D" --no-mount
 M=$WORK/m
 mkdir "$M"

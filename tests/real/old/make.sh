@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Made tests/real/old/0.1.0.tar.xz, with a program of that day: QFS=PROGRAM WORK=EMPTY_DIRECTORY TOP=. tests/real/old/make.sh
+# Made tests/fixtures/0.1.0.tar.xz, with a program of that day: QFS=PROGRAM WORK=EMPTY_DIRECTORY TOP=. tests/real/old/make.sh
 # Three nodes' data directories, which cases/upgrade.sh starts with this program, and a listing of what is in them. Node 1 has a
 # checkpoint of nearly all; the others would replay it.
-. "$TOP/tests/real/lib.sh"
+. "$TOP/tests/real/lib/lib.sh"
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 small="--segment 64K --trail 16K"

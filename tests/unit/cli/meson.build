@@ -1,5 +1,5 @@
 monitor_sources = []
-foreach name : ['cluster', 'facts', 'identity', 'util', 'monitor/health', 'monitor/metrics', 'monitor/overview']
+foreach name : ['cluster', 'admin/facts', 'identity', 'util', 'monitor/health', 'monitor/metrics', 'monitor/overview']
   monitor_sources += '../../../cli' / name + '.c'
 endforeach
 test('cli-monitor', executable('test_cli_monitor', 'test_cli_monitor.c', monitor_sources,

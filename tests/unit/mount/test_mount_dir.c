@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mount/dir.h"
+#include "mount/ops/dir.h"
 
 static void name_of(uint64_t i, char out[32]) { snprintf(out, 32, "name-%llu", (unsigned long long)i * 7919); }
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mount/signals.h"
+#include "mount/caller/signals.h"
 
 #define BIT(signal) (1ULL << ((signal)-1))
 

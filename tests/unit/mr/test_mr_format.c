@@ -4,7 +4,7 @@
 #include <zstd.h>
 
 #include "mr/shuffle/shuffle.h"
-#include "mr/task/split.h"
+#include "mr/job/split.h"
 #include "mr/input/unpack.h"
 #include "tests/unit/mr/test_mr.h"
 

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 
 #include "mr/worker/estate.h"
-#include "mr/job/output.h"
+#include "mr/coordinator/output.h"
 #include "mr/job/owner.h"
 #include "mr/worker/workdir.h"
 #include "tests/unit/mr/test_mr.h"

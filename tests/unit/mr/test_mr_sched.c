@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "mr/coordinator/face.h"
-#include "mr/coordinator/sched.h"
+#include "mr/sched/sched.h"
 
 #define S NS_PER_S
 

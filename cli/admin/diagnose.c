@@ -1,0 +1,72 @@
+/* diagnose.c - see diagnose.h. */
+#include "cli/admin/diagnose.h"
+
+#include <inttypes.h>
+
+#include "cli/identity.h"
+
+void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->err) fprintf(to, "cannot connect to %s: %s\n", n->member.addr, err_text(n->err));
+}
+
+static bool answered(const struct cluster_facts *f, uint64_t id)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->member.id == id && n->answered) return true;
+    return false;
+}
+
+/* A node reports its leader for a moment after that has stopped, but its connections close at once. */
+static bool sees_majority(const struct cluster_facts *f, const struct node_facts *n)
+{
+    return n->answered && !n->stranger && facts_number(n, "peers_connected") + 1 > f->voters / 2;
+}
+
+bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
+{
+    char addr[ADDR_MAX];
+    for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++) {
+        uint64_t leader = facts_number(n, "leader");
+        if (!leader || !sees_majority(f, n)) continue;
+        if (!answered(f, leader))
+            fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
+                    leader, facts_value(n, "leader_addr", addr, sizeof addr));
+        else if (leader == n->member.id)
+            fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
+                    leader);
+        else
+            continue;
+        fputs(". Check this machine's name resolution, routes and firewall.\n", to);
+        return true;
+    }
+    return false;
+}
+
+void diagnose_warnings(FILE *to, const struct cluster_facts *f)
+{
+    char date[IO_DATE_MAX];
+    struct identity self;
+    bool plaintext = false, secured = false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        int64_t expires = (int64_t)facts_number(n, "tls_expires");
+        if (facts_is(n, "tls", "on"))
+            secured = true;
+        else if (n->answered && !address_is_local(n->member.addr))
+            plaintext = true;
+        if (cli_expires_soon(expires))
+            fprintf(to,
+                    "warning: the certificate of node %" PRIu64
+                    " expires on %s; replace its identity file and send it SIGHUP\n",
+                    n->member.id, io_date(expires, date));
+    }
+    if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
+        fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
+    if (plaintext)
+        fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs "
+              "cert --help`\n",
+              to);
+    if (f->leader >= 0 && !facts_is(&f->nodes[f->leader], "formats", "extended"))
+        fputs("note: the cluster uses the formats of 0.1.0 until every member is upgraded and running\n", to);
+}

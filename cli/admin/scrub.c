@@ -1,0 +1,257 @@
+/* scrub.c - `quorumfs scrub`: starts a pass on each member and follows it through the member's status. */
+#include "cli/admin/scrub.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <unistd.h>
+
+#include "cli/admin/diagnose.h"
+
+#define ASK_MS             5000u
+#define POLL_MS            200u
+#define DEFAULT_TIMEOUT_MS 60000u
+#define PROGRESS_LINE_MS   10000u /* when stderr is not a terminal */
+
+static const char help[] =
+    "usage: quorumfs scrub [-C CLUSTER] [--node ID] [--rate SIZE] [--timeout TIME] [--json]\n"
+    "\n"
+    "Makes every member verify its data on disk now, and repair damage from the other members.\n"
+    "A running pass starts again. The pass continues if this command is interrupted.\n"
+    "\n"
+    "  -C, --cluster CLUSTER   HOST:PORT,... or a directory made by `quorumfs up`\n"
+    "  --node ID               scrub only this member\n"
+    "  --rate SIZE             the bytes that each member reads per second (default: its own setting)\n"
+    "  --timeout TIME          give up on a member that stops answering or is catching up for this long (default 60s)\n"
+    "  --json                  print the summary as a JSON object\n"
+    "\n"
+    "The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a member does not answer.\n";
+
+struct target {
+    struct io_loop *loop;
+    struct node_facts *node;
+    bool running;
+    uint64_t pass; /* the value of scrub_passes that ends the wait */
+    uint64_t active_ms;
+    int code;
+    char error[256]; /* why the pass did not finish, or "" */
+};
+
+struct run {
+    const char *cluster;
+    uint64_t only, rate, timeout_ms;
+    bool json, help;
+    struct io_loop *loop;
+    struct target targets[2 * RAFT_PEERS_MAX];
+    unsigned count;
+};
+
+static uint64_t now_ms(struct io_loop *loop) { return clock_now(io_clock(loop)) / NS_PER_MS; }
+
+static void abandon(struct target *t, int code, const char *reason)
+{
+    t->running = false;
+    t->code = code;
+    snprintf(t->error, sizeof t->error, "%s", reason);
+}
+
+static void started(struct kv_admin_call *call, int err, struct slice reply)
+{
+    struct target *t = call->arg;
+    char text[sizeof t->error] = "";
+    if (reply.n) memcpy(text, reply.p, min_u64(reply.n, sizeof text - 1));
+    t->running = !err && parse_u64(text, &t->pass);
+    t->active_ms = now_ms(t->loop);
+    if (!t->running) abandon(t, reply.n ? EXIT_FAILED : EXIT_UNREACHABLE, reply.n ? text : err_text(err));
+    io_loop_stop(t->loop);
+}
+
+static void start(struct target *t, uint64_t rate)
+{
+    if (!t->node->answered) {
+        abandon(t, EXIT_UNREACHABLE, "the node does not answer");
+    } else if (t->node->stranger) {
+        abandon(t, EXIT_FAILED, "the node belongs to another cluster");
+    } else if (facts_is(t->node, "scrub_state", "-")) {
+        abandon(t, EXIT_FAILED, "the node's version cannot scrub; upgrade it");
+    } else {
+        struct kv_admin_call call = {.what = KV_ADMIN_SCRUB, .id = rate, .done = started, .arg = t};
+        call.deadline = (now_ms(t->loop) + ASK_MS) * NS_PER_MS;
+        memcpy(call.addr, t->node->member.addr, sizeof call.addr);
+        kv_admin(io_net(t->loop), io_clock(t->loop), &call);
+        io_loop_run(t->loop);
+    }
+}
+
+static void poll_target(struct target *t, uint64_t timeout_ms)
+{
+    struct node_facts *n = t->node;
+    buf_clear(&n->text);
+    n->answered = cli_node_status(t->loop, n->member.addr, ASK_MS, &n->text) == 0;
+    if (facts_number(n, "scrub_passes") >= t->pass) {
+        t->running = false;
+        t->code = facts_number(n, "scrub_last_unrepaired") ? EXIT_FAILED : EXIT_OK;
+    } else if (facts_is(n, "scrub_state", "running")) {
+        t->active_ms = now_ms(t->loop);
+    } else if (facts_is(n, "scrub_state", "idle")) {
+        abandon(t, EXIT_FAILED, "a restart ended the pass; run the command again");
+    } else if (now_ms(t->loop) - t->active_ms >= timeout_ms) {
+        abandon(t, EXIT_UNREACHABLE,
+                n->answered ? "the pass waits until the node has caught up" : "the node stopped answering");
+    }
+}
+
+static void print_progress(const struct run *r, bool terminal)
+{
+    fputs(terminal ? "\r\033[Kscrubbing:" : "scrubbing:", stderr);
+    for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
+        fprintf(stderr, "%s node %" PRIu64, t == r->targets ? "" : ",", t->node->member.id);
+        if (!t->running)
+            fputs(t->error[0] ? " failed" : " done", stderr);
+        else if (facts_is(t->node, "scrub_state", "running"))
+            fprintf(stderr, " %" PRIu64 "%%", facts_number(t->node, "scrub_percent"));
+        else
+            fputs(" waiting", stderr);
+    }
+    if (!terminal) fputc('\n', stderr);
+}
+
+static bool poll_all(struct run *r)
+{
+    bool running = false;
+    for (struct target *t = r->targets; t < r->targets + r->count; t++) {
+        if (t->running) poll_target(t, r->timeout_ms);
+        running |= t->running;
+    }
+    return running;
+}
+
+static void follow(struct run *r)
+{
+    bool terminal = isatty(STDERR_FILENO);
+    for (uint64_t line_at = 0; poll_all(r); pause_ms(POLL_MS)) {
+        if (!terminal && now_ms(r->loop) < line_at) continue;
+        print_progress(r, terminal);
+        line_at = now_ms(r->loop) + PROGRESS_LINE_MS;
+    }
+    if (terminal) fputs("\r\033[K", stderr);
+}
+
+static json_t *target_json(const struct target *t)
+{
+    static const char *const fields[] = {"bytes", "seconds", "repaired", "unrepaired"};
+    json_t *object = json_pack("{sIsb}", "id", (json_int_t)t->node->member.id, "finished", !t->error[0]);
+    if (t->error[0]) {
+        json_object_set_new(object, "error", json_string(t->error));
+        return object;
+    }
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "scrub_last_%s", fields[i]);
+        json_object_set_new(object, fields[i], json_integer((json_int_t)facts_number(t->node, key)));
+    }
+    return object;
+}
+
+static void print_json(const struct run *r)
+{
+    json_t *members = json_array();
+    for (unsigned i = 0; i < r->count; i++) json_array_append_new(members, target_json(&r->targets[i]));
+    put_json(json_pack("{so}", "members", members), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+}
+
+static void print_summary(const struct run *r)
+{
+    for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
+        printf("node %" PRIu64 ": ", t->node->member.id);
+        if (t->error[0])
+            printf("not scrubbed: %s", t->error);
+        else
+            scrub_print_result(t->node);
+        putchar('\n');
+    }
+}
+
+static int verdict(const struct run *r)
+{
+    int code = EXIT_OK;
+    fflush(stdout);
+    for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
+        if (t->code && !t->error[0])
+            return fail(EXIT_FAILED,
+                        "damage remains; the node's log gives the reason, and `quorumfs status` lists lost files");
+        if (t->code && code != EXIT_FAILED) code = t->code;
+    }
+    return code ? fail(code, "the scrub is incomplete") : EXIT_OK;
+}
+
+static int scrub_members(struct run *r, struct cluster_facts *f)
+{
+    if (f->voters == 0) {
+        diagnose_unreachable(stderr, f);
+        return fail(EXIT_UNREACHABLE, "no member of a cluster answered at the given addresses");
+    }
+    for (struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member && (!r->only || n->member.id == r->only))
+            r->targets[r->count++] = (struct target){.loop = r->loop, .node = n};
+    if (r->count == 0)
+        return fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", r->only);
+    for (unsigned i = 0; i < r->count; i++) start(&r->targets[i], r->rate);
+    follow(r);
+    if (r->json)
+        print_json(r);
+    else
+        print_summary(r);
+    return verdict(r);
+}
+
+static int parse_option(struct run *r, int letter, const char *value)
+{
+    switch (letter) {
+    case 'C':
+        r->cluster = value;
+        return EXIT_OK;
+    case 'j':
+        r->json = true;
+        return EXIT_OK;
+    case 'h':
+        r->help = true;
+        return EXIT_OK;
+    case 'r':
+        return scrub_parse_rate("scrub", value, &r->rate);
+    case 'n':
+        if (r->only) return usage_error("scrub", "--node can be given only once");
+        return parse_u64(value, &r->only) && r->only ? EXIT_OK : usage_error("scrub", "--node needs a member's number");
+    case 't':
+        return parse_ms(value, &r->timeout_ms) ? EXIT_OK : usage_error("scrub", "--timeout needs a time, such as 30s");
+    default:
+        return usage_option("scrub");
+    }
+}
+
+int cmd_scrub(int argc, char **argv)
+{
+    static const struct option options[] = {{"cluster", 1, 0, 'C'},
+                                            {"node", 1, 0, 'n'},
+                                            {"rate", 1, 0, 'r'},
+                                            {"timeout", 1, 0, 't'},
+                                            {"json", 0, 0, 'j'},
+                                            {"help", 0, 0, 'h'},
+                                            {0}};
+    struct run r = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    int code = EXIT_OK;
+    for (int c; !code && (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) code = parse_option(&r, c, optarg);
+    if (r.help) fputs(help, stdout);
+    if (code || r.help) return code;
+    if (optind < argc) return usage_error("scrub", "unexpected argument '%s'", argv[optind]);
+    struct cluster cluster;
+    code = cluster_parse("scrub", r.cluster, &cluster);
+    if (code) return code;
+    struct cluster_facts facts;
+    r.loop = io_loop_new();
+    facts_ask(r.loop, &cluster, &facts);
+    code = scrub_members(&r, &facts);
+    facts_free(&facts);
+    io_loop_free(r.loop);
+    return code;
+}

@@ -1,0 +1,250 @@
+/* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
+#include "cli/cli.h"
+#include "cli/monitor/health.h"
+#include "cli/admin/diagnose.h"
+#include "cli/admin/scrub.h"
+
+#include <getopt.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char help[] =
+    "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
+    "\n"
+    "Shows the members, mounts and disk space of a cluster.\n"
+    "\n"
+    "  -C, --cluster CLUSTER   HOST:PORT,... or a directory made by `quorumfs up` (also --dir)\n"
+    "  --json                  print a JSON object\n"
+    "  --check                 print a one-line verdict, and exit with 1 if the cluster is degraded\n"
+    "\n"
+    "The exit code is 3 if no leader with a quorum is reachable.\n";
+
+static void human_bytes(const char *digits, char *out, size_t size)
+{
+    uint64_t v;
+    if (!parse_u64(digits, &v)) {
+        snprintf(out, size, "%s", digits);
+        return;
+    }
+    static const char units[] = " KMGTP";
+    double d = (double)v;
+    int u = 0;
+    while (d >= 1024 && u < 5) {
+        d /= 1024;
+        u++;
+    }
+    if (u == 0)
+        snprintf(out, size, "%llu", (unsigned long long)v);
+    else
+        snprintf(out, size, "%.1f%c", d, units[u]);
+}
+
+static const char *role_of(const struct node_facts *n, char *buf, size_t size)
+{
+    bool votes = n->votes || !n->is_member || strcmp(n->seat, "learner") != 0;
+    return votes ? facts_value(n, "role", buf, size) : "learner";
+}
+
+void status_table(FILE *to, const struct cluster_facts *f)
+{
+    fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s\n", "node", "role", "standing", "term", "commit", "applied",
+           "log", "live", "fsync p99", "address");
+    for (unsigned i = 0; i < f->n; i++) {
+        const struct node_facts *n = &f->nodes[i];
+        char b[8][64], log[32], live[32], sync[80], id[24] = "?", instead[48] = "";
+        if (n->member.id) snprintf(id, sizeof id, "%llu", (unsigned long long)n->member.id);
+        if (n->instead) snprintf(instead, sizeof instead, "  (node %llu is there)", (unsigned long long)n->instead);
+        if (!n->answered) {
+            fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s%s\n", id, "no answer", "-", "-", "-", "-", "-", "-",
+                    "-", n->member.addr, instead);
+            continue;
+        }
+        human_bytes(facts_value(n, "log_disk_bytes", b[0], 64), log, sizeof log);
+        human_bytes(facts_value(n, "log_live_bytes", b[0], 64), live, sizeof live);
+        snprintf(sync, sizeof sync, "%s us", facts_value(n, "sync_us_p99", b[0], 64));
+        fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s%s\n", id,
+               role_of(n, b[1], 64), facts_value(n, "standing", b[2], 64), facts_value(n, "term", b[3], 64),
+               facts_value(n, "commit", b[4], 64), facts_value(n, "applied", b[5], 64), log, live, sync,
+               n->member.addr, n->is_member ? "" : "  (no member)");
+    }
+    diagnose_unreachable(to, f);
+    facts_strangers(to, f);
+}
+
+static void print_mount(void *ctx, const char *key, const char *val)
+{
+    if (strncmp(key, "mount.", 6) == 0) printf("  %s\n", val);
+}
+
+static void print_rest(const struct node_facts *leader)
+{
+    char a[64], b[64], total[32], avail[32], used[32];
+    human_bytes(facts_value(leader, "disk_total", a, sizeof a), total, sizeof total);
+    human_bytes(facts_value(leader, "disk_avail", a, sizeof a), avail, sizeof avail);
+    human_bytes(facts_value(leader, "bytes", a, sizeof a), used, sizeof used);
+    printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
+           facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
+    if (facts_number(leader, "backups"))
+        printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, "backups", a, sizeof a));
+    printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
+    facts_each_line(leader, print_mount, NULL);
+}
+
+/* lost.K OFFSET LENGTH NAME */
+static void print_lost(void *ctx, const char *key, const char *val)
+{
+    const struct node_facts *n = ctx;
+    unsigned long long off, len;
+    int at = 0;
+    if (strncmp(key, "lost.", 5) != 0 || sscanf(val, "%llu %llu %n", &off, &len, &at) != 2 || !at) return;
+    printf("node %llu: lost, at least in part: bytes %llu to %llu of %s\n", (unsigned long long)n->member.id, off, off + len - 1,
+           val + at);
+}
+
+/* What needs somebody: members that are waited for, files that have lost bytes. */
+static void print_needs(const struct cluster_facts *f)
+{
+    bool lost = false;
+    for (unsigned i = 0; i < f->n; i++) {
+        const struct node_facts *n = &f->nodes[i];
+        char who[200], bytes[32], parts[32], more[32];
+        const char *waits = facts_value(n, "snapshot_waits_for", who, sizeof who);
+        if (waits[0] >= '0' && waits[0] <= '9')
+            printf("\nnode %llu cannot install its snapshot until node %s answers, which may hold %s bytes that the others have "
+                   "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
+                   (unsigned long long)n->member.id, who, facts_value(n, "snapshot_waits_bytes", bytes, sizeof bytes));
+        uint64_t k;
+        if (parse_u64(facts_value(n, "snapshot_lacks_bytes", bytes, sizeof bytes), &k) && k) {
+            human_bytes(bytes, more, sizeof more);
+            printf("\nnode %llu needs %s more disk space to install its snapshot.\nAdd space or delete files.\n",
+                   (unsigned long long)n->member.id, more);
+        }
+        if (!parse_u64(facts_value(n, "lost_parts", parts, sizeof parts), &k) || !k) continue;
+        if (!lost) printf("\n");
+        lost = true;
+        facts_each_line(n, print_lost, (void *)n);
+        if (facts_value(n, "lost_more", more, sizeof more)[0] == '1')
+            printf("node %llu: the list is full; further losses appear after these files are restored or deleted\n",
+                   (unsigned long long)n->member.id);
+    }
+    if (!lost) return;
+    bool silent = false;
+    for (unsigned i = 0; i < f->n; i++) {
+        if (f->nodes[i].answered || f->nodes[i].seat[0] == '-') continue;
+        printf("Node %llu does not answer and may still hold this data. Start it before you delete the files.\n",
+               (unsigned long long)f->nodes[i].member.id);
+        silent = true;
+    }
+    if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n");
+}
+
+static void add_json(void *ctx, const char *key, const char *val)
+{
+    uint64_t v;
+    bool number = parse_u64(val, &v) && v <= INT64_MAX && strcmp(key, "digest") != 0 && strcmp(key, "cluster") != 0;
+    json_t *text = number ? NULL : json_string(val);
+    if (number || text) {
+        json_object_set_new(ctx, key, number ? json_integer((json_int_t)v) : text);
+        return;
+    }
+    char name[80], *coded = base64_of(slice_str(val)); /* a lost file whose name is no UTF-8 */
+    snprintf(name, sizeof name, "%s_base64", key);
+    json_object_set_new(ctx, name, json_string(coded));
+    free(coded);
+}
+
+static void print_json(const struct cluster_facts *f, json_t *problems)
+{
+    json_t *root = json_object(), *members = json_array();
+    for (unsigned i = 0; i < f->n; i++) {
+        const struct node_facts *n = &f->nodes[i];
+        json_t *m = json_object();
+        json_object_set_new(m, "id", json_integer((json_int_t)n->member.id));
+        json_object_set_new(m, "address", json_string(n->member.addr));
+        json_object_set_new(m, "seat", json_string(n->seat));
+        json_object_set_new(m, "answered", json_boolean(n->answered));
+        if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
+        if (n->answered) facts_each_line(n, add_json, m);
+        json_array_append_new(members, m);
+    }
+    bool led = f->leader >= 0;
+    json_object_set_new(root, "leader",
+                        led ? json_integer((json_int_t)f->nodes[f->leader].member.id) : json_null());
+    json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
+    json_object_set_new(root, "health", json_string(health_name(f, problems)));
+    json_object_set(root, "problems", problems);
+    json_object_set_new(root, "members", members);
+    put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+}
+
+static void print_missing(const struct cluster_facts *f)
+{
+    if (f->voters == 0) {
+        printf("\nno member of a cluster answered at the given addresses\n");
+        return;
+    }
+    if (diagnose_partial_view(stdout, "\n", f)) return;
+    char *missing = facts_missing(f);
+    printf("\n%s: %s\n", f->leader < 0 ? "no leader with a majority" : "nothing can be written", missing);
+    free(missing);
+}
+
+static void print_verdict(const struct cluster_facts *f, const json_t *problems)
+{
+    fputs(health_name(f, problems), stdout);
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        printf("%s %s", i ? ";" : ":", json_string_value(json_array_get(problems, i)));
+    putchar('\n');
+}
+
+int cmd_status(int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"dir", 1, 0, 'C'}, {"cluster", 1, 0, 'C'}, {"json", 0, 0, 'j'}, {"check", 0, 0, 'k'},
+        {"help", 0, 0, 'h'}, {0}};
+    const char *spec = NULL;
+    bool json = false, verdict = false;
+    for (int c; (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
+        if (c == 'C')
+            spec = optarg;
+        else if (c == 'j')
+            json = true;
+        else if (c == 'k')
+            verdict = true;
+        else if (c == 'h') {
+            fputs(help, stdout);
+            return EXIT_OK;
+        } else
+            return usage_option("status");
+    }
+    if (optind < argc) return usage_error("status", "unexpected argument '%s'", argv[optind]);
+    struct cluster cluster;
+    int code = cluster_parse("status", spec, &cluster);
+    if (code) return code;
+    struct cluster_facts f;
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, &f);
+    io_loop_free(loop);
+    bool healthy = health_has_quorum(&f);
+    json_t *problems = health_problems(&f);
+    bool degraded = json_array_size(problems) > 0;
+    if (json) {
+        print_json(&f, problems);
+    } else if (verdict) {
+        print_verdict(&f, problems);
+        if (!healthy) diagnose_unreachable(stderr, &f);
+    } else {
+        status_table(stdout, &f);
+        if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
+        scrub_print_status(&f);
+        if (!healthy) print_missing(&f);
+        if (healthy && degraded) print_verdict(&f, problems);
+        print_needs(&f);
+        diagnose_warnings(stdout, &f);
+    }
+    facts_free(&f);
+    json_decref(problems);
+    if (!healthy) return EXIT_UNREACHABLE;
+    return verdict && degraded ? EXIT_FAILED : EXIT_OK;
+}

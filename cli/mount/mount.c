@@ -1,0 +1,162 @@
+/* mount.c - the command lines of `quorumfs mount` and of the mount(8) helper. */
+#include <getopt.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/mount/mount_caller.h"
+#include "cli/mount/mount_process.h"
+#include "cli/mount/mount_record.h"
+#include "cli/identity.h"
+
+static const char help[] =
+    "usage: quorumfs mount [OPTIONS] CLUSTER MOUNTPOINT\n"
+    "       mount -t quorumfs [-o OPTIONS] CLUSTER MOUNTPOINT\n"
+    "\n"
+    "Mounts a cluster and returns when the mount is ready. CLUSTER is a list HOST:PORT,HOST:PORT,...\n"
+    "or a directory made by `quorumfs up`. Unmount with umount(8), or as an ordinary user with fusermount3(1).\n"
+    "\n"
+    "  -o OPTIONS       comma-separated mount options, listed below\n"
+    "  -f               stay in the foreground (as mount.quorumfs: only check the arguments)\n"
+    "  -s               warn about unknown mount options instead of failing\n"
+    "  -v               print what is being mounted\n"
+    "  --log FILE       append log messages to FILE (default: syslog, or stderr in the foreground)\n"
+    "  --pidfile FILE   write the process id to FILE and keep it locked until the process exits\n"
+    "  --trace          log every request\n"
+    "\n"
+    "Mount options:\n";
+
+static const char short_options[] = "o:fnvst:h";
+static const struct option long_options[] = {
+    {"log", 1, 0, 'l'}, {"pidfile", 1, 0, 'p'}, {"trace", 0, 0, 'T'}, {"help", 0, 0, 'h'}, {0}};
+
+static int take_option(struct mount_args *a, int option)
+{
+    switch (option) {
+    case 'o':
+        return mount_config_parse(&a->config, optarg, a->sloppy);
+    case 'f':
+        *(a->helper ? &a->dry_run : &a->foreground) = true;
+        return 0;
+    case 'n': /* Do not write /etc/mtab, which is never written anyway. */
+    case 's':
+        return 0;
+    case 't':
+        if (strcmp(optarg, "quorumfs") == 0 || strcmp(optarg, MOUNT_TYPE) == 0) return 0;
+        return usage_error("mount", "the filesystem type must be quorumfs or " MOUNT_TYPE ", not '%s'", optarg);
+    case 'v':
+        a->verbose = true;
+        return 0;
+    case 'l':
+        a->config.log = optarg;
+        return 0;
+    case 'p':
+        a->pidfile = optarg;
+        return 0;
+    case 'T':
+        a->config.mount.debug = true;
+        return 0;
+    case 'h':
+        fputs(help, stdout);
+        mount_config_help(stdout);
+        exit(EXIT_OK);
+    default:
+        return usage_option("mount");
+    }
+}
+
+/* mount.fuse3, which runs the program under its plain name, adds suid and dev without being asked. So does libmount
+ * when it sees user=NAME. */
+static void find_privileges(struct mount_args *a, const char *program)
+{
+    struct mount_privileges request = {0};
+    bool added = a->config.names_user || strncmp(basename(program), "mount.", strlen("mount.")) != 0;
+    if (mount_caller_request(a->cluster_spec, a->config.mount.mountpoint, a->config.remount, &request) || added)
+        mount_config_request(&a->config, request);
+}
+
+static int parse_args(struct mount_args *a, int argc, char **argv)
+{
+    /* The first pass looks for -s, which also applies to the option lists before it. */
+    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
+        if (c == '?') return usage_option("mount");
+        a->sloppy |= c == 's';
+    }
+    optind = 0;
+    mount_config_init(&a->config);
+    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
+        int code = take_option(a, c);
+        if (code) return code;
+    }
+    if (argc - optind < 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are required");
+    if (argc - optind > 2) return usage_error("mount", "unexpected argument '%s'", argv[optind + 2]);
+    if (a->foreground && a->config.retry_in_background) return usage_error("mount", "-f and -o bg cannot be combined");
+    if (a->config.remount && (a->foreground || a->pidfile || a->config.mount.debug))
+        return usage_error("mount", "-f, --pidfile and --trace do not apply to -o remount");
+    a->cluster_spec = argv[optind];
+    a->config.mount.mountpoint = argv[optind + 1];
+    if (a->helper) find_privileges(a, argv[0]);
+    return mount_config_finish(&a->config);
+}
+
+static int remount(const struct mount_args *a)
+{
+    const char *point = a->config.mount.mountpoint;
+    dev_t device = mount_device(point);
+    if (!device) return fail(EXIT_FAILED, "cannot remount %s: no quorumfs is mounted there", point);
+    char *running = mount_record_read(MOUNT_RECORDS_SYSTEM, device);
+    int code = mount_config_check_remount(&a->config, running);
+    free(running);
+    if (code || a->dry_run) return code;
+    int err = mount_change_flags(&a->config.mount);
+    if (err == -EBUSY) return fail(EXIT_FAILED, "cannot remount %s: close the files that are open for writing", point);
+    if (err == -EPERM) return fail(EXIT_FAILED, "cannot remount %s: only root can remount", point);
+    return err ? fail(EXIT_FAILED, "cannot remount %s: %s", point, err_text(err)) : EXIT_OK;
+}
+
+static int find_cluster(struct mount_args *a, struct cluster *cluster)
+{
+    struct identity self = {0};
+    int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
+    if (!code) code = cluster_parse("mount", a->cluster_spec, cluster);
+    if (!code && !address_is_local(cluster->members[0].addr)) code = cli_identity(&self);
+    if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = a->config.mount.shared_locks_only = true;
+    return code;
+}
+
+/* An existing mount is not asked, because its cluster may be unavailable. */
+static int check_directory(const char *point)
+{
+    struct stat st;
+    if (mount_is_at(point) || stat(point, &st) != 0 || S_ISDIR(st.st_mode)) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot mount at %s: it is not a directory", point);
+}
+
+static int run(bool helper, int argc, char **argv)
+{
+    struct mount_args a = {.helper = helper};
+    struct mount_options *o = &a.config.mount;
+    struct cluster cluster = {0};
+    int code = parse_args(&a, argc, argv);
+    if (!code && !a.config.remount) code = find_cluster(&a, &cluster);
+    if (code) return code;
+    char *point = mount_point(o->mountpoint);
+    if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", o->mountpoint, err_text(-errno));
+    if (point) o->mountpoint = point;
+    o->fsname = cluster.dir[0] && a.cluster_spec[0] != '/' ? cluster.dir : a.cluster_spec;
+    if (a.verbose)
+        dprintf(STDOUT_FILENO, "quorumfs: %s %s at %s\n", a.dry_run ? "would mount" : "mounting", o->fsname,
+                o->mountpoint);
+    if (a.config.remount)
+        code = remount(&a);
+    else if (a.dry_run)
+        code = check_directory(o->mountpoint);
+    else
+        code = mount_process_run(&a, &cluster);
+    free(point);
+    return code;
+}
+
+int cmd_mount(int argc, char **argv) { return run(false, argc, argv); }
+
+int cmd_mount_helper(int argc, char **argv) { return run(true, argc, argv) ? EXIT_MOUNT_FAILURE : EXIT_OK; }

@@ -1,0 +1,263 @@
+/* mount_options.c - the table of mount options and its parser. */
+#include "cli/mount/mount_options.h"
+
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+
+#define DEFAULT_TIMEOUT_MS 30000
+#define DEFAULT_WAIT_MS    60000
+#define CACHE_SHARE_OF_RAM 8
+#define CACHE_DEFAULT_MAX  ((uint64_t)2048 * MIB)
+#define CACHE_MIN          ((uint64_t)1 * MIB)
+#define BACKGROUND_WAIT_MS 2000
+
+/* How an option is stored. The comments give the type of the field. */
+enum option_kind {
+    OPTION_ON,   /* bool */
+    OPTION_OFF,  /* bool */
+    OPTION_TIME, /* uint64_t, in milliseconds */
+    OPTION_SIZE, /* uint64_t, in bytes */
+    OPTION_PATH, /* const char * */
+};
+
+struct option_row {
+    const char *name; /* "NAME" or "NAME=PLACEHOLDER" */
+    enum option_kind kind;
+    size_t offset;
+    const char *help; /* NULL if --help does not list the option */
+};
+
+#define FIELD(member) offsetof(struct mount_config, member)
+
+static const struct option_row options[] = {
+    {"ro", OPTION_ON, FIELD(mount.readonly), "mount read-only"},
+    {"rw", OPTION_OFF, FIELD(mount.readonly), "mount read-write (default)"},
+    {"noexec", OPTION_ON, FIELD(mount.noexec), "do not allow programs to be executed"},
+    {"exec", OPTION_OFF, FIELD(mount.noexec), NULL},
+    {"suid", OPTION_ON, FIELD(mount.suid), "honour set-user-id and set-group-id bits (root only)"},
+    {"nosuid", OPTION_OFF, FIELD(mount.suid), "ignore those bits (default)"},
+    {"dev", OPTION_ON, FIELD(mount.dev), "allow device files to be opened (root only)"},
+    {"nodev", OPTION_OFF, FIELD(mount.dev), "refuse to open device files (default)"},
+    {"allow_suid", OPTION_ON, FIELD(allowed.suid), "like suid, for callers that drop that word; nosuid overrides it"},
+    {"allow_dev", OPTION_ON, FIELD(allowed.dev), "like dev, for callers that drop that word; nodev overrides it"},
+    {"nosymfollow", OPTION_ON, FIELD(mount.nosymfollow), "do not follow symbolic links (root only)"},
+    {"symfollow", OPTION_OFF, FIELD(mount.nosymfollow), NULL},
+    {"sync", OPTION_ON, FIELD(mount.sync), NULL},
+    {"async", OPTION_OFF, FIELD(mount.sync), NULL},
+    {"dirsync", OPTION_ON, FIELD(mount.dirsync), NULL},
+    {"noatime", OPTION_ON, FIELD(mount.noatime), NULL},
+    {"atime", OPTION_OFF, FIELD(mount.noatime), NULL},
+    {"remount", OPTION_ON, FIELD(remount), "change the flags above on an existing mount (root only)"},
+    {"allow_other", OPTION_ON, FIELD(mount.allow_other), "let other users access the mount (default for root)"},
+    {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
+    {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
+    {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
+    {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
+    {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
+     "cache memory (default: 1/8 of RAM, at most 2G); 0: no cache"},
+    {"hard", OPTION_OFF, FIELD(soft), "block while the cluster is unavailable (default)"},
+    {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
+    {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
+    {"wait=TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for the cluster when mounting (default 60s)"},
+    {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
+    {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
+    {"identity=FILE", OPTION_PATH, FIELD(identity), "connect with this TLS identity"},
+    {"log=FILE", OPTION_PATH, FIELD(log), "append log messages to FILE"},
+};
+
+#define OPTION_COUNT (sizeof options / sizeof *options)
+_Static_assert(OPTION_COUNT <= 64, "mount_config.given has one bit for each row");
+
+/* Options that need no action, as extended shell patterns. */
+static bool needs_no_action(const char *option)
+{
+    static const char *const patterns[] = {
+        /* These are addressed to mount(8) or systemd. */
+        "@(defaults|auto|noauto|nofail|_netdev|user|user=*|users|nouser|owner|group|comment=*|[xX]-*|silent|loud)",
+        /* These generic flags have no meaning for FUSE. */
+        "?(no)@(relatime|strictatime|diratime|lazytime|iversion|mand)",
+        /* This is always on. */
+        "default_permissions",
+    };
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        if (fnmatch(patterns[i], option, FNM_EXTMATCH) == 0) return true;
+    return false;
+}
+
+/* For a remount, mount(8) passes back what the kernel lists for the mount. */
+static bool is_listed_by_kernel(const char *option)
+{
+    return fnmatch("@(user_id|group_id|max_read)=*", option, FNM_EXTMATCH) == 0;
+}
+
+static const struct option_row *find_row(const char *option)
+{
+    size_t length = strcspn(option, "=");
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        if (strcspn(options[i].name, "=") == length && strncmp(options[i].name, option, length) == 0)
+            return &options[i];
+    return NULL;
+}
+
+/* Returns NULL, or a description of what the option expects. `value` is NULL if there was no "=". */
+static const char *store(struct mount_config *config, const struct option_row *row, const char *value)
+{
+    void *field = (char *)config + row->offset;
+    switch (row->kind) {
+    case OPTION_ON:
+    case OPTION_OFF:
+        *(bool *)field = row->kind == OPTION_ON;
+        return value ? "no value" : NULL;
+    case OPTION_TIME:
+        return value && parse_ms(value, field) ? NULL : "a time such as 500ms, 30s or 2m";
+    case OPTION_SIZE:
+        return value && parse_bytes(value, field) ? NULL : "a size such as 64M or 1G";
+    case OPTION_PATH:
+        *(const char **)field = value;
+        return value && *value ? NULL : "a file name";
+    }
+    return NULL;
+}
+
+static int apply(struct mount_config *config, const char *option, bool sloppy)
+{
+    const struct option_row *row = find_row(option);
+    config->names_user |= fnmatch("user=*", option, 0) == 0;
+    if (!row && needs_no_action(option)) return 0;
+    if (!row && is_listed_by_kernel(option)) {
+        config->remount_only = option;
+        return 0;
+    }
+    if (!row && sloppy) return fail(0, "ignoring the unknown mount option '%s'", option);
+    if (!row) return usage_error("mount", "-o %s: there is no such option", option);
+    if (row->offset == FIELD(mount.suid)) config->denied.suid = row->kind == OPTION_OFF;
+    if (row->offset == FIELD(mount.dev)) config->denied.dev = row->kind == OPTION_OFF;
+    config->given |= UINT64_C(1) << (row - options);
+    const char *equals = strchr(option, '=');
+    const char *expected = store(config, row, equals ? equals + 1 : NULL);
+    return expected ? usage_error("mount", "-o %s: this option takes %s", option, expected) : 0;
+}
+
+static uint64_t default_cache_bytes(void)
+{
+    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return min_u64(memory / CACHE_SHARE_OF_RAM, CACHE_DEFAULT_MAX);
+}
+
+void mount_config_init(struct mount_config *config)
+{
+    *config = (struct mount_config){.timeout_ms = DEFAULT_TIMEOUT_MS, .wait_ms = DEFAULT_WAIT_MS};
+    config->mount.allow_other = geteuid() == 0;
+    config->mount.cache_bytes = default_cache_bytes();
+    config->mount.cache_blocks = (struct cache_allocator){io_huge_alloc, io_huge_free};
+}
+
+int mount_config_parse(struct mount_config *config, char *list, bool sloppy)
+{
+    char *save = NULL;
+    for (char *option = strtok_r(list, ",", &save); option; option = strtok_r(NULL, ",", &save)) {
+        int code = apply(config, option, sloppy);
+        if (code) return code;
+    }
+    return 0;
+}
+
+static bool is_given(const struct mount_config *config, const struct option_row *row)
+{
+    return (config->given >> (row - options)) & 1;
+}
+
+void mount_config_request(struct mount_config *config, struct mount_privileges request)
+{
+    config->mount.suid = request.suid && !config->denied.suid;
+    config->mount.dev = request.dev && !config->denied.dev;
+}
+
+/* mount(8) moves nosuid and nodev to the front of the list, so their position cannot decide. */
+static bool is_allowed(const char *flag, bool allowed, bool denied)
+{
+    if (allowed && denied) fail(0, "warning: no%s overrides allow_%s", flag, flag);
+    return allowed && !denied;
+}
+
+int mount_config_finish(struct mount_config *config)
+{
+    struct mount_options *o = &config->mount;
+    if (config->remount_only && !config->remount)
+        return usage_error("mount", "-o %s: this value cannot be set", config->remount_only);
+    if (config->timeout_ms == 0) return usage_error("mount", "-o timeout must be greater than 0");
+    if (o->cache_bytes && o->cache_bytes < CACHE_MIN)
+        return usage_error("mount", "-o cache must be 0 or at least 1M; give the size a unit, as in cache=256M");
+    if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
+        return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
+    /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
+    if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
+        fail(0, "warning: -o timeout has no effect without -o soft");
+    o->suid |= is_allowed("suid", config->allowed.suid, config->denied.suid);
+    o->dev |= is_allowed("dev", config->allowed.dev, config->denied.dev);
+    if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))
+        return usage_error("mount", "only root can use the options suid, dev and nosymfollow");
+    if (config->retry_in_background && !is_given(config, find_row("wait"))) config->wait_ms = BACKGROUND_WAIT_MS;
+    o->soft_timeout_ms = config->soft ? config->timeout_ms : 0;
+    return 0;
+}
+
+/* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
+static bool is_fixed(const struct option_row *row)
+{
+    static const size_t others[] = {FIELD(mount.readonly),      FIELD(mount.noexec),      FIELD(mount.suid),
+                                    FIELD(mount.dev),           FIELD(mount.nosymfollow), FIELD(mount.sync),
+                                    FIELD(mount.noatime),       FIELD(remount),           FIELD(wait_ms),
+                                    FIELD(retry_in_background), FIELD(allowed.suid),      FIELD(allowed.dev)};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (row->offset == others[i]) return false;
+    return true;
+}
+
+/* Formats "\nNAME VALUE\n". The first newline lets a search match whole lines only. */
+static void describe(const struct mount_config *config, const struct option_row *row, char line[PATH_MAX])
+{
+    const void *field = (const char *)config + row->offset;
+    int length = (int)strcspn(row->name, "=");
+    if (row->kind == OPTION_PATH) {
+        const char *path = *(const char *const *)field;
+        snprintf(line, PATH_MAX, "\n%.*s %s\n", length, row->name, path ? path : "");
+    } else if (row->kind == OPTION_ON || row->kind == OPTION_OFF) {
+        snprintf(line, PATH_MAX, "\n%.*s %d\n", length, row->name, *(const bool *)field == (row->kind == OPTION_ON));
+    } else {
+        snprintf(line, PATH_MAX, "\n%.*s %" PRIu64 "\n", length, row->name, *(const uint64_t *)field);
+    }
+}
+
+void mount_config_fixed(const struct mount_config *config, struct buf *out)
+{
+    char line[PATH_MAX];
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        describe(config, &options[i], line);
+        if (is_fixed(&options[i])) buf_append(out, line + 1, strlen(line + 1));
+    }
+}
+
+int mount_config_check_remount(const struct mount_config *config, const char *running)
+{
+    char line[PATH_MAX];
+    for (const struct option_row *row = options; row < options + OPTION_COUNT; row++) {
+        if (!is_given(config, row) || !is_fixed(row)) continue;
+        describe(config, row, line);
+        if (!running)
+            fail(0, "warning: a remount leaves -o %s unchanged", row->name);
+        else if (!strstr(running, line))
+            return fail(EXIT_FAILED, "a remount cannot change -o %s; unmount and mount again", row->name);
+    }
+    return 0;
+}
+
+void mount_config_help(FILE *to)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        if (options[i].help) fprintf(to, "  %-16s %s\n", options[i].name, options[i].help);
+}

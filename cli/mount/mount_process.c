@@ -1,0 +1,308 @@
+/* mount_process.c - the process that serves one mount. */
+#include "cli/mount/mount_process.h"
+
+#include <libgen.h>
+#include <stdarg.h>
+#include <unistd.h>
+
+#include "cli/mount/mount_log.h"
+#include "cli/mount/mount_record.h"
+
+#define CLOSE_SESSION_MS    2000
+#define BACKGROUND_RETRY_MS 60000
+
+struct process {
+    const struct mount_args *args;
+    const struct cluster *cluster;
+    struct io_loop *loop;
+    struct kv_client *client;
+    struct mount *mount;
+    struct io_watch *watch, *events;
+    struct kv_call probe, flush, drain;
+    unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
+    struct mount_log log;
+    struct mount_record system_record, cluster_record;
+    bool reported; /* the caller has its exit code */
+    bool signalled, closing, lost_changes;
+    int code;
+};
+
+/* Gives the waiting caller its exit code and a message. Later messages go to the log. */
+__attribute__((format(printf, 3, 4))) static void report(struct process *p, int code, const char *format, ...)
+{
+    char text[2 * PATH_MAX], line[sizeof text + 16];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    snprintf(line, sizeof line, "quorumfs: %s\n", text);
+    if (p->reported)
+        trace_line(&p->log.trace, code ? TRACE_ERROR : TRACE_WARN, "%s", text);
+    else
+        daemon_ready(code && p->args->helper ? EXIT_MOUNT_FAILURE : code, line);
+    p->reported = true;
+    p->code = code;
+}
+
+/* ---- serving ---- */
+
+static void client_closed(void *arg)
+{
+    struct process *p = arg;
+    io_loop_stop(p->loop);
+}
+
+static void drained(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    p->lost_changes = reply->status < 0;
+    if (p->lost_changes) report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
+    kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
+}
+
+static void finish(struct process *p)
+{
+    if (p->closing) return;
+    p->closing = true;
+    if (p->watch) io_watch_stop(p->watch);
+    if (p->events) io_watch_stop(p->events);
+    p->watch = p->events = NULL;
+    mount_record_mark_closing(&p->system_record);
+    mount_record_mark_closing(&p->cluster_record);
+    trace_info(&p->log.trace, "unmounted");
+    p->drain = (struct kv_call){.done = drained, .arg = p};
+    mount_drain(p->mount, &p->drain);
+}
+
+static void fuse_readable(void *arg)
+{
+    struct process *p = arg;
+    if (!mount_ready(p->mount)) finish(p);
+}
+
+static void on_signal(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (!p->mount) {
+        report(p, p->args->foreground ? EXIT_OK : EXIT_FAILED, "interrupted while waiting for the cluster");
+        io_loop_stop(p->loop);
+    } else if (p->signalled) {
+        finish(p);
+    } else {
+        mount_unmount(p->mount);
+    }
+    p->signalled = true;
+}
+
+static void on_hangup(void *arg, int signum)
+{
+    struct process *p = arg;
+    mount_log_reopen(&p->log);
+    io_tls_reload(p->loop);
+}
+
+static void on_flush_signal(void *arg, int signum);
+
+static void flushed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    bool requested_again = p->flush_requests > 1;
+    p->flush_requests = 0;
+    if (requested_again)
+        on_flush_signal(p, MOUNT_FLUSH_SIGNAL);
+    else
+        mount_record_confirm_flush(&p->cluster_record);
+}
+
+/* A closing process answers by exiting. */
+static void on_flush_signal(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (!p->mount || p->closing || p->flush_requests++ > 0) return;
+    p->flush = (struct kv_call){.done = flushed, .arg = p};
+    mount_flush(p->mount, &p->flush);
+}
+
+static void lost(void *arg)
+{
+    struct process *p = arg;
+    if (p->mount) mount_session_lost(p->mount);
+}
+
+static void owed(void *arg)
+{
+    struct process *p = arg;
+    if (p->mount) mount_owed(p->mount);
+}
+
+/* ---- starting ---- */
+
+static void create_record(struct process *p, struct mount_record *record, const char *dir)
+{
+    struct buf options = {0};
+    mount_config_fixed(&p->args->config, &options);
+    int err = mount_record_create(record, dir, mount_device(p->args->config.mount.mountpoint), buf_slice(&options));
+    if (err) trace_warn(&p->log.trace, "cannot register the mount in %s: %s", dir, err_text(err));
+    buf_free(&options);
+}
+
+/* Finds the directory made by `up`, also if the mount was given the sockets in it. */
+static bool find_local_cluster(const struct cluster *given, struct cluster *local)
+{
+    char socket[ADDR_MAX];
+    *local = *given;
+    if (given->dir[0]) return true;
+    if (!address_is_local(given->members[0].addr)) return false;
+    snprintf(socket, sizeof socket, "%s", given->members[0].addr + strlen("unix:"));
+    return cluster_load(dirname(socket), local) == 0;
+}
+
+static void create_records(struct process *p)
+{
+    char dir[sizeof p->cluster->dir + sizeof MOUNT_RECORDS_CLUSTER];
+    struct cluster local;
+    if (find_local_cluster(p->cluster, &local)) {
+        snprintf(dir, sizeof dir, "%s/" MOUNT_RECORDS_CLUSTER, local.dir);
+        create_record(p, &p->cluster_record, dir);
+    }
+    if (geteuid() == 0) create_record(p, &p->system_record, MOUNT_RECORDS_SYSTEM);
+}
+
+static void start_serving(struct process *p)
+{
+    struct buf why = {0};
+    struct mount_options o = p->args->config.mount;
+    o.trace = &p->log.trace;
+    if (mount_new(io_clock(p->loop), &o, &p->mount, &why) != 0) {
+        report(p, EXIT_FAILED, "cannot mount at %s: %.*s", o.mountpoint, (int)why.n, why.p);
+        buf_free(&why);
+        return;
+    }
+    mount_start(p->mount, p->client);
+    p->watch = io_watch_readable(p->loop, mount_fd(p->mount), fuse_readable, p);
+    p->events = io_watch_readable(p->loop, mount_event_fd(p->mount), fuse_readable, p);
+    create_records(p);
+    trace_info(&p->log.trace, "mounted %s (quorumfs " QFS_VERSION ")", o.fsname);
+    daemon_ready(EXIT_OK, NULL);
+    p->reported = true;
+}
+
+static void probe(struct process *p, uint64_t wait_ms);
+
+static void probe_failed(struct process *p, int err)
+{
+    char text[KV_EXPLANATION_MAX];
+    const char *spec = p->args->cluster_spec, *refusal = kv_client_explain(p->client, text);
+    const char *reason = refusal[0] ? refusal : err_text(err);
+    int rejected = kv_client_rejected(p->client);
+    if (rejected) {
+        report(p, EXIT_FAILED, "cannot connect to the cluster %s: %s", spec,
+               rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE"
+                                           : err_text(rejected));
+    } else if (p->args->config.retry_in_background && err == -ETIMEDOUT) {
+        report(p, EXIT_OK, "no answer from the cluster %s (%s); retrying in the background as process %d", spec, reason,
+               getpid());
+        probe(p, BACKGROUND_RETRY_MS);
+    } else {
+        report(p, EXIT_UNREACHABLE, "no answer from the cluster %s (%s); check it with: quorumfs status -C %s", spec,
+               reason, spec);
+    }
+}
+
+static void probe_done(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    if (p->signalled) return;
+    if (!daemon_awaited()) /* The caller was interrupted, and a late mount would hide the directory unexpectedly. */
+        p->code = EXIT_FAILED;
+    else if (reply->status < 0)
+        probe_failed(p, reply->status);
+    else
+        start_serving(p);
+    if (p->code) io_loop_stop(p->loop);
+}
+
+static void probe(struct process *p, uint64_t wait_ms)
+{
+    p->probe = (struct kv_call){.op = {.code = KV_GETATTR, .ino = FS_ROOT_INO}, .done = probe_done, .arg = p};
+    p->probe.deadline = clock_now(io_clock(p->loop)) + wait_ms * NS_PER_MS;
+    kv_call(p->client, &p->probe);
+}
+
+static void serve(struct process *p)
+{
+    char name[512], host[128] = "?";
+    const char *addrs[RAFT_PEERS_MAX];
+    reuse_data_buffers();
+    p->loop = io_loop_new();
+    io_loop_trace(p->loop, &p->log.trace);
+    gethostname(host, sizeof host - 1);
+    snprintf(name, sizeof name, "%s:%s", host, p->args->config.mount.mountpoint);
+    for (unsigned i = 0; i < p->cluster->n; i++) addrs[i] = p->cluster->members[i].addr;
+    struct kv_client_config config = {.addrs = addrs,
+                                      .naddrs = p->cluster->n,
+                                      .name = name,
+                                      .mount = true,
+                                      .seed = io_random(),
+                                      .trace = &p->log.trace,
+                                      .session_lost = lost,
+                                      .owed = owed,
+                                      .arg = p};
+    p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
+    probe(p, p->args->config.wait_ms);
+    io_on_signal(p->loop, SIGTERM, on_signal, p);
+    io_on_signal(p->loop, SIGINT, on_signal, p);
+    io_on_signal(p->loop, SIGHUP, on_hangup, p);
+    io_on_signal(p->loop, MOUNT_FLUSH_SIGNAL, on_flush_signal, p);
+    io_loop_run(p->loop);
+    if (p->watch) io_watch_stop(p->watch);
+    if (p->events) io_watch_stop(p->events);
+    if (p->mount) mount_free(p->mount);
+    kv_client_free(p->client);
+    mount_record_remove(&p->system_record);
+    if (p->lost_changes) mount_record_leave_loss(&p->cluster_record);
+    mount_record_remove(&p->cluster_record);
+    io_loop_free(p->loop);
+}
+
+static void open_log(struct process *p)
+{
+    const struct mount_config *config = &p->args->config;
+    mount_log_init(&p->log, config->mount.debug ? TRACE_DEBUG : TRACE_INFO);
+    if (!config->log) {
+        if (!p->args->foreground) mount_log_to_syslog(&p->log, config->mount.mountpoint);
+        return;
+    }
+    int err = mount_log_to_file(&p->log, config->log);
+    if (err) report(p, EXIT_FAILED, "cannot write the log file %s: %s", config->log, err_text(err));
+    /* Reopening a file below the mount point would make the process wait for itself. */
+    size_t length = strlen(config->mount.mountpoint);
+    if (strncmp(p->log.path, config->mount.mountpoint, length) == 0 && p->log.path[length] == '/')
+        p->log.path[0] = '\0';
+}
+
+/* The descriptor stays open, and so the file locked, until the process exits. */
+static void lock_pidfile(struct process *p, const char *path)
+{
+    pid_t holder = 0;
+    int lock = pidfile_lock(path, &holder);
+    if (lock == QE_BUSY)
+        report(p, EXIT_FAILED, "a mount process with the pid file %s is already running (pid %d)", path, holder);
+    else if (lock < 0)
+        report(p, EXIT_FAILED, "cannot write the pid file %s: %s", path, err_text(lock));
+}
+
+int mount_process_run(const struct mount_args *args, const struct cluster *cluster)
+{
+    struct process p = {.args = args, .cluster = cluster};
+    int err = args->foreground ? 0 : daemonize(NULL);
+    if (err) return fail(EXIT_FAILED, "cannot start a background process: %s", err_text(err));
+    open_log(&p);
+    if (!p.code && args->pidfile) lock_pidfile(&p, args->pidfile);
+    if (p.code) return p.code;
+    /* A background process must not keep the filesystem of the caller's directory busy. */
+    if (!args->foreground && args->config.mount.mountpoint[0] == '/' && chdir("/") != 0)
+        trace_warn(&p.log.trace, "cannot change to the root directory: %s", err_text(-errno));
+    serve(&p);
+    return p.code;
+}

@@ -1,0 +1,25 @@
+/* mount_process.h - the process that serves one mount. */
+#ifndef QFS_CLI_MOUNT_PROCESS_H
+#define QFS_CLI_MOUNT_PROCESS_H
+
+#include "cli/cli.h"
+#include "cli/mount/mount_options.h"
+
+/* The exit code with which a helper reports any failure to mount(8). */
+#define EXIT_MOUNT_FAILURE 32
+
+struct mount_args {
+    const char *cluster_spec, *pidfile;
+    bool helper; /* started by mount(8) */
+    bool foreground, dry_run, sloppy, verbose;
+    struct mount_config config;
+};
+
+/* Waits for the cluster, mounts it and serves until it is unmounted. Returns the exit code. Unless args->foreground is
+ * set, the caller's process exits as soon as the mount is ready or has failed, and a child does the rest.
+ *
+ * SIGTERM and SIGINT detach the mount, and the process exits when the last open file is closed. A second signal stops
+ * it from waiting for open files. SIGHUP reopens the log file. */
+int mount_process_run(const struct mount_args *args, const struct cluster *cluster);
+
+#endif

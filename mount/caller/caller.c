@@ -1,0 +1,98 @@
+/* caller.c - the credentials of the process behind a request.
+ *
+ * FUSE passes only a user id and a group id. Capabilities and supplementary groups decide whether a file keeps its
+ * set-id bits, so they are looked up if the file had such bits when this mount last saw it. If another mount has set
+ * the bits since then, the store decides by the two ids.
+ *
+ * HANDLE_KILLPRIV_V2 is not used: with it, the kernel does not report that the bits must go on fallocate,
+ * copy_file_range or a write through overlayfs. */
+#include "mount/caller/caller.h"
+
+#include <linux/capability.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+enum { PROC_PATH_MAX = 48 };
+
+bool mount__caller_in_group(fuse_req_t req, uint32_t gid)
+{
+    if (fuse_req_ctx(req)->gid == gid) return true;
+    int capacity = fuse_req_getgroups(req, 0, NULL);
+    if (capacity <= 0) return false;
+    gid_t *groups = xcalloc((size_t)capacity, sizeof *groups);
+    int count = fuse_req_getgroups(req, capacity, groups);
+    bool found = false;
+    for (int i = 0; i < count && i < capacity; i++) found |= groups[i] == gid;
+    free(groups);
+    return found;
+}
+
+static bool shares_user_namespace(pid_t tid)
+{
+    char path[PROC_PATH_MAX];
+    struct stat ours;
+    struct stat theirs;
+    snprintf(path, sizeof path, "/proc/%d/ns/user", (int)tid);
+    if (stat("/proc/self/ns/user", &ours) != 0) return true; /* the kernel has no user namespaces */
+    return stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino;
+}
+
+/* Returns false if /proc does not show the credentials of the request; overlayfs, for example, substitutes its own. */
+static bool read_capabilities(const struct fuse_ctx *ctx, uint64_t *effective)
+{
+    char path[PROC_PATH_MAX];
+    snprintf(path, sizeof path, "/proc/%d/status", (int)ctx->pid);
+    FILE *status = fopen(path, "re");
+    if (!status) return false;
+    char *line = NULL;
+    size_t capacity = 0;
+    bool same_user = false;
+    while (getline(&line, &capacity, status) > 0) {
+        const char *last_field = strrchr(line, '\t');
+        if (!last_field) continue;
+        if (strncmp(line, "Uid:", strlen("Uid:")) == 0) same_user = strtoull(last_field, NULL, 10) == ctx->uid;
+        if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0) *effective = strtoull(last_field, NULL, 16);
+    }
+    free(line);
+    fclose(status);
+    return same_user;
+}
+
+bool mount__caller_capable(fuse_req_t req, unsigned capability)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    uint64_t effective = 0;
+    if (!read_capabilities(ctx, &effective)) return ctx->uid == 0;
+    return (effective >> capability & 1) && (ctx->uid == 0 || shares_user_namespace(ctx->pid));
+}
+
+static bool creates(enum kv_code code) { return code == KV_CREATE || code == KV_MKNOD || code == KV_TMPFILE; }
+
+/* Returns the inode whose set-id bits the operation may clear, or 0. */
+static uint64_t setid_target(const struct kv_op *op)
+{
+    if (op->code == KV_COPY_RANGE) return op->ino2;
+    bool clears = op->code == KV_WRITE || op->code == KV_FALLOCATE || op->code == KV_SETATTR || op->code == KV_SETXATTR;
+    return clears ? op->ino : 0;
+}
+
+void mount__caller_describe(struct request *r)
+{
+    struct kv_op *op = &r->call.op;
+    uint64_t target = setid_target(op);
+    bool whiteout = op->code == KV_RENAME && (op->flags & FS_RENAME_WHITEOUT);
+    if (!target && !creates(op->code) && !whiteout) return;
+    const struct fuse_ctx *ctx = fuse_req_ctx(r->req);
+    uint16_t mask = creates(op->code) ? ctx->umask & ACCESSPERMS : 0;
+    if (!kv_client_extended(r->m->client)) {
+        op->mode &= ~(uint32_t)mask;
+        return;
+    }
+    op->caller = (struct fs_caller){
+        .known = true, .keeps_setid = ctx->uid == 0, .umask = mask, .uid = ctx->uid, .gid = ctx->gid};
+    const struct node *n = target ? mount__node_find(r->m, target) : NULL;
+    if (!n || !(n->attr.mode & (S_ISUID | S_ISGID))) return;
+    op->caller.keeps_setid = mount__caller_capable(r->req, CAP_FSETID);
+    if (mount__caller_in_group(r->req, n->attr.gid)) op->caller.gid = n->attr.gid;
+}

@@ -1,0 +1,41 @@
+/* interrupt.c - decides what happens to a request whose caller has received a signal.
+ *
+ * Programs repeat a call that fails with EINTR, so a caller that survives gets EINTR only if the operation can never
+ * take effect. It gets EINTR only after a grace period, so that a leader election fails no call. A caller that the
+ * signal kills is released at once.
+ *
+ * The kernel sends one INTERRUPT per request, even if SIGKILL follows later. Interrupted requests are therefore polled
+ * until they end. */
+#include "mount/caller/interrupt.h"
+#include "mount/caller/signals.h"
+#include "mount/state.h"
+
+#define FIRST_POLL_NS (2 * NS_PER_MS) /* most requests end sooner, which saves reading /proc */
+#define POLL_NS       (100 * NS_PER_MS)
+#define GRACE_NS      (2 * NS_PER_S)
+
+static void poll_caller(struct timer *timer)
+{
+    struct request *r = timer->arg;
+    uint64_t now = clock_now(r->m->clock);
+    clock_arm(r->m->clock, timer, now + POLL_NS); /* mount__end() disarms it */
+    void (*hook)(struct request *) = r->interrupted;
+    r->interrupted = NULL;
+    if (hook) return hook(r);
+    enum signal_effect effect = mount__signal_pending(fuse_req_ctx(r->req)->pid);
+    if (effect == SIGNAL_FATAL) return mount__cancel(r);
+    if (effect == SIGNAL_INTERRUPT && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
+}
+
+static void on_interrupt(fuse_req_t req, void *request)
+{
+    struct request *r = request;
+    r->interrupt.since = clock_now(r->m->clock);
+    clock_arm(r->m->clock, &r->interrupt.timer, r->interrupt.since + FIRST_POLL_NS);
+}
+
+void mount__interrupt_watch(struct request *r)
+{
+    r->interrupt.timer = (struct timer){.fire = poll_caller, .arg = r};
+    fuse_req_interrupt_func(r->req, on_interrupt, r);
+}

@@ -1,0 +1,129 @@
+/* caching.c - see caching.h. */
+#include "mount/kernel/caching.h"
+#include "mount/ops/ops.h"
+
+#include <malloc.h>
+#include <sys/stat.h>
+
+/* ---- hooks of the cache ---- */
+
+/* A negative offset leaves the pages alone, so this notification never blocks. */
+static bool invalidate_attributes(void *mount, uint64_t ino)
+{
+    const struct mount *m = mount;
+    return m->dead || fuse_lowlevel_notify_inval_inode(m->se, ino, -1, 0) == 0;
+}
+
+static void fence_lost_file(void *mount, uint64_t ino)
+{
+    struct mount *m = mount;
+    struct node *node = mount__node_find(m, ino);
+    if (!node) return;
+    node->pages.version = 0;
+    if (!node->handles) return;
+    list_for_each(link, &m->handles)
+    {
+        struct handle *h = container_of(link, struct handle, link);
+        if (h->node == node) h->fenced = h->lost_changes = true;
+    }
+}
+
+static void return_memory(void *mount) { malloc_trim(0); }
+
+void mount__caching_init(struct mount *m, const struct mount_options *options)
+{
+    m->cache_config = (struct cache_config){
+        .bytes = options->cache_bytes,
+        .writeback = options->writeback,
+        .blocks = options->cache_blocks,
+        .hooks = {.arg = m, .invalidate = invalidate_attributes, .lost = fence_lost_file, .shrunk = return_memory},
+        .trace = options->trace,
+    };
+}
+
+/* ---- kernel timeouts ---- */
+
+/* The kernel's pages and file size are corrected during GETATTR (pages.h), so it must keep asking until they are. */
+static bool needs_refresh(const struct mount *m, const struct node *node, const struct fs_attr *attr)
+{
+    if (!S_ISREG(attr->mode)) return false;
+    return pages__stale(&node->pages, attr) || node->pages.size_min < attr->size ||
+           (node->handles && !m->kernel.direct_mmap);
+}
+
+/* Only a GETATTR is certain to make the kernel drop an ACL, or the absence of one, that it has cached. */
+static bool acl_may_be_stale(const struct node *node, const struct fs_attr *attr)
+{
+    return attr->ctime != node->checked_ctime && (node->checked_ctime == 0 || node->acl_read || attr->has_xattr);
+}
+
+struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr)
+{
+    const double seconds = (double)CACHE_KERNEL_NS / (double)NS_PER_S;
+    struct mount *m = r->m;
+    struct timeouts timeouts = {0};
+    const struct node *node = mount__node_find(m, attr->ino);
+    bool lookup = r->call.op.code == KV_LOOKUP;
+    /* A notification cannot defeat the reply that first makes an inode known to the kernel. */
+    if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
+    /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
+    if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;
+    if (lookup && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
+    if (lookup && acl_may_be_stale(node, attr)) return timeouts;
+    if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
+    return timeouts;
+}
+
+/* ---- durability ---- */
+
+static void on_committed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    r->finish(r, reply);
+}
+
+void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply))
+{
+    r->phase = REQUEST_CALL;
+    r->must_complete = true;
+    r->finish = finish;
+    r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
+    cache_sync(r->m->cache, &r->call);
+}
+
+static void finish_fsync(struct request *r, const struct kv_reply *reply)
+{
+    mount__reply_err(r, r->flag ? -EIO : reply->status);
+}
+
+static void start_fsync(fuse_req_t req, fuse_ino_t ino, bool fenced)
+{
+    struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
+    if (!r) return;
+    r->flag = fenced;
+    mount__commit(r, mount__inode_of(ino), finish_fsync);
+}
+
+void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
+{
+    start_fsync(req, ino, mount__handle_of(fi)->fenced);
+}
+
+void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
+{
+    start_fsync(req, ino, false);
+}
+
+void mount_flush(struct mount *m, struct kv_call *call)
+{
+    call->op = (struct kv_op){.flags = CACHE_SYNC_PEEK};
+    cache_sync(m->cache, call);
+}
+
+void mount_drain(struct mount *m, struct kv_call *call)
+{
+    unsigned long long bytes = cache_stats(m->cache).uncommitted_bytes;
+    if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
+    cache_retire(m->cache);
+    cache_sync(m->cache, call);
+}

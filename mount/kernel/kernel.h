@@ -1,0 +1,178 @@
+/* kernel.h - the mount's record of what the kernel has cached, and the notifications that correct it. */
+#ifndef QFS_MOUNT_KERNEL_KERNEL_H
+#define QFS_MOUNT_KERNEL_KERNEL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include "mount/kernel/pages.h"
+#include "mount/mount.h"
+
+struct request;
+
+/* ---- inodes that the kernel knows (node.c) ---- */
+
+#define ALIAS_SHIFT    56u /* alias.c */
+#define PARENT_UNKNOWN UINT64_MAX
+
+/* The inode number of a node id, which may be an alias. */
+static inline uint64_t mount__inode_of(uint64_t id) { return id & ((UINT64_C(1) << ALIAS_SHIFT) - 1); }
+
+struct node {
+    struct node *next; /* in its bucket */
+    struct list idle;  /* in mount.idle while nothing holds it, oldest first */
+    uint64_t ino;      /* the node id */
+    uint64_t lookups;  /* entry replies that FORGET has not yet returned */
+    uint64_t pins;     /* directory streams and notifications in flight */
+    uint64_t opens;    /* handles, and OPENs under way */
+    uint64_t handles;
+    bool owed;             /* has no name; the store keeps it until this mount releases it */
+    struct fs_attr attr;   /* as last reported to the kernel */
+    int64_t checked_ctime; /* in the last GETATTR reply */
+    bool acl_read;         /* the kernel has been given an ACL or a capability */
+    struct pages pages;    /* of a regular file */
+    uint64_t parent;       /* of a directory: where the kernel has its entry, 0 or PARENT_UNKNOWN */
+    uint64_t keep_until;   /* moved.c does not drop that entry before this time */
+    uint64_t replied;      /* when a lookup last returned the directory */
+    struct buf target;     /* of a symbolic link */
+};
+
+struct dentries {
+    struct omap *by_name;  /* parent, name -> inode */
+    struct omap *by_inode; /* inode, parent, name */
+    struct buf evicting;   /* stack of u64 inodes; not empty while a notification is in flight */
+};
+
+struct nodes {
+    struct node **buckets;
+    size_t nbuckets, count;
+    struct list idle;
+    size_t nidle;
+    size_t idle_max;
+    struct dentries dentries;
+};
+
+/* ---- the notifier threads (notify.c) ---- */
+
+#define NOTIFIERS_MAX 32u
+/* These notices can wait for a request that needs a thread itself, so together they must leave some threads free. */
+#define MOVED_NOTICES_MAX  8u
+#define RELOAD_NOTICES_MAX 16u
+
+struct notice {
+    struct list link;
+    uint64_t ino;
+    char name[FS_NAME_MAX + 1]; /* if not empty: drop this entry of the directory ino */
+    bool drop;                  /* drop the pages of off and len; len 0 means all */
+    uint64_t off, len;
+    uint64_t size, shrinks; /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
+    struct node *node;
+    dev_t reload; /* if not 0: the mount's device; reload the size through the caller's descriptor */
+    pid_t caller;
+    uint64_t fills, version; /* for pages__dropped() */
+    struct request *request; /* waits for the notice; NULL if there is none or it was cancelled */
+    void (*resume)(struct request *r);
+    void (*done)(struct mount *m, const struct notice *notice);
+    int status;
+};
+
+struct guard {
+    pid_t pid;
+    int device;                    /* a clone of the FUSE device */
+    int loop_alive, threads_alive; /* write ends of pipes that the guard process watches */
+};
+
+struct notifier {
+    struct guard guard;
+    int event; /* eventfd: readable while the done list is not empty */
+    pthread_t threads[NOTIFIERS_MAX];
+    unsigned n, under; /* threads; notifications under way */
+    bool stop;
+    pthread_mutex_t lock; /* guards stop, todo, done */
+    pthread_cond_t wake;
+    struct list todo, done;
+    atomic_bool any_done;
+};
+
+/* ---- directories that another mount has moved (moved.c) ---- */
+
+#define MOVE_ATTEMPTS_MAX 32u
+
+struct move_attempt {
+    pid_t caller; /* 0: a free slot */
+    uint64_t id;  /* of the directory; 0 once the attempt counts as failed */
+    uint64_t parent, name_hash;
+    uint64_t since;
+};
+
+struct moved {
+    pid_t dropping[MOVED_NOTICES_MAX]; /* the callers whose notices are in flight */
+    struct move_attempt attempts[MOVE_ATTEMPTS_MAX];
+};
+
+/* node.c */
+#define NODE_BYTES (sizeof(struct node) + 160) /* with a typical name and overhead */
+void mount__nodes_init(struct nodes *t, uint64_t cache_bytes);
+void mount__nodes_free(struct nodes *t);
+struct node *mount__node_find(struct mount *m, uint64_t ino);   /* NULL */
+struct node *mount__node_bucket(struct mount *m, uint64_t ino); /* a chain with the inode and its aliases */
+struct node *mount__node_get(struct mount *m, uint64_t ino);    /* made if it is not there */
+/* Call it after a reference count of the node has changed. It frees a node that nothing refers to. */
+void mount__node_settle(struct mount *m, struct node *n);
+void mount__node_pin(struct mount *m, struct node *n);
+void mount__node_unpin(struct mount *m, struct node *n);
+void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups);
+struct node *mount__node_report(struct mount *m, const struct fs_attr *attr); /* the kernel gets these attributes */
+
+/* dentry.c. The key of a name that is too long stays empty, and an empty key is ignored. */
+void mount__dentries_init(struct dentries *d);
+void mount__dentries_free(struct dentries *d);
+void mount__dentry_key(struct buf *key, uint64_t parent, const char *name);
+uint64_t mount__dentry_get(const struct dentries *d, struct slice dentry); /* 0 if it is not recorded */
+uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
+                           uint64_t ino); /* 0 removes; returns the old inode */
+void mount__dentry_forget(struct dentries *d, uint64_t ino);
+void mount__dentry_evict(struct mount *m, uint64_t ino); /* makes the kernel drop all names of ino */
+/* Completes and sends a notice that drops one name of ino. Returns false if no name is recorded. */
+bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice);
+/* The kernel now has n, which may be NULL, under this name. Returns the inode that had the name. */
+uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node *n);
+
+/* moved.c. Replies to a LOOKUP that found a directory, if necessary after a delay. */
+void mount__moved_reply(struct request *r, const struct fs_attr *attr);
+void mount__moved_note_use(const struct request *r); /* of each new request */
+
+/* alias.c */
+/* The node id that the kernel has for the directory under this parent, or else the inode number. */
+uint64_t mount__alias_under(struct mount *m, uint64_t id, uint64_t parent);
+uint64_t mount__alias_unused(struct mount *m, uint64_t id); /* `id` if all 255 aliases are in use */
+/* Whether the kernel has more than one inode for the directory, or may get a second one soon. */
+bool mount__alias_possible(struct mount *m, uint64_t id);
+/* These translate a request's node ids before its call and after it. The result is `reply` or `copy`. */
+void mount__alias_remove(struct request *r);
+const struct kv_reply *mount__alias_restore(struct request *r, const struct kv_reply *reply, struct kv_reply *copy);
+
+/* size.c. It sends requests to this mount, so only a notifier thread may call it. */
+void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
+
+/* refresh.c. Both work on r->node and call resume() afterwards, at once if there is nothing to do. mount__refresh()
+ * needs the current attributes in r->attr, and in r->serial the value that pages.shrinks had before they were fetched.
+ */
+void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r));
+void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r));
+
+/* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
+int mount__guard_start(struct guard *g, int session_fd);
+void mount__guard_enter_thread(const struct guard *g, int keep_fd); /* closes the thread's other descriptors */
+void mount__guard_take_over(struct guard *g);                       /* the loop reads no more requests */
+void mount__guard_stop(struct guard *g);
+
+/* notify.c */
+void mount__notify_init(struct mount *m);
+void mount__notify_free(struct mount *m);
+void mount__notify(struct mount *m, const struct notice *notice); /* copies it; done() runs later, on the loop */
+void mount__notify_abandon(struct request *r);                    /* replies EINTR; the notice continues */
+void mount__notify_collect(struct mount *m);
+
+#endif

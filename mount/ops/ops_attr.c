@@ -1,0 +1,99 @@
+/* ops_attr.c - attributes: getattr, setattr, statfs. */
+#include "mount/locks.h"
+#include "mount/ops/ops.h"
+#include "mount/state.h"
+
+#include <sys/stat.h>
+
+static void reply_refreshed(struct request *r) { mount__reply_attr(r, &r->attr); }
+
+static void finish_getattr(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    r->attr = reply->attr;
+    r->node = mount__node_get(r->m, r->attr.ino);
+    r->node->checked_ctime = r->attr.ctime;
+    struct refresh plan = pages__plan(&r->node->pages, &r->attr, r->flag && S_ISREG(r->attr.mode));
+    mount__node_report(r->m, &r->attr);
+    mount__refresh(r, plan, reply_refreshed);
+}
+
+/* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
+void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
+    if (!r) return;
+    r->flag = fi != NULL;
+    r->serial = mount__node_get(r->m, ino)->pages.shrinks;
+    mount__send(r);
+}
+
+static void finish_setattr(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__node_report(r->m, &reply->attr)->pages.oversize = false; /* the kernel never ignores this reply */
+    mount__reply_attr(r, &reply->attr);
+}
+
+/* Times beyond what 64 bits of ns hold (the year 2262) are cut to that. */
+static int64_t ns_of(struct timespec t)
+{
+    int64_t ns;
+    if (__builtin_mul_overflow((int64_t)t.tv_sec, (int64_t)NS_PER_S, &ns) ||
+        __builtin_add_overflow(ns, (int64_t)t.tv_nsec, &ns))
+        return t.tv_sec < 0 ? INT64_MIN : INT64_MAX;
+    return ns;
+}
+
+static uint32_t mask_of(int to_set)
+{
+    static const struct {
+        int fuse;
+        uint32_t fs;
+    } map[] = {{FUSE_SET_ATTR_MODE, FS_SET_MODE},
+               {FUSE_SET_ATTR_UID, FS_SET_UID},
+               {FUSE_SET_ATTR_GID, FS_SET_GID},
+               {FUSE_SET_ATTR_SIZE, FS_SET_SIZE},
+               {FUSE_SET_ATTR_ATIME, FS_SET_ATIME},
+               {FUSE_SET_ATTR_MTIME, FS_SET_MTIME},
+               {FUSE_SET_ATTR_ATIME_NOW, FS_SET_ATIME_NOW},
+               {FUSE_SET_ATTR_MTIME_NOW, FS_SET_MTIME_NOW},
+               {FUSE_SET_ATTR_CTIME, FS_SET_CTIME}};
+    uint32_t mask = 0;
+    for (size_t i = 0; i < sizeof map / sizeof *map; i++)
+        if (to_set & map[i].fuse) mask |= map[i].fs;
+    if (mask & FS_SET_ATIME_NOW) mask &= ~(uint32_t)FS_SET_ATIME;
+    if (mask & FS_SET_MTIME_NOW) mask &= ~(uint32_t)FS_SET_MTIME;
+    return mask;
+}
+
+void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
+{
+    if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
+    if (!r) return;
+    struct kv_op *op = &r->call.op;
+    op->flags = mask_of(to_set);
+    if (!op->flags) op->flags = FS_SET_CTIME;       /* chown(-1, -1) */
+    if (op->flags & FS_SET_MODE) op->mode = st->st_mode & 07777;
+    if (op->flags & FS_SET_UID) op->uid = st->st_uid;
+    if (op->flags & FS_SET_GID) op->gid = st->st_gid;
+    if (op->flags & FS_SET_SIZE) op->len = (uint64_t)st->st_size;
+    if (op->flags & FS_SET_ATIME) op->atime = ns_of(st->st_atim);
+    if (op->flags & FS_SET_MTIME) op->mtime = ns_of(st->st_mtim);
+    mount__send(r);
+}
+
+static void finish_statfs(struct request *r, const struct kv_reply *reply)
+{
+    struct kv_statfs s;
+    int err = reply->status < 0 ? reply->status : kv_statfs_decode(reply->data, &s);
+    if (err) return mount__reply_err(r, err);
+    mount__reply_statfs(r, &s);
+}
+
+void mount__op_statfs(fuse_req_t req, fuse_ino_t ino)
+{
+    struct request *r = mount__begin(req, KV_STATFS, 0, finish_statfs);
+    if (r) mount__send(r);
+}

@@ -1,0 +1,194 @@
+/* ops_data.c - file contents: read, write, fallocate, lseek and copy_file_range.
+ *
+ * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
+ * that have no cached pages skip those steps. */
+#include "mount/kernel/caching.h"
+#include "mount/locks.h"
+#include "mount/ops/ops.h"
+#include "mount/state.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define COPY_MAX ((size_t)1 << 30) /* of one COPY_FILE_RANGE: its reply has 32 bits */
+
+/* The kernel sends a lock owner only with direct I/O, never with a request that fills or writes the page cache. */
+static bool is_direct(const struct fuse_file_info *fi) { return fi->lock_owner != 0; }
+
+static void finish_read(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (reply->data.n > r->size) return mount__reply_err(r, QE_FRAME);
+    if (reply->data.n < r->size && !r->direct) pages__short_read(&r->node->pages, r->off + reply->data.n);
+    mount__reply_data(r, reply->data);
+}
+
+static void send_read(struct request *r)
+{
+    r->finish = finish_read;
+    r->call.op = (struct kv_op){.code = KV_READ, .ino = r->node->ino, .off = r->off, .len = r->size};
+    mount__send(r);
+}
+
+static void refresh_then_read(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    r->attr = reply->attr;
+    struct refresh plan = pages__plan(&r->node->pages, &r->attr, false);
+    plan.drop = pages__stale(&r->node->pages, &r->attr);
+    mount__refresh(r, plan, send_read);
+}
+
+void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    bool page_fault = m->kernel.direct_mmap && !is_direct(fi); /* EIO would kill a program that runs from the mount */
+    if (!page_fault && mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
+    if (!r) return;
+    r->node = mount__handle_of(fi)->node;
+    r->off = (uint64_t)off;
+    r->size = min_u64(size, KV_DATA_MAX);
+    r->direct = is_direct(fi);
+    r->must_complete = !r->direct; /* a failed page fault is SIGBUS */
+    if (!r->direct) r->node->pages.fills++;
+    if (!r->direct || !pages__cached(&r->node->pages)) return send_read(r);
+    r->serial = r->node->pages.shrinks;
+    r->call.op.code = KV_GETATTR;
+    mount__send(r);
+}
+
+/* The bytes are written, even if the set-id bits could not be cleared. */
+static void finish_written(struct request *r, const struct kv_reply *reply) { mount__reply_count(r, r->size); }
+
+static void finish_synchronous_write(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    mount__reply_count(r, r->size);
+}
+
+/* The kernel sends no FSYNC after a direct write with O_SYNC or O_DSYNC. */
+static void reply_written(struct request *r)
+{
+    if (r->fi.flags & O_DSYNC) return mount__commit(r, r->node->ino, finish_synchronous_write);
+    mount__reply_count(r, r->size);
+}
+
+static void clear_set_ids(struct request *r)
+{
+    uint32_t mode = r->attr.mode, flags = mount__set_no_ids(r);
+    bool has_ids = mode & S_ISUID || (mode & S_ISGID && mode & S_IXGRP);
+    if (!has_ids || !flags || r->fi.writepage) return reply_written(r);
+    r->finish = finish_written;
+    r->call.op = (struct kv_op){.code = KV_SETATTR, .ino = r->attr.ino, .flags = flags};
+    mount__send(r);
+}
+
+/* For an append, op.off is where the kernel assumed the end of the file and r->off is where the data went. */
+static void account_write(struct request *r)
+{
+    if (r->off == r->call.op.off) pages__written(&r->node->pages, r->attr.version);
+    if (!r->fi.writepage) pages__grown(&r->node->pages, r->call.op.off + r->size);
+    clear_set_ids(r);
+}
+
+/* Linux 6.1 drops no pages for a direct write. Linux 6.12 drops them only beforehand, so a concurrent page fault can
+ * load the old data again. */
+static void finish_write(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) {
+        r->node->pages.version = 0; /* the pages may hold the failed write */
+        return mount__reply_stale(r, reply->status);
+    }
+    r->attr = reply->attr;
+    r->off = reply->off;
+    if (!r->direct) return account_write(r);
+    mount__refresh_range(r, r->off, r->size, account_write);
+}
+
+/* Before Linux 6.6, a dirty page of a mapping stays dirty across a direct write and would later overwrite it. */
+static void flush_then_write(struct request *r)
+{
+    buf_append(&r->data, r->call.op.data.p, r->size);
+    r->call.op.data = buf_slice(&r->data);
+    mount__refresh_range(r, r->call.op.off, r->size, mount__send);
+}
+
+/* Each request carries the current flags, so O_APPEND set by fcntl(2) counts. A page of a mapping never appends. */
+void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    if (mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_WRITE, ino, finish_write);
+    if (!r) return;
+    r->fi = *fi;
+    r->node = mount__handle_of(fi)->node;
+    r->size = min_u64(size, KV_DATA_MAX);
+    r->direct = is_direct(fi);
+    r->call.op.off = (uint64_t)off;
+    r->call.op.flags = fi->flags & O_APPEND && !fi->writepage ? 1 : 0;
+    r->call.op.data = slice_of(buf, r->size);
+    if (!r->direct) r->node->pages.fills++;
+    if (r->direct && !r->m->kernel.direct_mmap && pages__cached(&r->node->pages)) return flush_then_write(r);
+    mount__send(r);
+}
+
+static void finish_fallocate(struct request *r, const struct kv_reply *reply)
+{
+    const struct kv_op *op = &r->call.op;
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (!(op->flags & FALLOC_FL_KEEP_SIZE)) pages__grown(&mount__node_get(r->m, op->ino)->pages, op->off + op->len);
+    mount__reply_err(r, 0);
+}
+
+void mount__op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi)
+{
+    if (mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_FALLOCATE, ino, finish_fallocate);
+    if (!r) return;
+    r->call.op.flags = (uint32_t)mode;
+    r->call.op.off = (uint64_t)off;
+    r->call.op.len = (uint64_t)len;
+    mount__send(r);
+}
+
+static void finish_lseek(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__reply_lseek(r, reply->off);
+}
+
+void mount__op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
+{
+    if (whence != SEEK_DATA && whence != SEEK_HOLE) return mount__answer_err(req, -EINVAL);
+    if (mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_SEEK, ino, finish_lseek);
+    if (!r) return;
+    r->call.op.off = (uint64_t)off;
+    r->call.op.flags = FS_SEEK_BLOCKS | (whence == SEEK_HOLE ? FS_SEEK_HOLE : 0);
+    mount__send(r);
+}
+
+static void finish_copy(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (reply->off) pages__grown(&mount__node_get(r->m, r->call.op.ino2)->pages, r->call.op.off2 + reply->off);
+    r->size = reply->off;
+    reply_written(r);
+}
+
+void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi,
+                               fuse_ino_t to, off_t to_off, struct fuse_file_info *to_fi, size_t len, int flags)
+{
+    if (flags) return mount__answer_err(req, -EINVAL);
+    if (mount__fence_handle(req, from_fi) || mount__fence_handle(req, to_fi)) return;
+    struct request *r = mount__begin(req, KV_COPY_RANGE, from, finish_copy);
+    if (!r) return;
+    r->node = mount__handle_of(to_fi)->node;
+    r->fi.flags = mount__handle_of(to_fi)->synchronous ? O_DSYNC : 0;
+    r->call.op.off = (uint64_t)from_off;
+    r->call.op.ino2 = to;
+    r->call.op.off2 = (uint64_t)to_off;
+    r->call.op.len = min_u64(len, COPY_MAX);
+    mount__send(r);
+}

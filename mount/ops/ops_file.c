@@ -1,0 +1,221 @@
+/* ops_file.c - open files: open, create, release.
+ *
+ * An OPEN asks the leader for the inode, which confirms that it is there and says whether the kernel's pages are
+ * current (pages.h); with O_TRUNC the question is the truncation itself.
+ *
+ * CREATE may find a file that another mount has made since the kernel looked. The kernel takes any file that CREATE
+ * returns for its own and checks no permissions, so they are checked here; a refusal is ESTALE, which makes the kernel
+ * look the name up again and judge by itself. */
+#include "mount/caller/caller.h"
+#include "mount/locks.h"
+#include "mount/ops/ops.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static void node_open(struct mount *m, struct node *n)
+{
+    n->opens++;
+    mount__node_settle(m, n);
+}
+
+static void node_close(struct mount *m, struct node *n)
+{
+    check(n->opens > 0);
+    n->opens--;
+    mount__node_settle(m, n);
+}
+
+static void handle_close(struct mount *m, struct handle *h)
+{
+    struct node *n = h->node;
+    mount__locks_close(m, h);
+    mount__handle_free(h);
+    node_close(m, n);
+}
+
+/* ---- open ---- */
+
+static bool writes(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
+
+/* A cluster that is not upgraded yet does not know the caller, so the mount asks it to clear the set-id bits. */
+uint32_t mount__set_no_ids(const struct request *r)
+{
+    return fuse_req_ctx(r->req)->uid && !kv_client_extended(r->m->client) ? FS_SET_NO_IDS : 0;
+}
+
+/* Whether the store is known to keep the file for this mount if it has no name. */
+static bool is_kept(const struct node *n) { return n->handles || n->owed; }
+
+/* An OPEN that fails must not truncate. The file of a CREATE had a name when the request took effect, so it is kept. */
+static void send_truncation(struct request *r)
+{
+    bool kept = is_kept(r->node) || r->call.op.code == KV_CREATE;
+    uint32_t flags = FS_SET_SIZE | (kept ? 0 : FS_SET_IF_NAMED) | mount__set_no_ids(r);
+    r->call.op = (struct kv_op){.code = KV_SETATTR, .ino = r->node->ino, .flags = flags, .len = 0};
+    mount__send(r);
+}
+
+static struct handle *hand_out(struct request *r, const struct fs_attr *attr)
+{
+    r->fi.keep_cache = pages__cached(&r->node->pages) && !pages__stale(&r->node->pages, attr);
+    return mount__handle_new(r->m, r->node, &r->fi);
+}
+
+static void send_open(struct request *r);
+static void finish_open(struct request *r, const struct kv_reply *reply);
+
+static void finish_owed(struct request *r, const struct kv_reply *reply)
+{
+    struct reader in = reader_of(reply->data);
+    r->finish = finish_open;
+    if (reply->status >= 0 && get_u64(&in) == r->node->ino) {
+        r->node->owed = true;
+        return send_open(r);
+    }
+    node_close(r->m, r->node);
+    mount__reply_stale(r, reply->status < 0 ? reply->status : -ESTALE);
+}
+
+/* The kernel has found a name that is gone by now. This mount owes an answer, and as long as it
+ * does the file can be opened. False if that is over: no session, or the answer was sent before the OPEN came. */
+static bool ask_owed(struct request *r)
+{
+    uint64_t session = kv_client_session(r->m->client), ino = r->node->ino;
+    if (!session || mount__owed_gives(r->m, ino)) return false;
+    r->finish = finish_owed;
+    r->call.op = (struct kv_op){.code = KV_OWED, .ino = ino - 1, .off = session};
+    mount__send(r);
+    return true;
+}
+
+static void finish_open(struct request *r, const struct kv_reply *reply)
+{
+    struct mount *m = r->m;
+    struct node *n = r->node;
+    if (reply->status == -ENOENT && r->call.op.flags & FS_SET_IF_NAMED && ask_owed(r)) return;
+    int err = reply->status < 0 ? reply->status : fs_may_open(&reply->attr, r->fi.flags);
+    if (err) {
+        node_close(m, n);
+        return mount__reply_stale(r, err);
+    }
+    if (reply->attr.nlink == 0 && !is_kept(n)) {
+        if (ask_owed(r)) return;
+        node_close(m, n);
+        return mount__reply_err(r, -ESTALE);
+    }
+    struct handle *h = hand_out(r, &reply->attr);
+    if (r->fi.flags & O_TRUNC) pages__cut(&n->pages, 0);
+    if (!mount__reply_open(r)) handle_close(m, h);
+}
+
+static void finish_sure(struct request *r, const struct kv_reply *reply)
+{
+    struct mount *m = r->m;
+    r->finish = finish_open;
+    if (reply->status < 0) return finish_open(r, reply);
+    m->sure = max_u64(m->sure, r->serial);
+    send_open(r);
+}
+
+/* Until the session is open, the store keeps no removed file for this mount. The first OPEN of a session therefore waits
+ * for a change that does nothing. */
+static void send_open(struct request *r)
+{
+    struct mount *m = r->m;
+    r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->node->ino};
+    if (m->sure < m->unsure) {
+        r->serial = m->unsure;
+        r->finish = finish_sure;
+        r->call.op = (struct kv_op){.code = KV_RELEASE};
+    } else if (r->fi.flags & O_TRUNC) {
+        return send_truncation(r);
+    }
+    mount__send(r);
+}
+
+void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    struct mount *m = fuse_req_userdata(req);
+    struct node *n = mount__node_get(m, ino);
+    struct request *r = mount__begin(req, KV_GETATTR, ino, finish_open);
+    if (!r) return;
+    r->fi = *fi;
+    r->node = n;
+    node_open(m, n);
+    send_open(r);
+}
+
+void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    handle_close(fuse_req_userdata(req), mount__handle_of(fi));
+    mount__answer_err(req, 0);
+}
+
+/* ---- create ---- */
+
+static bool may_open(struct request *r, const struct fs_attr *attr)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(r->req);
+    int flags = r->fi.flags;
+    bool acl_may_apply = attr->has_xattr && ctx->uid != 0 && ctx->uid != attr->uid;
+    if (acl_may_apply || fs_may_open(attr, flags)) return false;
+    uint32_t want = (flags & O_ACCMODE) != O_WRONLY ? 4 : 0;
+    if (writes(flags) || flags & O_TRUNC) want |= 2;
+    unsigned shift = ctx->uid == attr->uid ? 6 : mount__caller_in_group(r->req, attr->gid) ? 3 : 0;
+    return ctx->uid == 0 || (attr->mode >> shift & want) == want;
+}
+
+static void finish_created(struct request *r, const struct kv_reply *reply)
+{
+    struct mount *m = r->m;
+    struct node *n = r->node;
+    if (reply->status < 0) {
+        node_close(m, n);
+        return mount__reply_stale(r, reply->status);
+    }
+    struct handle *h = hand_out(r, &reply->attr);
+    if (!mount__reply_create(r, &reply->attr)) handle_close(m, h);
+}
+
+static void finish_create(struct request *r, const struct kv_reply *reply)
+{
+    struct mount *m = r->m;
+    bool unnamed = r->call.op.code == KV_TMPFILE, is_new = unnamed || reply->off == 1;
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    r->node = mount__node_get(m, reply->attr.ino);
+    if (unnamed) r->node->owed = true;
+    node_open(m, r->node);
+    r->finish = finish_created;
+    if (!is_new && !may_open(r, &reply->attr)) {
+        node_close(m, r->node);
+        mount__reply_err(r, -ESTALE);
+    } else if (!is_new && r->fi.flags & O_TRUNC) {
+        send_truncation(r);
+    } else {
+        finish_created(r, reply);
+    }
+}
+
+void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    bool unnamed = (fi->flags & O_TMPFILE) == O_TMPFILE;
+    struct request *r = mount__begin(req, unnamed ? KV_TMPFILE : KV_CREATE, parent, finish_create);
+    if (!r) return;
+    r->fi = *fi;
+    r->call.op.name = slice_str(name);
+    r->call.op.mode = S_IFREG | (mode & 07777);
+    r->call.op.uid = ctx->uid;
+    r->call.op.gid = ctx->gid;
+    r->call.op.flags = fi->flags & O_EXCL ? 1 : 0;
+    if (!unnamed) mount__dentry_key(&r->dentry[0], parent, name);
+    mount__owed_hold(r);
+    mount__send(r);
+}
+
+void mount__op_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file_info *fi)
+{
+    mount__op_create(req, parent, "", mode, fi);
+}

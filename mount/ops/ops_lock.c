@@ -1,0 +1,169 @@
+/* ops_lock.c - translates flock(2), fcntl(2) locks and close(2) for the lock client.
+ *
+ * FUSE does not say whether a range lock is a POSIX or an OFD lock, and the kernel sends no unlock for either on close.
+ * Each close(2) sends FLUSH with the process's POSIX owner, which releases its locks. An owner that is still left when
+ * the handle is released must therefore be the open file description itself. */
+#include "mount/locks.h"
+#include "mount/ops/ops.h"
+
+#include <stdlib.h>
+#include <sys/file.h>
+
+/* During an outage, close(2) and exit wait this long for an unlock. The unlock then continues in the background. */
+#define FLUSH_TIMEOUT_NS (5 * NS_PER_S)
+
+static void send_change(void *mount, struct kv_call *call) { mount__call(mount, call); }
+static void cancel_change(void *mount, struct kv_call *call) { mount__call_cancel(mount, call); }
+
+void mount__locks_start(struct mount *m)
+{
+    list_init(&m->locks.reads);
+    list_init(&m->locks.former_holders);
+    m->locks.client = kv_locks_new(&(struct kv_locks_config){.clock = m->clock,
+                                                             .client = m->client,
+                                                             .send = send_change,
+                                                             .cancel = cancel_change,
+                                                             .confirmed = mount__fence_resume_reads,
+                                                             .lost = mount__fence_add_holder,
+                                                             .arg = m});
+}
+
+void mount__locks_free(struct mount *m)
+{
+    kv_locks_free(m->locks.client);
+    m->locks.client = NULL;
+    list_for_each(l, &m->handles) mount__fence_remove_holders(m, (uintptr_t)container_of(l, struct handle, link));
+}
+
+void mount__locks_close(struct mount *m, const struct handle *h)
+{
+    if (h->fenced) mount__fence_remove_holders(m, (uintptr_t)h);
+    kv_locks_close(m->locks.client, h->node->ino, (uintptr_t)h);
+}
+
+/* ---- lock requests ---- */
+
+static struct kv_lock lock_of(const struct fuse_file_info *fi, const struct flock *range)
+{
+    struct kv_lock lock = {.owner = fi->lock_owner, .first = (uint64_t)range->l_start, .pid = (uint32_t)range->l_pid};
+    lock.last = range->l_len ? lock.first + (uint64_t)range->l_len - 1 : KV_LOCK_EOF;
+    if (range->l_type == F_RDLCK) lock.type = KV_LOCK_SHARED;
+    if (range->l_type == F_WRLCK) lock.type = KV_LOCK_EXCLUSIVE;
+    return lock;
+}
+
+static struct flock range_of(const struct kv_lock *lock)
+{
+    static const short types[] = {[KV_LOCK_NONE] = F_UNLCK, [KV_LOCK_SHARED] = F_RDLCK, [KV_LOCK_EXCLUSIVE] = F_WRLCK};
+    return (struct flock){.l_type = types[lock->type],
+                          .l_start = (off_t)lock->first,
+                          .l_len = lock->last == KV_LOCK_EOF ? 0 : (off_t)(lock->last - lock->first + 1),
+                          .l_pid = (pid_t)lock->pid};
+}
+
+static void reply_locked(struct request *r) { mount__reply_err(r, r->fenced ? -EIO : 0); }
+
+/* The lock is held by now, so the call succeeds even if the attributes are unavailable. */
+static void drop_stale_pages(struct request *r, const struct kv_reply *reply)
+{
+    r->attr = reply->attr;
+    mount__refresh(r, (struct refresh){.drop = reply->status >= 0 && pages__stale(&r->node->pages, &r->attr)},
+                   reply_locked);
+}
+
+/* The new holder of a lock must see the previous holder's changes in its mappings. */
+static void refresh_mappings(struct request *r)
+{
+    r->finish = drop_stale_pages;
+    r->call.op.code = KV_GETATTR;
+    mount__send(r);
+}
+
+static void on_done(struct kv_lock_call *call, int status)
+{
+    struct request *r = call->arg;
+    struct flock range = range_of(&call->lock);
+    r->interrupted = NULL;
+    if (!status && call->test)
+        mount__reply_lock(r, &range);
+    else if (!status && range.l_type != F_UNLCK && pages__cached(&r->node->pages))
+        refresh_mappings(r);
+    else
+        mount__reply_err(r, status);
+    free(call);
+}
+
+static void on_signal(struct request *r) { kv_locks_interrupt(r->lock); }
+static void on_cancel(struct request *r, const struct kv_reply *reply) { kv_locks_abandon(r->lock, reply->status); }
+
+static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lock_call call)
+{
+    if (mount__fence_handle(req, fi)) return;
+    struct request *r = mount__begin(req, KV_LOCK, call.ino, on_cancel);
+    if (!r) return;
+    /* The nodes apply the same rule, but they do not see a request that is made under a delegation. */
+    if (r->m->locks.shared_only && call.lock.type == KV_LOCK_EXCLUSIVE && !call.test)
+        return mount__reply_err(r, -EROFS);
+    call.handle = fi->fh;
+    call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
+    call.done = on_done;
+    call.arg = r;
+    r->node = mount__handle_of(fi)->node;
+    r->phase = REQUEST_PARKED;
+    r->must_complete = true; /* only the lock client knows when EINTR is true */
+    r->interrupted = on_signal;
+    r->lock = xmalloc(sizeof *r->lock);
+    *r->lock = call;
+    kv_locks_submit(r->m->locks.client, r->lock);
+}
+
+void mount__op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range)
+{
+    /* Newer kernels let F_OFD_GETLK with F_UNLCK ask for the caller's own locks. Older ones refuse it like this. */
+    if (range->l_type == F_UNLCK)
+        mount__answer_err(req, -EINVAL);
+    else
+        submit(req, fi, (struct kv_lock_call){.ino = ino, .lock = lock_of(fi, range), .test = true});
+}
+
+void mount__op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range, int wait)
+{
+    submit(req, fi, (struct kv_lock_call){.ino = ino, .lock = lock_of(fi, range), .wait = wait});
+}
+
+void mount__op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int operation)
+{
+    struct kv_lock lock = {.kind = KV_LOCK_FLOCK, .owner = fi->fh, .last = KV_LOCK_EOF};
+    lock.pid = (uint32_t)fuse_req_ctx(req)->pid;
+    if (operation & LOCK_SH) lock.type = KV_LOCK_SHARED;
+    if (operation & LOCK_EX) lock.type = KV_LOCK_EXCLUSIVE;
+    submit(req, fi, (struct kv_lock_call){.ino = ino, .lock = lock, .wait = !(operation & LOCK_NB)});
+}
+
+/* ---- close ---- */
+
+/* Whatever the status, the locks are gone or will be. */
+static void on_flushed(struct kv_lock_call *call, int status)
+{
+    mount__answer_err(call->arg, 0);
+    free(call);
+}
+
+static void on_flushed_after_loss(struct kv_lock_call *call, int status)
+{
+    mount__answer_err(call->arg, -EIO);
+    free(call);
+}
+
+/* Signals are ignored, so that the locks of a killed process are free when wait(2) reports its death. */
+void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    struct mount *m = fuse_req_userdata(req);
+    struct kv_lock_call *call = xmalloc(sizeof *call);
+    *call = (struct kv_lock_call){.ino = ino,
+                                  .lock = {.owner = fi->lock_owner, .last = KV_LOCK_EOF},
+                                  .timeout = FLUSH_TIMEOUT_NS,
+                                  .done = mount__handle_of(fi)->lost_changes ? on_flushed_after_loss : on_flushed,
+                                  .arg = req};
+    kv_locks_submit(m->locks.client, call);
+}

@@ -1,0 +1,183 @@
+/* ops_name.c - operations on names: lookup, forget, mknod and its kin, link, unlink, rmdir, rename, readlink. */
+#include "mount/ops/ops.h"
+#include "mount/state.h"
+
+#include <sys/stat.h>
+
+static void finish_entry(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    mount__reply_entry(r, &reply->attr);
+}
+
+static void finish_lookup(struct request *r, const struct kv_reply *reply);
+
+/* If the link has been replaced since the lookup, the name is looked up again. */
+static void finish_target(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -ENOENT && r->dentry[0].n) {
+        struct reader key = reader_of(buf_slice(&r->dentry[0]));
+        r->call.op = (struct kv_op){.code = KV_LOOKUP, .ino = get_u64(&key)};
+        r->call.op.name = get_bytes(&key, reader_left(&key));
+        r->finish = finish_lookup;
+        return mount__send(r);
+    }
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    struct buf *target = &mount__node_get(r->m, r->attr.ino)->target;
+    if (target->n == 0) buf_append(target, reply->data.p, reply->data.n);
+    mount__reply_entry(r, &r->attr);
+}
+
+/* The target of a symbolic link is fetched before the kernel learns of the link. By the time of READLINK, a rename may
+ * have replaced the link, and the store would no longer have it. */
+static void finish_lookup(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -ENOENT) mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);
+    if (S_ISDIR(reply->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &reply->attr);
+    if (!S_ISLNK(reply->attr.mode) || mount__node_get(r->m, reply->attr.ino)->target.n) return finish_entry(r, reply);
+    r->attr = reply->attr;
+    r->call.op = (struct kv_op){.code = KV_READLINK, .ino = r->attr.ino};
+    r->finish = finish_target;
+    mount__send(r);
+}
+
+/* "." is asked for an inode of any type, when somebody comes with a file handle (NFS, open_by_handle_at). */
+void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    bool itself = strcmp(name, ".") == 0;
+    struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
+    if (!r) return;
+    if (!itself && strcmp(name, "..") != 0) mount__dentry_key(&r->dentry[0], parent, name);
+    mount__owed_hold(r);
+    r->call.op.name = slice_str(name);
+    mount__send(r);
+}
+
+void mount__op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)
+{
+    mount__node_forget(fuse_req_userdata(req), ino, nlookup);
+    mount__answer_none(req);
+}
+
+void mount__op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
+{
+    for (size_t i = 0; i < count; i++) mount__node_forget(fuse_req_userdata(req), forgets[i].ino, forgets[i].nlookup);
+    mount__answer_none(req);
+}
+
+static void finish_readlink(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__reply_readlink(r, reply->data);
+}
+
+void mount__op_readlink(fuse_req_t req, fuse_ino_t ino)
+{
+    struct request *r = mount__begin(req, KV_READLINK, ino, finish_readlink);
+    if (!r) return;
+    const struct node *n = mount__node_find(r->m, ino);
+    if (n && n->target.n) return mount__reply_readlink(r, buf_slice(&n->target));
+    mount__send(r);
+}
+
+static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev, const char *target)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    struct request *r = mount__begin(req, KV_MKNOD, parent, finish_entry);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    mount__dentry_key(&r->dentry[0], parent, name);
+    r->call.op.name2 = slice_str(target);
+    r->call.op.mode = mode;
+    r->call.op.rdev = rdev;
+    r->call.op.uid = ctx->uid;
+    r->call.op.gid = ctx->gid;
+    mount__send(r);
+}
+
+void mount__op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+{
+    make(req, parent, name, mode, rdev, "");
+}
+
+void mount__op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+    make(req, parent, name, S_IFDIR | mode, 0, "");
+}
+
+void mount__op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
+{
+    make(req, parent, name, S_IFLNK | 0777, 0, target);
+}
+
+void mount__op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
+{
+    struct request *r = mount__begin(req, KV_LINK, ino, finish_entry);
+    if (!r) return;
+    mount__dentry_key(&r->dentry[0], parent, name);
+    r->call.op.ino2 = parent;
+    r->call.op.name = slice_str(name);
+    mount__send(r);
+}
+
+/* ---- names that go ---- */
+
+#define HELD 1u     /* the kernel still refers to the file that loses its name (owed.c) */
+
+/* Follows the kernel's change to its cached names. Returns the inode that lost a name, or 0. */
+static uint64_t move_dentries(struct request *r)
+{
+    struct dentries *d = &r->m->nodes.dentries;
+    uint64_t source = mount__dentry_set(d, buf_slice(&r->dentry[0]), 0);
+    if (r->call.op.code != KV_RENAME) return source;
+    uint64_t target = mount__dentry_bind(d, buf_slice(&r->dentry[1]), mount__node_find(r->m, source));
+    if (!(r->call.op.flags & FS_RENAME_EXCHANGE)) return target;
+    mount__dentry_bind(d, buf_slice(&r->dentry[0]), mount__node_find(r->m, target));
+    return 0;
+}
+
+static void finish_removal(struct request *r, const struct kv_reply *reply)
+{
+    mount__owed_after_removal(r->m, reply->status < 0 ? NULL : mount__node_find(r->m, move_dentries(r)));
+    mount__reply_err(r, reply->status < 0 ? reply->status : 0);
+}
+
+void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct request *r = mount__begin(req, KV_UNLINK, parent, finish_removal);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    r->call.op.flags = HELD;
+    mount__dentry_key(&r->dentry[0], parent, name);
+    mount__send(r);
+}
+
+void mount__op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_parent, const char *to_name,
+                      unsigned flags)
+{
+    struct request *r = mount__begin(req, KV_RENAME, parent, finish_removal);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    r->call.op.ino2 = to_parent;
+    r->call.op.name2 = slice_str(to_name);
+    r->call.op.flags = flags;
+    r->call.op.mode = HELD;
+    mount__dentry_key(&r->dentry[0], parent, name);
+    mount__dentry_key(&r->dentry[1], to_parent, to_name);
+    mount__send(r);
+}
+
+static void finish_plain(struct request *r, const struct kv_reply *reply)
+{
+    mount__reply_err(r, reply->status < 0 ? reply->status : 0);
+}
+
+void mount__op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct request *r = mount__begin(req, KV_RMDIR, parent, finish_plain);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    mount__send(r);
+}

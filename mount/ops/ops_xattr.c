@@ -1,0 +1,109 @@
+/* ops_xattr.c - extended attributes, including POSIX ACLs and file capabilities.
+ *
+ * The kernel checks access to each namespace and enforces ACLs. It reads an ACL again whenever it refreshes the inode's
+ * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
+ * because older nodes neither inherit nor clear them. */
+#include "mount/ops/ops.h"
+#include "mount/state.h"
+
+static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
+
+/* The kernel reads these attributes on its own, and fails the system call on any error except ENODATA. */
+static bool is_interpreted(const char *name)
+{
+    return strcmp(name, FS_XATTR_ACL_ACCESS) == 0 || strcmp(name, FS_XATTR_ACL_DEFAULT) == 0 ||
+           strcmp(name, FS_XATTR_CAPABILITY) == 0;
+}
+
+static bool is_stored(fuse_req_t req, const char *name)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    if (is_interpreted(name)) return kv_client_extended(m->client);
+    return has_prefix(name, "user.") || has_prefix(name, "trusted.") || has_prefix(name, "security.");
+}
+
+static void finish_changed(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__reply_err(r, 0);
+}
+
+void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
+{
+    if (!is_stored(req, name)) return mount__answer_err(req, -EOPNOTSUPP);
+    struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    r->call.op.data = slice_of(value, size);
+    r->call.op.flags = (uint32_t)flags;
+    mount__send(r);
+}
+
+void mount__op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
+{
+    if (!is_stored(req, name))
+        return mount__answer_err(req, strcmp(name, FS_XATTR_CAPABILITY) ? -EOPNOTSUPP : -ENODATA);
+    struct request *r = mount__begin(req, KV_REMOVEXATTR, ino, finish_changed);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    mount__send(r);
+}
+
+static void finish_getxattr(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__reply_xattr(r, reply->data);
+}
+
+/* A path walk or an O_PATH descriptor may still use an inode that has been removed. */
+static void finish_get_interpreted(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -ENOENT) return mount__reply_err(r, -ENODATA);
+    if (reply->status >= 0) mount__node_get(r->m, r->call.op.ino)->acl_read = true;
+    finish_getxattr(r, reply);
+}
+
+static void get_stats(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+    struct request *r = mount__begin(req, KV_GETXATTR, ino, NULL);
+    if (!r) return;
+    r->size = size;
+    mount__stats_reply(r);
+}
+
+void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
+{
+    if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_stats(req, ino, size);
+    if (!is_stored(req, name)) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
+    struct request *r =
+        mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);
+    if (!r) return;
+    r->call.op.name = slice_str(name);
+    r->size = size;
+    mount__send(r);
+}
+
+/* trusted.* is not shown to ordinary users. r->flag: the caller is root. */
+static void finish_listxattr(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (r->flag) return mount__reply_xattr(r, reply->data);
+    struct buf *out = &r->m->scratch;
+    buf_clear(out);
+    for (struct slice left = reply->data; left.n;) {
+        const uint8_t *end = memchr(left.p, '\0', left.n);
+        size_t n = end ? (size_t)(end - left.p) + 1 : left.n;
+        if (n < 8 || memcmp(left.p, "trusted.", 8) != 0) buf_append(out, left.p, n);
+        left = slice_sub(left, n, left.n - n);
+    }
+    mount__reply_xattr(r, buf_slice(out));
+}
+
+void mount__op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+    struct request *r = mount__begin(req, KV_LISTXATTR, ino, finish_listxattr);
+    if (!r) return;
+    r->size = size;
+    r->flag = fuse_req_ctx(req)->uid == 0;
+    mount__send(r);
+}

@@ -1,0 +1,94 @@
+/* request.h - a FUSE request from its arrival to its reply.
+ *
+ * Life of a request: mount__begin() -> mount__send() -> finish() -> one mount__reply_*(), which ends it. finish() may
+ * send a second operation instead of replying. It gets errors, too; an interrupted one has status -EINTR. */
+#ifndef QFS_MOUNT_REQUEST_H
+#define QFS_MOUNT_REQUEST_H
+
+#include "mount/libfuse.h"
+#include "mount/mount.h"
+#include "mount/stats.h"
+
+struct dir;
+struct node;
+struct notice;
+
+enum phase {
+    REQUEST_CALL,   /* at the cluster */
+    REQUEST_PARKED, /* waits for other requests of this mount */
+    REQUEST_NOTICE, /* with a notifier thread */
+};
+
+struct request {
+    struct list link;      /* mount.active or mount.free */
+    struct list parked;    /* the list that it waits in */
+    struct list resolving; /* mount.resolving */
+    struct mount *m;
+    fuse_req_t req;
+    struct kv_call call;
+    uint64_t ids[2]; /* the node ids of call.op while the call is in flight */
+    void (*finish)(struct request *r, const struct kv_reply *reply);
+    enum phase phase;
+    struct request_timing timing;
+    struct {
+        struct timer timer;
+        uint64_t since;
+    } interrupt; /* interrupt.c */
+    struct {
+        struct timer timer;
+        uint64_t since;
+    } delay; /* moved.c */
+    /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
+    void (*interrupted)(struct request *r);
+    struct kv_lock_call *lock; /* of a lock request */
+    bool fenced;               /* it was in progress when the mount lost its locks */
+    bool must_complete;        /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
+    uint64_t serial;           /* a counter sampled at the start: resolve_serial, unsure or pages.shrinks */
+    struct fuse_file_info fi;  /* of OPEN, CREATE */
+    struct node *node;
+    struct dir *dir;
+    struct fs_attr attr;
+    uint64_t off;
+    size_t size;
+    bool flag;             /* the operation's own */
+    bool direct;           /* a READ or WRITE that bypasses the page cache */
+    struct notice *notice; /* in REQUEST_NOTICE */
+    struct buf dentry[2];  /* the names involved, as keys of dentry.c */
+    struct buf data;       /* a copy of the data of a WRITE that cannot be sent at once */
+};
+
+/* request.c. mount__begin() returns NULL where the caller is gone already (it has replied then). */
+struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
+                             void (*finish)(struct request *r, const struct kv_reply *reply));
+/* Every cluster operation goes through mount__send() or, without a request, mount__call(). Both may run the completion
+ * callback before they return, so the caller must not use the request afterwards. */
+void mount__send(struct request *r);
+void mount__call(struct mount *m, struct kv_call *call);
+void mount__call_cancel(struct mount *m, struct kv_call *call);
+uint64_t mount__deadline(const struct mount *m); /* of a call that begins now; 0: none */
+void mount__park(struct request *r, struct list *where);
+void mount__end(struct request *r);      /* after the reply */
+void mount__cancel(struct request *r);   /* replies EINTR */
+void mount__withdraw(struct request *r); /* the same, but only if it can never take effect */
+void mount__requests_init(struct mount *m);
+void mount__requests_free(struct mount *m);
+
+/* reply.c, the only caller of fuse_reply_*. Those that take a request end it. */
+void mount__reply_err(struct request *r, int status);   /* 0 or a negative error */
+void mount__reply_stale(struct request *r, int status); /* of an operation on an inode: ENOENT is ESTALE */
+void mount__reply_entry(struct request *r, const struct fs_attr *attr);
+void mount__reply_attr(struct request *r, const struct fs_attr *attr);
+void mount__reply_readlink(struct request *r, struct slice target);
+bool mount__reply_open(struct request *r); /* false: nobody wants the handle any more */
+bool mount__reply_create(struct request *r, const struct fs_attr *attr);
+void mount__reply_data(struct request *r, struct slice data);
+void mount__reply_count(struct request *r, size_t n);           /* of WRITE, COPY_FILE_RANGE */
+void mount__reply_xattr(struct request *r, struct slice value); /* r->size: the caller's room, 0: a question */
+void mount__reply_ioctl(struct request *r, struct slice out);
+void mount__reply_lseek(struct request *r, uint64_t off);
+void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
+void mount__answer_err(fuse_req_t req, int status);
+void mount__answer_none(fuse_req_t req);
+bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
+
+#endif

@@ -1,0 +1,34 @@
+/* session.h - mounting, unmounting and the INIT exchange with the kernel. */
+#ifndef QFS_MOUNT_SESSION_SESSION_H
+#define QFS_MOUNT_SESSION_SESSION_H
+
+#include "mount/libfuse.h"
+#include "mount/mount.h"
+
+/* ---- the INIT exchange (init.c) ---- */
+
+struct kernel_features {
+    uint64_t offered;     /* protocol flags of the INIT request */
+    uint64_t init_unique; /* id of the INIT request until it is answered */
+    bool direct_mmap;     /* direct_io handles support MAP_SHARED */
+};
+
+/* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or
+ * a negative errno after writing the reason to the libfuse log. The third one unmounts if `device` is still at `point`.
+ */
+int mount__attach_options(const struct mount_options *o, char **list);
+int mount__attach(struct fuse_session *se, const char *point, const struct mount_options *o);
+void mount__detach(struct fuse_session *se, const char *point, dev_t device);
+
+/* place.c: the mount point */
+int mount__place_prepare(const struct mount_options *o, char **point, struct buf *why);
+void mount__place_explain(const struct mount_options *o, const char *log, struct buf *why);
+dev_t mount__place_device(const char *point);
+void mount__place_unmount(const char *point, dev_t device, bool abort);
+void mount__place_readahead(const char *point, unsigned kib);
+void mount__say(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* init.c. Call it after mounting and before reading the first request. Returns 0 or a negative errno. */
+int mount__init_intercept(struct mount *m);
+
+#endif

@@ -1,0 +1,385 @@
+/* split.c - reading a split (split.h).
+ *
+ * Bytes come from a source (source.h). The planner cuts CSV files exactly between records. Line borders are
+ * found by the reader: it begins behind the first LF at or after the byte before the split (so a line that begins
+ * exactly at the border is its own) and goes on to the end of the line that its last byte belongs to.
+ *
+ * Failure modes: an input that cannot be read or that changed since planning (a job over moving inputs has no right
+ * answer), damaged compressed data, a line longer than MR_RECORD_MAX, a last record or pair that is cut off. */
+#include "mr/job/split.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mr/input/diagnose.h"
+#include "mr/input/source.h"
+#include "mr/job/warning.h"
+#include "mr/shuffle/shuffle.h"
+#include "mr/util.h"
+
+#define CHUNK      MIB          /* given at once, about: progress is told behind each */
+#define READ_BYTES (4 * MIB)    /* read at once: in a mount each read is a word with the leader */
+#define LINE_BYTES (64u * 1024) /* read beyond the split's end: there its last line should end */
+
+struct split_reader {
+    const struct format *format;
+    struct split_file file;
+    struct split_file *kept; /* where it goes in the end; NULL: nowhere */
+    uint64_t size;        /* of the file */
+    int64_t mtime_ns;
+    uint64_t end;         /* of the split, in the stream; UINT64_MAX: the stream's end */
+    struct buf buf;
+    size_t pos;           /* of buf: what is before it was given */
+    uint64_t at;          /* where pos is in the stream */
+    size_t given;         /* from pos on, to the caller */
+    bool begun;           /* the next chunk is not the first of the file */
+    uint64_t taken;       /* mr__split_taken() */
+    uint64_t left;        /* mr__split_limit() */
+    struct source source;
+    uint64_t counted;     /* the file offset up to which `taken` has been reported */
+    struct buf header, warnings;
+};
+
+/* ---- the stream ---- */
+
+static struct slice rest_of(const struct split_reader *r)
+{
+    return slice_sub(buf_slice(&r->buf), r->pos, r->buf.n - r->pos);
+}
+
+/* To the beginning with what has not been given: there shall be room behind it. */
+static void compact(struct split_reader *r)
+{
+    if (r->pos) memmove(r->buf.p, r->buf.p + r->pos, r->buf.n - r->pos);
+    r->buf.n -= r->pos;
+    r->pos = 0;
+}
+
+/* Appends up to about n bytes of the stream, unless it has ended. */
+static int fill(struct split_reader *r, uint64_t n, struct buf *why)
+{
+    compact(r);
+    uint64_t from = r->at + r->buf.n;
+    if (r->end > from && r->end - from < n) n = r->end - from + LINE_BYTES;
+    return mr__source_read(&r->source, (size_t)n, &r->buf, why);
+}
+
+/* Moves to the first line that begins in the split. */
+static int skip_to_line(struct split_reader *r, struct buf *why)
+{
+    mr__source_seek(&r->source, r->at - (r->format->input == MR_IN_LINES));
+    if (r->format->input != MR_IN_LINES) return 0;
+    for (r->at--; r->at < r->size;) {
+        int rc = fill(r, READ_BYTES, why);
+        if (rc < 0) return rc;
+        uint8_t *lf = memchr(r->buf.p, '\n', r->buf.n);
+        if (lf) {
+            r->given = (size_t)(lf - r->buf.p) + 1;
+            return 0;
+        }
+        r->at += r->buf.n;
+        buf_clear(&r->buf);
+        if (r->at >= r->end) break; /* no line begins here */
+    }
+    r->at = r->size;
+    return 0;
+}
+
+void mr__split_forget(struct split_file *kept)
+{
+    if (kept->fd >= 0) close(kept->fd);
+    free(kept->path);
+    *kept = (struct split_file){.fd = -1};
+}
+
+/* 0, or a negative error: -ESTALE, it is another one than was planned with. */
+static int check_file(int fd, uint64_t size, int64_t mtime_ns)
+{
+    struct stat st;
+    if (fd < 0 || fstat(fd, &st) < 0) return -errno;
+    return (uint64_t)st.st_size == size && mr__mtime(&st) == mtime_ns ? 0 : -ESTALE;
+}
+
+static int check_unchanged(const struct split_reader *r, struct buf *why)
+{
+    int rc = check_file(r->file.fd, r->size, r->mtime_ns);
+    return rc == 0 ? 0 : mr__input_error(why, rc, r->file.path);
+}
+
+static int open_file(struct split_reader *r, const char *path, struct buf *why)
+{
+    struct split_file *k = r->kept;
+    if (k && k->fd >= 0 && strcmp(k->path, path) == 0 && check_file(k->fd, r->size, r->mtime_ns) == 0) {
+        r->file = *k;
+        *k = (struct split_file){.fd = -1};
+        return 0;
+    }
+    r->file.path = mr__str(slice_str(path));
+    r->file.fd = open(path, O_RDONLY | O_CLOEXEC);
+    return check_unchanged(r, why);
+}
+
+/* The first line belongs to the first split, even if that ends within the byte order mark. */
+static int skip_bom(struct split_reader *r, struct buf *why)
+{
+    int rc = fill(r, READ_BYTES, why);
+    r->given = mr__bom_length(buf_slice(&r->buf));
+    r->end = max_u64(r->end, r->given + 1);
+    return rc;
+}
+
+static int take_header(struct split_reader *r, struct buf *why)
+{
+    struct format_record first;
+    struct slice chunk;
+    uint64_t off;
+    int rc = mr__split_next(r, &chunk, &off, why);
+    if (rc <= 0) return rc;
+    mr__format_record(r->format, &chunk, &first);
+    put_bytes(&r->header, first.raw);
+    r->given = first.raw.n;
+    r->counted = 0;
+    return 0;
+}
+
+/* A later split reads the header as a split of one byte at the start of the file. */
+static int fetch_header(struct split_reader *r, struct buf *why)
+{
+    struct split_reader *first;
+    int rc = mr__split_open(r->file.path, r->size, r->mtime_ns, 0, 1, r->format, &first, why);
+    if (rc < 0) return rc;
+    put_bytes(&r->header, mr__split_header(first));
+    mr__split_close(first);
+    return 0;
+}
+
+static int start_reading(struct split_reader *r, struct buf *why)
+{
+    bool header = r->format->text.header;
+    r->source = (struct source){.format = r->format, .path = r->file.path, .fd = r->file.fd, .size = r->size};
+    int rc = mr__source_open(&r->source, why);
+    if (rc < 0) return rc;
+    if (!mr__split_seekable(r)) {
+        if (r->at) return mr__input_error(why, -ESTALE, r->file.path);
+        r->end = UINT64_MAX;
+    }
+    if (r->at) {
+        rc = skip_to_line(r, why);
+        r->counted = r->at + r->given;
+        r->begun = true;
+        return rc == 0 && header ? fetch_header(r, why) : rc;
+    }
+    if (r->source.text) rc = skip_bom(r, why);
+    return rc == 0 && header ? take_header(r, why) : rc;
+}
+
+int mr__split_reopen(struct split_file *kept, const char *path, uint64_t size, int64_t mtime_ns, uint64_t off,
+                     uint64_t len, const struct format *f, struct split_reader **out, struct buf *why)
+{
+    struct split_reader *r = xcalloc(1, sizeof *r);
+
+    *r = (struct split_reader){.format = f, .kept = kept, .size = size, .mtime_ns = mtime_ns, .end = off + len, .at = off};
+    r->left = UINT64_MAX;
+    int rc = open_file(r, path, why);
+    if (rc == 0) rc = start_reading(r, why);
+    if (rc < 0) {
+        mr__split_close(r);
+        return rc;
+    }
+    *out = r;
+    return 0;
+}
+
+int mr__split_open(const char *path, uint64_t size, int64_t mtime_ns, uint64_t off, uint64_t len,
+                   const struct format *f, struct split_reader **out, struct buf *why)
+{
+    return mr__split_reopen(NULL, path, size, mtime_ns, off, len, f, out, why);
+}
+
+/* ---- chunks ---- */
+
+/* What a chunk is looked for in: what has not been given, or its beginning. */
+struct window {
+    struct slice bytes;
+    size_t searched; /* of them, before */
+    bool at_end;     /* they end where the stream ends */
+};
+
+/* Bytes that end with a line, given that lines may begin before the split's end only; 0: not known yet. */
+static size_t whole_lines(const struct split_reader *r, const struct window *w)
+{
+    const uint8_t *p = w->bytes.p, *lf;
+    size_t n = w->bytes.n;
+
+    if (r->at + n < r->end) {
+        lf = memrchr(p + w->searched, '\n', n - w->searched);
+    } else {
+        /* The line of the split's last byte is the last one. */
+        size_t last = max_u64(r->end - r->at - 1, w->searched);
+        lf = memchr(p + last, '\n', n - last);
+    }
+    if (lf) return (size_t)(lf - p) + 1;
+    return w->at_end ? n : 0;
+}
+
+/* Bytes that are whole pairs; 0: not one. *bad: what stands there is none. */
+static size_t whole_pairs(const struct window *w, bool *bad)
+{
+    struct slice rest = w->bytes, key, value;
+    int64_t n;
+    while ((n = mr__format_get_pair(rest, &key, &value)) > 0) rest = slice_sub(rest, (size_t)n, rest.n - (size_t)n);
+    if (n < 0 || (w->at_end && rest.n)) *bad = true;
+    return w->bytes.n - rest.n;
+}
+
+/* Bytes that are whole CSV records and begin in the split. *bad: the stream ends inside a quoted field. */
+static size_t whole_csv(const struct split_reader *r, const struct window *w, bool *bad)
+{
+    size_t n = 0;
+    while (n < w->bytes.n && r->at + n < r->end) {
+        struct slice rest = mr__after(w->bytes, n);
+        size_t end = mr__csv_record_end(rest, r->format->separator);
+        *bad = end == MR_CSV_UNCLOSED && w->at_end;
+        if (end >= rest.n) return w->at_end && !*bad ? w->bytes.n : n;
+        n += end + 1;
+    }
+    return n;
+}
+
+/* How many bytes can be given; 0: more must be looked at. */
+static size_t find_records(const struct split_reader *r, const struct window *w, bool *bad)
+{
+    size_t size = r->format->record_bytes, n = (size_t)min_u64(w->bytes.n, r->end - r->at);
+
+    switch (r->format->input) {
+    case MR_IN_FILES:
+        return w->at_end ? w->bytes.n : 0;
+    case MR_IN_CSV:
+        return whole_csv(r, w, bad);
+    case MR_IN_PAIRS:
+        return whole_pairs(w, bad);
+    case MR_IN_RECORDS:
+        *bad = w->at_end && n % size;
+        return n / size * size;
+    case MR_IN_LINES:
+        break;
+    }
+    return w->bytes.n > w->searched || w->at_end ? whole_lines(r, w) : 0;
+}
+
+static size_t record_max(const struct format *f)
+{
+    return f->input == MR_IN_PAIRS ? MR_PAIR_MAX + 8 : MR_RECORD_MAX;
+}
+
+static int too_large(const struct split_reader *r, struct buf *why)
+{
+    static const char *const names[] = {
+        [MR_IN_LINES] = "a line", [MR_IN_RECORDS] = "a record", [MR_IN_FILES] = "a record", [MR_IN_PAIRS] = "a pair",
+        [MR_IN_CSV] = "an unclosed quote or a record"};
+    mr__fmt(why, "%s has %s of more than %zu MiB at byte %llu", r->file.path, names[r->format->input],
+            record_max(r->format) / MIB, (unsigned long long)r->at);
+    return -EMSGSIZE;
+}
+
+static int cut_off(const struct split_reader *r, struct buf *why)
+{
+    unsigned long long at = r->at + r->given;
+    if (r->format->input == MR_IN_CSV)
+        mr__fmt(why, "%s: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path, at,
+                text_show(mr__after(rest_of(r), r->given)).text);
+    else
+        mr__fmt(why, "%s: the %s at byte %llu is invalid or cut off", r->file.path,
+                r->format->input == MR_IN_PAIRS ? "key/value pair" : "record", at);
+    return -EBADMSG;
+}
+
+static void forget_given(struct split_reader *r)
+{
+    r->pos += r->given;
+    r->at += r->given;
+    r->given = 0;
+}
+
+/* Is there nothing more to give? An empty file that is taken whole is given once. */
+static bool over(const struct split_reader *r)
+{
+    if (r->format->input == MR_IN_FILES) return r->begun;
+    if (r->left == 0) return true;
+    return r->at >= r->end || (r->source.eof && r->buf.n == r->pos);
+}
+
+static int finish(struct split_reader *r, struct buf *why)
+{
+    if (r->source.packed.codec && mr__unpack_trailing(r->source.packed.codec))
+        mr__warn(&r->warnings, "%s has trailing bytes after its compressed data; they were ignored", r->file.path);
+    return check_unchanged(r, why); /* else what was given may be of two files */
+}
+
+static void account(struct split_reader *r, struct slice chunk)
+{
+    uint64_t reached = mr__split_seekable(r) ? r->at + chunk.n : r->source.offset;
+    if (r->source.text && !r->begun) mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
+    if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
+    r->begun = true;
+    r->left -= min_u64(r->left, chunk.n);
+    r->taken = reached - r->counted;
+    r->counted = reached;
+}
+
+int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
+{
+    bool whole = r->format->input == MR_IN_FILES, bad = false;
+    size_t want = whole && mr__split_seekable(r) ? (size_t)r->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
+    struct window w = {0};
+    int rc;
+
+    forget_given(r);
+    r->taken = 0;
+    while (!over(r)) {
+        struct slice rest = rest_of(r);
+        w.bytes = slice_sub(rest, 0, min_u64(rest.n, look));
+        w.at_end = r->source.eof && w.bytes.n == rest.n;
+        r->given = find_records(r, &w, &bad);
+        if (r->given || bad || (whole && w.at_end)) break;
+        w.searched = w.bytes.n;
+        if (w.bytes.n > record_max(r->format)) return too_large(r, why);
+        if (w.bytes.n < rest.n) {
+            look *= 2;
+            continue;
+        }
+        if ((rc = fill(r, want, why)) < 0) return rc;
+        want = max_u64(want, r->buf.n);
+    }
+    if (bad) return cut_off(r, why);
+    if (over(r)) return finish(r, why);
+    *chunk = slice_sub(rest_of(r), 0, r->given);
+    *off = r->at;
+    account(r, *chunk);
+    return 1;
+}
+
+void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }
+uint64_t mr__split_taken(const struct split_reader *r) { return r->taken; }
+
+bool mr__split_seekable(const struct split_reader *r) { return mr__source_seekable(&r->source); }
+bool mr__split_is_text(const struct split_reader *r) { return r->source.text; }
+struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
+struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }
+
+void mr__split_close(struct split_reader *r)
+{
+    if (!r) return;
+    if (r->kept) {
+        mr__split_forget(r->kept);
+        *r->kept = r->file;
+    } else {
+        mr__split_forget(&r->file);
+    }
+    mr__source_close(&r->source);
+    buf_free(&r->buf);
+    buf_free(&r->header);
+    buf_free(&r->warnings);
+    free(r);
+}

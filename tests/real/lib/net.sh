@@ -1,0 +1,45 @@
+# shellcheck shell=bash
+# net.sh - for cases that use TCP. Source it instead of lib.sh: it restarts the case in private network and mount
+# namespaces, so the case has its own ports, /etc and /run, and can reach nothing else.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+if [ -z "${QFS_ISOLATED:-}" ]; then
+    unshare --net --mount true || skip "this case needs network and mount namespaces"
+    QFS_ISOLATED=1 exec unshare --net --mount bash "$0"
+fi
+unset QUORUMFS_IDENTITY QUORUMFS_CLUSTER
+ip link set lo up
+mount -t tmpfs tmpfs /run
+mkdir -p "$D/log"
+cd "$WORK" || exit
+
+# overlay DIR: keeps changes to DIR within the current mount namespace.
+overlay() {
+    local layer
+    layer=$(mktemp -d /run/overlay.XXXXXX)
+    mkdir "$layer/upper" "$layer/work"
+    mount -t overlay overlay -o "lowerdir=$1,upperdir=$layer/upper,workdir=$layer/work" "$1"
+}
+export -f overlay
+overlay /etc
+rm -f /etc/hosts /etc/resolv.conf /etc/nsswitch.conf /etc/host.conf /etc/fstab
+echo "127.0.0.1 localhost" >/etc/hosts
+echo "hosts: files" >/etc/nsswitch.conf
+echo "multi on" >/etc/host.conf
+
+addr() { echo "127.0.0.1:710$1"; }
+C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
+
+# expect CODE PATTERN COMMAND...: the command exits with CODE, and its output, which stays in $WORK/out, matches PATTERN.
+expect() {
+    local want=$1 pattern=$2 code=0
+    shift 2
+    "$@" >"$WORK/out" 2>&1 || code=$?
+    if [ "$code" != "$want" ] || ! grep -Eq -- "$pattern" "$WORK/out"; then
+        die "expected exit code $want and '$pattern' from '$*', but got $code and: $(cat "$WORK/out")"
+    fi
+}
+# logged NAME PATTERN: waits for a line in the log of that name.
+logged() { until_ok 30 grep -Eq -- "$2" "$D/log/$1"; }
+# issue NAME ROLE [OPTION...]: writes NAME.pem.
+issue() { q cert issue --ca "$WORK/ca" --name "$1" --role "$2" --out "$WORK/$1.pem" "${@:3}" >/dev/null; }
