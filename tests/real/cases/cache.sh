@@ -4,7 +4,7 @@
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/cache.sh"
 up
-old=$("$TOP/tests/real/old/build.sh")
+old=$("$TOP/tests/real/old/build.sh" 0.1.0)
 
 look() { cat "$M/$1/f" && ls -l "$M/$1" && readlink "$M/$1/link" && [ ! -e "$M/$1/absent" ]; }
 is_cached() {

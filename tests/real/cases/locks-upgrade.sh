@@ -3,7 +3,7 @@
 # Locks are local to each mount on a 0.1.0 cluster. Held locks become global when it is upgraded.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh")
+OLD=$("$TOP/tests/real/old/build.sh" 0.1.0)
 C=$(addr 1)
 QFS=$OLD node 1 --cluster "1=$C" --new
 for mount in "$WORK/a" "$WORK/b"; do

@@ -3,7 +3,7 @@
 # Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh")
+OLD=$("$TOP/tests/real/old/build.sh" 0.1.0)
 NEW=$QFS
 C=$(addr 1),$(addr 2),$(addr 3)
 options=(--cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 256K --checkpoint 64K --trail 16K --eager)

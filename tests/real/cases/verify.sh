@@ -3,7 +3,7 @@
 # The verify command passes on a local directory, rejects bad arguments and fails on mounts of 0.1.0.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh")
+OLD=$("$TOP/tests/real/old/build.sh" 0.1.0)
 # exits CODE TEXT ARGUMENT...: verify must exit with CODE and print TEXT.
 exits() {
     local code=0

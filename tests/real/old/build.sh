@@ -1,18 +1,25 @@
 #!/usr/bin/env bash
-# Prints the path of a quorumfs 0.1.0 binary. The first call builds it from the git history into a cache directory, which
-# is build-0.1.0 in the checkout unless QFS_OLD_DIR names another one. Further arguments are additional ninja targets.
-# Exits with 77 if the history is not available.
+# usage: build.sh RELEASE [TARGET...]
+# Prints the path of the quorumfs program of release 0.1.0 or 0.2.0. The first call builds it from the git history into
+# build-RELEASE, which is in the checkout unless QFS_OLD_DIR names another parent directory. Each TARGET is an additional
+# ninja target. Exits with 77 if the history is not available.
 set -eu
-release=ac0d5a2ab187ed5e550d3bea793e3868e7c95e9f
+name=${1:-}
+case $name in
+0.1.0) release=ac0d5a2ab187ed5e550d3bea793e3868e7c95e9f ;;
+0.2.0) release=1018744468b6d8e828136d78611882fb4443b911 ;;
+*) echo "build.sh: the release must be 0.1.0 or 0.2.0, not '$name'" >&2; exit 2 ;;
+esac
+shift
 top=$(cd "$(dirname "$0")/../../.." && pwd)
-cache=${QFS_OLD_DIR:-$top/build-0.1.0}
+cache=${QFS_OLD_DIR:-$top}/build-$name
 
 mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
 if [ ! -f "$cache/build/build.ninja" ]; then
     if ! git -C "$top" cat-file -e "$release" 2>/dev/null; then
-        echo "skipped: release 0.1.0 is not in the git history; run 'git fetch --unshallow'" >&2
+        echo "skipped: release $name is not in the git history; run 'git fetch --unshallow'" >&2
         exit 77
     fi
     git -C "$top" archive "$release" | tar -x -C "$cache"
