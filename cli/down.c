@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -14,6 +13,7 @@
 #include "cli/mount/mount_record.h"
 #include "cli/proc.h"
 #include "cli/up.h"
+#include "cli/options.h"
 #include "mount/mount.h"
 
 #define OPEN_FILES_MS 3000
@@ -21,47 +21,31 @@
 #define NODE_STOP_MS  10000
 #define POLL_MS       10
 
-static const char help[] =
-    "usage: quorumfs down --dir DIR [--wait TIME] [--force]\n"
-    "\n"
-    "Unmounts DIR/mnt, waits until all mounts have stored their changes, and stops the nodes. The data is kept.\n"
-    "Other mounts of the cluster stay mounted and continue after the next `quorumfs up`.\n"
-    "\n"
-    "  --dir DIR     the directory given to `quorumfs up`\n"
-    "  --wait TIME   how long to wait for a write-back mount (default 60s); then fail and leave the nodes running\n"
-    "  --force       after the wait, stop anyway; the unsaved changes of unmounted filesystems are lost\n";
-
 struct down_args {
     const char *dir;
     uint64_t wait_ms;
     bool force;
 };
 
-static int parse_args(struct down_args *a, int argc, char **argv)
-{
-    static const struct option options[] = {
-        {"dir", 1, 0, 'd'}, {"wait", 1, 0, 'w'}, {"force", 0, 0, 'f'}, {"help", 0, 0, 'h'}, {0}};
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        switch (c) {
-        case 'd':
-            a->dir = optarg;
-            break;
-        case 'w':
-            if (!parse_ms(optarg, &a->wait_ms)) return usage_error("down", "--wait takes a time such as 60s");
-            break;
-        case 'f':
-            a->force = true;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            exit(EXIT_OK);
-        default:
-            return usage_option("down");
-        }
-    }
-    if (optind < argc) return usage_error("down", "unexpected argument '%s'", argv[optind]);
-    return a->dir ? 0 : usage_error("down", "--dir is required");
-}
+#define FIELD(member) OPTION_FIELD(struct down_args, member)
+
+static const struct option_row options[] = {
+    {"--dir DIR", OPTION_TEXT, FIELD(dir), "the directory given to `quorumfs up`", .required = true},
+    {"--wait TIME", OPTION_TIME, FIELD(wait_ms),
+     "how long to wait for a write-back mount (default 60s); then fail and leave the nodes running"},
+    {"--force", OPTION_ON, FIELD(force),
+     "after the wait, stop anyway; the unsaved changes of unmounted filesystems are lost"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "down",
+    .usage = "usage: quorumfs down --dir DIR [--wait TIME] [--force]\n"
+             "\n"
+             "Unmounts DIR/mnt, waits until all mounts have stored their changes, and stops the nodes. The data\n"
+             "is kept. Other mounts of the cluster stay mounted and continue after the next `quorumfs up`.\n",
+    .options = options,
+};
 
 /* Follows an open descriptor, because the record of a mount is renamed while its process exits. */
 static bool unlocked_within(int fd, uint64_t ms)
@@ -223,7 +207,7 @@ int cmd_down(int argc, char **argv)
 {
     struct down_args a = {.wait_ms = UP_WAIT_MS};
     struct cluster cluster;
-    int code = parse_args(&a, argc, argv);
+    int code = options_parse(&command_line, argc, argv, &a, NULL);
     if (!code) code = cli_identity_unused();
     if (code) return code;
     int err = cluster_load(a.dir, &cluster);

@@ -9,27 +9,33 @@
 
 struct command {
     const char *name;
-    int (*run)(int argc, char **argv);
+    int (*run)(int argc, char **argv); /* NULL in the heading of a group */
     const char *what;
 };
 
 static const struct command commands[] = {
+    {.name = "Start a cluster"},
     {"up", cmd_up, "start a local cluster and its mount: up --dir DIR [--nodes 3]"},
     {"down", cmd_down, "stop what `up` started: down --dir DIR"},
-    {"status", cmd_status, "show members, log positions, mounts and disk space"},
-    {"member", cmd_member, "add, promote, remove, replace, list members"},
-    {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
-    {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
-    {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
-    {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
-    {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
-    {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
-    {"mount", cmd_mount, "mount a cluster at a directory"},
-    {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"node", cmd_node, "run one member of a cluster"},
+    {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
+    {.name = "Use the data"},
+    {"mount", cmd_mount, "mount a cluster at a directory"},
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
+    {.name = "Monitor"},
+    {"status", cmd_status, "show members, log positions, mounts and disk space"},
+    {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"locks", cmd_locks, "list the holders of file locks and their waiters"},
+    {.name = "Protect the data"},
+    {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
+    {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
+    {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
+    {.name = "Change the members"},
+    {"member", cmd_member, "add, promote, remove, replace, list members"},
+    {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
+    {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
+    {.name = "Test"},
     {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
     {"sim", cmd_sim, "simulate clusters with injected faults"},
 };
@@ -37,17 +43,19 @@ static const struct command commands[] = {
 static void print_help(FILE *to)
 {
     fprintf(to, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
-                "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n\n");
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        fprintf(to, "  %-8s %s\n", commands[i].name, commands[i].what);
-    fprintf(to, "\nEvery command takes its TLS identity from --identity FILE or from " IO_IDENTITY_ENV ".\n");
+                "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n");
+    for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++) {
+        if (c->run) fprintf(to, "  %-8s %s\n", c->name, c->what);
+        else fprintf(to, "\n%s:\n", c->name);
+    }
+    fprintf(to, "\nA command that connects to a cluster takes its TLS identity from --identity FILE or " IO_IDENTITY_ENV ".\n");
     fprintf(to, "\nTo get started:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
 }
 
 static const struct command *find_command(const char *name)
 {
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        if (!strcmp(name, commands[i].name)) return &commands[i];
+        if (commands[i].run && !strcmp(name, commands[i].name)) return &commands[i];
     return NULL;
 }
 

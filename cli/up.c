@@ -10,29 +10,16 @@
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
 #include "cli/mount/mount_record.h"
+#include "cli/options.h"
 #include "mount/mount.h"
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-static const char help[] =
-    "usage: quorumfs up --dir DIR [OPTIONS]\n"
-    "\n"
-    "Starts a cluster on this machine and mounts it at DIR/mnt. Only missing processes are started, so run\n"
-    "the command again after `quorumfs down`, a crash or a power failure. The data is kept.\n"
-    "\n"
-    "  --dir DIR     the directory for data, sockets and logs\n"
-    "  --nodes N     the number of nodes in a new cluster (default 3)\n"
-    "  --no-mount    start only the nodes\n"
-    "  --writeback   mount in write-back mode, where changes are durable only after fsync\n"
-    "  --http ADDR   serve /metrics, /health and a status page on HOST:PORT\n"
-    "  --wait TIME   how long to wait for a leader (default 60s)\n";
 
 #define ASK_MOUNT_MS 15000u /* the nodes have answered already */
 #define OWN_TOP_MS 15000u
@@ -43,42 +30,32 @@ struct up_args {
     bool no_mount, writeback;
 };
 
+#define FIELD(member) OPTION_FIELD(struct up_args, member)
+
+static const struct option_row rows[] = {
+    {"--dir DIR", OPTION_TEXT, FIELD(dir), "the directory for data, sockets and logs", .required = true},
+    {"--nodes N", OPTION_NUMBER, FIELD(nodes), "the number of nodes in a new cluster (default 3)", .min = 1, .max = RAFT_PEERS_MAX},
+    {"--no-mount", OPTION_ON, FIELD(no_mount), "start only the nodes"},
+    {"--writeback", OPTION_ON, FIELD(writeback), "mount in write-back mode, where changes are durable only after fsync"},
+    {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
+    {"--wait TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for a leader (default 60s)"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "up",
+    .usage = "usage: quorumfs up --dir DIR [OPTIONS]\n"
+             "\n"
+             "Starts a cluster on this machine and mounts it at DIR/mnt. Only missing processes are started, so run\n"
+             "the command again after `quorumfs down`, a crash or a power failure. The data is kept.\n",
+    .options = rows,
+};
+
 static int parse_up(struct up_args *a, int argc, char **argv)
 {
-    static const struct option options[] = {{"dir", 1, 0, 'd'},  {"nodes", 1, 0, 'n'},     {"no-mount", 0, 0, 'm'},
-                                            {"wait", 1, 0, 'w'}, {"writeback", 0, 0, 'b'}, {"http", 1, 0, 'H'},
-                                            {"help", 0, 0, 'h'}, {0}};
     *a = (struct up_args){.wait_ms = UP_WAIT_MS};
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        switch (c) {
-        case 'd':
-            a->dir = optarg;
-            break;
-        case 'n':
-            if (!parse_u64(optarg, &a->nodes) || a->nodes < 1 || a->nodes > RAFT_PEERS_MAX)
-                return usage_error("up", "--nodes takes a number from 1 to 9");
-            break;
-        case 'm':
-            a->no_mount = true;
-            break;
-        case 'w':
-            if (!parse_ms(optarg, &a->wait_ms)) return usage_error("up", "--wait takes a time such as 60s");
-            break;
-        case 'b':
-            a->writeback = true;
-            break;
-        case 'H':
-            a->http = optarg;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            exit(EXIT_OK);
-        default:
-            return usage_option("up");
-        }
-    }
-    if (optind < argc) return usage_error("up", "unexpected argument '%s'", argv[optind]);
-    if (!a->dir) return usage_error("up", "--dir is required");
+    int code = options_parse(&command_line, argc, argv, a, NULL);
+    if (code) return code;
     if (a->writeback && a->no_mount) return usage_error("up", "--writeback does not apply with --no-mount");
     return a->http ? monitor_check_address("up", a->http) : 0;
 }

@@ -1,0 +1,130 @@
+/* options.h - the option table of a command. It drives parsing, error messages and --help. Shell completion reads
+ * --help, and tests/tidy/manual.py checks the man pages against it.
+ *
+ * To add an option, add a field to the command's arguments and a row to its table. cli/down.c is a short example. */
+#ifndef QFS_CLI_OPTIONS_H
+#define QFS_CLI_OPTIONS_H
+
+#include "cli/cli.h"
+
+#define OPTIONS_MAX  128
+#define OPERANDS_ANY UINT32_MAX
+
+/* How an option is stored. An integer field may have any width, and bool counts as an integer. */
+enum option_kind {
+    OPTION_ON,     /* integer: 1 */
+    OPTION_OFF,    /* integer: 0 */
+    OPTION_TEXT,   /* const char * */
+    OPTION_PATH,   /* const char *, which must not be empty */
+    OPTION_LIST,   /* struct option_list, with one item for each use of the option */
+    OPTION_NUMBER, /* integer from min to max */
+    OPTION_SIZE,   /* integer from min to max, in bytes */
+    OPTION_TIME,   /* integer from min to max, in milliseconds */
+    OPTION_CHOICE, /* integer: min plus the position of the value in `choices` */
+    OPTION_CALL,   /* stored by `call` */
+    OPTION_NOTE,   /* only shown by --help; a row without help is a heading */
+};
+
+struct option_field {
+    size_t offset, size;
+};
+#define OPTION_FIELD(type, member) .field = {offsetof(type, member), sizeof(__typeof__(((type *)0)->member))}
+
+struct option_row {
+    const char *name; /* as --help shows it: "--json", "-l", "-C, --cluster CLUSTER" or "--trace[=LEVEL]" */
+    enum option_kind kind;
+    struct option_field field;
+    const char *help;    /* one paragraph, which --help wraps; NULL hides the option */
+    uint64_t min, max;   /* a max of 0 means the largest value of the field */
+    const char *choices; /* separated by spaces */
+    /* Returns NULL, or what the option needs, such as "a host name". Without a field it gets all the arguments. */
+    const char *(*call)(void *field, const char *value);
+    const char *verbs; /* the subcommands that take the option, separated by spaces; NULL means all */
+    bool once;         /* a second use is an error */
+    bool required;     /* by every subcommand that takes it */
+    unsigned tag;      /* for the command's own use */
+};
+
+/* The caller frees `items`. */
+struct option_list {
+    const char **items;
+    size_t count;
+};
+
+/* Rows that many commands share. main() handles --identity. */
+#define OPTION_CLUSTER(where)                                                                                          \
+    {                                                                                                                  \
+        "-C, --cluster CLUSTER", OPTION_TEXT, where,                                                                   \
+            "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, or the cluster that "      \
+            "holds the current directory)"                                                                             \
+    }
+#define OPTION_CLUSTER_DIR(where)                                                                                      \
+    {                                                                                                                  \
+        "--dir DIR", OPTION_TEXT, where, "the same as -C DIR"                                                          \
+    }
+#define OPTION_IDENTITY                                                                                                \
+    {                                                                                                                  \
+        "--identity FILE", OPTION_NOTE, .help = "connect with this TLS identity (default: $" IO_IDENTITY_ENV ")"       \
+    }
+#define OPTION_HEADING(text)                                                                                           \
+    {                                                                                                                  \
+        text, .kind = OPTION_NOTE                                                                                      \
+    }
+
+struct command_line {
+    const char *name;                 /* such as "up" or "mr lab" */
+    const char *usage, *notes;        /* the text of --help before and after the options; `notes` may be NULL */
+    const struct option_row *options; /* ends with {0}; -h and --help are implied */
+    const char *verbs;                /* if set, the first operand is one of these words, separated by spaces */
+    unsigned operands;                /* the greatest number of further operands */
+    /* The rest is optional. `observe` sees each stored option, and each operand before "--" with a NULL row. It returns
+     * 0 or an exit code. `advise` returns a hint about an unknown option, or NULL. */
+    int (*observe)(void *args, const struct option_row *row, const char *word);
+    const char *(*advise)(void *args, const char *word);
+    void (*more_help)(void);
+};
+
+struct parsed_line {
+    const struct command_line *line;
+    unsigned verb; /* the position of the subcommand in line->verbs */
+    const char *verb_name;
+    char **operands; /* points into argv; not terminated by NULL */
+    int count;
+    bool given[OPTIONS_MAX]; /* by row */
+};
+
+/* Stores the options of argv[1..] in `args`, and moves the operands to the front of argv[1..]. `out` may be NULL.
+ * Returns 0, or prints the error and returns EXIT_USAGE. For -h and --help it prints the help and exits. */
+int options_parse(const struct command_line *line, int argc, char **argv, void *args, struct parsed_line *out);
+/* Returns true if the option with this spelling, such as "--limit", was given. The table must have it. */
+bool options_given(const struct parsed_line *parsed, const char *spelling);
+/* Refuses the options that do not apply to `verb` and demands those that it requires. options_parse() does this for a
+ * command line that has `verbs`. */
+int options_check_verb(const struct parsed_line *parsed, const char *verb);
+/* Stores one value, which is NULL if none was given. An error calls the option `spelling`. */
+int options_store(const char *command, const char *spelling, const struct option_row *row, void *args,
+                  const char *value);
+/* Prints "SPELLING needs NEEDED, not 'VALUE'" and returns EXIT_USAGE. */
+int options_bad_value(const char *command, const char *spelling, const char *needed, const char *value);
+
+/* ---- options_help.c ---- */
+
+struct option_name {
+    char letter;       /* 0 if there is no short form */
+    char spelling[40]; /* the long form if there is one, with its dashes */
+    bool has_value, value_optional;
+};
+struct option_name option_name(const struct option_row *row);
+void options_help(const struct command_line *line);
+void options_help_rows(const struct option_row *rows);
+
+/* ---- options_words.c ---- */
+
+/* Returns the position of `word` in a list separated by spaces, or -1. */
+int options_word_position(const char *list, const char *word);
+/* Formats such a list as "a, b or c". */
+const char *options_word_choices(const char *list, char *out, size_t size);
+/* Returns the long options that a command had in the nth release (0 is the oldest that had it), or NULL. */
+const char *options_released(const char *command, unsigned nth);
+
+#endif
