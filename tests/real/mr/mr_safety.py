@@ -90,5 +90,19 @@ class Resume(JobCase):
         self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
         self.assertEqual(tool("cat", "reduced"), b"1\n1\n", "finished reduce tasks must not run again")
 
+    def test_jobs_of_release_0_2_0(self):
+        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.2.0.tgz")
+        os.chdir("jobs")
+        write("repaired", "")
+        for job in "job", "chain", "table", "sorted":
+            self.mr("run", "--resume", job, "--workers=1", "--worker-timeout=10")
+        # These are the outputs that 0.2.0 produces when it resumes the jobs itself.
+        self.assertEqual(parts("job"), b"lime\t6\nfig\t1\nfig\t5\nkiwi\t4\npear\t2\nplum\t3\n")
+        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
+        self.assertEqual(parts("table"),
+                         b'"fig, dry",2\t\n' + 3 * b"name,n\t\n" + b'pear,1\t\n"a"b,7\t\n"two\t\nlines",10\t\n')
+        self.assertEqual(tool("zcat", data=parts("sorted")).decode(), "lime\t1\ncafé\t20\ncafé\t3\n")
+        self.assertEqual(tool("cat", "reduced"), 4 * b"1\n", "finished reduce tasks must not run again")
+
 
 unittest.main()
