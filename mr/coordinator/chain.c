@@ -29,7 +29,7 @@
 
 struct chain {
     const struct mr_options *how; /* it is run: workers, addresses, --local, --json */
-    const struct mr_extras *extras; /* of a new chain, one for each job; may be NULL */
+    const struct mr_settings *settings; /* of a new chain, one for each job; the first says how it is run */
     bool force;
     struct chainfile file;
     struct jobdir place;
@@ -108,7 +108,7 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
-    int code = mr__run(&o, NULL, &chain);
+    int code = mr__run(&o, c->settings, &chain);
     if (code == MR_EXIT_OK && in) mr__rmtree(in);
     buf_free(&rerun);
     free(begun);
@@ -181,7 +181,7 @@ static int run_stages(struct chain *c)
 
 /* ---- how it begins ---- */
 
-static int make_stage(const struct mr_options *o, const struct mr_extras *x, bool first, struct stage *s, struct buf *why)
+static int make_stage(const struct mr_options *o, const struct mr_settings *x, bool first, struct stage *s, struct buf *why)
 {
     if (first && o->inputs_n == 0) {
         mr__fmt(why, "a job needs --input");
@@ -201,7 +201,7 @@ static int make_stages(struct chain *c, const struct mr_options *v, size_t n)
     int rc = mr__output_check(v[n - 1].output, v[n - 1].replace, &c->why);
     c->file = (struct chainfile){.v = xcalloc(n, sizeof *c->file.v), .n = (uint32_t)n, .replace = v[n - 1].replace};
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = make_stage(&v[i], c->extras ? &c->extras[i] : NULL, i == 0, &c->file.v[i], &c->why);
+        rc = make_stage(&v[i], &c->settings[i], i == 0, &c->file.v[i], &c->why);
     c->force = c->file.v[n - 1].job.force;
     return rc < 0 ? rc : check_replace(c, v[n - 1].output);
 }
@@ -212,7 +212,7 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
     struct mr_options first = v[0];
     struct in_chain at = {.job = &c->file.v[0].job, .place = &c->place, .no = 1, .of = (uint32_t)n};
     first.dry_run = true;
-    int code = mr__run(&first, NULL, &at);
+    int code = mr__run(&first, c->settings, &at);
     for (size_t i = 1; i < n && code == MR_EXIT_OK; i++) {
         struct buf b = {0};
         at.no++;
@@ -265,9 +265,17 @@ int mr_chain(const struct mr_options *v, size_t n) { return mr_chain_with(v, NUL
 
 int mr_chain_with(const struct mr_options *v, const struct mr_extras *x, size_t n)
 {
-    if (n == 1) return mr_run_with(v, x);
+    struct mr_settings *settings = xcalloc(n, sizeof *settings);
+    for (size_t i = 0; x && i < n; i++) settings[i].extras = x[i];
+    int code = mr_run_jobs(v, settings, n);
+    free(settings);
+    return code;
+}
+
+static int run_new(const struct mr_options *v, const struct mr_settings *settings, size_t n)
+{
     check(n > 1 && n <= MR_STAGES_MAX);
-    struct chain c = {.how = v, .extras = x, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
+    struct chain c = {.how = v, .settings = settings, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
     bool dry = false;
     for (size_t i = 0; i < n; i++) dry = dry || v[i].dry_run;
     int code, rc = dry ? make_stages(&c, v, n) : begin(&c, v, n);
@@ -357,15 +365,24 @@ static bool read_description(const char *path, struct chainfile *f)
     return is;
 }
 
-bool mr__chain_resume(const struct mr_options *o, const struct mr_extras *x, int *code)
+/* Returns false if o->resume names no chain. */
+static bool resume(const struct mr_options *o, const struct mr_settings *settings, int *code)
 {
-    struct chain c = {.how = o, .force = x && x->force, .place = {.journal = -1, .beat = -1}, .began = mr__now()};
+    struct chain c = {.how = o, .settings = settings, .force = settings->extras.force,
+                      .place = {.journal = -1, .beat = -1}, .began = mr__now()};
     char *path = mr__jobdir_find(o->resume, &c.why);
     bool is = path && read_description(path, &c.file);
     if (is) *code = take_and_run(&c, path);
     chain_free(&c);
     free(path);
     return is;
+}
+
+int mr_run_jobs(const struct mr_options *options, const struct mr_settings *settings, size_t n)
+{
+    int code;
+    if (n != 1) return run_new(options, settings, n);
+    return options->resume && resume(options, settings, &code) ? code : mr__run(options, settings, NULL);
 }
 
 char *mr__chain_job(const char *path)

@@ -27,7 +27,7 @@ struct in_chain {
 struct run {
     const struct mr_options *o;
     const struct in_chain *chain;      /* NULL: a job on its own */
-    const struct mr_extras *extras;    /* may be NULL */
+    const struct mr_settings *settings;
     struct valid_epochs valid;         /* results of earlier epochs came from other programs */
     struct mr_options own;             /* what o points to, where a job is gone on with */
     struct job job;
@@ -83,8 +83,8 @@ void mr__say_how_to_go_on(const char *path, const char *workdir);
 __attribute__((noreturn)) void mr__run_leave(struct run *r);
 
 char *mr__this_host(void);              /* worker.c */
-/* mr_run_with(); chain may be NULL. */
-int mr__run(const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain);
+/* Runs one job; chain may be NULL. */
+int mr__run(const struct mr_options *o, const struct mr_settings *s, const struct in_chain *chain);
 int mr__coordinate(struct run *r);     /* with workers */
 int mr__run_local(struct run *r);      /* in this process */
 

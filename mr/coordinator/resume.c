@@ -63,7 +63,7 @@ static void adopt(struct run *r, const char *path, struct jobfile *f)
     mr__repath_in(&f->job.cwd, &m);
     for (size_t i = 0; i < f->plan.files_n; i++) mr__repath_in(&f->plan.files[i].path, &m);
     r->job = f->job;
-    if (r->extras && r->extras->force) r->job.force = true;
+    if (r->settings && r->settings->extras.force) r->job.force = true;
     r->plan = f->plan;
     r->rerun = f->rerun;
     r->own = *r->o;

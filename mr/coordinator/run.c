@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/coordinator/chain.h"
 #include "mr/coordinator/coord.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
@@ -90,17 +89,17 @@ static int check_output(struct run *r, const char *output)
 }
 
 /* Job and plan. */
-static int prepare(struct run *r, const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain)
+static int prepare(struct run *r, const struct mr_options *o, const struct mr_settings *s, const struct in_chain *chain)
 {
     signal(SIGPIPE, SIG_IGN); /* programs may stop reading, and so may whoever reads our stdout */
-    *r = (struct run){.o = o, .extras = x, .chain = chain, .lock = -1, .place = {.journal = -1, .beat = -1}, .ours = true};
+    *r = (struct run){.o = o, .settings = s, .chain = chain, .lock = -1, .place = {.journal = -1, .beat = -1}, .ours = true};
     if (o->resume) return 0;
     int rc = 0;
     if (chain) {
         r->job = *chain->job;
         *chain->job = (struct job){0};
     } else {
-        rc = mr__job_make(o, x, &r->job, &r->why);
+        rc = mr__job_make(o, s, &r->job, &r->why);
     }
     if (rc == 0 && o->inputs_n == 0) {
         mr__fmt(&r->why, "a job needs --input");
@@ -395,10 +394,10 @@ static int refused(struct run *r)
     return MR_EXIT_FAILED;
 }
 
-int mr__run(const struct mr_options *o, const struct mr_extras *x, const struct in_chain *chain)
+int mr__run(const struct mr_options *o, const struct mr_settings *s, const struct in_chain *chain)
 {
     struct run r;
-    int code, rc = prepare(&r, o, x, chain);
+    int code, rc = prepare(&r, o, s, chain);
 
     if (rc == 0 && !o->output && !o->resume) {
         mr__fmt(&r.why, "a job needs --output");
@@ -443,11 +442,7 @@ int mr__run(const struct mr_options *o, const struct mr_extras *x, const struct 
     return code;
 }
 
-int mr_run_with(const struct mr_options *o, const struct mr_extras *x)
-{
-    int code;
-    return o->resume && mr__chain_resume(o, x, &code) ? code : mr__run(o, x, NULL);
-}
+int mr_run_with(const struct mr_options *o, const struct mr_extras *x) { return mr_chain_with(o, x, 1); }
 
 int mr_run(const struct mr_options *o) { return mr_run_with(o, NULL); }
 
@@ -570,6 +565,11 @@ int mr_task(const struct mr_options *o) { return mr_task_with(o, NULL); }
 
 int mr_task_with(const struct mr_options *o, const struct mr_extras *x)
 {
+    return mr_run_task(o, &(struct mr_settings){.extras = x ? *x : (struct mr_extras){0}});
+}
+
+int mr_run_task(const struct mr_options *o, const struct mr_settings *s)
+{
     struct mr_options alone = *o;
     struct programs p = {0};
     enum sched_phase phase;
@@ -578,7 +578,7 @@ int mr_task_with(const struct mr_options *o, const struct mr_extras *x)
 
     alone.local = true; /* its stderr goes where ours goes */
     alone.rerun = NULL;
-    int rc = prepare(&r, &alone, x, NULL);
+    int rc = prepare(&r, &alone, s, NULL);
     if (rc == 0) rc = equip(&r);
     if (rc == 0) rc = mr__sample_cuts(&r.job, &r.plan, r.dir, &r.why);
     if (rc == 0) rc = parse_only(&r, o->only, &phase, &no, &r.why);

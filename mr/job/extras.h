@@ -5,7 +5,7 @@
 #include "mr/job/job.h"
 
 /* Sets them from the options and the job's programs. Returns 0, or -EINVAL and `why`. */
-int mr__extras_apply(struct job *j, const struct mr_extras *x, const struct programs *p, struct buf *why);
+int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why);
 
 void mr__extras_encode(struct buf *b, const struct job *j);
 

@@ -49,6 +49,9 @@ struct format {
     struct order_format order;
     enum mr_compression compression;
     uint64_t window;                   /* memory that a decompressor may use */
+
+    /* A job that release 0.2.0 or earlier started has none of the following, and keeps the rules of its release. */
+    bool tagged;
 };
 
 static inline struct dialect mr__input_dialect(const struct format *f)

@@ -117,7 +117,7 @@ static int try_params(const struct job *j, const struct program *p, struct buf *
     return rc == 0 && p->app->end ? mr__context_result(&x, p->app->end(&x.pub), "end") : rc;
 }
 
-int mr__job_make(const struct mr_options *o, const struct mr_extras *x, struct job *out, struct buf *why)
+int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why)
 {
     struct programs p;
     struct program map = {0};
@@ -146,7 +146,7 @@ int mr__job_make(const struct mr_options *o, const struct mr_extras *x, struct j
     };
     mr__program_close(&map);
     rc = mr__programs_open(out, &p, why);
-    if (rc == 0) rc = mr__extras_apply(out, x ? x : &(struct mr_extras){0}, &p, why);
+    if (rc == 0) rc = mr__extras_apply(out, s ? s : &(struct mr_settings){0}, &p, why);
     if (rc == 0) rc = mr__job_set_limits(out, o, why);
     if (rc == 0) rc = check_params(out, &p, why);
     if (rc == 0) rc = mr__job_validate(out, o, &p, why);

@@ -3,8 +3,8 @@
 #define QFS_MR_JOB_H
 
 #include "mr/job/format.h"
-#include "mr/mr.h"
 #include "mr/job/program.h"
+#include "mr/settings.h"
 
 #define MR_REDUCERS_MAX 65536u
 
@@ -24,8 +24,8 @@ struct job {
 };
 
 /* Checks the options that concern every task and opens the programs once to see that they are there. 0 or a negative
- * error and `why`. */
-int mr__job_make(const struct mr_options *o, const struct mr_extras *x, struct job *out, struct buf *why);
+ * error and `why`. `s` may be NULL. */
+int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why);
 /* Applies the memory limit and the timeouts that `o` sets. Returns 0, or -EINVAL and `why`. */
 int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why);
 char *mr__job_id(void);                                            /* a new one, by chance. free() it */
