@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "base/heap.h"
+#include "base/level.h"
 #include "base/omap.h"
 #include "base/frame.h"
 #include "base/trace.h"

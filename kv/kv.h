@@ -17,7 +17,7 @@
 #define KV_DATA_MAX (4u * 1024 * 1024)      /* of one operation; larger values go through a mount */
 #define KV_WINDOW 1024u                     /* unanswered changes of one session */
 #define KV_RELEASE_MAX 16384u               /* inos of one RELEASE */
-#define KV_VERSION 5u
+#define KV_VERSION 6u                       /* each level has its own client protocol */
 #define KV_VERSION_LEGACY 4u                /* the client protocol of 0.1.0 */
 
 /* Argument fields. */
@@ -28,6 +28,8 @@ enum {
 };
 /* Reply fields, present where status >= 0. */
 enum { R_ATTR = 1 << 0, R_OFF = 1 << 1, R_DATA = 1 << 2 };
+
+static inline uint32_t kv_version_of(enum format_level level) { return KV_VERSION_LEGACY + level - LEVEL_0_1; }
 
 enum kv_kind { KV_QUERY, KV_CHANGE };
 
@@ -279,6 +281,8 @@ uint64_t kv_client_session(const struct kv_client *c);          /* 0: none open 
 /* Returns true once a leader has reported that the cluster uses the extended formats. Until the cluster does, operations
  * that 0.1.0 does not have fail with -EOPNOTSUPP. The value is known when the first reply arrives and never reverts. */
 bool kv_client_extended(const struct kv_client *c);
+/* Returns the highest level that a leader has reported. Operations of higher levels fail with -EOPNOTSUPP. */
+enum format_level kv_client_level(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */
 const char *kv_client_refusal(const struct kv_client *c);
 /* Describes why the client has not reached a leader, and returns `out`. The text is empty if no reason is known. */

@@ -95,6 +95,7 @@ struct node_config {
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
     struct node_scrub_config scrub;
+    enum format_level level;                           /* the highest to announce, to imitate an older release; 0: LEVEL_NEWEST */
     uint64_t seed;
     const struct trace *trace;
     const struct node_watch *watch;             /* NULL: nobody */
@@ -157,16 +158,16 @@ uint64_t node_members_index(const struct node *n);
 /* The configuration in effect, with the addresses in use. */
 uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MAX]);
 
-/* What this node knows about the extended formats, which 0.1.0 cannot read. */
+/* What this node knows about the format levels in the cluster. */
 struct node_formats {
-    bool extended;                      /* node_extend() was called, possibly before a restart */
-    bool all_support;                   /* every member is connected and supports them */
-    bool some_outdated;                 /* a member ran 0.1.0 when it last answered */
+    enum format_level used;                    /* the highest given to node_raise_level(), possibly before a restart */
+    enum format_level supported;               /* by every member; LEVEL_0_1 while one is not connected */
+    enum format_level lowest_known;            /* the lowest that a member supported when it last replied */
     bool caught_up;                     /* this node leads and has applied all entries of earlier terms */
 };
 struct node_formats node_formats(const struct node *n);
-/* Records that the cluster uses the extended formats. This cannot be undone. */
-void node_extend(struct node *n);
+/* Records that the cluster uses at least this level. This cannot be undone. */
+void node_raise_level(struct node *n, enum format_level level);
 
 /* Starts a scrub from the beginning, at `rate` bytes per second (0: as configured). Returns the value that record.passes
  * will have when it has finished. */

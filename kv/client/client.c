@@ -216,11 +216,11 @@ static bool must_ask_first(const struct kv_client *c, const struct kv__ccall *q)
 
 static void keep_session(struct kv_client *c);
 
-/* A node that runs 0.1.0 closes the connection on an unknown operation, so the call fails here instead. The floor of later
+/* A node of an older release closes the connection on an unknown operation, so the call fails here instead. The floor of later
  * changes skips its number, if it has one. */
 static bool fail_unsupported(struct kv_client *c, struct kv__ccall *q)
 {
-    if (c->protocol.version != KV_VERSION_LEGACY || kv__legacy_op(q->code)) return false;
+    if (c->protocol.version >= kv_version_of(kv__op_level(q->code))) return false;
     q->err = -EOPNOTSUPP;
     q->sent = false;
     list_remove(&q->link);

@@ -74,7 +74,7 @@ struct kv_client {
     uint64_t node;                          /* whom we are connected to */
     struct {
         uint32_t version;                   /* the client protocol of this connection */
-        bool extended;                      /* see kv_client_extended() */
+        enum format_level level;                   /* see kv_client_level(); 0 before the first report */
     } protocol;
     struct kv__reach reach;
     uint32_t tries, waits;                  /* since the last answer: connections that were of no use, waits */

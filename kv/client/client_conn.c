@@ -296,7 +296,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
         redirected(c, a.leader, leader_addr(&a));
         return;
     }
-    if (a.extended) c->protocol.extended = true;
+    c->protocol.level = level_max(c->protocol.level, a.level);
     if (c->state != LINK_DIAL) return;
     /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
     if (a.cluster) c->cluster = a.cluster;
@@ -320,13 +320,14 @@ static void on_redirect(struct kv_client *c, struct slice payload)
     redirected(c, leader, text);
 }
 
-/* A node that runs 0.1.0 refuses the current protocol and closes the connection. */
-static void redial_legacy(struct kv_client *c)
+/* A node of an older release refuses a newer protocol and closes the connection. */
+static void redial_older(struct kv_client *c)
 {
+    uint32_t refused = c->protocol.version;
     memcpy(c->hint, c->target, sizeof c->hint);
     drop(c);
     dial(c);
-    c->protocol.version = KV_VERSION_LEGACY;
+    c->protocol.version = refused - 1;
 }
 
 static void on_refused(struct kv_client *c, struct slice payload)
@@ -334,8 +335,8 @@ static void on_refused(struct kv_client *c, struct slice payload)
     int err;
     struct slice text;
     if (kv__refused_decode(payload, &err, &text) == 0) {
-        if (err == QE_VERSION && c->protocol.version == KV_VERSION) {
-            redial_legacy(c);
+        if (err == QE_VERSION && c->protocol.version > KV_VERSION_LEGACY) {
+            redial_older(c);
             return;
         }
         trace_warn(c->trace, "client: %s refuses: %.*s (%s)", c->target, (int)text.n, (const char *)text.p,
@@ -407,6 +408,8 @@ void kv__link_init(struct kv_client *c)
     c->patience = KV_PATIENCE_NS;
 }
 
-bool kv_client_extended(const struct kv_client *c) { return c->protocol.extended; }
+enum format_level kv_client_level(const struct kv_client *c) { return level_max(c->protocol.level, LEVEL_0_1); }
+
+bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }
 
 void kv__link_close(struct kv_client *c) { drop(c); }

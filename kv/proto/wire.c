@@ -8,10 +8,17 @@
 
 #define BATCH_CAP_MIN 4096u
 
-bool kv__legacy_op(enum kv_code code)
+static bool within(enum kv_code code, enum kv_code first, enum kv_code last) { return code >= first && code <= last; }
+
+enum format_level kv__op_level(enum kv_code code)
 {
-    return (code >= KV_LOOKUP && code <= KV_OWED) || (code >= KV_MKNOD && code <= KV_RELEASE) || code == KV_GET ||
-           code == KV_LIST || (code >= KV_PUT && code <= KV_TXN) || (code >= KV_SESSION_OPEN && code <= KV_SESSIONS);
+    if (within(code, KV_LOOKUP, KV_OWED) || within(code, KV_MKNOD, KV_RELEASE) || within(code, KV_GET, KV_LIST) ||
+        within(code, KV_PUT, KV_TXN) || within(code, KV_SESSION_OPEN, KV_SESSIONS))
+        return LEVEL_0_1;
+    if (within(code, KV_TMPFILE, KV_SETFLAGS) || within(code, KV_LOCK, KV_LOCK_LIST) ||
+        within(code, KV_LEASE_OPEN, KV_LEASE_WAIT) || within(code, KV_CERT_REVOKE, KV_SNAPSHOT_READ) || code == KV_REWRITE)
+        return LEVEL_0_2;
+    return LEVEL_0_3;
 }
 
 /* ---- frames ---- */
@@ -44,7 +51,8 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out)
         put_u64(out, a->members[i].id);
         put_slice16(out, slice_str(a->members[i].addr));
     }
-    if (a->version > KV_VERSION_LEGACY) put_u8(out, a->extended);
+    if (a->version == kv_version_of(LEVEL_0_2)) put_u8(out, a->level >= LEVEL_0_2);
+    else if (a->version > KV_VERSION_LEGACY) put_u8(out, (uint8_t)level_max(a->level, LEVEL_0_1));
 }
 
 int kv__ack_decode(struct slice in, struct kv__ack *a)
@@ -62,9 +70,10 @@ int kv__ack_decode(struct slice in, struct kv__ack *a)
         if (r.bad || addr.n == 0 || addr.n >= ADDR_MAX || memchr(addr.p, 0, addr.n)) return QE_FRAME;
         memcpy(a->members[i].addr, addr.p, addr.n);
     }
-    uint8_t extended = a->version > KV_VERSION_LEGACY ? get_u8(&r) : 0;
-    if (extended > 1) return QE_FRAME;
-    a->extended = extended;
+    a->level = a->version > KV_VERSION_LEGACY ? get_u8(&r) : LEVEL_0_1;
+    if (a->version == kv_version_of(LEVEL_0_2)) a->level += LEVEL_0_1;
+    if (a->level < LEVEL_0_1 || a->level > LEVEL_NEWEST || kv_version_of(a->level) > max_u64(a->version, KV_VERSION_LEGACY))
+        return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

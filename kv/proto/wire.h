@@ -11,7 +11,8 @@
 enum {
     KV_FRAME_HELLO = 64,        /* u32 version, u64 cluster (0: not known), u64 session (0: none). Also a ping */
     KV_FRAME_HELLO_ACK,         /* also at any time, when the members have changed: u32 version, u64 cluster, u64 node,
-                                 * u64 leader (0: unknown), u8 n, n x (u64 id, text address); from version 5, u8 extended */
+                                 * u64 leader (0: unknown), u8 n, n x (u64 id, text address); in version 5, u8 extended;
+                                 * from version 6, u8 level */
     KV_FRAME_REFUSED,           /* i32 error, text: the server will not serve this connection and closes it */
     KV_FRAME_CALL,              /* u64 call, u8 flags, u64 session, u64 seq, u64 floor, op */
     KV_FRAME_REPLY,             /* u64 call, u8 code, reply */
@@ -44,7 +45,7 @@ struct kv__ack {
     uint64_t cluster, node, leader;
     uint32_t n;
     struct raft_member members[RAFT_PEERS_MAX];
-    bool extended;
+    enum format_level level;           /* that the cluster uses, as far as the version can express it */
 };
 
 struct kv__call {
@@ -102,8 +103,7 @@ int kv__refused_decode(struct slice in, int *err, struct slice *text);
  * changes what any change does to the state raises the version, and leaves what entries of older ones do as it was
  * (kv__store_apply). A node that does not know the version stops; the negotiation in kv/server/upgrade.h keeps it from getting
  * there. */
-#define KV_BATCH_VERSION 3u
-#define KV_BATCH_VERSION_LEGACY 2u      /* the newest that 0.1.0 reads */
+#define KV_BATCH_VERSION ((uint8_t)LEVEL_NEWEST)
 #define KV_BATCH_HEAD 21u
 #define KV_RECORD_HEAD 28u
 #define KV_REFUSAL_BYTES 5u
@@ -137,7 +137,7 @@ struct kv_op_info {
     unsigned args, reply;
 };
 const struct kv_op_info *kv__op_info(unsigned code);        /* NULL: no such code */
-bool kv__legacy_op(enum kv_code code);                      /* true if 0.1.0 has this operation (wire.c) */
+enum format_level kv__op_level(enum kv_code code);                 /* the first level that has this operation (wire.c) */
 size_t kv__op_size(const struct kv_op *op);
 /* All of a reply but the bytes of its data, which follow on the wire. */
 void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct buf *out);

@@ -133,7 +133,7 @@ static void send_ack(struct kv__conn *c)
     struct kv__ack a = {
         .version = c->version, .cluster = node_cluster(s->node), .node = s->config.node.id, .leader = s->leader};
     a.n = node_members(s->node, a.members);
-    a.extended = c->knows_extended = kv__extended(s);
+    a.level = c->known_level = kv__level(s);
     kv__ack_encode(&a, kv__out(c));
     kv__send_out(c, KV_FRAME_HELLO_ACK);
 }
@@ -141,14 +141,15 @@ static void send_ack(struct kv__conn *c)
 /* A client that stays connected would else know only who was a member when it came. */
 void kv__tell_members(struct kv_server *s)
 {
-    bool changed = node_members_index(s->node) != s->members_index, extended = kv__extended(s);
-    if (!changed && extended == s->announced_extended) return;
-    s->announced_extended = extended;
+    bool changed = node_members_index(s->node) != s->members_index;
+    enum format_level level = kv__level(s);
+    if (!changed && level == s->announced_level) return;
+    s->announced_level = level;
     s->members_index = node_members_index(s->node);
     list_for_each_safe(l, next, &s->conns)
     {
         struct kv__conn *c = container_of(l, struct kv__conn, link);
-        if (!c->greeted || !c->conn || (!changed && c->knows_extended == extended)) continue;
+        if (!c->greeted || !c->conn || (!changed && c->known_level == level)) continue;
         c->refs++;
         send_ack(c);
         kv__conn_unref(c);
@@ -192,7 +193,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
         kv__conn_refuse(c, QE_FRAME, "the client's handshake cannot be decoded");
         return;
     }
-    if (h.version != KV_VERSION && h.version != KV_VERSION_LEGACY)
+    if (h.version < KV_VERSION_LEGACY || h.version > kv_version_of(s->config.node.level ? s->config.node.level : LEVEL_NEWEST))
         kv__conn_refuse(c, QE_VERSION, "client and server speak different protocol versions");
     else if (h.cluster && cluster && h.cluster != cluster)
         kv__conn_refuse(c, QE_CLUSTER, "this node belongs to another cluster");
@@ -250,7 +251,7 @@ static void refuse_call(struct kv__conn *c, const struct kv__call *call, enum kv
     else kv__send_reply(c, call->id, code, &(struct kv_reply){.status = err, .index = c->server->store->as_of});
 }
 
-/* A new leader may have the switch to the extended formats in its log without having applied it: the client retries. */
+/* A new leader may have the switch to a higher level in its log without having applied it: the client retries. */
 static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum kv_code code)
 {
     if (node_formats(c->server->node).caught_up) refuse_call(c, call, code, -EOPNOTSUPP);
@@ -260,8 +261,9 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
 static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
     int denied = kv__access_op(c, op);
+    enum format_level needed = level_max(kv__op_level(op->code), op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (denied) refuse_call(c, call, op->code, denied);
-    else if ((!kv__legacy_op(op->code) || op->caller.known) && !kv__extended(c->server)) on_unsupported(c, call, op->code);
+    else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);
     else if (kv_is_change(op->code)) on_change(c, call, op, bytes);
     else kv__query_start(kv__query_new(c, call, bytes));
 }

@@ -40,7 +40,7 @@ static void sm_applied(void *arg, uint64_t index)
     struct kv_server *s = arg;
     s->store->as_of = index;
     kv__access_refresh(s);
-    if (s->store->fs.extended) node_extend(s->node);
+    node_raise_level(s->node, s->store->level);
     kv__admin_soon(s);
     kv__tell_members(s);
     if (!list_empty(&s->queue)) kv__propose_flush(s);
@@ -129,7 +129,7 @@ static void tick_fired(struct timer *t)
 {
     struct kv_server *s = t->arg;
     clock_arm(s->clock, t, clock_now(s->clock) + KV_TICK_NS);
-    if (s->store->fs.extended) node_extend(s->node); /* a snapshot may have set it */
+    node_raise_level(s->node, s->store->level); /* a snapshot may have set it */
     kv__access_refresh(s);
     kv__serve_tick(s);
     kv__lost_tick(s);

@@ -49,8 +49,8 @@ struct kv__conn {
     struct conn *conn;                      /* NULL: closed */
     bool client;                            /* it said HELLO, or asked for a change of the cluster */
     bool greeted;                           /* it said HELLO */
-    uint32_t version;                       /* the client protocol of its HELLO: KV_VERSION or KV_VERSION_LEGACY */
-    bool knows_extended;                    /* its last HELLO_ACK reported the extended formats */
+    uint32_t version;                       /* the client protocol of its HELLO */
+    enum format_level known_level;                 /* reported in its last HELLO_ACK */
     bool paused;                            /* not read from */
     bool choked;                            /* because it brought a change when there were too many */
     bool away;                              /* a call of it was sent away, so all others are */
@@ -197,7 +197,7 @@ struct kv_server {
     struct timer watch_timer;
     uint64_t watch_wait;                    /* until those whose connections are full are looked at again */
     uint64_t members_index;                 /* of the configuration that clients were told */
-    bool announced_extended;                /* clients have been sent the switch to the extended formats */
+    enum format_level announced_level;             /* the last that all clients were sent */
     struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
     struct kv__defrag defrag;
     struct kv__traffic traffic;

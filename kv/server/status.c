@@ -137,7 +137,8 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     struct node_status st;
     node_status(s->node, &st);
     line(out, "version %s", QFS_VERSION);
-    line(out, "formats %s", kv__extended(s) ? "extended" : "0.1.0");
+    line(out, "formats %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
+    line(out, "format_level %s", level_release(kv__level(s)));
     number(out, "id", s->config.node.id);
     line(out, "addr %s", s->config.listen);
     security(s, out);

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #define SNAP_MAGIC 0x53534651u      /* "QFSS" */
-#define SNAP_VERSION 4u
-#define SNAP_VERSION_LEGACY 3u       /* written until the store is extended, because 0.1.0 must read it */
+#define SNAP_VERSION_OF(level) ((uint32_t)(level) + 1) /* the layout is the same; the number keeps older releases out */
+#define SNAP_VERSION SNAP_VERSION_OF(LEVEL_NEWEST)
 #define SNAP_VERSION_OLDEST 2u       /* is read, too: its inodes have no flag 16 */
 #define SNAP_HEADER_BYTES 24u
 #define ROW_HEAD 6u
@@ -28,7 +28,7 @@ void *kv__snap_begin(struct kv__store *st)
 {
     struct snap *sn = xcalloc(1, sizeof *sn);
     sn->map = omap_snapshot(st->map);
-    sn->version = st->fs.extended ? SNAP_VERSION : SNAP_VERSION_LEGACY;
+    sn->version = SNAP_VERSION_OF(st->level);
     return sn;
 }
 

@@ -65,6 +65,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     st->cb = *cb;
     st->map = omap_new();
     st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st};
+    st->level = LEVEL_0_1;
     fs_format(&st->fs, 0);
     kv__history_init(&st->history);
     return st;
@@ -88,7 +89,13 @@ uint64_t kv__store_digest(const struct kv__store *st) { return omap_digest(st->m
 
 /* ---- the store's own row ---- */
 
-#define STATE_BYTES 32u /* an extended store appends one byte: its batch version */
+#define STATE_BYTES 32u /* above LEVEL_0_1, one more byte holds the level */
+
+void kv__store_set_level(struct kv__store *st, enum format_level level)
+{
+    st->level = level;
+    st->fs.extended = level >= LEVEL_0_2;
+}
 
 static void save_state(struct kv__store *st)
 {
@@ -97,7 +104,7 @@ static void save_state(struct kv__store *st)
     store_u64(row + 8, st->cluster);
     store_u64(row + 16, st->sessions);
     store_u64(row + 24, st->mounts);
-    row[STATE_BYTES] = KV_BATCH_VERSION;
+    row[STATE_BYTES] = (uint8_t)st->level;
     omap_put(st->map, KV_ROW_STATE, slice_of(row, STATE_BYTES + st->fs.extended));
 }
 
@@ -105,7 +112,7 @@ void kv__store_load_state(struct kv__store *st)
 {
     struct slice row;
     st->born = omap_get(st->map, KV_ROW_STATE, &row) && row.n >= STATE_BYTES;
-    st->fs.extended = st->born && row.n > STATE_BYTES;
+    kv__store_set_level(st, st->born && row.n > STATE_BYTES ? row.p[STATE_BYTES] : LEVEL_0_1);
     st->wall = st->born ? (int64_t)load_u64(row.p) : 0;
     st->cluster = st->born ? load_u64(row.p + 8) : 0;
     st->sessions = st->born ? load_u64(row.p + 16) : 0;
@@ -323,7 +330,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     bool first = entry.p[0] == 1; /* version */
     st->wall = first && wall <= st->wall ? st->wall + 1 : fs_time_after(st->wall, wall);
     st->fs.first_rules = first;
-    if (entry.p[0] > KV_BATCH_VERSION_LEGACY) st->fs.extended = true;
+    if (entry.p[0] > st->level) kv__store_set_level(st, entry.p[0]);
     st->cluster = max_u64(cluster, st->cluster);
     if (!st->born) be_born(st);
     kv__history_open(&st->history, index);

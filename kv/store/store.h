@@ -38,6 +38,7 @@ struct kv__store {
     uint64_t sessions, mounts;
     uint64_t due;               /* no session expires up to this cluster time; not part of the state. 0: not known */
     bool revocations_enforced;  /* cleared when the set of revoked certificates may have grown; not part of the state */
+    enum format_level level;           /* the highest batch version applied so far, and at least LEVEL_0_1 */
     bool born;                  /* a batch has been applied: the root directory has its date */
     struct kv__session cur;     /* the session of the last record; id 0: none. Written back at the batch's end */
     struct buf scratch;
@@ -92,6 +93,7 @@ void kv__store_tell_live(struct kv__store *st);
 /* Are the contents of that file `value`? 1, 0, KV__IN_LOG: only bytes in the log can tell, or an error. */
 #define KV__IN_LOG 2
 int kv__contents_are(const struct kv__store *st, const struct fs_attr *attr, struct slice value);
+void kv__store_set_level(struct kv__store *st, enum format_level level);
 void kv__store_load_state(struct kv__store *st);    /* takes the row `k` over into the struct */
 /* A filesystem over another map, for looking at an image that is being restored. */
 struct fs kv__store_fs_of(struct omap *map);

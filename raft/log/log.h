@@ -88,9 +88,9 @@ void log_append(struct log *log, const struct log_entry *e);    /* index = last 
 void log_truncate(struct log *log, uint64_t from);              /* implicit on disk: a later record of an index wins */
 void log_set_hard(struct log *log, const struct raft_hard *hard);
 void log_set_identity(struct log *log, uint64_t cluster_id);    /* written at once; nobody is told when it is durable */
-/* Marks the directory as holding formats that 0.1.0 cannot read. The mark is permanent. */
-void log_set_extended(struct log *log);
-bool log_extended(const struct log *log);
+/* Marks the directory so that releases below this level do not open it. The level can only rise. */
+void log_raise_level(struct log *log, enum format_level level);
+enum format_level log_level(const struct log *log);
 uint64_t log_first(const struct log *log);                      /* first entry still whole */
 uint64_t log_last(const struct log *log);
 uint64_t log_durable(const struct log *log);                    /* entries up to it are on disk */

@@ -15,7 +15,7 @@
 #include "raft/log/log_priv.h"
 
 #define META_MAGIC 0x54454d51u      /* "QMET" */
-#define META_EXTENDED 2u            /* the layout of format 1; the number keeps 0.1.0 from opening the directory */
+#define RAISED_MAX (LEVEL_NEWEST - LEVEL_0_1) /* each level adds one to the format number and keeps the layout */
 #define COPY_BYTES 512u
 #define SCRUB_OFFSET 88u
 #define COPIES META_PAGES           /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
@@ -24,7 +24,7 @@ enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
 
 struct copy {
     enum copy_state state;
-    bool extended;
+    uint32_t raised;
     uint64_t seq, cluster, node, dur_seg, dur_seq, committed;
     struct raft_hard hard;
 };
@@ -33,7 +33,7 @@ static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t bl
 {
     memset(p, 0, PAGE_BYTES);
     store_u32(p, META_MAGIC);
-    store_u32(p + 4, m->extended ? META_EXTENDED : LOG_FORMAT);
+    store_u32(p + 4, LOG_FORMAT + m->raised);
     store_u64(p + 8, seq);
     store_u32(p + 16, block);
     store_u32(p + 20, (uint32_t)m->hard.standing);
@@ -55,8 +55,8 @@ static struct copy copy_get(const uint8_t *p, uint32_t block)
     struct copy c = {.state = COPY_BAD};
     if (memcmp(p, zero, COPY_BYTES) == 0) c.state = COPY_ZERO;
     if (load_u32(p) != META_MAGIC || load_u32(p + COPY_BYTES - 4) != crc32c(0, p, COPY_BYTES - 4)) return c;
-    c.extended = load_u32(p + 4) == META_EXTENDED;
-    if (load_u32(p + 4) != LOG_FORMAT && !c.extended) {
+    c.raised = load_u32(p + 4) - LOG_FORMAT;
+    if (c.raised > RAISED_MAX) {
         c.state = COPY_VERSION;
         return c;
     }
@@ -110,7 +110,7 @@ int raft__meta_load(struct log *log, bool data_files, bool *lost)
         if (c[i].state != COPY_GOOD || c[i].seq != c[i ^ 1].seq) m->rewrites = 2; /* a state with one copy only is none yet */
     m->exists = true;
     m->seq = best->seq;
-    m->extended = best->extended;
+    m->raised = best->raised;
     m->hard = best->hard;
     m->cluster = best->cluster;
     m->node = best->node;
@@ -210,11 +210,13 @@ void log_set_hard(struct log *log, const struct raft_hard *hard)
     raft__log_wake(log);
 }
 
-bool log_extended(const struct log *log) { return log->meta.extended; }
+enum format_level log_level(const struct log *log) { return LEVEL_0_1 + log->meta.raised; }
 
-void log_set_extended(struct log *log)
+void log_raise_level(struct log *log, enum format_level level)
 {
-    log->meta.extended = log->meta.want = true;
+    check(level > log_level(log) && level <= LEVEL_NEWEST);
+    log->meta.raised = level - LEVEL_0_1;
+    log->meta.want = true;
     raft__log_wake(log);
 }
 

@@ -304,7 +304,7 @@ void raft__ckpt_drop(struct log *log);
 /* ---- meta: log_meta.c ---- */
 
 struct meta {
-    bool extended;                  /* see log_set_extended() */
+    uint32_t raised;                /* levels above LEVEL_0_1; see log_raise_level() */
     uint64_t seq;                       /* of the newest write */
     bool exists, busy, want, told;      /* told: the write under way was asked for by log_set_hard */
     bool ask;

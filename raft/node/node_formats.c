@@ -1,30 +1,64 @@
-/* node_formats.c - tracks which members can read the extended formats, which 0.1.0 cannot read.
+/* node_formats.c - tracks which format levels the members support.
  *
- * A node announces its support in HELLO_ACK (node_peer.c). The state machine decides when the cluster switches. From
- * then on the node refuses peers that run 0.1.0, and its data directory is marked so that 0.1.0 does not open it. */
+ * A node announces its level in HELLO_ACK (node_peer.c). The state machine decides when the cluster moves to a higher
+ * level. From then on the node refuses peers that lack it, and its data directory is marked so that older releases do
+ * not open it. */
 #include "raft/node/node_priv.h"
+
+/* 0.1.0 ignores the announcement, and 0.2.0 compares only this prefix. From 0.3.0 on, a dot and the level follow it. */
+#define PREFIX "+extended"
+
+enum format_level node__own_level(const struct node *n) { return n->cfg.level ? n->cfg.level : LEVEL_NEWEST; }
+
+const char *node__level_text(enum format_level level)
+{
+    switch (level) {
+    case LEVEL_0_1:
+        return "";
+    case LEVEL_0_2:
+        return PREFIX;
+    case LEVEL_0_3:
+        break;
+    }
+    return PREFIX ".4";
+}
+
+enum format_level node__level_parse(const char *text)
+{
+    if (strncmp(text, PREFIX, strlen(PREFIX)) != 0) return LEVEL_0_1;
+    text += strlen(PREFIX);
+    unsigned level = 0;
+    if (*text == '.')
+        for (text++; *text >= '0' && *text <= '9' && level < LEVEL_NEWEST; text++)
+            level = level * 10 + (unsigned)(*text - '0');
+    return level_max(LEVEL_0_2, level_min(level, LEVEL_NEWEST));
+}
+
+bool node__outdated(const struct peer *p) { return p->level && p->level < log_level(p->node->log); }
 
 struct node_formats node_formats(const struct node *n)
 {
-    struct node_formats f = {.extended = log_extended(n->log),
-                             .all_support = true,
+    struct node_formats f = {.used = log_level(n->log),
+                             .supported = node__own_level(n),
+                             .lowest_known = node__own_level(n),
                              .caught_up = n->role == RAFT_LEADER && n->applied >= n->noop_index};
     for (uint32_t i = 0; i < n->npeers; i++) {
         const struct peer *p = &n->peers[i];
         if (!p->used || !p->is_member) continue;
-        if (p->outdated) f.some_outdated = true;
-        if (p->outdated || !p->up) f.all_support = false;
+        if (p->level) f.lowest_known = level_min(f.lowest_known, p->level);
+        f.supported = level_min(f.supported, p->up ? p->level : LEVEL_0_1);
     }
     return f;
 }
 
-void node_extend(struct node *n)
+void node_raise_level(struct node *n, enum format_level level)
 {
-    if (log_extended(n->log)) return;
-    log_set_extended(n->log);
+    if (level <= log_level(n->log)) return;
+    check(level <= node__own_level(n));
+    log_raise_level(n->log, level);
     for (uint32_t i = 0; i < n->npeers; i++) {
         struct peer *p = &n->peers[i];
-        if (!p->used || !p->outdated) continue;
+        if (!p->used || !node__outdated(p)) continue;
         if (p->out) conn_close(p->out);
         if (p->in) conn_close(p->in);
     }

@@ -54,11 +54,11 @@ static void send_hello(struct node *n, struct conn *c, uint8_t type, uint64_t to
 {
     struct buf b = {0};
     bool ack = type == RAFT_FRAME_HELLO_ACK;
-    put_u32(&b, ack && log_extended(n->log) ? NODE_WIRE_EXTENDED : NODE_WIRE_VERSION);
+    put_u32(&b, NODE_WIRE_VERSION + (ack ? log_level(n->log) - LEVEL_0_1 : 0));
     put_u64(&b, n->cluster_id);
     put_u64(&b, n->cfg.id);
     put_u64(&b, to);
-    put_slice16(&b, slice_str(ack ? NODE_CAPABILITIES : node__hello_addr(n)));
+    put_slice16(&b, slice_str(ack ? node__level_text(node__own_level(n)) : node__hello_addr(n)));
     struct slice v = buf_slice(&b);
     if (conn_send(c, type, &v, 1)) conn_close(c);
     buf_free(&b);
@@ -77,7 +77,7 @@ static int read_hello(struct slice payload, struct hello *h)
     h->from = get_u64(&r);
     h->to = get_u64(&r);
     h->addr[0] = 0;
-    if (!r.bad && version != NODE_WIRE_VERSION && version != NODE_WIRE_EXTENDED) return QE_VERSION;
+    if (!r.bad && version - NODE_WIRE_VERSION > LEVEL_NEWEST - LEVEL_0_1) return QE_VERSION;
     struct slice addr = get_slice16(&r);
     if (!reader_done(&r) || addr.n >= ADDR_MAX || (addr.n && memchr(addr.p, 0, addr.n))) return QE_FRAME;
     if (addr.n) memcpy(h->addr, addr.p, addr.n);
@@ -114,9 +114,9 @@ static void misfit(struct peer *p, const struct hello *h, int err)
                     "node %llu: member %llu at %s belongs to cluster %016llx, this node to %016llx: one of them has the data of "
                     "another cluster, or formed a new one when it was empty",
                     me, id, addr, (unsigned long long)h->cluster, (unsigned long long)n->cluster_id);
-    else if (err == QE_VERSION && p->outdated)
-        trace_error(n->trace, "node %llu: member %llu at %s runs quorumfs 0.1.0, which cannot read the formats that this "
-                    "cluster uses; upgrade that node", me, id, addr);
+    else if (err == QE_VERSION && node__outdated(p))
+        trace_error(n->trace, "node %llu: member %llu at %s runs quorumfs %s, which cannot read the formats that this "
+                    "cluster uses; upgrade that node", me, id, addr, level_release(p->level));
     else if (err == QE_FRAME && h->from && h->from != id)
         trace_error(n->trace, "node %llu: the node at %s is node %llu, not node %llu: check the addresses given to --cluster", me, addr,
                     (unsigned long long)h->from, id);
@@ -130,8 +130,8 @@ static void out_acked(struct peer *p, struct slice payload)
     struct hello h = {0};
     int err = read_hello(payload, &h);
     if (!err) err = hello_fits(n, &h, p->member.id);
-    if (!err) p->outdated = strncmp(h.addr, NODE_CAPABILITIES, strlen(NODE_CAPABILITIES)) != 0;
-    if (!err && p->outdated && log_extended(n->log)) err = QE_VERSION;
+    if (!err) p->level = node__level_parse(h.addr);
+    if (!err && node__outdated(p)) err = QE_VERSION;
     if (err) {
         misfit(p, &h, err);
         conn_close(p->out);
@@ -428,7 +428,7 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
         if (p->up) tell_core(n, p->member.id, RAFT_EV_PEER_UP);
     }
     send_hello(n, c, RAFT_FRAME_HELLO_ACK, h.from);
-    if (p->outdated && log_extended(n->log)) return; /* the two would refuse and redial each other without a pause */
+    if (node__outdated(p)) return; /* the two would refuse and redial each other without a pause */
     if (!p->out) { /* it lives: no need to wait for the back-off */
         p->backoff_ns = BACKOFF_MIN_NS;
         clock_arm(n->clock, &p->redial, 0);

@@ -7,9 +7,7 @@
 #include "raft/node/scrub.h"
 #include "raft/raft.h"
 
-#define NODE_WIRE_VERSION 8u
-#define NODE_WIRE_EXTENDED 9u           /* in HELLO_ACK after node_extend(), so that 0.1.0 refuses the connection */
-#define NODE_CAPABILITIES "+extended"   /* in the address field of HELLO_ACK, which 0.1.0 ignores */
+#define NODE_WIRE_VERSION 8u            /* HELLO_ACK adds one for each level in use above LEVEL_0_1, so older nodes refuse it */
 #define NODE_PEERS (2 * RAFT_PEERS_MAX)  /* members, and guests: nodes whose configuration this node does not share */
 #define NODE_DEFERRED_MAX 64            /* messages that wait for entries from disk, per peer */
 #define NODE_INFLIGHT_BYTES (32u * MIB) /* proposed and not applied, at the leader */
@@ -67,7 +65,7 @@ struct peer {
     unsigned dialled;                   /* which of them */
     struct conn *out, *in;              /* we dial `out` and send on it; the peer's own messages come on `in` */
     bool up;                            /* out: HELLO was answered */
-    bool outdated;                      /* its last HELLO_ACK came from 0.1.0 */
+    enum format_level level;                   /* the highest that its last HELLO_ACK announced; 0 before the first */
     uint64_t up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
     uint64_t ousted_at;                 /* see oust() */
@@ -268,5 +266,11 @@ void node__mend(struct node *n, uint64_t index, uint32_t off, uint32_t len);    
 void node__mend_again(struct node *n, uint64_t now);
 /* Who may have the range of a fetch that ended with -ENOTCONN and has not said; no more than max of them. */
 uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
+
+/* node_formats.c */
+enum format_level node__own_level(const struct node *n);
+const char *node__level_text(enum format_level level);         /* for the address field of HELLO_ACK */
+enum format_level node__level_parse(const char *text);
+bool node__outdated(const struct peer *p);              /* it is known to lack the level in use */
 
 #endif

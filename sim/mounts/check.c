@@ -286,7 +286,7 @@ void sim__check_mounts(struct world *w)
     k.store = kv__store_new(&(struct kv__store_cb){0});
     omap_free(k.store->map);
     k.store->map = k.store->fs.map = omap_new();
-    k.store->fs.extended = true;
+    kv__store_set_level(k.store, LEVEL_NEWEST);
     fs_format(&k.store->fs, k.birth);
     replay(&k);
     kv__store_free(k.store);

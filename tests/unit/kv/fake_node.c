@@ -320,10 +320,11 @@ uint64_t node_cluster(const struct node *n) { return 4711; }
 
 struct node_formats node_formats(const struct node *n)
 {
-    return (struct node_formats){.all_support = !n->c->outdated, .some_outdated = n->c->outdated, .caught_up = true};
+    enum format_level level = n->c->outdated ? LEVEL_0_1 : LEVEL_NEWEST;
+    return (struct node_formats){.used = LEVEL_0_1, .supported = level, .lowest_known = level, .caught_up = true};
 }
 
-void node_extend(struct node *n) {}
+void node_raise_level(struct node *n, enum format_level level) {}
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return 1; }
 
