@@ -3,7 +3,8 @@
 # Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.1.0)
+RELEASE=${RELEASE:-0.1.0}
+OLD=$("$TOP/tests/real/old/build.sh" "$RELEASE")
 NEW=$QFS
 C=$(addr 1),$(addr 2),$(addr 3)
 options=(--cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 256K --checkpoint 64K --trail 16K --eager)
@@ -48,11 +49,13 @@ writer "$WORK/m2/new" &
 new_writer=$!
 both_progress
 
-say "a current mount applies the umask itself and refuses what 0.1.0 cannot enforce"
-(umask 027 && mkdir "$WORK/m2/masked")
-[ "$(stat -c %a "$M/masked")" = 750 ] || die "the umask was not applied"
-must_fail setfacl -m u:4321:r "$WORK/m2/masked"
-must_fail chattr +i "$WORK/m2/masked"
+if [ "$RELEASE" = 0.1.0 ]; then
+    say "a current mount applies the umask itself and refuses what 0.1.0 cannot enforce"
+    (umask 027 && mkdir "$WORK/m2/masked")
+    [ "$(stat -c %a "$M/masked")" = 750 ] || die "the umask was not applied"
+    must_fail setfacl -m u:4321:r "$WORK/m2/masked"
+    must_fail chattr +i "$WORK/m2/masked"
+fi
 
 say "an upgraded node follows, leads, and can still be downgraded"
 restart 1 "$NEW"
@@ -62,13 +65,13 @@ restart 1 "$NEW"
 restart 2 "$NEW"
 lead 2
 
-say "an absent member holds the switch back, and 0.1.0 installs a snapshot from an upgraded leader"
+say "an absent member holds the switch back, and $RELEASE installs a snapshot from an upgraded leader"
 stop 3
 rm -r "$D/n3"
 trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
 until_ok 60 trimmed
 both_progress
-is 2 formats 0.1.0 || die "the formats changed while a member was absent"
+is 2 format_level "$RELEASE" || die "the formats changed while a member was absent"
 QFS=$OLD node 3 "${options[@]}"
 until_ok 60 is 3 standing voter
 [ "$(field 3 snapshots_installed)" -ge 1 ] || die "node 3 needed no snapshot"
@@ -79,36 +82,37 @@ kill -CONT $old_writer $new_writer
 
 say "the last upgrade switches the formats"
 restart 3 "$NEW"
-for i in 1 2 3; do until_ok 30 is $i formats extended; done
+for i in 1 2 3; do until_ok 30 is $i format_level 0.3.0; done
+is 1 formats extended || die "the field formats is wrong"
 both_progress
 touch "$WORK/stop"
-wait $old_writer || die "a write through the 0.1.0 mount failed"
+wait $old_writer || die "a write through the $RELEASE mount failed"
 wait $new_writer || die "a write through the current mount failed"
 for file in old new; do
     for mount in "$M" "$WORK/m2"; do seq "$(cat "$WORK/$file.count")" | cmp - "$mount/$file"; done
 done
 agree
 
-say "0.1.0 refuses the upgraded data directory and leaves it unchanged"
+say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3
 checksums() { find "$D/n3" -type f ! -name lock -exec cksum {} + | sort; }
 before=$(checksums)
 must_fail timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)" 2>"$WORK/err"
 grep -q "meta: a format version this program does not know" "$WORK/err" || die "$(cat "$WORK/err")"
-[ "$before" = "$(checksums)" ] || die "0.1.0 changed the data directory"
+[ "$before" = "$(checksums)" ] || die "$RELEASE changed the data directory"
 
-say "0.1.0 can neither replace a member nor be added"
+say "$RELEASE can neither replace a member nor be added"
 mv "$D/n3" "$D/saved"
 QFS=$OLD node 3 "${options[@]}"
-until_ok 20 grep -q "member 3 .* runs quorumfs 0.1.0" "$D/log/n1"
+until_ok 20 grep -q "member 3 .* runs quorumfs $RELEASE" "$D/log/n1"
 until_ok 20 grep -q "a format version this program does not know" "$D/log/n3"
-is 3 last 0 || die "the 0.1.0 node received entries"
+is 3 last 0 || die "the $RELEASE node received entries"
 stop 3
 rm -r "$D/n3"
 mv "$D/saved" "$D/n3"
 node 3 "${options[@]}"
 QFS=$OLD node 4 --join "$C"
 must_fail q member add "4=$(addr 4)" -C "$C" --timeout 5s 2>"$WORK/err"
-grep -q "runs quorumfs 0.1.0" "$WORK/err" || die "$(cat "$WORK/err")"
+grep -q "runs quorumfs $RELEASE" "$WORK/err" || die "$(cat "$WORK/err")"
 agree
 umount "$M" "$WORK/m2"

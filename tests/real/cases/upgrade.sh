@@ -12,6 +12,7 @@ for i in 1 2 3; do node $i --cluster "$list"; done
 agree
 mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
 listing "$M" | diff "$D/listing" - || die "it is not what was there"
+[ ! -e "$D/attributes" ] || (cd "$M" && getfattr -R -d -m - .) | diff "$D/attributes" - || die "the attributes differ"
 say "and it goes on"
 for i in $(seq 1100); do echo "$i"; done > "$M/lines"
 python3 -c 'import sys

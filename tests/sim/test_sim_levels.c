@@ -1,0 +1,97 @@
+/* Clusters whose members support different format levels. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "kv/server/upgrade.h"
+#include "raft/node/node_priv.h"
+#include "sim/scene.h"
+
+enum { SERVERS = 3, SETTLE_MS = 3000, SEEDS = 12 };
+
+static void restart_at(struct sim_cluster *c, unsigned i, enum format_level level)
+{
+    sim_server_end(c, i, prng_below(&c->rng, 2) ? SIM_KILLED : SIM_POWER_CUT);
+    c->opt.node.level = level;
+    sim_server_start(c, i);
+}
+
+/* Writes a value and checks the level of every running server. The cluster's checkers compare the digests. */
+static void expect_level(struct sim_cluster *c, enum format_level level)
+{
+    static const uint8_t value[3000];
+    sim_sleep(c, SETTLE_MS);
+    scene_put(c, "key", value, sizeof value);
+    sim_sleep(c, SETTLE_MS);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        if (!sim_server_up(c, i)) continue;
+        const struct kv__store *store = c->servers[i].kv->store;
+        struct slice row;
+        assert_int_equal(store->level, level);
+        assert_int_equal(node_formats(c->servers[i].node).used, level);
+        assert_true(omap_get(store->map, KV_ROW_STATE, &row));
+        assert_int_equal(row.n, level == LEVEL_0_1 ? 32 : 33);
+        if (level > LEVEL_0_1) assert_int_equal(row.p[32], level);
+    }
+}
+
+static struct sim_cluster *start_at(uint64_t seed, enum format_level level)
+{
+    struct sim_options options = scene_options(seed, "levels");
+    options.n = SERVERS;
+    options.node.level = level;
+    struct sim_cluster *c = sim_cluster_new(&options);
+    sim_start_all(c);
+    expect_level(c, level);
+    return c;
+}
+
+static void test_the_level_follows_the_oldest_member(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        enum format_level levels[SERVERS] = {LEVEL_0_1, LEVEL_0_1, LEVEL_0_1}, used = LEVEL_0_1;
+        struct sim_cluster *c = start_at(seed, LEVEL_0_1);
+        while (used < LEVEL_NEWEST) {
+            unsigned i = (unsigned)prng_below(&c->rng, SERVERS);
+            /* A node may also be downgraded, as far as the level in use. */
+            levels[i] = prng_below(&c->rng, 3) ? LEVEL_NEWEST : used + prng_below(&c->rng, 2);
+            restart_at(c, i, levels[i]);
+            used = level_min(levels[0], level_min(levels[1], levels[2]));
+            expect_level(c, used);
+        }
+        sim_cluster_free(c);
+    }
+}
+
+static void test_an_absent_member_delays_the_switch(void **state)
+{
+    struct sim_cluster *c = start_at(1, LEVEL_0_2);
+    sim_server_end(c, 2, SIM_KILLED);
+    restart_at(c, 0, LEVEL_0_3);
+    restart_at(c, 1, LEVEL_0_3);
+    expect_level(c, LEVEL_0_2);
+    restart_at(c, 2, LEVEL_0_3);
+    expect_level(c, LEVEL_0_3);
+    sim_cluster_free(c);
+}
+
+static void test_announcements(void **state)
+{
+    for (enum format_level level = LEVEL_0_1; level <= LEVEL_NEWEST; level++)
+        assert_int_equal(node__level_parse(node__level_text(level)), level);
+    assert_int_equal(node__level_parse("host:7000"), LEVEL_0_1);
+    assert_int_equal(node__level_parse("+extended.x"), LEVEL_0_2);
+    assert_int_equal(node__level_parse("+extended.99999999999999999999,more"), LEVEL_NEWEST);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_level_follows_the_oldest_member),
+        cmocka_unit_test(test_an_absent_member_delays_the_switch),
+        cmocka_unit_test(test_announcements),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
