@@ -42,8 +42,6 @@ int cmd_sim(int argc, char **argv);
 __attribute__((format(printf, 2, 3))) int fail(int code, const char *fmt, ...);
 /* The same, with a hint at --help. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) int usage_error(const char *command, const char *fmt, ...);
-/* After getopt_long() has said which one: an option that does not exist, or lacks its value. */
-int usage_option(const char *command);
 /* "10", "10k", "64M", "1G" to bytes; "500ms", "10s", "2m" to ms. False if it is neither. */
 bool parse_bytes(const char *s, uint64_t *out);
 bool parse_ms(const char *s, uint64_t *out);

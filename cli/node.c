@@ -2,9 +2,8 @@
 #include "cli/node.h"
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
-#include "cli/admin/scrub.h"
+#include "cli/options.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -12,33 +11,76 @@
 /* Longer than a member needs to reach a machine that was away: the kernel repeats its call after 1, 3 and 5 seconds. */
 #define FORM_MS 5000
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs node --id N --data DIR --listen ADDR [--cluster ID=ADDR,ID=ADDR,... | --join ADDR,...]\n"
     "\n"
-    "Runs one member of a cluster in the foreground until SIGTERM or SIGINT. SIGHUP reloads its identity.\n"
-    "\n"
-    "  --id N             this member's number\n"
-    "  --data DIR         its data directory, which is created if it is missing\n"
-    "  --listen ADDR      the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH\n"
-    "  --cluster LIST     the members of a new cluster, the same on every node: 1=host1:7100,2=host2:7100,...\n"
-    "                     After the first start, the data directory determines the members.\n"
-    "  --new              form the cluster immediately; use it only for the very first start. Otherwise an empty\n"
-    "                     node waits 5 s for members that know it, or indefinitely if LIST names only itself.\n"
-    "  --join LIST        addresses of a running cluster; wait there for `quorumfs member add N=ADDR`\n"
-    "  --identity FILE    require mutual TLS, with this identity of the role node (see `quorumfs cert`)\n"
-    "  --http ADDR        serve /metrics, /health and a status page on HOST:PORT\n"
-    "  --heartbeat TIME   the interval between heartbeats (default 100ms)\n"
-    "  --election TIME    the election timeout (default 300ms)\n"
-    "  --no-lease-reads   confirm every read with a majority; needed if clocks drift by more than 0.1%\n"
-    "                     or virtual machines are paused or migrated\n"
-    "  --no-defrag        do not rewrite fragmented files while this node is the leader\n"
-    "  --scrub-interval TIME  verify all data on disk this often, or never with `off` (default 7d)\n"
-    "  --scrub-rate SIZE  the bytes that a scrub reads per second (default 32M)\n"
-    "  --checkpoint SIZE  take a checkpoint after this much new log (default 64M)\n"
-    "  --eager            take it even if the checkpoint is larger than that log\n"
-    "  --trail SIZE       the log retained from before a checkpoint, for slow followers (default 32M)\n"
-    "  --segment SIZE     the size of a log segment (default 16M)\n"
-    "  --trace            log every step\n";
+    "Runs one member of a cluster in the foreground until SIGTERM or SIGINT. SIGHUP reloads its identity.\n";
+
+#define SCRUB_INTERVAL_MAX_S (UINT64_C(3650) * 24 * 3600)
+
+static const char *take_scrub_interval(void *seconds, const char *value)
+{
+    uint64_t ms = 0;
+    bool off = strcmp(value, "off") == 0;
+    if (!off && (!parse_ms(value, &ms) || ms < 1000 || ms > SCRUB_INTERVAL_MAX_S * 1000)) return "a time from 1s to 3650d, or off";
+    *(uint64_t *)seconds = off ? NODE_SCRUB_OFF : ms / 1000;
+    return NULL;
+}
+
+static const char *take_trail(void *field, const char *value)
+{
+    uint64_t *bytes = field;
+    if (!parse_bytes(value, bytes)) return "a size such as 64M";
+    *bytes = max_u64(*bytes, 1); /* 0 would select the default */
+    return NULL;
+}
+
+static const char *take_segment(void *field, const char *value)
+{
+    uint64_t bytes;
+    if (!parse_bytes(value, &bytes) || bytes % 4096 || bytes < 64 * KIB || bytes > LOG_SEGMENT_MAX) return "a multiple of 4k from 64k to 256M";
+    *(uint32_t *)field = (uint32_t)bytes;
+    return NULL;
+}
+
+#define FIELD(member) OPTION_FIELD(struct node_args, member)
+
+_Static_assert(KV_DEFRAG_OFF == 1 && TRACE_DEBUG == 0, "the values that --no-defrag and --trace store");
+
+static const struct option_row options[] = {
+    {"--id N", OPTION_NUMBER, FIELD(config.node.id), "this member's number", .min = 1},
+    {"--data DIR", OPTION_TEXT, FIELD(data), "its data directory, which is created if it is missing"},
+    {"--listen ADDR", OPTION_TEXT, FIELD(config.listen), "the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH"},
+    {"--cluster LIST", OPTION_TEXT, FIELD(members),
+     "the members of a new cluster, the same on every node: 1=host1:7100,2=host2:7100,... After the first start, the "
+     "data directory determines the members."},
+    {"--new", OPTION_OFF, FIELD(config.node.form_ms),
+     "form the cluster immediately; use it only for the very first start. Otherwise an empty node waits 5 s for members "
+     "that know it, or indefinitely if LIST names only itself."},
+    {"--join LIST", OPTION_TEXT, FIELD(join), "addresses of a running cluster; wait there for `quorumfs member add N=ADDR`"},
+    {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},
+    {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
+    OPTION_HEADING("Tuning:"),
+    {"--heartbeat TIME", OPTION_TIME, FIELD(config.node.heartbeat_ms), "the interval between heartbeats (default 100ms)", .min = 5,
+     .max = 60000},
+    {"--election TIME", OPTION_TIME, FIELD(config.node.election_ms), "the election timeout (default 300ms)", .min = 5, .max = 60000},
+    {"--no-lease-reads", OPTION_OFF, FIELD(config.node.lease_reads),
+     "confirm every read with a majority; needed if clocks drift by more than 0.1% or virtual machines are paused or migrated"},
+    {"--no-defrag", OPTION_ON, FIELD(config.defrag), "do not rewrite fragmented files while this node is the leader"},
+    {"--scrub-interval TIME", OPTION_CALL, FIELD(config.node.scrub.interval_s),
+     "verify all data on disk this often, or never with `off` (default 7d)", .call = take_scrub_interval},
+    {"--scrub-rate SIZE", OPTION_SIZE, FIELD(config.node.scrub.rate), "the bytes that a scrub reads per second (default 32M)", .min = 1 << 20},
+    {"--checkpoint SIZE", OPTION_SIZE, FIELD(config.node.checkpoint_bytes), "take a checkpoint after this much new log (default 64M)",
+     .min = 1000},
+    {"--eager", OPTION_ON, FIELD(config.node.checkpoint_eager), "take it even if the checkpoint is larger than that log"},
+    {"--trail SIZE", OPTION_CALL, FIELD(config.node.log.trail_bytes),
+     "the log retained from before a checkpoint, for slow followers (default 32M)", .call = take_trail},
+    {"--segment SIZE", OPTION_CALL, FIELD(config.node.log.segment_bytes), "the size of a log segment (default 16M)", .call = take_segment},
+    {"--trace", OPTION_OFF, FIELD(level), "log every step"},
+    {0},
+};
+
+static const struct command_line command_line = {.name = "node", .usage = usage, .options = options};
 
 /* Those on unix sockets run on one machine, in one directory if `up` started them. */
 static uint32_t count_local(const struct cluster *c)
@@ -53,58 +95,6 @@ static bool is_member(const struct cluster *c, uint64_t id)
     for (unsigned i = 0; i < c->n; i++)
         if (c->members[i].id == id) return true;
     return false;
-}
-
-static int parse_tuning(struct node_config *node, int letter, const char *value)
-{
-    uint64_t v;
-    switch (letter) {
-    case 'n': node->lease_reads = false; break;
-    case 'E': node->checkpoint_eager = true; break;
-    case 'S': return scrub_parse_interval("node", value, &node->scrub.interval_s);
-    case 'R': return scrub_parse_rate("node", value, &node->scrub.rate);
-    case 'b':
-    case 'e':
-        if (!parse_ms(value, &v) || v < 5 || v > 60000) return usage_error("node", "'%s' is not a time between 5ms and 60s", value);
-        *(letter == 'b' ? &node->heartbeat_ms : &node->election_ms) = (uint32_t)v;
-        break;
-    case 'k':
-        if (!parse_bytes(value, &node->checkpoint_bytes) || node->checkpoint_bytes < 1000)
-            return usage_error("node", "--checkpoint needs a size of at least 1000 bytes");
-        break;
-    case 'r':
-        if (!parse_bytes(value, &v)) return usage_error("node", "--trail needs a size");
-        node->log.trail_bytes = max_u64(v, 1); /* 0 means the default there */
-        break;
-    case 's':
-        if (!parse_bytes(value, &v) || v % 4096 || v < 64 * KIB || v > LOG_SEGMENT_MAX)
-            return usage_error("node", "--segment needs a multiple of 4k from 64k to 256M");
-        node->log.segment_bytes = (uint32_t)v;
-        break;
-    default: return usage_option("node");
-    }
-    return EXIT_OK;
-}
-
-static int parse_option(struct node_args *a, int letter, const char *value)
-{
-    switch (letter) {
-    case 'd': a->data = value; break;
-    case 'l': a->config.listen = value; break;
-    case 'c': a->members = value; break;
-    case 'j': a->join = value; break;
-    case 'F': a->config.defrag = KV_DEFRAG_OFF; break;
-    case 'N': a->config.node.form_ms = 0; break;
-    case 't': a->level = TRACE_DEBUG; break;
-    case 'H':
-        a->http = value;
-        return monitor_check_address("node", value) ? EXIT_USAGE : EXIT_OK;
-    case 'i':
-        if (!parse_u64(value, &a->config.node.id) || !a->config.node.id) return usage_error("node", "--id needs a number greater than 0");
-        break;
-    default: return parse_tuning(&a->config.node, letter, value);
-    }
-    return EXIT_OK;
 }
 
 static int check_options(const struct node_args *a)
@@ -149,22 +139,9 @@ static int parse_members(struct node_args *a)
 
 int cmd_node(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"id", 1, 0, 'i'},        {"data", 1, 0, 'd'},     {"listen", 1, 0, 'l'},         {"cluster", 1, 0, 'c'},
-        {"no-defrag", 0, 0, 'F'}, {"scrub-interval", 1, 0, 'S'}, {"scrub-rate", 1, 0, 'R'},
-        {"heartbeat", 1, 0, 'b'}, {"election", 1, 0, 'e'}, {"no-lease-reads", 0, 0, 'n'}, {"checkpoint", 1, 0, 'k'},
-        {"eager", 0, 0, 'E'},     {"trail", 1, 0, 'r'},    {"join", 1, 0, 'j'},           {"http", 1, 0, 'H'},
-        {"segment", 1, 0, 's'},   {"trace", 0, 0, 't'},    {"new", 0, 0, 'N'},            {"help", 0, 0, 'h'}, {0}};
     struct node_args a = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO};
-    int code = EXIT_OK;
-    for (int c; !code && (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        if (c == 'h') {
-            fputs(help, stdout);
-            return EXIT_OK;
-        }
-        code = parse_option(&a, c, optarg);
-    }
-    if (!code && optind < argc) code = usage_error("node", "unexpected argument '%s'", argv[optind]);
+    int code = options_parse(&command_line, argc, argv, &a, NULL);
+    if (!code && a.http) code = monitor_check_address("node", a.http);
     if (!code) code = check_options(&a);
     if (!code) code = check_identity(&a);
     if (!code) code = parse_members(&a);

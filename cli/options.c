@@ -74,7 +74,7 @@ static const char *store_choice(const struct option_row *row, void *field, const
     return NULL;
 }
 
-static void append_item(struct option_list *list, const char *value)
+void option_list_add(struct option_list *list, const char *value)
 {
     list->items = xrealloc(list->items, (list->count + 1) * sizeof *list->items);
     list->items[list->count++] = value;
@@ -94,7 +94,7 @@ static const char *store(const struct option_row *row, void *field, const char *
         if (row->kind == OPTION_PATH) return value && *value ? NULL : "a path";
         return value ? NULL : "a value";
     case OPTION_LIST:
-        append_item(field, value);
+        option_list_add(field, value);
         return NULL;
     case OPTION_CHOICE:
         return store_choice(row, field, value, phrase);
@@ -181,7 +181,9 @@ static int refuse_option(const struct parser *p, void *args, const char *word)
     const char *command = p->line->name;
     char matches[PHRASE_MAX] = "", phrase[PHRASE_MAX];
     int length = (int)strcspn(word, "=");
-    if (word[1] == '-' && optopt) return usage_error(command, "%.*s takes no value", length, word);
+    if (word[1] == '-' && optopt)
+        return usage_error(command, "%s takes no value",
+                           optopt == FOUND_HELP ? "--help" : p->names[row_of(p, optopt)].spelling);
     for (const struct option *o = p->longs; word[1] == '-' && length > 2 && o->name; o++) {
         size_t used = strlen(matches);
         if (strncmp(o->name, word + 2, (size_t)length - 2) == 0)

@@ -50,26 +50,19 @@ struct option_list {
     const char **items;
     size_t count;
 };
+void option_list_add(struct option_list *list, const char *value);
 
 /* Rows that many commands share. main() handles --identity. */
-#define OPTION_CLUSTER(where)                                                                                          \
-    {                                                                                                                  \
-        "-C, --cluster CLUSTER", OPTION_TEXT, where,                                                                   \
-            "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, or the cluster that "      \
-            "holds the current directory)"                                                                             \
-    }
-#define OPTION_CLUSTER_DIR(where)                                                                                      \
-    {                                                                                                                  \
-        "--dir DIR", OPTION_TEXT, where, "the same as -C DIR"                                                          \
-    }
-#define OPTION_IDENTITY                                                                                                \
-    {                                                                                                                  \
-        "--identity FILE", OPTION_NOTE, .help = "connect with this TLS identity (default: $" IO_IDENTITY_ENV ")"       \
-    }
-#define OPTION_HEADING(text)                                                                                           \
-    {                                                                                                                  \
-        text, .kind = OPTION_NOTE                                                                                      \
-    }
+#define OPTION_CLUSTER_HELP                                                                                            \
+    "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, or the cluster that holds the "    \
+    "current directory)"
+/* clang-format off */
+#define OPTION_CLUSTER(where)     {"-C, --cluster CLUSTER", OPTION_TEXT, where, OPTION_CLUSTER_HELP}
+#define OPTION_CLUSTER_DIR(where) {"--dir DIR", OPTION_TEXT, where, "the same as -C DIR"}
+#define OPTION_IDENTITY \
+    {"--identity FILE", OPTION_NOTE, .help = "connect with this TLS identity (default: $" IO_IDENTITY_ENV ")"}
+#define OPTION_HEADING(text) {text, .kind = OPTION_NOTE}
+/* clang-format on */
 
 struct command_line {
     const char *name;                 /* such as "up" or "mr lab" */

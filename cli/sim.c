@@ -1,8 +1,7 @@
 /* sim.c - `quorumfs sim`: whole clusters of this very code in virtual time, under faults drawn from a seed, or the lab
  * tests by their titles. */
-#include "cli/cli.h"
+#include "cli/options.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,34 +12,20 @@
 
 #define CAMPAIGN 100u /* runs from which on each kind of fault has to have happened */
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs sim [--seed N] [--runs K] [--faults LIST] [--mounts] [--trace[=LEVEL]]\n"
     "       quorumfs sim --lab raft|kv|all|more [--test TITLE] [--seed N] [--runs K] [--trace[=LEVEL]]\n"
     "       quorumfs sim --list\n"
     "\n"
     "Runs the production code as a cluster in one process, with simulated disks, networks and clocks.\n"
     "The seed determines the cluster, the clients and about ten kinds of faults. Invariants are checked at every step.\n"
-    "The faults then stop, and the cluster must recover. A failure prints the command that replays it.\n"
-    "\n"
-    "  --seed N        the first seed (default 1)\n"
-    "  --runs K        the number of consecutive seeds to run (default 1)\n"
-    "  --faults LIST   inject only these faults: \"kill,split\", \"all,-rot\", \"none\"; see --list.\n"
-    "                  \"+churn\" adds to the randomly chosen faults\n"
-    "  --mounts        add caching mounts, with and without write-back, that crash, pause and get cut off\n"
-    "  --lab LAB       run the Raft tests, the key/value tests, both, or the additional tests instead of random\n"
-    "                  runs\n"
-    "  --test TITLE    run only this test\n"
-    "  --trace         print elections, commits, faults and operations; =debug and =frames add detail\n"
-    "  --figures       print statistics for each run\n"
-    "  --list          list the tests and the kinds of faults\n"
-    "\n"
-    "Exit code 0: all passed; 1: a run failed (details are on stderr).\n";
+    "The faults then stop, and the cluster must recover. A failure prints the command that replays it.\n";
 
 struct sim_args {
     uint64_t seed, runs;
     const char *lab, *title, *faults;
     sim_fault_set only;
-    bool figures, mounts;
+    bool figures, mounts, lists;
 };
 
 static int list(void)
@@ -51,15 +36,15 @@ static int list(void)
     return EXIT_OK;
 }
 
-static bool set_trace(const char *level)
+static const char *set_trace(void *args, const char *level)
 {
     static const char *const names[] = {"story", "debug", "frames"};
     for (unsigned i = 0; i < 3; i++) {
         if (level && strcmp(level, names[i]) != 0) continue;
         sim_set_loudness((enum sim_loudness)(SIM_STORY + i));
-        return true;
+        return NULL;
     }
-    return false;
+    return "story, debug or frames";
 }
 
 static double seconds(void)
@@ -147,59 +132,38 @@ static int run_titles(const struct sim_args *a)
     return EXIT_OK;
 }
 
+#define FIELD(member) OPTION_FIELD(struct sim_args, member)
+
+static const struct option_row options[] = {
+    {"--seed N", OPTION_NUMBER, FIELD(seed), "the first seed (default 1)"},
+    {"--runs K", OPTION_NUMBER, FIELD(runs), "the number of consecutive seeds to run (default 1)", .min = 1, .max = 1000000000},
+    {"--faults LIST", OPTION_TEXT, FIELD(faults),
+     "inject only these faults: \"kill,split\", \"all,-rot\", \"none\"; see --list. \"+churn\" adds to the randomly chosen faults"},
+    {"--mounts", OPTION_ON, FIELD(mounts), "add caching mounts, with and without write-back, that crash, pause and get cut off"},
+    {"--lab LAB", OPTION_TEXT, FIELD(lab), "run the Raft tests, the key/value tests, both, or the additional tests instead of random runs"},
+    {"--test TITLE", OPTION_TEXT, FIELD(title), "run only this test"},
+    {"--trace[=LEVEL]", OPTION_CALL, .help = "print elections, commits, faults and operations; =debug and =frames add detail",
+     .call = set_trace},
+    {"--figures", OPTION_ON, FIELD(figures), "print statistics for each run"},
+    {"--list", OPTION_ON, FIELD(lists), "list the tests and the kinds of faults"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "sim", .usage = usage, .notes = "Exit code 0: all passed; 1: a run failed (details are on stderr).\n", .options = options};
+
 int cmd_sim(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", 1, 0, 's'},  {"runs", 1, 0, 'r'},  {"faults", 1, 0, 'f'}, {"lab", 1, 0, 'l'}, {"test", 1, 0, 't'},
-        {"trace", 2, 0, 'v'}, {"figures", 0, 0, 'g'}, {"list", 0, 0, 'L'},   {"help", 0, 0, 'h'}, {"mounts", 0, 0, 'm'}, {0}};
     struct sim_args a = {.seed = 1, .runs = 1};
     char bad[64];
-    bool lists = false;
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        switch (c) {
-        case 's':
-            if (!parse_u64(optarg, &a.seed)) return usage_error("sim", "--seed requires a number");
-            break;
-        case 'r':
-            if (!parse_u64(optarg, &a.runs) || !a.runs || a.runs > 1000000000)
-                return usage_error("sim", "--runs requires a number from 1 to 1000000000");
-            break;
-        case 'f':
-            a.faults = optarg;
-            if (!sim_faults_parse(optarg + (optarg[0] == '+'), &a.only, bad, sizeof bad))
-                return usage_error("sim", "unknown fault '%s'; --list shows the faults", bad);
-            break;
-        case 'l':
-            a.lab = optarg;
-            break;
-        case 't':
-            a.title = optarg;
-            break;
-        case 'v':
-            if (!set_trace(optarg)) return usage_error("sim", "--trace takes =story, =debug or =frames");
-            break;
-        case 'm':
-            a.mounts = true;
-            break;
-        case 'g':
-            a.figures = true;
-            break;
-        case 'L':
-            lists = true;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            return EXIT_OK;
-        default:
-            return usage_option("sim");
-        }
-    }
-    if (optind < argc) return usage_error("sim", "unexpected argument '%s'", argv[optind]);
+    if (options_parse(&command_line, argc, argv, &a, NULL)) return EXIT_USAGE;
+    if (a.faults && !sim_faults_parse(a.faults + (a.faults[0] == '+'), &a.only, bad, sizeof bad))
+        return usage_error("sim", "unknown fault '%s'; --list shows the faults", bad);
     if (a.seed + a.runs < a.seed) return usage_error("sim", "%llu runs would exceed the largest seed; lower --seed or --runs", (unsigned long long)a.runs);
     if (a.faults && (a.lab || a.title)) return usage_error("sim", "--faults cannot be combined with --lab or --test");
     if (a.mounts && (a.lab || a.title)) return usage_error("sim", "--mounts cannot be combined with --lab or --test");
     if (a.figures && (a.lab || a.title)) return usage_error("sim", "--figures cannot be combined with --lab or --test");
-    if (lists && argc > 2) return usage_error("sim", "--list takes no other options");
-    if (lists) return list();
+    if (a.lists && argc > 2) return usage_error("sim", "--list takes no other options");
+    if (a.lists) return list();
     return a.lab || a.title ? run_titles(&a) : run_swarms(&a);
 }

@@ -1,7 +1,6 @@
 /* stats.c - `quorumfs stats`: the operation rates, latencies and cache state of one mount. */
-#include "cli/cli.h"
+#include "cli/options.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <linux/limits.h>
 #include <sys/xattr.h>
@@ -11,16 +10,27 @@
 
 #define CLEAR_SCREEN "\033[H\033[J"
 
-static const char help[] = "usage: quorumfs stats MOUNTPOINT [--json] [--once]\n"
-                           "\n"
-                           "Shows the operation rates and latencies of a mount, its cache hit rate, its leases and\n"
-                           "recalls, and how many bytes are not committed yet. It also works during an outage.\n"
-                           "\n"
-                           "On a terminal the display is updated every second until you press Ctrl-C, and the\n"
-                           "rates cover the last second. Otherwise they cover the time since mounting.\n"
-                           "\n"
-                           "  --json   print one JSON object and exit\n"
-                           "  --once   print one table and exit, even on a terminal\n";
+static const char usage[] = "usage: quorumfs stats MOUNTPOINT [--json] [--once]\n"
+                            "\n"
+                            "Shows the operation rates and latencies of a mount, its cache hit rate, its leases and\n"
+                            "recalls, and how many bytes are not committed yet. It also works during an outage.\n"
+                            "\n"
+                            "On a terminal the display is updated every second until you press Ctrl-C, and the\n"
+                            "rates cover the last second. Otherwise they cover the time since mounting.\n";
+
+struct stats_args {
+    bool json, once;
+};
+
+#define FIELD(member) OPTION_FIELD(struct stats_args, member)
+
+static const struct option_row options[] = {
+    {"--json", OPTION_ON, FIELD(json), "print one JSON object and exit"},
+    {"--once", OPTION_ON, FIELD(once), "print one table and exit, even on a terminal"},
+    {0},
+};
+
+static const struct command_line command_line = {.name = "stats", .usage = usage, .options = options, .operands = 1};
 
 /* Returns NULL after printing an error. */
 static json_t *fetch(const char *path)
@@ -116,19 +126,10 @@ static int print_once(const char *path, bool json)
 
 int cmd_stats(int argc, char **argv)
 {
-    static const struct option options[] = {{"json", 0, 0, 'j'}, {"once", 0, 0, 'o'}, {"help", 0, 0, 'h'}, {0}};
-    bool json = false;
-    bool once = !isatty(STDOUT_FILENO);
-    for (int c; (c = getopt_long(argc, argv, "h", options, NULL)) != -1;) {
-        if (c == '?') return usage_option("stats");
-        if (c == 'h') {
-            fputs(help, stdout);
-            return EXIT_OK;
-        }
-        json |= c == 'j';
-        once = true;
-    }
-    if (optind == argc) return usage_error("stats", "the mount point is missing");
-    if (optind + 1 < argc) return usage_error("stats", "unexpected argument '%s'", argv[optind + 1]);
-    return once ? print_once(argv[optind], json) : watch(argv[optind]);
+    struct stats_args a = {.once = !isatty(STDOUT_FILENO)};
+    struct parsed_line parsed;
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    if (!parsed.count) return usage_error("stats", "the mount point is missing");
+    return a.once || a.json ? print_once(parsed.operands[0], a.json) : watch(parsed.operands[0]);
 }

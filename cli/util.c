@@ -47,8 +47,6 @@ int usage_error(const char *command, const char *fmt, ...)
     return EXIT_USAGE;
 }
 
-int usage_option(const char *command) { return usage_error(command, "unknown option or missing option value"); }
-
 char *base64_of(struct slice s)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

@@ -1,8 +1,7 @@
 /* verify.c - `quorumfs verify`: its command line and its report. */
-#include "cli/cli.h"
+#include "cli/options.h"
 #include "verify/verify.h"
 
-#include <getopt.h>
 #include <jansson.h>
 
 #define DEFAULT_TIME_MS    10000U
@@ -10,98 +9,69 @@
 #define DEFAULT_PROCESSES  3U
 #define TIME_MAX_MS        (365ULL * 24 * 3600 * 1000)
 
-static const char help[] = "usage: quorumfs verify [OPTIONS] DIR_A [DIR_B...]\n"
-                           "\n"
-                           "Checks that concurrent file operations are linearizable. The arguments are paths to one\n"
-                           "shared directory, usually through different mounts. Any filesystem can be checked. All\n"
-                           "files are created in a scratch subdirectory, which is removed afterwards.\n"
-                           "\n"
-                           "  -t, --time TIME     run for this long (default 10s)\n"
-                           "  -p, --processes N   processes per directory (default 3, at most 256 in total)\n"
-                           "  --only LIST         run only these comma-separated workloads:\n"
-                           "                      overwrite, append, rename, create, flock, posix-lock, ofd-lock\n"
-                           "  --atomic-reads      also fail if a read sees part of a write that is still running\n"
-                           "                      (quorumfs prevents this; ext4 and tmpfs do not)\n"
-                           "  --timeout TIME      give up if the filesystem hangs for this long (default 2m)\n"
-                           "  --json              print the result as JSON\n"
-                           "\n"
-                           "Exit status: 0 passed, 1 failed or interrupted, 2 invalid arguments, 3 timed out.\n";
+static const char usage[] = "usage: quorumfs verify [OPTIONS] DIR_A [DIR_B...]\n"
+                            "\n"
+                            "Checks that concurrent file operations are linearizable. The arguments are paths to one\n"
+                            "shared directory, usually through different mounts. Any filesystem can be checked. All\n"
+                            "files are created in a scratch subdirectory, which is removed afterwards.\n";
 
 struct arguments {
     struct verify_options options;
-    bool json, help;
+    bool json;
 };
 
 /* ---- the command line ---- */
 
-static int parse_workloads(char *list, unsigned *selected)
+#define WORKLOADS "overwrite, append, rename, create, flock, posix-lock, ofd-lock"
+
+static const char *take_workloads(void *selected, const char *list)
 {
-    for (const char *name; (name = strsep(&list, ","));) {
+    do {
+        size_t length = strcspn(list, ",");
         unsigned i = 0;
-        while (i < VERIFY_WORKLOADS && strcmp(name, verify_workload_name(i)) != 0) i++;
-        if (i == VERIFY_WORKLOADS) return usage_error("verify", "unknown workload '%s'", name);
-        *selected |= 1U << i;
-    }
-    return 0;
+        while (i < VERIFY_WORKLOADS &&
+               (strlen(verify_workload_name(i)) != length || strncmp(list, verify_workload_name(i), length) != 0))
+            i++;
+        if (i == VERIFY_WORKLOADS) return "a list of workloads (" WORKLOADS ")";
+        *(unsigned *)selected |= 1U << i;
+        list += length;
+    } while (*list++);
+    return NULL;
 }
 
-static int parse_time(const char *option, const char *text, uint64_t *ms)
-{
-    if (parse_ms(text, ms) && *ms > 0 && *ms <= TIME_MAX_MS) return 0;
-    return usage_error("verify", "%s needs a time between 1ms and a year, such as 30s, not '%s'", option, text);
-}
+#define FIELD(member) OPTION_FIELD(struct arguments, member)
 
-static int parse_processes(const char *text, unsigned *processes)
-{
-    uint64_t n;
-    if (!parse_u64(text, &n) || n == 0 || n > VERIFY_PROCESSES_MAX)
-        return usage_error("verify", "--processes needs a number from 1 to %u, not '%s'", VERIFY_PROCESSES_MAX, text);
-    *processes = (unsigned)n;
-    return 0;
-}
+static const struct option_row rows[] = {
+    {"-t, --time TIME", OPTION_TIME, FIELD(options.duration_ms), "run for this long (default 10s)", .min = 1,
+     .max = TIME_MAX_MS},
+    {"-p, --processes N", OPTION_NUMBER, FIELD(options.processes),
+     "processes per directory (default 3, at most 256 in total)", .min = 1, .max = VERIFY_PROCESSES_MAX},
+    {"--only LIST", OPTION_CALL, FIELD(options.workloads), "run only these comma-separated workloads: " WORKLOADS,
+     .call = take_workloads},
+    {"--atomic-reads", OPTION_ON, FIELD(options.atomic_reads),
+     "also fail if a read sees part of a write that is still running (quorumfs prevents this; ext4 and tmpfs do not)"},
+    {"--timeout TIME", OPTION_TIME, FIELD(options.timeout_ms),
+     "give up if the filesystem hangs for this long (default 2m)", .min = 1, .max = TIME_MAX_MS},
+    {"--json", OPTION_ON, FIELD(json), "print the result as JSON"},
+    {0},
+};
 
-static int parse_option(int option, struct arguments *a)
-{
-    switch (option) {
-    case 't':
-        return parse_time("--time", optarg, &a->options.duration_ms);
-    case 'T':
-        return parse_time("--timeout", optarg, &a->options.timeout_ms);
-    case 'p':
-        return parse_processes(optarg, &a->options.processes);
-    case 'o':
-        return parse_workloads(optarg, &a->options.workloads);
-    case 'a':
-        a->options.atomic_reads = true;
-        return 0;
-    case 'j':
-        a->json = true;
-        return 0;
-    case 'h':
-        a->help = true;
-        return 0;
-    default:
-        return usage_option("verify");
-    }
-}
+static const struct command_line command_line = {
+    .name = "verify",
+    .usage = usage,
+    .notes = "Exit status: 0 passed, 1 failed or interrupted, 2 invalid arguments, 3 timed out.\n",
+    .options = rows,
+    .operands = OPERANDS_ANY,
+};
 
 static int parse_arguments(int argc, char **argv, struct arguments *a)
 {
-    static const struct option options[] = {{"time", required_argument, NULL, 't'},
-                                            {"timeout", required_argument, NULL, 'T'},
-                                            {"processes", required_argument, NULL, 'p'},
-                                            {"only", required_argument, NULL, 'o'},
-                                            {"atomic-reads", no_argument, NULL, 'a'},
-                                            {"json", no_argument, NULL, 'j'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
     struct verify_options *o = &a->options;
-    for (int option; (option = getopt_long(argc, argv, "t:p:h", options, NULL)) != -1;) {
-        int code = parse_option(option, a);
-        if (code || a->help) return code;
-    }
-    o->dirs = argv + optind;
-    o->ndirs = (unsigned)(argc - optind);
+    struct parsed_line parsed;
+    int code = options_parse(&command_line, argc, argv, a, &parsed);
+    if (code) return code;
+    o->dirs = parsed.operands;
+    o->ndirs = (unsigned)parsed.count;
     if (!o->workloads) o->workloads = (1U << VERIFY_WORKLOADS) - 1;
     if (!o->ndirs) return usage_error("verify", "give the directories to check, one for each mount");
     if (o->ndirs * o->processes > VERIFY_PROCESSES_MAX)
@@ -188,9 +158,9 @@ int cmd_verify(int argc, char **argv)
                                       .seed = io_random()}};
     struct verify_report report;
     int code = parse_arguments(argc, argv, &a);
-    if (a.help) fputs(help, stdout);
-    if (code || a.help) return code;
+    if (code) return code;
     code = conclude(&a, &report, verify_run(&a.options, &report));
-    if (report.scratch[0]) fail(code, "could not remove '%s/%s'; delete it if it exists", argv[optind], report.scratch);
+    if (report.scratch[0])
+        fail(code, "could not remove '%s/%s'; delete it if it exists", a.options.dirs[0], report.scratch);
     return code;
 }

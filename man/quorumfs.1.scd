@@ -28,7 +28,7 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
 	*QUORUMFS_IDENTITY*.
 
-*--help*
+*-h*, *--help*
 	Print the usage of a command.
 
 *--version*
@@ -186,7 +186,7 @@ remains or a member refuses, and otherwise 3 if a member does not answer.
 
 ## transfer
 
-*transfer* [*--timeout* _TIME_] [_ID_]
+*transfer* [*--timeout* _TIME_] [*--json*] [_ID_]
 	Transfer leadership to member _ID_, or to the most up-to-date voter.
 
 ## recover
@@ -275,49 +275,6 @@ Mounts a cluster. See *mount.quorumfs*(8).
 
 ## locks
 
-Lists the file locks of all mounts, with the waiters in queue order.
-
-*--json*
-	Print JSON.
-
-*--timeout* _TIME_
-	How long to wait for the cluster. The default is 10s.
-
-## verify
-
-*verify* [_OPTIONS_] _DIR_...
-	Check that concurrent file operations are linearizable. The arguments are paths to one shared
-	directory, usually through different mounts. The command works in a scratch subdirectory, on any
-	filesystem.
-
-*-t*, *--time* _TIME_
-	How long to run. The default is 10s.
-
-*-p*, *--processes* _N_
-	The number of processes for each directory. The default is 3.
-
-*--only* _LIST_
-	Run only these workloads: overwrite, append, rename, create, flock, posix-lock or ofd-lock.
-
-*--atomic-reads*
-	Also fail if a read sees part of a write that is still running.
-
-*--timeout* _TIME_
-	Give up if the filesystem hangs for this long. The default is 2m.
-
-*--json*
-	Print the result as JSON.
-
-## kv
-
-Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
-
-## mr
-
-Runs MapReduce jobs. See *quorumfs-mr*(1).
-
-## locks
-
 Lists the holders of file locks on all mounts, and the waiters in queue order.
 
 *--json*
@@ -331,7 +288,8 @@ Lists the holders of file locks on all mounts, and the waiters in queue order.
 *quorumfs verify* [_OPTIONS_] _DIR_A_ [_DIR_B_...]
 
 Checks that concurrent file operations are linearizable. The arguments are paths to one shared
-directory on any filesystem. A violation prints a counterexample and exits with 1.
+directory on any filesystem, usually through different mounts. The command works in a scratch
+subdirectory. A violation prints a counterexample and exits with 1.
 
 *-t*, *--time* _TIME_
 	Run for this long. The default is 10s.
@@ -350,6 +308,14 @@ directory on any filesystem. A violation prints a counterexample and exits with 
 
 *--json*
 	Print a JSON object.
+
+## kv
+
+Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
+
+## mr
+
+Runs MapReduce jobs. See *quorumfs-mr*(1).
 
 ## sim
 

@@ -1,9 +1,9 @@
 /* cert.c - `quorumfs cert`: creates a CA, issues identities and revokes them. */
 #include <dirent.h>
-#include <getopt.h>
 #include <stdlib.h>
 
 #include "cli/identity.h"
+#include "cli/options.h"
 
 #define DAY_S      (INT64_C(24) * 3600)
 #define CA_DAYS    3650
@@ -11,7 +11,7 @@
 #define DAYS_MAX   36500
 #define TIMEOUT_MS 10000
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs cert init --ca DIR [--days N]\n"
     "       quorumfs cert issue --ca DIR --name NAME --role ROLE --out FILE [--days N]\n"
     "       quorumfs cert show FILE\n"
@@ -22,23 +22,13 @@ static const char help[] =
     "  issue    write a new identity: one file with a key, its certificate and the CA certificate\n"
     "  show     print the name, role, serial number and expiry of a certificate\n"
     "  revoke   make all nodes reject a certificate, or all that the CA has issued to NAME\n"
-    "  list     print the certificates that the cluster has revoked\n"
-    "\n"
-    "  --role ROLE       node, admin, read-write or read-only\n"
-    "  --days N          the period of validity (default 3650 for a CA and 730 for an identity)\n"
-    "  --identity FILE   the identity with which to connect; revoke needs the role admin\n"
-    "  --timeout TIME    how long revoke and list wait for the cluster (default 10s)\n";
-
-static const struct option options[] = {
-    {"ca", 1, 0, 'a'},     {"name", 1, 0, 'n'},    {"role", 1, 0, 'r'},    {"out", 1, 0, 'o'},  {"days", 1, 0, 'd'},
-    {"serial", 1, 0, 's'}, {"cluster", 1, 0, 'C'}, {"timeout", 1, 0, 't'}, {"help", 0, 0, 'h'}, {0}};
+    "  list     print the certificates that the cluster has revoked\n";
 
 struct args {
     struct io_cert_request request;
     const char *file, *cluster;
     char serial[IDENTITY_SERIAL_MAX + 1];
-    uint64_t timeout_ms;
-    bool given[UINT8_MAX]; /* by option letter */
+    uint64_t timeout_ms, days;
     struct buf why;
 };
 
@@ -107,9 +97,10 @@ static int find_issued(struct args *a, struct buf *found)
 static int find_targets(struct args *a, struct buf *found)
 {
     struct identity id = {.name = "-"};
-    if ((a->file != NULL) + a->given['s'] + a->given['n'] != 1 || a->given['n'] != a->given['a'])
+    bool by_name = a->request.name != NULL;
+    if ((a->file != NULL) + (a->serial[0] != '\0') + by_name != 1 || by_name != (a->request.ca != NULL))
         return usage_error("cert", "revoke needs one of FILE, --serial HEX, or --ca DIR with --name NAME");
-    if (a->given['n']) return find_issued(a, found);
+    if (by_name) return find_issued(a, found);
     memcpy(id.serial, a->serial, sizeof id.serial);
     int code = a->file ? read_cert(a, a->file, &id) : EXIT_OK;
     buf_append(found, &id, sizeof id);
@@ -199,78 +190,65 @@ static int run_list(struct args *a)
 
 /* ---- the command line ---- */
 
-static const struct verb {
-    const char *name, *required, *optional; /* option letters */
-    bool takes_file;
-    int (*run)(struct args *a);
-} verbs[] = {
-    {"init", "a", "d", false, run_init}, {"issue", "anro", "d", false, run_issue},
-    {"show", "", "", true, run_show},    {"revoke", "", "ansCt", true, run_revoke},
-    {"list", "", "Ct", false, run_list},
+static const char *take_role(void *role, const char *value)
+{
+    return identity_role_parse(value, role) ? NULL : "node, admin, read-write or read-only";
+}
+
+static const char *take_serial(void *serial, const char *value)
+{
+    static char needed[64];
+    snprintf(needed, sizeof needed, "1 to %d hexadecimal digits", IDENTITY_SERIAL_MAX);
+    return identity_serial_parse(value, serial) ? NULL : needed;
+}
+
+#define FIELD(member) OPTION_FIELD(struct args, member)
+
+static const struct option_row options[] = {
+    {"--ca DIR", OPTION_TEXT, FIELD(request.ca), "the directory of the CA", .verbs = "init issue revoke"},
+    {"--name NAME", OPTION_TEXT, FIELD(request.name), "the name of the identity", .verbs = "issue revoke"},
+    {"--role ROLE", OPTION_CALL, FIELD(request.role), "node, admin, read-write or read-only", .call = take_role,
+     .verbs = "issue", .required = true},
+    {"--out FILE", OPTION_TEXT, FIELD(request.out), "where to write the identity", .verbs = "issue", .required = true},
+    {"--days N", OPTION_NUMBER, FIELD(days), "the period of validity (default 3650 for a CA and 730 for an identity)",
+     .min = 1, .max = DAYS_MAX, .verbs = "init issue"},
+    {"--serial HEX", OPTION_CALL, FIELD(serial), "the serial number of the certificate to revoke", .call = take_serial,
+     .verbs = "revoke"},
+    {"-C, --cluster CLUSTER", OPTION_TEXT, FIELD(cluster), OPTION_CLUSTER_HELP, .verbs = "revoke list"},
+    {"--identity FILE", OPTION_NOTE, .help = "the identity with which to connect; revoke needs the role admin"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long revoke and list wait for the cluster (default 10s)",
+     .verbs = "revoke list"},
+    {0},
 };
 
-static int parse_option(struct args *a, int letter, const char *value)
-{
-    uint64_t days;
-    switch (letter) {
-    case 'a':
-        a->request.ca = value;
-        return EXIT_OK;
-    case 'n':
-        a->request.name = value;
-        return EXIT_OK;
-    case 'o':
-        a->request.out = value;
-        return EXIT_OK;
-    case 'C':
-        a->cluster = value;
-        return EXIT_OK;
-    case 'r':
-        if (identity_role_parse(value, &a->request.role)) return EXIT_OK;
-        return usage_error("cert", "unknown role '%s'; use node, admin, read-write or read-only", value);
-    case 's':
-        if (identity_serial_parse(value, a->serial)) return EXIT_OK;
-        return usage_error("cert", "--serial needs 1 to %d hexadecimal digits", IDENTITY_SERIAL_MAX);
-    case 't':
-        return parse_ms(value, &a->timeout_ms) ? EXIT_OK : usage_error("cert", "--timeout needs a time such as 10s");
-    case 'd':
-        if (!parse_u64(value, &days) || days < 1 || days > DAYS_MAX)
-            return usage_error("cert", "--days needs a number from 1 to %d", DAYS_MAX);
-        a->request.lifetime = (int64_t)days * DAY_S;
-        return EXIT_OK;
-    default:
-        return usage_option("cert");
-    }
-}
+static const struct command_line command_line = {
+    .name = "cert", .usage = usage, .options = options, .verbs = "init issue show revoke list", .operands = 1};
 
-static int run(const struct verb *verb, struct args *a, char **operands)
-{
-    for (const struct option *o = options; o->name; o++) {
-        bool required = strchr(verb->required, o->val);
-        if (required && !a->given[o->val]) return usage_error("cert", "%s needs --%s", verb->name, o->name);
-        if (!required && a->given[o->val] && !strchr(verb->optional, o->val))
-            return usage_error("cert", "--%s does not apply to %s", o->name, verb->name);
-    }
-    if (verb->takes_file && *operands) a->file = *operands++;
-    if (*operands) return usage_error("cert", "unexpected argument '%s'", *operands);
-    int code = verb->run(a);
-    buf_free(&a->why);
-    return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the output: %s", err_text(-errno)) : code;
-}
+/* In the order of command_line.verbs. */
+static const struct verb {
+    int (*run)(struct args *a);
+    bool takes_file, needs_ca, needs_name;
+} verbs[] = {
+    {run_init, .needs_ca = true},
+    {run_issue, .needs_ca = true, .needs_name = true},
+    {run_show, .takes_file = true},
+    {run_revoke, .takes_file = true},
+    {.run = run_list},
+};
 
 int cmd_cert(int argc, char **argv)
 {
     struct args a = {.timeout_ms = TIMEOUT_MS};
-    for (int letter; (letter = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
-        if (letter == 'h') {
-            fputs(help, stdout);
-            return EXIT_OK;
-        }
-        int code = parse_option(&a, letter, optarg);
-        if (code) return code;
-        a.given[letter] = true;
-    }
-    for (size_t i = 0; optind < argc && i < sizeof verbs / sizeof *verbs; i++)
-        if (strcmp(argv[optind], verbs[i].name) == 0) return run(&verbs[i], &a, argv + optind + 1);
-    return usage_error("cert", "expected init, issue, show, revoke or list");
+    struct parsed_line parsed;
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    const struct verb *verb = &verbs[parsed.verb];
+    a.file = parsed.count ? parsed.operands[0] : NULL;
+    a.request.lifetime = (int64_t)a.days * DAY_S;
+    if (a.file && !verb->takes_file) return usage_error("cert", "unexpected argument '%s'", a.file);
+    if (verb->needs_ca && !a.request.ca) return usage_error("cert", "--ca is required");
+    if (verb->needs_name && !a.request.name) return usage_error("cert", "--name is required");
+    code = verb->run(&a);
+    buf_free(&a.why);
+    return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the output: %s", err_text(-errno)) : code;
 }

@@ -1,7 +1,7 @@
 /* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters. */
 #include "cli/kv.h"
+#include "cli/options.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 
@@ -9,15 +9,29 @@
 #define RECALL_FIRST_MS    10U  /* the wait for recalled tables doubles from this value, */
 #define RECALL_LAST_MS     640U /* up to this one */
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs locks [-C CLUSTER] [--json] [--timeout TIME]\n"
     "\n"
     "Lists the file locks of all mounts. The waiters for a file appear in queue order.\n"
-    "The state `unknown` means that a mount manages the file's locks and has not reported them.\n"
-    "\n"
-    "  -C, --cluster CLUSTER  a directory created by `quorumfs up`, or a list of node addresses\n"
-    "  --json                 print the list as JSON\n"
-    "  --timeout TIME         how long to wait for the cluster (default 10s)\n";
+    "The state `unknown` means that a mount manages the file's locks and has not reported them.\n";
+
+struct locks_args {
+    const char *spec;
+    uint64_t timeout_ms;
+    bool json;
+};
+
+#define FIELD(member) OPTION_FIELD(struct locks_args, member)
+
+static const struct option_row options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    OPTION_IDENTITY,
+    {"--json", OPTION_ON, FIELD(json), "print the list as JSON"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 10s)"},
+    {0},
+};
+
+static const struct command_line command_line = {.name = "locks", .usage = usage, .options = options, .operands = 1};
 
 /* ---- fetching ---- */
 
@@ -159,35 +173,13 @@ static int list_locks(const struct cluster *cluster, uint64_t timeout_ms, bool j
 
 int cmd_locks(int argc, char **argv)
 {
-    static const struct option options[] = {{"cluster", required_argument, NULL, 'C'},
-                                            {"json", no_argument, NULL, 'j'},
-                                            {"timeout", required_argument, NULL, 't'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
-    const char *spec = NULL;
-    uint64_t timeout_ms = DEFAULT_TIMEOUT_MS;
-    bool json = false;
-    for (int option; (option = getopt_long(argc, argv, "C:h", options, NULL)) != -1;) {
-        switch (option) {
-        case 'C':
-            spec = optarg;
-            break;
-        case 'j':
-            json = true;
-            break;
-        case 't':
-            if (!parse_ms(optarg, &timeout_ms))
-                return usage_error("locks", "--timeout needs a time such as 10s, not '%s'", optarg);
-            break;
-        case 'h':
-            fputs(help, stdout);
-            return EXIT_OK;
-        default:
-            return usage_option("locks");
-        }
-    }
-    if (optind < argc) return usage_error("locks", "unexpected argument '%s'; name the cluster with -C", argv[optind]);
+    struct locks_args a = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct parsed_line parsed;
     struct cluster cluster;
-    int code = cluster_parse("locks", spec, &cluster);
-    return code ? code : list_locks(&cluster, timeout_ms, json);
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    if (parsed.count)
+        return usage_error("locks", "unexpected argument '%s'; name the cluster with -C", parsed.operands[0]);
+    code = cluster_parse("locks", a.spec, &cluster);
+    return code ? code : list_locks(&cluster, a.timeout_ms, a.json);
 }

@@ -3,15 +3,14 @@
  * Every command finds the leader and asks it; the leader's node decides (raft/member.c), waits where waiting helps, and
  * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
  * interruption and goes on where things stand. */
-#include "cli/cli.h"
+#include "cli/options.h"
 #include "cli/admin/diagnose.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs member list [--json]\n"
     "       quorumfs member add ID=ADDR [--learner]\n"
     "       quorumfs member promote ID\n"
@@ -22,23 +21,16 @@ static const char help[] =
     "  add       add a node that was started with --join; it becomes a voter once it has caught up\n"
     "  promote   make a learner a voter once it has caught up\n"
     "  remove    remove a member, which may be unreachable or the leader\n"
-    "  replace   add NEW, promote it, then remove OLD\n"
-    "\n"
-    "  -C CLUSTER       the cluster; the address of one running member is enough\n"
-    "  --identity FILE  the TLS identity; changes need the role admin\n"
-    "  --learner        keep the new member as a learner, which holds all data but does not vote\n"
-    "  --json           print JSON\n"
-    "  --timeout TIME   how long to wait (default 60s); an interrupted command can be repeated\n"
-    "\n"
-    "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
+    "  replace   add NEW, promote it, then remove OLD\n";
 
-static const char transfer_help[] =
+static const char transfer_usage[] =
     "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID]\n"
     "\n"
     "Transfers leadership to member ID, or to the most up-to-date voter. Writes pause briefly and none is lost.\n";
 
 struct job {
     struct io_loop *loop;
+    const char *spec;
     struct cluster cluster;
     uint64_t deadline, timeout_ms;
     bool learner, json;
@@ -358,8 +350,6 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
     char addr[ADDR_MAX];
     bool adds = !strcmp(verb, "add"), replaces = !strcmp(verb, "replace"), lists = !strcmp(verb, "list");
     bool promotes = !strcmp(verb, "promote"), removes = !strcmp(verb, "remove"), transfers = !strcmp(verb, "transfer");
-    if (j->learner && !adds && !replaces)
-        return usage_error(transfers ? "transfer" : "member", "--learner does not apply to %s", verb);
     if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
         return usage_error("member", "add needs ID=ADDR, such as 4=host4:7100");
@@ -367,7 +357,6 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
         return usage_error("member", "replace needs OLD and NEW=ADDR, such as 3 4=host4:7100");
     if ((promotes || removes) && (argc != 1 || !parse_id(argv[0], &id)))
         return usage_error("member", "%s needs the number of a member", verb);
-    if (transfers && argc > 1) return usage_error("transfer", "expected at most one member");
     if (transfers && argc && !parse_id(argv[0], &id))
         return usage_error("transfer", "'%s' is not a valid member number", argv[0]);
     int code = find_leader(j);
@@ -380,60 +369,45 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
     return transfer(j, id);
 }
 
-static int parse(const char *command, const char *text, int argc, char **argv, struct job *j, const char **spec)
-{
-    static const struct option options[] = {{"dir", 1, 0, 'C'},     {"cluster", 1, 0, 'C'}, {"timeout", 1, 0, 't'},
-                                            {"learner", 0, 0, 'l'}, {"json", 0, 0, 'j'},    {"help", 0, 0, 'h'},
-                                            {0}};
-    *j = (struct job){.timeout_ms = 60000};
-    *spec = NULL;
-    for (int c; (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
-        switch (c) {
-        case 'C': *spec = optarg; break;
-        case 't':
-            if (!parse_ms(optarg, &j->timeout_ms) || !j->timeout_ms || j->timeout_ms > KV_ADMIN_WAIT_MAX_MS)
-                return usage_error(command, "--timeout needs a time of at most one hour, such as 60s");
-            break;
-        case 'l': j->learner = true; break;
-        case 'j': j->json = true; break;
-        case 'h': fputs(text, stdout); return EXIT_OK;
-        default: return usage_option(command);
-        }
-    }
-    return -1;
-}
+#define FIELD(member) OPTION_FIELD(struct job, member)
+#define COMMON_OPTIONS                                                                                                 \
+    OPTION_CLUSTER(FIELD(spec)), OPTION_CLUSTER_DIR(FIELD(spec)),                                                      \
+    {"--identity FILE", OPTION_NOTE, .help = "the TLS identity; changes need the role admin"},                         \
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait (default 60s); an interrupted command can be repeated", \
+     .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},                                                                           \
+    {"--json", OPTION_ON, FIELD(json), "print JSON"}
 
-static int with_cluster(const char *command, const char *spec, struct job *j, const char *verb, int argc, char **argv)
+static const struct option_row member_options[] = {
+    COMMON_OPTIONS,
+    {"--learner", OPTION_ON, FIELD(learner), "keep the new member as a learner, which holds all data but does not vote",
+     .verbs = "add replace"},
+    {0},
+};
+static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
+
+static const char notes[] = "The address of one running member is enough for -C.\n"
+                            "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
+
+static const struct command_line member_line = {.name = "member", .usage = usage, .notes = notes, .options = member_options,
+                                                .verbs = "list add promote remove replace", .operands = OPERANDS_ANY};
+static const struct command_line transfer_line = {
+    .name = "transfer", .usage = transfer_usage, .notes = notes, .options = transfer_options, .operands = 1};
+
+static int run_command(const struct command_line *line, int argc, char **argv)
 {
-    int code = cluster_parse(command, spec, &j->cluster);
+    struct job j = {.timeout_ms = 60000};
+    struct parsed_line parsed;
+    int code = options_parse(line, argc, argv, &j, &parsed);
+    if (!code) code = cluster_parse(line->name, j.spec, &j.cluster);
     if (code) return code;
-    j->loop = io_loop_new();
-    j->deadline = now(j) + j->timeout_ms * NS_PER_MS;
-    code = run(j, verb, argc, argv);
-    facts_free(&j->f);
-    io_loop_free(j->loop);
+    j.loop = io_loop_new();
+    j.deadline = now(&j) + j.timeout_ms * NS_PER_MS;
+    code = run(&j, line->verbs ? parsed.verb_name : line->name, parsed.count, parsed.operands);
+    facts_free(&j.f);
+    io_loop_free(j.loop);
     return code;
 }
 
-int cmd_member(int argc, char **argv)
-{
-    static const char *const verbs[] = {"list", "add", "promote", "remove", "replace"};
-    struct job j;
-    const char *spec;
-    int code = parse("member", help, argc, argv, &j, &spec);
-    if (code >= 0) return code;
-    if (optind == argc) return usage_error("member", "expected list, add, promote, remove or replace");
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (!strcmp(argv[optind], verbs[i]))
-            return with_cluster("member", spec, &j, verbs[i], argc - optind - 1, argv + optind + 1);
-    return usage_error("member", "unknown subcommand '%s'", argv[optind]);
-}
+int cmd_member(int argc, char **argv) { return run_command(&member_line, argc, argv); }
 
-int cmd_transfer(int argc, char **argv)
-{
-    struct job j;
-    const char *spec;
-    int code = parse("transfer", transfer_help, argc, argv, &j, &spec);
-    if (code >= 0) return code;
-    return with_cluster("transfer", spec, &j, "transfer", argc - optind, argv + optind);
-}
+int cmd_transfer(int argc, char **argv) { return run_command(&transfer_line, argc, argv); }

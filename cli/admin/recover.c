@@ -7,23 +7,18 @@
  * The former members refuse to talk to it: they know another cluster. The other copies are not touched; their nodes
  * come back with empty directories (quorumfs member add). A crash in between leaves the copy as it was, or with the new
  * id and without the new configuration: it cannot lead then, and the command is repeated. */
-#include "cli/cli.h"
+#include "cli/options.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs recover --from-survivor DIR [--from-survivor DIR ...] --address ADDR [--yes]\n"
     "\n"
     "Turns the most up-to-date of the given data directories into a new cluster with one member.\n"
-    "Use it only if a majority of the voters is permanently lost; restoring a majority instead loses no data.\n"
-    "  --from-survivor DIR  data directory of a surviving member, which must be stopped; list every survivor\n"
-    "  --address ADDR       where the new cluster's member will listen (HOST:PORT or unix:/PATH)\n"
-    "  --yes                perform the recovery; otherwise only show each copy and what may be lost\n"
-    "Exit codes: 0 done, 1 not done, 2 usage.\n";
+    "Use it only if a majority of the voters is permanently lost; restoring a majority instead loses no data.\n";
 
 struct copy {
     const char *dir;
@@ -223,24 +218,31 @@ static int recover(struct recovery *r)
     return fail(EXIT_FAILED, "nothing was changed. If a majority of the members is permanently lost, repeat the command with --yes");
 }
 
+static const char *take_survivor(void *args, const char *dir)
+{
+    struct recovery *r = args;
+    if (r->n == RAFT_PEERS_MAX) return "at most one directory for each member of a cluster";
+    r->copies[r->n++].dir = dir;
+    return NULL;
+}
+
+#define FIELD(member) OPTION_FIELD(struct recovery, member)
+
+static const struct option_row options[] = {
+    {"--from-survivor DIR", OPTION_CALL, .help = "data directory of a surviving member, which must be stopped; list every survivor",
+     .call = take_survivor},
+    {"--address ADDR", OPTION_TEXT, FIELD(address), "where the new cluster's member will listen (HOST:PORT or unix:/PATH)"},
+    {"--yes", OPTION_ON, FIELD(yes), "perform the recovery; otherwise only show each copy and what may be lost"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "recover", .usage = usage, .notes = "Exit codes: 0 done, 1 not done, 2 usage.\n", .options = options};
+
 int cmd_recover(int argc, char **argv)
 {
-    static const struct option options[] = {{"from-survivor", 1, 0, 'f'}, {"address", 1, 0, 'a'}, {"yes", 0, 0, 'y'},
-                                            {"help", 0, 0, 'h'},          {0}};
     struct recovery r = {0};
-    for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        switch (c) {
-        case 'f':
-            if (r.n == RAFT_PEERS_MAX) return usage_error("recover", "a cluster has at most %d members", RAFT_PEERS_MAX);
-            r.copies[r.n++].dir = optarg;
-            break;
-        case 'a': r.address = optarg; break;
-        case 'y': r.yes = true; break;
-        case 'h': fputs(help, stdout); return EXIT_OK;
-        default: return usage_option("recover");
-        }
-    }
-    if (optind < argc) return usage_error("recover", "unexpected argument '%s'", argv[optind]);
+    if (options_parse(&command_line, argc, argv, &r, NULL)) return EXIT_USAGE;
     if (!r.n || !r.address) return usage_error("recover", "--from-survivor and --address are required");
     if (!strchr(r.address, ':') || strlen(r.address) >= ADDR_MAX)
         return usage_error("recover", "'%s' is not a valid address (HOST:PORT or unix:/PATH)", r.address);

@@ -1,31 +1,23 @@
 /* scrub.c - `quorumfs scrub`: starts a pass on each member and follows it through the member's status. */
 #include "cli/admin/scrub.h"
 
-#include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <unistd.h>
 
 #include "cli/admin/diagnose.h"
+#include "cli/options.h"
 
 #define ASK_MS             5000u
 #define POLL_MS            200u
 #define DEFAULT_TIMEOUT_MS 60000u
 #define PROGRESS_LINE_MS   10000u /* when stderr is not a terminal */
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs scrub [-C CLUSTER] [--node ID] [--rate SIZE] [--timeout TIME] [--json]\n"
     "\n"
     "Makes every member verify its data on disk now, and repair damage from the other members.\n"
-    "A running pass starts again. The pass continues if this command is interrupted.\n"
-    "\n"
-    "  -C, --cluster CLUSTER   HOST:PORT,... or a directory made by `quorumfs up`\n"
-    "  --node ID               scrub only this member\n"
-    "  --rate SIZE             the bytes that each member reads per second (default: its own setting)\n"
-    "  --timeout TIME          give up on a member that stops answering or is catching up for this long (default 60s)\n"
-    "  --json                  print the summary as a JSON object\n"
-    "\n"
-    "The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a member does not answer.\n";
+    "A running pass starts again. The pass continues if this command is interrupted.\n";
 
 struct target {
     struct io_loop *loop;
@@ -40,7 +32,7 @@ struct target {
 struct run {
     const char *cluster;
     uint64_t only, rate, timeout_ms;
-    bool json, help;
+    bool json;
     struct io_loop *loop;
     struct target targets[2 * RAFT_PEERS_MAX];
     unsigned count;
@@ -205,45 +197,32 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
     return verdict(r);
 }
 
-static int parse_option(struct run *r, int letter, const char *value)
-{
-    switch (letter) {
-    case 'C':
-        r->cluster = value;
-        return EXIT_OK;
-    case 'j':
-        r->json = true;
-        return EXIT_OK;
-    case 'h':
-        r->help = true;
-        return EXIT_OK;
-    case 'r':
-        return scrub_parse_rate("scrub", value, &r->rate);
-    case 'n':
-        if (r->only) return usage_error("scrub", "--node can be given only once");
-        return parse_u64(value, &r->only) && r->only ? EXIT_OK : usage_error("scrub", "--node needs a member's number");
-    case 't':
-        return parse_ms(value, &r->timeout_ms) ? EXIT_OK : usage_error("scrub", "--timeout needs a time, such as 30s");
-    default:
-        return usage_option("scrub");
-    }
-}
+#define FIELD(member) OPTION_FIELD(struct run, member)
+
+static const struct option_row options[] = {
+    OPTION_CLUSTER(FIELD(cluster)),
+    OPTION_IDENTITY,
+    {"--node ID", OPTION_NUMBER, FIELD(only), "scrub only this member", .min = 1, .once = true},
+    {"--rate SIZE", OPTION_SIZE, FIELD(rate), "the bytes that each member reads per second (default: its own setting)",
+     .min = 1 << 20},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms),
+     "give up on a member that stops answering or is catching up for this long (default 60s)"},
+    {"--json", OPTION_ON, FIELD(json), "print the summary as a JSON object"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "scrub",
+    .usage = usage,
+    .notes = "The exit code is 1 if damage remains or a member refuses, and otherwise 3 if a member does not answer.\n",
+    .options = options,
+};
 
 int cmd_scrub(int argc, char **argv)
 {
-    static const struct option options[] = {{"cluster", 1, 0, 'C'},
-                                            {"node", 1, 0, 'n'},
-                                            {"rate", 1, 0, 'r'},
-                                            {"timeout", 1, 0, 't'},
-                                            {"json", 0, 0, 'j'},
-                                            {"help", 0, 0, 'h'},
-                                            {0}};
     struct run r = {.timeout_ms = DEFAULT_TIMEOUT_MS};
-    int code = EXIT_OK;
-    for (int c; !code && (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) code = parse_option(&r, c, optarg);
-    if (r.help) fputs(help, stdout);
-    if (code || r.help) return code;
-    if (optind < argc) return usage_error("scrub", "unexpected argument '%s'", argv[optind]);
+    int code = options_parse(&command_line, argc, argv, &r, NULL);
+    if (code) return code;
     struct cluster cluster;
     code = cluster_parse("scrub", r.cluster, &cluster);
     if (code) return code;

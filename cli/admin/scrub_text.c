@@ -1,29 +1,8 @@
-/* scrub_text.c - parses scrub settings and prints scrub results. */
+/* scrub_text.c - prints scrub results. */
 #include "cli/admin/scrub.h"
 
 #include <inttypes.h>
 #include <time.h>
-
-#define MS_PER_S        1000u
-#define INTERVAL_MAX_MS (UINT64_C(3650) * 24 * 3600 * MS_PER_S)
-
-int scrub_parse_rate(const char *command, const char *text, uint64_t *bytes_per_s)
-{
-    if (parse_bytes(text, bytes_per_s) && *bytes_per_s >= MIB) return EXIT_OK;
-    return usage_error(command, "'%s' is not a valid scrub rate; give the bytes per second, at least 1M", text);
-}
-
-int scrub_parse_interval(const char *command, const char *text, uint64_t *seconds)
-{
-    uint64_t ms;
-    if (strcmp(text, "off") == 0)
-        *seconds = NODE_SCRUB_OFF;
-    else if (parse_ms(text, &ms) && ms >= MS_PER_S && ms <= INTERVAL_MAX_MS)
-        *seconds = ms / MS_PER_S;
-    else
-        return usage_error(command, "'%s' is not a valid scrub interval; give a time from 1s to 3650d, or off", text);
-    return EXIT_OK;
-}
 
 void scrub_print_result(const struct node_facts *n)
 {

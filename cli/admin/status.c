@@ -1,24 +1,37 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
-#include "cli/cli.h"
+#include "cli/options.h"
 #include "cli/monitor/health.h"
 #include "cli/admin/diagnose.h"
 #include "cli/admin/scrub.h"
 
-#include <getopt.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static const char help[] =
-    "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
-    "\n"
-    "Shows the members, mounts and disk space of a cluster.\n"
-    "\n"
-    "  -C, --cluster CLUSTER   HOST:PORT,... or a directory made by `quorumfs up` (also --dir)\n"
-    "  --json                  print a JSON object\n"
-    "  --check                 print a one-line verdict, and exit with 1 if the cluster is degraded\n"
-    "\n"
-    "The exit code is 3 if no leader with a quorum is reachable.\n";
+struct status_args {
+    const char *spec;
+    bool json, verdict;
+};
+
+#define FIELD(member) OPTION_FIELD(struct status_args, member)
+
+static const struct option_row options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    OPTION_CLUSTER_DIR(FIELD(spec)),
+    OPTION_IDENTITY,
+    {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
+    {"--check", OPTION_ON, FIELD(verdict), "print a one-line verdict, and exit with 1 if the cluster is degraded"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "status",
+    .usage = "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
+             "\n"
+             "Shows the members, mounts and disk space of a cluster.\n",
+    .notes = "The exit code is 3 if no leader with a quorum is reachable.\n",
+    .options = options,
+};
 
 static void human_bytes(const char *digits, char *out, size_t size)
 {
@@ -200,27 +213,10 @@ static void print_verdict(const struct cluster_facts *f, const json_t *problems)
 
 int cmd_status(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"dir", 1, 0, 'C'}, {"cluster", 1, 0, 'C'}, {"json", 0, 0, 'j'}, {"check", 0, 0, 'k'},
-        {"help", 0, 0, 'h'}, {0}};
-    const char *spec = NULL;
-    bool json = false, verdict = false;
-    for (int c; (c = getopt_long(argc, argv, "C:", options, NULL)) != -1;) {
-        if (c == 'C')
-            spec = optarg;
-        else if (c == 'j')
-            json = true;
-        else if (c == 'k')
-            verdict = true;
-        else if (c == 'h') {
-            fputs(help, stdout);
-            return EXIT_OK;
-        } else
-            return usage_option("status");
-    }
-    if (optind < argc) return usage_error("status", "unexpected argument '%s'", argv[optind]);
+    struct status_args a = {0};
     struct cluster cluster;
-    int code = cluster_parse("status", spec, &cluster);
+    int code = options_parse(&command_line, argc, argv, &a, NULL);
+    if (!code) code = cluster_parse("status", a.spec, &cluster);
     if (code) return code;
     struct cluster_facts f;
     struct io_loop *loop = io_loop_new();
@@ -229,9 +225,9 @@ int cmd_status(int argc, char **argv)
     bool healthy = health_has_quorum(&f);
     json_t *problems = health_problems(&f);
     bool degraded = json_array_size(problems) > 0;
-    if (json) {
+    if (a.json) {
         print_json(&f, problems);
-    } else if (verdict) {
+    } else if (a.verdict) {
         print_verdict(&f, problems);
         if (!healthy) diagnose_unreachable(stderr, &f);
     } else {
@@ -246,5 +242,5 @@ int cmd_status(int argc, char **argv)
     facts_free(&f);
     json_decref(problems);
     if (!healthy) return EXIT_UNREACHABLE;
-    return verdict && degraded ? EXIT_FAILED : EXIT_OK;
+    return a.verdict && degraded ? EXIT_FAILED : EXIT_OK;
 }

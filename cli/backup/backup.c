@@ -1,8 +1,7 @@
 /* backup.c - `quorumfs backup` and `quorumfs restore`. */
-#include "cli/cli.h"
+#include "cli/options.h"
 
 #include <fcntl.h>
-#include <getopt.h>
 #include <unistd.h>
 
 #include "cli/backup/backup_file.h"
@@ -10,33 +9,23 @@
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
-#define COMMON_HELP                                                                                                    \
-    "  -C, --cluster CLUSTER  a directory created by `quorumfs up`, or a list of node addresses\n"                     \
-    "  --timeout TIME         how long to wait for each reply of the cluster (default 30s; 0: no limit)\n"             \
-    "  -q, --quiet            print only errors\n"
-
-static const char backup_help[] =
+static const char backup_usage[] =
     "usage: quorumfs backup [-C CLUSTER] [--path DIR] [OPTIONS] FILE\n"
     "       quorumfs backup --verify FILE\n"
     "\n"
     "Writes a consistent snapshot of the tree to a tar archive while the cluster stays in use.\n"
     "A FILE that ends in .zst is compressed, and - means stdout. An existing FILE is replaced\n"
-    "when the new backup is complete.\n"
-    "\n" COMMON_HELP "  --path DIR             archive only the contents of this directory of the cluster\n"
-    "  --stall-timeout TIME   fail if the output accepts nothing for this long (default 10m; 0: no limit)\n"
-    "  --verify               check the backup in FILE (- means stdin), without a cluster\n";
+    "when the new backup is complete.\n";
 
-static const char restore_help[] =
+static const char restore_usage[] =
     "usage: quorumfs restore [-C CLUSTER] [--to DIR] [OPTIONS] FILE\n"
     "\n"
     "Loads a backup or another tar archive into an empty cluster or directory. It needs no mount\n"
-    "and never overwrites a file. A FILE of - means stdin.\n"
-    "\n" COMMON_HELP
-    "  --to DIR               restore into this directory of the cluster, which must be empty or absent\n";
+    "and never overwrites a file. A FILE of - means stdin.\n";
 
 struct command {
     const char *name, *spec, *dir, *file;
-    bool help, quiet, verify;
+    bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
     struct cluster cluster;
     struct cli_client client;
@@ -46,46 +35,57 @@ struct command {
 
 /* ---- arguments ---- */
 
-static int take_option(struct command *c, int option)
+#define FIELD(member) OPTION_FIELD(struct command, member)
+#define TIMEOUT_HELP  "how long to wait for each reply of the cluster (default 30s; 0: no limit)"
+
+enum { OFFLINE = 1 }; /* the tag of the options that --verify can use */
+
+static const struct option_row backup_options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    {"--dir DIR", OPTION_TEXT, FIELD(spec)},
+    OPTION_IDENTITY,
+    {"--path DIR", OPTION_PATH, FIELD(dir), "archive only the contents of this directory of the cluster", .once = true},
+    {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
+    {"--stall-timeout TIME", OPTION_TIME, FIELD(job.stall_ms),
+     "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
+    {"--verify", OPTION_ON, FIELD(verify), "check the backup in FILE (- means stdin), without a cluster",
+     .tag = OFFLINE},
+    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors", .tag = OFFLINE},
+    {0},
+};
+
+static const struct option_row restore_options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    {"--dir DIR", OPTION_TEXT, FIELD(spec)},
+    OPTION_IDENTITY,
+    {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
+     .once = true},
+    {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
+    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors"},
+    {0},
+};
+
+static int observe(void *args, const struct option_row *row, const char *word)
 {
-    c->has_online_option |= option != 'q' && option != 'v';
-    switch (option) {
-    case 'C':
-        c->spec = optarg;
-        return 0;
-    case 'd':
-        if (c->dir || !optarg[0]) return usage_error(c->name, "name exactly one directory of the cluster");
-        c->dir = optarg;
-        return 0;
-    case 't':
-    case 's':
-        if (parse_ms(optarg, option == 't' ? &c->job.timeout_ms : &c->job.stall_ms)) return 0;
-        return usage_error(c->name, "a timeout needs a time such as 10s, not '%s'", optarg);
-    case 'q':
-        c->quiet = true;
-        return 0;
-    case 'v':
-        c->verify = true;
-        return 0;
-    case 'h':
-        c->help = true;
-        return 0;
-    default:
-        return usage_option(c->name);
-    }
+    struct command *c = args;
+    c->has_online_option |= row && row->tag != OFFLINE;
+    return 0;
 }
 
-static int parse(struct command *c, int argc, char **argv, const struct option *options)
+static const struct command_line backup_line = {
+    .name = "backup", .usage = backup_usage, .options = backup_options, .operands = 1, .observe = observe};
+static const struct command_line restore_line = {
+    .name = "restore", .usage = restore_usage, .options = restore_options, .operands = 1};
+
+static int parse(struct command *c, int argc, char **argv, const struct command_line *line)
 {
+    struct parsed_line parsed;
     *c = (struct command){
-        .name = argv[0], .file = "", .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .stall_ms = DEFAULT_STALL_MS}};
-    for (int option; (option = getopt_long(argc, argv, "C:qh", options, NULL)) != -1;) {
-        int code = take_option(c, option);
-        if (code || c->help) return code;
-    }
-    if (optind == argc) return usage_error(c->name, "name the archive FILE, or - for a pipe");
-    if (optind + 1 < argc) return usage_error(c->name, "unexpected argument '%s'", argv[optind + 1]);
-    c->file = argv[optind];
+        .name = line->name, .file = "", .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .stall_ms = DEFAULT_STALL_MS}};
+    int code = options_parse(line, argc, argv, c, &parsed);
+    if (code) return code;
+    if (!parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
+    c->file = parsed.operands[0];
     if (!c->dir) c->dir = "/";
     if (!c->verify) return cluster_parse(c->name, c->spec, &c->cluster);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
@@ -182,33 +182,15 @@ static int read_archive(struct command *c)
 
 int cmd_backup(int argc, char **argv)
 {
-    static const struct option options[] = {{"cluster", required_argument, NULL, 'C'},
-                                            {"dir", required_argument, NULL, 'C'},
-                                            {"path", required_argument, NULL, 'd'},
-                                            {"timeout", required_argument, NULL, 't'},
-                                            {"stall-timeout", required_argument, NULL, 's'},
-                                            {"verify", no_argument, NULL, 'v'},
-                                            {"quiet", no_argument, NULL, 'q'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
     struct command c;
-    int code = parse(&c, argc, argv, options);
-    if (c.help) fputs(backup_help, stdout);
-    if (code || c.help) return code;
+    int code = parse(&c, argc, argv, &backup_line);
+    if (code) return code;
     return c.verify ? read_archive(&c) : write_archive(&c);
 }
 
 int cmd_restore(int argc, char **argv)
 {
-    static const struct option options[] = {{"cluster", required_argument, NULL, 'C'},
-                                            {"dir", required_argument, NULL, 'C'},
-                                            {"to", required_argument, NULL, 'd'},
-                                            {"timeout", required_argument, NULL, 't'},
-                                            {"quiet", no_argument, NULL, 'q'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
     struct command c;
-    int code = parse(&c, argc, argv, options);
-    if (c.help) fputs(restore_help, stdout);
-    return code || c.help ? code : read_archive(&c);
+    int code = parse(&c, argc, argv, &restore_line);
+    return code ? code : read_archive(&c);
 }

@@ -1,14 +1,14 @@
 /* kv.c - `quorumfs kv`: single operations on keys. A key is the path of a file in the mount. */
 #include "cli/kv.h"
+#include "cli/options.h"
 
 #include <fcntl.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs kv VERB ... [-C CLUSTER | --dir DIR] [--timeout TIME] [--json]\n"
     "\n"
     "  get KEY                    print the value exactly as stored\n"
@@ -17,13 +17,11 @@ static const char help[] =
     "  delete KEY                 delete the key\n"
     "  cas KEY OLD NEW            set the value to NEW if it is OLD\n"
     "  cas --absent KEY NEW       create the key if it does not exist\n"
-    "  list [PREFIX]              list keys in byte order; -l adds sizes, and -0 ends each key with a NUL\n"
-    "       [--from KEY] [--to KEY] [--limit N]     --from is inclusive and --to is exclusive\n"
+    "  list [PREFIX]              list keys in byte order\n"
     "  txn [FILE]                 run a transaction script from FILE or stdin\n"
-    "       [--encoding NAME]                       default: UTF-8, or as a byte order mark says\n"
-    "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"; --exact watches a single key\n"
-    "       [--from REVISION] [--limit N] [-0]      without --from, the watch starts now\n"
-    "\n"
+    "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"\n";
+
+static const char notes[] =
     "A key is a relative path in the mount: `kv put a/b x` creates the file a/b. A key has at most 4095 bytes, and\n"
     "each component at most 255. A value has at most 4 MiB; write larger ones through a mount.\n"
     "A VALUE of '-' is read from stdin and '@FILE' from a file; '@@x' means the literal '@x'. Put '--' before a\n"
@@ -39,9 +37,6 @@ static const char help[] =
     "\n"
     "To resume a watch, pass --from the revision after the last one that it printed completely. A node keeps\n"
     "about 250,000 events in memory and loses them when it restarts.\n"
-    "\n"
-    "  --timeout TIME   how long to wait for a reply (default: 30s; 0 waits forever)\n"
-    "  --json           print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64\n"
     "\n"
     "Exit codes: 0 success, 1 failure, 2 usage error, 3 no reply (a change may or may not have been applied),\n"
     "4 no such key, 5 a condition of cas, put --absent or txn did not hold, 6 the watched history is gone.\n";
@@ -233,86 +228,56 @@ static int run_delete(struct cli_client *c, const struct kv_args *a, int argc, c
     return simple(c, a, KV_DELETE, argc, argv);
 }
 
-static const struct verb {
-    const char *name;
-    int (*run)(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
-    const char *options; /* those that only some verbs take, each followed by a space */
-} verbs[] = {
-    {"get", run_get, ""},
-    {"put", run_put, "--absent "},
-    {"append", run_append, ""},
-    {"delete", run_delete, ""},
-    {"cas", cas, "--absent "},
-    {"list", kv_list, "--from --to --limit -l -0 "},
-    {"txn", kv_txn, "--encoding "},
-    {"watch", kv_watch_keys, "--from --limit --exact -0 "},
+#define FIELD(member) OPTION_FIELD(struct kv_args, member)
+
+static const struct option_row options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    OPTION_CLUSTER_DIR(FIELD(spec)),
+    OPTION_IDENTITY,
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for a reply (default: 30s; 0 waits forever)"},
+    {"--json", OPTION_ON, FIELD(json), "print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64"},
+    {"--absent", OPTION_ON, FIELD(absent), "put, cas: only if the key does not exist", .verbs = "put cas"},
+    {"--from START", OPTION_TEXT, FIELD(from), "list: the first key; watch: the first revision (default: now)", .verbs = "list watch"},
+    {"--to KEY", OPTION_TEXT, FIELD(to), "list: stop before this key", .verbs = "list"},
+    {"--limit N", OPTION_NUMBER, FIELD(limit), "list, watch: stop after N keys or events", .verbs = "list watch"},
+    {"-l", OPTION_ON, FIELD(sizes), "list: add sizes", .verbs = "list"},
+    {"-0, --null", OPTION_ON, FIELD(zero), "list, watch: end each key with a NUL", .verbs = "list watch"},
+    {"--exact", OPTION_ON, FIELD(exact), "watch: follow a single key", .verbs = "watch"},
+    {"--encoding NAME", OPTION_TEXT, FIELD(encoding), "txn: the script's encoding (default: UTF-8, or as a byte order mark says)",
+     .verbs = "txn"},
+    {0},
 };
 
-static int check_options(const struct verb *verb, const struct kv_args *a)
-{
-    const struct {
-        const char *name;
-        bool given;
-    } options[] = {{"--absent ", a->absent}, {"--from ", a->from != NULL}, {"--to ", a->to != NULL},
-                   {"--exact ", a->exact},   {"-l ", a->sizes},            {"--limit ", a->limit != UINT64_MAX},
-                   {"-0 ", a->zero},         {"--encoding ", a->encoding != NULL}};
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
-        if (options[i].given && !strstr(verb->options, options[i].name))
-            return usage_error("kv", "%sdoes not apply to %s", options[i].name, verb->name);
-    return a->zero && a->json ? usage_error("kv", "-0 cannot be combined with --json") : 0;
-}
+static const char *advise(void *args, const char *word) { return "put '--' before a VALUE that begins with '-'"; }
 
-/* 0, an exit code, or -1: --help was printed. */
-static int parse_options(int argc, char **argv, struct kv_args *a)
-{
-    static const struct option options[] = {
-        {"dir", 1, 0, 'C'},    {"cluster", 1, 0, 'C'}, {"timeout", 1, 0, 't'}, {"from", 1, 0, 'f'},
-        {"to", 1, 0, 'o'},     {"limit", 1, 0, 'n'},   {"absent", 0, 0, 'a'},  {"json", 0, 0, 'j'},
-        {"exact", 0, 0, 'e'},  {"null", 0, 0, '0'},    {"help", 0, 0, 'h'},    {"encoding", 1, 0, 'E'},
-        {0}};
-    for (int c; (c = getopt_long(argc, argv, "C:l0", options, NULL)) != -1;) {
-        switch (c) {
-        case 'C': a->spec = optarg; break;
-        case 't':
-            if (!parse_ms(optarg, &a->timeout_ms))
-                return usage_error("kv", "--timeout requires a time such as 10s (0: wait forever)");
-            break;
-        case 'E': a->encoding = optarg; break;
-        case 'f': a->from = optarg; break;
-        case 'o': a->to = optarg; break;
-        case 'n':
-            if (!parse_u64(optarg, &a->limit)) return usage_error("kv", "--limit requires a number");
-            break;
-        case 'a': a->absent = true; break;
-        case 'l': a->sizes = true; break;
-        case 'j': a->json = true; break;
-        case 'e': a->exact = true; break;
-        case '0': a->zero = true; break;
-        case 'h': fputs(help, stdout); return -1;
-        default: return usage_error("kv", "unknown option or missing value; put '--' before a VALUE that begins with '-'");
-        }
-    }
-    return 0;
-}
+static const struct command_line command_line = {
+    .name = "kv",
+    .usage = usage,
+    .notes = notes,
+    .options = options,
+    .verbs = "get put append delete cas list txn watch",
+    .operands = OPERANDS_ANY,
+    .advise = advise,
+};
+
+/* In the order of command_line.verbs. */
+static int (*const verbs[])(struct cli_client *c, const struct kv_args *a, int argc, char **argv) = {
+    run_get, run_put, run_append, run_delete, cas, kv_list, kv_txn, kv_watch_keys};
 
 int cmd_kv(int argc, char **argv)
 {
     struct kv_args a = {.timeout_ms = 30000, .limit = UINT64_MAX};
-    int result = parse_options(argc, argv, &a);
-    if (result) return result < 0 ? EXIT_OK : result;
-    if (optind == argc) return usage_error("kv", "expected a verb: get, put, append, delete, cas, list, txn or watch");
-    const struct verb *verb = NULL;
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (!strcmp(argv[optind], verbs[i].name)) verb = &verbs[i];
-    if (!verb) return usage_error("kv", "unknown verb '%s'", argv[optind]);
-    if (check_options(verb, &a)) return EXIT_USAGE;
+    struct parsed_line parsed;
+    int result = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (result) return result;
+    if (a.zero && a.json) return usage_error("kv", "-0 cannot be combined with --json");
 
     struct cluster cluster;
     struct cli_client client;
     result = cluster_parse("kv", a.spec, &cluster);
     if (result) return result;
     cli_client_open(&client, &cluster, "kv");
-    result = verb->run(&client, &a, argc - optind - 1, argv + optind + 1);
+    result = verbs[parsed.verb](&client, &a, parsed.count, parsed.operands);
     cli_client_close(&client);
     return result;
 }

@@ -1,5 +1,4 @@
 /* mount.c - the command lines of `quorumfs mount` and of the mount(8) helper. */
-#include <getopt.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,61 +7,65 @@
 #include "cli/mount/mount_process.h"
 #include "cli/mount/mount_record.h"
 #include "cli/identity.h"
+#include "cli/options.h"
 
-static const char help[] =
+static const char usage[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER MOUNTPOINT\n"
     "       mount -t quorumfs [-o OPTIONS] CLUSTER MOUNTPOINT\n"
     "\n"
     "Mounts a cluster and returns when the mount is ready. CLUSTER is a list HOST:PORT,HOST:PORT,...\n"
-    "or a directory made by `quorumfs up`. Unmount with umount(8), or as an ordinary user with fusermount3(1).\n"
-    "\n"
-    "  -o OPTIONS       comma-separated mount options, listed below\n"
-    "  -f               stay in the foreground (as mount.quorumfs: only check the arguments)\n"
-    "  -s               warn about unknown mount options instead of failing\n"
-    "  -v               print what is being mounted\n"
-    "  --log FILE       append log messages to FILE (default: syslog, or stderr in the foreground)\n"
-    "  --pidfile FILE   write the process id to FILE and keep it locked until the process exits\n"
-    "  --trace          log every request\n"
-    "\n"
-    "Mount options:\n";
+    "or a directory made by `quorumfs up`. Unmount with umount(8), or as an ordinary user with fusermount3(1).\n";
 
-static const char short_options[] = "o:fnvst:h";
-static const struct option long_options[] = {
-    {"log", 1, 0, 'l'}, {"pidfile", 1, 0, 'p'}, {"trace", 0, 0, 'T'}, {"help", 0, 0, 'h'}, {0}};
+/* The lists of -o are applied last, because -s also covers those that precede it. */
+struct mount_line {
+    struct mount_args args;
+    struct option_list lists;
+    const char *log;
+    size_t lists_before_log;
+    unsigned type;
+    bool no_mtab; /* /etc/mtab is never written anyway */
+};
 
-static int take_option(struct mount_args *a, int option)
+static const char *take_log(void *arg, const char *value)
 {
-    switch (option) {
-    case 'o':
-        return mount_config_parse(&a->config, optarg, a->sloppy);
-    case 'f':
-        *(a->helper ? &a->dry_run : &a->foreground) = true;
-        return 0;
-    case 'n': /* Do not write /etc/mtab, which is never written anyway. */
-    case 's':
-        return 0;
-    case 't':
-        if (strcmp(optarg, "quorumfs") == 0 || strcmp(optarg, MOUNT_TYPE) == 0) return 0;
-        return usage_error("mount", "the filesystem type must be quorumfs or " MOUNT_TYPE ", not '%s'", optarg);
-    case 'v':
-        a->verbose = true;
-        return 0;
-    case 'l':
-        a->config.log = optarg;
-        return 0;
-    case 'p':
-        a->pidfile = optarg;
-        return 0;
-    case 'T':
-        a->config.mount.debug = true;
-        return 0;
-    case 'h':
-        fputs(help, stdout);
-        mount_config_help(stdout);
-        exit(EXIT_OK);
-    default:
-        return usage_option("mount");
+    struct mount_line *line = arg;
+    line->log = value;
+    line->lists_before_log = line->lists.count;
+    return NULL;
+}
+
+#define FIELD(member) OPTION_FIELD(struct mount_line, member)
+
+static const struct option_row options[] = {
+    {"-o OPTIONS", OPTION_LIST, FIELD(lists), "comma-separated mount options, listed below"},
+    {"-f", OPTION_ON, FIELD(args.foreground), "stay in the foreground (as mount.quorumfs: only check the arguments)"},
+    {"-s", OPTION_ON, FIELD(args.sloppy), "warn about unknown mount options instead of failing"},
+    {"-v", OPTION_ON, FIELD(args.verbose), "print what is being mounted"},
+    {"-n", OPTION_ON, FIELD(no_mtab)},
+    {"-t TYPE", OPTION_CHOICE, FIELD(type), .choices = "quorumfs " MOUNT_TYPE},
+    {"--log FILE", OPTION_CALL, .help = "append log messages to FILE (default: syslog, or stderr in the foreground)", .call = take_log},
+    {"--pidfile FILE", OPTION_TEXT, FIELD(args.pidfile), "write the process id to FILE and keep it locked until the process exits"},
+    {"--trace", OPTION_ON, FIELD(args.config.mount.debug), "log every request"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "mount", .usage = usage, .options = options, .operands = 2, .more_help = mount_config_help};
+
+static int parse_line(struct mount_args *a, int argc, char **argv, struct parsed_line *parsed)
+{
+    struct mount_line line = {.args = *a};
+    mount_config_init(&line.args.config);
+    int code = options_parse(&command_line, argc, argv, &line, parsed);
+    *a = line.args;
+    for (size_t i = 0; !code && i <= line.lists.count; i++) {
+        if (line.log && i == line.lists_before_log) a->config.log = line.log;
+        if (i < line.lists.count) code = mount_config_parse(&a->config, (char *)line.lists.items[i], a->sloppy);
     }
+    free(line.lists.items);
+    a->dry_run = a->helper && a->foreground;
+    a->foreground &= !a->helper;
+    return code;
 }
 
 /* mount.fuse3, which runs the program under its plain name, adds suid and dev without being asked. So does libmount
@@ -77,24 +80,15 @@ static void find_privileges(struct mount_args *a, const char *program)
 
 static int parse_args(struct mount_args *a, int argc, char **argv)
 {
-    /* The first pass looks for -s, which also applies to the option lists before it. */
-    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
-        if (c == '?') return usage_option("mount");
-        a->sloppy |= c == 's';
-    }
-    optind = 0;
-    mount_config_init(&a->config);
-    for (int c; (c = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;) {
-        int code = take_option(a, c);
-        if (code) return code;
-    }
-    if (argc - optind < 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are required");
-    if (argc - optind > 2) return usage_error("mount", "unexpected argument '%s'", argv[optind + 2]);
+    struct parsed_line parsed;
+    int code = parse_line(a, argc, argv, &parsed);
+    if (code) return code;
+    if (parsed.count < 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are required");
     if (a->foreground && a->config.retry_in_background) return usage_error("mount", "-f and -o bg cannot be combined");
     if (a->config.remount && (a->foreground || a->pidfile || a->config.mount.debug))
         return usage_error("mount", "-f, --pidfile and --trace do not apply to -o remount");
-    a->cluster_spec = argv[optind];
-    a->config.mount.mountpoint = argv[optind + 1];
+    a->cluster_spec = parsed.operands[0];
+    a->config.mount.mountpoint = parsed.operands[1];
     if (a->helper) find_privileges(a, argv[0]);
     return mount_config_finish(&a->config);
 }

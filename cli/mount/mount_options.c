@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/options.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
 #define DEFAULT_WAIT_MS    60000
@@ -15,24 +15,10 @@
 #define CACHE_MIN          ((uint64_t)1 * MIB)
 #define BACKGROUND_WAIT_MS 2000
 
-/* How an option is stored. The comments give the type of the field. */
-enum option_kind {
-    OPTION_ON,   /* bool */
-    OPTION_OFF,  /* bool */
-    OPTION_TIME, /* uint64_t, in milliseconds */
-    OPTION_SIZE, /* uint64_t, in bytes */
-    OPTION_PATH, /* const char * */
-};
+#define FIELD(member)  OPTION_FIELD(struct mount_config, member)
+#define OFFSET(member) offsetof(struct mount_config, member)
 
-struct option_row {
-    const char *name; /* "NAME" or "NAME=PLACEHOLDER" */
-    enum option_kind kind;
-    size_t offset;
-    const char *help; /* NULL if --help does not list the option */
-};
-
-#define FIELD(member) offsetof(struct mount_config, member)
-
+/* A name is "NAME" or "NAME=PLACEHOLDER". */
 static const struct option_row options[] = {
     {"ro", OPTION_ON, FIELD(mount.readonly), "mount read-only"},
     {"rw", OPTION_OFF, FIELD(mount.readonly), "mount read-write (default)"},
@@ -67,9 +53,10 @@ static const struct option_row options[] = {
     {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
     {"identity=FILE", OPTION_PATH, FIELD(identity), "connect with this TLS identity"},
     {"log=FILE", OPTION_PATH, FIELD(log), "append log messages to FILE"},
+    {0},
 };
 
-#define OPTION_COUNT (sizeof options / sizeof *options)
+#define OPTION_COUNT (sizeof options / sizeof *options - 1)
 _Static_assert(OPTION_COUNT <= 64, "mount_config.given has one bit for each row");
 
 /* Options that need no action, as extended shell patterns. */
@@ -103,26 +90,6 @@ static const struct option_row *find_row(const char *option)
     return NULL;
 }
 
-/* Returns NULL, or a description of what the option expects. `value` is NULL if there was no "=". */
-static const char *store(struct mount_config *config, const struct option_row *row, const char *value)
-{
-    void *field = (char *)config + row->offset;
-    switch (row->kind) {
-    case OPTION_ON:
-    case OPTION_OFF:
-        *(bool *)field = row->kind == OPTION_ON;
-        return value ? "no value" : NULL;
-    case OPTION_TIME:
-        return value && parse_ms(value, field) ? NULL : "a time such as 500ms, 30s or 2m";
-    case OPTION_SIZE:
-        return value && parse_bytes(value, field) ? NULL : "a size such as 64M or 1G";
-    case OPTION_PATH:
-        *(const char **)field = value;
-        return value && *value ? NULL : "a file name";
-    }
-    return NULL;
-}
-
 static int apply(struct mount_config *config, const char *option, bool sloppy)
 {
     const struct option_row *row = find_row(option);
@@ -134,12 +101,13 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
     }
     if (!row && sloppy) return fail(0, "ignoring the unknown mount option '%s'", option);
     if (!row) return usage_error("mount", "-o %s: there is no such option", option);
-    if (row->offset == FIELD(mount.suid)) config->denied.suid = row->kind == OPTION_OFF;
-    if (row->offset == FIELD(mount.dev)) config->denied.dev = row->kind == OPTION_OFF;
+    if (row->field.offset == OFFSET(mount.suid)) config->denied.suid = row->kind == OPTION_OFF;
+    if (row->field.offset == OFFSET(mount.dev)) config->denied.dev = row->kind == OPTION_OFF;
     config->given |= UINT64_C(1) << (row - options);
     const char *equals = strchr(option, '=');
-    const char *expected = store(config, row, equals ? equals + 1 : NULL);
-    return expected ? usage_error("mount", "-o %s: this option takes %s", option, expected) : 0;
+    char spelling[64];
+    snprintf(spelling, sizeof spelling, "-o %.*s", (int)strcspn(option, "="), option);
+    return options_store("mount", spelling, row, config, equals ? equals + 1 : NULL);
 }
 
 static uint64_t default_cache_bytes(void)
@@ -209,19 +177,19 @@ int mount_config_finish(struct mount_config *config)
 /* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
 static bool is_fixed(const struct option_row *row)
 {
-    static const size_t others[] = {FIELD(mount.readonly),      FIELD(mount.noexec),      FIELD(mount.suid),
-                                    FIELD(mount.dev),           FIELD(mount.nosymfollow), FIELD(mount.sync),
-                                    FIELD(mount.noatime),       FIELD(remount),           FIELD(wait_ms),
-                                    FIELD(retry_in_background), FIELD(allowed.suid),      FIELD(allowed.dev)};
+    static const size_t others[] = {OFFSET(mount.readonly),      OFFSET(mount.noexec),      OFFSET(mount.suid),
+                                    OFFSET(mount.dev),           OFFSET(mount.nosymfollow), OFFSET(mount.sync),
+                                    OFFSET(mount.noatime),       OFFSET(remount),           OFFSET(wait_ms),
+                                    OFFSET(retry_in_background), OFFSET(allowed.suid),      OFFSET(allowed.dev)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (row->offset == others[i]) return false;
+        if (row->field.offset == others[i]) return false;
     return true;
 }
 
 /* Formats "\nNAME VALUE\n". The first newline lets a search match whole lines only. */
 static void describe(const struct mount_config *config, const struct option_row *row, char line[PATH_MAX])
 {
-    const void *field = (const char *)config + row->offset;
+    const void *field = (const char *)config + row->field.offset;
     int length = (int)strcspn(row->name, "=");
     if (row->kind == OPTION_PATH) {
         const char *path = *(const char *const *)field;
@@ -256,8 +224,8 @@ int mount_config_check_remount(const struct mount_config *config, const char *ru
     return 0;
 }
 
-void mount_config_help(FILE *to)
+void mount_config_help(void)
 {
-    for (size_t i = 0; i < OPTION_COUNT; i++)
-        if (options[i].help) fprintf(to, "  %-16s %s\n", options[i].name, options[i].help);
+    puts("\nMount options:");
+    options_help_rows(options);
 }

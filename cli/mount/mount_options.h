@@ -5,8 +5,6 @@
 #ifndef QFS_CLI_MOUNT_OPTIONS_H
 #define QFS_CLI_MOUNT_OPTIONS_H
 
-#include <stdio.h>
-
 #include "mount/mount.h"
 
 struct mount_privileges {
@@ -51,7 +49,7 @@ void mount_config_fixed(const struct mount_config *config, struct buf *out);
  * (mount_record.h), or NULL if it has none. Returns 0, or prints the error and returns EXIT_FAILED. */
 int mount_config_check_remount(const struct mount_config *config, const char *running);
 
-/* Prints one line for each documented option. */
-void mount_config_help(FILE *to);
+/* Prints the section of --help that lists these options. */
+void mount_config_help(void);
 
 #endif

@@ -4,6 +4,7 @@ import re
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 QFS = os.environ["QFS"]
 NOBODY = "unix:" + os.environ["WORK"] + "/nobody"
@@ -98,6 +99,36 @@ class Arguments(unittest.TestCase):
             self.check_refused(f"{line} stray", 2, "'stray'")
         for command in {line.split()[0] for line in USAGE_ERRORS}:
             self.assertIn(f"quorumfs {command}", run(f"help {command}").stdout.splitlines()[0])
+
+    def test_every_command_has_the_same_conventions(self):
+        for command in {line.split()[0] for line in USAGE_ERRORS} - {"mr"} | {"mr run", "mr lab"}:
+            with self.subTest(command):
+                text = run(f"{command} --help").stdout
+                short = run(f"{command} -h")
+                self.assertEqual((short.returncode, short.stdout), (0, text))
+                self.assertRegex(run(f"{command} --bogus").stderr,
+                                 r"\Aquorumfs [a-z ]+: there is no option '--bogus'.*\nTry: .*\n\Z")
+                for option in re.findall(r"^  (--[a-z-]*timeout) TIME", text, re.M):
+                    self.check_refused(f"{command} {option} x", 2, f"{option} needs a time such as 10s, not 'x'")
+
+    def test_abbreviations_of_earlier_releases_keep_their_meaning(self):
+        source = (Path(__file__).resolve().parents[2] / "cli/options_words.c").read_text()
+        releases = re.findall(r'\{"([a-z ]+)",\s*((?:"[a-z -]+"\s*)+)\}', source)
+        self.assertGreater(len(releases), 20)
+        expected = {("up", "w"): "wait", ("status", "c"): "cluster", ("node", "s"): "segment"}
+        for command, text in releases:
+            names = text.replace('"', " ").split()
+            for name in names:
+                unique = (name[:n] for n in range(1, len(name))
+                          if sum(other.startswith(name[:n]) for other in [*names, "help"]) == 1)
+                expected[command, next(unique, name)] = name
+        del expected["transfer", "l"]  # transfer has always refused --learner
+        for (command, prefix), name in expected.items():
+            command = "mr run" if command == "mr" else command
+            # One of the two forms is an error that names the option, and --bogus stops the other.
+            with self.subTest(f"{command} --{prefix}"):
+                self.assertTrue(f"--{name} " in run(f"{command} --{prefix}=x --bogus").stderr or
+                                f"--{name} needs a value" in run(f"{command} --{prefix}").stderr)
 
     def test_an_invalid_port_is_named(self):
         for address in "localhost:70000", "localhost:", "localhost:71OO":

@@ -64,6 +64,13 @@ def check_commands():
     assert len(commands) > 10 and count > 90, "the help texts were not parsed"
 
 
+def check_headings():
+    for path in sorted((TOP / "man").glob("*.scd")):
+        headings = re.findall(r"^##? (.+)$", path.read_text(), re.M)
+        problems.extend(f"{path.name} repeats the heading '{heading}'" for heading in sorted(set(headings))
+                        if headings.count(heading) > 1)
+
+
 def check_mount_options():
     options = re.findall(r"^  (\w+=?)", output(PROGRAM, "mount", "--help").split("Mount options:")[1], re.M)
     assert "timeout=" in options, options
@@ -89,6 +96,7 @@ def check_packaging():
 
 
 check_commands()
+check_headings()
 check_mount_options()
 check_completion_context()
 check_packaging()

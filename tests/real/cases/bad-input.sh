@@ -28,7 +28,7 @@ refuses 1 "is not a valid key" "$QFS" kv -C "$D" watch --exact a/
 refuses 2 "put '--' before" "$QFS" kv -C "$D" put k -5
 "$QFS" kv -C "$D" put -- k -5
 refuses 5 "already exists" "$QFS" kv -C "$D" cas --absent k 5
-refuses 2 "one member" "$QFS" transfer -C "$D" 1 2
+refuses 2 "unexpected argument '2'" "$QFS" transfer -C "$D" 1 2
 refuses 2 "exceed the largest seed" "$QFS" sim --seed 18446744073709551615 --runs 2
 refuses 2 "no such option" "$QFS" mount -o frob "$D" "$M"
 mkdir "$WORK/mp"

@@ -16,24 +16,24 @@ ok() { "$@" > out.log 2>&1 || { c=$?; cat out.log; die "exit $c: $*"; }; }
 say "wrong command lines"
 mr="$QFS mr"; job="--app wc --input in --output o"
 refuses 2 'no option' $mr run --frob
-refuses 2 'requires a value' $mr run --app
+refuses 2 'needs a value' $mr run --app
 refuses 2 '--input' $mr run --app wc --output o
 refuses 2 '--output' $mr run --app wc --input in
 refuses 2 '--map' $mr run --input in --output o
 refuses 2 '--reduce' $mr run --map cat --input in --output o
-refuses 2 "--reducers requires a number from 0 to 65536, not '65537'" $mr run $job --reducers 65537
-refuses 2 '--workers requires' $mr run $job --workers x
-refuses 2 "--skip-bad requires a number up to 1000000, not '-1'" $mr run $job --skip-bad -1
-refuses 2 '--memory requires a size' $mr run $job --memory lots
+refuses 2 "--reducers needs a number from 0 to 65536, not '65537'" $mr run $job --reducers 65537
+refuses 2 '--workers needs' $mr run $job --workers x
+refuses 2 "--skip-bad needs a number from 0 to 1000000, not '-1'" $mr run $job --skip-bad -1
+refuses 2 '--memory needs a size' $mr run $job --memory lots
 refuses 1 'at least 8 MiB' $mr run $job --memory 1K
-refuses 2 "--listen requires HOST:PORT, *:PORT or unix:PATH, not 'nonsense'" $mr run $job --listen nonsense
+refuses 2 "--listen needs HOST:PORT, *:PORT or unix:PATH, not 'nonsense'" $mr run $job --listen nonsense
 refuses 2 'without --workers' $mr run $job --local --workers 2
 refuses 2 '--only' $mr task --app wc --input in
 refuses 1 "so there is no 'map:7'" $mr task --app wc --input in --only map:7
 refuses 2 'takes no --then' $mr run --resume o --then --app sort
 refuses 2 'takes no --input' $mr run --app wc --input in --then --app sort --input in --output o
 refuses 2 '--map' $mr run $job --then
-refuses 2 'no --only' $mr run $job --only map:0
+refuses 2 '--only does not apply to run' $mr run $job --only map:0
 refuses 1 "no job 'o'" $mr run --resume o
 refuses 1 "no job 'o'" $mr status o
 refuses 1 "no job 'o'" $mr cancel o

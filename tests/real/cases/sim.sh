@@ -50,6 +50,6 @@ grep -q '^1 runs passed (seeds 3 to 3' out || die "'$again' runs something else"
 refused 'unknown fault' --faults kill,nonsense
 refused 'unknown fault' --faults +nonsense
 refused 'no such test' --lab raft --test 'Test (9Z): nothing'
-refused 'requires a number' --seed x
+refused 'needs a number' --seed x
 refused 'cannot be combined' --lab kv --faults kill
 say "fine"

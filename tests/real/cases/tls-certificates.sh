@@ -12,10 +12,10 @@ expect 0 OK openssl verify -x509_strict -CAfile ca/ca.crt writer.pem
 before=$(cksum ca/ca.* ca/issued/* writer.pem)
 expect 1 "already exists" q cert init --ca ca
 expect 1 "already exists" issue writer admin
-expect 2 "unknown role" issue x root
+expect 2 "role needs node, admin" issue x root
 expect 2 "needs a number" issue x admin --days 0
 expect 2 "does not apply" q cert init --ca new --role admin
-expect 2 "needs --out" q cert issue --ca ca --name x --role admin
+expect 2 "out is required" q cert issue --ca ca --name x --role admin
 expect 1 "cert init" q cert issue --ca missing --name x --role admin --out x.pem
 for name in "" $'two\nlines' $'\xff' "$(printf %065d 0)"; do expect 1 "the name must be" issue "$name" admin; done
 [ "$before" = "$(cksum ca/ca.* ca/issued/* writer.pem)" ] || die "a refused command changed files"

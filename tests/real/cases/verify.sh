@@ -21,7 +21,7 @@ exits 2 'same shared directory' local other
 exits 2 'cannot enter' local absent
 exits 2 'cannot create' local/file
 exits 2 'give the directories'
-exits 2 'unknown workload' --only append,nothing local
+exits 2 'needs a list of workloads' --only append,nothing local
 exits 2 'needs a time' --time soon local
 exits 2 'in total' --processes 200 local local
 

@@ -1,0 +1,279 @@
+/* mr_options.c - the option table of `quorumfs mr`, and advice on options that it does not have. */
+#include "cli/mr/mr_options.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "cli/mr/mr_format.h"
+
+#define TIMEOUT_MAX_S (30 * 86400)
+
+/* The tags of a row. */
+enum {
+    DEFINES = 1, /* it is part of the job's definition, which --resume cannot change */
+    PROGRAM = 2, /* its value is a program */
+};
+
+/* ---- values ---- */
+
+static const char *take_app(void *args, const char *value)
+{
+    struct mr_args *a = args;
+    a->o.map = a->o.reduce = value;
+    a->has_app = true;
+    return NULL;
+}
+
+static const char *take_param(void *field, const char *value)
+{
+    if (!strchr(value, '=') || *value == '=') return "NAME=VALUE";
+    option_list_add(field, value);
+    return NULL;
+}
+
+static const char *take_seconds(void *field, const char *value)
+{
+    uint64_t ms = 0;
+    if (!parse_ms(value, &ms)) return "a time such as 10s";
+    if (ms < 1000 || ms / 1000 > TIMEOUT_MAX_S) return "a time from 1s to 30d";
+    *(uint32_t *)field = (uint32_t)(ms / 1000);
+    return NULL;
+}
+
+/* ---- the table ---- */
+
+#define FIELD(member) OPTION_FIELD(struct mr_args, member)
+#define JOBS          "run coordinator"
+#define TASKS         JOBS " task"
+
+static const struct option_row options[] = {
+    OPTION_HEADING("Programs:"),
+    {"--app APP", OPTION_CALL, .help = "use APP as the mapper, combiner and reducer", .call = take_app, .verbs = TASKS,
+     .tag = DEFINES | PROGRAM},
+    {"--map PROGRAM", OPTION_TEXT, FIELD(o.map), "turn input records into pairs", .verbs = TASKS,
+     .tag = DEFINES | PROGRAM},
+    {"--combine PROGRAM", OPTION_TEXT, FIELD(o.combine), "reduce the output of each map task before the shuffle",
+     .verbs = TASKS, .tag = DEFINES | PROGRAM},
+    {"--reduce PROGRAM", OPTION_TEXT, FIELD(o.reduce), "turn the sorted pairs into the output", .verbs = TASKS,
+     .tag = DEFINES | PROGRAM},
+    {"--set NAME=VALUE", OPTION_CALL, FIELD(params), "set a parameter; commands get it as an environment variable",
+     .call = take_param, .verbs = TASKS, .tag = DEFINES},
+    {"--pipe FORMAT", OPTION_CHOICE, FIELD(o.pipe_format), "exchange lines (default) or binary pairs with commands",
+     .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
+    {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
+     .max = 1000000, .verbs = TASKS, .tag = DEFINES},
+
+    OPTION_HEADING("Input (gzip, zstd, bzip2 and xz text is decompressed):"),
+    {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--input-format FORMAT", OPTION_CALL, FIELD(o.input_format),
+     "lines (default), csv, files (one record each) or pairs", .call = mr_take_input_format, .verbs = TASKS,
+     .tag = DEFINES},
+    {"--header", OPTION_ON, FIELD(x.header), "the first record of each file names its columns", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--field-separator C", OPTION_CALL, FIELD(o.separator),
+     "separates CSV and key fields (default: comma for CSV, otherwise TAB)", .call = mr_take_separator, .verbs = TASKS,
+     .tag = DEFINES},
+    {"--encoding NAME", OPTION_TEXT, FIELD(x.encoding),
+     "convert text from this encoding (default: UTF-8, or as a byte order mark says)", .verbs = TASKS, .tag = DEFINES},
+    {"--raw-input", OPTION_ON, FIELD(x.raw_input), "do not convert encodings or line ends", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--record-size BYTES", OPTION_SIZE, FIELD(o.record_bytes), "read binary records of this size", .min = 1,
+     .max = 256 << 20, .verbs = TASKS, .tag = DEFINES},
+    {"--no-decompress", OPTION_ON, FIELD(o.no_decompress), "read compressed files as they are", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS, .tag = DEFINES},
+    {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes), "input for each map task (default: 16M)", .min = 1,
+     .verbs = TASKS, .tag = DEFINES},
+
+    OPTION_HEADING("Sorting and partitioning:"),
+    {"--reducers N", OPTION_NUMBER, FIELD(o.reducers),
+     "number of output parts (default: 1); 0 runs only the mapper, in input order", .max = 65536, .verbs = TASKS,
+     .tag = DEFINES},
+    {"--key-fields N", OPTION_NUMBER, FIELD(o.key_fields),
+     "the first N TAB-separated fields of a line are its key (default: 1)", .min = 1, .max = 1000, .verbs = TASKS,
+     .tag = DEFINES},
+    {"--sort-key KEY", OPTION_LIST, FIELD(sort_keys), "order by a key as in `sort -k`, such as 2,2nr; may be repeated",
+     .verbs = TASKS, .tag = DEFINES},
+    {"--sort-values", OPTION_ON, FIELD(o.sort_values), "sort the values of each key by their bytes", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--partition METHOD", OPTION_CALL, FIELD(o),
+     "hash (default), range (parts are in order) or field:N (hash of N key fields)", .call = mr_take_partition,
+     .verbs = TASKS, .tag = DEFINES},
+
+    OPTION_HEADING("Output:"),
+    {"--output DIR", OPTION_TEXT, FIELD(o.output), "create this directory when the job is complete", .verbs = JOBS,
+     .tag = DEFINES},
+    {"--output-format FORMAT", OPTION_CHOICE, FIELD(o.output_format), "lines (default), pairs or raw (no separators)",
+     .choices = "lines pairs raw", .verbs = TASKS, .tag = DEFINES},
+    {"--compress METHOD", OPTION_CHOICE, FIELD(x.compression), "compress the output parts with gzip or zstd",
+     .min = MR_COMPRESS_GZIP, .choices = "gzip zstd", .verbs = JOBS, .tag = DEFINES},
+    {"--replace", OPTION_ON, FIELD(o.replace), "atomically replace an earlier job's output or an empty directory",
+     .verbs = JOBS},
+    {"--force", OPTION_ON, FIELD(x.force),
+     "let --replace delete any directory; let --resume keep the finished jobs of a chain whose programs have changed",
+     .verbs = JOBS},
+
+    OPTION_HEADING("Execution:"),
+    {"--workers N", OPTION_NUMBER, FIELD(o.workers), "number of worker processes (default: one for each CPU)", .min = 1,
+     .max = 1000, .verbs = JOBS},
+    {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS},
+    {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
+     .min = 1, .max = 1000, .verbs = JOBS},
+    {"--memory BYTES", OPTION_SIZE, FIELD(o.memory_bytes),
+     "memory that a task uses before it spills to disk (default: 256M)", .min = 1, .verbs = TASKS},
+    {"--task-timeout TIME", OPTION_CALL, FIELD(o.task_timeout_s),
+     "restart a task that makes no progress for this long (default: 300s)", .call = take_seconds, .verbs = TASKS},
+    {"--worker-timeout TIME", OPTION_CALL, FIELD(o.worker_timeout_s),
+     "drop a worker that does not respond for this long (default: 10s)", .call = take_seconds, .verbs = JOBS},
+    {"--workdir DIR", OPTION_TEXT, FIELD(o.workdir),
+     "local directory for intermediate data (default: $TMPDIR or /var/tmp)", .verbs = TASKS " worker cancel"},
+    {"--listen ADDR", OPTION_TEXT, FIELD(o.listen), "accept workers at HOST:PORT or unix:PATH",
+     .verbs = JOBS " worker"},
+    {"--resume JOB", OPTION_TEXT, FIELD(o.resume), "continue an interrupted job", .verbs = JOBS},
+    {"--standby", OPTION_ON, FIELD(o.standby), "with --resume, wait and take over when the coordinator dies",
+     .verbs = JOBS},
+    {"--dry-run", OPTION_ON, FIELD(o.dry_run), "print the plan and exit", .verbs = JOBS},
+    {"--json", OPTION_ON, FIELD(o.json), "print progress and the result as JSON lines", .verbs = JOBS " status"},
+
+    OPTION_HEADING("Other subcommands:"),
+    {"--host NAME", OPTION_TEXT, FIELD(w.host), "worker: workers with the same NAME share files directly",
+     .verbs = "worker"},
+    {"--coordinator ADDR", OPTION_TEXT, FIELD(w.coordinator), NULL, .verbs = "worker"},
+    {"--only TASK", OPTION_TEXT, FIELD(o.only), "task: the task to run, map:N or reduce:N", .verbs = "task"},
+    {"--all", OPTION_ON, FIELD(all), "status: show every job in the directories", .verbs = "status"},
+    {0},
+};
+
+static const char usage[] =
+    "usage: quorumfs mr run --input FILES... --output DIR (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]\n"
+    "                       [--then (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]]...\n"
+    "       quorumfs mr run --resume JOB [--standby]          continue an interrupted job\n"
+    "       quorumfs mr coordinator --listen ADDR [OPTIONS]   run a job without starting workers\n"
+    "       quorumfs mr worker JOB|ADDR [--workdir DIR] [--listen ADDR] [--host NAME]\n"
+    "       quorumfs mr status JOB...|--all [DIR...] [--json]\n"
+    "       quorumfs mr cancel JOB [--workdir DIR]            end a job without output\n"
+    "       quorumfs mr task --only map:N|reduce:N [OPTIONS]  run one task and print its output\n"
+    "       quorumfs mr lab --help                            the mode of the MIT 6.824 lab\n"
+    "\n"
+    "A JOB is a job's output path, its directory (.NAME.mr-ID) or its ID. A PROGRAM is a quoted shell command\n"
+    "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
+    "wc, ii (inverted index), grep, sort or identity. --reduce also takes sum and none, and --combine takes\n"
+    "sum, distinct and none. --then starts another job on the output of the previous one.\n";
+
+/* ---- advice ---- */
+
+static const struct {
+    const char *name, *advice;
+} hadoop_options[] = {
+    {"input", "use --input"},
+    {"output", "use --output"},
+    {"mapper", "use --map"},
+    {"reducer", "use --reduce"},
+    {"combiner", "use --combine"},
+    {"numReduceTasks", "use --reducers"},
+    {"cmdenv", "use --set"},
+    {"D", "use --set for a script's own properties"},
+    {"jobconf", "use --set for a script's own properties"},
+    {"partitioner", "use --partition field:N"},
+    {"inputformat", "use --input-format"},
+    {"outputformat", "use --output-format"},
+    {"file", "omit it, because commands run in the current directory"},
+    {"files", "omit it, because commands run in the current directory"},
+    {"archives", "extract the archive into the current directory, where commands run"},
+};
+
+static const char *hadoop_advice(const char *option)
+{
+    const char *name = option + strspn(option, "-");
+    if (name[0] == 'D') name = "D";
+    for (size_t i = 0; i < sizeof hadoop_options / sizeof *hadoop_options; i++)
+        if (strcmp(name, hadoop_options[i].name) == 0) return hadoop_options[i].advice;
+    return NULL;
+}
+
+static const char *advise_quotes(const char *program, const char *word)
+{
+    static char text[1024];
+    snprintf(text, sizeof text, "after the program '%s', put a command and its arguments in quotes: '%s %s'", program,
+             program, word);
+    return text;
+}
+
+static const char *advise(void *args, const char *word)
+{
+    static char text[256];
+    const struct mr_args *a = args;
+    const char *advice = hadoop_advice(word);
+    if (!advice) return a->program ? advise_quotes(a->program, word) : NULL;
+    snprintf(text, sizeof text, "it is an option of Hadoop; %s", advice);
+    return text;
+}
+
+/* ---- parsing ---- */
+
+static bool takes_no_arguments(const char *app)
+{
+    return fnmatch("@(wc|ii|grep|sort|identity|*.so)", app, FNM_EXTMATCH) == 0;
+}
+
+/* An operand is an input, as when the shell expands --input *.txt. Directly after a program it is refused: it probably
+ * belongs to the command, and an interpreter without its script would execute the data. */
+static int take_operand(struct mr_args *a, const char *word)
+{
+    if (a->program) return usage_error("mr", "unexpected argument '%s'; %s", word, advise_quotes(a->program, word));
+    option_list_add(&a->inputs, word);
+    a->operands_seen++;
+    return 0;
+}
+
+static int observe(void *args, const struct option_row *row, const char *word)
+{
+    struct mr_args *a = args;
+    if (!row) return take_operand(a, word);
+    if (row->tag & DEFINES) a->defining = row;
+    a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
+    if (!a->o.record_bytes) return 0;
+    if (row->call == mr_take_input_format || (a->o.input_format && a->o.input_format != MR_IN_RECORDS))
+        return usage_error("mr", "--record-size and --input-format cannot be combined");
+    a->o.input_format = MR_IN_RECORDS;
+    return 0;
+}
+
+const struct command_line mr_command_line = {
+    .name = "mr",
+    .usage = usage,
+    .notes = "Exit codes: 0 success, 1 the job failed, 2 usage error.\n",
+    .options = options,
+    .operands = OPERANDS_ANY,
+    .observe = observe,
+    .advise = advise,
+};
+
+int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
+{
+    struct parsed_line parsed;
+    a->inputs.items = xcalloc(1, sizeof *a->inputs.items);
+    int code = options_parse(&mr_command_line, argc, argv, a, &parsed);
+    if (!code) code = options_check_verb(&parsed, verb);
+    if (code) return code;
+    for (int i = a->operands_seen; i < parsed.count; i++) option_list_add(&a->inputs, parsed.operands[i]);
+    a->o.inputs = a->inputs.items;
+    a->o.inputs_n = a->inputs.count;
+    a->o.params = a->params.items;
+    a->o.params_n = a->params.count;
+    a->x.sort_keys = a->sort_keys.items;
+    a->x.sort_keys_n = a->sort_keys.count;
+    a->w.workdir = a->o.workdir;
+    a->w.listen = a->o.listen;
+    a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0;
+    a->has_workers |= options_given(&parsed, "--workers");
+    return 0;
+}
+
+void mr_args_free(struct mr_args *a)
+{
+    free(a->inputs.items);
+    free(a->params.items);
+    free(a->sort_keys.items);
+}

@@ -1,0 +1,29 @@
+/* mr_options.h - the command line of `quorumfs mr`. */
+#ifndef QFS_CLI_MR_OPTIONS_H
+#define QFS_CLI_MR_OPTIONS_H
+
+#include "cli/options.h"
+#include "mr/mr.h"
+
+struct mr_args {
+    struct mr_options o;
+    struct mr_worker_options w;
+    struct mr_extras x;
+    struct option_list inputs, params, sort_keys;
+    const struct option_row *defining; /* a given option that only a new job takes */
+    const char *program;               /* the value of the previous option, if that option names a program */
+    int operands_seen;
+    bool map_only; /* --reducers 0 */
+    bool has_app;
+    bool has_workers;
+    bool all;
+};
+
+extern const struct command_line mr_command_line;
+
+/* Parses the arguments that follow a subcommand or --then, which is argv[0]. Operands become inputs. Returns 0 or an
+ * exit code. In either case the caller must call mr_args_free(). */
+int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv);
+void mr_args_free(struct mr_args *a);
+
+#endif
