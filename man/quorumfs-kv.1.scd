@@ -35,7 +35,7 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 	exist.
 
 *kv list* [_PREFIX_] [*-l*] [*-0*] [*--from* _KEY_] [*--to* _KEY_] [*--limit* _N_]
-	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes, and *-0*
+	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes, and *-0* or *--null*
 	ends each entry with a NUL byte.
 
 *kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
