@@ -90,6 +90,9 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(LEASE_REVOKE, 83, KV_CHANGE, A_INO | A_OFF | A_FLAGS, 0)       /* leader only: the leases of session INO */                \
     X(LEASE_POLL, 84, KV_QUERY, A_OFF | A_FLAGS, R_DATA)                                                                         \
     X(LEASE_WAIT, 85, KV_QUERY, A_DATA, 0)                           /* replies when no lease conflicts with change DATA */      \
+    X(LEASE_POSITION, 86, KV_QUERY, A_OFF, R_OFF)                    /* how many chunks of interrupted stream OFF were applied */\
+    X(LEASE_RESUME, 87, KV_CHANGE, A_OFF | A_OFF2 | A_DATA, R_OFF)   /* stream OFF at position OFF2; DATA: conditions */         \
+    X(LEASE_RESCUED, 88, KV_CHANGE, A_OFF | A_OFF2 | A_LEN, 0)       /* LEN changes of stream OFF were saved in OFF2 files */    \
     /* pinned snapshots: see kv/proto/snapshot.h. OFF is the session */                                                          \
     X(SNAPSHOT_PREPARE, 102, KV_CHANGE, 0, 0)                                                                                    \
     X(SNAPSHOT_OPEN, 103, KV_CHANGE, 0, 0)                                                                                       \
@@ -283,6 +286,8 @@ uint64_t kv_client_session(const struct kv_client *c);          /* 0: none open 
 bool kv_client_extended(const struct kv_client *c);
 /* Returns the highest level that a leader has reported. Operations of higher levels fail with -EOPNOTSUPP. */
 enum format_level kv_client_level(const struct kv_client *c);
+/* Returns true if the client reaches the cluster through a unix socket. */
+bool kv_client_is_local(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */
 const char *kv_client_refusal(const struct kv_client *c);
 /* Describes why the client has not reached a leader, and returns `out`. The text is empty if no reason is known. */

@@ -42,6 +42,7 @@ kv_sources = files(
   'store/exec.c',
   'store/footprint.c',
   'store/history.c',
+  'store/interrupted.c',
   'store/lease_conflict.c',
   'store/lease_exec.c',
   'store/lease_image.c',

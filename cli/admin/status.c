@@ -100,6 +100,10 @@ static void print_rest(const struct node_facts *leader)
            facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
     if (facts_number(leader, "backups"))
         printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, "backups", a, sizeof a));
+    if (facts_number(leader, "late_changes") || facts_number(leader, "rescued_changes"))
+        printf("write-back: %llu changes applied late; %llu changes rescued, with %llu files saved in lost+found\n",
+               (unsigned long long)facts_number(leader, "late_changes"), (unsigned long long)facts_number(leader, "rescued_changes"),
+               (unsigned long long)facts_number(leader, "rescued_files"));
     printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
     facts_each_line(leader, print_mount, NULL);
 }

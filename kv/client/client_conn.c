@@ -410,6 +410,8 @@ void kv__link_init(struct kv_client *c)
 
 enum format_level kv_client_level(const struct kv_client *c) { return level_max(c->protocol.level, LEVEL_0_1); }
 
+bool kv_client_is_local(const struct kv_client *c) { return strncmp(c->target, "unix:", strlen("unix:")) == 0; }
+
 bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }
 
 void kv__link_close(struct kv_client *c) { drop(c); }

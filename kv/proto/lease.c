@@ -53,6 +53,24 @@ bool kv_lease_record_next(struct reader *in, struct kv_lease_record *out)
     return !in->bad;
 }
 
+void kv_lease_condition_encode(const struct kv_lease_condition *condition, struct buf *out)
+{
+    put_u64(out, condition->ino);
+    put_u64(out, condition->version);
+    put_i64(out, condition->ctime);
+    put_u8(out, condition->unlinked);
+}
+
+bool kv_lease_condition_next(struct reader *in, struct kv_lease_condition *out)
+{
+    if (!has_more(in)) return false;
+    out->ino = get_u64(in);
+    out->version = get_u64(in);
+    out->ctime = get_i64(in);
+    out->unlinked = get_enum(in, true);
+    return !in->bad;
+}
+
 void kv_lease_renewal_encode(const struct kv_lease_renewal *renewal, struct buf *out)
 {
     put_u64(out, renewal->epoch);

@@ -53,6 +53,16 @@ void kv_lease_change_encode(const struct kv_op *op, uint64_t ino, int64_t time, 
 void kv_lease_return_encode(uint64_t ino, enum kv_lease level, struct buf *out);
 bool kv_lease_record_next(struct reader *in, struct kv_lease_record *out);
 
+/* An element of LEASE_RESUME: the state in which the remaining chunks expect to find an inode. Every change of an inode
+ * raises its ctime. */
+struct kv_lease_condition {
+    uint64_t ino, version;
+    int64_t ctime;
+    bool unlinked; /* The file had no name, so it may have been freed with the mount's session. */
+};
+void kv_lease_condition_encode(const struct kv_lease_condition *condition, struct buf *out);
+bool kv_lease_condition_next(struct reader *in, struct kv_lease_condition *out);
+
 /* Starts the data of a LEASE_POLL reply, where recalls follow, and kv_reply.update, where images follow. */
 struct kv_lease_renewal {
     uint64_t epoch; /* 0: the leases are not renewed, and the holder must start a new epoch. */

@@ -8,7 +8,8 @@
 
 #define SHARED_SILENCE_NS    (2700 * NS_PER_MS)
 #define EXCLUSIVE_SILENCE_NS (9500 * NS_PER_MS)
-#define GRACE_NS             (1 * NS_PER_S) /* The least time to flush, for when the leader was suspended with the holder. */
+#define GRACE_NS             (1 * NS_PER_S) /* The least time between a recall and the revocation of exclusive leases. */
+#define PAUSE_NS             (KV_TICK_NS + 250 * NS_PER_MS) /* A running leader looks at the clock more often. */
 #define IGNORED_NS           (4 * NS_PER_S) /* A holder that leaves a recall unanswered for this long is not renewed. */
 #define RECALL_BYTES_MAX     ((size_t)4096 * KV_LEASE_REQUEST_BYTES)
 
@@ -16,7 +17,7 @@ struct holder {
     struct list link;
     uint64_t session, epoch;
     uint64_t renewed;
-    uint64_t streamed; /* when its last chunk was applied */
+    uint64_t streamed; /* when its stream last made progress */
     uint64_t recalled; /* since when some call has been waiting for it; 0: none has */
     uint64_t review;   /* the last review in which a call was waiting for it */
     bool fenced;
@@ -39,7 +40,7 @@ static struct holder *find_or_add(struct kv_server *s, uint64_t session, uint64_
     struct holder *h = find(s, epoch);
     if (h) return h;
     h = xmalloc(sizeof *h);
-    *h = (struct holder){.session = session, .epoch = epoch, .renewed = s->leases.led_since};
+    *h = (struct holder){.session = session, .epoch = epoch};
     list_push_front(&s->leases.holders, &h->link);
     return h;
 }
@@ -69,7 +70,7 @@ void kv__leases_init(struct kv_server *s)
 
 void kv__leases_reset(struct kv_server *s)
 {
-    s->leases.led_since = clock_now(s->clock);
+    s->leases.awake_since = clock_now(s->clock);
     list_for_each_safe(link, next, &s->leases.holders) forget(container_of(link, struct holder, link));
     list_for_each_safe(link, next, &s->conns) kv__blocked_clear(container_of(link, struct kv__conn, link));
 }
@@ -81,8 +82,24 @@ void kv__leases_free(struct kv_server *s)
     buf_free(&s->leases.scratch);
 }
 
+uint64_t kv__leases_awake_since(struct kv_server *s)
+{
+    uint64_t now = clock_now(s->clock);
+    if (now - s->leases.looked > PAUSE_NS) s->leases.awake_since = now;
+    s->leases.looked = now;
+    return s->leases.awake_since;
+}
+
+/* How long the leader has been running since `time`. */
+static uint64_t awake_after(struct kv_server *s, uint64_t time)
+{
+    uint64_t start = max_u64(time, kv__leases_awake_since(s));
+    return s->leases.looked - start;
+}
+
 void kv__leases_tick(struct kv_server *s)
 {
+    kv__leases_awake_since(s);
     list_for_each_safe(link, next, &s->leases.holders)
     {
         struct holder *h = container_of(link, struct holder, link);
@@ -155,10 +172,22 @@ static void revoke_up_to(struct kv_server *s, struct holder *h, enum kv_lease le
     h->fenced = true;
     h->revoked = level;
     trace_warn(s->trace, "session %llx did not answer a recall; revoking %s", (unsigned long long)h->session,
-               all ? "all its leases and discarding its uncommitted changes" : "its read leases");
+               all ? "all its leases" : "its read leases");
     kv__propose_own(
         s,
         &(struct kv_op){.code = KV_LEASE_REVOKE, .ino = h->session, .off = h->epoch, .flags = all ? KV_REVOKE_ALL : 0});
+}
+
+/* When the holder last advanced its stream. On a slow link, one chunk can take longer than any timeout. */
+static uint64_t last_progress(const struct kv_server *s, const struct holder *h)
+{
+    uint64_t at = h->streamed;
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c->session == h->session) at = max_u64(at, c->sending_at);
+    }
+    return at;
 }
 
 void kv__leases_recall(void *server, const struct kv__conflict *conflict)
@@ -167,14 +196,16 @@ void kv__leases_recall(void *server, const struct kv__conflict *conflict)
     struct holder *h = find_or_add(s, conflict->session, conflict->epoch);
     uint64_t now = clock_now(s->clock);
     if (!h->recalled || h->review + 1 < s->leases.reviews) h->recalled = now;
+    if (h->review != s->leases.reviews) h->streamed = last_progress(s, h);
     h->review = s->leases.reviews;
     /* Each review queues the outstanding recalls again, which covers both this limit and lost replies. */
     if (h->recalls.n < RECALL_BYTES_MAX)
         kv_lease_request_encode(&(struct kv_lease_request){.ino = conflict->ino, .level = conflict->keep}, &h->recalls);
-    if (now - max_u64(h->recalled, h->streamed) >= IGNORED_NS) h->fenced = true;
+    if (awake_after(s, max_u64(h->recalled, h->streamed)) >= IGNORED_NS) h->fenced = true;
     if (conflict->level != KV_LEASE_EXCLUSIVE) {
-        if (now - h->renewed >= SHARED_SILENCE_NS) revoke_up_to(s, h, KV_LEASE_SHARED);
-    } else if (now - max_u64(h->renewed, h->streamed) >= EXCLUSIVE_SILENCE_NS && now - h->recalled >= GRACE_NS) {
+        if (awake_after(s, h->renewed) >= SHARED_SILENCE_NS) revoke_up_to(s, h, KV_LEASE_SHARED);
+    } else if (awake_after(s, max_u64(h->renewed, h->streamed)) >= EXCLUSIVE_SILENCE_NS &&
+               now - h->recalled >= GRACE_NS) {
         revoke_up_to(s, h, KV_LEASE_EXCLUSIVE);
     }
 }
@@ -190,7 +221,7 @@ bool kv__leases_fence(struct kv_server *s, uint64_t session)
     struct kv__holder row;
     if (!kv__holder_load(s->store->map, session, &row) || !row.epoch) return true;
     struct holder *h = find_or_add(s, session, row.epoch);
-    if (clock_now(s->clock) - h->renewed < SHARED_SILENCE_NS) return false;
+    if (awake_after(s, h->renewed) < SHARED_SILENCE_NS) return false;
     h->fenced = true;
     return true;
 }

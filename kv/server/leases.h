@@ -1,6 +1,6 @@
 /* leases.h - the part of the lease protocol that lives in the leader's memory: renewal times and recalls (holders.c),
  * and the calls that wait for a recall (blocked.c). A new leader starts with none of it and treats every holder as
- * just renewed. */
+ * just renewed. So does a leader that has been paused. */
 #ifndef QFS_KV_SERVER_LEASES_H
 #define QFS_KV_SERVER_LEASES_H
 
@@ -12,7 +12,8 @@ struct kv__query;
 
 struct kv__leases {
     struct list holders;
-    uint64_t led_since;
+    uint64_t awake_since; /* when this node was elected, or resumed after a pause */
+    uint64_t looked;      /* the last call of kv__leases_awake_since() */
     struct timer review; /* looks at the waiting calls again */
     uint64_t review_at;  /* UINT64_MAX: not armed */
     uint64_t reviews;    /* how many have started */
@@ -35,6 +36,8 @@ void kv__leases_init(struct kv_server *s);
 void kv__leases_free(struct kv_server *s);
 /* Call when leadership is won or lost. */
 void kv__leases_reset(struct kv_server *s);
+/* Returns since when this leader has been running without a pause. No holder's silence starts earlier. */
+uint64_t kv__leases_awake_since(struct kv_server *s);
 /* Forgets holders whose epoch has ended. */
 void kv__leases_tick(struct kv_server *s);
 /* A kv__conflict_fn for the server. It queues a recall, and revokes the leases of a holder that has been silent. */

@@ -2,7 +2,7 @@
  *
  * A reply to a poll promises that the mount will not be evicted for KV_LOCK_SILENCE_S. The leader keeps that promise
  * by not answering once it has proposed the eviction, and a new leader keeps it by counting from zero. Silence is
- * counted in ticks, so a pause of the leader itself counts as one second. */
+ * counted in ticks, and it also starts from zero after a pause of the leader itself. */
 #include "kv/server/locks.h"
 
 #include "kv/lock/rows.h"
@@ -97,6 +97,7 @@ static uint64_t count_tick(struct kv_server *s, uint64_t session)
 {
     uint64_t ticks = silence_of(s, session);
     if (ticks == EVICTING) return EVICTING;
+    if (clock_now(s->clock) < kv__leases_awake_since(s) + KV_TICK_NS / 2) ticks = 0;
     if (ticks < SILENT_TICKS) return ticks + 1;
     if (is_sending(s, session) || !kv__locks_wanted(s->store, session, kv__cluster_now(s))) return ticks;
     if (!kv__leases_fence(s, session)) return ticks;

@@ -109,6 +109,7 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
     case KV_LOCK_EVICT:
     case KV_SESSION_CLOSE:
     case KV_SESSION_EXPIRE: work = KV_DEAR_CHANGE; break;
+    case KV_LEASE_RESUME:
     case KV_LEASE_ACQUIRE: rows = op->data.n; break;
     case KV_LEASE_STREAM: work += (uint32_t)min_u64(op->len, KV_ENTRY_CHANGES); break;
     case KV_UNLINK: rows = s->store->mounts; break;

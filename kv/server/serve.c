@@ -320,6 +320,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     struct kv__conn *c = conn->arg;
     if (!c) return;
     c->refs++;
+    c->framed = conn->moved;
     if (type != RAFT_FRAME_HELLO || c->client) {
         take_frame(c, type, payload);
     } else if (kv__access_peer(c)) {
@@ -388,6 +389,9 @@ static void look_at(struct kv__conn *c, uint64_t now)
 static void look_for_life(struct kv__conn *c, uint64_t now)
 {
     if (c->paused || c->conn->waits || c->conn->moved != c->moved) c->alive_at = now;
+    /* Whole frames do not count, because a mount that cannot hear the leader keeps sending pings. */
+    bool held_back = c->choked || c->server->flooded || c->conn->waits;
+    if (held_back || c->conn->moved > max_u64(c->moved, c->framed)) c->sending_at = now;
     c->moved = c->conn->moved;
 }
 

@@ -67,6 +67,7 @@ struct kv__conn {
     bool releasing;
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
+    uint64_t framed, sending_at;            /* conn->moved at its last whole frame; when a partial frame last grew */
     uint64_t turn;                          /* the last one in which it got a large answer */
     uint64_t offered, taken, taken_at;      /* bytes sent; bytes gone to the kernel, and when that last rose */
 };

@@ -1,6 +1,7 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
 #include "kv/server/upgrade.h"
+#include "kv/store/interrupted.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -111,6 +112,10 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, "backups", s->store->pins.n);
     number(out, "sessions", s->store->sessions);
     number(out, "mounts", s->store->mounts);
+    struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);
+    number(out, "late_changes", writeback.late_changes);
+    number(out, "rescued_changes", writeback.rescued_changes);
+    number(out, "rescued_files", writeback.rescued_files);
     number(out, "clients", s->nclients);
     number(out, "watches", s->nwatches);
     number(out, "history_from", s->store->history.begin + 1);

@@ -191,6 +191,7 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
     case KV_PUT:
     case KV_APPEND:
     case KV_CAS:
+    case KV_LEASE_RESUME:
         return -ENOSPC;
     case KV_CREATE:         /* opening what exists needs no space */
         return fs_lookup(&st->fs, op->ino, op->name, &attr) ? -ENOSPC : 0;

@@ -67,6 +67,14 @@ static void use_transaction(const struct walk *w, struct slice request)
             use_key(w, txn.steps[branch][i].code, txn.steps[branch][i].key, txn.nsteps[branch]);
 }
 
+/* A resumed stream needs exclusive leases, which conflict with every other lease. */
+static void use_conditions(const struct walk *w, struct slice conditions)
+{
+    struct kv_lease_condition condition;
+    for (struct reader in = reader_of(conditions); kv_lease_condition_next(&in, &condition);)
+        use(w, condition.ino, KV_ACCESS_MOVE);
+}
+
 void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *visit, void *ctx)
 {
     const struct walk *w = &(struct walk){fs, visit, ctx};
@@ -109,6 +117,9 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         /* The loop check of a rename also reads the parent links of ancestors. No holder changes those locally. */
         use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
         if (op->code == KV_RENAME) use_name(w, op->ino2, KV_ACCESS_WRITE, op->name2, KV_ACCESS_MOVE);
+        break;
+    case KV_LEASE_RESUME:
+        use_conditions(w, op->data);
         break;
     case KV_GET:
     case KV_PUT:

@@ -141,7 +141,8 @@ bool kv__lease_blocks(struct kv__store *st, uint64_t seq, const struct kv_op *op
     bool stored = kv__barrier_load(st->map, session, &barrier);
     bool waiting = stored && advance(st->map, &st->cur, &barrier);
     bool blocked = waiting && seq > barrier.next;
-    if (!blocked && !kv__holder_load(st->map, session, &holder)) blocked = kv__conflicts(st, session, op, NULL, NULL);
+    bool may_wait = op->code == KV_LEASE_RESUME || !kv__holder_load(st->map, session, &holder);
+    if (!blocked && may_wait) blocked = kv__conflicts(st, session, op, NULL, NULL);
     if (blocked) {
         barrier.next = waiting ? min_u64(barrier.next, seq) : seq;
         barrier.last = waiting ? max_u64(barrier.last, seq) : seq;

@@ -3,6 +3,9 @@
 
 #include <sys/stat.h>
 
+#include "kv/lock/rows.h"
+#include "kv/store/interrupted.h"
+
 #define POSITION_BITS        10u /* An epoch is named after the log index and batch position of its LEASE_OPEN. */
 #define PREFETCH_ENTRIES_MAX 256u
 
@@ -28,6 +31,23 @@ static void end_epoch(struct kv__store *st, struct kv__holder *holder)
     kv__holder_end_epoch(st->map, holder);
     st->leases.recount = true;
     st->leases.releases++;
+}
+
+static void open_epoch(struct run *r, uint64_t epoch, bool writeback)
+{
+    end_epoch(r->st, &r->holder);
+    r->holder.epoch = epoch;
+    r->holder.writeback = writeback;
+    r->st->leases.present = true;
+}
+
+/* Whether the file has no name and is no longer kept for the current session. */
+static bool is_gone(const struct kv__store *st, uint64_t ino)
+{
+    struct fs_attr attr;
+    uint64_t orphan = 0;
+    if (fs_getattr(&st->fs, ino, &attr)) return true;
+    return attr.nlink == 0 && !(fs_owed(&st->fs, st->cur.id, ino - 1, &orphan, 1) && orphan == ino);
 }
 
 /* ---- grants ---- */
@@ -99,6 +119,9 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (record->ino && (record->ino != r->holder.next_ino || record->ino == r->holder.end_ino)) return -EINVAL;
     kv_footprint(&r->st->fs, &op, require_exclusive, r);
     if (r->uncovered) return -ENOLCK;
+    /* A temporary file that went with the previous session must not stop the changes of other files. */
+    if (r->holder.resumed && !record->ino && is_gone(r->st, op.ino)) return 0;
+    if (r->holder.resumed) kv__writeback_count(r->st->map, (struct kv__writeback_totals){.late_changes = 1});
     r->st->streamed = record;
     kv__exec(r->st, &op, r->index, r->entry, &reply);
     r->st->streamed = NULL;
@@ -129,6 +152,67 @@ static int apply_chunk(struct run *r, const struct kv_op *op)
     if (!err && !reader_done(&in)) err = -EINVAL;
     if (err) end_epoch(r->st, &r->holder);
     return err;
+}
+
+/* ---- interrupted streams ---- */
+
+static void interrupt(struct kv__store *st, const struct kv__holder *holder)
+{
+    if (st->level >= LEVEL_0_3 && holder->writeback) kv__interrupted_add(st->map, holder, st->applied);
+}
+
+int kv__lease_position(const struct kv__store *st, uint64_t stream, uint64_t *chunks)
+{
+    struct kv__interrupted state;
+    if (!kv__interrupted_load(st->map, stream, &state)) return -ENOENT;
+    *chunks = state.chunks;
+    return 0;
+}
+
+static bool is_unchanged(const struct kv__store *st, const struct kv_lease_condition *condition)
+{
+    struct fs_attr attr;
+    if (is_gone(st, condition->ino)) return condition->unlinked;
+    return fs_getattr(&st->fs, condition->ino, &attr) == 0 && attr.ctime == condition->ctime &&
+           attr.version == condition->version;
+}
+
+static int check_conditions(const struct kv__store *st, struct slice conditions)
+{
+    struct reader in = reader_of(conditions);
+    struct kv_lease_condition condition;
+    for (unsigned n = 0; kv_lease_condition_next(&in, &condition); n++) {
+        if (n == KV_LEASES_MAX) return -E2BIG;
+        if (!is_unchanged(st, &condition)) return QE_MISMATCH;
+    }
+    return in.bad ? -EINVAL : 0;
+}
+
+/* Opens an epoch with exclusive leases on all that the rest of the stream uses, so the chunks need no further checks.
+ * kv__lease_blocks() has made this operation wait until no other session had a lease on those inodes. */
+static int resume(struct run *r, const struct kv_op *op, uint64_t epoch)
+{
+    struct kv__interrupted state;
+    struct kv_lease_condition condition;
+    if (!kv__interrupted_load(r->st->map, op->off, &state) || state.chunks != op->off2) return -ENOENT;
+    if (state.fenced) return -ENOLCK;
+    int err = check_conditions(r->st, op->data);
+    if (err) return err;
+    kv__interrupted_delete(r->st->map, op->off);
+    open_epoch(r, epoch, true);
+    r->holder.resumed = op->off;
+    r->holder.chunks = state.chunks;
+    r->holder.next_ino = state.next_ino;
+    r->holder.end_ino = state.end_ino;
+    for (struct reader in = reader_of(op->data); kv_lease_condition_next(&in, &condition);)
+        kv__lease_set(r->st->map, &r->holder, condition.ino, KV_LEASE_EXCLUSIVE);
+    return 0;
+}
+
+static void note_rescue(struct kv__store *st, const struct kv_op *op)
+{
+    kv__interrupted_delete(st->map, op->off);
+    kv__writeback_count(st->map, (struct kv__writeback_totals){.rescued_changes = op->len, .rescued_files = op->off2});
 }
 
 /* ---- synchronous changes of a holder ---- */
@@ -166,20 +250,28 @@ bool kv__lease_exec(struct kv__store *st, const struct kv_op *op, uint64_t index
                     struct kv_reply *reply)
 {
     struct run r = {.st = st, .holder.session = st->cur.id, .index = index, .entry = entry};
+    uint64_t epoch = index << POSITION_BITS | pos;
     bool opens = op->code == KV_LEASE_OPEN && st->fs.extended;
+    bool resumes = op->code == KV_LEASE_RESUME && st->level >= LEVEL_0_3;
+    if (op->code == KV_LEASE_RESCUED && st->level >= LEVEL_0_3) {
+        note_rescue(st, op);
+        return true;
+    }
     bool is_holder = st->leases.present && kv__holder_load(st->map, st->cur.id, &r.holder);
     if (!is_holder && op->code == KV_LEASE_STREAM) {
         reply->status = -ESTALE; /* The chunk belongs to an earlier session of the client. */
         return true;
     }
-    if (!is_holder && !opens) return kv__exec(st, op, index, entry, reply);
+    if (!is_holder && !opens && !resumes) return kv__exec(st, op, index, entry, reply);
     bool was_writer = r.holder.exclusive > 0;
     buf_clear(&st->leases.touched);
     if (opens) {
-        end_epoch(st, &r.holder);
-        reply->off = r.holder.epoch = index << POSITION_BITS | pos;
-        r.holder.writeback = op->flags & KV_LEASE_WRITEBACK;
-        st->leases.present = true;
+        open_epoch(&r, epoch, op->flags & KV_LEASE_WRITEBACK);
+        reply->off = epoch;
+    } else if (resumes) {
+        reply->status = resume(&r, op, epoch);
+        reply->off = epoch;
+        if (reply->status < 0) return true;
     } else if (op->code == KV_LEASE_ACQUIRE) {
         reply->status = acquire(&r, op, reply);
     } else if (op->code == KV_LEASE_STREAM) {
@@ -199,20 +291,31 @@ void kv__lease_revoke(struct kv__store *st, const struct kv_op *op)
 {
     struct kv__holder holder;
     if (!kv__holder_load(st->map, op->ino, &holder) || holder.epoch != op->off) return;
-    if (op->flags & KV_REVOKE_ALL) end_epoch(st, &holder);
+    if (op->flags & KV_REVOKE_ALL) {
+        interrupt(st, &holder);
+        end_epoch(st, &holder);
+    }
     holder.expired = true;
     kv__holder_save(st->map, &holder);
     st->leases.releases++;
 }
 
-void kv__lease_session_ends(struct kv__store *st, uint64_t session)
+static void end_holder(struct kv__store *st, uint64_t session)
 {
     struct kv__holder holder;
-    if (!st->leases.present) return;
+    bool closed_by_client = st->record->session == session;
     kv__barrier_delete(st->map, session);
     if (!kv__holder_load(st->map, session, &holder)) return;
+    if (!closed_by_client) interrupt(st, &holder);
     end_epoch(st, &holder);
     kv__holder_delete(st->map, session);
+}
+
+void kv__lease_session_ends(struct kv__store *st, uint64_t session)
+{
+    uint64_t ino = 0;
+    if (st->leases.present) end_holder(st, session);
+    if (kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino)) kv__interrupted_fence(st->map, session);
 }
 
 void kv__lease_recount(struct kv__store *st)

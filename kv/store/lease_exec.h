@@ -27,6 +27,9 @@ bool kv__lease_exec(struct kv__store *st, const struct kv_op *op, uint64_t index
                     struct kv_reply *reply);
 #define KV_REVOKE_ALL 1u /* LEASE_REVOKE: exclusive leases too, and with them the rest of the stream */
 void kv__lease_revoke(struct kv__store *st, const struct kv_op *op);
+/* Answers LEASE_POSITION. Returns -ENOENT if the stream is unknown. */
+int kv__lease_position(const struct kv__store *st, uint64_t stream, uint64_t *chunks);
+/* Call it before the session's locks are removed. */
 void kv__lease_session_ends(struct kv__store *st, uint64_t session);
 void kv__lease_batch_ends(struct kv__store *st);
 void kv__lease_recount(struct kv__store *st);

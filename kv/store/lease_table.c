@@ -72,6 +72,7 @@ bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder
     out->exclusive = get_u32(&in);
     out->writeback = get_u8(&in) != 0;
     out->expired = get_u8(&in) != 0;
+    out->resumed = reader_left(&in) ? get_u64(&in) : 0;
     return reader_done(&in);
 }
 
@@ -83,7 +84,7 @@ bool kv__holder_next(const struct omap *map, uint64_t after, struct kv__holder *
 
 void kv__holder_save(struct omap *map, const struct kv__holder *holder)
 {
-    uint8_t row[HOLDER_BYTES];
+    uint8_t row[HOLDER_BYTES + sizeof holder->resumed];
     store_u64(row, holder->epoch);
     store_u64(row + 8, holder->chunks);
     store_u64(row + 16, holder->next_ino);
@@ -92,7 +93,8 @@ void kv__holder_save(struct omap *map, const struct kv__holder *holder)
     store_u32(row + 36, holder->exclusive);
     row[40] = holder->writeback;
     row[41] = holder->expired;
-    omap_put(map, encode(KEY(ROW_HOLDER, holder->session)), slice_of(row, sizeof row));
+    store_u64(row + HOLDER_BYTES, holder->resumed);
+    omap_put(map, encode(KEY(ROW_HOLDER, holder->session)), slice_of(row, holder->resumed ? sizeof row : HOLDER_BYTES));
 }
 
 void kv__holder_end_epoch(struct omap *map, struct kv__holder *holder)

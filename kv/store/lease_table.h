@@ -16,7 +16,8 @@
 struct kv__holder {
     uint64_t session;
     uint64_t epoch;             /* 0: revoked */
-    uint64_t chunks;            /* how many LEASE_STREAM changes of this epoch have been applied */
+    uint64_t chunks;            /* how many LEASE_STREAM changes of its stream have been applied */
+    uint64_t resumed;           /* the interrupted stream that this epoch continues, or 0 */
     uint64_t next_ino, end_ino; /* the unused part of its range of inode numbers */
     uint32_t leases, exclusive; /* counts */
     bool writeback;
