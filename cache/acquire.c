@@ -56,7 +56,7 @@ static bool prefetch_child(void *ctx, struct slice name, const struct fs_attr *a
     if (p->asks == 0 || p->looks-- == 0) return false;
     if (S_ISDIR(attr->mode) && !p->directories) return true;
     struct entry *e = cache__entry(p->cache, attr->ino);
-    e->parent = p->dir;
+    cache__set_parent(p->cache, e, p->dir);
     p->asks -= ask(p->cache, e, p->level);
     return true;
 }

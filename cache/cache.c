@@ -8,6 +8,7 @@
 #define ENTRY_IDLE_NS (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
 #define IDLE_CHECK_NS (5 * NS_PER_S)
 #define ENTRIES_MAX   (KV_LEASES_MAX - 8 * KV_LEASE_BATCH_MAX)
+#define PATTERN_SHARE 16u /* Access patterns take at most 1/16 of the limit. */
 #define SKIPS_MAX     16u /* entries in use that one round of eviction passes over */
 
 #define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
@@ -57,8 +58,9 @@ void cache__trim(struct cache *c)
         if (c->entries.count <= ENTRIES_MAX && metadata_bytes(c) <= limit / 2) break;
         skips += !evict_oldest(c);
     }
-    uint64_t taken = metadata_bytes(c) + c->charged + c->stream.bytes_in_flight;
-    cache__ranges_trim(&c->data, limit - min_u64(limit, taken));
+    cache__patterns_trim(&c->patterns, limit / PATTERN_SHARE);
+    uint64_t taken = metadata_bytes(c) + c->patterns.bytes + c->charged + c->stream.bytes_in_flight;
+    cache__ranges_trim(&c->data, limit - min_u64(limit, taken), c->now - min_u64(c->now, DATA_IDLE_NS));
     if (c->entries.count) cache__tick_by(c, c->now + IDLE_CHECK_NS);
 }
 
@@ -71,7 +73,8 @@ static void shrink_if_idle(struct cache *c)
 {
     bool shrunk = c->data_used && c->now - c->data_used >= DATA_IDLE_NS;
     if (shrunk) {
-        cache__ranges_trim(&c->data, 0);
+        cache__ranges_trim(&c->data, 0, 0);
+        cache__patterns_trim(&c->patterns, 0);
         c->data_used = 0;
     }
     while (c->entries.count && c->now - container_of(c->entries.lru.next, struct entry, lru)->used >= ENTRY_IDLE_NS)
@@ -110,6 +113,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     list_init(&c->kernel.lent);
     cache__entries_init(&c->entries);
     cache__ranges_init(&c->data, config->blocks);
+    cache__patterns_init(&c->patterns);
     cache__stream_init(c);
     cache__requests_init(c);
     return c;
@@ -134,6 +138,7 @@ void cache_free(struct cache *c)
     cache__requests_free(c);
     clock_disarm(c->clock, &c->tick);
     cache__ranges_free(&c->data);
+    cache__patterns_free(&c->patterns);
     cache__entries_free(&c->entries);
     kv_replica_free(c->replica);
     free(c);
@@ -143,7 +148,7 @@ struct cache_stats cache_stats(const struct cache *c)
 {
     struct cache_stats stats = c->stats;
     stats.epoch = c->epoch.id;
-    stats.bytes = c->config.bytes ? metadata_bytes(c) + c->charged + c->data.bytes : 0;
+    stats.bytes = c->config.bytes ? metadata_bytes(c) + c->patterns.bytes + c->charged + c->data.bytes : 0;
     stats.limit_bytes = c->config.bytes;
     if (c->stream.last_change > c->stream.committed)
         stats.uncommitted_bytes = c->stream.bytes_in_flight + c->stream.records.n;

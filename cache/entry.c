@@ -52,6 +52,8 @@ static struct entry *entry_new(struct entries *table, uint64_t ino)
     e->ino = ino;
     list_init(&e->lru);
     list_init(&e->aging);
+    list_init(&e->children);
+    list_init(&e->sibling);
     list_init(&e->loan.link);
     if (++table->count > table->nbuckets) resize(table, 2 * table->nbuckets);
     link_entry(table, e);
@@ -82,6 +84,8 @@ void cache__entry_free(struct entries *table, struct entry *e)
     *at = e->next;
     list_remove(&e->lru);
     list_remove(&e->aging);
+    list_remove(&e->sibling);
+    while (!list_empty(&e->children)) list_remove(e->children.next);
     list_remove(&e->loan.link);
     table->count--;
     table->bytes -= ENTRY_BYTES;
@@ -89,10 +93,19 @@ void cache__entry_free(struct entries *table, struct entry *e)
     free(e);
 }
 
+void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent)
+{
+    if (e->parent == parent && !list_empty(&e->sibling)) return;
+    struct entry *dir = cache__find(c, parent);
+    e->parent = parent;
+    list_remove(&e->sibling);
+    if (dir) list_push_back(&dir->children, &e->sibling);
+}
+
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name)
 {
     if (name.n == 0 || slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."))) return;
-    e->parent = parent;
+    cache__set_parent(c, e, parent);
     if (e->name && slice_eq(slice_str(e->name), name)) return;
     free_name(&c->entries, e);
     e->name = memcpy(xcalloc(name.n + 1, 1), name.p, name.n);

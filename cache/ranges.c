@@ -4,13 +4,15 @@
 #include <stdlib.h>
 
 #define KEY_BYTES      16u
-#define RANGE_OVERHEAD 128u                /* the struct, its index row and allocator headers */
+#define RANGE_OVERHEAD 144u                /* the struct, its index row and allocator headers */
 #define GROW_MAX       ((size_t)128 * KIB) /* Appends extend a range up to this size. */
 
 struct range {
     struct list lru;
     uint64_t ino, off;
     size_t length, capacity;
+    uint64_t served, used; /* bytes read from it, and the time of the last read */
+    bool reused;
     uint8_t *bytes;
 };
 
@@ -46,10 +48,22 @@ static struct range *at_or_after(const struct ranges *rs, uint64_t ino, uint64_t
     return range_at(&it, ino);
 }
 
-static void mark_used(struct ranges *rs, struct range *r)
+static uint64_t bytes_of(const struct range *r) { return RANGE_OVERHEAD + r->capacity; }
+
+static void move_to_back(struct ranges *rs, struct range *r)
 {
     list_remove(&r->lru);
-    list_push_back(&rs->lru, &r->lru);
+    list_push_back(r->reused ? &rs->reused : &rs->fresh, &r->lru);
+}
+
+static void note_served(struct ranges *rs, struct range *r, uint64_t bytes, uint64_t now)
+{
+    r->served += bytes;
+    r->used = now;
+    if (!r->reused && r->served <= r->length) return;
+    if (!r->reused) rs->reused_bytes += bytes_of(r);
+    r->reused = true;
+    move_to_back(rs, r);
 }
 
 static struct range *range_new(struct ranges *rs, uint64_t ino, uint64_t off)
@@ -57,7 +71,7 @@ static struct range *range_new(struct ranges *rs, uint64_t ino, uint64_t off)
     uint8_t key[KEY_BYTES];
     struct range *r = xmalloc(sizeof *r);
     *r = (struct range){.ino = ino, .off = off};
-    list_push_back(&rs->lru, &r->lru);
+    list_push_back(&rs->fresh, &r->lru);
     omap_put(rs->index, key_of(key, ino, off), slice_of(&r, sizeof(struct range *)));
     rs->bytes += RANGE_OVERHEAD;
     return r;
@@ -66,13 +80,21 @@ static struct range *range_new(struct ranges *rs, uint64_t ino, uint64_t off)
 /* A block is never resized, because it is larger than GROW_MAX. */
 static bool is_block(const struct ranges *rs, size_t capacity) { return rs->blocks.alloc && capacity == CACHE_BLOCK; }
 
+static void *block_new(struct ranges *rs)
+{
+    return rs->nspares ? rs->spares[--rs->nspares] : rs->blocks.alloc(CACHE_BLOCK);
+}
+
 static void range_free(struct ranges *rs, struct range *r)
 {
     uint8_t key[KEY_BYTES];
     omap_del(rs->index, key_of(key, r->ino, r->off));
     list_remove(&r->lru);
-    rs->bytes -= RANGE_OVERHEAD + r->capacity;
-    if (is_block(rs, r->capacity)) {
+    rs->bytes -= bytes_of(r);
+    if (r->reused) rs->reused_bytes -= bytes_of(r);
+    if (is_block(rs, r->capacity) && rs->nspares < SPARE_BLOCKS_MAX) {
+        rs->spares[rs->nspares++] = r->bytes;
+    } else if (is_block(rs, r->capacity)) {
         rs->blocks.free(r->bytes, r->capacity);
     } else {
         free(r->bytes);
@@ -84,13 +106,14 @@ static void append(struct ranges *rs, struct range *r, struct slice data)
 {
     if (!r->bytes || r->length + data.n > r->capacity) {
         size_t capacity = max_u64(r->length + data.n, min_u64(2 * r->capacity, GROW_MAX));
-        r->bytes = is_block(rs, capacity) ? rs->blocks.alloc(capacity) : xrealloc(r->bytes, capacity);
+        r->bytes = is_block(rs, capacity) ? block_new(rs) : xrealloc(r->bytes, capacity);
         rs->bytes += capacity - r->capacity;
+        if (r->reused) rs->reused_bytes += capacity - r->capacity;
         r->capacity = capacity;
     }
     memcpy(r->bytes + r->length, data.p, data.n);
     r->length += data.n;
-    mark_used(rs, r);
+    move_to_back(rs, r);
 }
 
 /* Writes as much as falls into one range or one gap, and returns how much that is. */
@@ -125,14 +148,14 @@ uint64_t cache__ranges_gap(const struct ranges *rs, uint64_t ino, uint64_t off, 
     return end;
 }
 
-struct slice cache__ranges_read(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
+struct slice cache__ranges_read(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end, uint64_t now)
 {
     buf_clear(&rs->joined);
     for (uint64_t at = off; at < end;) {
         struct range *r = at_or_before(rs, ino, at);
         check(r && at < end_of(r));
-        mark_used(rs, r);
         struct slice part = slice_of(r->bytes + (at - r->off), min_u64(end, end_of(r)) - at);
+        note_served(rs, r, part.n, now);
         if (part.n == end - off) return part;
         put_bytes(&rs->joined, part);
         at += part.n;
@@ -147,24 +170,46 @@ void cache__ranges_truncate(struct ranges *rs, uint64_t ino, uint64_t size)
     if (r && end_of(r) > size) r->length = size - r->off;
 }
 
-void cache__ranges_trim(struct ranges *rs, uint64_t limit)
+void cache__ranges_drop_unused(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
 {
-    list_for_each_safe(link, next, &rs->lru)
-    {
-        if (rs->bytes <= limit) break;
-        range_free(rs, container_of(link, struct range, lru));
+    for (struct range *r; (r = at_or_after(rs, ino, off)) && end_of(r) <= end;) {
+        off = end_of(r);
+        if (!r->reused) range_free(rs, r);
     }
+}
+
+/* Fresh ranges may keep half of the limit, so that they have the time to be read and to prove useful. */
+static bool evicts_reused(const struct ranges *rs, const struct range *oldest, uint64_t limit, uint64_t recent)
+{
+    return oldest->used < recent || rs->bytes - rs->reused_bytes <= limit / 2;
+}
+
+void cache__ranges_trim(struct ranges *rs, uint64_t limit, uint64_t recent)
+{
+    struct list *fresh = rs->fresh.next;
+    struct list *reused = rs->reused.next;
+    while (rs->bytes > limit) {
+        bool old = reused != &rs->reused && evicts_reused(rs, container_of(reused, struct range, lru), limit, recent);
+        struct list **next = old ? &reused : &fresh;
+        struct range *r = container_of(*next, struct range, lru);
+        *next = r->lru.next;
+        range_free(rs, r);
+    }
+    /* A full cache keeps one spare block, because its next fetch would allocate one again. */
+    uint64_t spares = limit ? (limit - rs->bytes) / CACHE_BLOCK + 1 : 0;
+    while (rs->nspares > spares) rs->blocks.free(rs->spares[--rs->nspares], CACHE_BLOCK);
     if (limit == 0) buf_free(&rs->joined);
 }
 
 void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks)
 {
     *rs = (struct ranges){.index = omap_new(), .blocks = blocks};
-    list_init(&rs->lru);
+    list_init(&rs->fresh);
+    list_init(&rs->reused);
 }
 
 void cache__ranges_free(struct ranges *rs)
 {
-    cache__ranges_trim(rs, 0);
+    cache__ranges_trim(rs, 0, 0);
     omap_free(rs->index);
 }

@@ -73,11 +73,12 @@ static void release_siblings(struct cache *c, uint64_t parent)
     struct entry *dir = cache__find(c, parent);
     if (!dir || cache__burst(&dir->demand.child_recalls, c->now, SWEEP_NS) < SWEEP_RECALLS) return;
     dir->demand.child_recalls.count = 0;
-    list_for_each(link, &c->entries.lru)
+    list_for_each_safe(link, next, &dir->children)
     {
-        struct entry *e = container_of(link, struct entry, lru);
-        if (c->now - e->used < SIBLING_IDLE_NS) break;
-        if (e->parent == parent && e->level != KV_LEASE_NONE) cache__release(c, e, KV_LEASE_NONE);
+        struct entry *e = container_of(link, struct entry, sibling);
+        if (c->now - e->used < SIBLING_IDLE_NS) continue;
+        list_remove(link);
+        if (e->level != KV_LEASE_NONE) cache__release(c, e, KV_LEASE_NONE);
     }
 }
 

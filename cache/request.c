@@ -19,6 +19,7 @@ struct request {
     struct kv_call call;
     bool in_flight;
     bool withdrawing;
+    bool abandoned; /* The caller has gone, and `user` is a stand-in. */
     bool blind;
     int failure; /* to be reported at the next wake */
     unsigned attempts;
@@ -198,7 +199,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     struct request *r = call->arg;
     struct cache *c = cache__enter(r->cache);
     r->in_flight = false;
-    if (reply->status == QE_LEASED) {
+    if (reply->status == QE_LEASED && !r->abandoned) {
         await_recall(r);
         return;
     }
@@ -350,11 +351,29 @@ void cache_sync(struct cache *c, struct kv_call *call)
     proceed(r);
 }
 
+static void free_stand_in(struct kv_call *call, const struct kv_reply *reply) { free(call); }
+
+/* Releases the caller of a change that has been sent. The request stays until its reply has updated the replica,
+ * because the cache would have to forget everything if it missed that update. */
+static void abandon(struct request *r)
+{
+    struct kv_call *user = r->user;
+    r->abandoned = true;
+    r->user = xmalloc(sizeof *r->user);
+    *r->user = (struct kv_call){.done = free_stand_in, .priv = r};
+    user->priv = NULL;
+    user->session = r->call.session;
+    user->seq = r->call.seq;
+    user->done(user, &(struct kv_reply){.status = -EINTR});
+}
+
 void cache_cancel(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
     if (c->config.bytes == 0) {
         kv_cancel(c->client, call);
+    } else if (r && r->in_flight && r->pinned.n && !c->freeing) {
+        if (!cache_withdraw(c, call)) abandon(r);
     } else if (r && r->in_flight) {
         kv_cancel(c->client, &r->call);
     } else if (r) {

@@ -2,9 +2,10 @@
  *
  *   local.c     answers from the replica       request.c   forwards everything else
  *   acquire.c   asks for leases                release.c   returns them
- *   data.c      file data and read-ahead       stream.c    sends local changes and returns, in order
+ *   data.c      serves and fetches data        stream.c    sends local changes and returns, in order
  *   epoch.c     renews, and starts over        kernel.c    tracks what the kernel has cached
  *   entry.c     the table of inodes            cache.c     lifetime, memory limit and statistics
+ *   readahead.c prefetches and drops data      pattern.c   recognizes access patterns
  *
  * Invariant: while the epoch is active and renewed, the replica has the current rows of every entry whose level is at
  * least KV_LEASE_ATTR, unless a synchronous change that may touch the entry is in flight. */
@@ -12,6 +13,7 @@
 #define QFS_CACHE_STATE_H
 
 #include "cache/cache.h"
+#include "cache/pattern.h"
 #include "cache/ranges.h"
 
 #define FOOTPRINT_MAX 4u /* A rename uses two directories and two files. */
@@ -49,7 +51,8 @@ struct demand {
 struct entry {
     struct entry *next; /* in its hash bucket */
     struct list lru;
-    struct list aging; /* in leases.exclusive or leases.deferred */
+    struct list aging;             /* in leases.exclusive or leases.deferred */
+    struct list children, sibling; /* the entries that were seen in a directory since its last sweep */
     uint64_t ino;
     uint64_t parent; /* With `name`, where the inode was last seen. This may be out of date. */
     char *name;
@@ -58,7 +61,6 @@ struct entry {
     uint32_t pins;       /* synchronous changes in flight that use the inode */
     uint64_t chunk;      /* the last chunk with a change of the inode */
     uint64_t used, changed;
-    uint64_t read_from, read_end; /* the current run of sequential reads */
     struct demand demand;
     struct loan loan;
 };
@@ -147,6 +149,7 @@ struct cache {
     struct fs *fs;
     struct entries entries;
     struct ranges data;
+    struct patterns patterns;
     struct list fetches;
     uint64_t data_used;
     uint64_t charged; /* by cache_charge() */
@@ -181,6 +184,7 @@ struct entry *cache__find(const struct cache *c, uint64_t ino);
 /* Finds or adds the entry, and marks it as used. */
 struct entry *cache__entry(struct cache *c, uint64_t ino);
 void cache__entry_free(struct entries *table, struct entry *e);
+void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent);
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name);
 /* The last known path of the inode, for messages. It is stored in `out`. */
 const char *cache__path(const struct cache *c, const struct entry *e, char *out, size_t size);
@@ -256,11 +260,20 @@ static inline bool cache__valid_at(const struct cache *c, uint64_t time)
 }
 
 /* ---- data.c ---- */
+#define FETCH_PAGE  ((uint64_t)4 * KIB)
+#define SMALL_FETCH ((uint64_t)128 * KIB) /* for the start of a file and for short runs of reads */
+static inline uint64_t round_up(uint64_t n, uint64_t unit) { return (n + unit - 1) / unit * unit; }
+/* Fetches the parts of [off, end) that are neither cached nor requested. No request crosses a multiple of `unit`. */
+void cache__prefetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t unit);
 enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *op, bool may_ask,
                          struct kv_reply *reply);
 /* Brings the cached data in line with a successful change of this mount. */
 void cache__data_changed(struct cache *c, const struct kv_op *op, const struct kv_reply *reply);
 void cache__data_truncate(struct cache *c, uint64_t ino, uint64_t size);
+
+/* ---- readahead.c ---- */
+/* Reacts to a read of [off, end) that is about to be served from a file of the given size. */
+void cache__read_ahead(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t size);
 
 /* ---- kernel.c ---- */
 /* Completes a call that was answered locally. */

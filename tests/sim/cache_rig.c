@@ -3,11 +3,12 @@
 
 #include <stdlib.h>
 
-unsigned rig_blocks;
+unsigned rig_blocks, rig_block_allocations;
 
 static void *block_alloc(size_t bytes)
 {
     rig_blocks++;
+    rig_block_allocations++;
     return xmalloc(bytes);
 }
 
@@ -36,6 +37,7 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)
 {
     struct sim_options options;
+    rig_block_allocations = 0;
     sim_options_default(&options, 1);
     options.node.log.segment_bytes = MIB;
     options.node.checkpoint_bytes = 4ULL * MIB;

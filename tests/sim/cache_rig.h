@@ -31,6 +31,7 @@ struct rig {
 };
 
 extern unsigned rig_blocks; /* blocks that the caches hold now */
+extern unsigned rig_block_allocations;
 
 /* The options apply to mount A. Mount B uses the default mode. */
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);

@@ -1,0 +1,235 @@
+/* File data in the cache: read-ahead, streaming and eviction, and what recalls and cancelled changes leave in place. */
+#include "tests/sim/cache_rig.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define ROOMY    (256ULL * MIB)
+#define RECORD   (8ULL * KIB)
+#define MARK_GAP (1ULL * MIB)
+#define READS    256u
+
+struct file {
+    struct rig *rig;
+    uint64_t ino, size;
+};
+
+static const char *numbered(uint64_t n)
+{
+    static char text[32];
+    snprintf(text, sizeof text, "n%llu", (unsigned long long)n);
+    return text;
+}
+
+/* The file is sparse, with its offset written at every multiple of MARK_GAP. */
+static struct file make_file(struct rig *r, const char *name, uint64_t size)
+{
+    struct file f = {r, rig_make(&r->kv, FS_ROOT_INO, name, S_IFREG), size};
+    struct kv_op op = {.code = KV_SETATTR, .ino = f.ino, .flags = FS_SET_SIZE, .len = size};
+    assert_int_equal(rig_call(&r->kv, op), 0);
+    for (uint64_t off = 0; off < size; off += MARK_GAP) {
+        op = (struct kv_op){.code = KV_WRITE, .ino = f.ino, .off = off, .data = slice_str(numbered(off))};
+        assert_int_equal(rig_call(&r->kv, op), 0);
+    }
+    return f;
+}
+
+static struct file leased_file(struct rig *r, const char *name, uint64_t size)
+{
+    struct file f = make_file(r, name, size);
+    rig_warm(&r->a, FS_ROOT_INO, name);
+    return f;
+}
+
+/* Returns whether the read waited. The pause stands for the program's work, and lets read-ahead arrive. */
+static bool waits(const struct file *f, uint64_t off, uint64_t len)
+{
+    struct party *a = &f->rig->a;
+    assert_int_equal(rig_call(a, (struct kv_op){.code = KV_READ, .ino = f->ino, .off = off, .len = len}), 0);
+    assert_int_equal(a->reply.data.n, len);
+    assert_string_equal((const char *)a->data.p, off % MARK_GAP ? "" : numbered(off));
+    sim_sleep(f->rig->cluster, 5 + len / (32ULL * KIB));
+    return a->took_ns > 0;
+}
+
+static unsigned scan(const struct file *f)
+{
+    unsigned n = 0;
+    for (uint64_t off = 0; off < f->size; off += MIB) n += waits(f, off, MIB);
+    return n;
+}
+
+/* ---- access patterns: the record that the i-th read asks for ---- */
+
+static uint64_t backward(uint64_t i) { return 4000 - i; }
+static uint64_t small_gaps(uint64_t i) { return 3 * i; }
+static uint64_t strided(uint64_t i) { return 25 * i; }
+static uint64_t strided_backward(uint64_t i) { return 8000 - 25 * i; }
+static uint64_t groups(uint64_t i) { return i / 4 * 100 + i % 4; }
+static uint64_t two_strides(uint64_t i) { return i / 2 * 60 + i % 2 * 17; }
+static uint64_t two_readers(uint64_t i) { return i % 2 * 4096 + i / 2; }
+static uint64_t eight_readers(uint64_t i) { return i % 8 * 1024 + i / 8; }
+static uint64_t unlike_readers(uint64_t i) { return (const uint64_t[]){i / 3, 8000 - i / 3, 2000 + i / 3 * 40}[i % 3]; }
+static uint64_t swapped_pairs(uint64_t i) { return i ^ 1; }
+
+static void regular_patterns_are_read_ahead(void **state)
+{
+    static const struct {
+        const char *name;
+        uint64_t (*record)(uint64_t i);
+        unsigned waits_max;
+    } cases[] = {
+        {"backward", backward, 3},
+        {"small gaps", small_gaps, 3},
+        {"strided", strided, 3},
+        {"strided backward", strided_backward, 3},
+        {"groups", groups, 12},
+        {"two strides", two_strides, 6},
+        {"two readers", two_readers, 6},
+        {"eight readers", eight_readers, 24},
+        {"unlike readers", unlike_readers, 9},
+        {"swapped pairs", swapped_pairs, 4},
+    };
+    for (unsigned k = 0; k < sizeof cases / sizeof *cases; k++) {
+        struct rig r;
+        rig_start(&r, false, ROOMY);
+        struct file f = leased_file(&r, "f", 64ULL * MIB);
+        uint64_t before = cache_stats(r.a.cache).bytes;
+        unsigned n = 0;
+        for (uint64_t i = 0; i < READS; i++) n += waits(&f, cases[k].record(i) * RECORD, RECORD);
+        uint64_t fetched = cache_stats(r.a.cache).bytes - before;
+        if (n > cases[k].waits_max || fetched > 8 * RECORD * READS)
+            fail_msg("%s: %u reads waited, %llu bytes were fetched", cases[k].name, n, (unsigned long long)fetched);
+        rig_stop(&r);
+    }
+}
+
+static void random_reads_fetch_little_more_than_they_need(void **state)
+{
+    struct rig r;
+    struct prng rng;
+    prng_seed(&rng, 1);
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", 256ULL * MIB);
+    for (unsigned i = 0; i < 4 * READS; i++) waits(&f, prng_below(&rng, f.size / RECORD) * RECORD, RECORD);
+    assert_in_range(cache_stats(r.a.cache).bytes, 3 * RECORD * READS, 5 * RECORD * READS);
+    rig_stop(&r);
+}
+
+static void many_readers_share_a_small_cache(void **state)
+{
+    enum { READERS = 12, STEP = 128 * KIB };
+    struct rig r;
+    unsigned n = 0;
+    rig_start(&r, false, 16ULL * MIB);
+    struct file f = leased_file(&r, "f", 4ULL * MIB * READERS);
+    for (uint64_t off = 0; off < 4ULL * MIB; off += STEP)
+        for (uint64_t reader = 0; reader < READERS; reader++) n += waits(&f, 4 * reader * MIB + off, STEP);
+    assert_in_range(n, 1, 3 * READERS);
+    rig_stop(&r);
+}
+
+/* ---- streaming ---- */
+
+static void a_stream_is_cached_only_when_it_is_read_again(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", 128ULL * MIB);
+    assert_in_range(scan(&f), 1, 3);
+    assert_in_range(cache_stats(r.a.cache).bytes, 32ULL * MIB, 40ULL * MIB);
+    assert_in_range(rig_block_allocations, 1, 20);
+    scan(&f);
+    assert_in_range(cache_stats(r.a.cache).bytes, f.size, f.size + MIB);
+    for (unsigned i = 0; i < r.cluster->opt.n; i++) sim_pause(r.cluster->world, i, true);
+    assert_false(waits(&f, 100ULL * MIB, MIB));
+    rig_stop(&r);
+}
+
+static void a_scan_of_many_files_spares_the_data_in_use(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, 16ULL * MIB);
+    struct file others[8];
+    for (unsigned i = 0; i < 8; i++) others[i] = make_file(&r, numbered(i), 4ULL * MIB);
+    struct file hot = leased_file(&r, "hot", 4ULL * MIB);
+    for (unsigned i = 0; i < 8; i++) rig_warm(&r.a, FS_ROOT_INO, numbered(i));
+    assert_true(scan(&hot) > 0);
+    assert_int_equal(scan(&hot), 0);
+    for (unsigned i = 0; i < 8; i++) scan(&others[i]);
+    assert_int_equal(scan(&hot), 0);
+    assert_true(scan(&others[0]) > 0);
+    rig_stop(&r);
+}
+
+/* ---- what stays ---- */
+
+static void a_cancelled_change_leaves_the_cache_in_place(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", MIB);
+    uint64_t log = rig_make(&r.a, FS_ROOT_INO, "log", S_IFREG);
+    rig_append(&r.a, log, "one");
+    scan(&f);
+    rig_begin(&r.a, (struct kv_op){.code = KV_WRITE, .ino = log, .data = slice_str("two")});
+    assert_false(cache_withdraw(r.a.cache, &r.a.call));
+    cache_cancel(r.a.cache, &r.a.call);
+    assert_false(r.a.busy);
+    assert_int_equal(r.a.reply.status, -EINTR);
+    sim_sleep(r.cluster, 2000);
+    assert_int_equal(scan(&f), 0);
+    assert_string_equal(rig_read(&r.a, log), "two");
+    assert_int_equal(r.a.took_ns, 0);
+    rig_stop(&r);
+}
+
+static void a_cancelled_change_is_not_repeated_after_a_recall(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    uint64_t file = rig_make(&r.kv, FS_ROOT_INO, "f", S_IFREG);
+    rig_warm(&r.b, FS_ROOT_INO, "f");
+    rig_begin(&r.a, (struct kv_op){.code = KV_WRITE, .ino = file, .data = slice_str("late")});
+    cache_cancel(r.a.cache, &r.a.call);
+    sim_sleep(r.cluster, 2000);
+    assert_string_equal(rig_get(&r.kv, "f"), "");
+    rig_stop(&r);
+}
+
+static void recalls_in_a_directory_release_only_its_children(void **state)
+{
+    enum { FILES = 20 };
+    struct rig r;
+    uint64_t dirs[2];
+    uint64_t files[2][FILES];
+    rig_start(&r, false, ROOMY);
+    for (unsigned d = 0; d < 2; d++) {
+        dirs[d] = rig_make(&r.kv, FS_ROOT_INO, numbered(d), S_IFDIR);
+        for (unsigned i = 0; i < FILES; i++) files[d][i] = rig_make(&r.kv, dirs[d], numbered(i), S_IFREG);
+        for (unsigned i = 0; i < FILES; i++) rig_warm(&r.a, dirs[d], numbered(i));
+    }
+    sim_sleep(r.cluster, 100);
+    uint64_t leases = cache_stats(r.a.cache).leases;
+    for (unsigned i = 0; i < FILES; i++) rig_append(&r.kv, files[0][i], "x");
+    assert_int_equal(cache_stats(r.a.cache).recalls, 3);
+    assert_int_equal(cache_stats(r.a.cache).leases, leases - FILES);
+    rig_stop(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(regular_patterns_are_read_ahead),
+        cmocka_unit_test(random_reads_fetch_little_more_than_they_need),
+        cmocka_unit_test(many_readers_share_a_small_cache),
+        cmocka_unit_test(a_stream_is_cached_only_when_it_is_read_again),
+        cmocka_unit_test(a_scan_of_many_files_spares_the_data_in_use),
+        cmocka_unit_test(a_cancelled_change_leaves_the_cache_in_place),
+        cmocka_unit_test(a_cancelled_change_is_not_repeated_after_a_recall),
+        cmocka_unit_test(recalls_in_a_directory_release_only_its_children),
+    };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
