@@ -25,6 +25,7 @@ mount_sources = files(
   'ops/ops_name.c',
   'ops/ops_xattr.c',
   'owed.c',
+  'proc_status.c',
   'removed.c',
   'reply.c',
   'request.c',

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "mount/proc_status.h"
+
 enum { PROC_PATH_MAX = 48 };
 
 bool mount__caller_in_group(fuse_req_t req, uint32_t gid)
@@ -38,33 +40,13 @@ static bool shares_user_namespace(pid_t tid)
     return stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino;
 }
 
-/* Returns false if /proc does not show the credentials of the request; overlayfs, for example, substitutes its own. */
-static bool read_capabilities(const struct fuse_ctx *ctx, uint64_t *effective)
-{
-    char path[PROC_PATH_MAX];
-    snprintf(path, sizeof path, "/proc/%d/status", (int)ctx->pid);
-    FILE *status = fopen(path, "re");
-    if (!status) return false;
-    char *line = NULL;
-    size_t capacity = 0;
-    bool same_user = false;
-    while (getline(&line, &capacity, status) > 0) {
-        const char *last_field = strrchr(line, '\t');
-        if (!last_field) continue;
-        if (strncmp(line, "Uid:", strlen("Uid:")) == 0) same_user = strtoull(last_field, NULL, 10) == ctx->uid;
-        if (strncmp(line, "CapEff:", strlen("CapEff:")) == 0) *effective = strtoull(last_field, NULL, 16);
-    }
-    free(line);
-    fclose(status);
-    return same_user;
-}
-
 bool mount__caller_capable(fuse_req_t req, unsigned capability)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
-    uint64_t effective = 0;
-    if (!read_capabilities(ctx, &effective)) return ctx->uid == 0;
-    return (effective >> capability & 1) && (ctx->uid == 0 || shares_user_namespace(ctx->pid));
+    struct proc_status status;
+    /* /proc may not show the credentials of the request; overlayfs, for example, substitutes its own. */
+    if (!proc_status(ctx->pid, &status) || status.fs_uid != ctx->uid) return ctx->uid == 0;
+    return (status.capabilities >> capability & 1) && (ctx->uid == 0 || shares_user_namespace(ctx->pid));
 }
 
 static bool creates(enum kv_code code) { return code == KV_CREATE || code == KV_MKNOD || code == KV_TMPFILE; }

@@ -2,7 +2,7 @@
  *
  * Programs repeat a call that fails with EINTR, so a caller that survives gets EINTR only if the operation can never
  * take effect. It gets EINTR only after a grace period, so that a leader election fails no call. A caller that the
- * signal kills is released at once.
+ * signal kills is released at once. A timer signal interrupts only on a soft mount, whose users expect calls to fail.
  *
  * The kernel sends one INTERRUPT per request, even if SIGKILL follows later. Interrupted requests are therefore polled
  * until they end. */
@@ -24,7 +24,8 @@ static void poll_caller(struct timer *timer)
     if (hook) return hook(r);
     enum signal_effect effect = mount__signal_pending(fuse_req_ctx(r->req)->pid);
     if (effect == SIGNAL_FATAL) return mount__cancel(r);
-    if (effect == SIGNAL_INTERRUPT && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
+    bool interrupts = effect == SIGNAL_INTERRUPT || (effect == SIGNAL_ALARM && r->m->soft_timeout_ms);
+    if (interrupts && now >= r->interrupt.since + GRACE_NS) mount__withdraw(r);
 }
 
 static void on_interrupt(fuse_req_t req, void *request)

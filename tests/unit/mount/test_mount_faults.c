@@ -11,21 +11,22 @@
 static volatile sig_atomic_t alarms;
 static void on_alarm(int signum) { alarms++; }
 
-static int stat_with_alarm(unsigned ms)
+static int stat_with_signal(unsigned m, int signum, unsigned ms)
 {
     struct stat st;
     struct sigaction act = {.sa_handler = on_alarm};
     const struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
     timer_t timer;
-    sigaction(SIGALRM, &act, NULL);
-    if (timer_create(CLOCK_MONOTONIC, NULL, &timer) ||
+    sigaction(signum, &act, NULL);
+    if (timer_create(CLOCK_MONOTONIC, &(struct sigevent){.sigev_notify = SIGEV_SIGNAL, .sigev_signo = signum}, &timer) ||
         timer_settime(timer, 0, &(struct itimerspec){.it_value = t}, NULL))
         return 250;
-    int err = stat(at("f"), &st) ? errno : 0;
+    int err = stat(on(m, "f"), &st) ? errno : 0;
     return alarms == 1 ? err : 251;
 }
 
-static int stat_early_alarm(void) { return stat_with_alarm(50); }
+static int stat_early_alarm(void) { return stat_with_signal(0, SIGALRM, 50); }
+static int stat_early_sigint(void) { return stat_with_signal(0, SIGINT, 50); }
 
 static int kill_child_after(int (*fn)(void), useconds_t wait_us, int signum)
 {
@@ -70,9 +71,37 @@ static void test_handled_signal(void **state)
     standin_delay(s, 0);
     standin_stop(s, true);
     uint64_t begin = now_ms();
-    assert_int_equal(in_child(stat_early_alarm), EINTR);
+    assert_int_equal(in_child(stat_early_sigint), EINTR);
     assert_in_range(now_ms() - begin, 1900, 8000);
     standin_stop(s, false);
+}
+
+static pid_t start_stat_with_alarm(unsigned m)
+{
+    pid_t pid = fork();
+    if (pid == 0) _exit(stat_with_signal(m, SIGALRM, 50));
+    return pid;
+}
+
+static int exit_code_of(pid_t pid)
+{
+    int status;
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_true(WIFEXITED(status));
+    return WEXITSTATUS(status);
+}
+
+/* The second call on the soft mount outlasts the grace period of the call on the hard mount. */
+static void test_alarm_interrupts_only_a_soft_mount(void **state)
+{
+    unsigned soft = standin_mount(s, &(struct standin_options){.soft_timeout_ms = 60000});
+    put("f", "x", 1);
+    standin_stop(s, true);
+    pid_t hard = start_stat_with_alarm(0);
+    for (int i = 0; i < 2; i++) assert_int_equal(exit_code_of(start_stat_with_alarm(soft)), EINTR);
+    standin_stop(s, false);
+    assert_int_equal(exit_code_of(hard), 0);
+    standin_unmount(s, soft);
 }
 
 /* ---- soft mounts ---- */
@@ -298,7 +327,8 @@ static int setup(void **state) { return setup_mounts(1); }
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        test_of(test_killed_while_waiting), test_of(test_handled_signal), test_of(test_soft), test_of(test_soft_list),
+        test_of(test_killed_while_waiting), test_of(test_handled_signal),
+        test_of(test_alarm_interrupts_only_a_soft_mount), test_of(test_soft), test_of(test_soft_list),
         test_of(test_unknown_fate), test_of(test_notification_waits_for_a_read), test_of(test_unmount_while_waiting),
         test_of(test_unmount_while_open), test_of(test_unmount_where_another_is), test_of(test_bad_points), test_of(test_dead_mount_is_repaired),
     };

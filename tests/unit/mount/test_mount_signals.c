@@ -1,4 +1,4 @@
-/* Classification of pending signals from the text of /proc/TID/status. */
+/* The parser of /proc/TID/status, and the classification of pending signals. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -24,6 +24,11 @@ static void test_classification(void **state)
         {SIGNAL_HARMLESS, .process = BIT(SIGCHLD), .caught = BIT(SIGCHLD)},
         {SIGNAL_HARMLESS, .thread = BIT(SIGPROF), .caught = BIT(SIGPROF)},
         {SIGNAL_HARMLESS, .process = BIT(SIGTERM), .blocked = BIT(SIGTERM)},
+        {SIGNAL_HARMLESS, .process = BIT(SIGVTALRM), .caught = BIT(SIGVTALRM)},
+        {SIGNAL_ALARM, .process = BIT(SIGALRM), .caught = BIT(SIGALRM)},
+        {SIGNAL_ALARM, .process = BIT(SIGALRM), .caught = BIT(SIGALRM), .tracer = 7},
+        {SIGNAL_FATAL, .process = BIT(SIGALRM)},
+        {SIGNAL_INTERRUPT, .process = BIT(SIGALRM) | BIT(SIGINT), .caught = BIT(SIGALRM) | BIT(SIGINT)},
         {SIGNAL_INTERRUPT, .process = BIT(SIGINT), .caught = BIT(SIGINT)},
         {SIGNAL_INTERRUPT, .process = BIT(SIGUSR1), .tracer = 7},
         {SIGNAL_FATAL, .thread = BIT(SIGKILL), .tracer = 7},
@@ -33,10 +38,30 @@ static void test_classification(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char text[256];
         snprintf(text, sizeof text,
-                 "Name:\tx\nTracerPid:\t%d\nSigPnd:\t%016llx\nShdPnd:\t%016llx\nSigBlk:\t%016llx\nSigCgt:\t%016llx\n",
+                 "Uid:\t0\t0\t0\t0\nTracerPid:\t%d\nSigPnd:\t%016llx\nShdPnd:\t%016llx\nSigBlk:\t%016llx\nSigCgt:\t%"
+                 "016llx\n",
                  cases[i].tracer, cases[i].thread, cases[i].process, cases[i].blocked, cases[i].caught);
-        assert_int_equal(mount__signal_classify(text), cases[i].expected);
+        struct proc_status status;
+        assert_true(proc_status_parse(text, &status));
+        assert_int_equal(mount__signal_classify(&status), cases[i].expected);
     }
+}
+
+static void test_fields(void **state)
+{
+    struct proc_status status;
+    assert_true(
+        proc_status_parse("Name:\tPPid:\t9 x\nPPid:\t12\nTracerPid:\t10\nUid:\t1\t2\t3\t4\nCapEff:\t1f", &status));
+    assert_string_equal(status.name, "PPid:\t9 x");
+    assert_int_equal(status.parent, 12);
+    assert_int_equal(status.tracer, 10);
+    assert_int_equal(status.real_uid, 1);
+    assert_int_equal(status.fs_uid, 4);
+    assert_int_equal(status.capabilities, 0x1f);
+    assert_false(proc_status_parse("Name:\tmount\n", &status));
+    assert_false(proc_status_parse("Uid:\t0\t0\nGid:\t0\t0\t0\t0\n", &status));
+    assert_true(proc_status(getpid(), &status));
+    assert_int_equal(status.parent, getppid());
 }
 
 static void test_real_threads(void **state)
@@ -47,6 +72,7 @@ static void test_real_threads(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_classification), cmocka_unit_test(test_real_threads)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_classification), cmocka_unit_test(test_fields),
+                                       cmocka_unit_test(test_real_threads)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,25 @@
+/* proc_status.h - reads /proc/PID/status. The mount and its command line share this parser. */
+#ifndef QFS_MOUNT_PROC_STATUS_H
+#define QFS_MOUNT_PROC_STATUS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#define PROC_NAME_MAX 16
+
+/* A field that the text lacks is zero. */
+struct proc_status {
+    char name[PROC_NAME_MAX];
+    pid_t parent, tracer;
+    uid_t real_uid, fs_uid;
+    uint64_t capabilities;                      /* the effective set */
+    uint64_t pending, blocked, ignored, caught; /* bit N - 1 is signal N; `pending` covers thread and process */
+};
+
+/* Returns false if the text has no user ids, so that a truncated file never describes root. */
+bool proc_status_parse(const char *text, struct proc_status *out);
+/* `pid` may be a thread id. Returns false if the process cannot be inspected. */
+bool proc_status(pid_t pid, struct proc_status *out);
+
+#endif
