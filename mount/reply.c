@@ -7,6 +7,7 @@
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
+#include "mount/statx.h"
 
 #include <sys/statvfs.h>
 
@@ -16,6 +17,8 @@
 static int errno_of(const struct mount *m, int status)
 {
     int err = -status;
+    /* The caller has no signal, and its change may have been applied. For a lock, the kernel would return errno 512. */
+    if (err == EINTR && m->stopping) return ENOTCONN;
     if (err >= 0 && err < 512 && err != ENOSYS) return err;
     if (err == ENOSYS) return EOPNOTSUPP;
     trace_warn(m->trace, "mount: returning EIO: %s (%s)", err_text(status), err_name(status));
@@ -68,7 +71,13 @@ void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 void mount__reply_attr(struct request *r, const struct fs_attr *attr)
 {
     struct stat st = stat_of(attr);
-    fuse_reply_attr(r->req, &st, mount__timeouts(r, attr).attr);
+    double timeout = mount__timeouts(r, attr).attr;
+    if (r->statx) {
+        struct statx_reply out = statx_reply_of(&st, time_of(attr->btime), timeout);
+        fuse_reply_buf(r->req, (const char *)&out, sizeof out);
+    } else {
+        fuse_reply_attr(r->req, &st, timeout);
+    }
     mount__end(r);
 }
 

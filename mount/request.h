@@ -5,6 +5,7 @@
 #ifndef QFS_MOUNT_REQUEST_H
 #define QFS_MOUNT_REQUEST_H
 
+#include "mount/kernel/overwritten.h"
 #include "mount/libfuse.h"
 #include "mount/mount.h"
 #include "mount/stats.h"
@@ -38,6 +39,12 @@ struct request {
         struct timer timer;
         uint64_t since;
     } delay; /* moved.c */
+    struct {
+        struct byte_range range; /* that a change in flight may overwrite */
+        uint64_t serial;         /* of node->overwritten when a page read was sent */
+        uint64_t written_to;     /* the progress of a page write */
+        void (*resume)(struct request *r);
+    } overwrite; /* mapped.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     struct kv_lock_call *lock; /* of a lock request */
@@ -51,6 +58,7 @@ struct request {
     uint64_t off;
     size_t size;
     bool flag;             /* the operation's own */
+    bool statx;            /* a GETATTR that the kernel sent as STATX */
     bool direct;           /* a READ or WRITE that bypasses the page cache */
     struct notice *notice; /* in REQUEST_NOTICE */
     struct buf dentry[2];  /* the names involved, as keys of dentry.c */

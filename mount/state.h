@@ -3,6 +3,7 @@
 #define QFS_MOUNT_STATE_H
 
 #include "mount/kernel/kernel.h"
+#include "mount/ops/offsets.h"
 #include "mount/request.h"
 #include "mount/session/session.h"
 #include "mount/stats.h"
@@ -48,12 +49,14 @@ struct mount {
     const struct trace *trace;
     bool debug, dead, inited, tuned;
     bool strict;
+    bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
     struct list handles;
     uint64_t soft_timeout_ms;
     char *point;                      /* absolute */
     dev_t device;                     /* of the mount */
     struct list active, free, resolving, dirs;
+    struct list page_waiters;         /* mapped.c */
     size_t nactive, nfree;
     uint64_t resolve_serial;
     uint64_t unsure, sure;            /* sessions begun, and how many of them are known to be open */
@@ -66,7 +69,8 @@ struct mount {
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
-    struct moved moved;
+    struct moves moves;
+    struct dir_offsets offsets;
     struct buf scratch;               /* directory replies are built here */
     pthread_t unmounter;
     bool unmounting;

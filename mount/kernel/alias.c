@@ -11,7 +11,7 @@ uint64_t mount__alias_under(struct mount *m, uint64_t id, uint64_t parent)
 {
     uint64_t ino = mount__inode_of(id), found = ino;
     for (const struct node *n = mount__node_bucket(m, ino); n; n = n->next) {
-        if (!n->lookups || n->parent != parent) continue;
+        if (!n->lookups || n->placement.parent != parent) continue;
         if (n->ino == ino) return ino;
         if (is_alias_of(n, ino)) found = n->ino;
     }
@@ -31,7 +31,7 @@ bool mount__alias_possible(struct mount *m, uint64_t id)
 {
     uint64_t ino = mount__inode_of(id);
     for (const struct node *n = mount__node_bucket(m, ino); n; n = n->next)
-        if (is_alias_of(n, ino) || (n->ino == ino && n->parent == PARENT_UNKNOWN)) return true;
+        if (is_alias_of(n, ino) || (n->ino == ino && n->placement.parent == PARENT_UNKNOWN)) return true;
     return false;
 }
 

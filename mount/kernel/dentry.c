@@ -74,7 +74,7 @@ uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node
 {
     if (!n || !S_ISDIR(n->attr.mode)) return mount__dentry_set(d, dentry, n && S_ISREG(n->attr.mode) ? n->ino : 0);
     if (dentry.n == 0) return 0;
-    n->parent = load_u64(dentry.p);
+    n->placement.parent = load_u64(dentry.p);
     if (mount__dentry_get(d, dentry) == n->ino) return n->ino;
     mount__dentry_forget(d, n->ino); /* a directory has only one name */
     return mount__dentry_set(d, dentry, n->ino);

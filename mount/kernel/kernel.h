@@ -6,6 +6,8 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "mount/kernel/moves.h"
+#include "mount/kernel/overwritten.h"
 #include "mount/kernel/pages.h"
 #include "mount/mount.h"
 
@@ -13,8 +15,7 @@ struct request;
 
 /* ---- inodes that the kernel knows (node.c) ---- */
 
-#define ALIAS_SHIFT    56u /* alias.c */
-#define PARENT_UNKNOWN UINT64_MAX
+#define ALIAS_SHIFT 56u /* alias.c */
 
 /* The inode number of a node id, which may be an alias. */
 static inline uint64_t mount__inode_of(uint64_t id) { return id & ((UINT64_C(1) << ALIAS_SHIFT) - 1); }
@@ -32,10 +33,10 @@ struct node {
     int64_t checked_ctime; /* in the last GETATTR reply */
     bool acl_read;         /* the kernel has been given an ACL or a capability */
     struct pages pages;    /* of a regular file */
-    uint64_t parent;       /* of a directory: where the kernel has its entry, 0 or PARENT_UNKNOWN */
-    uint64_t keep_until;   /* moved.c does not drop that entry before this time */
-    uint64_t replied;      /* when a lookup last returned the directory */
-    struct buf target;     /* of a symbolic link */
+    struct overwritten overwritten;
+    unsigned overwrites;        /* changes in flight that bypass the pages (mapped.c) */
+    struct placement placement; /* of a directory */
+    struct buf target;          /* of a symbolic link */
 };
 
 struct dentries {
@@ -56,8 +57,7 @@ struct nodes {
 /* ---- the notifier threads (notify.c) ---- */
 
 #define NOTIFIERS_MAX 32u
-/* These notices can wait for a request that needs a thread itself, so together they must leave some threads free. */
-#define MOVED_NOTICES_MAX  8u
+/* These notices can wait for a request that needs a thread itself. With MOVED_NOTICES_MAX, they leave some free. */
 #define RELOAD_NOTICES_MAX 16u
 
 struct notice {
@@ -93,22 +93,6 @@ struct notifier {
     pthread_cond_t wake;
     struct list todo, done;
     atomic_bool any_done;
-};
-
-/* ---- directories that another mount has moved (moved.c) ---- */
-
-#define MOVE_ATTEMPTS_MAX 32u
-
-struct move_attempt {
-    pid_t caller; /* 0: a free slot */
-    uint64_t id;  /* of the directory; 0 once the attempt counts as failed */
-    uint64_t parent, name_hash;
-    uint64_t since;
-};
-
-struct moved {
-    pid_t dropping[MOVED_NOTICES_MAX]; /* the callers whose notices are in flight */
-    struct move_attempt attempts[MOVE_ATTEMPTS_MAX];
 };
 
 /* node.c */

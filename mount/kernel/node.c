@@ -25,6 +25,7 @@ void mount__nodes_free(struct nodes *t)
         for (struct node *n = t->buckets[i], *next; n; n = next) {
             next = n->next;
             buf_free(&n->target);
+            overwritten__free(&n->overwritten);
             free(n);
         }
     }
@@ -66,6 +67,7 @@ static void drop(struct nodes *t, struct node *n)
     t->count--;
     mount__dentry_forget(&t->dentries, n->ino);
     buf_free(&n->target);
+    overwritten__free(&n->overwritten);
     free(n);
 }
 

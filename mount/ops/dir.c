@@ -1,51 +1,104 @@
-/* dir.c - the window of names that a directory stream keeps. */
+/* dir.c - see dir.h. */
 #include "mount/ops/dir.h"
 
 #include <stdlib.h>
 
-void dir__window_reset(struct dir_window *w)
+struct slice dir__name(const struct dir_stream *s, const struct dir_entry *e)
 {
-    w->first = 0;
-    w->n = 0;
-    w->ended = false;
-    buf_clear(&w->names);
+    return slice_str((const char *)s->names.p + e->name_at);
 }
 
-void dir__window_free(struct dir_window *w)
+/* The reader may have stopped at any entry of the last reply. */
+void dir__close(struct dir_stream *s)
 {
-    free(w->entries);
-    buf_free(&w->names);
-    *w = (struct dir_window){0};
+    for (size_t i = s->replied_first; i < s->replied_end; i++)
+        offsets__keep(s->offsets, OFFSET_PAUSED, s->dir, s->entries[i].offset, dir__name(s, &s->entries[i]));
+    free(s->entries);
+    buf_free(&s->names);
+    buf_free(&s->after);
 }
 
-static void drop_oldest(struct dir_window *w, size_t n)
+static void drop_page(struct dir_stream *s)
 {
-    check(n < w->n);
-    uint32_t bytes = w->entries[n].name_at;
-    memmove(w->names.p, w->names.p + bytes, w->names.n - bytes);
-    w->names.n -= bytes;
-    memmove(w->entries, w->entries + n, (w->n - n) * sizeof *w->entries);
-    w->n -= n;
-    w->first += n;
-    for (size_t i = 0; i < w->n; i++) w->entries[i].name_at -= bytes;
+    s->has_page = false;
+    s->count = s->replied_first = s->replied_end = 0;
+    buf_clear(&s->names);
 }
 
-void dir__window_add(struct dir_window *w, struct slice name, uint64_t ino, uint32_t mode)
+void dir__rewind(struct dir_stream *s)
 {
-    if (w->n >= 2 * DIR_KEEP) drop_oldest(w, w->n - DIR_KEEP);
-    if (w->n == w->cap) {
-        w->cap = w->cap ? 2 * w->cap : 64;
-        w->entries = xrealloc(w->entries, w->cap * sizeof *w->entries);
+    drop_page(s);
+    s->sought = 0;
+}
+
+static bool find_in_page(const struct dir_stream *s, uint32_t offset, size_t *first)
+{
+    for (*first = s->count; *first > 0; --*first)
+        if (s->entries[*first - 1].offset == offset) return true;
+    return s->has_page && offset == s->start;
+}
+
+static bool need_page(struct dir_stream *s, struct slice after, uint32_t offset)
+{
+    buf_clear(&s->after);
+    put_bytes(&s->after, after);
+    s->after_offset = offset;
+    return false;
+}
+
+static bool need_next_page(struct dir_stream *s)
+{
+    check(s->count > 0);
+    const struct dir_entry *last = &s->entries[s->count - 1];
+    return need_page(s, dir__name(s, last), last->offset);
+}
+
+bool dir__seek(struct dir_stream *s, uint64_t position, size_t *first)
+{
+    *first = s->count;
+    if (position > DIR_OFFSET_MAX) return true;
+    uint32_t offset = (uint32_t)max_u64(position, DIR_OFFSET_START);
+    bool searching = s->sought == offset;
+    s->sought = 0;
+    if (find_in_page(s, offset, first)) return *first < s->count || s->ended || need_next_page(s);
+    struct slice name = offsets__find(s->offsets, s->dir, offset);
+    if (name.n || offset == DIR_OFFSET_START) return need_page(s, name, offset);
+    if (searching && s->ended) return need_page(s, slice_str(""), offset);
+    s->sought = offset;
+    return searching ? need_next_page(s) : need_page(s, slice_str(""), DIR_OFFSET_START);
+}
+
+void dir__begin_page(struct dir_stream *s, bool last)
+{
+    drop_page(s);
+    s->has_page = true;
+    s->ended = last;
+    s->start = s->after_offset;
+    /* The table may have dropped this offset, and no entry of the page must get it. */
+    if (s->after.n) offsets__keep(s->offsets, OFFSET_LISTED, s->dir, s->start, buf_slice(&s->after));
+}
+
+void dir__add(struct dir_stream *s, struct slice name, uint64_t ino, uint32_t mode)
+{
+    if (s->count == s->capacity) {
+        s->capacity = s->capacity ? 2 * s->capacity : 64;
+        s->entries = xrealloc(s->entries, s->capacity * sizeof *s->entries);
     }
-    w->entries[w->n++] = (struct dir_entry){.ino = ino, .name_at = (uint32_t)w->names.n, .mode = mode};
-    put_bytes(&w->names, name);
-    put_u8(&w->names, 0);
+    s->entries[s->count++] = (struct dir_entry){
+        .ino = ino, .offset = offsets__assign(s->offsets, s->dir, name), .name_at = (uint32_t)s->names.n, .mode = mode};
+    put_bytes(&s->names, name);
+    put_u8(&s->names, 0);
 }
 
-const struct dir_entry *dir__window_at(const struct dir_window *w, uint64_t number, const char **name)
+void dir__fetch_failed(struct dir_stream *s, bool begun)
 {
-    if (number < w->first || number >= dir__window_end(w)) return NULL;
-    const struct dir_entry *e = &w->entries[number - w->first];
-    *name = (const char *)w->names.p + e->name_at;
-    return e;
+    if (begun) drop_page(s);
+    s->sought = 0;
+}
+
+void dir__replied(struct dir_stream *s, size_t first, size_t end)
+{
+    check(first <= end && end <= s->count);
+    s->replied_first = first;
+    s->replied_end = end;
 }

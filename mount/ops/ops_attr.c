@@ -24,6 +24,7 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
     if (!r) return;
     r->flag = fi != NULL;
+    r->statx = r->m->kernel.statx;
     r->serial = mount__node_get(r->m, ino)->pages.shrinks;
     mount__send(r);
 }

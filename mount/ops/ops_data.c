@@ -3,6 +3,7 @@
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
 #include "mount/kernel/caching.h"
+#include "mount/kernel/mapped.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
@@ -16,10 +17,13 @@
 /* The kernel sends a lock owner only with direct I/O, never with a request that fills or writes the page cache. */
 static bool is_direct(const struct fuse_file_info *fi) { return fi->lock_owner != 0; }
 
+static void send_read(struct request *r);
+
 static void finish_read(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     if (reply->data.n > r->size) return mount__reply_err(r, QE_FRAME);
+    if (!r->direct && !mount__mapped_accept_read(r, send_read)) return;
     if (reply->data.n < r->size && !r->direct) pages__short_read(&r->node->pages, r->off + reply->data.n);
     mount__reply_data(r, reply->data);
 }
@@ -27,6 +31,7 @@ static void finish_read(struct request *r, const struct kv_reply *reply)
 static void send_read(struct request *r)
 {
     r->finish = finish_read;
+    r->overwrite.serial = r->node->overwritten.serial;
     r->call.op = (struct kv_op){.code = KV_READ, .ino = r->node->ino, .off = r->off, .len = r->size};
     mount__send(r);
 }
@@ -79,7 +84,7 @@ static void clear_set_ids(struct request *r)
 {
     uint32_t mode = r->attr.mode, flags = mount__set_no_ids(r);
     bool has_ids = mode & S_ISUID || (mode & S_ISGID && mode & S_IXGRP);
-    if (!has_ids || !flags || r->fi.writepage) return reply_written(r);
+    if (!has_ids || !flags) return reply_written(r);
     r->finish = finish_written;
     r->call.op = (struct kv_op){.code = KV_SETATTR, .ino = r->attr.ino, .flags = flags};
     mount__send(r);
@@ -89,14 +94,21 @@ static void clear_set_ids(struct request *r)
 static void account_write(struct request *r)
 {
     if (r->off == r->call.op.off) pages__written(&r->node->pages, r->attr.version);
-    if (!r->fi.writepage) pages__grown(&r->node->pages, r->call.op.off + r->size);
+    pages__grown(&r->node->pages, r->call.op.off + r->size);
     clear_set_ids(r);
+}
+
+/* Ends mount__mapped_change(). If it succeeded, it has changed `len` bytes at `off`. */
+static void end_change(struct request *r, const struct kv_reply *reply, uint64_t off, uint64_t len)
+{
+    mount__mapped_changed(r, (struct byte_range){off, reply->status < 0 ? off : off + len});
 }
 
 /* Linux 6.1 drops no pages for a direct write. Linux 6.12 drops them only beforehand, so a concurrent page fault can
  * load the old data again. */
 static void finish_write(struct request *r, const struct kv_reply *reply)
 {
+    if (r->direct) end_change(r, reply, reply->off, r->size);
     if (reply->status < 0) {
         r->node->pages.version = 0; /* the pages may hold the failed write */
         return mount__reply_stale(r, reply->status);
@@ -105,14 +117,6 @@ static void finish_write(struct request *r, const struct kv_reply *reply)
     r->off = reply->off;
     if (!r->direct) return account_write(r);
     mount__refresh_range(r, r->off, r->size, account_write);
-}
-
-/* Before Linux 6.6, a dirty page of a mapping stays dirty across a direct write and would later overwrite it. */
-static void flush_then_write(struct request *r)
-{
-    buf_append(&r->data, r->call.op.data.p, r->size);
-    r->call.op.data = buf_slice(&r->data);
-    mount__refresh_range(r, r->call.op.off, r->size, mount__send);
 }
 
 /* Each request carries the current flags, so O_APPEND set by fcntl(2) counts. A page of a mapping never appends. */
@@ -125,20 +129,32 @@ void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
     r->node = mount__handle_of(fi)->node;
     r->size = min_u64(size, KV_DATA_MAX);
     r->direct = is_direct(fi);
-    r->call.op.off = (uint64_t)off;
-    r->call.op.flags = fi->flags & O_APPEND && !fi->writepage ? 1 : 0;
-    r->call.op.data = slice_of(buf, r->size);
+    r->off = (uint64_t)off;
     if (!r->direct) r->node->pages.fills++;
-    if (r->direct && !r->m->kernel.direct_mmap && pages__cached(&r->node->pages)) return flush_then_write(r);
+    if (fi->writepage) return mount__mapped_write_back(r, slice_of(buf, r->size));
+    bool appends = fi->flags & O_APPEND;
+    r->call.op.off = r->off;
+    r->call.op.flags = appends ? 1 : 0;
+    r->call.op.data = slice_of(buf, r->size);
+    if (r->direct) return mount__mapped_change(r, (struct byte_range){r->off, appends ? UINT64_MAX : r->off + r->size});
+    overwritten__loaded(&r->node->overwritten, (struct byte_range){r->off, r->off + r->size});
     mount__send(r);
 }
+
+static uint64_t bytes_zeroed(const struct kv_op *op)
+{
+    return op->flags & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE) ? op->len : 0;
+}
+
+static void reply_allocated(struct request *r) { mount__reply_err(r, 0); }
 
 static void finish_fallocate(struct request *r, const struct kv_reply *reply)
 {
     const struct kv_op *op = &r->call.op;
+    end_change(r, reply, op->off, bytes_zeroed(op));
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    if (!(op->flags & FALLOC_FL_KEEP_SIZE)) pages__grown(&mount__node_get(r->m, op->ino)->pages, op->off + op->len);
-    mount__reply_err(r, 0);
+    if (!(op->flags & FALLOC_FL_KEEP_SIZE)) pages__grown(&r->node->pages, op->off + op->len);
+    mount__refresh_range(r, op->off, bytes_zeroed(op), reply_allocated);
 }
 
 void mount__op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi)
@@ -149,7 +165,8 @@ void mount__op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
     r->call.op.flags = (uint32_t)mode;
     r->call.op.off = (uint64_t)off;
     r->call.op.len = (uint64_t)len;
-    mount__send(r);
+    r->node = mount__handle_of(fi)->node;
+    mount__mapped_change(r, (struct byte_range){r->call.op.off, r->call.op.off + bytes_zeroed(&r->call.op)});
 }
 
 static void finish_lseek(struct request *r, const struct kv_reply *reply)
@@ -171,10 +188,12 @@ void mount__op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, stru
 
 static void finish_copy(struct request *r, const struct kv_reply *reply)
 {
+    uint64_t off = r->call.op.off2;
+    end_change(r, reply, off, reply->off);
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    if (reply->off) pages__grown(&mount__node_get(r->m, r->call.op.ino2)->pages, r->call.op.off2 + reply->off);
     r->size = reply->off;
-    reply_written(r);
+    if (r->size) pages__grown(&r->node->pages, off + r->size);
+    mount__refresh_range(r, off, r->size, reply_written);
 }
 
 void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi,
@@ -190,5 +209,5 @@ void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
     r->call.op.ino2 = to;
     r->call.op.off2 = (uint64_t)to_off;
     r->call.op.len = min_u64(len, COPY_MAX);
-    mount__send(r);
+    mount__mapped_change(r, (struct byte_range){r->call.op.off2, r->call.op.off2 + r->call.op.len});
 }

@@ -1,8 +1,8 @@
 /* ops_dir.c - directory streams: opendir, readdir, releasedir.
  *
- * READDIR is answered from the stream's window (dir.h), which pages of KV_READDIR fill as it is needed, one at a time;
- * what else comes on the same stream waits for it. Offset 0 (also rewinddir) starts over with a fresh window. The inode
- * of ".." is asked for once a stream, at the same time as the first page.
+ * READDIR is answered from the stream's current page (dir.h). A stream fetches one page of KV_READDIR at a time, and its
+ * other requests wait for that. Offset 0 (also rewinddir) starts over with a fresh page. The inode of ".." is asked for
+ * once a stream, at the same time as the first page.
  *
  * There is no READDIRPLUS: with timeouts of 0 the kernel asks again for all that it brings. Measured with 1,000
  * entries, listing got slower by half and `ls -l` no faster. */
@@ -24,7 +24,7 @@ struct dir {
     bool asking_up, busy;         /* busy: a page is under way */
     unsigned refs;                /* the handle, and the requests */
     struct list waiters;          /* requests */
-    struct dir_window window;
+    struct dir_stream stream;
 };
 
 static void step(struct request *r);
@@ -35,7 +35,7 @@ static void dir_unref(struct dir *d)
     check(list_empty(&d->waiters) && !d->busy);
     list_remove(&d->link);
     if (d->asking_up) mount__call_cancel(d->m, &d->up);
-    dir__window_free(&d->window);
+    dir__close(&d->stream);
     mount__node_unpin(d->m, mount__node_find(d->m, d->ino));
     free(d);
 }
@@ -83,32 +83,20 @@ static bool needs_up(struct request *r)
 
 /* ---- pages ---- */
 
-static uint64_t next_of(const struct request *r) { return r->off > 2 ? r->off - 2 : 0; }
-
-static struct slice last_name(const struct dir_window *w)
-{
-    const char *name;
-    uint64_t end = dir__window_end(w);
-    return end && dir__window_at(w, end - 1, &name) ? slice_str(name) : (struct slice){0};
-}
-
 static bool sane(struct slice name) { return name.n > 0 && name.n <= FS_NAME_MAX && !memchr(name.p, '\0', name.n); }
 
-/* Not a request's own business: whatever becomes of the request that asked, the window gets the page. */
+/* Not a request's own business: whatever becomes of the request that asked, the stream gets the page. */
 static int take_page(struct dir *d, const struct kv_reply *reply)
 {
-    struct dir_window *w = &d->window;
     struct reader in = reader_of(reply->data);
     struct slice name;
     struct fs_attr attr;
-    uint64_t before = dir__window_end(w);
+    dir__begin_page(&d->stream, reply->off == 1);
     while (kv_dirent_next(&in, &name, &attr)) {
         if (!sane(name)) return QE_FRAME;
-        dir__window_add(w, name, attr.ino, attr.mode);
+        dir__add(&d->stream, name, attr.ino, attr.mode);
     }
-    if (in.bad) return QE_FRAME;
-    w->ended = reply->off == 1;
-    return w->ended || dir__window_end(w) > before ? 0 : QE_FRAME;
+    return in.bad || (!d->stream.ended && d->stream.count == 0) ? QE_FRAME : 0;
 }
 
 static void finish_page(struct request *r, const struct kv_reply *reply)
@@ -119,6 +107,7 @@ static void finish_page(struct request *r, const struct kv_reply *reply)
     int err = reply->status < 0 ? reply->status : take_page(d, reply);
     d->refs++;
     if (err) {
+        dir__fetch_failed(&d->stream, reply->status >= 0);
         reply_err(r, err);
     } else {
         step(r);
@@ -127,11 +116,14 @@ static void finish_page(struct request *r, const struct kv_reply *reply)
     dir_unref(d);
 }
 
+/* A server that reopens the directory for each request uses only the start of its first page. */
 static void ask_page(struct request *r)
 {
     struct dir *d = r->dir;
     d->busy = true;
-    r->call.op = (struct kv_op){.code = KV_READDIR, .ino = d->ino, .len = PAGE_BYTES, .name = last_name(&d->window)};
+    struct slice after = buf_slice(&d->stream.after);
+    size_t bytes = after.n && !d->stream.has_page ? min_u64(2 * r->size, PAGE_BYTES) : PAGE_BYTES;
+    r->call.op = (struct kv_op){.code = KV_READDIR, .ino = d->ino, .len = bytes, .name = after};
     mount__send(r);
 }
 
@@ -156,38 +148,36 @@ static bool add_dots(struct request *r, struct buf *out)
     return true;
 }
 
-static void reply_from_window(struct request *r)
+static void reply_from_page(struct request *r, size_t first)
 {
     struct dir *d = r->dir;
     struct buf *out = &r->m->scratch;
     buf_clear(out);
     buf_reserve(out, r->size);
-    bool room = add_dots(r, out);
-    for (uint64_t i = next_of(r); room; i++) {
-        const char *name;
-        const struct dir_entry *e = dir__window_at(&d->window, i, &name);
-        if (!e) break;
+    size_t end = first;
+    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room) {
+        const struct dir_entry *e = &d->stream.entries[end];
         struct stat st = {.st_ino = e->ino, .st_mode = e->mode};
-        room = add(r, out, name, &st, i + 3);
+        room = add(r, out, (const char *)dir__name(&d->stream, e).p, &st, e->offset);
     }
+    dir__replied(&d->stream, first, end);
     mount__reply_data(r, buf_slice(out));
     dir_unref(d);
 }
 
-/* ---- what to do next. r->flag: the window has to be emptied first ---- */
+/* ---- what to do next. r->flag: the page has to be dropped first ---- */
 
 static void step(struct request *r)
 {
     struct dir *d = r->dir;
-    struct dir_window *w = &d->window;
-    uint64_t next = next_of(r);
+    size_t first;
     bool up = needs_up(r);      /* first: an immediate answer runs the other waiters */
     if (d->busy) return mount__park(r, &d->waiters);
-    if (r->flag || next < w->first) dir__window_reset(w);
+    if (r->flag) dir__rewind(&d->stream);
     r->flag = false;
-    if (next >= dir__window_end(w) && !w->ended) return ask_page(r);
+    if (!dir__seek(&d->stream, r->off, &first)) return ask_page(r);
     if (up) return mount__park(r, &d->waiters);
-    reply_from_window(r);
+    reply_from_page(r, first);
 }
 
 void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
@@ -210,6 +200,7 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     d->m = m;
     d->ino = ino;
     d->refs = 1;
+    d->stream = (struct dir_stream){.offsets = &m->offsets, .dir = mount__inode_of(ino)};
     mount__node_pin(m, mount__node_get(m, ino));
     list_init(&d->waiters);
     list_push_back(&m->dirs, &d->link);
@@ -232,4 +223,5 @@ void mount__dirs_free(struct mount *m)
         check(d->refs == 1);
         dir_unref(d);
     }
+    offsets__free(&m->offsets);
 }

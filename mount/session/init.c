@@ -6,12 +6,14 @@
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
 #define OPCODE_TMPFILE            51u                 /* Linux 6.1 */
+#define OPCODE_STATX              52u                 /* Linux 6.6 */
 #define BACKGROUND_MAX            128u
 #define BACKGROUND_CONGESTED      96u
 
@@ -53,10 +55,15 @@ static void patch_reply(struct kernel_features *kernel, const struct iovec *iov,
     init->flags2 |= (uint32_t)(flags >> 32);
 }
 
-/* libfuse before 3.17 rejects TMPFILE. That request has the layout of CREATE, and its open flags tell the two apart. */
-static void relabel_tmpfile(struct fuse_in_header *header)
+/* libfuse rejects TMPFILE before 3.17 and STATX before 3.18. They begin like CREATE and GETATTR, so they are passed on
+ * as those. The open flags mark a TMPFILE; the kernel does not set them when overlayfs sends the request. */
+static void relabel(struct kernel_features *kernel, struct fuse_in_header *header, size_t size)
 {
-    if (!MOUNT_LIBFUSE_HAS_TMPFILE && header->opcode == OPCODE_TMPFILE) header->opcode = FUSE_CREATE;
+    kernel->statx = header->opcode == OPCODE_STATX;
+    if (kernel->statx) header->opcode = FUSE_GETATTR;
+    if (header->opcode != OPCODE_TMPFILE || size < sizeof *header + sizeof(struct fuse_create_in)) return;
+    ((struct fuse_create_in *)(header + 1))->flags |= O_TMPFILE;
+    if (!MOUNT_LIBFUSE_HAS_TMPFILE) header->opcode = FUSE_CREATE;
 }
 
 static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
@@ -64,7 +71,7 @@ static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
     struct mount *m = mount;
     ssize_t n = read(fd, buffer, size);
     if (n > 0 && !m->inited) record_offer(&m->kernel, buffer, (size_t)n);
-    if (n >= (ssize_t)sizeof(struct fuse_in_header)) relabel_tmpfile(buffer);
+    if (n >= (ssize_t)sizeof(struct fuse_in_header)) relabel(&m->kernel, buffer, (size_t)n);
     return n;
 }
 

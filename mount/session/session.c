@@ -170,9 +170,10 @@ void mount_unmount(struct mount *m)
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
-/* All get EINTR. One that ends may start another, behind it. */
+/* All get ENOTCONN. One that ends may start another, behind it. */
 static void cancel_all(struct mount *m)
 {
+    m->stopping = true;
     while (!list_empty(&m->active)) mount__cancel(container_of(m->active.next, struct request, link));
 }
 

@@ -11,6 +11,7 @@ struct kernel_features {
     uint64_t offered;     /* protocol flags of the INIT request */
     uint64_t init_unique; /* id of the INIT request until it is answered */
     bool direct_mmap;     /* direct_io handles support MAP_SHARED */
+    bool statx;           /* the request that is being dispatched arrived as STATX */
 };
 
 /* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or

@@ -1,4 +1,4 @@
-/* The window of names of a directory stream, against an array. */
+/* Directory streams and their offsets, against an array of names. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,62 +10,167 @@
 
 #include "mount/ops/dir.h"
 
-static void name_of(uint64_t i, char out[32]) { snprintf(out, 32, "name-%llu", (unsigned long long)i * 7919); }
+/* With so many names, several pairs have the same hash. */
+enum { DIR = 7, NAMES = 200000, PAGE = 100, BATCH = 60 };
 
-static void expect(const struct dir_window *w, uint64_t i)
+static struct dir_offsets table;
+static bool deleted[NAMES];
+static unsigned fetched; /* entries */
+
+static int reset(void **state)
 {
-    char want[32];
-    const char *name;
-    const struct dir_entry *e = dir__window_at(w, i, &name);
-    name_of(i, want);
-    assert_non_null(e);
-    assert_string_equal(name, want);
-    assert_int_equal(e->ino, i + 2);
-    assert_int_equal(e->mode, i % 5);
+    offsets__free(&table);
+    memset(deleted, 0, sizeof deleted);
+    fetched = 0;
+    return 0;
 }
 
-static void add(struct dir_window *w, uint64_t i)
-{
-    char name[32];
-    name_of(i, name);
-    dir__window_add(w, slice_str(name), i + 2, (uint32_t)(i % 5));
-}
+static struct dir_stream open_dir(void) { return (struct dir_stream){.offsets = &table, .dir = DIR}; }
 
-static void test_window(void **state)
+/* The name and the inode number of an entry are its index. */
+static void fetch(struct dir_stream *s)
 {
-    struct dir_window w = {0};
-    struct prng r;
-    prng_seed(&r, 42);
-    for (uint64_t n = 0; n < 60000; n++) {
-        assert_int_equal(dir__window_end(&w), n);
-        add(&w, n);
-        uint64_t kept = min_u64(n + 1, DIR_KEEP);
-        assert_true(w.n >= kept && w.n <= 2 * DIR_KEEP);
-        expect(&w, n);
-        expect(&w, n + 1 - kept);
-        expect(&w, n + 1 - prng_between(&r, 1, kept));
-        if (w.first) assert_null(dir__window_at(&w, w.first - 1, &(const char *){NULL}));
+    char name[16] = "";
+    if (s->after.n) memcpy(name, s->after.p, s->after.n);
+    unsigned i = s->after.n ? (unsigned)atoi(name) + 1 : 0;
+    dir__begin_page(s, false);
+    for (; i < NAMES && s->count < PAGE; i++) {
+        if (deleted[i]) continue;
+        snprintf(name, sizeof name, "%07u", i);
+        dir__add(s, slice_str(name), i, 0);
+        fetched++;
     }
-    assert_null(dir__window_at(&w, 60000, &(const char *){NULL}));
-    dir__window_free(&w);
+    s->ended = i == NAMES;
 }
 
-static void test_reset(void **state)
+/* One READDIR. It advances *offset and returns the number of entries. */
+static size_t read_batch(struct dir_stream *s, uint64_t *offset, unsigned *indexes)
 {
-    struct dir_window w = {0};
-    for (uint64_t i = 0; i < 100; i++) add(&w, i);
-    w.ended = true;
-    dir__window_reset(&w);
-    assert_false(w.ended);
-    assert_int_equal(dir__window_end(&w), 0);
-    assert_null(dir__window_at(&w, 0, &(const char *){NULL}));
-    add(&w, 0);
-    expect(&w, 0);
-    dir__window_free(&w);
+    size_t first;
+    while (!dir__seek(s, *offset, &first)) fetch(s);
+    size_t count = min_u64(s->count - first, BATCH);
+    for (size_t i = 0; i < count; i++) {
+        indexes[i] = (unsigned)s->entries[first + i].ino;
+        *offset = s->entries[first + i].offset;
+        assert_in_range(*offset, DIR_OFFSET_START + 1, INT32_MAX - 1);
+    }
+    dir__replied(s, first, first + count);
+    return count;
+}
+
+static size_t reopen_and_read(uint64_t *offset, unsigned *indexes)
+{
+    struct dir_stream s = open_dir();
+    size_t count = read_batch(&s, offset, indexes);
+    dir__close(&s);
+    return count;
+}
+
+static unsigned next_after(uint64_t offset)
+{
+    unsigned indexes[BATCH];
+    assert_true(reopen_and_read(&offset, indexes) > 0);
+    return indexes[0];
+}
+
+static uint64_t offset_after_batches(unsigned batches)
+{
+    unsigned indexes[BATCH];
+    uint64_t offset = 0;
+    while (batches--) assert_int_equal(reopen_and_read(&offset, indexes), BATCH);
+    return offset;
+}
+
+static void list_other_directories(void)
+{
+    for (uint64_t dir = DIR + 1; dir < 3 * DIR_OFFSETS_KEPT; dir++) offsets__assign(&table, dir, slice_str("name"));
+}
+
+static void test_reopening_lists_each_name_once_at_linear_cost(void **state)
+{
+    struct prng random;
+    unsigned indexes[BATCH], expected = 0;
+    uint64_t offset = 0;
+    prng_seed(&random, 1);
+    for (size_t count; (count = reopen_and_read(&offset, indexes));) {
+        for (size_t i = 0; i < count; i++) {
+            assert_int_equal(indexes[i], expected++);
+            deleted[indexes[i]] = prng_chance(&random, 50);
+        }
+    }
+    assert_int_equal(expected, NAMES);
+    assert_in_range(fetched, NAMES, 2 * NAMES);
+}
+
+static void test_names_with_one_hash_get_different_offsets(void **state)
+{
+    uint32_t offset = offsets__assign(&table, DIR, slice_str("a"));
+    offsets__free(&table);
+    offsets__keep(&table, OFFSET_PAUSED, DIR, offset, slice_str("b"));
+    uint32_t other = offsets__assign(&table, DIR, slice_str("a"));
+    assert_int_not_equal(other, offset);
+    assert_int_equal(offsets__assign(&table, DIR, slice_str("a")), other);
+    assert_true(slice_eq(offsets__find(&table, DIR, offset), slice_str("b")));
+    assert_true(slice_eq(offsets__find(&table, DIR, other), slice_str("a")));
+    assert_int_equal(offsets__find(&table, DIR + 1, other).n, 0);
+}
+
+static void test_paused_listing_survives_a_tree_walk(void **state)
+{
+    uint64_t offset = offset_after_batches(3);
+    deleted[3 * BATCH - 1] = true;
+    list_other_directories();
+    assert_int_equal(next_after(offset), 3 * BATCH);
+}
+
+static void test_open_stream_needs_no_table(void **state)
+{
+    struct dir_stream s = open_dir();
+    unsigned indexes[BATCH], expected = 0;
+    uint64_t offset = 0;
+    while (expected < 5 * PAGE) {
+        size_t count = read_batch(&s, &offset, indexes);
+        assert_int_equal(indexes[0], expected);
+        expected += (unsigned)count;
+        deleted[expected - 1] = true;
+        offsets__free(&table);
+    }
+    dir__close(&s);
+}
+
+static void test_offset_works_on_another_mount(void **state)
+{
+    uint64_t offset = offset_after_batches(10);
+    offsets__free(&table);
+    deleted[5] = true;
+    assert_int_equal(next_after(offset), 10 * BATCH);
+}
+
+static void test_lost_offset_starts_over(void **state)
+{
+    uint64_t offset = offset_after_batches(10);
+    offsets__free(&table);
+    deleted[0] = deleted[10 * BATCH - 1] = true;
+    assert_int_equal(next_after(offset), 1);
+}
+
+static void test_offset_out_of_range_is_the_end(void **state)
+{
+    unsigned indexes[BATCH];
+    assert_int_equal(reopen_and_read(&(uint64_t){INT64_MAX}, indexes), 0);
+    assert_int_equal(fetched, 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_window), cmocka_unit_test(test_reset)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_reopening_lists_each_name_once_at_linear_cost, reset),
+        cmocka_unit_test_teardown(test_names_with_one_hash_get_different_offsets, reset),
+        cmocka_unit_test_teardown(test_paused_listing_survives_a_tree_walk, reset),
+        cmocka_unit_test_teardown(test_open_stream_needs_no_table, reset),
+        cmocka_unit_test_teardown(test_offset_works_on_another_mount, reset),
+        cmocka_unit_test_teardown(test_lost_offset_starts_over, reset),
+        cmocka_unit_test_teardown(test_offset_out_of_range_is_the_end, reset),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,20 @@
+/* mapped.h - orders the kernel's page reads and page writes with the changes that bypass its pages. overwritten.h
+ * explains why. All functions work on r->node. */
+#ifndef QFS_MOUNT_KERNEL_MAPPED_H
+#define QFS_MOUNT_KERNEL_MAPPED_H
+
+#include "mount/state.h"
+
+/* Sends a direct write, a copy or a hole punch that may change the range. r->finish must call mount__mapped_changed()
+ * with the range that did change, which is empty after a failure, and then drop the pages of that range. */
+void mount__mapped_change(struct request *r, struct byte_range range);
+void mount__mapped_changed(struct request *r, struct byte_range range);
+
+/* For a page read of r->off and r->size that has its data. Returns false if the data may predate a change; resend()
+ * then runs, at once or after that change. resend() must set r->overwrite.serial to the node's current one. */
+bool mount__mapped_accept_read(struct request *r, void (*resend)(struct request *r));
+
+/* Writes back the dirty pages in `data` at r->off, except for overwritten bytes, and replies. */
+void mount__mapped_write_back(struct request *r, struct slice data);
+
+#endif

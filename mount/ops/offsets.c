@@ -1,0 +1,82 @@
+/* offsets.c - see offsets.h. A full young generation replaces the old one. */
+#include "mount/ops/offsets.h"
+
+#include <stdlib.h>
+
+#define SLOTS (2 * (size_t)DIR_OFFSETS_KEPT)
+
+/* A record is a u64 directory, a u32 offset, a u8 length and the name. */
+enum { AT_OFFSET = 8, AT_LENGTH = 12, AT_NAME = 13 };
+
+static void free_generation(struct offset_generation *g)
+{
+    free(g->slots);
+    buf_free(&g->records);
+    *g = (struct offset_generation){0};
+}
+
+void offsets__free(struct dir_offsets *t)
+{
+    for (int kind = 0; kind < OFFSET_CLASSES; kind++) {
+        free_generation(&t->young[kind]);
+        free_generation(&t->old[kind]);
+    }
+}
+
+/* Returns the slot that has the offset, or else the free slot for it. */
+static uint32_t *slot_of(const struct offset_generation *g, uint64_t dir, uint32_t offset)
+{
+    for (size_t i = (hash_mix(dir) + offset) % SLOTS;; i = (i + 1) % SLOTS) {
+        if (g->slots[i] == 0) return &g->slots[i];
+        const uint8_t *record = g->records.p + g->slots[i] - 1;
+        if (load_u32(record + AT_OFFSET) == offset && load_u64(record) == dir) return &g->slots[i];
+    }
+}
+
+static struct slice find_in(const struct offset_generation *g, uint64_t dir, uint32_t offset)
+{
+    uint32_t position = g->slots ? *slot_of(g, dir, offset) : 0;
+    if (position == 0) return (struct slice){0};
+    const uint8_t *record = g->records.p + position - 1;
+    return slice_of(record + AT_NAME, record[AT_LENGTH]);
+}
+
+struct slice offsets__find(const struct dir_offsets *t, uint64_t dir, uint32_t offset)
+{
+    struct slice name = {0};
+    for (int kind = 0; kind < OFFSET_CLASSES && name.n == 0; kind++) {
+        name = find_in(&t->young[kind], dir, offset);
+        if (name.n == 0) name = find_in(&t->old[kind], dir, offset);
+    }
+    return name;
+}
+
+void offsets__keep(struct dir_offsets *t, enum offset_class kind, uint64_t dir, uint32_t offset, struct slice name)
+{
+    struct offset_generation *g = &t->young[kind];
+    check(name.n > 0 && name.n <= UINT8_MAX);
+    if (slice_eq(find_in(g, dir, offset), name)) return;
+    if (g->count == DIR_OFFSETS_KEPT) {
+        free_generation(&t->old[kind]);
+        t->old[kind] = *g;
+        *g = (struct offset_generation){0};
+    }
+    if (!g->slots) g->slots = xcalloc(SLOTS, sizeof *g->slots);
+    *slot_of(g, dir, offset) = (uint32_t)g->records.n + 1;
+    g->count++;
+    put_u64(&g->records, dir);
+    put_u32(&g->records, offset);
+    put_u8(&g->records, (uint8_t)name.n);
+    put_bytes(&g->records, name);
+}
+
+uint32_t offsets__assign(struct dir_offsets *t, uint64_t dir, struct slice name)
+{
+    for (uint64_t hash = hash64(0, name.p, name.n);; hash++) {
+        uint32_t offset = DIR_OFFSET_START + 1 + (uint32_t)(hash % (DIR_OFFSET_MAX - DIR_OFFSET_START));
+        struct slice owner = offsets__find(t, dir, offset);
+        if (owner.n && !slice_eq(owner, name)) continue;
+        offsets__keep(t, OFFSET_LISTED, dir, offset, name);
+        return offset;
+    }
+}
