@@ -5,6 +5,7 @@
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <pwd.h>
+#include <stdlib.h>
 
 static const struct kind {
     const char *xattr;
@@ -69,10 +70,53 @@ static bool encode_tag(struct archive_entry *entry, int wanted_type, const struc
     return true;
 }
 
-const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry)
+/* Returns -1 unless the text is a number of 32 bits. */
+static int parse_id(const char *text)
+{
+    if (!text || !text[0] || text[strspn(text, "0123456789")]) return -1;
+    return (int)(uint32_t)min_u64(strtoull(text, NULL, 10), UINT32_MAX);
+}
+
+static int parse_tag(const char *text, bool named)
+{
+    if (text[0] == 'u') return named ? ARCHIVE_ENTRY_ACL_USER : ARCHIVE_ENTRY_ACL_USER_OBJ;
+    if (text[0] == 'g') return named ? ARCHIVE_ENTRY_ACL_GROUP : ARCHIVE_ENTRY_ACL_GROUP_OBJ;
+    if (text[0] == 'm') return ARCHIVE_ENTRY_ACL_MASK;
+    return text[0] == 'o' ? ARCHIVE_ENTRY_ACL_OTHER : 0;
+}
+
+/* Adds "[default:]TAG:[NAME]:PERMISSIONS[:ID]", which may be followed by a comment. */
+static bool add_text_entry(struct archive_entry *entry, int type, char *text)
+{
+    text += strspn(text, " \t");
+    text[strcspn(text, "#\t")] = 0;
+    if (!text[0]) return true;
+    if (text[0] == 'd' && strsep(&text, ":")) type = ARCHIVE_ENTRY_ACL_TYPE_DEFAULT;
+    const char *kind = strsep(&text, ":"), *name = strsep(&text, ":"), *letters = strsep(&text, ":");
+    if (!name) return false;
+    int tag = parse_tag(kind, name[0]), id = parse_id(text) == -1 ? parse_id(name) : parse_id(text);
+    if (!letters && (tag == ARCHIVE_ENTRY_ACL_MASK || tag == ARCHIVE_ENTRY_ACL_OTHER)) letters = name;
+    if (!tag || !letters || letters[strspn(letters, "rwx- ")]) return false;
+    int permissions = (strchr(letters, 'r') ? ACL_READ : 0) | (strchr(letters, 'w') ? ACL_WRITE : 0) |
+                      (strchr(letters, 'x') ? ACL_EXECUTE : 0);
+    return libarchive.entry_acl_add_entry(entry, type, permissions, tag, id, name) == ARCHIVE_OK;
+}
+
+static bool add_text(struct archive_entry *entry, int type, struct buf *text)
+{
+    backup__text(text);
+    for (char *rest = (char *)text->p; rest;)
+        if (!add_text_entry(entry, type, strsep(&rest, ",\n"))) return false;
+    return true;
+}
+
+const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry, struct backup__pax *pax)
 {
     bool known = true;
     if (libarchive.entry_acl_types(entry) & ARCHIVE_ENTRY_ACL_TYPE_NFS4) return "NFSv4 ACLs are not supported";
+    if (!add_text(entry, ARCHIVE_ENTRY_ACL_TYPE_ACCESS, &pax->access_acl) ||
+        !add_text(entry, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT, &pax->default_acl))
+        return "its ACL is malformed";
     for (const struct kind *kind = KINDS; kind < KINDS + KIND_COUNT; kind++) {
         struct buf value = {0};
         if (libarchive.entry_acl_count(entry, kind->type) == 0 || backup__member_has_xattr(member, kind->xattr))

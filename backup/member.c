@@ -1,9 +1,8 @@
 /* member.c - see member.h. */
 #include "backup/member.h"
 
-#include <ctype.h>
 #include <linux/fs.h>
-#include <stdlib.h>
+#include <sys/sysmacros.h>
 
 /* libarchive reads at most 1 MiB of extended header. Escaping can triple a name. */
 enum { HEADER_XATTR_BYTES = 512 * 1024, ESCAPE_BYTES = 3, RECORD_OVERHEAD = 32 };
@@ -78,30 +77,17 @@ void backup__member_to_entry(struct backup__member *member, struct reader *xattr
 
 /* ---- from libarchive ---- */
 
-/* Writers escape bytes of a SCHILY.xattr name as %XX, and libarchive does not undo that. */
-static void unescape(const char *text, struct buf *out)
+static void get_xattrs(struct backup__member *member, struct archive_entry *entry, const struct backup__pax *pax)
 {
-    buf_clear(out);
-    while (*text) {
-        bool escaped = text[0] == '%' && isxdigit((unsigned char)text[1]) && isxdigit((unsigned char)text[2]);
-        put_u8(out, (uint8_t)(escaped ? strtol((char[]){text[1], text[2], 0}, NULL, 16) : *text));
-        text += escaped ? ESCAPE_BYTES : 1;
-    }
-}
-
-static void get_xattrs(struct backup__member *member, struct archive_entry *entry)
-{
-    struct buf name = {0};
     buf_clear(&member->xattrs);
+    put_bytes(&member->xattrs, buf_slice(&pax->xattrs));
     for (int left = libarchive.entry_xattr_reset(entry); left > 0; left--) {
-        const char *escaped;
+        const char *name;
         const void *value;
         size_t size;
-        libarchive.entry_xattr_next(entry, &escaped, &value, &size);
-        unescape(escaped, &name);
-        backup__member_add_xattr(member, buf_slice(&name), slice_of(value, size));
+        libarchive.entry_xattr_next(entry, &name, &value, &size);
+        backup__member_add_xattr(member, slice_str(name), slice_of(value, size));
     }
-    buf_free(&name);
 }
 
 /* Clamps a time to the range of the filesystem. */
@@ -136,11 +122,15 @@ static bool stays_inside(const char *path, struct buf *out)
     return path[0] != '/' && backup__path_normalize(path, out);
 }
 
-const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry, bool own)
+const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry,
+                                      struct backup__pax *pax, bool own)
 {
     const char *path = libarchive.entry_pathname(entry), *hard = libarchive.entry_hardlink(entry);
     const char *target = libarchive.entry_symlink(entry);
     member->attr = get_attr(entry, own);
+    if (pax->size) member->attr.size = pax->size;
+    member->attr.rdev = makedev(pax->major ? (unsigned)pax->major : major(member->attr.rdev),
+                                pax->minor ? (unsigned)pax->minor : minor(member->attr.rdev));
     member->hard_link = hard != NULL;
     buf_clear(&member->link);
     if (target) put_bytes(&member->link, slice_str(target));
@@ -151,6 +141,6 @@ const char *backup__member_from_entry(struct backup__member *member, struct arch
     if (member->path.n == 0 && (hard || !S_ISDIR(member->attr.mode))) return "it would replace the target directory";
     if (member->attr.uid != libarchive.entry_uid(entry) || member->attr.gid != libarchive.entry_gid(entry))
         return "its owner or group does not fit in 32 bits";
-    get_xattrs(member, entry);
-    return backup__acl_from_entry(member, entry);
+    get_xattrs(member, entry, pax);
+    return backup__acl_from_entry(member, entry, pax);
 }

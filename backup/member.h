@@ -6,6 +6,7 @@
 
 #include "backup/job.h"
 #include "backup/libarchive.h"
+#include "backup/pax.h"
 
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */
@@ -22,12 +23,13 @@ bool backup__member_has_xattr(const struct backup__member *member, const char *n
 /* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
 /* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */
-const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry, bool own);
+const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry,
+                                      struct backup__pax *pax, bool own);
 
 /* acl.c */
 /* If the attribute is an ACL, adds the text form that `tar --acls` uses. */
 void backup__acl_to_entry(struct slice name, struct slice value, struct archive_entry *entry);
 /* Adds the ACLs that the entry has only as text. Returns NULL or the reason for a failure. */
-const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry);
+const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry, struct backup__pax *pax);
 
 #endif

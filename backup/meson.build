@@ -2,9 +2,11 @@ backup_sources = files(
   'acl.c',
   'create.c',
   'fetch.c',
+  'gzip.c',
   'job.c',
   'libarchive.c',
   'member.c',
+  'pax.c',
   'pipeline.c',
   'reader.c',
   'restore.c',
@@ -14,6 +16,6 @@ backup_sources = files(
   'writer.c',
 )
 libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)
-backup_deps = [kv_dep, io_dep, libarchive_headers, zstd]
+backup_deps = [kv_dep, io_dep, libarchive_headers, zlib, zstd]
 backup_lib = static_library('qfs_backup', backup_sources, include_directories: root, dependencies: backup_deps)
 backup_dep = declare_dependency(link_with: backup_lib, include_directories: root, dependencies: backup_deps)

@@ -3,8 +3,9 @@
 
 #include <stdlib.h>
 
-#define CHANGES_MAX ((size_t)4 * KV_WINDOW)
-#define BYTES_MAX   ((size_t)12 * MIB)
+#define CHANGES_MAX      ((size_t)4 * KV_WINDOW)
+#define PROTECTION_BYTES (sizeof(uint64_t) + sizeof(uint8_t))
+#define BYTES_MAX        ((size_t)12 * MIB)
 
 struct backup__inode {
     struct backup__pipeline *pipeline;
@@ -27,6 +28,7 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
 {
     const char *cause = err_text(err);
     if (err == -EEXIST) cause = "a file of that name exists already, and restore never overwrites";
+    if (err == -ENOTEMPTY) cause = "the archive also has a directory of that name, which is not empty";
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
     if (err == -EROFS) cause = "this identity is read-only; use one with the role read-write";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
@@ -190,6 +192,17 @@ int backup__pipeline_drain(struct backup__pipeline *p)
     while (p->changes && !p->job->err) io_loop_run(p->job->loop);
     while (!list_empty(&p->sent)) kv_cancel(p->job->kv, &container_of(p->sent.prev, struct change, link)->call);
     return p->job->err;
+}
+
+void backup__pipeline_forget(struct backup__pipeline *p, uint64_t ino)
+{
+    size_t kept = 0;
+    for (size_t at = 0; at < p->protections.n; at += PROTECTION_BYTES) {
+        if (load_u64(p->protections.p + at) == ino) continue;
+        memmove(p->protections.p + kept, p->protections.p + at, PROTECTION_BYTES);
+        kept += PROTECTION_BYTES;
+    }
+    p->protections.n = kept;
 }
 
 void backup__pipeline_finish(struct backup__pipeline *p)

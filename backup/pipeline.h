@@ -21,6 +21,9 @@ int backup__pipeline_drain(struct backup__pipeline *pipeline);
 /* Drains the pipeline, sets the protecting flags and frees it. All inodes must have been released. */
 void backup__pipeline_finish(struct backup__pipeline *pipeline);
 
+/* Cancels the protecting flags of an inode that has been released and removed. */
+void backup__pipeline_forget(struct backup__pipeline *pipeline, uint64_t ino);
+
 /* Both functions return a reference for the caller to release. The path is for messages. */
 struct backup__inode *backup__inode_existing(struct backup__pipeline *pipeline, uint64_t ino, struct slice path);
 /* Submits a KV_MKNOD or KV_LINK in `parent`. A new inode does not keep the ACLs and flags that it inherits. */

@@ -1,10 +1,49 @@
 /* reader.c - see reader.h. */
 #include "backup/reader.h"
 
+#include "backup/seal.h"
+
+static struct slice take_bytes(struct backup__reader *r, size_t most)
+{
+    if (r->unread.n == 0) r->unread = backup__source_next(r->source);
+    struct slice bytes = slice_of(r->unread.p, min_u64(most, r->unread.n));
+    r->unread = slice_sub(r->unread, bytes.n, r->unread.n - bytes.n);
+    return bytes;
+}
+
+static size_t records_at(const struct backup__reader *r, size_t at)
+{
+    return at + TAR_BLOCK <= r->unread.n ? backup__pax_length(r->unread.p + at) : 0;
+}
+
+static struct slice take_extended_header(struct backup__reader *r, size_t length)
+{
+    size_t total = TAR_BLOCK + (length + TAR_BLOCK - 1) / TAR_BLOCK * TAR_BLOCK;
+    buf_clear(&r->header);
+    for (struct slice bytes; r->header.n < total && (bytes = take_bytes(r, total - r->header.n)).n;)
+        put_bytes(&r->header, bytes);
+    if (r->header.n < total || !backup__pax_take(&r->pax, r->header.p + TAR_BLOCK, length))
+        backup__source_damaged(r->source, "an extended header is incomplete or malformed");
+    return buf_slice(&r->header);
+}
+
+/* The bytes end before anything that looks like an extended header. The decoder asks for no more than it needs, so
+ * `in_data` then shows whether it is one. */
+static struct slice next_input(struct backup__reader *r)
+{
+    if (r->unread.n == 0) r->unread = backup__source_next(r->source);
+    size_t records = r->in_data ? 0 : records_at(r, 0), length = TAR_BLOCK;
+    if (records > PAX_BYTES_MAX) backup__source_damaged(r->source, "an extended header is larger than 1 MiB");
+    if (r->job->err || r->unread.n == 0) return slice_str("");
+    if (records) return take_extended_header(r, records);
+    while (length < r->unread.n && !records_at(r, length)) length += TAR_BLOCK;
+    return take_bytes(r, length);
+}
+
 static la_ssize_t on_input(struct archive *decoder, void *reader, const void **out)
 {
     struct backup__reader *r = reader;
-    struct slice bytes = backup__source_next(r->source);
+    struct slice bytes = next_input(r);
     *out = bytes.p;
     return r->job->err ? -1 : (la_ssize_t)bytes.n;
 }
@@ -32,7 +71,9 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     bool own = r->job->index != 0;
     buf_clear(&r->previous_path);
     put_bytes(&r->previous_path, buf_slice(&member->path));
-    const char *refusal = backup__member_from_entry(member, entry, own), *path = libarchive.entry_pathname(entry);
+    const char *refusal = backup__member_from_entry(member, entry, &r->pax, own);
+    const char *path = libarchive.entry_pathname(entry);
+    backup__pax_clear(&r->pax);
     if (refusal) backup_fail(r->job, -EINVAL, "cannot restore " PATH_FORMAT ": %s", path ? path : "", refusal);
     if (member->hard_link)
         r->repeated = slice_eq(buf_slice(&member->path), buf_slice(&member->link));
@@ -45,8 +86,13 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
 bool backup__reader_next(struct backup__reader *r)
 {
     struct archive_entry *entry;
+    struct slice bytes;
+    uint64_t off;
+    while (r->in_data && backup__reader_data(r, &bytes, &off)) {
+    }
     if (r->job->err) return false;
     int status = libarchive.read_next_header(r->decoder, &entry);
+    r->in_data = true;
     if (status == ARCHIVE_EOF)
         backup__source_finish(r->source, (uint64_t)libarchive.read_header_position(r->decoder));
     else if (header_is_intact(r->decoder, status))
@@ -63,7 +109,8 @@ bool backup__reader_data(struct backup__reader *r, struct slice *bytes, uint64_t
     la_int64_t at;
     int status = r->job->err ? ARCHIVE_EOF : libarchive.read_data_block(r->decoder, &data, &size, &at);
     if (status < ARCHIVE_OK) backup__source_fail(r->source, r->decoder);
-    if (status != ARCHIVE_OK) return false;
+    r->in_data = status == ARCHIVE_OK;
+    if (!r->in_data) return false;
     *bytes = slice_of(data, size);
     *off = (uint64_t)at;
     r->job->progress.bytes += size;
@@ -75,19 +122,18 @@ void backup__reader_close(struct backup__reader *r)
     libarchive.read_free(r->decoder);
     backup__source_free(r->source);
     backup__member_free(&r->member);
+    backup__pax_free(&r->pax);
+    buf_free(&r->header);
     buf_free(&r->previous_path);
 }
 
 int backup__reader_check(struct backup_job *job, int fd)
 {
     struct backup__reader reader;
-    struct slice bytes;
-    uint64_t off;
     job->progress.verifying = true;
     backup__reader_open(&reader, job, fd);
-    while (backup__reader_next(&reader))
-        while (backup__reader_data(&reader, &bytes, &off)) {
-        }
+    while (backup__reader_next(&reader)) {
+    }
     backup__reader_close(&reader);
     return job->err;
 }

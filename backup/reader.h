@@ -9,6 +9,10 @@ struct backup__reader {
     struct backup_job *job;
     struct backup__source *source;
     struct archive *decoder;
+    struct slice unread; /* from the source; starts at a block boundary */
+    bool in_data;        /* The decoder is reading the contents of a member, which may look like headers. */
+    struct buf header;   /* the extended header that the decoder is reading */
+    struct backup__pax pax;
     struct backup__member member;
     bool repeated; /* The member only adds extended attributes to an earlier one. */
     struct buf previous_path;

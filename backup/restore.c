@@ -1,7 +1,7 @@
 /* restore.c - turns the members of an archive into changes of the cluster.
  *
  * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
- * therefore cannot overwrite a file or leave its target. */
+ * therefore cannot leave its target, and it replaces only a file that an earlier member has created. */
 #include "backup/pipeline.h"
 #include "backup/reader.h"
 
@@ -23,9 +23,10 @@ struct restore {
     struct backup__reader reader;
     struct backup__pipeline pipeline;
     struct fs_attr target;
-    struct buf stack; /* the struct directory from the target down to the current one */
-    struct buf path;  /* of the current directory */
-    struct buf data;  /* of the next write */
+    struct buf stack;  /* the struct directory from the target down to the current one */
+    struct buf path;   /* of the current directory */
+    struct buf data;   /* of the next write */
+    struct omap *seen; /* the hashes of the paths in an ordinary archive, which may repeat them */
 };
 
 /* ---- lookups ---- */
@@ -177,6 +178,33 @@ static void restore_inode(struct restore *r, struct backup__inode *inode)
     backup__inode_set_flags(inode, attr->flags);
 }
 
+static bool seen_before(struct restore *r, struct slice path)
+{
+    if (r->job->index || path.n == 0) return false;
+    uint64_t hash = hash64(0, path.p, path.n);
+    struct slice key = slice_of(&hash, sizeof hash), value;
+    if (omap_get(r->seen, key, &value)) return true;
+    omap_put(r->seen, key, slice_str(""));
+    return false;
+}
+
+/* As in tar, a member replaces an earlier one of the same name, unless both are directories. */
+static void remove_earlier(struct restore *r, struct backup__member *member)
+{
+    struct slice parent = buf_slice(&member->path), name = backup__path_last(&parent);
+    struct fs_attr dir = r->target;
+    struct kv_reply reply;
+    if (enter(r, parent) || backup__pipeline_drain(&r->pipeline)) return;
+    int err = walk(r->job, parent, false, &dir);
+    struct fs_attr old = dir;
+    if (!err) err = walk(r->job, name, false, &old);
+    if (err == -ENOENT || (!err && S_ISDIR(old.mode) && S_ISDIR(member->attr.mode))) return;
+    struct kv_op op = {.code = S_ISDIR(old.mode) ? KV_RMDIR : KV_UNLINK, .ino = dir.ino, .name = name};
+    if (!err) err = backup__call(r->job, &op, &reply);
+    if (err) backup__restore_failed(r->job, err, backup__text(&member->path));
+    if (S_ISDIR(old.mode) || old.nlink == 1) backup__pipeline_forget(&r->pipeline, old.ino);
+}
+
 static void create_member(struct restore *r, struct backup__member *member)
 {
     const struct fs_attr *attr = &member->attr;
@@ -204,6 +232,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
 {
     struct slice path = buf_slice(&member->path);
     bool may_exist = S_ISDIR(member->attr.mode) && (path.n == 0 || !r->job->index);
+    if (!r->reader.repeated && seen_before(r, path)) remove_earlier(r, member);
     if (r->reader.repeated) {
         struct backup__inode *inode = backup__inode_existing(&r->pipeline, find_restored(r, &member->path), path);
         if (member->xattrs.n && backup__pipeline_drain(&r->pipeline) == 0) restore_xattrs(member, inode);
@@ -241,7 +270,7 @@ static int verify_if_seekable(struct backup_job *job, int fd)
 
 int backup_restore(struct backup_job *job, int fd, const char *dir)
 {
-    struct restore r = {.job = job};
+    struct restore r = {.job = job, .seen = omap_new()};
     struct buf target = {0};
     int err = backup__libarchive_load(job);
     if (!err) err = backup__path_argument(job, dir, &target);
@@ -249,6 +278,7 @@ int backup_restore(struct backup_job *job, int fd, const char *dir)
     if (!err) err = verify_if_seekable(job, fd);
     if (!err) err = find_target(&r, &target, true);
     if (!err) extract(&r, fd);
+    omap_free(r.seen);
     buf_free(&target);
     buf_free(&r.stack);
     buf_free(&r.path);

@@ -11,12 +11,6 @@
 
 enum { IDENTIFYING_BYTES = sizeof PREFIX VERSION " id=0123456789abcdef" - 1 };
 
-struct ustar {
-    char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], checksum[8], type, link[100], magic[6], version[2];
-    char unused[247];
-};
-_Static_assert(sizeof(struct ustar) == TAR_BLOCK, "a header is one block");
-
 void backup__seal_add(struct backup__seal *seal, struct slice bytes)
 {
     seal->crc = crc32c(seal->crc, bytes.p, bytes.n);

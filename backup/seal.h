@@ -9,6 +9,12 @@
 
 enum { TAR_BLOCK = 512, SEAL_BYTES = 2 * TAR_BLOCK };
 
+struct ustar {
+    char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], checksum[8], type, link[100], magic[6], version[2];
+    char unused[247];
+};
+_Static_assert(sizeof(struct ustar) == TAR_BLOCK, "a header is one block");
+
 struct backup__seal {
     uint64_t id;     /* random; distinguishes the seals of another backup that is stored in this one */
     uint64_t index;  /* of the snapshot */

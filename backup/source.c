@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/gzip.h"
 #include "backup/libarchive.h"
 #include "backup/seal.h"
 
@@ -14,6 +15,10 @@ struct backup__source {
     struct backup_job *job;
     struct buf *member;
     int fd;
+    struct slice input; /* the part of `raw` that has not been passed on */
+    bool gzipped;
+    struct backup__gzip gzip;
+    struct buf inflated;
     struct archive *decompressor;
     struct slice unread; /* part of `plain`; starts at a block boundary */
     struct backup__seal seal;
@@ -23,7 +28,7 @@ struct backup__source {
     uint8_t raw[BUFFER_BYTES], plain[BUFFER_BYTES];
 };
 
-static void damaged(struct backup__source *s, const char *cause)
+void backup__source_damaged(struct backup__source *s, const char *cause)
 {
     if (s->member->n)
         backup_fail(s->job, QE_CORRUPT,
@@ -36,23 +41,49 @@ static void damaged(struct backup__source *s, const char *cause)
 void backup__source_fail(struct backup__source *s, struct archive *decoder)
 {
     const char *cause = libarchive.error_string(decoder);
-    damaged(s, cause ? cause : "it ends unexpectedly");
+    backup__source_damaged(s, cause ? cause : "it ends unexpectedly");
 }
 
-static la_ssize_t read_raw(struct archive *decompressor, void *source, const void **bytes)
+/* Appends to s->input. Returns false at the end of the file and after a failure. */
+static bool read_more(struct backup__source *s)
 {
-    struct backup__source *s = source;
-    *bytes = s->raw;
     while (!s->job->err) {
         if (poll(&(struct pollfd){.fd = s->fd, .events = POLLIN}, 1, POLL_MS) <= 0) {
             backup__run_for(s->job, POLL_MS * NS_PER_MS);
             continue;
         }
-        ssize_t n = read(s->fd, s->raw, sizeof s->raw);
-        if (n >= 0) return n;
+        ssize_t n = read(s->fd, s->raw + s->input.n, sizeof s->raw - s->input.n);
+        if (n > 0) s->input = slice_of(s->raw, s->input.n + (size_t)n);
+        if (n >= 0) return n > 0;
         if (errno != EINTR && errno != EAGAIN) backup_fail(s->job, -EIO, "cannot read the archive: %m");
     }
-    return -1;
+    return false;
+}
+
+static struct slice next_inflated(struct backup__source *s)
+{
+    do {
+        const char *damage = backup__gzip_step(&s->gzip, &s->input, &s->inflated);
+        if (damage) backup__source_damaged(s, damage);
+    } while (s->inflated.n == 0 && read_more(s));
+    if (s->inflated.n == 0 && s->gzip.within) backup__source_damaged(s, "its gzip data ends unexpectedly");
+    return buf_slice(&s->inflated);
+}
+
+static struct slice next_raw(struct backup__source *s)
+{
+    if (s->input.n == 0) read_more(s);
+    struct slice bytes = s->input;
+    s->input.n = 0;
+    return bytes;
+}
+
+static la_ssize_t on_input(struct archive *decompressor, void *source, const void **out)
+{
+    struct backup__source *s = source;
+    struct slice bytes = s->gzipped ? next_inflated(s) : next_raw(s);
+    *out = bytes.p;
+    return s->job->err ? -1 : (la_ssize_t)bytes.n;
 }
 
 /* Only the end of the input leaves the buffer partly filled. */
@@ -72,12 +103,15 @@ static void open_decompressor(struct backup__source *s)
     struct archive_entry *entry;
     struct archive *a = s->decompressor = libarchive.read_new();
     check(a);
+    while (s->input.n < TAR_BLOCK && read_more(s)) {
+    }
+    s->gzipped = backup__gzip_detect(s->input);
+    if (s->gzipped) backup__gzip_init(&s->gzip);
     libarchive.read_support_filter_zstd(a);
-    libarchive.read_support_filter_gzip(a);
     libarchive.read_support_filter_bzip2(a);
     libarchive.read_support_filter_xz(a);
     libarchive.read_support_format_raw(a);
-    if (libarchive.read_open(a, s, NULL, read_raw, NULL) || libarchive.read_next_header(a, &entry))
+    if (libarchive.read_open(a, s, NULL, on_input, NULL) || libarchive.read_next_header(a, &entry))
         backup__source_fail(s, a);
 }
 
@@ -91,7 +125,7 @@ struct backup__source *backup__source_open(struct backup_job *job, int fd, struc
     refill(s);
     int sealed = backup__seal_first(s->unread, &s->seal);
     if (sealed == QE_VERSION) backup_fail(job, sealed, "the backup is damaged or needs a newer release of quorumfs");
-    if (sealed == QE_CORRUPT) damaged(s, "the first header is invalid");
+    if (sealed == QE_CORRUPT) backup__source_damaged(s, "the first header is invalid");
     job->index = s->seal.index;
     backup__seal_record(&s->seal, false, s->first_record);
     return s;
@@ -114,7 +148,7 @@ struct slice backup__source_next(struct backup__source *s)
 {
     if (s->unread.n == 0) refill(s);
     if (record_at(s, 0) && !record_matches(s, false)) {
-        if (!record_matches(s, true)) damaged(s, "a checksum does not match");
+        if (!record_matches(s, true)) backup__source_damaged(s, "a checksum does not match");
         s->sealed_end = s->seal.offset + TAR_BLOCK;
     }
     size_t length = TAR_BLOCK;
@@ -130,17 +164,19 @@ void backup__source_finish(struct backup__source *s, uint64_t end)
     while (backup__source_next(s).n) {
     }
     if (s->seal.index && !s->sealed_end)
-        damaged(s, "the last checksum is missing");
+        backup__source_damaged(s, "the last checksum is missing");
     else if (s->seal.offset < end + TAR_BLOCK)
-        damaged(s, "the end marker is missing");
+        backup__source_damaged(s, "the end marker is missing");
     else if (s->content_end > (s->seal.index ? s->sealed_end : end))
-        damaged(s, "data follows the end marker");
+        backup__source_damaged(s, "data follows the end marker");
     else if (end == 0)
-        damaged(s, "it has no members");
+        backup__source_damaged(s, "it has no members");
 }
 
 void backup__source_free(struct backup__source *s)
 {
     libarchive.read_free(s->decompressor);
+    backup__gzip_free(&s->gzip);
+    buf_free(&s->inflated);
     free(s);
 }

@@ -13,6 +13,8 @@ struct backup__source *backup__source_open(struct backup_job *job, int fd, struc
 struct slice backup__source_next(struct backup__source *source);
 /* Reads the remaining input and checks that the archive is complete. Its last member ended at offset `end`. */
 void backup__source_finish(struct backup__source *source, uint64_t end);
+/* Makes the job fail because the archive is damaged. */
+void backup__source_damaged(struct backup__source *source, const char *cause);
 /* Makes the job fail with the error of a decoder. */
 void backup__source_fail(struct backup__source *source, struct archive *decoder);
 void backup__source_free(struct backup__source *source);

@@ -1,8 +1,10 @@
 """What an archive keeps, how it works with tar, and how bad archives and failed output are reported."""
+import gzip
 import io
 import os
 import resource
 import stat
+import struct
 import tarfile
 import unittest
 from pathlib import Path
@@ -34,9 +36,23 @@ touch $'tag\xf3\xa0\x81\x81' $'\xf4\x90\x80\x80' ._apple
 echo end | dd of=$'huge\xff' bs=1 seek=$(((1 << 62) - 10000)) status=none
 setfattr -n $'user.a b=%41\xff' -v 1 old; setfattr -n "user.$(printf %0250d 1)" -v 1 old
 setfattr -h -n trusted.link -v 1 a/symlink; setfacl -m u:4000000000:r,m::- future
+setfattr -n "user.$(printf 'ж%.0s' {1..125})" -v 1 old é; setfacl -m u:2147483647:r epoch; truncate -s 4E largest
 setcap cap_net_raw+ep a/b/large
 chattr +i a/small a/b; chattr +a a/none; chattr +dA shared
 """
+
+
+def tar_of(*members):
+    """Each member is a name, its contents and the fields of its header."""
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w", format=tarfile.PAX_FORMAT) as archive:
+        for name, data, fields in members:
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            for key, value in fields.items():
+                setattr(member, key, value)
+            archive.addfile(member, io.BytesIO(data))
+    return out.getvalue()
 
 
 class Formats(Case):
@@ -98,6 +114,53 @@ class Formats(Case):
         self.assertEqual((self.copy / "dir/link").read_text(), "hello\n")
         self.assertEqual(os.getxattr(self.copy / "dir/file", "user.note"), b"kept")
 
+    def test_what_newer_libarchives_refuse_is_restored_from_0_2_0(self):
+        self.archive = Path(os.environ["TOP"], "tests/fixtures/backup-0.2.0-limits.tar.zst")
+        self.restore()
+        self.assertEqual(os.getxattr(self.copy / "résumé", "user." + "ж" * 125), b"v")
+        self.assertIn(b"user:2147483647:r--", shell("getfacl -n acl", self.copy))
+        self.assertEqual((self.copy / "largest").stat().st_size, 1 << 62)
+        self.assertEqual(shell("tail -c 3 largest", self.copy), b"end")
+
+    def test_extended_headers_of_other_programs(self):
+        acl = "user::rw-\nuser:4000000000:r--\t#effective:r--\ngroup::---,group:x:rw-:2147483647,mask::rw-,other::---"
+        inner = tar_of(("f", b"", {"pax_headers": {"SCHILY.xattr.user.inner": "1"}}))
+        both = {"LIBARCHIVE.xattr.user.%2541": "MQ", "SCHILY.xattr.user.%2541": "1"}
+        self.restore(input=tar_of(("inner.tar", inner, {"pax_headers": both}),
+                                  ("old", b"", {"pax_headers": {"LIBARCHIVE.xattr.user.%2541": "MQ"}}),
+                                  ("acl", b"", {"pax_headers": {"SCHILY.acl.access": acl}})))
+        self.assertEqual((self.copy / "inner.tar").read_bytes(), inner)
+        self.assertEqual([os.listxattr(self.copy / name) for name in ("inner.tar", "old")], [["user.%41"]] * 2)
+        entries = struct.iter_unpack("<HHI", os.getxattr(self.copy / "acl", "system.posix_acl_access")[4:])
+        self.assertEqual([entry for entry in entries if entry[0] in (2, 8)], [(2, 4, 4000000000), (8, 6, 2147483647)])
+        self.copy /= "malformed"
+        self.restore(input=inner.replace(b"inner=", b"inner "), status=1, says="extended header")
+
+    def test_a_later_member_replaces_an_earlier_one(self):
+        folder, immutable = {"type": tarfile.DIRTYPE, "mode": 0o755}, {"pax_headers": {"SCHILY.fflags": "schg"}}
+        hard, soft = ({"type": kind, "linkname": "a"} for kind in (tarfile.LNKTYPE, tarfile.SYMTYPE))
+        self.archive.write_bytes(tar_of(
+            ("a", b"first and longer", {}), ("kept", b"", hard), ("./a", b"second", {"mode": 0o600}),
+            ("s", b"", soft), ("s", b"file", {}), ("d", b"", folder), ("d", b"file", {}),
+            ("e", b"file", immutable), ("e", b"", folder), ("e/f", b"1", {}), ("h", b"file", {}), ("h", b"", hard),
+            ("e", b"", folder), ("e/f", b"2", {})))
+        shell(f"tar -xpf {self.archive}", self.tree)
+        self.restore()
+        self.assert_copied(ignore=["atime_ns", "mtime_ns"])
+        self.assertEqual([(self.copy / name).read_text() for name in ("kept", "h")], ["first and longer", "second"])
+
+    def test_damaged_compression_is_found(self):
+        plain = tar_of(("f", os.urandom(300000), {}))
+        self.archive.write_bytes(plain)
+        for good in [shell(f"{program} -c <{self.archive}") for program in ("gzip", "bzip2", "xz", "zstd")]:
+            flipped = [good[:at] + bytes([good[at] ^ 1]) + good[at + 1:] for at in (150000, len(good) - 3)]
+            for bad in *flipped, good[:-1], good[:-8]:
+                self.archive.write_bytes(bad)
+                self.restore(status=1, says="truncated or damaged")
+                self.assertFalse(self.copy.exists())
+        self.restore(input=gzip.compress(plain[:999]) + gzip.compress(b"") + gzip.compress(plain[999:]) + bytes(99))
+        self.assertEqual((self.copy / "f").read_bytes(), plain[512:300512])
+
     def test_sockets_are_reported_and_backups_can_nest(self):
         os.mknod(self.tree / "socket", stat.S_IFSOCK)
         self.archive = self.tree / "inner.tar"
@@ -138,7 +201,7 @@ class Formats(Case):
                  ("leaves the target", [("h", hard, f"{outside}/kept")]),
                  ("through a symlink", [("s", soft, outside), ("s/new", file, "")]),
                  ("through a symlink", [("s", soft, outside), ("h", hard, "s/kept")]),
-                 ("never overwrites", [("s", soft, f"{outside}/kept"), ("s", file, "")]),
+                 ("not empty", [("d", tarfile.DIRTYPE, ""), ("d/f", file, ""), ("d", soft, outside)]),
                  ("replace the target", [(".", soft, outside)]),
                  ("too long", [("n" * 256, file, "")])]
         parent = self.copy
