@@ -21,6 +21,7 @@ kv_sources = files(
   'server/admin.c',
   'server/answer.c',
   'server/blocked.c',
+  'server/bulk.c',
   'server/cas.c',
   'server/defrag.c',
   'server/flow.c',

@@ -39,6 +39,9 @@ raft_sources = files(
   'node/node_scrub.c',
   'node/node_scrub_repair.c',
   'node/node_snap.c',
+  'node/relay_chain.c',
+  'node/relay_pace.c',
+  'node/relay_pieces.c',
 )
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])
 raft_dep = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: [base_dep])

@@ -19,6 +19,8 @@ enum {
     RAFT_FRAME_FETCH_RESP,
     RAFT_FRAME_DIGEST,                  /* u64 index, u64 state digest there: who differs from most stops itself */
     RAFT_FRAME_ADVANCE,                 /* u64 index: asks the leader to append an entry if its log ends there */
+    RAFT_FRAME_PIECE,                   /* part of a large entry that is being relayed (raft/node/relay.h) */
+    RAFT_FRAME_PIECES_ACK,              /* u64 term, u64 transfer: the sender has all of its pieces */
 };
 
 /* Payload, by its place in the log. */
@@ -61,6 +63,8 @@ struct node_sm {
     /* A snapshot was installed without these bytes, ascending: no member has them any more. Comes after restore_end; v lives
      * during the call. A scrub also reports its losses here. May be NULL. */
     void (*lost)(void *arg, const struct node_range *v, size_t n);
+    /* node_relayed() has become true for a transfer. It must not call the node. May be NULL if node_relay() is not used. */
+    void (*relayed)(void *arg);
 };
 
 /* What checkers see of a node, as it happens; they must not call back into it. Production has none. */
@@ -95,6 +99,7 @@ struct node_config {
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
     struct node_scrub_config scrub;
+    uint32_t relay_bytes;                       /* the smallest command that is relayed; 0: 64 KiB */
     enum format_level level;                           /* the highest to announce, to imitate an older release; 0: LEVEL_NEWEST */
     uint64_t seed;
     const struct trace *trace;
@@ -114,6 +119,15 @@ void node_accept(struct node *n, struct conn *c, struct slice hello);
 /* Leader only. Takes the reference to `data`. The command's index, or QE_NOT_LEADER, QE_BUSY (window full: try again after
  * the next applied()), -EMSGSIZE (above LOG_ENTRY_MAX), -ENOSPC is the caller's matter (node_disk_full). */
 int64_t node_propose(struct node *n, struct blob *data);
+/* Whether a command of this size would be relayed now: sent along a chain of followers before it is proposed. */
+bool node_relays(struct node *n, size_t bytes);
+/* Starts relaying a command, and returns the id of the transfer, 0 if it is not relayed, or QE_BUSY until relayed() is next
+ * called. `data` is borrowed until node_relayed() or the end of the term, and only its first `head` bytes may change before
+ * it is proposed. `writer` is the conn.peer of the client that sent it, or "". */
+int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer);
+bool node_relayed(const struct node *n, uint64_t transfer);     /* It has ended, successfully or not. True for 0. */
+/* As node_propose(), for a command whose transfer has ended. */
+int64_t node_propose_relayed(struct node *n, struct blob *data, uint64_t transfer);
 /* Asks when reads of the state are linearizable: done(0) is called from within the node's loop once the state holds
  * everything committed before the call; QE_NOT_LEADER otherwise. Many reads of one turn share one round. The caller calls
  * node_read_valid() after it has read and before it replies where `lease` was true. */
@@ -190,6 +204,8 @@ struct node_status {
     uint64_t snapshots_sent, snapshots_installed, repairs;
     bool damaged;
     uint64_t peers_connected;
+    uint64_t relayed_bytes;             /* that followers got from each other while this node led */
+    uint64_t relay_exclusions;          /* how often a stalled or slow follower was taken out of the chain */
     /* A snapshot that is being installed waits for these members: they may have bytes that the others have lost, and do not
      * say so. */
     uint32_t nwaits;

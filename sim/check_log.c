@@ -306,7 +306,6 @@ void sim_checks_ended(struct sim_checks *k, struct sim_server *s)
 void sim_checks_wiped(struct sim_checks *k, struct sim_server *s) { k->seen[s->at].durable = (struct raft_hard){0}; }
 
 uint64_t sim_applied_last(const struct sim_checks *k) { return k->last; }
-uint64_t sim_committed_last(const struct sim_checks *k) { return k->committed; }
 
 const struct sim_applied *sim_applied_at(const struct sim_checks *k, uint64_t index)
 {

@@ -32,7 +32,6 @@ void sim_checks_wiped(struct sim_checks *k, struct sim_server *s);
 /* The commands that were applied anywhere, by index from 1 to sim_applied_last(). */
 uint64_t sim_applied_last(const struct sim_checks *k);
 const struct sim_applied *sim_applied_at(const struct sim_checks *k, uint64_t index);
-uint64_t sim_committed_last(const struct sim_checks *k); /* by any server */
 /* Would its standing survive a crash now? */
 bool sim_durable_voter(const struct sim_checks *k, unsigned server);
 uint64_t sim_leaders_seen(const struct sim_checks *k); /* terms that had a leader */

@@ -337,6 +337,7 @@ void sim_server_end(struct sim_cluster *c, unsigned i, enum sim_death how)
     sim_status(c, i, &st);
     c->snapshots += st.snapshots_installed;
     c->repairs += st.repairs;
+    c->relayed_bytes += st.relayed_bytes;
     sim_cancel(c->world, &s->ending);
     if (!s->gate.shut) stop_effects(s, how);
     if (s->kv) kv_server_free(s->kv);

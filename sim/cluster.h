@@ -82,7 +82,7 @@ struct sim_cluster {
     struct sim_server servers[SIM_SERVERS_MAX];
     struct sim_checks *checks;
     struct trace trace; /* the cluster's own lines */
-    uint64_t crashes, crashes_inside, fatal_ends, starts, snapshots, repairs;
+    uint64_t crashes, crashes_inside, fatal_ends, starts, snapshots, repairs, relayed_bytes;
 };
 
 /* All servers are down at first. */

@@ -398,19 +398,6 @@ static void fired(struct timer *t)
     rearm(d);
 }
 
-bool sim_disk_step(struct sim_disk *d)
-{
-    struct disk_io *may[DISK_LANE_READ + 64];
-    size_t n = 0;
-    for (int lane = 0; lane < DISK_LANE_READ; lane++)
-        if (head_of(d, lane)) may[n++] = head_of(d, lane);
-    list_for_each(l, &d->lane[DISK_LANE_READ])
-        if (n < sizeof may / sizeof *may) may[n++] = container_of(l, struct disk_io, link);
-    if (n == 0) return false;
-    complete(d, may[prng_below(&d->rng, n)]);
-    return true;
-}
-
 uint32_t sim_disk_pending(const struct sim_disk *d) { return d->pending; }
 
 /* Reads are independent of each other: their lane is in the order of completion. */

@@ -19,12 +19,10 @@ struct sim_disk_config {
     uint32_t wait_percent;              /* of disk_try_read(): -EAGAIN */
 };
 
-/* With a clock, operations complete in its time; without, by sim_disk_step(). */
+/* Operations complete in the clock's time. A disk without a clock can only be inspected. */
 struct sim_disk *sim_disk_new(struct clock *clock, const struct sim_disk_config *config);
 void sim_disk_free(struct sim_disk *d);
 struct disk *sim_disk_door(struct sim_disk *d);
-/* Completes one operation, of those that may be next one by chance. False: none is under way. */
-bool sim_disk_step(struct sim_disk *d);
 uint32_t sim_disk_pending(const struct sim_disk *d);
 
 /* Power cut: operations under way are forgotten (their done() is never called). */

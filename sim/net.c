@@ -17,6 +17,7 @@
 
 #define SYN_RETRY_NS (200 * NS_PER_MS)
 #define FLOW_NS      (20 * NS_PER_MS)
+#define SEGMENT_BYTES (16 * KIB) /* connections take turns on a machine's link with so much */
 #define HEALED_NS    (100 * NS_PER_MS) /* TCP's retransmission comes that much later, at most */
 
 enum packet_kind { PACKET_ACCEPT, PACKET_OPEN, PACKET_FRAME, PACKET_RESET };
@@ -27,6 +28,8 @@ struct packet {
     uint8_t type;
     bool corrupt;
     uint32_t n;
+    uint32_t unsent;  /* bytes that wait for a machine's link */
+    uint64_t latency; /* after the last of them */
     uint64_t at; /* arrives not before */
     uint8_t p[];
 };
@@ -58,6 +61,7 @@ struct end {
     uint64_t line_free; /* when the direction from us has sent what it is sending */
     struct list inbox, stragglers;
     struct sim_event work, silence, dial, flow;
+    struct sim_event segment; /* the links are free for more of the inbox */
     uint64_t dial_until;
     struct listener *listener; /* of an accepted end, until accept() */
     char addr[256];
@@ -78,6 +82,12 @@ struct door {
     unsigned proc;
 };
 
+/* One direction of a machine's link. */
+struct link {
+    uint64_t bytes_per_s; /* 0: as configured */
+    uint64_t free_at, bytes;
+};
+
 struct sim_net {
     struct sim_world *world;
     struct sim_net_config cfg;
@@ -86,6 +96,8 @@ struct sim_net {
     struct door doors[SIM_PROCS_MAX];
     bool cut[SIM_PROCS_MAX][SIM_PROCS_MAX];
     uint64_t slow[SIM_PROCS_MAX][SIM_PROCS_MAX]; /* ns more */
+    unsigned machine[SIM_PROCS_MAX];             /* of each process */
+    struct link out[SIM_PROCS_MAX], in[SIM_PROCS_MAX]; /* of each machine */
     struct sim_net_stats stats;
 };
 
@@ -140,7 +152,7 @@ static void kick(struct end *e)
         sim_at(n->world, &e->work, now(n));
     } else if (head != &e->inbox) {
         struct packet *p = container_of(head, struct packet, link);
-        bool waits = e->paused && p->kind >= PACKET_FRAME;
+        bool waits = p->unsent || (e->paused && p->kind >= PACKET_FRAME);
         if (!waits && is_open(n, e->to, e->proc)) sim_at(n->world, &e->work, p->at);
     }
 }
@@ -164,6 +176,7 @@ static void end_free(struct end *e)
     sim_cancel(e->net->world, &e->silence);
     sim_cancel(e->net->world, &e->dial);
     sim_cancel(e->net->world, &e->flow);
+    sim_cancel(e->net->world, &e->segment);
     drop_inbox(e);
     while (!list_empty(&e->stragglers)) straggler_free(container_of(e->stragglers.next, struct straggler, link));
     list_remove(&e->link);
@@ -474,7 +487,7 @@ static void on_dial(struct sim_event *ev)
     struct end *other = end_new(n, l->proc, e->proc);
     other->state = END_OPEN;
     other->listener = l;
-    snprintf(other->base.peer, sizeof(other->base.peer), "process %u", e->proc);
+    snprintf(other->base.peer, sizeof(other->base.peer), "machine%u:%u", n->machine[e->proc], e->proc);
     other->peer = e;
     e->peer = other;
     post(other, PACKET_ACCEPT, now(n), 0);
@@ -547,6 +560,55 @@ static void flow(struct end *e)
     sim_at(e->net->world, &e->flow, now(e->net) + FLOW_NS);
 }
 
+static uint64_t speed(const struct sim_net *n, const struct link *l)
+{
+    return l->bytes_per_s ? l->bytes_per_s : n->cfg.machine_bytes_per_s;
+}
+
+/* Reserves the link for so many bytes, after those reserved before. Returns when they have passed. */
+static uint64_t occupy(struct sim_net *n, struct link *l, uint64_t bytes)
+{
+    l->bytes += bytes;
+    return l->free_at = max_u64(now(n), l->free_at) + (speed(n, l) ? bytes * NS_PER_S / speed(n, l) : 0);
+}
+
+/* Sends the next segment of the inbox over both machines' links. A connection has one segment there at a time, so
+ * connections share a link fairly. */
+static void on_segment(struct sim_event *ev)
+{
+    struct end *e = ev->arg;
+    struct sim_net *n = e->net;
+    struct packet *p = NULL;
+    for (struct list *i = e->inbox.next; i != &e->inbox && !p; i = i->next)
+        if (container_of(i, struct packet, link)->unsent) p = container_of(i, struct packet, link);
+    if (!p) return;
+    uint32_t bytes = (uint32_t)min_u64(p->unsent, SEGMENT_BYTES);
+    uint64_t passed = max_u64(occupy(n, &n->out[n->machine[e->to]], bytes), occupy(n, &n->in[n->machine[e->proc]], bytes));
+    p->unsent -= bytes;
+    if (e->peer && reachable(e) && sim_runs(n->world, e->proc)) {
+        e->peer->flown++;
+        e->base.moved += p->unsent > 0;
+    }
+    sim_at(n->world, &e->segment, passed);
+    if (p->unsent) return;
+    p->at = max_u64(p->at, passed + p->latency);
+    kick(e);
+}
+
+/* Makes a frame for `e` wait for the links, if they are limited. */
+static void queue_on_links(struct end *e, struct packet *p, uint64_t latency)
+{
+    struct sim_net *n = e->net;
+    unsigned from = n->machine[e->to], to = n->machine[e->proc];
+    if (from == to || (!speed(n, &n->out[from]) && !speed(n, &n->in[to]))) return;
+    p->unsent = p->n + FRAME_HEADER_BYTES;
+    p->latency = latency;
+    kick(e);
+    if (heap_contains(&e->segment.node)) return;
+    e->segment = (struct sim_event){.run = on_segment, .arg = e};
+    sim_at(n->world, &e->segment, now(n));
+}
+
 static void post_frame(struct end *e, uint8_t type, const struct slice *v, unsigned nv, size_t bytes)
 {
     struct sim_net *n = e->net;
@@ -558,6 +620,7 @@ static void post_frame(struct end *e, uint8_t type, const struct slice *v, unsig
     p->type = type;
     p->corrupt = happens(n, n->cfg.corrupt_ppm);
     gather(p, v, nv);
+    queue_on_links(e->peer, p, p->at - e->line_free);
     e->under_way += bytes + FRAME_HEADER_BYTES;
     /* Overtakes the one before it, if that is another frame of the kind. */
     if (!lossy(n, type) || !prng_chance(&n->prng, n->cfg.reorder_percent) || before == &e->peer->inbox) return;
@@ -650,7 +713,7 @@ static void op_close(struct conn *c) { end_fail(of(c), 0, false); }
 static uint64_t op_flow(struct conn *c)
 {
     struct end *e = of(c);
-    return e->peer && e->line_free > now(e->net) + FLOW_NS ? e->flown + 1 : 0;
+    return e->peer && (e->line_free > now(e->net) + FLOW_NS || heap_contains(&e->peer->segment.node)) ? e->flown + 1 : 0;
 }
 
 static const struct net_ops ops = {
@@ -694,6 +757,7 @@ void sim_heal(struct sim_net *n)
 {
     memset(n->cut, 0, sizeof(n->cut));
     memset(n->slow, 0, sizeof(n->slow));
+    for (unsigned i = 0; i < SIM_PROCS_MAX; i++) n->out[i].bytes_per_s = n->in[i].bytes_per_s = 0;
     way_changed(n);
 }
 
@@ -702,6 +766,16 @@ void sim_slow_way(struct sim_net *n, unsigned from, unsigned to, uint64_t ns)
     check(from < SIM_PROCS_MAX && to < SIM_PROCS_MAX);
     n->slow[from][to] = ns;
 }
+
+void sim_share_machine(struct sim_net *n, unsigned proc, unsigned host) { n->machine[proc] = n->machine[host]; }
+
+void sim_limit_machine(struct sim_net *n, unsigned proc, uint64_t out_bytes_per_s, uint64_t in_bytes_per_s)
+{
+    n->out[n->machine[proc]].bytes_per_s = out_bytes_per_s;
+    n->in[n->machine[proc]].bytes_per_s = in_bytes_per_s;
+}
+
+uint64_t sim_machine_sent(const struct sim_net *n, unsigned proc) { return n->out[n->machine[proc]].bytes; }
 
 void sim_reset(struct sim_net *n, unsigned a, unsigned b)
 {
@@ -774,6 +848,7 @@ struct sim_net *sim_net_new(struct sim_world *w, const struct sim_net_config *co
     list_init(&n->ends);
     list_init(&n->listeners);
     for (unsigned i = 0; i < SIM_PROCS_MAX; i++) n->doors[i] = (struct door){.base.ops = &ops, .net = n, .proc = i};
+    for (unsigned i = 0; i < SIM_PROCS_MAX; i++) n->machine[i] = i;
     sim_on_change(w, on_change, n);
     return n;
 }

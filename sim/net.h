@@ -19,6 +19,7 @@ struct sim_net_config {
     uint64_t seed;
     uint64_t delay_min, delay_max; /* one way, ns; 0 and 0: 20 to 200 us */
     uint64_t bytes_per_s;          /* of a connection's one direction; 0: endless */
+    uint64_t machine_bytes_per_s;  /* of each machine's link in each direction, shared by its connections; 0: endless */
     size_t kernel_bytes;           /* under way before conn_queued() counts; 0: 256 KiB */
     size_t queue_max, queue_low;   /* 0: 64 MiB and 1 MiB */
     bool half_open;                /* who is silent does not hear that the other machine has started anew: nobody asks it */
@@ -46,6 +47,13 @@ void sim_net_free(struct sim_net *n);
 struct net *sim_net_door(struct sim_net *n, unsigned proc);
 /* May be changed while it runs: the weather. */
 struct sim_net_config *sim_net_config(struct sim_net *n);
+
+/* Moves a process to the machine of process `host`, before it connects. Traffic within a machine uses no link. */
+void sim_share_machine(struct sim_net *n, unsigned proc, unsigned host);
+/* Overrides machine_bytes_per_s for the machine of a process; 0: as configured. sim_heal() ends it, too. */
+void sim_limit_machine(struct sim_net *n, unsigned proc, uint64_t out_bytes_per_s, uint64_t in_bytes_per_s);
+/* The bytes that the machine of a process has sent over a limited link. */
+uint64_t sim_machine_sent(const struct sim_net *n, unsigned proc);
 
 /* What `from` sends does not reach `to`. A process always reaches itself. */
 void sim_cut(struct sim_net *n, unsigned from, unsigned to, bool on);

@@ -33,7 +33,7 @@ static void draw_net(struct prng *r, sim_fault_set faults, struct sim_net_config
 {
     struct sim_net_config d = {
         .lossy_first = RAFT_FRAME_MSG,
-        .lossy_last = prng_chance(r, 50) ? RAFT_FRAME_MSG : RAFT_FRAME_DIGEST,
+        .lossy_last = prng_chance(r, 50) ? RAFT_FRAME_MSG : RAFT_FRAME_PIECES_ACK,
         .loss_percent = (uint32_t)ONE_OF(r, 1, 5, 20),
         .double_percent = (uint32_t)ONE_OF(r, 1, 10, 30),
         .reorder_percent = (uint32_t)ONE_OF(r, 1, 10, 30),
@@ -92,7 +92,7 @@ static void describe(struct sim_swarm *w)
     snprintf(w->cluster.text, sizeof w->cluster.text,
              "%u servers; %u clients, %u at once, think %u ms, ttl %u ms%s%s%s; faults (%u ms): %s; net %u us, slow %u%%, "
              "reset %u ppm, corrupt %u ppm, loss %u%%, double %u%%, reorder %u%% of frames %u-%u; disk %u us; segments "
-             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads%s",
+             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes%s",
              w->cluster.n, w->load.clients, w->load.width, (unsigned)w->load.think_ms, w->load.ttl_ms,
              w->load.mounts ? ", mounts" : "", w->load.rare ? ", rare operations" : "",
              w->load.pieces ? ", many extents" : "", (unsigned)w->pause_ms, faults, (unsigned)(net->delay_max / NS_PER_US),
@@ -101,7 +101,7 @@ static void describe(struct sim_swarm *w)
              (unsigned)(w->cluster.disk.op_ns_max / NS_PER_US), log->segment_bytes / KIB,
              (unsigned)(log->cache_bytes / KIB), (unsigned)(log->trail_bytes / KIB),
              (unsigned)(w->cluster.node.checkpoint_bytes / KIB), w->cluster.node.lease_reads ? "lease" : "round",
-             w->cluster.vary ? "; each start with other options" : "");
+             (unsigned)(net->machine_bytes_per_s / MIB), w->cluster.node.relay_bytes, w->cluster.vary ? "; each start with other options" : "");
 }
 
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)
@@ -126,6 +126,8 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->load.rare = prng_chance(&r, 30);
     if (!only && prng_chance(&r, 30)) out->faults |= SIM_FAULT(STOP);
     out->load.pieces = prng_chance(&r, 3);
+    out->cluster.net.machine_bytes_per_s = ONE_OF(&r, 0, 0, 4, 100) * MIB;
+    out->cluster.node.relay_bytes = (uint32_t)ONE_OF(&r, 0, 200, 4 * KIB);
     describe(out);
 }
 
@@ -244,11 +246,13 @@ void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim
     sums->crashes += c->crashes;
     sums->snapshots += c->snapshots;
     sums->repairs += c->repairs;
+    sums->relayed_bytes += c->relayed_bytes;
     for (unsigned i = 0; i < c->opt.n; i++) {
         struct node_status st;
         sim_status(c, i, &st);
         sums->snapshots += st.snapshots_installed;
         sums->repairs += st.repairs;
+        sums->relayed_bytes += st.relayed_bytes;
     }
     sums->virtual_ms += sim_ms(c);
     sums->steps += sim_steps(c->world);

@@ -17,7 +17,7 @@ struct sim_swarm {
 
 /* What happened in some runs. */
 struct sim_sums {
-    uint64_t runs, operations, entries, terms, crashes, snapshots, repairs, virtual_ms, steps;
+    uint64_t runs, operations, entries, terms, crashes, snapshots, repairs, relayed_bytes, virtual_ms, steps;
     struct sim_linear_sums linear;
     struct sim_fault_counts faults;
 };

@@ -30,7 +30,7 @@
 uint64_t kv__cluster_now(struct kv_server *s)
 {
     uint64_t now = clock_now(s->clock);
-    if (list_empty(&s->inflight) || s->store->applied != s->counted) {
+    if ((list_empty(&s->inflight) && list_empty(&s->bulk.batches)) || s->store->applied != s->counted) {
         s->cluster += min_u64(now - s->mono, STEP_MAX_NS);
         s->mono = now;
         s->counted = s->store->applied;
@@ -66,6 +66,8 @@ static void pending_free(struct kv_server *s, struct kv__pending *p)
     if (p->batch.blob) s->writes_bytes -= p->batch.blob->n;
     kv__batch_free(&p->batch);
     p->n = p->work = 0;
+    p->sealed = false;
+    p->transfer = 0;
     if (s->node && p->cap <= FREE_PENDING_WAITERS && list_empty(&s->free_pending)) {
         list_push_back(&s->free_pending, &p->link);
         return;
@@ -124,14 +126,15 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
 }
 
 /* The batch that takes the next change, of `bytes` bytes and so much work. */
-static struct kv__pending *filling(struct kv_server *s, size_t bytes, uint32_t work)
+static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size_t bytes, uint32_t work)
 {
-    if (!list_empty(&s->queue)) {
-        struct kv__pending *p = container_of(s->queue.prev, struct kv__pending, link);
-        if (p->batch.blob->n + bytes <= KV_ENTRY_BYTES && p->work + work <= KV_ENTRY_CHANGES) return p;
+    struct list *batches = kv__bulk_route(s, c, bytes);
+    if (!list_empty(batches)) {
+        struct kv__pending *p = container_of(batches->prev, struct kv__pending, link);
+        if (!p->sealed && p->batch.blob->n + bytes <= KV_ENTRY_BYTES && p->work + work <= KV_ENTRY_CHANGES) return p;
     }
     struct kv__pending *p = pending_new(s);
-    list_push_back(&s->queue, &p->link);
+    list_push_back(batches, &p->link);
     return p;
 }
 
@@ -157,7 +160,7 @@ static bool is_alone(const struct kv_server *s, const struct kv__waiter *w) { re
 static void enqueue(struct kv_server *s, const struct kv__record *rec, const struct kv_op *op, int err, const struct kv__waiter *w)
 {
     uint32_t work = op ? work_of(s, op) : 1;
-    struct kv__pending *p = is_alone(s, w) ? before_all(s) : filling(s, KV_RECORD_HEAD + rec->op.n, work);
+    struct kv__pending *p = is_alone(s, w) ? before_all(s) : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, work);
     size_t before = p->batch.blob ? p->batch.blob->n : 0;
     if (op) kv__batch_add(&p->batch, rec);
     else kv__batch_refuse(&p->batch, rec, err);
@@ -221,7 +224,7 @@ static bool may_live(const struct kv_server *s, uint64_t session)
     list_for_each(l, &s->conns)
     {
         const struct kv__conn *c = container_of(l, struct kv__conn, link);
-        if (c->session == session && !list_empty(&c->blocked.changes)) return true;
+        if (c->session == session && (!list_empty(&c->blocked.changes) || kv__bulk_holds(s, c))) return true;
         if (c->session == session && c->conn && c->alive_at && now - c->alive_at < 2 * KV_TICK_NS) return true;
     }
     return false;
@@ -283,6 +286,7 @@ static void send_all_away(struct kv_server *s, struct list *from)
 
 void kv__propose_orphan(struct kv_server *s)
 {
+    kv__bulk_release(s);
     send_all_away(s, &s->inflight);
     send_all_away(s, &s->queue);
 }
@@ -293,6 +297,7 @@ void kv__propose_orphan(struct kv_server *s)
 static bool grows(struct kv_server *s)
 {
     struct kv__pending *p = container_of(s->queue.next, struct kv__pending, link);
+    if (p->sealed) return false;
     if (!s->leading || s->alone || s->queue.next != s->queue.prev || p->batch.blob->n >= KV_GROUP_BYTES) return false;
     uint64_t now = clock_now(s->clock), until;
     if (list_empty(&s->inflight)) until = kv__group_wait(&s->group, p->n, now);
@@ -302,7 +307,7 @@ static bool grows(struct kv_server *s)
     return true;
 }
 
-void kv__propose_flush(struct kv_server *s)
+static void propose_queue(struct kv_server *s)
 {
     if (!list_empty(&s->queue) && grows(s)) return;
     for (struct list *l; (l = list_pop_front(&s->queue));) {
@@ -318,7 +323,7 @@ void kv__propose_flush(struct kv_server *s)
         stamp(s, p);
         kv__batch_fit(&p->batch);
         p->term = s->term;
-        int64_t index = node_propose(s->node, blob_ref(p->batch.blob));
+        int64_t index = node_propose_relayed(s->node, blob_ref(p->batch.blob), p->transfer);
         if (index == QE_BUSY) {
             list_push_front(&s->queue, &p->link);
             return;
@@ -331,6 +336,13 @@ void kv__propose_flush(struct kv_server *s)
         p->proposed = clock_now(s->clock);
         list_push_back(&s->inflight, &p->link);
     }
+}
+
+void kv__propose_flush(struct kv_server *s)
+{
+    kv__bulk_release(s);
+    propose_queue(s);
+    kv__bulk_start(s);
 }
 
 /* ---- and out of it ---- */
@@ -434,8 +446,8 @@ void kv__propose_apply(struct kv_server *s, uint64_t index, uint64_t term, struc
 
 void kv__propose_free(struct kv_server *s)
 {
-    struct list *lists[] = {&s->inflight, &s->queue, &s->free_pending};
-    for (unsigned i = 0; i < 3; i++) {
+    struct list *lists[] = {&s->inflight, &s->queue, &s->bulk.batches, &s->free_pending};
+    for (unsigned i = 0; i < sizeof lists / sizeof *lists; i++) {
         for (struct list *l; (l = list_pop_front(lists[i]));) {
             struct kv__pending *p = container_of(l, struct kv__pending, link);
             for (uint32_t k = 0; k < p->n; k++) release(s, &p->waiters[k]);

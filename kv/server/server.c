@@ -101,6 +101,12 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     if (!leads && s->stopping) clock_arm(s->clock, &s->stop_timer, 0);
 }
 
+static void sm_relayed(void *arg)
+{
+    struct kv_server *s = arg;
+    clock_arm(s->clock, &s->turn, 0);
+}
+
 static void sm_fatal(void *arg, int err, const char *text)
 {
     struct kv_server *s = arg;
@@ -165,6 +171,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     list_init(&s->conns);
     list_init(&s->queue);
     list_init(&s->inflight);
+    list_init(&s->bulk.batches);
     list_init(&s->free_pending);
     list_init(&s->queries);
     list_init(&s->free_queries);
@@ -197,6 +204,7 @@ static int start(struct kv_server *s, struct buf *why)
         .digest = sm_digest,
         .fatal = sm_fatal,
         .lost = kv__lost_ranges,
+        .relayed = sm_relayed,
     };
     int err = node_new(s->disk, s->net, s->clock, &s->config.node, &sm, &s->node, why);
     if (err) {

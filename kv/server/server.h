@@ -8,6 +8,7 @@
 #ifndef QFS_KV_SERVER_H
 #define QFS_KV_SERVER_H
 
+#include "kv/server/bulk.h"
 #include "kv/server/defrag.h"
 #include "kv/server/group.h"
 #include "kv/server/leases.h"
@@ -68,6 +69,7 @@ struct kv__conn {
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
     uint64_t framed, sending_at;            /* conn->moved at its last whole frame; when a partial frame last grew */
+    uint64_t last_bulk;                     /* the number of its last change in server.bulk */
     uint64_t turn;                          /* the last one in which it got a large answer */
     uint64_t offered, taken, taken_at;      /* bytes sent; bytes gone to the kernel, and when that last rose */
 };
@@ -113,6 +115,8 @@ struct kv__pending {
     uint64_t index, term, proposed;         /* when */
     struct kv__waiter *waiters;
     uint32_t n, cap;
+    bool sealed;                            /* it takes no more changes */
+    uint64_t transfer;                      /* of node_relay(); 0: none */
     uint32_t work;                          /* n, where a dear change counts as several */
 };
 
@@ -159,6 +163,7 @@ struct kv_server {
     struct buf out;
 
     struct list queue, inflight, free_pending;
+    struct kv__bulk bulk;
     struct kv__group group;
     struct timer group_timer;               /* the batch at the head of `queue` waits no longer */
     struct kv__pending *applying;           /* the batch whose outcomes are coming */

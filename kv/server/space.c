@@ -56,6 +56,7 @@ static bool reservation_fits(struct kv_server *s, const struct kv_op *op, uint64
     uint64_t bytes = bytes_to_reserve(fs, op);
     if (bytes == 0) return true;
     bytes += reserved_by_batches(fs, &s->queue) + reserved_by_batches(fs, &s->inflight);
+    bytes += reserved_by_batches(fs, &s->bulk.batches);
     return promised + held_back(s, fs_reserved(fs) + bytes) <= node_room(s->node);
 }
 

@@ -59,7 +59,8 @@ static void append_received(struct node *n, const struct raft_update *up)
         uint32_t at = up->append_skip + i;
         struct slice body = n->bodies[at];
         struct log_entry e = {.index = up->append_first + i, .term = n->metas[at].term, .kind = n->metas[at].kind};
-        if (body.n) {
+        e.data = node__relay_blob(n, body);
+        if (body.n && !e.data) {
             e.data = blob_new(body.n);
             memcpy(e.data->p, body.p, body.n);
         }
@@ -86,6 +87,7 @@ static void role_changed(struct node *n)
     if (n->role != RAFT_LEADER) {
         for (uint32_t i = 0; i < n->npeers; i++) node__snap_stop(n, &n->peers[i], false);
     }
+    node__relay_reset(n);
     n->inflight_bytes = 0;
     n->inflight_first = log_last(n->log) + 1;
     n->sm.role(n->sm.arg, n->role, n->term, n->leader);
@@ -201,6 +203,11 @@ static int parse_entries(struct node *n, struct raft_msg *m, struct slice rest)
         n->metas[i].kind = get_u8(&r);
         n->metas[i].len = get_u32(&r);
         n->bodies[i] = get_bytes(&r, n->metas[i].len);
+        if (!r.bad && n->metas[i].kind == (RAFT_COMMAND | RELAY_REFERENCE)) {
+            if (!node__relay_resolve(n, m, &n->bodies[i])) return QE_GONE;
+            n->metas[i].kind = RAFT_COMMAND;
+            n->metas[i].len = (uint32_t)n->bodies[i].n;
+        }
         if (r.bad || n->metas[i].len > LOG_ENTRY_MAX || n->metas[i].kind < RAFT_NOOP || n->metas[i].kind > RAFT_CONFIG)
             return QE_FRAME;
         if (n->metas[i].kind == RAFT_CONFIG && parse_config(n, m, i)) return QE_FRAME;
@@ -212,14 +219,14 @@ static int parse_entries(struct node *n, struct raft_msg *m, struct slice rest)
 void node__msg(struct node *n, struct raft_msg *m, struct slice rest)
 {
     if (n->dead) return;
-    if (m->type == RAFT_MSG_APPEND && parse_entries(n, m, rest)) {
+    int err = m->type == RAFT_MSG_APPEND ? parse_entries(n, m, rest) : 0;
+    if (err == QE_FRAME) /* QE_GONE: relayed data is missing, and the leader will send the entries again */
         trace_warn(n->trace, "node %llu: an append from node %llu cannot be decoded: dropped",
                    (unsigned long long)n->cfg.id, (unsigned long long)m->from);
-        return;
-    }
     struct raft_event ev = event(n, RAFT_EV_MSG);
     ev.msg = m;
-    node__step(n, &ev);
+    if (!err) node__step(n, &ev);
+    node__relay_release(n);
 }
 
 /* ---- applying ---- */
@@ -557,6 +564,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     prng_seed(&n->rng, config->seed);
     n->fetch_id = hash_mix(config->seed); /* answers to what an earlier life asked for may still come */
     init_reads_and_timers(n);
+    node__relay_init(n);
     n->cfg.log.cb = (struct log_callbacks){.arg = n,
                                            .persisted = log_persisted,
                                            .hard_persisted = log_hard_persisted,
@@ -612,6 +620,7 @@ void node_free(struct node *n)
     node__fetch_stop(n);
     node__scrub_free(n);
     node__peers_stop(n);
+    node__relay_free(n);
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);
     buf_free(&n->out);
@@ -693,6 +702,8 @@ void node_status(struct node *n, struct node_status *out)
                                 .snapshots_sent = n->snapshots_sent,
                                 .snapshots_installed = n->snapshots_installed,
                                 .repairs = n->repairs,
+                                .relayed_bytes = n->relay.bytes,
+                                .relay_exclusions = n->relay.exclusions,
                                 .damaged = n->damaged};
     raft_status(n->core, &out->raft);
     log_stats(n->log, &out->log);

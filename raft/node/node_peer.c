@@ -50,7 +50,7 @@ static void drop_deferred(struct peer *p)
 }
 
 /* A greeting that does not get away would be waited for for ever: the connection is closed, and dialled again. */
-static void send_hello(struct node *n, struct conn *c, uint8_t type, uint64_t to)
+static void greet(struct node *n, struct conn *c, uint8_t type, uint64_t to, const char *text)
 {
     struct buf b = {0};
     bool ack = type == RAFT_FRAME_HELLO_ACK;
@@ -58,11 +58,20 @@ static void send_hello(struct node *n, struct conn *c, uint8_t type, uint64_t to
     put_u64(&b, n->cluster_id);
     put_u64(&b, n->cfg.id);
     put_u64(&b, to);
-    put_slice16(&b, slice_str(ack ? node__level_text(node__own_level(n)) : node__hello_addr(n)));
+    put_slice16(&b, slice_str(text));
     struct slice v = buf_slice(&b);
     if (conn_send(c, type, &v, 1)) conn_close(c);
     buf_free(&b);
 }
+
+static void send_hello(struct node *n, struct conn *c, uint8_t type, uint64_t to)
+{
+    greet(n, c, type, to, type == RAFT_FRAME_HELLO_ACK ? node__level_text(node__own_level(n)) : node__hello_addr(n));
+}
+
+void node__send_relay_hello(struct peer *p, struct conn *c) { greet(p->node, c, RAFT_FRAME_HELLO, p->member.id, RELAY_HELLO); }
+
+bool node__peer_relays(const struct peer *p) { return p->up && p->level >= LEVEL_0_3 && node__own_level(p->node) >= LEVEL_0_3; }
 
 struct hello {
     uint64_t cluster, from, to;
@@ -90,6 +99,7 @@ static int read_hello(struct slice payload, struct hello *h)
 static void out_open(struct conn *c)
 {
     struct peer *p = c->arg;
+    p->greeted_at = clock_now(p->node->clock);
     send_hello(p->node, c, RAFT_FRAME_HELLO, p->member.id);
 }
 
@@ -139,6 +149,7 @@ static void out_acked(struct peer *p, struct slice payload)
     }
     p->up = true;
     p->up_at = clock_now(n->clock);
+    p->relay.round_trip = p->up_at - p->greeted_at;
     memcpy(p->member.addr, p->addrs[p->dialled], ADDR_MAX);
     trace_info(n->trace, "node %llu: connected to member %llu", (unsigned long long)n->cfg.id,
                (unsigned long long)p->member.id);
@@ -174,6 +185,8 @@ static void out_closed(struct conn *c, int err)
     p->out = NULL;
     p->up = false;
     drop_deferred(p);
+    node__relay_disconnect(p, false);
+    node__relay_bypass(p);
     if (n->dead) return;
     if (was_up && clock_now(n->clock) >= p->up_at + STAYS_NS) p->backoff_ns = BACKOFF_MIN_NS;
     if (was_up)
@@ -204,7 +217,7 @@ static void refused_frame(struct conn *c, uint8_t type, struct slice payload) {}
 static void refused_closed(struct conn *c, int err) {}
 static const struct conn_cb refused_cb = {.frame = refused_frame, .closed = refused_closed};
 
-static void hang_up(struct conn **c)
+void node__hang_up(struct conn **c)
 {
     struct conn *old = *c;
     *c = NULL;
@@ -235,8 +248,10 @@ static void retire(struct peer *p)
     clock_disarm(n->clock, &p->redial);
     drop_deferred(p);
     node__snap_stop(n, p, false);
-    hang_up(&p->out);
-    hang_up(&p->in);
+    node__hang_up(&p->out);
+    node__hang_up(&p->in);
+    node__relay_disconnect(p, true);
+    node__relay_bypass(p);
     p->up = p->used = p->is_member = false;
     if (!n->dead) node__fetch_peer_down(n, id);
 }
@@ -310,6 +325,7 @@ static void in_msg(struct peer *p, struct slice payload)
         return;
     }
     if (m.type == RAFT_MSG_PREVOTE || m.type == RAFT_MSG_VOTE) node__peers_busy(n); /* is there a leader? */
+    if (m.type == RAFT_MSG_APPEND_RESP) node__relay_heard(p, &m);
     node__msg(n, &m, rest);
 }
 
@@ -331,6 +347,12 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_ADVANCE:
         node__scrub_advance(p->node, payload);
         break;
+    case RAFT_FRAME_PIECE:
+        node__relay_piece(p->node, payload);
+        break;
+    case RAFT_FRAME_PIECES_ACK:
+        node__relay_acked(p, payload);
+        break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);
         break;
@@ -346,6 +368,7 @@ static void in_closed(struct conn *c, int err)
     p->in = NULL;
     struct node *n = p->node;
     uint64_t id = p->member.id;
+    node__relay_bypass(p);
     if (n->in.active && n->in.from == id && !n->in.installing) node__snap_in_abort(n);
     if (!n->dead) tell_core(n, id, RAFT_EV_PEER_DOWN);
     if (!n->dead && p->used && p->member.id == id && !p->in && !p->is_member) retire(p);
@@ -382,7 +405,7 @@ static void oust(struct peer *p, const struct conn *newer)
     if (++p->ousted == OUSTS)
         trace_error(n->trace, "node %llu: two nodes use the id %llu, from %s and %s: stop one of them",
                     (unsigned long long)n->cfg.id, (unsigned long long)p->member.id, p->in->peer, newer->peer);
-    hang_up(&p->in);
+    node__hang_up(&p->in);
 }
 
 /* That is its second address where nobody knows another. */
@@ -399,6 +422,11 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
     int unread = read_hello(hello, &h), err = unread;
     struct peer *p = err ? NULL : node__peer(n, h.from);
     if (!err) err = hello_fits(n, &h, h.from);
+    if (!err && strcmp(h.addr, RELAY_HELLO) == 0) {
+        if (p && !n->dead) node__relay_accept(p, c);
+        else node__hang_up(&c);
+        return;
+    }
     if (!err && !p && !n->dead) p = take_guest(n, &h);
     if (!err && !p) err = QE_CLUSTER;
     if (err || n->dead) {
@@ -439,38 +467,39 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
 
 /* The message's header into n->out, its entries as slices behind it. Returns the number of slices, 0 if an entry is not
  * in memory. The metas live in n->out, too, so its space is reserved first. */
-static uint32_t gather(struct node *n, const struct raft_msg *m, size_t *bytes)
+static uint32_t gather(struct peer *p, const struct raft_msg *m)
 {
+    struct node *n = p->node;
     buf_clear(&n->out);
     raft_msg_encode(m, &n->out);
     size_t head = n->out.n;
-    buf_reserve(&n->out, (size_t)m->n * 13);
+    buf_reserve(&n->out, (size_t)m->n * (13 + sizeof(uint64_t)));
     if (n->iov_cap < 2 * m->n + 1) {
         n->iov_cap = 2 * m->n + 64;
         n->iov = xrealloc(n->iov, n->iov_cap * sizeof *n->iov);
     }
     uint32_t nv = 0;
     n->iov[nv++] = slice_of(n->out.p, head);
-    *bytes = head;
     for (uint32_t i = 0; i < m->n; i++) {
         struct log_entry e;
         if (!log_cached(n->log, m->index + 1 + i, &e)) return 0;
         uint32_t len = e.data ? e.data->n : 0;
+        const struct relay_transfer *held = len >= n->cfg.relay_bytes ? node__relay_reference(p, e.index) : NULL;
         size_t at = n->out.n;
+        if (held) len = held->head;
         put_u64(&n->out, e.term);
-        put_u8(&n->out, e.kind);
-        put_u32(&n->out, len);
-        n->iov[nv++] = slice_of(n->out.p + at, 13);
-        if (len) n->iov[nv++] = blob_slice(e.data);
-        *bytes += 13 + len;
+        put_u8(&n->out, (uint8_t)(held ? e.kind | RELAY_REFERENCE : e.kind));
+        put_u32(&n->out, held ? len + (uint32_t)sizeof held->id : len);
+        if (held) put_u64(&n->out, held->id);
+        n->iov[nv++] = slice_of(n->out.p + at, n->out.n - at);
+        if (len) n->iov[nv++] = slice_of(e.data->p, len);
     }
     return nv;
 }
 
 static bool transmit(struct peer *p, const struct raft_msg *m)
 {
-    size_t bytes;
-    uint32_t nv = gather(p->node, m, &bytes);
+    uint32_t nv = gather(p, m);
     if (!nv) return false;
     if (conn_send(p->out, RAFT_FRAME_MSG, p->node->iov, nv))
         trace_debug(p->node->trace, "node %llu: message to %llu dropped, %zu bytes are queued",
@@ -562,7 +591,8 @@ void node__peers_stop(struct node *n)
         drop_deferred(p);
         buf_free(&p->snap.last);
         p->up = false;
-        hang_up(&p->out);
-        hang_up(&p->in);
+        node__hang_up(&p->out);
+        node__hang_up(&p->in);
+        node__relay_disconnect(p, true);
     }
 }

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "raft/node/relay.h"
 #include "raft/node/scrub.h"
 #include "raft/raft.h"
 
@@ -66,7 +67,7 @@ struct peer {
     struct conn *out, *in;              /* we dial `out` and send on it; the peer's own messages come on `in` */
     bool up;                            /* out: HELLO was answered */
     enum format_level level;                   /* the highest that its last HELLO_ACK announced; 0 before the first */
-    uint64_t up_at, backoff_ns;
+    uint64_t greeted_at, up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
     uint64_t ousted_at;                 /* see oust() */
     uint32_t ousted;
@@ -74,6 +75,7 @@ struct peer {
     struct list deferred;
     uint32_t ndeferred;
     struct snap_out snap;
+    struct relay_peer relay;
     uint64_t in_cluster;                /* the cluster id its HELLO named */
     struct flow {
         uint64_t whole, seen, at;       /* while nothing is under way in parts; as looked at last; and since when */
@@ -189,6 +191,7 @@ struct node {
     uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
 
     struct scrub scrub;
+    struct relay relay;
     struct snap_in in;
     uint64_t in_pause_until, in_pause_ns;   /* none is begun before; how long that was for want of space */
     uint64_t in_lacks;                  /* so much space was missing */
@@ -226,6 +229,9 @@ struct peer *node__peer(struct node *n, uint64_t id);
 void node__peer_join(struct node *n, const struct raft_member *m, const char *other);
 void node__peer_leave(struct peer *p);
 void node__send(struct node *n, const struct raft_msg *m);
+void node__hang_up(struct conn **c);                    /* closes it without a callback; it may be NULL */
+bool node__peer_relays(const struct peer *p);           /* it is connected, and both nodes support relaying */
+void node__send_relay_hello(struct peer *p, struct conn *c);
 /* node_members.c */
 struct raft_members node__first_members(const struct node *n);
 const char *node__own_addr(const struct node *n);

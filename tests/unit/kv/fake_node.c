@@ -232,6 +232,11 @@ out:
     return result;
 }
 
+bool node_relays(struct node *n, size_t bytes) { return false; }
+int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer) { return 0; }
+bool node_relayed(const struct node *n, uint64_t transfer) { return true; }
+int64_t node_propose_relayed(struct node *n, struct blob *data, uint64_t transfer) { return node_propose(n, data); }
+
 void node_read(struct node *n, struct node_read *r)
 {
     r->id = n->c->commit;

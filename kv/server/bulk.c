@@ -1,0 +1,53 @@
+/* bulk.c - see bulk.h. */
+#include "kv/server/server.h"
+
+static struct kv__pending *first_of(const struct list *batches)
+{
+    return list_empty(batches) ? NULL : container_of(batches->next, struct kv__pending, link);
+}
+
+bool kv__bulk_holds(const struct kv_server *s, const struct kv__conn *c) { return c->last_bulk > s->bulk.released; }
+
+struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t bytes)
+{
+    /* The leader may revoke a lease or end a session, which must not overtake changes that it has already received. */
+    bool follows = c ? kv__bulk_holds(s, c) : !list_empty(&s->bulk.batches);
+    if (!follows && !node_relays(s->node, bytes)) return &s->queue;
+    s->bulk.added++;
+    if (c) c->last_bulk = s->bulk.added;
+    return &s->bulk.batches;
+}
+
+void kv__bulk_release(struct kv_server *s)
+{
+    for (struct kv__pending *p; (p = first_of(&s->bulk.batches));) {
+        if (s->leading && !(p->sealed && node_relayed(s->node, p->transfer))) return;
+        list_remove(&p->link);
+        list_push_back(&s->queue, &p->link);
+        s->bulk.released += p->n;
+    }
+}
+
+static const char *writer_of(const struct kv__pending *p)
+{
+    const struct kv__waiter *largest = p->waiters;
+    for (const struct kv__waiter *w = p->waiters; w < p->waiters + p->n; w++)
+        if (w->bytes > largest->bytes) largest = w;
+    return largest->conn && largest->conn->conn ? largest->conn->conn->peer : "";
+}
+
+void kv__bulk_start(struct kv_server *s)
+{
+    if (first_of(&s->queue) && first_of(&s->queue)->sealed) return; /* The log takes no more at the moment. */
+    list_for_each(link, &s->bulk.batches)
+    {
+        struct kv__pending *p = container_of(link, struct kv__pending, link);
+        if (p->sealed) continue;
+        kv__batch_fit(&p->batch);
+        int64_t transfer = node_relay(s->node, blob_slice(p->batch.blob), KV_BATCH_HEAD, writer_of(p));
+        if (transfer == QE_BUSY) return;
+        p->sealed = true;
+        p->transfer = (uint64_t)transfer;
+        if (!transfer) clock_arm(s->clock, &s->turn, 0);
+    }
+}

@@ -1,0 +1,138 @@
+/* relay.h - sends large entries along a chain of followers, so that each link carries them once.
+ *
+ * The data travels before it is proposed. The leader cuts it into pieces and sends them to the first follower, and each
+ * follower forwards every piece as it arrives. A follower that has all pieces keeps them in memory and reports this to
+ * the leader. The entry is then proposed as usual, and its APPEND carries a reference in place of the data.
+ *
+ * Raft is unchanged: acknowledgements return directly, and only durable entries count. A reference is sent once. If the
+ * follower cannot resolve it, the APPEND counts as lost, and the leader repeats it with the data. Small entries do not
+ * wait for large ones, because those are not in the log yet and use separate connections.
+ *
+ *   relay_chain.c    the leader: chooses the chain and tracks transfers
+ *   relay_pace.c     the leader: detects stalled and slow followers
+ *   relay_pieces.c   connections for pieces; a follower's assembly and forwarding */
+#ifndef QFS_RAFT_RELAY_H
+#define QFS_RAFT_RELAY_H
+
+#include "raft/raft.h"
+
+#define RELAY_HELLO      "+relay" /* the address field of a HELLO that opens a connection for pieces */
+#define RELAY_REFERENCE  0x80u    /* in an entry's kind: the body is a u64 transfer id and the entry's first bytes */
+#define RELAY_SLOTS      256u     /* transfers that the leader and a follower remember */
+#define RELAY_HELD_BYTES (32ULL * MIB) /* sent to one follower and not yet referenced */
+#define RELAY_KEEP_NS    (10 * NS_PER_S)
+
+struct node;
+struct peer;
+
+enum relay_hop_state {
+    HOP_PENDING,
+    HOP_HELD,   /* The follower has all pieces. */
+    HOP_CLOSED, /* The reference was sent, or the follower left the chain. It gets the entry in full from now on. */
+};
+
+struct relay_hop {
+    struct peer *peer;
+    enum relay_hop_state state;
+    uint64_t done_at; /* 0 until the follower has reported all pieces */
+};
+
+struct relay_transfer {
+    uint64_t id;
+    struct slice data; /* borrowed; the bytes are valid while a hop is pending */
+    uint32_t head;     /* leading bytes that may change until the entry is proposed */
+    uint64_t started;
+    uint64_t index; /* 0 until it is proposed */
+    unsigned nhops;
+    struct relay_hop hops[RAFT_PEERS_MAX];
+    struct {
+        uint64_t started; /* 0 if there is no race */
+        bool fair;        /* The first follower had no head start. */
+        uint64_t check_at, flow;
+    } race;
+};
+
+/* A transfer as a follower sees it. */
+struct relay_assembly {
+    uint64_t id;
+    struct blob *data; /* NULL once it is used or dropped; later pieces are then ignored */
+    uint32_t piece_bytes;
+    uint64_t missing; /* one bit per piece */
+    uint64_t expires;
+};
+
+struct relay_peer {
+    struct conn *out, *in;
+    bool open;
+    uint64_t redial_at;
+    uint64_t round_trip; /* the shortest since the handshake */
+    uint64_t done_at;    /* when it last completed a transfer */
+    uint64_t delay;      /* accumulated lateness after its predecessor */
+    uint64_t pause, excluded_until, last_until;
+};
+
+struct relay {
+    /* The leader. Transfers first..next-1 are at transfers[id % RELAY_SLOTS]. */
+    struct relay_transfer *transfers;
+    uint64_t first, next;
+    struct timer deadline;
+    uint64_t mib_ns;      /* the expected time for one MiB on the first link; 0 if unknown */
+    uint64_t best_mib_ns; /* the result of the last fair race, which limits mib_ns */
+    uint64_t busy_ns;     /* transfer time since that race */
+    uint64_t delay;       /* accumulated lateness of the first follower */
+    uint64_t used_at;
+    uint64_t bytes, exclusions; /* see struct node_status */
+
+    /* A follower. */
+    struct relay_assembly *assemblies;
+    uint64_t assembled_bytes;
+    struct timer expiry;
+    struct blob *resolved[RELAY_SLOTS]; /* the data of the APPEND that is being processed */
+    unsigned nresolved;
+};
+
+static inline struct relay_transfer *relay__at(const struct relay *r, uint64_t id)
+{
+    return id >= r->first && id < r->next ? &r->transfers[id % RELAY_SLOTS] : NULL;
+}
+
+/* ---- relay_chain.c ---- */
+void node__relay_init(struct node *n);
+/* Forgets all transfers, because the leader or the term has changed. */
+void node__relay_reset(struct node *n);
+void node__relay_free(struct node *n);
+void node__relay_acked(struct peer *p, struct slice payload);
+/* Notes the round-trip time that an APPEND_RESP shows. */
+void node__relay_heard(struct peer *p, const struct raft_msg *m);
+/* Takes the peer out of all transfers, together with the followers that still depend on it. */
+void node__relay_bypass(struct peer *p);
+/* Returns the transfer that `p` holds for this entry, or NULL. Each transfer is returned once per peer. */
+const struct relay_transfer *node__relay_reference(struct peer *p, uint64_t index);
+/* Returns the first pending hop, or nhops. */
+unsigned relay__first_pending(const struct relay_transfer *t);
+
+/* ---- relay_pace.c ---- */
+uint64_t relay__expected_ns(const struct relay *r, size_t bytes);
+/* Accounts for the time that a hop took. */
+void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, uint64_t now);
+/* Acts on overdue hops and sets the timer for the next one. */
+void relay__pace_check(struct node *n);
+
+/* ---- relay_pieces.c ---- */
+/* Sends all pieces along the hops from `first` on. */
+void relay__send(struct node *n, const struct relay_transfer *t, unsigned first);
+/* The connection that currently takes pieces for the peer, or NULL. */
+struct conn *relay__conn(const struct peer *p);
+void relay__drop_assemblies(struct node *n);
+void relay__expire(struct timer *timer);
+void node__relay_accept(struct peer *p, struct conn *c);
+/* Closes the outgoing connection for pieces, and with `both` also the incoming one. */
+void node__relay_disconnect(struct peer *p, bool both);
+void node__relay_piece(struct node *n, struct slice payload);
+/* Replaces a reference by the entry's data, which stays valid until node__relay_release(). */
+bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice *body);
+/* Returns a new reference to the blob of a resolved body, or NULL for any other body. */
+struct blob *node__relay_blob(const struct node *n, struct slice body);
+void node__relay_release(struct node *n);
+
+#endif

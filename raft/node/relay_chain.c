@@ -1,0 +1,235 @@
+/* relay_chain.c - the leader's side of relaying: which followers form the chain, and what each of them holds. */
+#include "raft/node/node_priv.h"
+
+#define WINDOW_BYTES    (8ULL * MIB) /* of transfers that are in progress */
+#define ROUND_TRIPS_MIN 3u
+#define FORGET_SPEED_NS (60 * NS_PER_S)
+
+/* ---- the chain ---- */
+
+struct chain {
+    struct peer *peers[RAFT_PEERS_MAX];
+    unsigned n;
+};
+
+/* Compares two addresses of the form HOST:PORT. All unix sockets have the host "unix". */
+static bool same_host(const char *a, const char *b)
+{
+    const char *end_a = strrchr(a, ':'), *end_b = strrchr(b, ':');
+    return end_a && end_b && end_a - a == end_b - b && memcmp(a, b, (size_t)(end_a - a)) == 0;
+}
+
+static uint64_t held_bytes(const struct relay *r, const struct peer *p)
+{
+    uint64_t bytes = 0;
+    for (uint64_t id = r->first; id < r->next; id++) {
+        const struct relay_transfer *t = relay__at(r, id);
+        for (unsigned i = 0; i < t->nhops; i++)
+            if (t->hops[i].peer == p && t->hops[i].state != HOP_CLOSED) bytes += t->data.n;
+    }
+    return bytes;
+}
+
+static uint64_t pending_bytes(const struct relay *r)
+{
+    uint64_t bytes = 0;
+    for (uint64_t id = r->first; id < r->next; id++) {
+        const struct relay_transfer *t = relay__at(r, id);
+        if (relay__first_pending(t) < t->nhops) bytes += t->data.n;
+    }
+    return bytes;
+}
+
+/* A transfer adds a round trip to the commit, which pays only if sending the data takes longer than that. */
+static bool too_distant(const struct relay *r, const struct peer *p, size_t bytes, uint64_t now)
+{
+    if (!r->mib_ns || now >= r->used_at + FORGET_SPEED_NS || pending_bytes(r)) return false;
+    return relay__expected_ns(r, bytes) < ROUND_TRIPS_MIN * p->relay.round_trip;
+}
+
+/* A follower that lags may join: it keeps the data until its log gets there, and the leader's link is free for the
+ * rest. */
+static bool may_join(const struct peer *p, const struct raft_peer_status *status, size_t bytes, uint64_t now)
+{
+    const struct relay *r = &p->node->relay;
+    if (!p->is_member || !p->in || !node__peer_relays(p) || now < p->relay.excluded_until) return false;
+    if (!status->recent || strcmp(status->state, "replicate") != 0) return false;
+    return held_bytes(r, p) + bytes <= RELAY_HELD_BYTES && !too_distant(r, p, bytes, now);
+}
+
+/* The writer's machine is last, because its outgoing link already carries the data to the leader. */
+static unsigned rank(const struct peer *p, const char *writer, uint64_t now)
+{
+    if (same_host(p->in->peer, writer)) return 2;
+    return now < p->relay.last_until;
+}
+
+/* Has one follower per host, since relaying within a machine saves nothing. */
+static struct chain choose_chain(struct node *n, size_t bytes, const char *writer)
+{
+    struct chain chain = {0};
+    struct raft_status status;
+    uint64_t now = clock_now(n->clock);
+    if (n->dead || n->role != RAFT_LEADER || bytes < n->cfg.relay_bytes || bytes > LOG_ENTRY_MAX) return chain;
+    raft_status(n->core, &status);
+    for (uint32_t i = 0; i < status.npeers && chain.n < RAFT_PEERS_MAX; i++) {
+        struct peer *p = node__peer(n, status.peers[i].id);
+        bool joins = p && may_join(p, &status.peers[i], bytes, now);
+        for (unsigned k = 0; joins && k < chain.n; k++) joins = !same_host(chain.peers[k]->in->peer, p->in->peer);
+        if (!joins) continue;
+        unsigned at = chain.n++;
+        for (; at > 0 && rank(chain.peers[at - 1], writer, now) > rank(p, writer, now); at--)
+            chain.peers[at] = chain.peers[at - 1];
+        chain.peers[at] = p;
+    }
+    return chain;
+}
+
+/* ---- transfers ---- */
+
+unsigned relay__first_pending(const struct relay_transfer *t)
+{
+    unsigned i = 0;
+    while (i < t->nhops && t->hops[i].state != HOP_PENDING) i++;
+    return i;
+}
+
+static bool is_held(const struct relay_transfer *t)
+{
+    for (unsigned i = 0; i < t->nhops; i++)
+        if (t->hops[i].state == HOP_HELD) return true;
+    return false;
+}
+
+static void forget_finished(struct relay *r, uint64_t now)
+{
+    for (const struct relay_transfer *t; (t = relay__at(r, r->first)); r->first++) {
+        bool must_go = r->next - r->first == RELAY_SLOTS || now >= t->started + RELAY_KEEP_NS;
+        if (relay__first_pending(t) < t->nhops || (is_held(t) && !must_go)) return;
+    }
+}
+
+bool node_relays(struct node *n, size_t bytes)
+{
+    return bytes >= n->cfg.relay_bytes && choose_chain(n, bytes, "").n > 1;
+}
+
+int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer)
+{
+    struct relay *r = &n->relay;
+    uint64_t now = clock_now(n->clock);
+    check(head <= data.n);
+    forget_finished(r, now);
+    if (r->next - r->first == RELAY_SLOTS || pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
+    struct chain chain = choose_chain(n, data.n, writer);
+    if (chain.n < 2) return 0;
+    if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
+    uint64_t id = r->next++;
+    struct relay_transfer *t = relay__at(r, id);
+    *t = (struct relay_transfer){.id = id, .data = data, .head = head, .started = now, .nhops = chain.n};
+    for (unsigned i = 0; i < chain.n; i++) t->hops[i].peer = chain.peers[i];
+    r->used_at = now;
+    relay__send(n, t, 0);
+    relay__pace_check(n);
+    return (int64_t)id;
+}
+
+bool node_relayed(const struct node *n, uint64_t transfer)
+{
+    const struct relay_transfer *t = relay__at(&n->relay, transfer);
+    return !t || relay__first_pending(t) == t->nhops;
+}
+
+int64_t node_propose_relayed(struct node *n, struct blob *data, uint64_t transfer)
+{
+    struct relay_transfer *t = relay__at(&n->relay, transfer);
+    if (!t) return node_propose(n, data);
+    check(node_relayed(n, transfer) && data->n == t->data.n);
+    uint64_t index = t->index = log_last(n->log) + 1; /* node_propose() sends the first APPENDs */
+    int64_t result = node_propose(n, data);
+    check(result < 0 || (uint64_t)result == index);
+    if (result < 0) t->index = 0;
+    return result;
+}
+
+const struct relay_transfer *node__relay_reference(struct peer *p, uint64_t index)
+{
+    struct relay *r = &p->node->relay;
+    for (uint64_t id = r->first; id < r->next; id++) {
+        struct relay_transfer *t = relay__at(r, id);
+        for (unsigned i = 0; t->index == index && i < t->nhops; i++) {
+            if (t->hops[i].peer != p || t->hops[i].state != HOP_HELD) continue;
+            t->hops[i].state = HOP_CLOSED;
+            if (i > 0) r->bytes += t->data.n;
+            return t;
+        }
+    }
+    return NULL;
+}
+
+void node__relay_acked(struct peer *p, struct slice payload)
+{
+    struct node *n = p->node;
+    struct reader in = reader_of(payload);
+    uint64_t term = get_u64(&in);
+    struct relay_transfer *t = relay__at(&n->relay, get_u64(&in));
+    if (!reader_done(&in) || !t || term != n->term) return;
+    for (unsigned i = 0; i < t->nhops; i++) {
+        if (t->hops[i].peer != p || t->hops[i].state != HOP_PENDING) continue;
+        t->hops[i].state = HOP_HELD;
+        relay__pace_done(n, t, i, clock_now(n->clock));
+    }
+    if (relay__first_pending(t) == t->nhops) n->sm.relayed(n->sm.arg);
+    relay__pace_check(n);
+}
+
+void node__relay_heard(struct peer *p, const struct raft_msg *m)
+{
+    uint64_t now = clock_now(p->node->clock);
+    if (p->node->role != RAFT_LEADER || m->term != p->node->term || !m->round || m->round >= now) return;
+    p->relay.round_trip = min_u64(p->relay.round_trip, now - m->round);
+}
+
+void node__relay_bypass(struct peer *p)
+{
+    struct node *n = p->node;
+    bool changed = false;
+    for (uint64_t id = n->relay.first; id < n->relay.next; id++) {
+        struct relay_transfer *t = relay__at(&n->relay, id);
+        bool depends = false;
+        for (struct relay_hop *hop = t->hops; hop < t->hops + t->nhops; hop++) {
+            bool leaves = hop->peer == p;
+            depends |= leaves;
+            if (!leaves && !(depends && hop->state == HOP_PENDING)) continue;
+            changed |= hop->state == HOP_PENDING;
+            hop->state = HOP_CLOSED;
+        }
+    }
+    if (changed && !n->dead) n->sm.relayed(n->sm.arg);
+}
+
+/* ---- lifetime ---- */
+
+static void on_deadline(struct timer *timer) { relay__pace_check(timer->arg); }
+
+void node__relay_init(struct node *n)
+{
+    struct relay *r = &n->relay;
+    r->first = r->next = 1;
+    r->deadline = (struct timer){.fire = on_deadline, .arg = n};
+    r->expiry = (struct timer){.fire = relay__expire, .arg = n};
+    if (!n->cfg.relay_bytes) n->cfg.relay_bytes = 64 * KIB;
+}
+
+void node__relay_reset(struct node *n)
+{
+    n->relay.first = n->relay.next;
+    clock_disarm(n->clock, &n->relay.deadline);
+    relay__drop_assemblies(n);
+}
+
+void node__relay_free(struct node *n)
+{
+    node__relay_reset(n);
+    free(n->relay.transfers);
+}

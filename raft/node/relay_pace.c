@@ -1,0 +1,156 @@
+/* relay_pace.c - keeps stalled and slow followers out of the chain.
+ *
+ * A hop may take twice the expected time of a transfer. What it takes beyond that accumulates, and at half an election
+ * timeout the hop is overdue. An overdue follower is excluded for a time that doubles with each repeat, and gets its
+ * entries directly. The follower before it may be the cause, so that one moves towards the end of the chain.
+ *
+ * The first follower has no predecessor to compare it with: when it is late, the leader's own link may be slow. The
+ * leader therefore starts a race, in which it also sends the transfer to the second follower. If that is much faster,
+ * the first follower is excluded. Otherwise the race has measured the leader's link, and sets the expected time. */
+#include "raft/node/node_priv.h"
+
+#define SLOWER_BY      3u /* Two TCP connections that share a link can differ by a factor of two. */
+#define RACE_CHECK_NS  (1 * NS_PER_S)
+#define RACE_EVERY_NS  (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
+#define PAUSE_MIN_NS   (250 * NS_PER_MS)
+#define PAUSE_MAX_NS   (30 * NS_PER_S)
+#define PAUSE_RESET_NS (5 * NS_PER_S)
+#define AVERAGE_OVER   8u
+
+static uint64_t patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
+
+uint64_t relay__expected_ns(const struct relay *r, size_t bytes) { return r->mib_ns / KIB * bytes / KIB; }
+
+static uint64_t per_mib(const struct relay_transfer *t, uint64_t ns) { return ns * KIB / t->data.n * KIB; }
+
+static uint64_t allowed_ns(const struct node *n, const struct relay_transfer *t, unsigned hop)
+{
+    return 2 * (relay__expected_ns(&n->relay, t->data.n) + t->hops[hop].peer->relay.round_trip);
+}
+
+/* When the hop had nothing else to wait for. */
+static uint64_t hop_start(const struct relay_transfer *t, unsigned hop)
+{
+    return max_u64(hop ? t->hops[hop - 1].done_at : t->started, t->hops[hop].peer->relay.done_at);
+}
+
+static void add_delay(uint64_t *delay, uint64_t took, uint64_t allowed)
+{
+    *delay += took;
+    *delay -= min_u64(*delay, allowed);
+}
+
+/* The race ended at `now`, or earlier if the second follower won. */
+static void calibrate(struct node *n, const struct relay_transfer *t, uint64_t now)
+{
+    struct relay *r = &n->relay;
+    uint64_t end = t->hops[1].done_at > t->race.started ? t->hops[1].done_at : now;
+    r->mib_ns = r->best_mib_ns = per_mib(t, end - t->race.started);
+    r->delay = r->busy_ns = 0;
+    for (unsigned i = 1; i < t->nhops; i++) t->hops[i].peer->relay.delay = 0;
+}
+
+static void first_hop_done(struct node *n, const struct relay_transfer *t, uint64_t took, uint64_t now)
+{
+    struct relay *r = &n->relay;
+    if (t->race.fair) {
+        calibrate(n, t, now);
+        return;
+    }
+    add_delay(&r->delay, took, allowed_ns(n, t, 0));
+    r->mib_ns = min_u64(r->best_mib_ns, (r->mib_ns * (AVERAGE_OVER - 1) + per_mib(t, took)) / AVERAGE_OVER);
+    r->busy_ns += took;
+    if (r->busy_ns >= RACE_EVERY_NS) r->delay = max_u64(r->delay, patience(n));
+}
+
+void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, uint64_t now)
+{
+    struct relay_peer *p = &t->hops[hop].peer->relay;
+    uint64_t took = now - hop_start(t, hop);
+    if (hop == 0)
+        first_hop_done(n, t, took, now);
+    else
+        add_delay(&p->delay, t->hops[hop - 1].done_at ? took : 0, allowed_ns(n, t, hop));
+    p->done_at = t->hops[hop].done_at = now;
+}
+
+static uint64_t due_at(const struct node *n, const struct relay_transfer *t, unsigned hop)
+{
+    if (hop == 0 && t->race.started) {
+        uint64_t second = t->hops[1].done_at, slack = patience(n) / 50;
+        return second ? t->race.started + SLOWER_BY * (second - t->race.started) + slack : t->race.check_at;
+    }
+    uint64_t delay = hop ? t->hops[hop].peer->relay.delay : n->relay.delay;
+    if (delay >= patience(n)) return 0;
+    return hop_start(t, hop) + allowed_ns(n, t, hop) + patience(n) - delay;
+}
+
+static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop, uint64_t now)
+{
+    struct peer *p = t->hops[hop].peer;
+    struct relay_peer *state = &p->relay;
+    bool repeat = state->pause && now < state->excluded_until + state->pause + PAUSE_RESET_NS;
+    state->pause = repeat ? min_u64(2 * state->pause, PAUSE_MAX_NS) : PAUSE_MIN_NS;
+    state->excluded_until = now + state->pause;
+    state->delay = 0;
+    t->hops[hop ? hop - 1 : 0].peer->relay.last_until = state->excluded_until + PAUSE_MAX_NS;
+    n->relay.exclusions++;
+    trace_info(n->trace, "node %llu: relayed data is slow to reach member %llu; sending to it directly for %llu ms",
+               (unsigned long long)n->cfg.id, (unsigned long long)p->member.id,
+               (unsigned long long)(state->pause / NS_PER_MS));
+    if (hop == 0) node__relay_disconnect(p, false); /* discards the queued pieces */
+    node__relay_bypass(p);
+}
+
+/* Changes while pieces arrive at either follower of the race, and is 0 if none are in flight. */
+static uint64_t race_flow(const struct relay_transfer *t)
+{
+    uint64_t flow = 0;
+    for (unsigned i = 0; i < 2; i++) {
+        struct conn *c = t->hops[i].state == HOP_PENDING ? relay__conn(t->hops[i].peer) : NULL;
+        if (c) flow += conn_flow(c);
+    }
+    return flow;
+}
+
+/* Starts or extends a race. Returns false if the first follower has lost it, or if nothing moves. */
+static bool race(struct node *n, struct relay_transfer *t, uint64_t now)
+{
+    if (t->hops[1].state != HOP_PENDING) {
+        if (t->race.started && t->hops[1].done_at) calibrate(n, t, now);
+        return false;
+    }
+    if (!t->race.started) {
+        t->race.started = now;
+        t->race.fair = n->relay.delay >= patience(n) && now < hop_start(t, 0) + patience(n) / 50;
+        relay__send(n, t, 1);
+    } else if (!race_flow(t) || race_flow(t) == t->race.flow) {
+        return false;
+    }
+    t->race.flow = race_flow(t);
+    t->race.check_at = now + RACE_CHECK_NS;
+    return true;
+}
+
+void relay__pace_check(struct node *n)
+{
+    uint64_t now = clock_now(n->clock), next = UINT64_MAX;
+    uint32_t waited_for = 0; /* one bit per peer; its later transfers are queued after the first */
+    if (n->dead) return;
+    for (uint64_t id = n->relay.first; id < n->relay.next; id++) {
+        struct relay_transfer *t = relay__at(&n->relay, id);
+        unsigned hop = relay__first_pending(t);
+        if (hop == t->nhops) continue;
+        uint32_t bit = 1U << (t->hops[hop].peer - n->peers);
+        if (waited_for & bit) continue;
+        waited_for |= bit;
+        if (now >= due_at(n, t, hop) && (hop > 0 || !race(n, t, now)))
+            exclude(n, t, hop, now);
+        else
+            next = min_u64(next, due_at(n, t, hop));
+    }
+    if (next == UINT64_MAX)
+        clock_disarm(n->clock, &n->relay.deadline);
+    else
+        clock_arm(n->clock, &n->relay.deadline, next);
+}

@@ -1,0 +1,258 @@
+/* relay_pieces.c - moves the pieces of a transfer, and assembles them on a follower. FORMATS.md specifies the frames.
+ *
+ * Pieces have their own connection to each peer, so that heartbeats and small entries do not wait behind them in a
+ * socket. It is dialled on first use, and until it is open the pieces take the usual connection. They may therefore
+ * arrive in any order, and during a race they arrive twice. */
+#include "raft/node/node_priv.h"
+
+#define PIECES_MAX      64u /* the bits of relay_assembly.missing */
+#define QUEUED_MAX      ((size_t)16 * MIB)
+#define ASSEMBLED_BYTES (2 * RELAY_HELD_BYTES)
+#define REDIAL_NS       (1 * NS_PER_S)
+
+struct piece {
+    uint64_t term, leader, transfer;
+    uint32_t total_bytes, piece_bytes;
+    uint8_t number;
+    struct slice route; /* the u64 ids of the followers after the receiver */
+    struct slice data;
+};
+
+/* ---- connections ---- */
+
+static void on_open(struct conn *c)
+{
+    struct peer *p = c->arg;
+    p->relay.open = true;
+    node__send_relay_hello(p, c);
+}
+
+static void on_unexpected_frame(struct conn *c, uint8_t type, struct slice payload) { conn_close(c); }
+
+static void on_out_closed(struct conn *c, int err)
+{
+    struct peer *p = c->arg;
+    bool was_open = p->relay.open;
+    p->relay.out = NULL;
+    p->relay.open = false;
+    p->relay.redial_at = clock_now(p->node->clock) + REDIAL_NS;
+    if (was_open) node__relay_bypass(p);
+}
+
+static void on_frame(struct conn *c, uint8_t type, struct slice payload)
+{
+    struct peer *p = c->arg;
+    if (type != RAFT_FRAME_PIECE)
+        conn_close(c);
+    else if (!p->node->dead)
+        node__relay_piece(p->node, payload);
+}
+
+static void on_in_closed(struct conn *c, int err) { ((struct peer *)c->arg)->relay.in = NULL; }
+
+static const struct conn_cb out_callbacks = {.open = on_open, .frame = on_unexpected_frame, .closed = on_out_closed};
+static const struct conn_cb in_callbacks = {.frame = on_frame, .closed = on_in_closed};
+
+void node__relay_accept(struct peer *p, struct conn *c)
+{
+    node__hang_up(&p->relay.in);
+    p->relay.in = c;
+    c->cb = &in_callbacks;
+    c->arg = p;
+}
+
+void node__relay_disconnect(struct peer *p, bool both)
+{
+    node__hang_up(&p->relay.out);
+    p->relay.open = false;
+    if (both) node__hang_up(&p->relay.in);
+}
+
+struct conn *relay__conn(const struct peer *p)
+{
+    if (!node__peer_relays(p)) return NULL;
+    return p->relay.open ? p->relay.out : p->out;
+}
+
+/* ---- sending ---- */
+
+/* A piece that cannot be sent is lost. The leader notices that the transfer is overdue. */
+static void send_piece(struct peer *p, const struct piece *piece)
+{
+    struct node *n = p->node;
+    struct conn *c = relay__conn(p);
+    if (!c || conn_queued(c) > QUEUED_MAX) return;
+    if (!p->relay.out && clock_now(n->clock) >= p->relay.redial_at)
+        p->relay.out = net_dial(n->net, p->member.addr, &out_callbacks, p);
+    buf_clear(&n->out);
+    put_u64(&n->out, piece->term);
+    put_u64(&n->out, piece->leader);
+    put_u64(&n->out, piece->transfer);
+    put_u32(&n->out, piece->total_bytes);
+    put_u32(&n->out, piece->piece_bytes);
+    put_u8(&n->out, piece->number);
+    put_slice16(&n->out, piece->route);
+    const struct slice parts[] = {buf_slice(&n->out), piece->data};
+    conn_send(c, RAFT_FRAME_PIECE, parts, 2);
+}
+
+void relay__send(struct node *n, const struct relay_transfer *t, unsigned first)
+{
+    struct buf route = {0};
+    for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED; i++)
+        put_u64(&route, t->hops[i].peer->member.id);
+    struct piece piece = {.term = n->term,
+                          .leader = n->cfg.id,
+                          .transfer = t->id,
+                          .total_bytes = (uint32_t)t->data.n,
+                          .piece_bytes = (uint32_t)max_u64(n->cfg.relay_bytes / 4, t->data.n / PIECES_MAX + 1),
+                          .route = buf_slice(&route)};
+    for (size_t at = 0; at < t->data.n; at += piece.piece_bytes, piece.number++) {
+        piece.data = slice_sub(t->data, at, min_u64(piece.piece_bytes, t->data.n - at));
+        send_piece(t->hops[first].peer, &piece);
+    }
+    buf_free(&route);
+}
+
+/* ---- assembly ---- */
+
+static uint64_t count_pieces(const struct piece *piece)
+{
+    return ((uint64_t)piece->total_bytes + piece->piece_bytes - 1) / piece->piece_bytes;
+}
+
+static bool decode(struct slice payload, struct piece *piece)
+{
+    struct reader in = reader_of(payload);
+    piece->term = get_u64(&in);
+    piece->leader = get_u64(&in);
+    piece->transfer = get_u64(&in);
+    piece->total_bytes = get_u32(&in);
+    piece->piece_bytes = get_u32(&in);
+    piece->number = get_u8(&in);
+    piece->route = get_slice16(&in);
+    piece->data = get_bytes(&in, reader_left(&in));
+    if (in.bad || piece->route.n % sizeof(uint64_t) || piece->route.n > RAFT_PEERS_MAX * sizeof(uint64_t)) return false;
+    if (!piece->piece_bytes || piece->total_bytes > LOG_ENTRY_MAX) return false;
+    if (count_pieces(piece) > PIECES_MAX || piece->number >= count_pieces(piece)) return false;
+    uint64_t rest = piece->total_bytes - (uint64_t)piece->number * piece->piece_bytes;
+    return piece->data.n == min_u64(piece->piece_bytes, rest);
+}
+
+static struct blob *take_data(struct relay *r, struct relay_assembly *a)
+{
+    struct blob *data = a->data;
+    if (data) r->assembled_bytes -= data->n;
+    a->data = NULL;
+    return data;
+}
+
+void relay__expire(struct timer *timer)
+{
+    struct node *n = timer->arg;
+    struct relay *r = &n->relay;
+    uint64_t now = clock_now(n->clock);
+    for (struct relay_assembly *a = r->assemblies; a < r->assemblies + RELAY_SLOTS; a++)
+        if (now >= a->expires) blob_unref(take_data(r, a));
+    if (r->assembled_bytes) clock_arm(n->clock, timer, now + RELAY_KEEP_NS);
+}
+
+void relay__drop_assemblies(struct node *n)
+{
+    struct relay *r = &n->relay;
+    for (unsigned i = 0; r->assemblies && i < RELAY_SLOTS; i++) blob_unref(take_data(r, &r->assemblies[i]));
+    free(r->assemblies);
+    r->assemblies = NULL;
+    clock_disarm(n->clock, &r->expiry);
+}
+
+/* Finds or starts the assembly of the piece's transfer. When memory is short, the oldest transfers are dropped. */
+static struct relay_assembly *assembly_for(struct node *n, const struct piece *piece)
+{
+    struct relay *r = &n->relay;
+    if (!r->assemblies) r->assemblies = xcalloc(RELAY_SLOTS, sizeof *r->assemblies);
+    struct relay_assembly *a = &r->assemblies[piece->transfer % RELAY_SLOTS];
+    if (piece->transfer <= a->id) return a;
+    blob_unref(take_data(r, a));
+    for (uint64_t id = piece->transfer + 1; r->assembled_bytes + piece->total_bytes > ASSEMBLED_BYTES; id++)
+        blob_unref(take_data(r, &r->assemblies[id % RELAY_SLOTS]));
+    if (!r->assembled_bytes) clock_arm(n->clock, &r->expiry, clock_now(n->clock) + RELAY_KEEP_NS);
+    *a = (struct relay_assembly){.id = piece->transfer,
+                                 .data = blob_new(piece->total_bytes),
+                                 .piece_bytes = piece->piece_bytes,
+                                 .missing = UINT64_MAX >> (PIECES_MAX - count_pieces(piece))};
+    r->assembled_bytes += piece->total_bytes;
+    return a;
+}
+
+static void forward(struct node *n, struct piece piece)
+{
+    struct reader route = reader_of(piece.route);
+    struct peer *next = piece.route.n ? node__peer(n, get_u64(&route)) : NULL;
+    if (!next) return;
+    piece.route = get_bytes(&route, reader_left(&route));
+    send_piece(next, &piece);
+}
+
+static void acknowledge(struct node *n, uint64_t transfer)
+{
+    struct peer *leader = node__peer(n, n->leader);
+    if (!leader || !leader->up) return;
+    buf_clear(&n->out);
+    put_u64(&n->out, n->term);
+    put_u64(&n->out, transfer);
+    const struct slice payload = buf_slice(&n->out);
+    conn_send(leader->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
+}
+
+/* Transfer ids are unique only within a term. */
+static bool is_current(const struct node *n, uint64_t term, uint64_t leader)
+{
+    return n->role == RAFT_FOLLOWER && term == n->term && leader && leader == n->leader;
+}
+
+void node__relay_piece(struct node *n, struct slice payload)
+{
+    struct piece piece;
+    if (!decode(payload, &piece) || !is_current(n, piece.term, piece.leader)) return;
+    struct relay_assembly *a = assembly_for(n, &piece);
+    uint64_t bit = UINT64_C(1) << piece.number;
+    if (a->id != piece.transfer || !a->data || !(a->missing & bit)) return;
+    if (a->data->n != piece.total_bytes || a->piece_bytes != piece.piece_bytes) return;
+    forward(n, piece);
+    memcpy(a->data->p + (size_t)piece.number * piece.piece_bytes, piece.data.p, piece.data.n);
+    a->missing &= ~bit;
+    a->expires = clock_now(n->clock) + RELAY_KEEP_NS;
+    if (!a->missing) acknowledge(n, a->id);
+}
+
+/* ---- references ---- */
+
+bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice *body)
+{
+    struct relay *r = &n->relay;
+    struct reader in = reader_of(*body);
+    uint64_t transfer = get_u64(&in);
+    struct slice head = get_bytes(&in, reader_left(&in));
+    if (in.bad || !r->assemblies || !is_current(n, m->term, m->from)) return false;
+    struct relay_assembly *a = &r->assemblies[transfer % RELAY_SLOTS];
+    if (a->id != transfer || !a->data || a->missing || head.n > a->data->n) return false;
+    struct blob *data = take_data(r, a);
+    if (head.n) memcpy(data->p, head.p, head.n);
+    check(r->nresolved < RELAY_SLOTS);
+    r->resolved[r->nresolved++] = data;
+    *body = blob_slice(data);
+    return true;
+}
+
+struct blob *node__relay_blob(const struct node *n, struct slice body)
+{
+    for (unsigned i = 0; i < n->relay.nresolved; i++)
+        if (n->relay.resolved[i]->p == body.p) return blob_ref(n->relay.resolved[i]);
+    return NULL;
+}
+
+void node__relay_release(struct node *n)
+{
+    while (n->relay.nresolved) blob_unref(n->relay.resolved[--n->relay.nresolved]);
+}

@@ -1,0 +1,301 @@
+/* test_sim_relay.c - bulk writes on machines with limited links. All times are virtual, so the speeds are exact. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "raft/node/node_priv.h"
+#include "sim/scene.h"
+#include "sim/swarm.h"
+
+#define LINK        (12ULL * MIB) /* bytes per second; about 100 Mbit/s */
+#define VALUE_BYTES (256 * KIB)
+#define VALUE_NS    ((uint64_t)VALUE_BYTES * NS_PER_S / LINK)
+#define WIDTH_MAX   8u
+
+/* A client that keeps `width` PUTs in flight. */
+struct writer {
+    struct sim_cluster *cluster;
+    struct kv_client *client;
+    unsigned proc;
+    struct kv_call calls[WIDTH_MAX];
+    struct slice value;
+    unsigned in_flight, replies;
+    bool stopped;
+    uint64_t replied_at, longest_gap;
+};
+
+struct run {
+    struct sim_cluster *cluster;
+    unsigned leader, followers[SIM_SERVERS_MAX]; /* in the order of the chain */
+    struct writer bulk;
+    uint8_t value[VALUE_BYTES];
+};
+
+static void put(struct writer *w, struct kv_call *call);
+
+static void on_put(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct writer *w = call->arg;
+    uint64_t now = sim_now(w->cluster->world);
+    assert_int_equal(reply->status, 0);
+    w->in_flight--;
+    w->replies++;
+    if (w->replied_at) w->longest_gap = max_u64(w->longest_gap, now - w->replied_at);
+    w->replied_at = now;
+    if (!w->stopped) put(w, call);
+}
+
+static void put(struct writer *w, struct kv_call *call)
+{
+    const char *key = w->proc == SIM_CLIENT_PROC ? "bulk" : "small";
+    *call =
+        (struct kv_call){.op = {.code = KV_PUT, .name = slice_str(key), .data = w->value}, .done = on_put, .arg = w};
+    w->in_flight++;
+    kv_call(w->client, call);
+}
+
+static void start_writer(struct run *r, struct writer *w, unsigned host, size_t bytes, unsigned width)
+{
+    struct sim_cluster *c = r->cluster;
+    const char *addrs[] = {c->servers[r->leader].addr};
+    unsigned proc = SIM_CLIENT_PROC + (w != &r->bulk);
+    const struct kv_client_config config = {.addrs = addrs, .naddrs = 1, .seed = proc};
+    *w = (struct writer){.cluster = c, .proc = proc, .value = slice_of(r->value, bytes)};
+    sim_share_machine(c->net, proc, host);
+    w->client = kv_client_new(sim_net_door(c->net, proc), sim_clock(c->world, proc), &config);
+    for (unsigned i = 0; i < width; i++) put(w, &w->calls[i]);
+}
+
+static bool is_idle(void *arg) { return ((struct writer *)arg)->in_flight == 0; }
+
+static void stop_writer(struct writer *w)
+{
+    w->stopped = true;
+    assert_true(sim_wait(w->cluster, is_idle, w, 10000));
+    sim_kill(w->cluster->world, w->proc);
+    kv_client_free(w->client);
+}
+
+static struct run *begin_at_level(unsigned servers, enum format_level level)
+{
+    struct run *r = xcalloc(1, sizeof *r);
+    struct sim_options o = scene_options(1, "relay");
+    o.n = servers;
+    o.net.machine_bytes_per_s = LINK;
+    o.node = (struct node_config){.lease_reads = true, .level = level, .log.segment_bytes = 2 * MIB};
+    r->cluster = sim_cluster_new(&o);
+    for (unsigned i = 0; i < VALUE_BYTES; i++) r->value[i] = (uint8_t)prng_u64(&r->cluster->rng);
+    sim_start_all(r->cluster);
+    sim_sleep(r->cluster, 2000);
+    assert_true(sim_leader(r->cluster) >= 0);
+    r->leader = (unsigned)sim_leader(r->cluster);
+    for (unsigned i = 0, n = 0; i < servers; i++)
+        if (i != r->leader) r->followers[n++] = i;
+    return r;
+}
+
+static struct run *begin(unsigned servers) { return begin_at_level(servers, LEVEL_NEWEST); }
+
+/* The simulator's checker compares the entries of all logs as they are appended. */
+static void end(struct run *r)
+{
+    struct sim_cluster *c = r->cluster;
+    sim_heal(c->net);
+    sim_start_all(c);
+    stop_writer(&r->bulk);
+    for (unsigned i = 0; i < c->opt.n; i++) assert_true(sim_wait(c, scene_caught_up, &c->servers[i], 20000));
+    sim_cluster_free(c);
+    free(r);
+}
+
+/* Runs for so long, and returns the bulk writer's speed in percent of a link. */
+static uint64_t speed(struct run *r, uint64_t ms)
+{
+    unsigned before = r->bulk.replies;
+    sim_sleep(r->cluster, ms);
+    uint64_t percent = (r->bulk.replies - before) * VALUE_NS * 100 / (ms * NS_PER_MS);
+    if (getenv("QFS_FIGURES"))
+        print_message("%u%% of the link; longest pause %u ms\n", (unsigned)percent,
+                      (unsigned)(r->bulk.longest_gap / NS_PER_MS));
+    return percent;
+}
+
+static struct node_status leader_status(const struct run *r)
+{
+    struct node_status status;
+    sim_status(r->cluster, r->leader, &status);
+    return status;
+}
+
+static void test_link_speed(void **state)
+{
+    for (unsigned servers = 3; servers <= 5; servers += 2) {
+        for (unsigned width = 1; width <= 4; width += 3) {
+            struct run *r = begin(servers);
+            start_writer(r, &r->bulk, r->leader, VALUE_BYTES, width);
+            sim_sleep(r->cluster, 400);
+            assert_in_range(speed(r, 600), width > 1 ? 95 : 78, 104);
+            assert_int_equal(leader_status(r).relay_exclusions, 0);
+            end(r);
+        }
+    }
+}
+
+static void test_writer_is_last(void **state)
+{
+    for (unsigned servers = 3; servers <= 5; servers += 2) {
+        struct run *r = begin(servers);
+        start_writer(r, &r->bulk, r->followers[0], VALUE_BYTES, 4);
+        sim_sleep(r->cluster, 400);
+        assert_in_range(speed(r, 600), 95, 104);
+        uint64_t written = (uint64_t)(r->bulk.replies + 4) * VALUE_BYTES;
+        assert_in_range(sim_machine_sent(r->cluster->net, r->followers[0]), 1, written + written / 50);
+        end(r);
+    }
+}
+
+static void test_small_changes_pass(void **state)
+{
+    struct run *r = begin(3);
+    struct writer small;
+    start_writer(r, &r->bulk, r->followers[0], VALUE_BYTES, WIDTH_MAX);
+    sim_sleep(r->cluster, 400);
+    start_writer(r, &small, r->followers[1], 100, 1);
+    assert_in_range(speed(r, 500), 90, 104);
+    assert_in_range(small.longest_gap, 1, VALUE_NS / 2);
+    stop_writer(&small);
+    end(r);
+}
+
+static void test_one_client_keeps_its_order(void **state)
+{
+    struct run *r = begin(3);
+    struct writer *w = &r->bulk;
+    int status = 1;
+    struct kv_call small = {.op = {.code = KV_PUT, .name = slice_str("bulk"), .data = slice_str("small")},
+                            .done = scene_call_done,
+                            .arg = &status};
+    start_writer(r, w, r->leader, VALUE_BYTES, 2);
+    w->stopped = true;
+    kv_call(w->client, &small);
+    assert_true(sim_wait(r->cluster, scene_answered, &status, 1000));
+    assert_int_equal(status, 0);
+    assert_int_equal(w->replies, 2);
+    sim_sleep(r->cluster, 10);
+    assert_true(leader_status(r).relayed_bytes >= 2ULL * VALUE_BYTES);
+    end(r);
+}
+
+enum fault { KILLED, POWER_CUT, FROZEN, CUT_FROM_NEXT, SLOW_IN, SLOW_OUT, FAULTS };
+
+static void inject(struct run *r, enum fault fault, unsigned position)
+{
+    struct sim_cluster *c = r->cluster;
+    unsigned victim = r->followers[position];
+    if (fault == KILLED || fault == POWER_CUT) sim_server_end(c, victim, fault == KILLED ? SIM_KILLED : SIM_POWER_CUT);
+    if (fault == FROZEN) sim_pause(c->world, victim, true);
+    if (fault == CUT_FROM_NEXT) sim_cut(c->net, victim, r->followers[position + 1], true);
+    if (fault == SLOW_IN) sim_limit_machine(c->net, victim, 0, LINK / 8);
+    if (fault == SLOW_OUT) sim_limit_machine(c->net, victim, LINK / 8, 0);
+}
+
+/* Without relaying, the speed would be 1/(servers - 1) of the link. */
+static void survive(unsigned servers, enum fault fault, unsigned position, unsigned width)
+{
+    struct run *r = begin(servers);
+    if (getenv("QFS_FIGURES")) print_message("%u servers, fault %d at %u, width %u: ", servers, fault, position, width);
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, width);
+    sim_sleep(r->cluster, 400);
+    uint64_t term = leader_status(r).raft.term;
+    assert_true(leader_status(r).relayed_bytes > 0);
+    inject(r, fault, position);
+    sim_sleep(r->cluster, 1000);
+    assert_in_range(speed(r, 1000), 30, 104);
+    assert_in_range(r->bulk.longest_gap, 1, 400 * NS_PER_MS);
+    assert_true(fault == KILLED || leader_status(r).relay_exclusions > 0);
+    assert_int_equal(leader_status(r).raft.term, term);
+    if (fault == FROZEN) sim_pause(r->cluster->world, r->followers[position], false);
+    end(r);
+}
+
+static void test_failed_relay(void **state)
+{
+    for (enum fault fault = 0; fault < FAULTS; fault++) {
+        survive(3, fault, 0, fault % 2 ? 1 : 4);
+        survive(5, fault, 1, fault % 2 ? 4 : 1);
+    }
+}
+
+static void test_slow_relay_from_the_start(void **state)
+{
+    struct run *r = begin(3);
+    inject(r, SLOW_IN, 0);
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, 4);
+    sim_sleep(r->cluster, 1500);
+    assert_in_range(speed(r, 1000), 60, 104);
+    end(r);
+}
+
+static void test_link_speed_returns(void **state)
+{
+    struct run *r = begin(3);
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, 4);
+    sim_sleep(r->cluster, 300);
+    inject(r, KILLED, 0);
+    sim_sleep(r->cluster, 300);
+    sim_start_all(r->cluster);
+    sim_sleep(r->cluster, 1500);
+    assert_in_range(speed(r, 500), 95, 104);
+    end(r);
+}
+
+static void test_older_nodes_do_not_relay(void **state)
+{
+    struct run *r = begin_at_level(3, LEVEL_0_2);
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, 4);
+    assert_in_range(speed(r, 1000), 40, 52);
+    assert_int_equal(leader_status(r).relayed_bytes, 0);
+    end(r);
+}
+
+static struct sim_sums sums;
+
+/* Nearly every change is relayed. */
+static void run_with_faults(uint64_t seed)
+{
+    struct sim_swarm w;
+    sim_swarm_draw(seed, NULL, 0, &w);
+    w.cluster.n = seed % 3 ? 3 : 5;
+    w.cluster.node.relay_bytes = 100;
+    w.cluster.net.machine_bytes_per_s = MIB;
+    w.cluster.net.delay_min = 10 * NS_PER_US;
+    w.cluster.net.delay_max = 100 * NS_PER_US;
+    w.load.big_percent = 30;
+    w.run_ms = 4000;
+    uint64_t before = sums.relayed_bytes;
+    sim_swarm_run(&w, &sums);
+    if (getenv("QFS_FIGURES")) print_message("%u KiB relayed\n", (unsigned)((sums.relayed_bytes - before) / KIB));
+}
+
+static void test_random_faults(void **state)
+{
+    sim_seeds(1, 12, run_with_faults);
+    assert_true(sums.relayed_bytes > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_link_speed),         cmocka_unit_test(test_writer_is_last),
+        cmocka_unit_test(test_small_changes_pass), cmocka_unit_test(test_one_client_keeps_its_order),
+        cmocka_unit_test(test_failed_relay),       cmocka_unit_test(test_slow_relay_from_the_start),
+        cmocka_unit_test(test_link_speed_returns), cmocka_unit_test(test_older_nodes_do_not_relay),
+        cmocka_unit_test(test_random_faults),
+    };
+    if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
