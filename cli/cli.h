@@ -56,11 +56,17 @@ struct cluster {
     unsigned n;
     bool guessed;           /* the numbers: by the order, for the list has bare addresses */
     char dir[4096];         /* of a cluster made by `up`: its directory, absolute; else "" */
+    char path[4096];        /* the directory of CLUSTER:/PATH, as "/a/b"; else "" */
 };
 
 /* SPEC: "ADDR,ADDR,...", "ID=ADDR,ID=ADDR,..." or a directory made by `up`. NULL: $QUORUMFS_CLUSTER, else the cluster that the
  * current directory lies in. Prints what is wrong; 0 or EXIT_USAGE. */
 int cluster_parse(const char *command, const char *spec, struct cluster *out);
+/* The same for a command that obeys a ":/PATH" after SPEC, which cluster_parse() refuses. See scope.h. */
+int cluster_parse_with_path(const char *command, const char *spec, struct cluster *out);
+/* Reads any form of SPEC without printing. 0 or a negative errno. */
+int cluster_read(const char *spec, struct cluster *out);
+const char *cluster_variable(void);      /* $QUORUMFS_CLUSTER, or NULL if it is unset or empty */
 /* An "ADDR,ADDR,..." or "ID=ADDR,ID=ADDR,..." of different ids into an empty *out. 0 or -EINVAL. */
 int cluster_list(const char *spec, struct cluster *out);
 /* Finds the cluster in $QUORUMFS_CLUSTER, else that of the mount that contains `path` (NULL: the current directory). */

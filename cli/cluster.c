@@ -1,9 +1,10 @@
 /* cluster.c - which cluster a command talks to, and one client or status call to it. */
 #include "cli/cli.h"
+#include "cli/address.h"
 #include "cli/identity.h"
+#include "cli/mount_table.h"
 
 #include <limits.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -75,19 +76,11 @@ int cluster_list(const char *spec, struct cluster *out)
 /* Replaces `path` with the source of the innermost quorumfs mount that contains it, if there is one. */
 static bool find_mount(char *path, size_t size)
 {
-    struct mntent e;
-    char line[4 * PATH_MAX], source[PATH_MAX] = "";
-    size_t longest = 0;
-    FILE *f = setmntent("/proc/self/mounts", "re");
-    if (!f) return false;
-    while (getmntent_r(f, &e, line, sizeof line)) {
-        size_t n = strlen(e.mnt_dir);
-        if (strcmp(e.mnt_type, "fuse.quorumfs") != 0 || strncmp(path, e.mnt_dir, n) != 0 || (path[n] && path[n] != '/')) continue;
-        if (n >= longest) snprintf(source, sizeof source, "%s", e.mnt_fsname);
-        longest = max_u64(longest, n);
-    }
-    endmntent(f);
-    if (!longest) return false;
+    struct mount_entry mount;
+    if (!mount_table_find(path, &mount)) return false;
+    char *source = mount.source, *suffix = (char *)address_path_suffix(source);
+    size_t longest = strlen(mount.point);
+    if (suffix && (source[0] != '/' || access(source, F_OK) != 0)) *suffix = '\0';
     if (strchr(source, ':') || (source[0] == '/' && access(source, F_OK) == 0)) {
         snprintf(path, size, "%s", source);
         return true;
@@ -114,10 +107,38 @@ static bool find_around(char *dir, size_t size)
     }
 }
 
-static const char *cluster_variable(void)
+const char *cluster_variable(void)
 {
     const char *spec = getenv("QUORUMFS_CLUSTER");
     return spec && spec[0] ? spec : NULL;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* Copies the part of `spec` before any ":/PATH", and returns true if it is a directory rather than a list of addresses.
+ * A list is not looked up as a path inside a mount, which may have no quorum. */
+static bool split_spec(const char *spec, char members[PATH_MAX], const char **path)
+{
+    struct mount_entry mount;
+    const char *suffix = address_path_suffix(spec);
+    bool may_look = spec[0] == '/' || !getcwd(members, PATH_MAX) || !mount_table_find(members, &mount);
+    if (suffix && may_look && is_directory(spec)) suffix = NULL;
+    *path = suffix ? suffix + 1 : "";
+    snprintf(members, PATH_MAX, "%.*s", (int)(suffix ? (size_t)(suffix - spec) : strlen(spec)), spec);
+    return !strchr(members, ':') || ((may_look || members[0] == '.') && is_directory(members));
+}
+
+int cluster_read(const char *spec, struct cluster *out)
+{
+    char members[PATH_MAX];
+    const char *path;
+    *out = (struct cluster){0};
+    int err = split_spec(spec, members, &path) ? cluster_load(members, out) : cluster_list(members, out);
+    return err || cluster_path_normalize(path, out->path) ? err : -EINVAL;
 }
 
 bool cluster_of_path(const char *path, struct cluster *out)
@@ -126,8 +147,7 @@ bool cluster_of_path(const char *path, struct cluster *out)
     const char *spec = cluster_variable();
     if (!spec) spec = realpath(path ? path : ".", source) && find_mount(source, sizeof source) ? source : NULL;
     if (!spec) return false;
-    *out = (struct cluster){0};
-    int err = spec[0] == '/' || !strchr(spec, ':') ? cluster_load(spec, out) : cluster_list(spec, out);
+    int err = cluster_read(spec, out);
     if (err) fail(0, "warning: cannot use the cluster '%s': %s", spec, err_text(err));
     return err == 0;
 }
@@ -140,37 +160,45 @@ static int check_identity(const struct cluster *c)
     return cli_identity_unused();
 }
 
-/* This is not an error, because the other addresses may be enough to reach the cluster. */
-static void warn_about_ports(const struct cluster *c)
+static int parse_list(const char *command, const char *list, struct cluster *out)
 {
-    for (unsigned i = 0; i < c->n; i++) {
-        const char *addr = c->members[i].addr;
-        uint64_t port;
-        if (!address_is_local(addr) && (!parse_u64(strrchr(addr, ':') + 1, &port) || port == 0 || port > UINT16_MAX))
-            fail(0, "warning: the address '%s' does not end with a port from 1 to 65535", addr);
+    if (cluster_list(list, out))
+        return usage_error(command, "'%s' is not a valid list of addresses (HOST:PORT or unix:/PATH, comma-separated)", list);
+    for (unsigned i = 0; i < out->n; i++) {
+        /* A node may be listed under the address on which it listens. */
+        const char *fault = address_fault(out->members[i].addr, strcmp(command, "node") == 0);
+        if (fault) return usage_error(command, "the address '%s' is not valid: %s", out->members[i].addr, fault);
     }
+    return 0;
 }
 
-int cluster_parse(const char *command, const char *spec, struct cluster *out)
+static int parse_directory(const char *command, const char *dir, struct cluster *out)
 {
-    char around[4096];
+    int err = cluster_load(dir, out);
+    if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, nor an address of the form HOST:PORT", dir);
+    return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
+}
+
+int cluster_parse_with_path(const char *command, const char *spec, struct cluster *out)
+{
+    char around[4096], members[PATH_MAX];
+    const char *path;
     *out = (struct cluster){0};
     if (!spec) spec = cluster_variable();
     if (!spec && find_around(around, sizeof around)) spec = around;
     if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");
-    struct stat st;
-    /* A list of addresses must not be looked up as a path inside the mount, which may have no quorum. */
-    bool list = spec == around && spec[0] != '/';
-    if (!strchr(spec, ':') || (!list && stat(spec, &st) == 0 && S_ISDIR(st.st_mode))) {
-        int err = cluster_load(spec, out);
-        if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, nor an address of the form HOST:PORT", spec);
-        if (err) return usage_error(command, "cannot read the cluster in '%s': %s", spec, err_text(err));
-        return check_identity(out);
-    }
-    if (cluster_list(spec, out))
-        return usage_error(command, "'%s' is not a valid list of addresses (HOST:PORT or unix:/PATH, comma-separated)", spec);
-    warn_about_ports(out);
+    int code = split_spec(spec, members, &path) ? parse_directory(command, members, out) : parse_list(command, members, out);
+    if (code) return code;
+    if (!cluster_path_normalize(path, out->path))
+        return usage_error(command, "the directory '%s' must not contain '..' or a name of more than 255 bytes", path);
     return check_identity(out);
+}
+
+int cluster_parse(const char *command, const char *spec, struct cluster *out)
+{
+    int code = cluster_parse_with_path(command, spec, out);
+    if (code || !spec || !out->path[0]) return code;
+    return usage_error(command, "this command acts on the whole cluster; omit ':%s' from the address", out->path);
 }
 
 /* ---- one client ---- */

@@ -8,7 +8,17 @@ struct kv_args {
     const char *spec, *from, *to, *encoding;
     uint64_t timeout_ms, limit;
     bool absent, sizes, json, zero, exact;
+    struct scope *scope;
+    size_t root_length; /* the bytes that the scope's root adds to each key */
 };
+
+/* kv_keys.c. Appends the key or prefix in the cluster that the user means. Returns 0 or an exit code. */
+int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out);
+/* Returns a key of the cluster as the user knows it. */
+static inline struct slice kv_shown_key(const struct kv_args *a, struct slice key)
+{
+    return a->root_length ? slice_sub(key, a->root_length, key.n - a->root_length) : key;
+}
 
 /* kv.c */
 /* A whole file or stdin, of at most `max` bytes. 0 or an exit code, having said why. */

@@ -1,4 +1,6 @@
-cli_sources = files(
+# What test and benchmark programs need in order to name a cluster and call it. They also link libmount.
+cli_common = files('address.c', 'cluster.c', 'identity.c', 'mount_table.c', 'util.c')
+cli_sources = cli_common + files(
   'admin/cert.c',
   'admin/diagnose.c',
   'admin/facts.c',
@@ -11,10 +13,9 @@ cli_sources = files(
   'backup/backup.c',
   'backup/backup_file.c',
   'backup/backup_meter.c',
-  'cluster.c',
   'down.c',
-  'identity.c',
   'kv/kv.c',
+  'kv/kv_keys.c',
   'kv/kv_list.c',
   'kv/kv_print.c',
   'kv/kv_txn.c',
@@ -37,10 +38,10 @@ cli_sources = files(
   'options_help.c',
   'options_words.c',
   'proc.c',
+  'scope.c',
   'sim.c',
   'stats.c',
   'up.c',
-  'util.c',
   'verify.c',
 )
 subdir('monitor')

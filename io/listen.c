@@ -71,7 +71,7 @@ int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg
     int err = io__addr_split(addr, e.host, e.port);
     if (!err) err = io__tls_prepare(n);
     if (err) return err;
-    io__lookup(e.host[0] ? e.host : "0.0.0.0", e.port, 0, &e.found);
+    io__lookup(e.host[0] ? e.host : NULL, e.port, AI_PASSIVE, &e.found);
     if (e.found.n == 0) return QE_HOST;
     if (!io__all_loopback(&e.found)) return bind_all(n, &e, &e.found);
     e.movable = names_this_machine(&e);

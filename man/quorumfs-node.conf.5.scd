@@ -30,7 +30,7 @@ spaces. An unknown name is an error. Restart the service after a change.
 	connect has full access. Reload the service after replacing the file.
 
 *LISTEN*
-	The address for peers and clients. The default is 0.0.0.0:7100.
+	The address for peers and clients. The default is \*:7100, all IPv4 and IPv6 addresses.
 
 *DATA*
 	The data directory, which the user quorumfs must own. The default is /var/lib/quorumfs. It must not

@@ -4,6 +4,7 @@
  * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
  * interruption and goes on where things stand. */
 #include "cli/options.h"
+#include "cli/address.h"
 #include "cli/admin/diagnose.h"
 
 #include <jansson.h>
@@ -359,6 +360,8 @@ static int run(struct job *j, const char *verb, int argc, char **argv)
         return usage_error("member", "%s needs the number of a member", verb);
     if (transfers && argc && !parse_id(argv[0], &id))
         return usage_error("transfer", "'%s' is not a valid member number", argv[0]);
+    const char *fault = adds || replaces ? address_fault(addr, false) : NULL;
+    if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
     int code = find_leader(j);
     if (code) return code;
     if (lists) return list(j);

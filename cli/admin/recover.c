@@ -7,6 +7,7 @@
  * The former members refuse to talk to it: they know another cluster. The other copies are not touched; their nodes
  * come back with empty directories (quorumfs member add). A crash in between leaves the copy as it was, or with the new
  * id and without the new configuration: it cannot lead then, and the command is repeated. */
+#include "cli/address.h"
 #include "cli/options.h"
 
 #include <stdio.h>
@@ -244,8 +245,8 @@ int cmd_recover(int argc, char **argv)
     struct recovery r = {0};
     if (options_parse(&command_line, argc, argv, &r, NULL)) return EXIT_USAGE;
     if (!r.n || !r.address) return usage_error("recover", "--from-survivor and --address are required");
-    if (!strchr(r.address, ':') || strlen(r.address) >= ADDR_MAX)
-        return usage_error("recover", "'%s' is not a valid address (HOST:PORT or unix:/PATH)", r.address);
+    const char *fault = address_fault(r.address, true);
+    if (fault) return usage_error("recover", "'%s' is not a valid address (HOST:PORT or unix:/PATH): %s", r.address, fault);
     r.loop = io_loop_new();
     io_trace_fd(&r.trace, STDERR_FILENO, TRACE_ERROR);
     int code = recover(&r);

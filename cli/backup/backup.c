@@ -6,6 +6,7 @@
 
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_meter.h"
+#include "cli/scope.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
@@ -27,7 +28,8 @@ struct command {
     const char *name, *spec, *dir, *file;
     bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
-    struct cluster cluster;
+    struct scope scope;
+    char path[PATH_MAX]; /* `dir` as a path in the cluster */
     struct cli_client client;
     struct backup_job job;
     struct backup_meter meter;
@@ -86,8 +88,7 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
     if (code) return code;
     if (!parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
     c->file = parsed.operands[0];
-    if (!c->dir) c->dir = "/";
-    if (!c->verify) return cluster_parse(c->name, c->spec, &c->cluster);
+    if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
 }
 
@@ -95,9 +96,18 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
 
 static void on_signal(void *job, int signum) { backup_fail(job, -EINTR, "interrupted by SIG%s", sigabbrev_np(signum)); }
 
+static int connect_and_locate(struct command *c, bool exists)
+{
+    cli_client_open(&c->client, &c->scope.cluster, c->name);
+    int code = scope_open(&c->scope, &c->client, c->job.timeout_ms);
+    if (!code) code = scope_directory(&c->scope, c->dir, exists, c->path);
+    if (code) cli_client_close(&c->client);
+    c->dir = c->path;
+    return code;
+}
+
 static void start_job(struct command *c, const char *verb)
 {
-    if (!c->verify) cli_client_open(&c->client, &c->cluster, c->name);
     c->job.loop = c->verify ? io_loop_new() : c->client.loop;
     c->job.kv = c->client.kv;
     io_on_signal(c->job.loop, SIGINT, on_signal, &c->job);
@@ -153,6 +163,8 @@ static int write_archive(struct command *c)
     if (implies_other_compression(suffix))
         return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
                            suffix);
+    int code = connect_and_locate(c, true);
+    if (code) return code;
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
     start_job(c, "backed up");
@@ -171,6 +183,11 @@ static int read_archive(struct command *c)
         return usage_error(c->name, "stdin is a terminal; redirect it or name a file");
     int fd = standard ? dup(STDIN_FILENO) : open(c->file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return fail(EXIT_FAILED, "cannot open '%s': %s", c->file, strerror(errno));
+    int code = c->verify ? 0 : connect_and_locate(c, false);
+    if (code) {
+        close(fd);
+        return code;
+    }
     start_job(c, "restored");
     if (c->verify)
         backup_verify(&c->job, fd);

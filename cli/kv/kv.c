@@ -1,6 +1,7 @@
 /* kv.c - `quorumfs kv`: single operations on keys. A key is the path of a file in the mount. */
 #include "cli/kv.h"
 #include "cli/options.h"
+#include "cli/scope.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -111,7 +112,8 @@ int kv_explain(struct slice key, int status, bool changed)
     case -ENOTDIR:
         return fail(EXIT_FAILED, "%.*s: a part of this path is a file, not a directory", n, k);
     case -EINVAL:
-        return fail(EXIT_FAILED, "'%.*s' is not a valid key: it must be a path without a leading '/' and without empty, '.' or '..' parts", n, k);
+        return fail(EXIT_FAILED, "'%.*s' is not a valid key: it must be a path without a leading '/' and without empty, '.' or '..' parts, "
+                                 "or the absolute path of a file in a mount of this cluster", n, k);
     case -ENAMETOOLONG:
         return fail(EXIT_FAILED, "this key is too long: it has %zu bytes and its longest part %zu; a key has at most %u bytes, and a part %u", key.n,
                     longest_part(key), FS_KEY_MAX, FS_NAME_MAX);
@@ -149,10 +151,10 @@ int kv_check_prefix(struct slice key, bool exact)
 }
 
 /* What was done to a key, or found there; value NULL: it was not asked for. */
-static int print_facts(const char *key, const struct kv_reply *reply, bool attr, const struct slice *value)
+static int print_facts(struct slice key, const struct kv_reply *reply, bool attr, const struct slice *value)
 {
     kv_json_begin();
-    kv_json_bytes("key", slice_str(key));
+    kv_json_bytes("key", key);
     kv_json_u64("revision", reply->index);
     if (attr) {
         kv_json_u64("size", reply->attr.size);
@@ -168,17 +170,19 @@ static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code co
     bool has_value = code == KV_PUT || code == KV_APPEND;
     if (argc != (has_value ? 2 : 1))
         return usage_error("kv", has_value ? "expected exactly one KEY and one VALUE" : "expected exactly one KEY");
-    struct buf value = {0}, data = {0};
+    struct buf key = {0}, value = {0}, data = {0};
     struct kv_reply reply = {0};
     int result = has_value ? kv_read_value(argv[1], true, &value) : 0;
+    if (!result) result = kv_full_key(a, slice_str(argv[0]), &key);
     if (!result) {
-        struct kv_op op = {.code = code, .name = slice_str(argv[0]), .data = buf_slice(&value)};
+        struct kv_op op = {.code = code, .name = buf_slice(&key), .data = buf_slice(&value)};
         int status = cli_call(c, &op, a->timeout_ms, &reply, &data);
         struct slice got = buf_slice(&data);
-        if (status < 0) result = kv_explain(op.name, status, code != KV_GET);
-        else if (a->json) result = print_facts(argv[0], &reply, code != KV_DELETE, code == KV_GET ? &got : NULL);
+        if (status < 0) result = kv_explain(slice_str(argv[0]), status, code != KV_GET);
+        else if (a->json) result = print_facts(kv_shown_key(a, op.name), &reply, code != KV_DELETE, code == KV_GET ? &got : NULL);
         else result = write_all(got);
     }
+    buf_free(&key);
     buf_free(&value);
     buf_free(&data);
     return result;
@@ -189,22 +193,24 @@ static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **a
     if (argc != (a->absent ? 2 : 3)) return usage_error("kv", "cas requires KEY OLD NEW, or --absent KEY NEW");
     if (!a->absent && !strcmp(argv[1], "-") && !strcmp(argv[2], "-"))
         return usage_error("kv", "only one of OLD and NEW can be read from stdin");
-    struct buf old = {0}, value = {0};
+    struct buf key = {0}, old = {0}, value = {0};
     struct kv_reply reply = {0};
     int result = a->absent ? 0 : kv_read_value(argv[1], true, &old);
     if (!result) result = kv_read_value(argv[argc - 1], true, &value);
+    if (!result) result = kv_full_key(a, slice_str(argv[0]), &key);
     if (!result) {
         struct kv_op op = {.code = KV_CAS,
-                           .name = slice_str(argv[0]),
+                           .name = buf_slice(&key),
                            .name2 = buf_slice(&old),
                            .data = buf_slice(&value),
                            .flags = a->absent};
         int status = cli_call(c, &op, a->timeout_ms, &reply, NULL);
         if (status == QE_MISMATCH && a->absent) result = fail(EXIT_CONFLICT, "%s: the key already exists", argv[0]);
-        else if (status < 0) result = kv_explain(op.name, status, true);
-        else if (a->json) result = print_facts(argv[0], &reply, true, NULL);
+        else if (status < 0) result = kv_explain(slice_str(argv[0]), status, true);
+        else if (a->json) result = print_facts(kv_shown_key(a, op.name), &reply, true, NULL);
     }
     buf_free(&old);
+    buf_free(&key);
     buf_free(&value);
     return result;
 }
@@ -272,12 +278,16 @@ int cmd_kv(int argc, char **argv)
     if (result) return result;
     if (a.zero && a.json) return usage_error("kv", "-0 cannot be combined with --json");
 
-    struct cluster cluster;
+    struct scope scope;
     struct cli_client client;
-    result = cluster_parse("kv", a.spec, &cluster);
+    bool names_key = parsed.count && verbs[parsed.verb] != kv_txn;
+    result = scope_parse(&scope, "kv", a.spec, names_key ? parsed.operands[0] : NULL);
     if (result) return result;
-    cli_client_open(&client, &cluster, "kv");
-    result = verbs[parsed.verb](&client, &a, parsed.count, parsed.operands);
+    cli_client_open(&client, &scope.cluster, "kv");
+    result = scope_open(&scope, &client, a.timeout_ms);
+    a.scope = &scope;
+    a.root_length = strlen(scope.root);
+    if (!result) result = verbs[parsed.verb](&client, &a, parsed.count, parsed.operands);
     cli_client_close(&client);
     return result;
 }

@@ -1,6 +1,7 @@
 /* kv_list.c - `quorumfs kv list`: page by page. Each page is one consistent view, and the next begins behind the last
  * key, so a listing of any length needs no more memory than a page. */
 #include "cli/kv.h"
+#include "cli/mount_table.h"
 
 #include <stdio.h>
 
@@ -34,7 +35,7 @@ static bool print_page(const struct kv_args *a, struct slice page, struct buf *f
         buf_append(from, key.p, key.n);
         if (!attr.mode) continue;       /* no key, but the place to go on from */
         put_u8(from, 0);
-        print_key(a, key, &attr, (*total)++);
+        print_key(a, kv_shown_key(a, key), &attr, (*total)++);
     }
     return any;
 }
@@ -47,20 +48,34 @@ static void print_begin(const struct kv_args *a, uint64_t revision)
     kv_json_array("keys");
 }
 
+/* A bound need not be a key, so one that begins with a slash is translated only if it leads into a mount. */
+static int take_bound(const struct kv_args *a, const char *given, struct buf *out)
+{
+    struct mount_entry mount;
+    char rest[PATH_MAX];
+    if (!given || !given[0]) return 0;
+    if (given[0] != '/' || mount_table_locate(given, &mount, rest)) return kv_full_key(a, slice_str(given), out);
+    int code = kv_full_key(a, (struct slice){0}, out);
+    put_bytes(out, slice_str(given));
+    return code;
+}
+
 int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
     if (argc > 1) return usage_error("kv", "list takes one PREFIX at most");
     const char *prefix = argc ? argv[0] : "";
-    struct buf from = {0}, page = {0};
+    struct buf full = {0}, from = {0}, to = {0}, page = {0};
     uint64_t total = 0;
     bool more = true, got = true, begun = false;
-    int result = kv_check_prefix(slice_str(prefix), false);
-    if (a->from) buf_append(&from, a->from, strlen(a->from));
+    int result = kv_full_key(a, slice_str(prefix), &full);
+    if (!result) result = kv_check_prefix(buf_slice(&full), false);
+    if (!result) result = take_bound(a, a->from, &from);
+    if (!result) result = take_bound(a, a->to, &to);
     while (more && got && (total < a->limit || !begun) && !result) {
         struct kv_op op = {.code = KV_LIST,
-                           .name = slice_str(prefix),
+                           .name = buf_slice(&full),
                            .name2 = buf_slice(&from),
-                           .data = slice_str(a->to ? a->to : ""),
+                           .data = buf_slice(&to),
                            .len = min_u64(a->limit - total, PAGE_KEYS)};
         struct kv_reply reply;
         buf_clear(&page);
@@ -82,7 +97,9 @@ int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv
         if (!result) kv_json_raw("more", more && a->limit ? "true" : "false");
         kv_json_end("\n");
     }
+    buf_free(&full);
     buf_free(&from);
+    buf_free(&to);
     buf_free(&page);
     return result ? result : kv_flush();
 }

@@ -267,8 +267,10 @@ static int print_results(const struct kv_args *a, const struct kv_txn *t, const 
     }
     unsigned n = 0;
     for (; n < t->nsteps[b] && kv_txn_next(&r, &res); n++) {
-        if (a->json) print_json(&t->steps[b][n], &res, n + 1 < t->nsteps[b]);
-        else print_text(&t->steps[b][n], &res);
+        struct kv_step shown = t->steps[b][n];
+        shown.key = kv_shown_key(a, shown.key);
+        if (a->json) print_json(&shown, &res, n + 1 < t->nsteps[b]);
+        else print_text(&shown, &res);
     }
     if (a->json) {
         kv_json_array_end("");
@@ -277,6 +279,24 @@ static int print_results(const struct kv_args *a, const struct kv_txn *t, const 
     int code = kv_flush();
     if (r.bad || n < t->nsteps[b]) return fail(EXIT_FAILED, "the reply cannot be decoded");
     return code ? code : b == KV_TXN_THEN ? EXIT_OK : EXIT_CONFLICT;
+}
+
+static int expand_key(const struct kv_args *a, struct script *s, struct slice *key)
+{
+    struct buf *full = text_new(s);
+    int code = kv_full_key(a, *key, full);
+    *key = buf_slice(full);
+    return code;
+}
+
+static int expand_keys(const struct kv_args *a, struct script *s)
+{
+    struct kv_txn *t = s->txn;
+    int code = 0;
+    for (unsigned i = 0; i < t->nconds && !code; i++) code = expand_key(a, s, &t->conds[i].key);
+    for (unsigned b = 0; b < 2; b++)
+        for (unsigned i = 0; i < t->nsteps[b] && !code; i++) code = expand_key(a, s, &t->steps[b][i].key);
+    return code;
 }
 
 static int run(struct cli_client *c, const struct kv_args *a, const struct kv_txn *t)
@@ -333,6 +353,7 @@ int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
     int code = read_script(argc ? argv[0] : NULL, &text);
     if (!code) code = decode_script(s.name, a->encoding, &text);
     if (!code) code = parse(&s, buf_slice(&text));
+    if (!code) code = expand_keys(a, &s);
     if (!code) code = run(c, a, &t);
     for (size_t i = 0; i < s.ntexts; i++) buf_free(&s.texts[i]);
     free(s.texts);

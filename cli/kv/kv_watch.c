@@ -34,10 +34,12 @@ static void print_json(const struct kv_event *ev)
     kv_json_end("\n");
 }
 
-static void on_event(struct kv_watch *kw, const struct kv_event *ev)
+static void on_event(struct kv_watch *kw, const struct kv_event *event)
 {
     struct watcher *w = kw->arg;
+    struct kv_event shown = *event, *ev = &shown;
     if (w->stop) return;
+    shown.key = kv_shown_key(w->args, event->key);
     if (w->args->json) {
         print_json(ev);
     } else {
@@ -86,13 +88,11 @@ static void out_of_patience(struct timer *t)
     stop(w, fail(EXIT_UNREACHABLE, "no answer from the cluster in time (quorumfs status shows its members)"));
 }
 
-int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
+static int watch(struct cli_client *c, const struct kv_args *a, struct slice key)
 {
     struct watcher w = {.client = c, .args = a};
     struct clock *clock = io_clock(c->loop);
-    if (argc > 1) return usage_error("kv", "watch takes one PREFIX (or, with --exact, one KEY) at most");
-    if (a->exact && !argc) return usage_error("kv", "watch --exact requires a KEY");
-    w.watch = (struct kv_watch){.key = slice_str(argc ? argv[0] : ""),
+    w.watch = (struct kv_watch){.key = key,
                                 .prefix = !a->exact,
                                 .event = on_event,
                                 .moved = on_moved,
@@ -110,4 +110,15 @@ int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char 
     kv_watch_cancel(c->kv, &w.watch);
     clock_disarm(clock, &w.patience);
     return w.result;
+}
+
+int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
+{
+    if (argc > 1) return usage_error("kv", "watch takes one PREFIX (or, with --exact, one KEY) at most");
+    if (a->exact && !argc) return usage_error("kv", "watch --exact requires a KEY");
+    struct buf key = {0};
+    int code = kv_full_key(a, slice_str(argc ? argv[0] : ""), &key);
+    if (!code) code = watch(c, a, buf_slice(&key));
+    buf_free(&key);
+    return code;
 }

@@ -45,9 +45,10 @@ bool http_address_valid(const char *addr)
 
 static int listen_on(const struct addrinfo *a)
 {
-    int on = 1, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int on = 1, off = 0, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -errno;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (a->ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0) return fd;
     int err = -errno;
     close(fd);
@@ -55,12 +56,10 @@ static int listen_on(const struct addrinfo *a)
 }
 
 /* A name with several addresses stands for its first IPv4 address, if it has one. */
-static int open_listener(const char *addr, const char **why)
+static int listen_on_host(const char *host, const char *port, const char **why)
 {
-    char host[NI_MAXHOST];
     struct addrinfo *list, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    const char *port = split_address(addr, host);
-    int err = port ? getaddrinfo(strcmp(host, "*") == 0 ? "0.0.0.0" : host, port, &hints, &list) : EAI_NONAME;
+    int err = getaddrinfo(host, port, &hints, &list);
     if (err) {
         *why = gai_strerror(err);
         return -1;
@@ -71,6 +70,20 @@ static int open_listener(const char *addr, const char **why)
     freeaddrinfo(list);
     if (fd < 0) *why = err_text(fd);
     return fd;
+}
+
+/* "*" means all addresses of both families, or only those of IPv4 on a machine without IPv6. */
+static int open_listener(const char *addr, const char **why)
+{
+    char host[NI_MAXHOST];
+    const char *port = split_address(addr, host);
+    if (!port) {
+        *why = gai_strerror(EAI_NONAME);
+        return -1;
+    }
+    if (strcmp(host, "*") != 0) return listen_on_host(host, port, why);
+    int fd = listen_on_host("::", port, why);
+    return fd == -EAFNOSUPPORT || fd == -EADDRNOTAVAIL ? listen_on_host("0.0.0.0", port, why) : fd;
 }
 
 /* ---- requests ---- */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/mount_table.h"
 
 #define PREFIX_MAX 32
 
@@ -100,16 +101,12 @@ char *mount_record_read(const char *dir, dev_t device)
 /* Uses the mount table of the process itself, which may be in another mount namespace. */
 static bool is_unmounted(const char *path)
 {
-    char table_path[64], field[NAME_MAX + 4];
+    char *end;
     pid_t pid = pidfile_holder(path);
     if (pid == 0) return false;
-    const char *name = strrchr(path, '/') + 1;
-    snprintf(field, sizeof field, " %.*s /", (int)strcspn(name, "."), name);
-    snprintf(table_path, sizeof table_path, "/proc/%d/mountinfo", pid);
-    char *table = read_text(table_path);
-    bool unmounted = table && !strstr(table, field);
-    free(table);
-    return unmounted;
+    unsigned major_number = (unsigned)strtoul(strrchr(path, '/') + 1, &end, 10);
+    if (*end != ':') return true; /* closing.PID */
+    return mount_table_has_device(pid, makedev(major_number, (unsigned)strtoul(end + 1, NULL, 10))) == 0;
 }
 
 /* The second pass finds a record that was renamed during the first. */

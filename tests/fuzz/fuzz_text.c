@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/address.h"
 #include "cli/kv.h"
 #include "io/io_priv.h"
 #include "kv/proto/wire.h"
@@ -46,7 +47,11 @@ static void cluster(struct slice in)
 static void list(const char *text)
 {
     struct cluster c = {0};
+    char path[PATH_MAX];
     if (cluster_list(text, &c) == 0) check_cluster(&c);
+    if (!address_fault(text, false)) check(strchr(text, ':'));
+    const char *suffix = address_path_suffix(text);
+    if (suffix && cluster_path_normalize(suffix + 1, path)) check(!strstr(path, "//") && !strstr(path, "/../"));
 }
 
 static void address(const char *text)
@@ -100,6 +105,12 @@ int kv_read_value(const char *arg, bool may_stdin, struct buf *out)
     check(!may_stdin && arg[0] == '@');
     if (arg[1] == 0) return fail(EXIT_FAILED, "there is no such file");
     put_bytes(out, slice_str(arg[1] == '@' ? arg + 1 : "a file"));
+    return 0;
+}
+
+int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out)
+{
+    put_bytes(out, given);
     return 0;
 }
 

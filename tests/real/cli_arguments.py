@@ -130,9 +130,17 @@ class Arguments(unittest.TestCase):
                 self.assertTrue(f"--{name} " in run(f"{command} --{prefix}=x --bogus").stderr or
                                 f"--{name} needs a value" in run(f"{command} --{prefix}").stderr)
 
-    def test_an_invalid_port_is_named(self):
-        for address in "localhost:70000", "localhost:", "localhost:71OO":
-            self.check_refused(f"status -C {address}", 3, "port from 1 to 65535")
+    def test_a_bad_part_of_an_address_is_an_error(self):
+        faults = {"localhost:70000": "port from 1", "localhost:": "port from 1", "localhost:71OO": "port from 1",
+                  ":7100": "no host", "*:7100": "no host", "::1:7100": "colon", "[::x]:7100": "IPv6",
+                  "127.0.0.1:1;127.0.0.1:2": "colon", "127.0.0.300:7100": "IPv4", "me@localhost:7100": "letters",
+                  "unix:": "no socket"}
+        for address, fault in faults.items():
+            for line in "status -C {{c}},{}", "mount {{c}},{} m", "member add 4={} -C {{c}}":
+                self.check_refused(line.format(address), 2, fault)
+        for line in "status -C {c}:/web", "locks -C {c}:/web", "node --id 1 --data d --listen {c} --join {c}:/web":
+            self.check_refused(line, 2, "omit ':/web'")
+        self.check_refused("kv get k -C {c}:/web/../etc", 2, "'..'")
 
     def test_job_errors(self):
         for programs, additions in JOB_ERRORS.items():

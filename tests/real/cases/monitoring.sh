@@ -83,7 +83,8 @@ for bad in 7180 :7180 127.0.0.1:0 127.0.0.1:70000; do expect 2 HOST:PORT up --ht
 up --no-mount
 expect 0 '^$' ss -Hltn
 up --no-mount --http '*:7180'
-expect 0 ' 0.0.0.0:7180 ' ss -Hltn
+expect 0 ' (\*|0.0.0.0):7180 ' ss -Hltn
+if ip -6 address show lo | grep -q ::1; then expect 0 '^ok$' curl -s --noproxy '*' 'http://[::1]:7180/health'; fi
 get 0 /metrics | promtool check metrics
 kill_node 1
 until_ok 20 shows 0 /metrics '^quorumfs_up.node="1". 0'

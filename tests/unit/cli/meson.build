@@ -1,6 +1,6 @@
-monitor_sources = []
-foreach name : ['cluster', 'admin/facts', 'identity', 'util', 'monitor/health', 'monitor/metrics', 'monitor/overview']
+monitor_sources = cli_common
+foreach name : ['admin/facts', 'monitor/health', 'monitor/metrics', 'monitor/overview']
   monitor_sources += '../../../cli' / name + '.c'
 endforeach
 test('cli-monitor', executable('test_cli_monitor', 'test_cli_monitor.c', monitor_sources,
-  dependencies: [kv_dep, io_dep, mr_dep, jansson, cmocka]), suite: 'unit')
+  dependencies: [kv_dep, io_dep, mr_dep, jansson, libmount, cmocka]), suite: 'unit')

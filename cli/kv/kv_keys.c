@@ -1,0 +1,32 @@
+/* kv_keys.c - converts the keys that a user gives to the keys of the cluster. */
+#include "cli/kv.h"
+#include "cli/scope.h"
+
+static int locate_key(struct scope *scope, struct slice given, struct buf *out)
+{
+    char local[PATH_MAX], path[PATH_MAX];
+    size_t root = strlen(scope->root);
+    if (given.n >= sizeof local || memchr(given.p, '\0', given.n)) return kv_explain(given, -EINVAL, false);
+    snprintf(local, sizeof local, "%.*s", (int)given.n, (const char *)given.p);
+    int code = scope_locate(scope, local, path);
+    if (code) return code == SCOPE_ELSEWHERE ? kv_explain(given, -EINVAL, false) : code;
+    if (strncmp(path, scope->root, root) != 0 || (path[root] && path[root] != '/'))
+        return fail(EXIT_FAILED,
+                    "%s is outside %s, where the keys of this command start; name the whole cluster with -C", local,
+                    scope->root);
+    if (!path[0]) return 0;
+    put_bytes(out, slice_str(path + 1));
+    if (!path[root] || local[given.n - 1] == '/') put_u8(out, '/');
+    return 0;
+}
+
+int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out)
+{
+    if (given.n && given.p[0] == '/') return locate_key(a->scope, given, out);
+    if (a->root_length) {
+        put_bytes(out, slice_str(a->scope->root + 1));
+        put_u8(out, '/');
+    }
+    put_bytes(out, given);
+    return 0;
+}
