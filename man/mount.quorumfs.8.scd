@@ -6,9 +6,9 @@ mount.quorumfs - mount a quorumfs cluster
 
 # SYNOPSIS
 
-*mount -t quorumfs* [*-o* _OPTIONS_] _CLUSTER_ _MOUNTPOINT_
+*mount -t quorumfs* [*-o* _OPTIONS_] _CLUSTER_[:/_PATH_] _MOUNTPOINT_
 
-*quorumfs mount* [*-fsv*] [*-o* _OPTIONS_] _CLUSTER_ _MOUNTPOINT_
+*quorumfs mount* [*-fsv*] [*-o* _OPTIONS_] _CLUSTER_[:/_PATH_] _MOUNTPOINT_
 
 # DESCRIPTION
 
@@ -46,6 +46,12 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *ro*, *rw*, *exec*, *noexec*, *sync*, *async*, *dirsync*, *noatime*
 	See *mount*(8). The other access time options are accepted and have no effect.
+
+*subdir*=_PATH_
+	Show only this existing directory of the cluster, like _CLUSTER_:/_PATH_. The mount follows the
+	directory if it is renamed. Inside the mount, keys and the paths of *backup* and *restore* start there.
+	The option does not restrict what the identity may do. File handles are valid only while the kernel
+	caches the file, so such a mount cannot be exported over NFS.
 
 *suid*, *nosuid*, *dev*, *nodev*
 	Allow or ignore set-user-id bits and device files. Only root can allow them. The default is

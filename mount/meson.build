@@ -36,6 +36,7 @@ mount_sources = files(
   'session/attach.c',
   'session/init.c',
   'session/place.c',
+  'session/root.c',
   'session/session.c',
   'stats.c',
 )

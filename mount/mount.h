@@ -17,6 +17,7 @@
 
 struct mount_options {
     const char *mountpoint;
+    const char *subdir;                /* the directory to show, without ".."; NULL: the root. It must outlive the mount. */
     bool allow_other;                  /* the default as root */
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
     bool writeback;                    /* changes return before they are committed */

@@ -82,7 +82,7 @@ void mount__call_cancel(struct mount *m, struct kv_call *call) { cache_cancel(m-
 void mount__send(struct request *r)
 {
     struct mount *m = r->m;
-    if (mount__fence_send(r)) return;
+    if (mount__root_hold(r) || mount__fence_send(r)) return;
     r->phase = REQUEST_CALL;
     mount__caller_describe(r);
     r->call.done = on_done;

@@ -5,6 +5,7 @@
 #include "mount/kernel/kernel.h"
 #include "mount/ops/offsets.h"
 #include "mount/request.h"
+#include "mount/session/root.h"
 #include "mount/session/session.h"
 #include "mount/stats.h"
 
@@ -60,6 +61,7 @@ struct mount {
     size_t nactive, nfree;
     uint64_t resolve_serial;
     uint64_t unsure, sure;            /* sessions begun, and how many of them are known to be open */
+    struct mount_root root;
     struct nodes nodes;
     struct {
         struct kv_locks *client;

@@ -1,20 +1,25 @@
 /* mount.c - the command lines of `quorumfs mount` and of the mount(8) helper. */
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/address.h"
 #include "cli/mount/mount_caller.h"
 #include "cli/mount/mount_process.h"
 #include "cli/mount/mount_record.h"
 #include "cli/identity.h"
 #include "cli/options.h"
+#include "cli/scope.h"
 
 static const char usage[] =
-    "usage: quorumfs mount [OPTIONS] CLUSTER MOUNTPOINT\n"
-    "       mount -t quorumfs [-o OPTIONS] CLUSTER MOUNTPOINT\n"
+    "usage: quorumfs mount [OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
+    "       mount -t quorumfs [-o OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
     "\n"
     "Mounts a cluster and returns when the mount is ready. CLUSTER is a list HOST:PORT,HOST:PORT,...\n"
-    "or a directory made by `quorumfs up`. Unmount with umount(8), or as an ordinary user with fusermount3(1).\n";
+    "or a directory made by `quorumfs up`. With :/PATH, the mount shows only that directory.\n"
+    "Unmount with umount(8), or as an ordinary user with fusermount3(1).\n";
 
 /* The lists of -o are applied last, because -s also covers those that precede it. */
 struct mount_line {
@@ -112,10 +117,53 @@ static int find_cluster(struct mount_args *a, struct cluster *cluster)
 {
     struct identity self = {0};
     int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
-    if (!code) code = cluster_parse("mount", a->cluster_spec, cluster);
+    if (!code) code = cluster_parse_with_path("mount", a->cluster_spec, cluster);
     if (!code && !address_is_local(cluster->members[0].addr)) code = cli_identity(&self);
     if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = a->config.mount.shared_locks_only = true;
     return code;
+}
+
+static int ask_location(const struct mount_args *a, const struct cluster *cluster, const char *path, char *located)
+{
+    struct scope scope = {.cluster = *cluster};
+    struct cli_client client;
+    cli_client_open(&client, cluster, "mount");
+    int code = scope_open(&scope, &client, a->config.wait_ms);
+    if (!code) code = scope_locate(&scope, path, located);
+    cli_client_close(&client);
+    if (code == SCOPE_ELSEWHERE) memcpy(located, path, PATH_MAX);
+    return code == SCOPE_ELSEWHERE ? 0 : code;
+}
+
+/* On the command line, PATH may lie in another mount. An fstab entry must not depend on the order of mounting. A child
+ * asks the cluster, because libuv keeps global descriptors that daemonize() would close. */
+static int locate_subdir(const struct mount_args *a, const struct cluster *cluster, char path[PATH_MAX])
+{
+    struct mount_entry other;
+    char rest[PATH_MAX];
+    int status;
+    if (a->helper || !path[0] || !mount_table_locate(path, &other, rest)) return 0;
+    if (strcmp(other.point, a->config.mount.mountpoint) == 0) return 0;
+    char *located = mmap(NULL, PATH_MAX, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    check(located != MAP_FAILED);
+    pid_t child = fork();
+    if (child == 0) _exit(ask_location(a, cluster, path, located));
+    bool exited = child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status);
+    int code = exited ? WEXITSTATUS(status) : fail(EXIT_FAILED, "cannot find %s in the cluster", path);
+    if (!code) memcpy(path, located, PATH_MAX);
+    munmap(located, PATH_MAX);
+    return code;
+}
+
+static int choose_subdir(struct mount_args *a, const struct cluster *cluster, char path[PATH_MAX])
+{
+    const char *option = a->config.subdir;
+    if (!cluster_path_normalize(option ? option : cluster->path, path))
+        return options_bad_value("mount", "-o subdir", "a path without '..' or a name of more than 255 bytes", option);
+    if (cluster->path[0] && strcmp(path, cluster->path) != 0)
+        return usage_error("mount", "the address and -o subdir name two different directories; omit one of them");
+    a->config.mount.subdir = path;
+    return option && option[0] != '/' ? 0 : locate_subdir(a, cluster, path);
 }
 
 /* An existing mount is not asked, because its cluster may be unavailable. */
@@ -131,21 +179,24 @@ static int run(bool helper, int argc, char **argv)
     struct mount_args a = {.helper = helper};
     struct mount_options *o = &a.config.mount;
     struct cluster cluster = {0};
+    char subdir[PATH_MAX], source[2 * PATH_MAX];
     int code = parse_args(&a, argc, argv);
     if (!code && !a.config.remount) code = find_cluster(&a, &cluster);
     if (code) return code;
     char *point = mount_point(o->mountpoint);
     if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", o->mountpoint, err_text(-errno));
     if (point) o->mountpoint = point;
-    o->fsname = cluster.dir[0] && a.cluster_spec[0] != '/' ? cluster.dir : a.cluster_spec;
-    if (a.verbose)
+    snprintf(source, sizeof source, "%s%s%s", cluster.dir, cluster.path[0] ? ":" : "", cluster.path);
+    o->fsname = cluster.dir[0] && a.cluster_spec[0] != '/' ? source : a.cluster_spec;
+    code = a.config.remount ? 0 : choose_subdir(&a, &cluster, subdir);
+    if (!code && a.verbose)
         dprintf(STDOUT_FILENO, "quorumfs: %s %s at %s\n", a.dry_run ? "would mount" : "mounting", o->fsname,
                 o->mountpoint);
     if (a.config.remount)
         code = remount(&a);
-    else if (a.dry_run)
+    else if (!code && a.dry_run)
         code = check_directory(o->mountpoint);
-    else
+    else if (!code)
         code = mount_process_run(&a, &cluster);
     free(point);
     return code;

@@ -38,6 +38,7 @@ static const struct option_row options[] = {
     {"noatime", OPTION_ON, FIELD(mount.noatime), NULL},
     {"atime", OPTION_OFF, FIELD(mount.noatime), NULL},
     {"remount", OPTION_ON, FIELD(remount), "change the flags above on an existing mount (root only)"},
+    {"subdir=PATH", OPTION_PATH, FIELD(subdir), "show only this directory of the cluster, like CLUSTER:/PATH"},
     {"allow_other", OPTION_ON, FIELD(mount.allow_other), "let other users access the mount (default for root)"},
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},

@@ -17,6 +17,7 @@ struct mount_config {
     uint64_t wait_ms;           /* limit for the first reply of the cluster */
     const char *log;
     const char *identity;
+    const char *subdir; /* as given; mount.subdir is the directory in effect */
     struct mount_privileges allowed; /* by allow_suid and allow_dev */
     struct mount_privileges denied;  /* by a final nosuid or nodev */
     bool soft;

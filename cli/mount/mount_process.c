@@ -3,6 +3,7 @@
 
 #include <libgen.h>
 #include <stdarg.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/mount/mount_log.h"
@@ -19,6 +20,7 @@ struct process {
     struct mount *mount;
     struct io_watch *watch, *events;
     struct kv_call probe, flush, drain;
+    const char *unprobed;    /* the names of the sub-directory that the probe has yet to look up */
     unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
     struct mount_log log;
     struct mount_record system_record, cluster_record;
@@ -195,7 +197,14 @@ static void probe_failed(struct process *p, int err)
     const char *spec = p->args->cluster_spec, *refusal = kv_client_explain(p->client, text);
     const char *reason = refusal[0] ? refusal : err_text(err);
     int rejected = kv_client_rejected(p->client);
-    if (rejected) {
+    const char *subdir = p->args->config.mount.subdir;
+    if (err == -ENOENT) {
+        report(p, EXIT_FAILED, "the cluster has no directory %s; create it through a mount of the whole cluster",
+               subdir);
+    } else if (err == -ENOTDIR) {
+        report(p, EXIT_FAILED, "cannot mount %.*s of the cluster: it is not a directory", (int)(p->unprobed - subdir),
+               subdir);
+    } else if (rejected) {
         report(p, EXIT_FAILED, "cannot connect to the cluster %s: %s", spec,
                rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE"
                                            : err_text(rejected));
@@ -209,14 +218,24 @@ static void probe_failed(struct process *p, int err)
     }
 }
 
+static void probe_next_name(struct process *p, uint64_t directory)
+{
+    struct slice name = slice_of(p->unprobed + 1, strcspn(p->unprobed + 1, "/"));
+    p->unprobed += 1 + name.n;
+    p->probe.op = (struct kv_op){.code = KV_LOOKUP, .ino = directory, .name = name};
+    kv_call(p->client, &p->probe);
+}
+
 static void probe_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct process *p = call->arg;
     if (p->signalled) return;
     if (!daemon_awaited()) /* The caller was interrupted, and a late mount would hide the directory unexpectedly. */
         p->code = EXIT_FAILED;
-    else if (reply->status < 0)
-        probe_failed(p, reply->status);
+    else if (reply->status < 0 || !S_ISDIR(reply->attr.mode))
+        probe_failed(p, reply->status < 0 ? reply->status : -ENOTDIR);
+    else if (p->unprobed[0])
+        probe_next_name(p, reply->attr.ino);
     else
         start_serving(p);
     if (p->code) io_loop_stop(p->loop);
@@ -225,6 +244,7 @@ static void probe_done(struct kv_call *call, const struct kv_reply *reply)
 static void probe(struct process *p, uint64_t wait_ms)
 {
     p->probe = (struct kv_call){.op = {.code = KV_GETATTR, .ino = FS_ROOT_INO}, .done = probe_done, .arg = p};
+    p->unprobed = p->args->config.mount.subdir;
     p->probe.deadline = clock_now(io_clock(p->loop)) + wait_ms * NS_PER_MS;
     kv_call(p->client, &p->probe);
 }

@@ -11,7 +11,7 @@
 static bool invalidate_attributes(void *mount, uint64_t ino)
 {
     const struct mount *m = mount;
-    return m->dead || fuse_lowlevel_notify_inval_inode(m->se, ino, -1, 0) == 0;
+    return m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, ino), -1, 0) == 0;
 }
 
 static void fence_lost_file(void *mount, uint64_t ino)

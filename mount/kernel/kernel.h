@@ -63,6 +63,7 @@ struct nodes {
 struct notice {
     struct list link;
     uint64_t ino;
+    uint64_t id;                /* the kernel's number for ino; set by mount__notify() */
     char name[FS_NAME_MAX + 1]; /* if not empty: drop this entry of the directory ino */
     bool drop;                  /* drop the pages of off and len; len 0 means all */
     uint64_t off, len;

@@ -22,14 +22,14 @@ static int send_message(int device, enum fuse_notify_code code, struct iovec bod
 
 static int drop_name(int device, struct notice *n)
 {
-    struct fuse_notify_inval_entry_out body = {.parent = n->ino, .namelen = (uint32_t)strlen(n->name)};
+    struct fuse_notify_inval_entry_out body = {.parent = n->id, .namelen = (uint32_t)strlen(n->name)};
     return send_message(device, FUSE_NOTIFY_INVAL_ENTRY, (struct iovec){&body, sizeof body},
                         (struct iovec){n->name, body.namelen + 1});
 }
 
 static int drop_pages(int device, const struct notice *n)
 {
-    struct fuse_notify_inval_inode_out body = {.ino = n->ino, .off = (int64_t)n->off, .len = (int64_t)n->len};
+    struct fuse_notify_inval_inode_out body = {.ino = n->id, .off = (int64_t)n->off, .len = (int64_t)n->len};
     return send_message(device, FUSE_NOTIFY_INVAL_INODE, (struct iovec){&body, sizeof body}, (struct iovec){0});
 }
 
@@ -37,7 +37,7 @@ static int drop_pages(int device, const struct notice *n)
  * payload here is unreadable on purpose: the copy fails with EFAULT, so it cannot overwrite a byte of a mapping. */
 static void raise_size(int device, const struct notice *n)
 {
-    struct fuse_notify_store_out body = {.nodeid = n->ino, .offset = n->size - 1, .size = 1};
+    struct fuse_notify_store_out body = {.nodeid = n->id, .offset = n->size - 1, .size = 1};
     if (n->node->pages.shrinks != n->shrinks) return;
     send_message(device, FUSE_NOTIFY_STORE, (struct iovec){&body, sizeof body}, (struct iovec){NULL, 1});
 }
@@ -90,6 +90,7 @@ void mount__notify(struct mount *m, const struct notice *notice)
     struct notifier *t = &m->notifier;
     struct notice *n = xmalloc(sizeof *n);
     *n = *notice;
+    n->id = mount__kernel_id(&m->root, n->ino);
     if (n->request) {
         n->request->phase = REQUEST_NOTICE;
         n->request->notice = n;

@@ -199,6 +199,7 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     struct dir *d = xcalloc(1, sizeof(*d));
     d->m = m;
     d->ino = ino;
+    if (ino == m->root.ino) d->parent = ino;
     d->refs = 1;
     d->stream = (struct dir_stream){.offsets = &m->offsets, .dir = mount__inode_of(ino)};
     mount__node_pin(m, mount__node_get(m, ino));

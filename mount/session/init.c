@@ -71,7 +71,9 @@ static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
     struct mount *m = mount;
     ssize_t n = read(fd, buffer, size);
     if (n > 0 && !m->inited) record_offer(&m->kernel, buffer, (size_t)n);
-    if (n >= (ssize_t)sizeof(struct fuse_in_header)) relabel(&m->kernel, buffer, (size_t)n);
+    if (n < (ssize_t)sizeof(struct fuse_in_header)) return n;
+    relabel(&m->kernel, buffer, (size_t)n);
+    mount__root_translate(&m->root, buffer, (size_t)n);
     return n;
 }
 
@@ -100,6 +102,8 @@ void mount__op_init(void *mount, struct fuse_conn_info *conn)
 {
     struct mount *m = mount;
     conn->want = capabilities & conn->capable;
+    /* A file handle can name any inode, also one outside the mounted directory. */
+    if (m->root.path) conn->want &= ~(unsigned)FUSE_CAP_EXPORT_SUPPORT;
     conn->max_write = MOUNT_IO_MAX;
     conn->max_read = MOUNT_IO_MAX;
     conn->max_readahead = MOUNT_IO_MAX;

@@ -102,6 +102,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->unsure = 1;
     mount__caching_init(m, o);
     mount__requests_init(m);
+    mount__root_init(m, o->subdir);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__notify_init(m);
@@ -122,6 +123,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->stats.started = clock_now(m->clock);
     m->cache = cache_new(m->clock, client, &m->cache_config);
     mount__locks_start(m);
+    mount__root_find(m);
 }
 
 /* ---- running ---- */
@@ -180,6 +182,7 @@ static void cancel_all(struct mount *m)
 void mount_free(struct mount *m)
 {
     cancel_all(m);
+    mount__root_free(m);
     mount__locks_free(m);
     mount__owed_free(m);
     if (!m->dead) mount__place_unmount(m->point, m->device, true);

@@ -1,0 +1,92 @@
+/* root.c - see root.h. */
+#include "mount/state.h"
+
+#include <linux/fuse.h>
+#include <sys/stat.h>
+
+void mount__root_init(struct mount *m, const char *path)
+{
+    bool whole = !path || !path[strspn(path, "/")];
+    m->root = (struct mount_root){.ino = whole ? FS_ROOT_INO : 0, .path = whole ? NULL : path};
+    list_init(&m->root.waiters);
+}
+
+/* After a failure, the next request starts another search. */
+static void end_search(struct mount *m, int status)
+{
+    struct mount_root *root = &m->root;
+    struct list waiters;
+    root->rest = NULL;
+    if (status < 0 && status != root->logged_error && !m->stopping)
+        trace_error(m->trace, "mount: cannot open the directory %s of the cluster: %s", root->path, err_text(status));
+    root->logged_error = status;
+    list_init(&waiters);
+    for (struct list *l; (l = list_pop_front(&root->waiters));) list_push_back(&waiters, l);
+    for (struct list *l; (l = list_pop_front(&waiters));) {
+        struct request *r = container_of(l, struct request, parked);
+        if (status < 0) {
+            r->finish(r, &(struct kv_reply){.status = status});
+            continue;
+        }
+        if (r->call.op.ino == FUSE_ROOT_ID) r->call.op.ino = root->ino;
+        mount__send(r);
+    }
+}
+
+static void on_lookup(struct kv_call *call, const struct kv_reply *reply);
+
+static void descend(struct mount *m, uint64_t directory)
+{
+    struct mount_root *root = &m->root;
+    const char *name = root->rest + strspn(root->rest, "/");
+    size_t length = strcspn(name, "/");
+    if (!length) {
+        root->ino = directory;
+        return end_search(m, 0);
+    }
+    root->rest = name + length;
+    root->call = (struct kv_call){.op = {.code = KV_LOOKUP, .ino = directory, .name = slice_of(name, length)},
+                                  .deadline = mount__deadline(m),
+                                  .done = on_lookup,
+                                  .arg = m};
+    mount__call(m, &root->call);
+}
+
+static void on_lookup(struct kv_call *call, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return end_search(call->arg, reply->status);
+    if (!S_ISDIR(reply->attr.mode)) return end_search(call->arg, -ENOTDIR);
+    descend(call->arg, reply->attr.ino);
+}
+
+void mount__root_find(struct mount *m)
+{
+    if (m->root.ino || m->root.rest) return;
+    m->root.rest = m->root.path;
+    descend(m, FS_ROOT_INO);
+}
+
+bool mount__root_hold(struct request *r)
+{
+    struct mount *m = r->m;
+    if (m->root.ino) return false;
+    mount__park(r, &m->root.waiters);
+    mount__root_find(m);
+    return true;
+}
+
+void mount__root_translate(const struct mount_root *root, void *request, size_t size)
+{
+    struct fuse_in_header *header = request;
+    if (root->ino <= FUSE_ROOT_ID) return;
+    if (header->nodeid == FUSE_ROOT_ID) header->nodeid = root->ino;
+    /* No other request names a directory in its body. Both forms of rename begin with the new directory. */
+    if (header->opcode != FUSE_RENAME && header->opcode != FUSE_RENAME2) return;
+    struct fuse_rename_in *rename = (struct fuse_rename_in *)(header + 1);
+    if (size >= sizeof *header + sizeof *rename && rename->newdir == FUSE_ROOT_ID) rename->newdir = root->ino;
+}
+
+void mount__root_free(struct mount *m)
+{
+    if (m->root.rest) mount__call_cancel(m, &m->root.call);
+}
