@@ -143,6 +143,7 @@ struct net_ops {
     void (*patient)(struct conn *c);
     const struct identity *(*identity)(struct net *n);
     void (*revocations)(struct net *n, net_revoked_fn *revoked, void *arg);
+    bool (*local)(struct conn *c);
 };
 struct net {
     const struct net_ops *ops;
@@ -194,6 +195,8 @@ static inline void conn_patient(struct conn *c)
 {
     if (c->ops->patient) c->ops->patient(c);
 }
+/* Whether the other end of an established connection runs on this machine. */
+static inline bool conn_local(struct conn *c) { return c->ops->local && c->ops->local(c); }
 static inline void conn_pause(struct conn *c, bool on) { c->ops->pause(c, on); }  /* stops reading: back-pressure */
 static inline void conn_close(struct conn *c) { c->ops->close(c); }               /* closed() comes later */
 

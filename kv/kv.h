@@ -46,6 +46,10 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(LISTXATTR, 8, KV_QUERY, A_INO, R_DATA)                                                                                     \
     X(STATFS, 9, KV_QUERY, 0, R_DATA)                                /* struct kv_statfs: kv_statfs_decode */                     \
     X(OWED, 10, KV_QUERY, A_INO | A_OFF, R_DATA)                     /* u64 inos behind INO that session OFF owes an answer for */  \
+    /* reads from any node: see kv/client/nearby_read.c. The client sends these in place of READ and SNAPSHOT_READ */            \
+    X(READ_AT, 11, KV_QUERY, A_INO | A_OFF | A_LEN | A_OFF2 | A_INO2, R_DATA)  /* from version OFF2, or with fingerprint INO2 */ \
+    X(READ_PROBE, 12, KV_QUERY, A_INO | A_OFF | A_LEN | A_OFF2, R_ATTR | R_OFF | R_DATA)  /* over OFF2 bytes: only a fingerprint */ \
+    X(SNAPSHOT_READ_AT, 13, KV_QUERY, A_OFF | A_OFF2 | A_LEN | A_DATA, R_DATA)  /* once log index OFF2 is applied */             \
     /* filesystem changes */                                                                                                     \
     X(MKNOD, 16, KV_CHANGE, A_INO | A_NAME | A_MODE | A_OWNER | A_RDEV | A_NAME2, R_ATTR)  /* NAME2: a symlink's target */         \
     X(CREATE, 17, KV_CHANGE, A_INO | A_NAME | A_MODE | A_OWNER | A_FLAGS, R_ATTR | R_OFF)  /* FLAGS 1: excl; OFF 1: it is new */   \
@@ -296,6 +300,18 @@ const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION
 /* Returns the certificate error if the client has never connected and every reachable address has failed with one, else 0.
  * Waiting cannot help then, so calls that have a deadline time out immediately. */
 int kv_client_rejected(const struct kv_client *c);
+
+/* From now on, READ and SNAPSHOT_READ go to a node on this machine, or else to a follower, and remain linearizable. The caller
+ * spares the leader all work by setting op.off2: for READ to a committed version that its lease proves current, and for
+ * SNAPSHOT_READ to the log index of the snapshot. Without it, the leader answers a READ of at most `small_bytes` itself. */
+#define KV_SMALL_READ 4096u
+void kv_client_read_nearby(struct kv_client *c, uint32_t small_bytes);
+/* Where the data of those reads came from. A leader on this machine counts as local. */
+struct kv_read_stats {
+    uint64_t local_bytes, follower_bytes, leader_bytes;
+    uint64_t fallbacks;                 /* reads that were repeated at the leader */
+};
+struct kv_read_stats kv_client_read_stats(const struct kv_client *c);
 
 /* One operation. The struct is the caller's until done() - called exactly once, from the loop - has been entered; the
  * slices of op are borrowed only during kv_call(). Without a deadline it waits and repeats until there is an answer;

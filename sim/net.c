@@ -716,8 +716,15 @@ static uint64_t op_flow(struct conn *c)
     return e->peer && (e->line_free > now(e->net) + FLOW_NS || heap_contains(&e->peer->segment.node)) ? e->flown + 1 : 0;
 }
 
+static bool op_local(struct conn *c)
+{
+    const struct end *e = of(c);
+    return e->net->machine[e->proc] == e->net->machine[e->to];
+}
+
 static const struct net_ops ops = {
-    .listen = op_listen, .dial = op_dial, .send = op_send, .queued = op_queued, .pause = op_pause, .close = op_close, .flow = op_flow};
+    .listen = op_listen, .dial = op_dial, .send = op_send, .queued = op_queued, .pause = op_pause, .close = op_close, .flow = op_flow,
+    .local = op_local};
 
 /* ---- weather --------------------------------------------------------------------------------------------------------
  */

@@ -91,7 +91,7 @@ void kv__client_leave(struct kv_client *c)
 }
 
 /* Takes the record off before the callback, which may do anything, even free the client. */
-static void finish(struct kv__ccall *q, const struct kv_reply *reply)
+void kv__client_finish(struct kv__ccall *q, const struct kv_reply *reply)
 {
     struct kv_client *c = q->client;
     struct kv_call *user = q->user;
@@ -103,7 +103,7 @@ static void finish(struct kv__ccall *q, const struct kv_reply *reply)
 static void finish_error(struct kv__ccall *q, int err)
 {
     struct kv_reply reply = {.status = err};
-    finish(q, &reply);
+    kv__client_finish(q, &reply);
 }
 
 static void ignore(struct kv_call *call, const struct kv_reply *reply) {}
@@ -297,7 +297,7 @@ static void submit(struct kv_client *c, struct kv_call *call)
     kv_op_encode(&call->op, &q->op, NULL);
     list_push_back(needs_number(c, q) ? &c->lane.queue : &c->free_lane.queue, &q->link);
     if (call->deadline) clock_arm(c->clock, &q->deadline, call->deadline);
-    kv__client_pump(c);
+    if (!kv__nearby_route(c, q, &call->op)) kv__client_pump(c);
 }
 
 void kv_call(struct kv_client *c, struct kv_call *call)
@@ -372,7 +372,7 @@ static void answered(struct kv_client *c, struct kv__ccall *q, const struct kv_r
     }
     if (!lost && needs_session(q) && q->user->session == c->session) c->alive = max_u64(c->alive, q->sent_at);
     if (q->code == KV_SESSION_OPEN) c->alive = q->sent_at;
-    if (!lost || !q->seq) finish(q, reply);
+    if (!lost || !q->seq) kv__client_finish(q, reply);
     if (lost) session_lost(c); /* it answers all that have numbers */
     if (!c->dead) kv__client_pump(c);
 }
@@ -397,7 +397,7 @@ void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
     c->tries = c->waits = c->hops = 0;
     c->unreached[0] = c->refusal[0] = 0;
     reply.update = update;
-    answered(c, q, &reply);
+    if (!kv__nearby_leader_replied(c, q, &reply)) answered(c, q, &reply);
 }
 
 /* ---- the session ---- */
@@ -470,6 +470,7 @@ static void close_finished(struct kv_client *c)
 static void closing_step(struct kv_client *c)
 {
     if (kv__client_wants(c) || !list_empty(&c->failed) || !list_empty(&c->dying) || !list_empty(&c->ending)) return;
+    if (kv__nearby_busy(c)) return;
     if (!c->session || c->close_sent) {
         close_finished(c);
         return;
@@ -547,6 +548,7 @@ static void destroy(struct kv_client *c)
         buf_free(&q->op);
         free(q);
     }
+    free(c->nearby.sources);
     free(c->slots);
     free(c->free_slots);
     buf_free(&c->out);
@@ -558,6 +560,7 @@ void kv_client_free(struct kv_client *c)
     if (!c || c->dead) return;
     c->dead = true;
     kv__link_close(c);
+    kv__nearby_close(c);
     struct timer *timers[] = {&c->turn, &c->keep, &c->close_timer};
     for (unsigned i = 0; i < 3; i++) clock_disarm(c->clock, timers[i]);
     struct list *lists[] = {&c->lane.flight,     &c->lane.queue, &c->free_lane.flight,

@@ -4,6 +4,7 @@
 #define QFS_KV_CLIENT_H
 
 #include "kv/client/client_reach.h"
+#include "kv/client/nearby.h"
 #include "kv/proto/wire.h"
 
 #define KV_ADDRS_MAX 32u
@@ -102,6 +103,8 @@ struct kv_client {
     struct timer turn;
     struct buf out;
 
+    struct kv__nearby nearby;
+
     struct list watches, ending;
     uint64_t next_watch;
 
@@ -128,6 +131,7 @@ void kv__client_pump(struct kv_client *c);                  /* sends what can be
 void kv__client_unsent(struct kv_client *c);                /* the connection is gone: all in flight is unsent again */
 bool kv__client_wants(const struct kv_client *c);           /* does any call wait for an answer? */
 void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload);
+void kv__client_finish(struct kv__ccall *q, const struct kv_reply *reply);     /* calls done() */
 void kv__client_enter(struct kv_client *c);
 void kv__client_leave(struct kv_client *c);                 /* c may be gone afterwards */
 uint64_t kv__client_floor(const struct kv_client *c);
@@ -141,6 +145,7 @@ void kv__watch_end_some(struct kv_client *c);               /* those in client.e
 void kv__watch_free_all(struct kv_client *c);               /* without a word */
 /* client_conn.c */
 void kv__link_init(struct kv_client *c);
+void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version);
 void kv__link_want(struct kv_client *c);                    /* calls wait: see to it that there is a connection */
 void kv__link_sent(struct kv_client *c);                    /* an answer is waited for from now on */
 void kv__link_retry_later(struct kv_client *c);             /* drops the connection and tries again after a while */

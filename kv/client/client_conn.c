@@ -187,14 +187,16 @@ static uint64_t give_up_at(const struct kv_client *c)
     return min_u64(max_u64(sent, c->passed) + c->patience, sent + KV_PATIENCE_MAX_NS);
 }
 
-static void greet(struct kv_client *c)
+void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version)
 {
-    struct kv__hello h = {.version = c->protocol.version, .cluster = c->cluster, .session = c->session};
+    struct kv__hello h = {.version = version, .cluster = c->cluster, .session = c->session};
     buf_clear(&c->out);
     kv__hello_encode(&h, &c->out);
     struct slice v = buf_slice(&c->out);
-    conn_send(c->conn, KV_FRAME_HELLO, &v, 1);
+    conn_send(conn, KV_FRAME_HELLO, &v, 1);
 }
+
+static void greet(struct kv_client *c) { kv__link_greet(c, c->conn, c->protocol.version); }
 
 void kv__link_sent(struct kv_client *c)
 {
@@ -297,12 +299,17 @@ static void on_ack(struct kv_client *c, struct slice payload)
         return;
     }
     c->protocol.level = level_max(c->protocol.level, a.level);
-    if (c->state != LINK_DIAL) return;
+    if (c->state != LINK_DIAL) {
+        kv__nearby_members(c, &a);
+        kv__client_pump(c);
+        return;
+    }
     /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
     if (a.cluster) c->cluster = a.cluster;
     clock_disarm(c->clock, &c->retry);
     c->state = LINK_READY;
     kv__reach_leader(c);
+    kv__nearby_members(c, &a);
     trace_debug(c->trace, "client: connected to node %llu at %s", (unsigned long long)c->node, c->target);
     kv__client_pump(c);
 }

@@ -138,6 +138,7 @@ struct kv_op_info {
 };
 const struct kv_op_info *kv__op_info(unsigned code);        /* NULL: no such code */
 enum format_level kv__op_level(enum kv_code code);                 /* the first level that has this operation (wire.c) */
+static inline bool kv__any_node_op(enum kv_code code) { return code == KV_READ_AT || code == KV_SNAPSHOT_READ_AT; }
 size_t kv__op_size(const struct kv_op *op);
 /* All of a reply but the bytes of its data, which follow on the wire. */
 void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct buf *out);

@@ -4,7 +4,7 @@
  * somebody who wants the status text. A client's calls go to propose.c or answer.c at once; nothing waits here. A
  * node that does not lead sends every call away with what it knows of the leader. Once one call of a connection was
  * sent away, all later ones are, even if the node leads again: the client repeats all of them elsewhere, and none may
- * overtake an earlier one.
+ * overtake an earlier one. The reads of any_node.h are exempt from both rules.
  *
  * Watches (watch.c) go with their connection.
  *
@@ -14,6 +14,7 @@
 #include "kv/server/space.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
+#include "kv/server/any_node.h"
 
 #include <stdlib.h>
 
@@ -283,6 +284,12 @@ static void on_call(struct kv__conn *c, struct slice payload)
     bool foreign = !kv__access_session(c, call.session);
     if (foreign) call.session = 0;
     if (call.session) c->session = call.session;
+    if (kv__any_node_op(op.code)) {
+        int denied = kv__access_op(c, &op);
+        if (denied) refuse_call(c, &call, op.code, denied);
+        else kv__query_start(kv__query_new(c, &call, bytes));
+        return;
+    }
     if (!s->leading || c->away || (foreign && !node_formats(s->node).caught_up)) {
         kv__send_redirect(c, call.id);
         return;
@@ -405,6 +412,7 @@ static void sign_of_life(struct kv__conn *c)
 void kv__serve_tick(struct kv_server *s)
 {
     uint64_t now = clock_now(s->clock);
+    kv__any_node_tick(s);
     list_for_each_safe(l, next, &s->conns)
     {
         struct kv__conn *c = container_of(l, struct kv__conn, link);

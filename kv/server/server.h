@@ -155,6 +155,7 @@ struct kv_server {
     struct kv__store *store;
     bool leading;
     uint64_t term, leader;
+    uint64_t serves_until;                  /* any_node.c: reads are declined after this time */
     struct timer turn, tick;
     struct timer unpin;                     /* the next kv__pins_release_step() */
 

@@ -88,6 +88,7 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         break;
     case KV_READDIR:
     case KV_READ:
+    case KV_READ_PROBE:
     case KV_SEEK:
         use(w, op->ino, KV_ACCESS_READ);
         break;

@@ -1,6 +1,7 @@
 /* query.c - answers queries from the map. File bytes that are in the log are left as gaps, named by pieces, for the
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
+#include "fs/defrag.h"
 #include "kv/store/locks.h"
 #include "kv/store/revoked.h"
 
@@ -97,6 +98,27 @@ static int get(const struct kv__store *st, const struct kv_op *op, struct kv__re
     if ((res->reply.attr.mode & 0170000) == 0040000) return -EISDIR;
     if (res->reply.attr.size > KV_DATA_MAX) return -EFBIG;
     return kv__query_range(&st->fs, res->reply.attr.ino, 0, (uint32_t)res->reply.attr.size, res);
+}
+
+static uint32_t read_length(const struct fs_attr *attr, const struct kv_op *op)
+{
+    return (uint32_t)min_u64(min_u64(op->len, KV_DATA_MAX), attr->size - min_u64(attr->size, op->off));
+}
+
+uint64_t kv__read_fingerprint(const struct fs *fs, const struct fs_attr *attr, const struct kv_op *op)
+{
+    return fs_fingerprint(fs, attr->ino, op->off, read_length(attr, op));
+}
+
+static int probe(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_attr *attr = &res->reply.attr;
+    int err = op->len > KV_DATA_MAX ? -EINVAL : fs_getattr(fs, op->ino, attr);
+    if (err) return err;
+    if ((attr->mode & 0170000) != 0100000 || read_length(attr, op) <= op->off2)
+        return kv__query_range(fs, op->ino, op->off, (uint32_t)op->len, res);
+    res->reply.off = kv__read_fingerprint(fs, attr, op);
+    return 0;
 }
 
 /* ---- pages ---- */
@@ -229,6 +251,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_READ:
         err = op->len > KV_DATA_MAX ? -EINVAL : kv__query_range(&st->fs, op->ino, op->off, (uint32_t)op->len, res);
         break;
+    case KV_READ_PROBE: err = probe(fs, op, res); break;
     case KV_SEEK: err = seek(st, op, res); break;
     case KV_GETXATTR: err = fs_getxattr(fs, op->ino, op->name, &r->data); break;
     case KV_LISTXATTR: err = listxattr(st, op, res); break;

@@ -29,6 +29,8 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
 int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, struct kv__result *res);
 /* The same for any range of a file in any tree. */
 int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res);
+/* Identifies the stored bytes that a READ of the file would return. Returns 0 if the range has a hole. */
+uint64_t kv__read_fingerprint(const struct fs *fs, const struct fs_attr *attr, const struct kv_op *op);
 /* Empties res, for contents. */
 void kv__query_blank(const struct kv__store *st, struct kv__result *res);
 /* Leaves a gap of p->len bytes at p->at, which is within res->data. */

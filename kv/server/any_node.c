@@ -1,0 +1,39 @@
+/* any_node.c - see any_node.h. */
+#include "kv/server/any_node.h"
+
+/* A node without a leader does not learn of revoked certificates. It keeps serving only long enough for an election. */
+#define LEADERLESS_NS (3 * NS_PER_S)
+
+void kv__any_node_tick(struct kv_server *s)
+{
+    if (s->leader) s->serves_until = clock_now(s->clock) + LEADERLESS_NS;
+}
+
+static bool is_serving(struct kv_server *s)
+{
+    kv__any_node_tick(s);
+    return clock_now(s->clock) < s->serves_until && !node_installing(s->node);
+}
+
+/* A follower of a growing log is nearly always a version behind, but most ranges are the same in both versions. */
+static bool has_contents(const struct fs *fs, const struct kv_op *op)
+{
+    struct fs_attr attr;
+    if (fs_getattr(fs, op->ino, &attr)) return false;
+    return attr.version >= op->off2 || (op->ino2 && op->ino2 == kv__read_fingerprint(fs, &attr, op));
+}
+
+void kv__any_node_query(struct kv_server *s, const struct kv_op *op, struct kv__result *res)
+{
+    const struct kv__store *store = s->store;
+    struct kv_op read = *op;
+    read.code = op->code == KV_READ_AT ? KV_READ : KV_SNAPSHOT_READ;
+    kv__query_blank(store, res);
+    if (!is_serving(s)) {
+        res->reply.status = QE_NOT_LEADER;
+    } else if (read.code == KV_READ ? !has_contents(&store->fs, op) : store->as_of < op->off2) {
+        res->reply.status = -EAGAIN;
+    } else {
+        kv__query(store, &read, NULL, res);
+    }
+}
