@@ -200,6 +200,17 @@ void cache__send_wanted(struct cache *c)
     kv_call(c->client, &a->call);
 }
 
+void cache__withdraw_exclusive(struct cache *c)
+{
+    struct kv_lease_request request;
+    list_for_each(link, &c->leases.acquisitions)
+    {
+        struct reader in = reader_of(buf_slice(&container_of(link, struct acquisition, link)->requests));
+        while (kv_lease_request_next(&in, &request))
+            if (request.level == KV_LEASE_EXCLUSIVE) cache__release(c, cache__entry(c, request.ino), KV_LEASE_SHARED);
+    }
+}
+
 void cache__acquisitions_free(struct cache *c)
 {
     struct list *all = &c->leases.acquisitions;

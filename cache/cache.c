@@ -46,6 +46,7 @@ static bool evict_oldest(struct cache *c)
         cache__entry(c, e->ino);
         return false;
     }
+    check(e->level == KV_LEASE_NONE && !e->pins && !cache__dirty(c, e));
     cache__entry_free(&c->entries, e);
     return true;
 }
@@ -59,7 +60,8 @@ void cache__trim(struct cache *c)
         skips += !evict_oldest(c);
     }
     cache__patterns_trim(&c->patterns, limit / PATTERN_SHARE);
-    uint64_t taken = metadata_bytes(c) + c->patterns.bytes + c->charged + c->stream.bytes_in_flight;
+    uint64_t unsettled = 2 * c->stream.bytes + cache__rescue_bytes(c); /* The client has a copy of each chunk. */
+    uint64_t taken = metadata_bytes(c) + c->patterns.bytes + c->charged + unsettled;
     cache__ranges_trim(&c->data, limit - min_u64(limit, taken), c->now - min_u64(c->now, DATA_IDLE_NS));
     if (c->entries.count) cache__tick_by(c, c->now + IDLE_CHECK_NS);
 }
@@ -115,6 +117,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     cache__ranges_init(&c->data, config->blocks);
     cache__patterns_init(&c->patterns);
     cache__stream_init(c);
+    cache__losses_init(c);
     cache__requests_init(c);
     return c;
 }
@@ -136,6 +139,7 @@ void cache_free(struct cache *c)
     cache__acquisitions_free(c);
     cache__stream_free(c);
     cache__requests_free(c);
+    cache__losses_free(c);
     clock_disarm(c->clock, &c->tick);
     cache__ranges_free(&c->data);
     cache__patterns_free(&c->patterns);
@@ -150,7 +154,7 @@ struct cache_stats cache_stats(const struct cache *c)
     stats.epoch = c->epoch.id;
     stats.bytes = c->config.bytes ? metadata_bytes(c) + c->patterns.bytes + c->charged + c->data.bytes : 0;
     stats.limit_bytes = c->config.bytes;
-    if (c->stream.last_change > c->stream.committed)
-        stats.uncommitted_bytes = c->stream.bytes_in_flight + c->stream.records.n;
+    stats.uncommitted_bytes = cache__rescue_bytes(c);
+    if (c->stream.last_change > c->stream.committed) stats.uncommitted_bytes += c->stream.bytes + c->stream.records.n;
     return stats;
 }

@@ -9,16 +9,19 @@
 #include "kv/kv.h"
 
 #define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
+#define CACHE_HOST_MAX  64u
 
-/* The hooks are required, and they must not call the cache. */
+/* The hooks must not call the cache. All but `locate` are required. */
 struct cache_hooks {
     void *arg;
     /* Makes the kernel forget the inode's attributes. Returns false if a reply in flight could still install them. */
     bool (*invalidate)(void *arg, uint64_t ino);
-    /* Changes of the inode that had completed locally may not have been committed, and never will be. */
+    /* Changes of the inode that had completed locally will not be applied to it. */
     void (*lost)(void *arg, uint64_t ino);
     /* The idle cache has freed memory, which can go back to the system. */
     void (*shrunk)(void *arg);
+    /* For an inode whose name the cache has forgotten: stores a name and returns its directory, or returns 0. */
+    uint64_t (*locate)(void *arg, uint64_t ino, char name[FS_NAME_MAX + 1]);
 };
 
 /* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
@@ -31,6 +34,7 @@ struct cache_allocator {
 struct cache_config {
     uint64_t bytes; /* The memory limit. With 0 the cache takes no leases and forwards everything. */
     bool writeback;
+    char host[CACHE_HOST_MAX + 1]; /* names the mount's directories in lost+found */
     struct cache_hooks hooks;
     struct cache_allocator blocks;
     const struct trace *trace;
@@ -51,10 +55,13 @@ void cache_free(struct cache *c);
  * - the attributes in a READDIR reply have only a valid inode number and file type;
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
 void cache_call(struct cache *c, struct kv_call *call);
-/* Completes `call` when all changes that have completed so far are committed. It fails with -EIO if changes were lost
- * since the previous sync, or changes of the inode call->op.ino since the previous sync of that inode. */
+/* Completes `call` when all changes that have completed so far are committed or rescued. It fails with -EIO if changes
+ * were not applied since the previous sync, or changes of the inode call->op.ino since the previous sync of that inode.
+ */
 #define CACHE_SYNC_PEEK 1u /* in call->op.flags: the next sync reports the loss again */
 void cache_sync(struct cache *c, struct kv_call *call);
+/* Logs the path of everything whose changes are only in memory, each after `prefix`, and returns their number. */
+uint64_t cache_log_uncommitted(const struct cache *c, const char *prefix);
 /* Like kv_cancel(). */
 void cache_cancel(struct cache *c, struct kv_call *call);
 /* Cancels the call only if it has not taken effect and never will. Returns whether it did. */
@@ -74,8 +81,9 @@ struct cache_stats {
     uint64_t local_changes, synchronous_changes;
     uint64_t recalls;   /* leases that other clients took away */
     uint64_t conflicts; /* changes that waited for another mount's lease */
-    uint64_t losses;    /* how often uncommitted changes were discarded */
+    uint64_t losses;    /* how often uncommitted changes could not be applied */
     uint64_t epoch;     /* 0 until the first one starts */
+    uint64_t late_changes, rescued_changes, rescued_files;
     uint64_t leases, exclusive_leases;
     uint64_t bytes, limit_bytes, uncommitted_bytes;
 };

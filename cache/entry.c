@@ -1,6 +1,7 @@
 /* entry.c - the table of inodes that the mount has used recently, with or without a lease. */
 #include "cache/state.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define FIRST_BUCKETS     256u
@@ -112,18 +113,35 @@ void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct sl
     c->entries.bytes += strlen(e->name);
 }
 
-const char *cache__path(const struct cache *c, const struct entry *e, char *out, size_t size)
+uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1])
 {
+    const struct entry *e = cache__find(c, ino);
+    const struct cache_hooks *hooks = &c->config.hooks;
+    if (!e || !e->name) return hooks->locate ? hooks->locate(hooks->arg, ino, name) : 0;
+    snprintf(name, FS_NAME_MAX + 1, "%s", e->name);
+    return e->parent;
+}
+
+bool cache__path_prepend(const char *out, char **start, const char *name)
+{
+    struct slice text = slice_str(name);
+    if (text.n + 2 > (size_t)(*start - out)) return false;
+    *start -= text.n + 1;
+    **start = '/';
+    memcpy(*start + 1, text.p, text.n);
+    return true;
+}
+
+const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t size)
+{
+    char name[FS_NAME_MAX + 1];
     char *start = out + size - 1;
     *start = '\0';
-    for (; e && e->name && strlen(e->name) + 2 <= (size_t)(start - out); e = cache__find(c, e->parent)) {
-        for (size_t i = strlen(e->name); i > 0; i--) {
-            *--start = e->name[i - 1];
-            if ((uint8_t)*start < ' ') *start = '?';
-        }
-        *--start = '/';
+    while (ino && ino != FS_ROOT_INO) {
+        ino = cache__locate(c, ino, name);
+        if (ino && !cache__path_prepend(out, &start, name)) ino = 0;
     }
-    if (!e || e->ino != FS_ROOT_INO) *--start = '?';
+    if (!ino) *--start = '?';
     return *start ? start : "/";
 }
 

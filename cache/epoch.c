@@ -3,11 +3,12 @@
  * While the mount holds any lease, one LEASE_POLL is in flight. Its reply renews all leases and brings the recalls.
  * The reply to each change renews them too.
  *
- * There is one recovery for every doubt, such as a lost reply, a cancelled change or a revocation: the cache stops
+ * There is one recovery for every doubt, such as a lost reply or a revocation: the cache stops
  * answering, commits what it still can, forgets everything and opens a new epoch. */
 #include "cache/state.h"
 
 #define REOPEN_NS (1 * NS_PER_S) /* after the store has refused to open an epoch */
+#define TIMING_NS (2 * NS_PER_S) /* between a writer's immediate polls, which bound the leader's clock tightly */
 
 void cache__epoch_close(struct cache *c)
 {
@@ -31,17 +32,8 @@ bool cache__renew(struct cache *c, struct reader *in, uint64_t sent)
     if (epoch->state != EPOCH_ACTIVE) return false;
     epoch->valid_until = max_u64(epoch->valid_until, sent + KV_LEASE_VALID_NS);
     epoch->credit = renewal.credit;
-    epoch->wall = renewal.wall;
-    epoch->wall_at = c->now;
+    cache__wall_observe(&c->wall, renewal.wall, sent, c->now);
     return true;
-}
-
-/* The store applies a local change with exactly this time, so programs never see a timestamp change afterwards. */
-int64_t cache__next_time(struct cache *c)
-{
-    struct epoch *epoch = &c->epoch;
-    epoch->last_time = fs_time_after(epoch->last_time, (int64_t)((uint64_t)epoch->wall + (c->now - epoch->wall_at)));
-    return epoch->last_time;
 }
 
 static void on_polled(struct kv_call *call, const struct kv_reply *reply)
@@ -61,6 +53,8 @@ static void send_poll(struct cache *c)
 {
     struct epoch *epoch = &c->epoch;
     bool urgent = epoch->state == EPOCH_ACTIVE && epoch->valid_until < c->now + 2 * KV_LEASE_POLL_NS;
+    urgent |= c->stats.exclusive_leases && c->now - epoch->timed_at >= TIMING_NS;
+    if (urgent) epoch->timed_at = c->now;
     epoch->polling = true;
     epoch->polled = c->now;
     epoch->poll = (struct kv_call){.op = {.code = KV_LEASE_POLL, .off = epoch->id}, .done = on_polled, .arg = c};
@@ -77,8 +71,8 @@ static void on_opened(struct kv_call *call, const struct kv_reply *reply)
         epoch->open_after = c->now + REOPEN_NS;
         return;
     }
-    *epoch = (struct epoch){.state = EPOCH_ACTIVE, .id = reply->off, .credit = true, .last_time = epoch->last_time};
-    c->stream.position = 0;
+    *epoch = (struct epoch){.state = EPOCH_ACTIVE, .id = reply->off, .credit = true};
+    cache__stream_open(c, epoch->id);
 }
 
 static void send_open(struct cache *c)
@@ -94,7 +88,7 @@ static void send_open(struct cache *c)
 static void finish_closing(struct cache *c)
 {
     cache__stream_flush(c);
-    if (c->stream.committed < c->stream.sent) return;
+    if (c->stream.committed < c->stream.sent || c->stream.state != STREAM_FLOWING) return;
     if (c->now < c->kernel.clear_at) {
         cache__tick_by(c, c->kernel.clear_at);
         return;

@@ -76,14 +76,47 @@ static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
     cache__hold(c, e, KV_LEASE_EXCLUSIVE);
 }
 
-static void execute(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+/* Stores the inodes that the open chunk has not changed yet, and returns their number. */
+static unsigned find_bases(const struct footprint *f, struct base bases[FOOTPRINT_MAX])
+{
+    struct cache *c = f->cache;
+    unsigned n = 0;
+    for (unsigned i = 0; i < f->n; i++) {
+        const struct entry *e = f->entry[i];
+        check(e->level == KV_LEASE_EXCLUSIVE && e->pins == 0);
+        bases[n].created = false;
+        if (e->chunk <= c->stream.sent && fs_getattr(c->fs, e->ino, &bases[n].attr) == 0) n++;
+    }
+    return n;
+}
+
+static void note_names(const struct footprint *f, const struct kv_op *op)
 {
     struct cache *c = f->cache;
     struct fs_attr attr;
-    int64_t time = cache__next_time(c);
+    if (op->code == KV_RENAME) cache__seen_at(c, f->entry[1], op->ino2, op->name2);
+    if (op->code == KV_RENAME && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(c, f->entry[3], op->ino, op->name);
+    for (unsigned i = 0; i < f->n; i++) {
+        if (f->access[i] != KV_ACCESS_MOVE) continue;
+        bool exists = fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0;
+        f->entry[i]->unlinked = !exists || attr.nlink == 0;
+        if (!exists) cache__release(c, f->entry[i], KV_LEASE_NONE);
+    }
+}
+
+static void execute(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct cache *c = f->cache;
+    struct base bases[FOOTPRINT_MAX];
+    check(cache__valid_at(c, c->now));
+    unsigned nbases = find_bases(f, bases);
+    /* The store applies the change with exactly this time, so programs never see a timestamp change afterwards. */
+    int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock));
     kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
     if (reply->status < 0) return;
     uint64_t created = kv_created(op, reply);
+    for (unsigned i = 0; i < nbases; i++) cache__stream_base(c, &bases[i]);
+    if (created) cache__stream_base(c, &(struct base){.attr = reply->attr, .created = true});
     uint64_t chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stats.local_changes++;
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
@@ -94,26 +127,33 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
         cache__seen_at(c, e, op->ino, op->name);
         mark_changed(c, e, chunk);
     }
-    if (op->code == KV_RENAME) cache__seen_at(c, f->entry[1], op->ino2, op->name2);
     cache__data_changed(c, op, reply);
-    for (unsigned i = 0; i < f->n; i++) {
-        cache__limit_listing(c, f->entry[i]);
-        if (f->access[i] != KV_ACCESS_MOVE || fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0) continue;
-        cache__release(c, f->entry[i], KV_LEASE_NONE);
-    }
+    cache__note_rewrite(c, op);
+    note_names(f, op);
+    for (unsigned i = 0; i < f->n; i++) cache__limit_listing(c, f->entry[i]);
+}
+
+/* request.c decides whether a damaged file may take part in the change. */
+static bool names_damaged_file(const struct footprint *f, const struct kv_op *op)
+{
+    for (unsigned i = 0; (op->code == KV_RENAME || op->code == KV_LINK) && i < f->n; i++)
+        if (cache__damaged(f->cache, f->entry[i]->ino)) return true;
+    return false;
 }
 
 static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
+    if (cache__stream_too_slow(c, op->data.n)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
+    if (names_damaged_file(&f, op)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {
         c->leases.want_inos = may_ask && !c->leases.asking_inos;
         return may_ask || c->leases.asking_inos ? VERDICT_STALL : VERDICT_FORWARD;
     }
-    if (verdict == VERDICT_STALL || cache__stream_full(c)) return VERDICT_STALL;
+    if (verdict == VERDICT_STALL || !cache__stream_admits(c, op->data.n)) return VERDICT_STALL;
     execute(&f, op, reply);
     return VERDICT_DONE;
 }

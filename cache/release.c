@@ -51,13 +51,14 @@ void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
         set_held(c, e, needed);
         cache__stream_return(c, e->ino, needed);
     }
+    check(e->level <= e->held);
     list_remove(&e->aging);
     if (e->held == e->level) return;
     list_push_back(&c->leases.deferred, &e->aging);
     cache__tick_by(c, c->now + CHECK_NS);
 }
 
-static void share_unchanged(struct cache *c, uint64_t idle)
+void cache__share_unchanged(struct cache *c, uint64_t idle)
 {
     list_for_each_safe(link, next, &c->leases.exclusive)
     {
@@ -92,7 +93,7 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
     c->stats.recalls++;
     if (e->level == KV_LEASE_EXCLUSIVE) {
         cache__back_off(&e->demand.exclusive, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
-        share_unchanged(c, SIBLING_IDLE_NS);
+        cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
     cache__release(c, e, recall->level);
     if (recall->level >= KV_LEASE_SHARED) return;
@@ -103,10 +104,11 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
 void cache__release_idle(struct cache *c)
 {
     size_t queued = c->stream.records.n;
-    share_unchanged(c, EXCLUSIVE_IDLE_NS);
+    cache__share_unchanged(c, EXCLUSIVE_IDLE_NS);
     list_for_each_safe(link, next, &c->leases.deferred)
     {
         struct entry *e = container_of(link, struct entry, aging);
+        check(e->level < e->held);
         if (cache__kernel_needs(c, e) < e->held) cache__release(c, e, KV_LEASE_NONE);
     }
     if (c->stream.records.n != queued) cache__stream_flush(c);
@@ -115,6 +117,7 @@ void cache__release_idle(struct cache *c)
 
 void cache__release_epoch(struct cache *c)
 {
+    check(c->stream.committed == c->stream.sent && c->stream.state == STREAM_FLOWING);
     list_for_each(link, &c->entries.lru)
     {
         struct entry *e = container_of(link, struct entry, lru);

@@ -23,8 +23,10 @@ struct request {
     bool blind;
     int failure; /* to be reported at the next wake */
     unsigned attempts;
-    uint64_t chunk; /* must be committed first */
-    uint64_t sent;
+    uint64_t chunk;  /* must be committed first */
+    unsigned vetted; /* how many names of a RENAME are known not to refer to damaged files */
+    bool overtakes;  /* It is a LOOKUP that does not wait for changes of the child. */
+    struct pace_mark sent;
     struct footprint pinned;
     struct timer deadline;
 };
@@ -149,11 +151,12 @@ static void wait_in(struct request *r, struct list *list)
 /* ---- forwarding ---- */
 
 static void forward(struct request *r);
+static void proceed(struct request *r);
 
 static void send_op(struct request *r, const struct kv_op *op, void (*done)(struct kv_call *, const struct kv_reply *))
 {
     r->in_flight = true;
-    r->sent = r->cache->now;
+    r->sent = cache__pace_mark(&r->cache->stream.pace, r->cache->now);
     r->call = (struct kv_call){.op = *op, .deadline = r->user->deadline, .done = done, .arg = r};
     move_to(r, &r->cache->requests.sent);
     kv_call(r->cache->client, &r->call);
@@ -190,8 +193,24 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (unknown && !r->withdrawing) cache__epoch_close(c);
     if (reply->status < 0) return;
     c->stats.synchronous_changes++;
-    cache__apply_update(c, reply->update, r->sent);
+    cache__pace_committed(&c->stream.pace, r->sent, r->op.data.n, c->now);
+    cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
+    cache__note_rewrite(c, &r->op);
+}
+
+/* Completes the reply to a LOOKUP that has overtaken the stream. The name is current if the directory is clean, and
+ * the replica has the child's newer attributes, which a lease has protected since before the reply. Returns false if
+ * the LOOKUP must be repeated after the stream. */
+static bool complete_lookup(struct request *r, struct kv_reply *reply)
+{
+    struct cache *c = r->cache;
+    const struct entry *child = cache__find(c, reply->attr.ino);
+    const struct entry *dir = cache__find(c, r->op.ino);
+    if (reply->status < 0 || !child || !cache__dirty(c, child)) return true;
+    if ((dir && (cache__dirty(c, dir) || dir->pins)) || child->pins || c->requests.blind) return false;
+    return child->level >= KV_LEASE_ATTR && cache__valid_at(c, c->now) &&
+           fs_getattr(c->fs, child->ino, &reply->attr) == 0;
 }
 
 static void on_reply(struct kv_call *call, const struct kv_reply *reply)
@@ -202,6 +221,17 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status == QE_LEASED && !r->abandoned) {
         await_recall(r);
         return;
+    }
+    struct kv_reply completed;
+    if (r->overtakes) {
+        completed = *reply;
+        reply = &completed;
+        r->overtakes = false;
+        if (!complete_lookup(r, &completed)) {
+            r->chunk = c->stream.last_change;
+            proceed(r);
+            return;
+        }
     }
     if (r->pinned.n) take_outcome(r, reply);
     if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
@@ -222,41 +252,87 @@ static void release_orphans(struct cache *c, struct slice inos)
     cache__stream_flush(c);
 }
 
+/* ---- damaged files ---- */
+
+static void on_vetted(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    struct cache *c = cache__enter(r->cache);
+    r->in_flight = false;
+    r->vetted++;
+    if (reply->status == -EINTR || reply->status == -ETIMEDOUT) r->failure = reply->status;
+    if (reply->status >= 0 && cache__damaged(c, reply->attr.ino)) r->failure = -EIO;
+    proceed(r);
+}
+
+/* Looks up the next file that a RENAME would move. Returns false if there is nothing to check. */
+static bool vet_rename(struct request *r)
+{
+    unsigned names = r->op.flags & FS_RENAME_EXCHANGE ? 2 : 1;
+    if (r->op.code != KV_RENAME || r->vetted == names || omap_count(r->cache->losses.damaged) == 0) return false;
+    const struct kv_op lookup = {
+        .code = KV_LOOKUP, .ino = r->vetted ? r->op.ino2 : r->op.ino, .name = r->vetted ? r->op.name2 : r->op.name};
+    send_op(r, &lookup, on_vetted);
+    return true;
+}
+
+/* ---- waiting for the stream ---- */
+
+/* No lease can be returned while a slow write occupies the link, so readers must not need one back. */
+static void give_up_exclusive(struct cache *c)
+{
+    cache__share_unchanged(c, 0);
+    cache__withdraw_exclusive(c);
+    cache__stream_flush(c);
+}
+
+static void send_request(struct request *r)
+{
+    struct cache *c = r->cache;
+    check(r->chunk <= c->stream.committed);
+    if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
+    if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, r->op.data.n)) give_up_exclusive(c);
+    send_op(r, &r->op, on_reply);
+}
+
 static void proceed(struct request *r)
 {
     struct cache *c = r->cache;
-    if (r->chunk > c->stream.committed) {
+    if (r->chunk > c->stream.committed || (r->op.code == 0 && cache__rescue_busy(c))) {
         if (r->chunk > c->stream.sent) cache__stream_flush(c);
         wait_in(r, &c->requests.draining);
     } else if (r->op.code == 0) {
-        bool lost = r->op.flags & CACHE_SYNC_PEEK ? c->stream.unreported_loss : cache__take_loss(c, r->op.ino);
+        bool lost = r->op.flags & CACHE_SYNC_PEEK ? c->losses.unreported : cache__take_loss(c, r->op.ino);
         finish_with(r, lost || r->failure ? -EIO : 0);
     } else if (r->failure) {
         finish_with(r, r->failure);
-    } else {
-        if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
-        send_op(r, &r->op, on_reply);
+    } else if (r->op.code == KV_LINK && cache__damaged(c, r->op.ino)) {
+        finish_with(r, -EIO);
+    } else if (!vet_rename(r)) {
+        send_request(r);
     }
 }
 
-/* The last chunk whose changes the query could observe. */
-static uint64_t chunk_for_query(struct cache *c, const struct kv_op *op)
+/* Finds the last chunk whose changes the query could observe. A LOOKUP whose child is unknown does not wait for the
+ * whole stream, or every path through a contended directory would cost a commit. */
+static void order_query(struct request *r)
 {
-    struct footprint f = cache__footprint(c, op);
-    uint64_t chunk = 0;
-    if (f.n == 0) return c->stream.last_change;
-    const struct entry *first = f.entry[0];
-    bool child_known = cache__valid_at(c, c->now) && first->level >= KV_LEASE_SHARED && first->pins == 0;
-    if (op->code == KV_LOOKUP && !child_known) return c->stream.last_change;
-    for (unsigned i = 0; i < f.n; i++) chunk = max_u64(chunk, f.entry[i]->chunk);
-    return chunk;
+    struct cache *c = r->cache;
+    struct footprint f = cache__footprint(c, &r->op);
+    r->chunk = f.n ? 0 : c->stream.last_change;
+    for (unsigned i = 0; i < f.n; i++) r->chunk = max_u64(r->chunk, f.entry[i]->chunk);
+    r->overtakes = r->op.code == KV_LOOKUP;
 }
 
 static void forward(struct request *r)
 {
-    bool change = kv_is_change(r->op.code);
-    if (change) pin(r);
-    r->chunk = change ? r->cache->stream.last_change : chunk_for_query(r->cache, &r->op);
+    if (kv_is_change(r->op.code)) {
+        pin(r);
+        r->chunk = r->cache->stream.last_change;
+        r->vetted = 0;
+    } else {
+        order_query(r);
+    }
     proceed(r);
 }
 

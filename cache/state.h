@@ -6,15 +6,49 @@
  *   epoch.c     renews, and starts over        kernel.c    tracks what the kernel has cached
  *   entry.c     the table of inodes            cache.c     lifetime, memory limit and statistics
  *   readahead.c prefetches and drops data      pattern.c   recognizes access patterns
+ *   recovery.c  applies changes late           loss.c      reports those that cannot be applied
+ *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
+ *   wall.c      estimates the leader's clock
  *
- * Invariant: while the epoch is active and renewed, the replica has the current rows of every entry whose level is at
- * least KV_LEASE_ATTR, unless a synchronous change that may touch the entry is in flight. */
+ * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
+ * returns that are in the stream.
+ *
+ *                  grant                             grant, or a local creation
+ *     NONE -------------------> ATTR or SHARED -------------------------------> EXCLUSIVE
+ *      ^                             |     ^    a reader's recall, 1 s without      |
+ *      |                             |     +--- a change, or a slow write ----------+
+ *      |                             |                                              |
+ *      +-----------------------------+---- a writer's recall, eviction or removal --+
+ *      |                             |
+ *      +-------- DEFERRED <----------+  if the kernel still has the attributes or the name:
+ *        the kernel's timeout ends      `level` is NONE, and `held` stays ATTR or NAME
+ *
+ * All leases belong to one epoch, and they all become NONE without a return when it ends:
+ *
+ *                        reply               any doubt              the stream has settled, and
+ *     NONE --> OPENING ---------> ACTIVE ---------------> CLOSING ------------------------------> NONE
+ *                                                                   the kernel's timeouts are over
+ *
+ * Invariants. check() asserts each one where it could break, and sim/mounts checks the first two end to end.
+ *
+ *  1. The cache answers only while the epoch is ACTIVE and renewed.
+ *  2. It then has the current rows of every entry whose level is at least ATTR, unless a synchronous change that may
+ *     touch the entry is in flight.
+ *  3. level <= held, and an entry is in leases.deferred exactly if level < held.
+ *  4. A local change uses only entries that are EXCLUSIVE and not pinned.
+ *  5. An entry is not freed while it is held, pinned or dirty.
+ *  6. committed <= sent, and every chunk after `committed` is in memory.
+ *  7. A synchronous change is sent only when the local changes that preceded its call have settled.
+ *  8. An epoch ends only when the stream has settled, so all uncommitted changes belong to one epoch.
+ *  9. Local changes are made, and chunks are sent, only while the stream is flowing (stream.h). */
 #ifndef QFS_CACHE_STATE_H
 #define QFS_CACHE_STATE_H
 
 #include "cache/cache.h"
 #include "cache/pattern.h"
 #include "cache/ranges.h"
+#include "cache/stream.h"
+#include "cache/wall.h"
 
 #define FOOTPRINT_MAX 4u /* A rename uses two directories and two files. */
 
@@ -60,6 +94,7 @@ struct entry {
     enum kv_lease held;  /* what the store will have after the queued returns; at least `level` */
     uint32_t pins;       /* synchronous changes in flight that use the inode */
     uint64_t chunk;      /* the last chunk with a change of the inode */
+    bool unlinked;       /* A local change has removed its last name. */
     uint64_t used, changed;
     struct demand demand;
     struct loan loan;
@@ -95,9 +130,8 @@ struct epoch {
     bool credit;
     bool polling, refused;
     struct kv_call open, poll;
-    uint64_t polled;         /* when `poll` was sent */
-    int64_t wall, last_time; /* the leader's clock at `wall_at`; the time of the last local change */
-    uint64_t wall_at;
+    uint64_t polled;   /* when `poll` was sent */
+    uint64_t timed_at; /* when a poll last asked for an immediate reply */
     uint64_t next_ino, end_ino;
 };
 
@@ -107,20 +141,6 @@ struct leases {
     struct list acquisitions;
     struct list exclusive; /* entries, least recently changed first */
     struct list deferred;  /* entries whose return waits for a kernel timeout */
-};
-
-/* Chunks are numbered from 1 over the lifetime of the cache. */
-struct stream {
-    struct buf records; /* of chunk `sent + 1` */
-    uint32_t work;
-    uint64_t sent, committed;
-    uint64_t last_change; /* the last chunk that has a change */
-    uint64_t position;    /* chunks sent in this epoch */
-    uint64_t bytes_in_flight;
-    struct list in_flight;
-    struct timer timer;
-    bool unreported_loss;
-    struct omap *lost; /* the inodes with lost changes that no sync of that inode has reported */
 };
 
 struct requests {
@@ -155,7 +175,9 @@ struct cache {
     uint64_t charged; /* by cache_charge() */
     struct epoch epoch;
     struct leases leases;
+    struct wall wall;
     struct stream stream;
+    struct losses losses;
     struct requests requests;
     struct kernel kernel;
     struct timer tick;
@@ -186,8 +208,13 @@ struct entry *cache__entry(struct cache *c, uint64_t ino);
 void cache__entry_free(struct entries *table, struct entry *e);
 void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent);
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name);
-/* The last known path of the inode, for messages. It is stored in `out`. */
-const char *cache__path(const struct cache *c, const struct entry *e, char *out, size_t size);
+/* Stores the last known name of the inode and returns its directory, or returns 0. */
+uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1]);
+#define LOGGED_PATH_BYTES 900u /* fits into a line of the log */
+/* The last known path of the inode, for messages. It is stored in `out`. An unknown or overlong start becomes "?". */
+const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t size);
+/* Puts a slash and the name before *start, if that leaves one byte of `out` free. */
+bool cache__path_prepend(const char *out, char **start, const char *name);
 struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 /* Records an event, and returns how many there have been in the current window. */
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);
@@ -221,6 +248,8 @@ void cache__want(struct cache *c, const struct kv_op *op, struct entry *e, enum 
 void cache__send_wanted(struct cache *c);
 /* Applies the renewal and the images that came with the reply to a change sent at `sent`. */
 void cache__apply_update(struct cache *c, struct slice update, uint64_t sent);
+/* Gives up the exclusive leases that have been requested but not granted yet. */
+void cache__withdraw_exclusive(struct cache *c);
 void cache__acquisitions_free(struct cache *c);
 
 /* ---- release.c ---- */
@@ -229,21 +258,13 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level);
 /* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. */
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep);
 void cache__recall(struct cache *c, const struct kv_lease_request *recall);
+/* Makes the exclusive leases shared whose inodes have not been changed for `idle`. */
+void cache__share_unchanged(struct cache *c, uint64_t idle);
 void cache__release_idle(struct cache *c);
 /* Forgets all leases without returning them. */
 void cache__release_epoch(struct cache *c);
 
-/* ---- stream.c ---- */
-void cache__stream_init(struct cache *c);
-void cache__stream_free(struct cache *c);
-/* Returns the number of the chunk that takes the change. */
-uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy);
-void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
-void cache__stream_flush(struct cache *c);
-/* Whether a sync of the inode has a loss to report. The loss then counts as reported. */
-bool cache__take_loss(struct cache *c, uint64_t ino);
-/* Whether too much, or anything too old, is uncommitted for another local change. */
-bool cache__stream_full(const struct cache *c);
+/* ---- stream.h has the rest of the stream ---- */
 static inline bool cache__dirty(const struct cache *c, const struct entry *e) { return e->chunk > c->stream.committed; }
 
 /* ---- epoch.c ---- */
@@ -253,7 +274,6 @@ void cache__epoch_step(struct cache *c);
 void cache__epoch_close(struct cache *c);
 /* Reads a renewal. Returns whether the epoch is still active. */
 bool cache__renew(struct cache *c, struct reader *in, uint64_t sent);
-int64_t cache__next_time(struct cache *c);
 static inline bool cache__valid_at(const struct cache *c, uint64_t time)
 {
     return c->epoch.state == EPOCH_ACTIVE && time < c->epoch.valid_until;

@@ -1,84 +1,87 @@
-/* stream.c - sends local changes and returned leases to the log, in order and in chunks.
+/* stream.c - sends local changes and returned leases to the log, in order and in chunks. See stream.h.
  *
  * A return follows the changes that were made under the lease, so it never has to wait for them. If a chunk fails, the
- * store rejects all later ones. Nothing is replayed, because other clients may have changed the files since. */
+ * store rejects all later ones. */
 #include "cache/state.h"
 
 #include <stdlib.h>
 
-#define CHANGE_DELAY_NS  (10 * NS_PER_MS) /* how long a chunk collects changes if nobody is waiting for it */
-#define RETURN_DELAY_NS  (100 * NS_PER_MS)
-#define AGE_MAX_NS       (100 * NS_PER_MS)
-#define CHUNK_BYTES      ((size_t)512 * KIB)
-#define HEAVY_WORK       64u
-#define LOGGED_PATHS_MAX 100u
-#define PATH_BYTES       300u
+#define CHANGE_DELAY_NS (10 * NS_PER_MS) /* how long a chunk collects changes if nobody is waiting for it */
+#define RETURN_DELAY_NS (100 * NS_PER_MS)
+#define AGE_MAX_NS      (100 * NS_PER_MS)
+#define CHUNK_BYTES     ((size_t)512 * KIB)
+#define HEAVY_WORK      64u
 
-struct chunk {
-    struct list link;
-    struct kv_call call;
-    uint64_t number, sent, bytes;
-};
-
-static void report_loss(struct cache *c, int status)
+static void chunk_free(struct stream *s, struct chunk *chunk)
 {
-    char path[PATH_BYTES];
-    unsigned inodes = 0;
-    c->stats.losses++;
-    c->stream.unreported_loss = true;
-    list_for_each(link, &c->entries.lru)
-    {
-        const struct entry *e = container_of(link, struct entry, lru);
-        if (!cache__dirty(c, e)) continue;
-        omap_put(c->stream.lost, slice_of(&e->ino, sizeof e->ino), (struct slice){0});
-        c->config.hooks.lost(c->config.hooks.arg, e->ino);
-        if (inodes++ >= LOGGED_PATHS_MAX) continue;
-        trace_error(c->config.trace, "write-back: lost changes to %s (inode %llu)",
-                    cache__path(c, e, path, sizeof path), (unsigned long long)e->ino);
-    }
-    bool revoked = status == -ESTALE || status == QE_SESSION;
-    trace_error(c->config.trace,
-                "write-back: uncommitted changes to %u files and directories were lost: %s. Check these files and "
-                "write them again",
-                inodes,
-                revoked ? "the mount was paused or disconnected until the cluster revoked its leases"
-                        : err_text(status));
-    cache__fail_dependents(c);
+    s->bytes -= chunk->records.n;
+    list_remove(&chunk->link);
+    buf_free(&chunk->records);
+    buf_free(&chunk->bases);
+    free(chunk);
 }
 
-bool cache__take_loss(struct cache *c, uint64_t ino)
-{
-    bool lost = omap_del(c->stream.lost, slice_of(&ino, sizeof ino)) || c->stream.unreported_loss;
-    c->stream.unreported_loss = false;
-    return lost;
-}
-
-static void abandon(struct cache *c, int status)
+/* After a reconnection, a chunk can be answered before an earlier one. That one stays until it has its own reply. */
+void cache__stream_settle(struct cache *c, uint64_t number)
 {
     struct stream *s = &c->stream;
-    if (s->last_change > s->committed) report_loss(c, status);
-    buf_clear(&s->records);
-    s->work = 0;
-    s->committed = ++s->sent;
-    cache__epoch_close(c);
+    s->committed = max_u64(s->committed, number);
+    check(s->committed <= s->sent);
+    list_for_each_safe(link, next, &s->chunks)
+    {
+        if (chunk_of(link)->number > s->committed) break;
+        if (!chunk_of(link)->in_flight) chunk_free(s, chunk_of(link));
+    }
+    cache__wake(c);
+}
+
+static uint64_t count_changes(const struct chunk *chunk)
+{
+    struct kv_lease_record record;
+    uint64_t changes = 0;
+    for (struct reader in = reader_of(buf_slice(&chunk->records)); kv_lease_record_next(&in, &record);)
+        changes += record.op.n > 0;
+    return changes;
 }
 
 static void on_committed(struct kv_call *call, const struct kv_reply *reply)
 {
     struct cache *c = cache__enter(call->arg);
+    struct stream *s = &c->stream;
     struct chunk *chunk = container_of(call, struct chunk, call);
-    bool current = chunk->number > c->stream.committed && !c->freeing;
-    list_remove(&chunk->link);
-    c->stream.bytes_in_flight -= chunk->bytes;
-    if (current && reply->status < 0) {
-        abandon(c, reply->status);
-    } else if (current) {
-        c->stream.committed = chunk->number;
-        if (reply->update.n) cache__apply_update(c, reply->update, chunk->sent);
+    chunk->in_flight = false;
+    s->calls--;
+    if (c->freeing) return;
+    if (reply->status >= 0) {
+        uint64_t sent = chunk->sent.time;
+        if (call->op.off != s->id) c->stats.late_changes += count_changes(chunk);
+        cache__pace_committed(&s->pace, chunk->sent, chunk->records.n, c->now);
+        cache__stream_settle(c, chunk->number);
+        if (reply->update.n) cache__apply_update(c, reply->update, sent);
+    } else if (chunk->number > s->committed) {
+        s->state = STREAM_STOPPED;
+        cache__epoch_close(c);
+    } else {
+        cache__stream_settle(c, s->committed);
     }
-    free(chunk);
-    cache__wake(c);
+    if (s->state == STREAM_STOPPED && s->calls == 0) cache__recover(c);
     cache__epoch_step(c);
+}
+
+static void send_chunk(struct cache *c, struct chunk *chunk)
+{
+    struct stream *s = &c->stream;
+    const struct kv_op op = {.code = KV_LEASE_STREAM,
+                             .off = s->epoch,
+                             .off2 = chunk->position,
+                             .len = chunk->work,
+                             .data = buf_slice(&chunk->records)};
+    check(s->state == STREAM_FLOWING && !chunk->in_flight);
+    chunk->call = (struct kv_call){.op = op, .done = on_committed, .arg = c};
+    chunk->sent = cache__pace_mark(&s->pace, c->now);
+    chunk->in_flight = true;
+    s->calls++;
+    kv_call(c->client, &chunk->call);
 }
 
 void cache__stream_flush(struct cache *c)
@@ -86,20 +89,33 @@ void cache__stream_flush(struct cache *c)
     struct stream *s = &c->stream;
     if (s->records.n == 0) return;
     struct chunk *chunk = xmalloc(sizeof *chunk);
-    *chunk = (struct chunk){.number = ++s->sent, .sent = c->now, .bytes = s->records.n};
-    const struct kv_op op = {.code = KV_LEASE_STREAM,
-                             .off = c->epoch.id,
-                             .off2 = s->position++,
-                             .len = s->work,
-                             .data = buf_slice(&s->records)};
-    chunk->call = (struct kv_call){.op = op, .done = on_committed, .arg = c};
-    list_push_back(&s->in_flight, &chunk->link);
-    s->bytes_in_flight += chunk->bytes;
-    kv_call(c->client, &chunk->call);
-    buf_clear(&s->records);
+    *chunk = (struct chunk){
+        .number = ++s->sent, .position = s->position++, .work = s->work, .records = s->records, .bases = s->bases};
+    list_push_back(&s->chunks, &chunk->link);
+    s->bytes += chunk->records.n;
+    s->records = s->bases = (struct buf){0};
     s->work = 0;
     clock_disarm(c->clock, &s->timer);
+    if (s->state == STREAM_FLOWING) send_chunk(c, chunk);
 }
+
+void cache__stream_open(struct cache *c, uint64_t epoch)
+{
+    struct stream *s = &c->stream;
+    check(s->last_change <= s->committed);
+    s->id = s->epoch = epoch;
+    s->position = 0;
+}
+
+void cache__stream_resume(struct cache *c, uint64_t epoch)
+{
+    struct stream *s = &c->stream;
+    s->state = STREAM_FLOWING;
+    s->epoch = epoch;
+    list_for_each(link, &s->chunks) send_chunk(c, chunk_of(link));
+}
+
+/* ---- adding records ---- */
 
 static void added(struct cache *c, uint32_t work)
 {
@@ -108,9 +124,12 @@ static void added(struct cache *c, uint32_t work)
     if (s->work >= KV_LEASE_BATCH_MAX || s->records.n >= CHUNK_BYTES) cache__stream_flush(c);
 }
 
+void cache__stream_base(struct cache *c, const struct base *base) { buf_append(&c->stream.bases, base, sizeof *base); }
+
 uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy)
 {
     struct stream *s = &c->stream;
+    check(s->state == STREAM_FLOWING && s->epoch == c->epoch.id);
     if (s->last_change <= s->sent) clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
     s->last_change = s->sent + 1;
     kv_lease_change_encode(op, new_ino, time, &s->records);
@@ -126,28 +145,43 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level)
     added(c, 1);
 }
 
-bool cache__stream_full(const struct cache *c)
+/* A unix socket is never a slow link, so it need not prove its speed. */
+bool cache__stream_too_slow(struct cache *c, uint64_t bytes)
 {
-    const struct stream *s = &c->stream;
-    if (list_empty(&s->in_flight)) return false;
-    uint64_t age = c->now - container_of(s->in_flight.next, struct chunk, link)->sent + CHANGE_DELAY_NS;
-    return age >= AGE_MAX_NS || s->bytes_in_flight >= min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 2);
+    return bytes > cache__pace_budget(&c->stream.pace, c->now) && !kv_client_is_local(c->client);
+}
+
+bool cache__stream_admits(struct cache *c, uint64_t bytes)
+{
+    struct stream *s = &c->stream;
+    if (cache__stream_too_slow(c, s->bytes + s->records.n + bytes)) {
+        cache__stream_flush(c);
+        return list_empty(&s->chunks);
+    }
+    if (list_empty(&s->chunks)) return true;
+    uint64_t age = c->now - chunk_of(s->chunks.next)->sent.time + CHANGE_DELAY_NS;
+    return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }
 
 static void on_timer(struct timer *timer) { cache__stream_flush(cache__enter(timer->arg)); }
 
 void cache__stream_init(struct cache *c)
 {
-    list_init(&c->stream.in_flight);
-    c->stream.lost = omap_new();
+    list_init(&c->stream.chunks);
+    cache__pace_init(&c->stream.pace);
     c->stream.timer = (struct timer){.fire = on_timer, .arg = c};
 }
 
 void cache__stream_free(struct cache *c)
 {
     struct stream *s = &c->stream;
-    while (!list_empty(&s->in_flight)) kv_cancel(c->client, &container_of(s->in_flight.prev, struct chunk, link)->call);
+    kv_cancel(c->client, &s->recovery);
+    while (!list_empty(&s->chunks)) {
+        struct chunk *newest = chunk_of(s->chunks.prev);
+        kv_cancel(c->client, &newest->call);
+        chunk_free(s, newest);
+    }
     clock_disarm(c->clock, &s->timer);
     buf_free(&s->records);
-    omap_free(s->lost);
+    buf_free(&s->bases);
 }

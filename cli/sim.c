@@ -91,6 +91,8 @@ static void print_mount_sums(const struct sim_mount_sums *s)
            " crashes, %" PRIu64 " pauses, %" PRIu64 " partitions; %" PRIu64 " uncommitted changes lost\n",
            s->calls, s->hits + s->kernel_hits, s->local_changes, s->recalls, s->crashes, s->pauses, s->partitions,
            s->lost_changes);
+    printf("write-back: %" PRIu64 " changes applied late; %" PRIu64 " losses reported, %" PRIu64 " files checked in lost+found\n",
+           s->late_changes, s->reported_losses, s->rescued_files);
 }
 
 static int run_swarms(const struct sim_args *a)

@@ -97,6 +97,9 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     event->digest = code ? sim__reply_digest(code, reply) : 0;
     event->session = call->session;
     event->seq = call->seq;
+    event->off = reply->off;
+    event->created = reply->status >= 0 ? kv_created(&call->op, reply) : 0;
+    event->from_cluster = reply->index && code != KV_LOOKUP;
     event->losses = stats.losses;
     event->epoch = stats.local_changes > a->local_changes ? stats.epoch : 0;
     a->local_changes = stats.local_changes;
@@ -166,7 +169,7 @@ void sim__actor_start(struct actor *a)
     memset(a->loans, 0, sizeof a->loans);
     memset(a->dirs, 0, sizeof a->dirs);
     memset(a->files, 0, sizeof a->files);
-    a->config.hooks = (struct cache_hooks){a, on_invalidate, on_lost, on_shrunk};
+    a->config.hooks = (struct cache_hooks){a, on_invalidate, on_lost, on_shrunk, NULL};
     a->config.trace = &c->trace;
     a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
     a->cache = cache_new(clock_of(a), a->client, &a->config);

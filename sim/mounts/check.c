@@ -5,12 +5,15 @@
  * same replies. Every other call must agree with the reference store at some point between its start and its return.
  *
  * The suffix rule: a local change may be missing from the log only if its mount crashed or reported a loss, no later
- * change before that point is in the log, and no sync claimed that it was committed. */
+ * change before that point is in the log, and no sync claimed that it was committed. If the mount survived, the
+ * bytes must be in lost+found (rescued.c).
+ *
+ * A local change may be late only after its leases were revoked or its session ended. It then takes effect with its log
+ * entry, and no other client may have changed its inodes since it returned. */
 #include "sim/mounts/world.h"
 
 #include <stdlib.h>
 
-#include "kv/store/query.h"
 #include "sim/check_log.h"
 
 struct step {
@@ -19,23 +22,18 @@ struct step {
     struct kv_lease_record change;
     uint64_t next_ino;   /* of the real store before a synchronous change */
     struct event *event; /* NULL if nobody recorded a reply */
+    bool ends_loss;      /* `event` is the last change of a loss, and is not executed. */
 };
 
-struct checker {
-    struct world *world;
-    struct kv__store *store;
-    struct buf steps;
-    struct omap *positions; /* finds events by (session, seq), and local changes by (0, epoch, tick) */
-    struct omap *executed;
-    struct reader batch;
-    uint64_t index, next_ino;
-    int64_t birth;
-    struct kv__result result;
+struct opened {
+    uint64_t stream, session;
+    bool revoked;
 };
 
+#define INODES_MAX 64u
 #define PAIR(a, b) slice_of((const uint64_t[]){(a), (b)}, 2 * sizeof(uint64_t))
 
-__attribute__((noreturn)) static void reject(const struct world *w, const struct event *e, const char *why)
+void sim__reject(const struct world *w, const struct event *e, const char *why)
 {
     struct kv_op op = {0};
     kv_op_decode(buf_slice(&e->op), &op);
@@ -45,7 +43,7 @@ __attribute__((noreturn)) static void reject(const struct world *w, const struct
              op.name.n ? (const char *)op.name.p : "", e->status);
 }
 
-static struct kv_op decoded(struct slice bytes)
+struct kv_op sim__decoded(struct slice bytes)
 {
     struct kv_op op;
     check(kv_op_decode(bytes, &op) == 0);
@@ -103,15 +101,68 @@ static struct event *next_local_change(struct checker *k, uint64_t epoch)
     return e;
 }
 
+static uint64_t applied_tick(const struct checker *k)
+{
+    return load_u64(k->world->applied.p + k->index * sizeof(uint64_t));
+}
+
+static struct opened find_epoch(const struct checker *k, uint64_t epoch)
+{
+    struct opened opened = {0};
+    struct slice found;
+    if (omap_get(k->epochs, slice_of(&epoch, sizeof epoch), &found)) memcpy(&opened, found.p, sizeof opened);
+    return opened;
+}
+
+static void save_epoch(struct checker *k, uint64_t epoch, struct opened opened)
+{
+    omap_put(k->epochs, slice_of(&epoch, sizeof epoch), slice_of(&opened, sizeof opened));
+}
+
+static void note_revocation(struct checker *k, const struct kv_op *op)
+{
+    struct opened opened = find_epoch(k, op->off);
+    opened.revoked |= op->flags & KV_REVOKE_ALL;
+    save_epoch(k, op->off, opened);
+}
+
+static void note_resumption(struct checker *k, const struct kv_op *op, uint64_t session, uint64_t epoch)
+{
+    struct opened first = find_epoch(k, op->off);
+    struct kv__session alive;
+    if (!first.revoked && kv__session_load(k->store->map, first.session, &alive))
+        sim_fail(k->world->cluster, "entry %llu resumes a stream that was not interrupted",
+                 (unsigned long long)k->index);
+    k->world->sums->late_in_new_session += session != first.session;
+    save_epoch(k, epoch, (struct opened){.stream = op->off, .session = session});
+}
+
+/* Until a late change is applied, its own mount may see it, and no sync may succeed. */
+static void check_lateness(struct checker *k, const struct event *late)
+{
+    struct world *w = k->world;
+    w->sums->late_changes++;
+    for (struct event *e = w->events; e < w->events + w->nevents; e++) {
+        if (e->life != late->life || e->returned <= late->returned || e->returned > applied_tick(k)) continue;
+        e->excused |= !e->from_cluster;
+        if (e->op.n == 0 && e->status == 0 && e->invoked > late->returned)
+            sim__reject(w, e, "a sync succeeded before a late change was applied");
+    }
+}
+
 static void add_chunk(struct checker *k, const struct kv_op *chunk)
 {
     struct kv_lease_record change;
+    uint64_t stream = find_epoch(k, chunk->off).stream;
+    bool late = stream != chunk->off;
     for (struct reader in = reader_of(chunk->data); kv_lease_record_next(&in, &change);) {
         if (change.op.n == 0) continue;
-        struct event *e = next_local_change(k, chunk->off);
-        if (decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) change.op = buf_slice(&e->op);
-        if (!slice_eq(change.op, buf_slice(&e->op))) reject(k->world, e, "the stream skipped or reordered a change");
-        add_step(k, (struct step){.tick = e->returned, .change = change, .event = e});
+        struct event *e = next_local_change(k, stream);
+        if (sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) change.op = buf_slice(&e->op);
+        if (!slice_eq(change.op, buf_slice(&e->op)))
+            sim__reject(k->world, e, "the stream skipped or reordered a change");
+        if (late) check_lateness(k, e);
+        add_step(k, (struct step){.tick = late ? applied_tick(k) : e->returned, .change = change, .event = e});
     }
 }
 
@@ -124,15 +175,19 @@ static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_c
     struct slice number = PAIR(record.session, record.seq);
     struct step step = {.change = {.op = record.op, .time = k->store->wall}, .next_ino = k->next_ino};
     k->next_ino = fs_reserve_inos(&k->store->fs, 0);
+    struct kv_op op = {0};
+    if (kv_op_decode(record.op, &op) == 0 && op.code == KV_LEASE_REVOKE) note_revocation(k, &op);
     if (what != KV__ANSWER || omap_get(k->executed, number, &found)) return;
     if (code == KV_LEASE_STREAM && reply->status < 0 && reply->status != -ESTALE && reply->status != QE_SESSION)
         sim_fail(k->world->cluster, "the store rejected a chunk under a valid epoch: %s", err_name(reply->status));
     if (reply->status < 0) return;
     omap_put(k->executed, number, (struct slice){0});
-    struct kv_op op = decoded(record.op);
+    if (code == KV_LEASE_OPEN)
+        save_epoch(k, reply->off, (struct opened){.stream = reply->off, .session = record.session});
+    if (code == KV_LEASE_RESUME) note_resumption(k, &op, record.session, reply->off);
     if (code == KV_LEASE_STREAM) add_chunk(k, &op);
     if (code >= KV_SESSION_OPEN || code == KV_RELEASE) return;
-    step.tick = load_u64(k->world->applied.p + k->index * sizeof(uint64_t));
+    step.tick = applied_tick(k);
     if (omap_get(k->positions, number, &found)) step.event = &k->world->events[load_u64(found.p)];
     add_step(k, step);
 }
@@ -164,13 +219,22 @@ static void collect_steps(struct checker *k)
 
 /* ---- the suffix rule ---- */
 
-static void check_loss(struct world *w, const struct event *lost)
+static bool has_survived(const struct world *w, const struct event *lost)
 {
+    for (const struct actor *a = w->actors; a < w->actors + w->nactors; a++) {
+        if (a->life != lost->life) continue;
+        if (cache_stats(a->cache).losses == lost->losses) sim__reject(w, lost, "a loss was not reported");
+        return true;
+    }
+    return false;
+}
+
+static void check_loss(struct checker *k, struct event *lost)
+{
+    struct world *w = k->world;
     const struct event *next_sync = NULL;
+    bool is_last = has_survived(w, lost);
     w->sums->lost_changes++;
-    for (const struct actor *a = w->actors; a < w->actors + w->nactors; a++)
-        if (a->life == lost->life && cache_stats(a->cache).losses == lost->losses)
-            reject(w, lost, "a loss was not reported");
     for (struct event *e = w->events; e < w->events + w->nevents; e++) {
         if (e->life != lost->life || e->returned <= lost->returned) continue;
         bool later = e->invoked > lost->returned;
@@ -178,25 +242,28 @@ static void check_loss(struct world *w, const struct event *lost)
         if (decisive && (!next_sync || e->returned < next_sync->returned)) next_sync = e;
         if (e->losses != lost->losses) continue;
         e->excused = true;
-        if (later && e->committed) reject(w, e, "a change survived although an earlier one was lost");
+        is_last &= !e->epoch;
+        if (later && e->committed) sim__reject(w, e, "a change survived although an earlier one was lost");
     }
-    if (next_sync && next_sync->status == 0) reject(w, next_sync, "a sync succeeded although a change was lost");
+    if (next_sync && next_sync->status == 0) sim__reject(w, next_sync, "a sync succeeded although a change was lost");
+    const struct step step = {.tick = lost->returned, .event = lost, .ends_loss = true};
+    if (is_last) buf_append(&k->steps, &step, sizeof step);
 }
 
-static void check_suffixes(struct world *w)
+static void check_suffixes(struct checker *k)
 {
-    for (const struct event *e = w->events; e < w->events + w->nevents; e++) {
-        if (e->epoch && !e->committed) check_loss(w, e);
-        if (e->seq && e->status >= 0 && !e->committed) reject(w, e, "an acknowledged change is not in the log");
+    struct world *w = k->world;
+    for (struct event *e = w->events; e < w->events + w->nevents; e++) {
+        if (e->epoch && !e->committed) check_loss(k, e);
+        if (e->seq && e->status >= 0 && !e->committed) sim__reject(w, e, "an acknowledged change is not in the log");
     }
 }
 
 /* ---- linearizability ---- */
 
-static uint64_t run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index,
-                           const uint8_t *entry)
+uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry)
 {
-    struct kv_op op = decoded(change->op);
+    struct kv_op op = sim__decoded(change->op);
     struct kv_reply reply = {0};
     k->store->fs.freed = 0;
     k->store->streamed = change;
@@ -206,32 +273,92 @@ static uint64_t run_change(struct checker *k, const struct kv_lease_record *chan
     return sim__reply_digest(op.code, &reply);
 }
 
-static void take_step(struct checker *k, const struct step *step)
+void sim__run_query(struct checker *k, const struct kv_op *op)
 {
-    uint64_t next_ino = fs_reserve_inos(&k->store->fs, 0);
-    if (step->next_ino > next_ino) fs_reserve_inos(&k->store->fs, step->next_ino - next_ino);
-    uint64_t digest = run_change(k, &step->change, step->index, entry_at(k, step->index).p);
-    if (step->event && digest != step->event->digest) reject(k->world, step->event, "a change is not linearizable");
-}
-
-/* A change that failed, or had no effect, is an observation as well. */
-static bool is_explained(struct checker *k, const struct event *e)
-{
-    struct kv_op op = decoded(buf_slice(&e->op));
     struct kv__result *result = &k->result;
-    if (kv_is_change(op.code)) {
-        struct omap *before = omap_snapshot(k->store->map);
-        uint64_t digest = run_change(k, &(struct kv_lease_record){.op = buf_slice(&e->op)}, k->index, e->op.p);
-        omap_rollback(k->store->map, before);
-        return digest == e->digest;
-    }
-    kv__query(k->store, &op, &(struct kv_statfs){0}, result);
+    kv__query(k->store, op, &(struct kv_statfs){0}, result);
     for (uint32_t i = 0; i < result->npieces; i++) {
         const struct kv__piece *piece = &result->pieces[i];
         const uint8_t *entry = entry_at(k, piece->index).p;
         check(entry);
         memcpy(result->data.p + piece->at, entry + piece->off, piece->len);
     }
+}
+
+/* The inodes that a step uses, and their ctimes before it. */
+struct inodes {
+    unsigned n;
+    uint64_t ino[INODES_MAX];
+    int64_t ctime[INODES_MAX];
+};
+
+static void add_inode(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct inodes *used = ctx;
+    if (used->n < INODES_MAX) used->ino[used->n++] = ino;
+}
+
+static int64_t ctime_of(const struct checker *k, uint64_t ino)
+{
+    struct fs_attr attr;
+    return fs_getattr(&k->store->fs, ino, &attr) == 0 ? attr.ctime : 0;
+}
+
+static bool is_late(const struct step *step)
+{
+    return step->event && step->event->epoch && step->tick != step->event->returned;
+}
+
+static void check_untouched(struct checker *k, const struct step *step, struct inodes *used)
+{
+    struct slice tick;
+    for (unsigned i = 0; i < used->n; i++) {
+        used->ctime[i] = ctime_of(k, used->ino[i]);
+        if (is_late(step) && omap_get(k->touched, slice_of(&used->ino[i], sizeof(uint64_t)), &tick) &&
+            load_u64(tick.p) > step->event->returned)
+            sim__reject(k->world, step->event, "a late change was applied over another client's change");
+    }
+}
+
+/* A late change counts from its return, so that it does not conflict with the later changes of its own stream. */
+static void note_touched(struct checker *k, const struct step *step, const struct inodes *used)
+{
+    uint64_t tick = is_late(step) ? step->event->returned : step->tick;
+    for (unsigned i = 0; i < used->n; i++)
+        if (ctime_of(k, used->ino[i]) != used->ctime[i])
+            omap_put(k->touched, slice_of(&used->ino[i], sizeof(uint64_t)), slice_of(&tick, sizeof tick));
+}
+
+static void take_step(struct checker *k, const struct step *step)
+{
+    if (step->ends_loss) {
+        sim__expect_rescue(k, step->event);
+        return;
+    }
+    uint64_t next_ino = fs_reserve_inos(&k->store->fs, 0);
+    if (step->next_ino > next_ino) fs_reserve_inos(&k->store->fs, step->next_ino - next_ino);
+    struct inodes used = {0};
+    struct kv_op op = sim__decoded(step->change.op);
+    kv_footprint(&k->store->fs, &op, add_inode, &used);
+    check_untouched(k, step, &used);
+    uint64_t digest = sim__run_change(k, &step->change, step->index, entry_at(k, step->index).p);
+    note_touched(k, step, &used);
+    if (step->event && digest != step->event->digest)
+        sim__reject(k->world, step->event, "a change is not linearizable");
+}
+
+/* A change that failed, or had no effect, is an observation as well. */
+static bool is_explained(struct checker *k, const struct event *e)
+{
+    struct kv_op op = sim__decoded(buf_slice(&e->op));
+    struct kv__result *result = &k->result;
+    if (kv_is_change(op.code)) {
+        struct omap *before = omap_snapshot(k->store->map);
+        uint64_t digest = sim__run_change(k, &(struct kv_lease_record){.op = buf_slice(&e->op)}, k->index, e->op.p);
+        omap_rollback(k->store->map, before);
+        return digest == e->digest;
+    }
+    sim__run_query(k, &op);
     return e->digest == (e->name_only ? result->reply.attr.ino : sim__reply_digest(op.code, &result->reply));
 }
 
@@ -268,7 +395,7 @@ static void replay(struct checker *k)
             if (is_explained(k, e)) {
                 open[i] = open[--nopen];
             } else if (e->returned < until) {
-                reject(w, e, "no state during the call explains its reply");
+                sim__reject(w, e, "no state during the call explains its reply");
             }
         }
         if (s < nsteps) take_step(k, &steps[s]);
@@ -278,20 +405,24 @@ static void replay(struct checker *k)
 
 void sim__check_mounts(struct world *w)
 {
-    struct checker k = {.world = w, .positions = omap_new(), .executed = omap_new()};
+    struct checker k = {
+        .world = w, .positions = omap_new(), .executed = omap_new(), .epochs = omap_new(), .touched = omap_new()};
     sim__tick(w);
     index_events(&k);
     collect_steps(&k);
-    check_suffixes(w);
+    check_suffixes(&k);
     k.store = kv__store_new(&(struct kv__store_cb){0});
     omap_free(k.store->map);
     k.store->map = k.store->fs.map = omap_new();
     kv__store_set_level(k.store, LEVEL_NEWEST);
     fs_format(&k.store->fs, k.birth);
     replay(&k);
+    sim__check_rescues(&k);
     kv__store_free(k.store);
     kv__result_free(&k.result);
     omap_free(k.positions);
     omap_free(k.executed);
+    omap_free(k.epochs);
+    omap_free(k.touched);
     buf_free(&k.steps);
 }

@@ -1,7 +1,7 @@
 /* mounts.h - simulated runs of several caching mounts and key/value clients that share a few files.
  *
  * A run adds to the cluster, workload and faults of a swarm. Mounts also crash, pause, lose their connections and
- * cancel calls. Afterwards the run checks progress, the suffix rule of write-back, and linearizability. */
+ * cancel calls. Afterwards the run checks progress, the rules of write-back, and linearizability. */
 #ifndef QFS_SIM_MOUNTS_H
 #define QFS_SIM_MOUNTS_H
 
@@ -11,7 +11,8 @@
 struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
     uint64_t crashes, pauses, partitions, cancellations;
-    uint64_t lost_changes, reported_losses;
+    uint64_t lost_changes, reported_losses, rescued_files;
+    uint64_t late_changes, late_in_new_session;
 };
 
 /* Adds to both sums, or ends in sim_fail(). */

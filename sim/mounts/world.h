@@ -3,6 +3,7 @@
 #define QFS_SIM_MOUNTS_WORLD_H
 
 #include "cache/cache.h"
+#include "kv/store/query.h"
 #include "sim/mounts/mounts.h"
 
 #define ACTORS_MAX  5u
@@ -23,8 +24,10 @@ struct event {
     uint64_t epoch;        /* of a change that completed locally; otherwise 0 */
     uint64_t losses;       /* how many the cache had reported when the call returned */
     uint64_t session, seq; /* of a synchronous change */
+    uint64_t off, created; /* from the reply */
+    bool from_cluster;     /* The cache had no part in the reply. */
     bool committed;        /* Set by the checker. */
-    bool excused;          /* Set by the checker: the call may have seen a change that was lost. */
+    bool excused;          /* Set by the checker: the call may have seen a change that was lost or applied late. */
 };
 
 struct thread {
@@ -86,7 +89,32 @@ void sim__actor_kill(struct actor *a);
 struct kv_op sim__draw_op(struct actor *a);
 void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *reply);
 
+struct checker {
+    struct world *world;
+    struct kv__store *store;
+    struct buf steps;
+    struct omap *positions; /* finds events by (session, seq), and local changes by (0, epoch, tick) */
+    struct omap *executed;
+    struct omap *epochs;  /* struct opened */
+    struct omap *touched; /* the tick of each inode's last change */
+    struct buf expected;  /* the files that rescued.c will look for */
+    struct reader batch;
+    uint64_t index, next_ino;
+    int64_t birth;
+    struct kv__result result;
+};
+
+/* rescued.c. Call the first when the reference store has reached the last change of a loss, and the second at the end.
+ */
+void sim__expect_rescue(struct checker *k, const struct event *last);
+void sim__check_rescues(struct checker *k);
+
 /* check.c */
+__attribute__((noreturn)) void sim__reject(const struct world *w, const struct event *e, const char *why);
+struct kv_op sim__decoded(struct slice bytes);
+/* These use the reference store. The first returns the digest of the reply, and the second fills k->result. */
+uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry);
+void sim__run_query(struct checker *k, const struct kv_op *op);
 uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply);
 void sim__check_mounts(struct world *w);
 

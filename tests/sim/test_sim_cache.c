@@ -178,20 +178,15 @@ static void a_reader_recalls_uncommitted_changes(void **state)
     rig_stop(&r);
 }
 
-static void a_revoked_writer_reports_its_loss(void **state)
+static void a_frozen_writer_delays_only_conflicts_for_ten_seconds(void **state)
 {
     struct rig r;
-    uint64_t file = start_with_writer(&r);
+    start_with_writer(&r);
     rig_pause(&r.a, true);
     assert_int_equal(rig_call(&r.kv, named(KV_LIST, 0, "other")), 0);
     assert_in_range(r.kv.took_ns, 1, PROMPT_NS);
     assert_string_equal(rig_get(&r.kv, "f"), "synced");
     assert_in_range(r.kv.took_ns, 9 * NS_PER_S, 10 * NS_PER_S);
-    rig_pause(&r.a, false);
-    assert_string_equal(rig_read(&r.a, file), "synced");
-    assert_int_equal(r.a.lost_inodes, 1);
-    assert_int_equal(rig_call(&r.a, SYNC), -EIO);
-    assert_int_equal(rig_call(&r.a, SYNC), 0);
     rig_stop(&r);
 }
 
@@ -324,7 +319,7 @@ int main(void)
         cmocka_unit_test(a_rename_waits_for_a_name_in_the_kernel),
         cmocka_unit_test(a_name_stays_lent_only_while_it_is_busy),
         cmocka_unit_test(a_reader_recalls_uncommitted_changes),
-        cmocka_unit_test(a_revoked_writer_reports_its_loss),
+        cmocka_unit_test(a_frozen_writer_delays_only_conflicts_for_ten_seconds),
         cmocka_unit_test(losing_read_leases_keeps_the_stream),
         cmocka_unit_test(an_outage_stalls_changes_and_loses_none),
         cmocka_unit_test(an_idle_writer_blocks_no_reader),

@@ -103,7 +103,7 @@ static void a_sync_of_another_file_does_not_hide_a_loss(void **state)
     rig_append(&r.a, file, "lost");
     rig_make(&r.a, dir, "lost", S_IFREG);
     rig_pause(&r.a, true);
-    assert_string_equal(rig_get(&r.kv, "d/f"), "");
+    rig_put(&r.kv, "d/f", "conflict");
     rig_pause(&r.a, false);
     assert_int_equal(sync_of(&r.a, other), -EIO);
     assert_int_equal(sync_of(&r.a, other), 0);

@@ -91,12 +91,13 @@ kill -STOP "$mounter"
 for n in 1 2 3; do kill_node $n; done
 q up --dir "$D" --no-mount
 expect "$(kv get lost)" synced
+kv put lost theirs
 kill -CONT "$mounter"
 must_fail sync "$M"
 echo >resume
 wait $holder
-grep -q 'lost changes to /lost ' "$D/log/writeback"
-expect "$(cat "$M/lost") $(stat_of losses)" "synced 1"
+grep -q 'could not apply changes to /lost ' "$D/log/writeback"
+expect "$(cat "$M/lost") $(stat_of losses)" "theirs 1"
 
 say "a crash leaves a prefix"
 mkdir "$M/crash"

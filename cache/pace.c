@@ -1,0 +1,35 @@
+/* pace.c - see pace.h. */
+#include "cache/pace.h"
+
+#define TARGET_NS    (500 * NS_PER_MS)
+#define WINDOW_NS    (5 * NS_PER_S)
+#define FIRST_BUDGET ((uint64_t)32 * KIB)
+#define LEAST_BUDGET ((uint64_t)8 * KIB)
+#define GROWTH       4u /* A shaped link lets a short burst pass at full speed, so small commits prove little. */
+
+void cache__pace_init(struct pace *pace) { *pace = (struct pace){.current = FIRST_BUDGET}; }
+
+uint64_t cache__pace_budget(struct pace *pace, uint64_t now)
+{
+    uint64_t age = now - pace->window_start;
+    if (age >= WINDOW_NS) {
+        pace->previous = age < 2 * WINDOW_NS ? pace->current : 0;
+        pace->current = min_u64(pace->current, FIRST_BUDGET);
+        pace->window_start = now;
+    }
+    return max_u64(pace->current, pace->previous);
+}
+
+void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t bytes, uint64_t now)
+{
+    uint64_t budget = cache__pace_budget(pace, now);
+    uint64_t elapsed = max_u64(now - sent.time, 1);
+    pace->delivered += bytes;
+    uint64_t moved = pace->delivered - sent.delivered;
+    uint64_t fits = moved * TARGET_NS / elapsed;
+    if (elapsed > TARGET_NS) {
+        pace->current = pace->previous = max_u64(min_u64(budget, fits), LEAST_BUDGET);
+    } else {
+        pace->current = max_u64(pace->current, min_u64(fits, GROWTH * moved));
+    }
+}

@@ -1,0 +1,30 @@
+/* pace.h - estimates how many bytes the mount can commit in half a second.
+ *
+ * A recall must wait for the bytes that precede the mount's poll, and then for those that precede the return. Keeping
+ * the uncommitted bytes within this budget therefore bounds a recall to about a second on any link. The budget starts
+ * small, grows only after commits of a similar size have been fast, and falls back when it has not been used. */
+#ifndef QFS_CACHE_PACE_H
+#define QFS_CACHE_PACE_H
+
+#include "base/base.h"
+
+struct pace {
+    uint64_t delivered; /* all bytes that have been committed */
+    uint64_t window_start;
+    uint64_t current, previous; /* the best budgets of this window and the one before */
+};
+
+/* Taken when a change is sent. */
+struct pace_mark {
+    uint64_t time, delivered;
+};
+
+void cache__pace_init(struct pace *pace);
+uint64_t cache__pace_budget(struct pace *pace, uint64_t now);
+static inline struct pace_mark cache__pace_mark(const struct pace *pace, uint64_t now)
+{
+    return (struct pace_mark){now, pace->delivered};
+}
+void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t bytes, uint64_t now);
+
+#endif

@@ -1,0 +1,119 @@
+/* stream.h - the write-back stream, and what becomes of its changes when the store rejects a chunk.
+ *
+ *               a chunk fails              all replies are in             nothing has changed its inodes
+ *     FLOWING ----------------> STOPPED ----------------------> RESUMING --------------------------------> FLOWING
+ *                                                                  |        the chunks are sent again
+ *                                                                  +-------------------------------------> FLOWING
+ *                                                                           otherwise they are rescued
+ *
+ * Calls that depend on uncommitted changes wait in every state, so the mount keeps seeing its own changes until they
+ * have been either applied or reported as lost. */
+#ifndef QFS_CACHE_STREAM_H
+#define QFS_CACHE_STREAM_H
+
+#include "cache/cache.h"
+#include "cache/pace.h"
+
+/* An inode as it was before its first change in a chunk, or just after the change that created it. */
+struct base {
+    struct fs_attr attr;
+    bool created;
+};
+
+/* A chunk keeps its records until it is known to be committed. */
+struct chunk {
+    struct list link; /* in stream.chunks */
+    struct kv_call call;
+    bool in_flight;
+    uint64_t number, position;
+    uint32_t work;
+    struct pace_mark sent;
+    struct buf records, bases;
+};
+
+static inline struct chunk *chunk_of(struct list *link) { return container_of(link, struct chunk, link); }
+
+/* Copies the base at offset *at and advances. Returns false at the end. */
+static inline bool chunk_next_base(const struct chunk *chunk, size_t *at, struct base *out)
+{
+    if (*at == chunk->bases.n) return false;
+    memcpy(out, chunk->bases.p + *at, sizeof *out);
+    *at += sizeof *out;
+    return true;
+}
+
+enum stream_state { STREAM_FLOWING, STREAM_STOPPED, STREAM_RESUMING };
+
+/* Chunks are numbered from 1 over the lifetime of the cache. Their positions count from 0 in each epoch. */
+struct stream {
+    enum stream_state state;
+    uint64_t id;               /* the epoch in which the changes were made */
+    uint64_t epoch;            /* the epoch in which they are sent; another one after the stream has resumed */
+    struct buf records, bases; /* of chunk `sent + 1` */
+    uint32_t work;
+    uint64_t sent, committed;
+    uint64_t last_change; /* the last chunk that has a change */
+    uint64_t position;
+    struct list chunks;
+    uint64_t bytes; /* the records of `chunks` */
+    uint32_t calls; /* the chunks that are in flight */
+    struct pace pace;
+    struct timer timer;
+    struct kv_call recovery; /* in flight while the stream is resuming */
+};
+
+/* What remains of changes that were not applied. */
+struct losses {
+    bool unreported;
+    struct omap *unsynced; /* the affected inodes whose loss no sync of that inode has reported */
+    struct omap *damaged;  /* the affected files that have not been written again */
+    struct list rescues;   /* struct rescue */
+};
+
+/* ---- stream.c ---- */
+void cache__stream_init(struct cache *c);
+void cache__stream_free(struct cache *c);
+void cache__stream_open(struct cache *c, uint64_t epoch);
+/* Call it before cache__stream_change() for each inode that the change is the first of its chunk to use. */
+void cache__stream_base(struct cache *c, const struct base *base);
+/* Returns the number of the chunk that takes the change. */
+uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy);
+void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
+/* Closes the open chunk, and sends it if the stream is flowing. */
+void cache__stream_flush(struct cache *c);
+/* Whether so many bytes alone would take too long to commit. */
+bool cache__stream_too_slow(struct cache *c, uint64_t bytes);
+/* Whether a local change of this size may be added now. If not, a commit will wake the requests. */
+bool cache__stream_admits(struct cache *c, uint64_t bytes);
+/* Stops waiting for the chunks up to this number, which have been either committed or rescued. */
+void cache__stream_settle(struct cache *c, uint64_t number);
+/* Lets the stream flow again, starting with the chunks that are not committed. */
+void cache__stream_resume(struct cache *c, uint64_t epoch);
+
+/* ---- recovery.c ---- */
+/* Starts when the stream has stopped and no chunk is in flight. */
+void cache__recover(struct cache *c);
+
+/* ---- loss.c ---- */
+void cache__losses_init(struct cache *c);
+void cache__losses_free(struct cache *c);
+/* Reports that the uncommitted changes will not be applied, and starts their rescue. */
+void cache__lose_changes(struct cache *c, const char *reason);
+/* Whether a sync of the inode has a loss to report. The loss then counts as reported. */
+bool cache__take_loss(struct cache *c, uint64_t ino);
+/* A damaged file must not be renamed or linked, because it could replace a good one. */
+bool cache__damaged(const struct cache *c, uint64_t ino);
+/* Notes a successful change of this mount, which may have rewritten a damaged file. */
+void cache__note_rewrite(struct cache *c, const struct kv_op *op);
+
+/* ---- rescue.c ---- */
+/* Starts to save the files of the uncommitted chunks in lost+found. It copies what it needs. */
+void cache__rescue_start(struct cache *c);
+/* Whether a sync must wait for a rescue. Only the last sync waits for one that the cluster has refused. */
+bool cache__rescue_busy(const struct cache *c);
+uint64_t cache__rescue_bytes(const struct cache *c);
+/* Logs the files that have not been saved yet, and returns their number. */
+uint64_t cache__rescue_log(const struct cache *c, const char *prefix);
+void cache__rescues_free(struct cache *c);
+
+#endif
