@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define WORDS_MAX 4u
@@ -27,6 +28,7 @@ struct script {
     struct kv_txn *txn;
     struct buf *texts;                  /* the words' and values' bytes */
     size_t ntexts;
+    uint64_t loaded;                    /* bytes of the @FILE values so far */
 };
 
 static int wrong(const struct script *s, const char *what)
@@ -116,6 +118,13 @@ static int take_words(struct script *s, struct slice line, struct word *words, u
     }
 }
 
+static int check_total(const struct script *s, uint64_t more)
+{
+    if (s->loaded + more <= KV_DATA_MAX) return 0;
+    return fail(EXIT_FAILED, "%s:%u: the values exceed the limit of 4 MiB for a transaction; split it, or write large "
+                             "values through a mount", s->name, s->line);
+}
+
 static int take_value(struct script *s, struct word *w, struct slice *out)
 {
     *out = w->text;
@@ -123,7 +132,12 @@ static int take_value(struct script *s, struct word *w, struct slice *out)
     struct buf arg = {0}, *value = text_new(s);
     put_bytes(&arg, w->text);
     put_u8(&arg, 0);
-    int code = kv_read_value((const char *)arg.p, false, value);
+    struct stat st;
+    bool sized = arg.p[1] != '@' && stat((const char *)arg.p + 1, &st) == 0 && S_ISREG(st.st_mode);
+    int code = sized ? check_total(s, (uint64_t)st.st_size) : 0;
+    if (!code) code = kv_read_value((const char *)arg.p, false, value);
+    if (!code) code = check_total(s, value->n); /* A pipe has no size. */
+    s->loaded += value->n;
     *out = buf_slice(value);
     buf_free(&arg);
     return code;
