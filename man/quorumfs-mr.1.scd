@@ -110,6 +110,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--split-size* _SIZE_
 	The input size of a map task. The default is 16M.
 
+*--task-records* _N_
+	Give each map task _N_ records instead.
+
 *--attempts* _N_
 	Fail the job after this many failures of one task. The default is 4.
 
@@ -130,8 +133,20 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--record-size* _SIZE_
 	Read records of a fixed size.
 
+*--record-lines* _N_
+	Read records of _N_ lines.
+
 *--header*
 	Treat the first record of each file as a header. Commands receive it at the start of every split.
+
+*--columns* _LIST_
+	Give a built-in mapper only these columns, by name or number.
+
+*--csv-escape* _C_
+	The character that escapes a quote inside CSV quotes.
+
+*--output-header*[=_TEXT_]
+	Start each part with the header of the input, or with _TEXT_.
 
 *--encoding* _NAME_
 	Convert the input from this encoding to UTF-8.
@@ -158,7 +173,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Assign keys to parts by hash, in sorted ranges, or by the hash of their first _N_ fields.
 
 *--sort-key* _KEY_
-	Order keys as *sort -k* does, for example 2,2nr. It can be repeated.
+	Order keys as *sort -k* does, for example 2,2nr, or by a column, as in price:nr. It can be repeated.
 
 *--sort-values*
 	Sort the values of each key in byte order.

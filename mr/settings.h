@@ -8,6 +8,10 @@
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
+    const char *columns;       /* names or numbers, separated by commas */
+    const char *output_header; /* the first line of each part; empty: the header of the input */
+    uint32_t record_lines, task_records;
+    char csv_escape;
 };
 
 /* Runs one job or a chain of `n` jobs, like mr_chain_with(). */

@@ -70,7 +70,7 @@ static int check_job(struct mr_args *a, const char *name, unsigned of)
     if (!o->map) return usage_error("mr", "%s needs --map PROGRAM (or --app)", name);
     if (settle_map_only(a) != 0) return EXIT_USAGE;
     if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM, or --reducers 0 for a map-only job", name);
-    if (a->x.force && !o->replace) return usage_error("mr", "--force applies only with --replace or --resume");
+    if (a->s.extras.force && !o->replace) return usage_error("mr", "--force applies only with --replace or --resume");
     int code = check_ways(a, of);
     if (code) return code;
     if (of == OF_TASK && !o->only) return usage_error("mr", "task needs --only map:N or --only reduce:N");
@@ -99,7 +99,7 @@ static void add_number(struct buf *b, const char *name, uint64_t n)
     add_option(b, name, n ? text : NULL);
 }
 
-static char *rerun_text(const struct mr_options *o, const struct mr_extras *x)
+static char *rerun_text(const struct mr_options *o, const struct mr_settings *s)
 {
     struct buf b = {0};
     add_option(&b, "--map", o->map);
@@ -110,7 +110,7 @@ static char *rerun_text(const struct mr_options *o, const struct mr_extras *x)
     add_number(&b, "--memory", o->memory_bytes);
     add_option(&b, "--workdir", o->workdir);
     mr_format_words(o, add_word, &b);
-    mr_extras_words(x, add_word, &b);
+    mr_settings_words(s, add_word, &b);
     for (size_t i = 0; i < o->inputs_n; i++) add_option(&b, "--input", o->inputs[i]);
     put_u8(&b, 0);
     return (char *)b.p;
@@ -121,11 +121,11 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     int code = check_job(a, name, of);
     if (code) return code;
     if (of == OF_COORDINATOR) a->o.workers = -1;
-    if (of == OF_TASK) return mr_task_with(&a->o, &a->x);
-    char *rerun = rerun_text(&a->o, &a->x);
+    if (of == OF_TASK) return mr_run_task(&a->o, &a->s);
+    char *rerun = rerun_text(&a->o, &a->s);
     a->o.rerun = rerun;
     mr_tls_expect(a->o.listen);
-    code = mr_run_with(&a->o, &a->x);
+    code = mr_run_jobs(&a->o, &a->s, 1);
     free(rerun);
     return code;
 }
@@ -162,7 +162,7 @@ static struct mr_args next_stage(const struct mr_args *first)
                                   .local = o->local,
                                   .replace = o->replace,
                                   .json = o->json},
-                            .x.force = first->x.force,
+                            .s.extras.force = first->s.extras.force,
                             .has_workers = first->has_workers};
 }
 
@@ -218,20 +218,20 @@ static int check_stages(struct mr_args *v, size_t n)
 static int run_stages(struct mr_args *v, size_t n)
 {
     struct mr_options *o = xcalloc(n, sizeof *o);
-    struct mr_extras *x = xcalloc(n, sizeof *x);
+    struct mr_settings *s = xcalloc(n, sizeof *s);
     char **rerun = xcalloc(n, sizeof *rerun);
 
     for (size_t i = 0; i < n; i++) {
         o[i] = v[i].o;
-        x[i] = v[i].x;
-        o[i].rerun = rerun[i] = rerun_text(&o[i], &x[i]);
+        s[i] = v[i].s;
+        o[i].rerun = rerun[i] = rerun_text(&o[i], &s[i]);
     }
     mr_tls_expect(o->listen);
-    int code = mr_chain_with(o, x, n);
+    int code = mr_run_jobs(o, s, n);
     for (size_t i = 0; i < n; i++) free(rerun[i]);
     free(rerun);
     free(o);
-    free(x);
+    free(s);
     return code;
 }
 

@@ -82,8 +82,19 @@ void mr_format_words(const struct mr_options *o, void (*add)(struct buf *b, cons
     for (size_t i = 0; i < o->params_n; i++) add_option(add, b, "--set", o->params[i]);
 }
 
-void mr_extras_words(const struct mr_extras *x, void (*add)(struct buf *b, const char *word), struct buf *b)
+void mr_settings_words(const struct mr_settings *s, void (*add)(struct buf *b, const char *word), struct buf *b)
 {
+    const struct mr_extras *x = &s->extras;
+    if (s->columns) add_option(add, b, "--columns", s->columns);
+    if (s->csv_escape) add_option(add, b, "--csv-escape", (char[]){s->csv_escape, 0});
+    add_number(add, b, "--record-lines", s->record_lines);
+    add_number(add, b, "--task-records", s->task_records);
+    if (s->output_header) {
+        char *word;
+        check(asprintf(&word, "--output-header%s%s", *s->output_header ? "=" : "", s->output_header) > 0);
+        add(b, word);
+        free(word);
+    }
     if (x->encoding) add_option(add, b, "--encoding", x->encoding);
     if (x->raw_input) add(b, "--raw-input");
     if (x->header) add(b, "--header");

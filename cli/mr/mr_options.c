@@ -40,6 +40,13 @@ static const char *take_seconds(void *field, const char *value)
     return NULL;
 }
 
+static const char *take_output_header(void *field, const char *value)
+{
+    if (value && (!*value || strchr(value, '\n'))) return "one line of text";
+    *(const char **)field = value ? value : "";
+    return NULL;
+}
+
 /* ---- the table ---- */
 
 #define FIELD(member) OPTION_FIELD(struct mr_args, member)
@@ -63,27 +70,35 @@ static const struct option_row options[] = {
     {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
      .max = 1000000, .verbs = TASKS, .tag = DEFINES},
 
-    OPTION_HEADING("Input (gzip, zstd, bzip2 and xz text is decompressed):"),
+    OPTION_HEADING("Input (gzip, zstd, bzip2, xz and deflate text is decompressed):"),
     {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS,
      .tag = DEFINES},
     {"--input-format FORMAT", OPTION_CALL, FIELD(o.input_format),
      "lines (default), csv, files (one record each) or pairs", .call = mr_take_input_format, .verbs = TASKS,
      .tag = DEFINES},
-    {"--header", OPTION_ON, FIELD(x.header), "the first record of each file names its columns", .verbs = TASKS,
+    {"--header", OPTION_ON, FIELD(s.extras.header), "the first record of each file names its columns", .verbs = TASKS,
      .tag = DEFINES},
+    {"--columns LIST", OPTION_PATH, FIELD(s.columns),
+     "give a built-in mapper only these columns, by name or number, such as town,3", .verbs = TASKS, .tag = DEFINES},
+    {"--csv-escape C", OPTION_CALL, FIELD(s.csv_escape), "escapes a quote inside CSV quotes; Spark writes '\\'",
+     .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
     {"--field-separator C", OPTION_CALL, FIELD(o.separator),
      "separates CSV and key fields (default: comma for CSV, otherwise TAB)", .call = mr_take_separator, .verbs = TASKS,
      .tag = DEFINES},
-    {"--encoding NAME", OPTION_TEXT, FIELD(x.encoding),
+    {"--encoding NAME", OPTION_TEXT, FIELD(s.extras.encoding),
      "convert text from this encoding (default: UTF-8, or as a byte order mark says)", .verbs = TASKS, .tag = DEFINES},
-    {"--raw-input", OPTION_ON, FIELD(x.raw_input), "do not convert encodings or line ends", .verbs = TASKS,
+    {"--raw-input", OPTION_ON, FIELD(s.extras.raw_input), "do not convert encodings or line ends", .verbs = TASKS,
      .tag = DEFINES},
     {"--record-size BYTES", OPTION_SIZE, FIELD(o.record_bytes), "read binary records of this size", .min = 1,
      .max = 256 << 20, .verbs = TASKS, .tag = DEFINES},
+    {"--record-lines N", OPTION_NUMBER, FIELD(s.record_lines), "read records of N lines, such as 4 for FASTQ", .min = 1,
+     .verbs = TASKS, .tag = DEFINES},
     {"--no-decompress", OPTION_ON, FIELD(o.no_decompress), "read compressed files as they are", .verbs = TASKS,
      .tag = DEFINES},
     {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS, .tag = DEFINES},
     {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes), "input for each map task (default: 16M)", .min = 1,
+     .verbs = TASKS, .tag = DEFINES},
+    {"--task-records N", OPTION_NUMBER, FIELD(s.task_records), "give each map task N records instead", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Sorting and partitioning:"),
@@ -93,8 +108,9 @@ static const struct option_row options[] = {
     {"--key-fields N", OPTION_NUMBER, FIELD(o.key_fields),
      "the first N TAB-separated fields of a line are its key (default: 1)", .min = 1, .max = 1000, .verbs = TASKS,
      .tag = DEFINES},
-    {"--sort-key KEY", OPTION_LIST, FIELD(sort_keys), "order by a key as in `sort -k`, such as 2,2nr; may be repeated",
-     .verbs = TASKS, .tag = DEFINES},
+    {"--sort-key KEY", OPTION_LIST, FIELD(sort_keys),
+     "order by a key as in `sort -k`, such as 2,2nr, or by a column, such as price:nr; may be repeated", .verbs = TASKS,
+     .tag = DEFINES},
     {"--sort-values", OPTION_ON, FIELD(o.sort_values), "sort the values of each key by their bytes", .verbs = TASKS,
      .tag = DEFINES},
     {"--partition METHOD", OPTION_CALL, FIELD(o),
@@ -106,11 +122,13 @@ static const struct option_row options[] = {
      .tag = DEFINES},
     {"--output-format FORMAT", OPTION_CHOICE, FIELD(o.output_format), "lines (default), pairs or raw (no separators)",
      .choices = "lines pairs raw", .verbs = TASKS, .tag = DEFINES},
-    {"--compress METHOD", OPTION_CHOICE, FIELD(x.compression), "compress the output parts with gzip or zstd",
+    {"--output-header[=TEXT]", OPTION_CALL, FIELD(s.output_header), "start each part with the input's header, or TEXT",
+     .call = take_output_header, .verbs = TASKS, .tag = DEFINES},
+    {"--compress METHOD", OPTION_CHOICE, FIELD(s.extras.compression), "compress the output parts with gzip or zstd",
      .min = MR_COMPRESS_GZIP, .choices = "gzip zstd", .verbs = JOBS, .tag = DEFINES},
     {"--replace", OPTION_ON, FIELD(o.replace), "atomically replace an earlier job's output or an empty directory",
      .verbs = JOBS},
-    {"--force", OPTION_ON, FIELD(x.force),
+    {"--force", OPTION_ON, FIELD(s.extras.force),
      "let --replace delete any directory; let --resume keep the finished jobs of a chain whose programs have changed",
      .verbs = JOBS},
 
@@ -262,8 +280,8 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->o.inputs_n = a->inputs.count;
     a->o.params = a->params.items;
     a->o.params_n = a->params.count;
-    a->x.sort_keys = a->sort_keys.items;
-    a->x.sort_keys_n = a->sort_keys.count;
+    a->s.extras.sort_keys = a->sort_keys.items;
+    a->s.extras.sort_keys_n = a->sort_keys.count;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0;

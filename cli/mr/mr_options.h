@@ -3,12 +3,12 @@
 #define QFS_CLI_MR_OPTIONS_H
 
 #include "cli/options.h"
-#include "mr/mr.h"
+#include "mr/settings.h"
 
 struct mr_args {
     struct mr_options o;
     struct mr_worker_options w;
-    struct mr_extras x;
+    struct mr_settings s;
     struct option_list inputs, params, sort_keys;
     const struct option_row *defining; /* a given option that only a new job takes */
     const char *program;               /* the value of the previous option, if that option names a program */

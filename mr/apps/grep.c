@@ -67,10 +67,18 @@ static struct mr_bytes result_line(struct grep *g, struct slice path, uint64_t o
     return mr__bytes(buf_slice(&g->made));
 }
 
+/* A record of several lines matches if one of them does. */
+static bool matches(struct grep *g, struct slice record)
+{
+    for (size_t n; g->format->record_lines && (n = mr__find(record, '\n')) < record.n; record = mr__after(record, n + 1))
+        if (mr__pattern_matches(g->pattern, slice_of(record.p, n))) return true;
+    return mr__pattern_matches(g->pattern, record);
+}
+
 static void test_line(struct mr_ctx *c, const char *path, uint64_t offset, struct slice line)
 {
     struct grep *g = c->user;
-    if (mr__pattern_matches(g->pattern, line) == g->invert) return;
+    if (matches(g, line) == g->invert) return;
     if (g->format->order.map_only) {
         c->emit(c, result_line(g, slice_str(path), offset, line), (struct mr_bytes){"", 0});
         return;
@@ -84,17 +92,17 @@ static void test_line(struct mr_ctx *c, const char *path, uint64_t offset, struc
 static int grep_map(struct mr_ctx *c, const struct mr_record *r)
 {
     struct grep *g = c->user;
-    struct slice required = mr__pattern_required(g->pattern), rest = slice_of(r->text.p, r->text.n);
+    struct slice rest = slice_of(r->text.p, r->text.n);
 
-    if (g->format->input == MR_IN_CSV) {
+    if (g->format->input == MR_IN_CSV || g->format->record_lines || g->format->table.columns) {
         test_line(c, r->path, r->offset, rest);
         return 0;
     }
     while (rest.n) {
-        if (required.n && !g->invert) { /* on to the line that has it */
-            const uint8_t *hit = memmem(rest.p, rest.n, required.p, required.n);
-            if (!hit) break;
-            const uint8_t *before = memrchr(rest.p, '\n', (size_t)(hit - rest.p));
+        size_t hit = g->invert ? 0 : mr__pattern_candidate(g->pattern, rest);
+        if (hit == rest.n) break;
+        if (hit) { /* on to the line that has it */
+            const uint8_t *before = memrchr(rest.p, '\n', hit);
             if (before) rest = mr__after(rest, (size_t)(before - rest.p) + 1);
         }
         size_t n = mr__find(rest, '\n');

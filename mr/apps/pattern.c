@@ -8,6 +8,7 @@
 
 #include "mr/apps/automaton.h"
 #include "mr/apps/ere.h"
+#include "mr/apps/literals.h"
 #include "mr/apps/unicode.h"
 #include "mr/util.h"
 
@@ -17,8 +18,9 @@
 struct pattern {
     char *text;
     bool ignore_case, bytes, framed;
-    bool literal; /* `required` is the whole pattern */
-    struct buf required, prepared, frames;
+    bool plain; /* the pattern is ASCII text that matches only itself */
+    struct literals literals;
+    struct buf prepared, frames;
     struct ere_notes notes;
     struct automaton *automaton; /* NULL: the fallback matches */
     struct {
@@ -43,18 +45,6 @@ static struct slice prepare(struct pattern *p, struct slice text)
         text = mr__after(text, n);
     }
     return buf_slice(&p->prepared);
-}
-
-/* Finds the plain ASCII text that the pattern starts with. */
-static void find_required(struct pattern *p, const char *text)
-{
-    if (p->ignore_case || strchr(text, '|')) return;
-    const char *start = text + (*text == '^');
-    if (strncmp(start, "\\b", 2) == 0 || strncmp(start, "\\<", 2) == 0) start += 2;
-    size_t n = text_ascii_prefix(slice_of(start, strcspn(start, SPECIAL)));
-    p->literal = start == text && start[n] == 0;
-    if (n && start[n]) n--; /* A quantifier or a combining mark may follow the last character. */
-    buf_append(&p->required, start, n);
 }
 
 static bool compile_fallback(struct pattern *p, const char *text, struct buf *why)
@@ -82,11 +72,12 @@ static void compile_automaton(struct pattern *p, const char *text, bool unrolled
 static bool compile(struct pattern *p, struct buf *why)
 {
     char *text = mr__str(prepare(p, slice_str(p->text)));
-    find_required(p, p->text);
     p->framed = mr__ere_needs_frames(text);
     compile_automaton(p, text, false);
     if (!p->automaton) compile_automaton(p, text, true);
     bool ok = mr__pattern_is_linear(p) || compile_fallback(p, text, why);
+    if (p->automaton) mr__literals_of(text, p->ignore_case, &p->literals);
+    p->plain = !p->ignore_case && text_ascii_prefix(slice_of(p->text, strcspn(p->text, SPECIAL))) == strlen(p->text);
     free(text);
     return ok;
 }
@@ -96,7 +87,6 @@ static void clear(struct pattern *p)
     if (p->fallback.compiled) regfree(&p->fallback.regex);
     if (p->fallback.locale) freelocale(p->fallback.locale);
     automaton_free(p->automaton);
-    buf_free(&p->required);
     buf_free(&p->prepared);
     buf_free(&p->frames);
     free(p->text);
@@ -138,18 +128,19 @@ static bool automaton_matches(struct pattern *p, struct slice line)
 
 bool mr__pattern_matches(struct pattern *p, struct slice line)
 {
-    if (p->required.n) {
-        const uint8_t *hit = line.n ? memmem(line.p, line.n, p->required.p, p->required.n) : NULL;
-        if (!hit) return false;
-        size_t end = (size_t)(hit - line.p) + p->required.n;
-        if (p->literal && (end == line.n || line.p[end] < 0x80)) return true;
-    }
+    size_t n = p->plain ? strlen(p->text) : 0;
+    const uint8_t *hit = n && line.n ? memmem(line.p, line.n, p->text, n) : NULL;
+    if (hit && (hit + n == line.p + line.n || hit[n] < 0x80)) return true;
+    if (p->literals.n && mr__literals_find(&p->literals, line) == line.n) return false;
     line = prepare(p, line);
     if (p->automaton && !automaton_matches(p, line)) return false;
     return mr__pattern_is_linear(p) || fallback_matches(p, line);
 }
 
-struct slice mr__pattern_required(const struct pattern *p) { return buf_slice(&p->required); }
+size_t mr__pattern_candidate(const struct pattern *p, struct slice text)
+{
+    return mr__literals_find(&p->literals, text);
+}
 
 bool mr__pattern_is_linear(const struct pattern *p) { return p->automaton && !p->notes.approximate; }
 

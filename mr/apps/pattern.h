@@ -15,8 +15,8 @@ struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, 
 
 bool mr__pattern_matches(struct pattern *p, struct slice line);
 
-/* Returns bytes that every matching line contains, so that a caller can skip other lines. They may be empty. */
-struct slice mr__pattern_required(const struct pattern *p);
+/* Returns an offset in the first line of `text` that may match, or text.n if none can. */
+size_t mr__pattern_candidate(const struct pattern *p, struct slice text);
 
 bool mr__pattern_is_linear(const struct pattern *p);
 

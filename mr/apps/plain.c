@@ -64,7 +64,7 @@ static int sum_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *v
 static struct dialect identity_dialect(const struct format *f)
 {
     bool divides_key = f->partition == MR_PARTITION_FIELD || f->order.keys_n;
-    return f->extended && !divides_key ? mr__input_dialect(f) : (struct dialect){'\t', false};
+    return f->extended && (!divides_key || f->table.columns) ? mr__input_dialect(f) : MR_TABS;
 }
 
 static void check_padding(const struct program_context *task, struct slice key)
@@ -72,6 +72,16 @@ static void check_padding(const struct program_context *task, struct slice key)
     if (task->format->text.normalize && task->counters->warnings.n == 0 && text_trim(key).n && text_trim(key).n < key.n)
         mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
                  task->path);
+}
+
+/* An empty cell adds nothing to a sum, but a record without one suggests a wrong separator. */
+static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
+{
+    const struct format *f = mr__context_task(c)->format;
+    if (has_value || !f->sums || text_trim(key).n == 0) return false;
+    c->fail(c, "the record '%s' has no value to sum after its key; check --field-separator, --key-fields and --columns",
+            text_show(key).text);
+    return true;
 }
 
 /* Several CSV fields become a key without quotes and with TABs between them, as mr__key_dialect() expects. */
@@ -93,6 +103,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         rest = mr__after(rest, n + more);
     }
     if (mr__fields_count(d, rest) == 1) rest = mr__fields_unquote(d, rest, &space);
+    ok = ok && !lacks_summand(c, buf_slice(&key), more);
     if (ok) c->emit(c, mr__bytes(key.n ? buf_slice(&key) : slice_str("")), mr__bytes(rest));
     buf_free(&key);
     buf_free(&space);
@@ -115,6 +126,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = mr__after(line, min_u64(key.n + 1, line.n));
+        if (lacks_summand(c, key, key.n < line.n)) return 1;
         if (value.n) check_padding(mr__context_task(c), key);
         key = mr__fields_unquote(d, key, &key_space);
         if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);

@@ -50,7 +50,7 @@ static int sort_begin(struct mr_ctx *c)
     c->user = s;
     const struct program_context *task = mr__context_task(c);
     s->format = task->format;
-    s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : (struct dialect){'\t', false};
+    s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : MR_TABS;
     s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
     s->whole = !s->format->order.keys_n && !s->field && !s->bytes && !s->numeric && !s->reverse;
     s->head = s->bytes && !s->field && !s->numeric && !s->reverse;

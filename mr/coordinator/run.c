@@ -11,6 +11,7 @@
 #include "mr/coordinator/coord.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
+#include "mr/job/header.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/coordinator/resume.h"
@@ -71,6 +72,7 @@ static int make_plan(struct run *r)
     int rc = mr__plan_with(o->inputs, o->inputs_n, o->split_bytes ? o->split_bytes : SPLIT_DEFAULT, &r->job.format, &how,
                            &r->plan, &r->why);
     mr__progress_clear(&r->progress);
+    if (rc == 0) rc = mr__header_plan(&r->job, &r->plan, &r->why);
     r->job.maps = (uint32_t)r->plan.splits_n;
     if (r->job.format.order.map_only) r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
     mr__job_warn(&r->job, &r->plan.warnings);

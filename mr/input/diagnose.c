@@ -13,7 +13,7 @@ static void check_separator(const struct format *f, const char *path, struct sli
 {
     if (mr__fields_count(mr__input_dialect(f), record) > 1) return;
     for (const char *other = ",;\t|"; *other; other++) {
-        if (mr__fields_count((struct dialect){(uint8_t)*other, true}, record) == 1) continue;
+        if (mr__fields_count((struct dialect){(uint8_t)*other, true, f->table.escape}, record) == 1) continue;
         mr__warn(warnings, "the first record of %s has only one field; the file may need --field-separator '%s'", path,
                  text_show(slice_of(other, 1)).text);
         return;
@@ -44,6 +44,29 @@ static bool has_padded_quote(struct dialect dialect, struct slice record)
         record = mr__after(record, min_u64(n + 1, record.n));
     }
     return false;
+}
+
+/* Without --csv-escape, "a\", b" reads as the field a\ and an unquoted one that ends in a quote. */
+static bool has_escaped_quote(struct dialect dialect, struct slice record)
+{
+    for (bool suspect = false; record.n && !dialect.escape;) {
+        struct slice field = slice_of(record.p, mr__fields_length(dialect, record, 1));
+        bool quoted = field.n && field.p[0] == '"';
+        if (suspect && !quoted && mr__find(field, '"') < field.n) return true;
+        suspect |= quoted && field.n > 2 && field.p[field.n - 2] == '\\';
+        record = mr__after(record, min_u64(field.n + 1, record.n));
+    }
+    return false;
+}
+
+void mr__diagnose_escapes(const struct format *f, const char *path, struct slice records, struct buf *warnings)
+{
+    if (mr__find(records, '\\') == records.n || !memmem(records.p, records.n, "\\\"", 2)) return;
+    for (struct format_record record; mr__format_record(f, &records, &record);) {
+        if (!has_escaped_quote(mr__input_dialect(f), record.text)) continue;
+        mr__warn(warnings, "%s seems to escape quotes with a backslash; if so, use --csv-escape '\\'", path);
+        return;
+    }
 }
 
 static void check_quotes(const struct format *f, const char *path, struct slice records, struct buf *warnings)
@@ -95,7 +118,7 @@ void mr__diagnose_encoding(const char *path, struct slice records, struct buf *w
 void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings)
 {
     const char *suffix = strrchr(path, '.');
-    if (f->input != MR_IN_LINES || !suffix || strcasecmp(suffix, ".csv") != 0) return;
+    if (!mr__reads_lines(f) || !suffix || strcasecmp(suffix, ".csv") != 0) return;
     mr__warn(warnings, "%s is split at line ends; use --input-format csv to keep quoted fields whole%s", path,
              f->text.header ? "" : ", and --header if its first line names the columns");
 }

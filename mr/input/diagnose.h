@@ -7,6 +7,9 @@
 /* Checks the first records of a text file against the job's format. */
 void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings);
 
+/* Checks CSV records for quotes that were meant to be escaped. */
+void mr__diagnose_escapes(const struct format *f, const char *path, struct slice records, struct buf *warnings);
+
 /* Checks that `records` are UTF-8 text. */
 void mr__diagnose_encoding(const char *path, struct slice records, struct buf *warnings);
 

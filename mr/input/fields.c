@@ -5,20 +5,30 @@
 
 static size_t find_from(struct slice text, size_t at, uint8_t byte) { return at + mr__find(mr__after(text, at), byte); }
 
-/* Returns the offset of the quote that closes the one at `open`, or text.n. */
-static size_t closing_quote(struct slice text, size_t open)
+static bool is_escaped(struct dialect d, struct slice text, size_t open, size_t quote)
 {
-    size_t at = find_from(text, open + 1, '"');
-    while (at + 1 < text.n && text.p[at + 1] == '"') at = find_from(text, at + 2, '"');
+    size_t escapes = 0;
+    while (d.escape && quote - escapes - 1 > open && text.p[quote - escapes - 1] == d.escape) escapes++;
+    return escapes % 2;
+}
+
+size_t mr__closing_quote(struct dialect d, struct slice text, size_t open)
+{
+    size_t at = open + 1;
+    for (; (at = find_from(text, at, '"')) < text.n; at++) {
+        if (is_escaped(d, text, open, at)) continue;
+        if (at + 1 == text.n || text.p[at + 1] != '"') break;
+        at++;
+    }
     return at;
 }
 
-size_t mr__csv_record_end(struct slice text, uint8_t separator)
+size_t mr__csv_record_end(struct dialect d, struct slice text)
 {
     size_t end = mr__find(text, '\n');
     for (size_t at = 0; (at = find_from(slice_of(text.p, end), at, '"')) < end; at++) {
-        if (at > 0 && text.p[at - 1] != separator) continue;
-        at = closing_quote(text, at);
+        if (at > 0 && text.p[at - 1] != d.separator) continue;
+        at = mr__closing_quote(d, text, at);
         if (at == text.n) return MR_CSV_UNCLOSED;
         if (at > end) end = find_from(text, at, '\n');
     }
@@ -28,7 +38,7 @@ size_t mr__csv_record_end(struct slice text, uint8_t separator)
 static size_t field_end(struct dialect d, struct slice record, size_t start)
 {
     bool quoted = d.csv && start < record.n && record.p[start] == '"';
-    return find_from(record, quoted ? closing_quote(record, start) : start, d.separator);
+    return find_from(record, quoted ? mr__closing_quote(d, record, start) : start, d.separator);
 }
 
 size_t mr__fields_length(struct dialect d, struct slice record, uint32_t count)
@@ -55,8 +65,13 @@ struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct bu
             put_u8(space, fields.p[at]);
             continue;
         }
-        size_t close = closing_quote(fields, at);
-        for (at++; at < close; at += fields.p[at] == '"' ? 2 : 1) put_u8(space, fields.p[at]);
+        size_t close = mr__closing_quote(d, fields, at);
+        for (at++; at < close; at++) {
+            bool escapes = d.escape && fields.p[at] == d.escape && at + 1 < close &&
+                           (fields.p[at + 1] == '"' || fields.p[at + 1] == d.escape);
+            at += escapes || fields.p[at] == '"';
+            put_u8(space, fields.p[at]);
+        }
     }
     return buf_slice(space);
 }

@@ -8,13 +8,19 @@
 
 struct dialect {
     uint8_t separator;
-    bool csv; /* fields may be quoted */
+    bool csv;       /* fields may be quoted */
+    uint8_t escape; /* inside quotes, it makes a quote or itself data; 0: none */
 };
+
+#define MR_TABS ((struct dialect){.separator = '\t'})
+
+/* Returns the offset of the quote that closes the one at `open`, or text.n. */
+size_t mr__closing_quote(struct dialect d, struct slice text, size_t open);
 
 /* Returns the offset of the LF that ends the first CSV record, text.n if there is no such LF, or MR_CSV_UNCLOSED if
  * the text ends inside a quoted field. */
 #define MR_CSV_UNCLOSED SIZE_MAX
-size_t mr__csv_record_end(struct slice text, uint8_t separator);
+size_t mr__csv_record_end(struct dialect d, struct slice text);
 
 /* Returns the length of the first `count` fields without the separator after them; record.n if there are no more. */
 size_t mr__fields_length(struct dialect d, struct slice record, uint32_t count);

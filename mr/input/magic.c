@@ -1,11 +1,14 @@
 /* magic.c - see magic.h. Each signature is long enough, or binary enough, that ordinary text does not match it. */
 #include "mr/input/magic.h"
 
+#include <strings.h>
+
 #include "mr/util.h"
 
 #define BYTES(text)    text, sizeof(text) - 1
 #define TAR_MAGIC_AT   257U
 #define BZIP2_BLOCK_AT 4U
+#define SIGNED_BYTES   16U /* binary data follows a signature of letters within this many bytes */
 
 static const struct signature {
     size_t offset;
@@ -50,4 +53,52 @@ struct file_type mr__file_type(struct slice head)
     /* A cpio header is all digits; only the NUL after the first member's name tells it from text. */
     bool cpio = mr__starts_with(head, slice_str("07070")) && mr__find(head, 0) < mr__find(head, '\n');
     return (struct file_type){cpio ? "a cpio archive" : NULL, PACKING_NONE};
+}
+
+static bool has_suffix(const char *path, const char *suffix)
+{
+    const char *dot = strrchr(path, '.');
+    return dot && strcasecmp(dot, suffix) == 0;
+}
+
+bool mr__is_named_deflate(const char *path) { return has_suffix(path, ".deflate"); }
+
+static bool has_control_bytes(struct slice head)
+{
+    for (size_t i = 0; i < head.n; i++)
+        if (head.p[i] < ' ' && (head.p[i] == 0 || !strchr("\t\n\v\f\r\033", head.p[i]))) return true;
+    return false;
+}
+
+/* The two bytes of a zlib header also occur in text, so the rest must decompress. */
+static bool inflates(struct slice head)
+{
+    if (head.n < 2 || head.p[0] != 'x' || (head.p[0] << 8 | head.p[1]) % 31) return false;
+    struct unpack *codec = mr__unpack_new(PACKING_ZLIB, 0);
+    struct buf out = {0}, why = {0};
+    bool whole = head.n < MR_MAGIC_BYTES, binary = has_control_bytes(head);
+    bool valid = mr__unpack(codec, &head, &out, MIB, &why) == 0 && (whole ? mr__unpack_end(codec, &why) == 0 : binary);
+    mr__unpack_free(codec);
+    buf_free(&out);
+    buf_free(&why);
+    return valid;
+}
+
+struct file_type mr__hadoop_type(const char *path, struct slice head)
+{
+    static const struct {
+        const char *suffix, *start, *name;
+    } refused[] = {{".snappy", "\x82SNAPPY", "snappy data"}, {".lz4", "LZ4Block", "lz4 data"},
+                   {".orc", "ORC", "an ORC file"},           {".avro", "Obj\1", "an Avro file"},
+                   {".lzo_deflate", "\x89LZO", "lzo data"},  {".parquet", "PAR1", "a Parquet file"}};
+    bool binary = has_control_bytes(head) && !mr__starts_with(head, slice_str("\xff\xfe")) &&
+                  !mr__starts_with(head, slice_str("\xfe\xff"));
+    if (inflates(head) || (binary && mr__is_named_deflate(path))) return (struct file_type){"zlib data", PACKING_ZLIB};
+    for (size_t i = 0; binary && i < sizeof refused / sizeof *refused; i++) {
+        struct slice start = slice_str(refused[i].start);
+        bool signed_as =
+            mr__starts_with(head, start) && has_control_bytes(slice_of(head.p, min_u64(head.n, SIGNED_BYTES)));
+        if (signed_as || has_suffix(path, refused[i].suffix)) return (struct file_type){refused[i].name, PACKING_NONE};
+    }
+    return (struct file_type){NULL, PACKING_NONE};
 }

@@ -13,4 +13,10 @@ struct file_type {
 
 struct file_type mr__file_type(struct slice head);
 
+/* Recognizes the formats of Hadoop and Spark, which have a short signature or none, by the file's name and its binary
+ * contents. */
+struct file_type mr__hadoop_type(const char *path, struct slice head);
+
+bool mr__is_named_deflate(const char *path);
+
 #endif

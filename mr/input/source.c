@@ -90,7 +90,7 @@ int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *
         bool hold = !s->eof && out->n > start && out->p[out->n - 1] == '\r';
         out->n -= hold;
         s->held_cr = hold;
-        mr__replace_lone_cr(out, start);
+        if (!mr__reads_exact_csv(s->format)) mr__replace_lone_cr(out, start);
     }
     return 0;
 }
@@ -100,11 +100,25 @@ static struct slice head_of(const struct source *s)
     return slice_of(s->pending.p, min_u64(s->pending.n, MR_MAGIC_BYTES));
 }
 
+static struct file_type type_of(const struct source *s)
+{
+    struct file_type type = mr__file_type(head_of(s));
+    if (type.name || !s->format->tagged) return type;
+    return mr__hadoop_type(s->packed.codec ? "" : s->path, head_of(s));
+}
+
+/* A command that takes whole files has always received a .deflate file as it is. */
+enum packing mr__packing_by_name(const struct format *f, const char *path)
+{
+    if (f->raw) return PACKING_NONE;
+    return f->tagged && f->input != MR_IN_FILES && mr__is_named_deflate(path) ? PACKING_ZLIB : mr__packing_of(path);
+}
+
 /* Binary records may begin with any bytes, so for them the file name must agree. */
 static enum packing choose_packing(const struct source *s)
 {
-    struct file_type type = mr__file_type(head_of(s));
-    enum packing by_name = mr__packing_of(s->path);
+    struct file_type type = type_of(s);
+    enum packing by_name = mr__packing_by_name(s->format, s->path);
     const char *suffix = strrchr(s->path, '.');
     if (s->format->raw) return PACKING_NONE;
     if (s->text) {
@@ -127,7 +141,7 @@ static int start_unpacking(struct source *s, enum packing packing, struct buf *w
 
 static int start_decoding(struct source *s, struct buf *why)
 {
-    const char *type = mr__file_type(head_of(s)).name;
+    const char *type = type_of(s).name;
     if (type && s->format->raw) {
         s->text = false;
         return 0;

@@ -1,5 +1,6 @@
 /* source.h - an input file as a stream of bytes: read, decompressed, converted to UTF-8, with each lone CR replaced by
- * LF. The job's format and the first bytes of the file decide which of these steps apply. */
+ * LF. The job's format and the first bytes of the file decide which of these steps apply. In CSV, csv.h
+ * replaces the CRs instead. */
 #ifndef QFS_MR_INPUT_SOURCE_H
 #define QFS_MR_INPUT_SOURCE_H
 
@@ -41,6 +42,9 @@ void mr__source_seek(struct source *s, uint64_t offset);
 
 /* Appends about `want` bytes, and at least one unless it sets `eof`. Returns 0, or a negative error and `why`. */
 int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
+
+/* Returns the compression that the name of a file implies, whatever its contents. */
+enum packing mr__packing_by_name(const struct format *f, const char *path);
 
 /* Describes `err` for an input file and returns it. -ESTALE means that the file has changed. */
 int mr__input_error(struct buf *why, int err, const char *path);

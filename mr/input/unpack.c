@@ -43,6 +43,7 @@ struct unpack *mr__unpack_new(enum packing kind, uint64_t memory)
     u->kind = kind;
     u->memory = memory;
     if (kind == PACKING_GZIP) check(inflateInit2(&u->z, 15 + 16) == Z_OK);
+    if (kind == PACKING_ZLIB) check(inflateInit(&u->z) == Z_OK);
     if (kind == PACKING_ZSTD) {
         int bits = 63 - __builtin_clzll(memory), most = ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound;
         u->zstd = ZSTD_createDStream();
@@ -55,7 +56,7 @@ struct unpack *mr__unpack_new(enum packing kind, uint64_t memory)
 void mr__unpack_free(struct unpack *u)
 {
     if (!u) return;
-    if (u->kind == PACKING_GZIP) inflateEnd(&u->z);
+    if (u->z.state) inflateEnd(&u->z);
     if (u->bz.state) BZ2_bzDecompressEnd(&u->bz);
     ZSTD_freeDStream(u->zstd);
     lzma_end(&u->xz);
@@ -80,7 +81,7 @@ static int gunzip(struct unpack *u, struct slice *in, uint8_t *to, size_t *to_n,
     *in = mr__after(*in, given - u->z.avail_in);
     *to_n -= u->z.avail_out;
     if (rc == Z_STREAM_END || rc == Z_OK || rc == Z_BUF_ERROR) return rc == Z_STREAM_END;
-    mr__fmt(why, "%s", u->z.msg ? u->z.msg : "invalid gzip data");
+    mr__fmt(why, "%s", u->z.msg ? u->z.msg : "invalid deflate data");
     return -EBADMSG;
 }
 
@@ -154,7 +155,8 @@ static void skip_between_streams(struct unpack *u, struct slice *in)
 int mr__unpack(struct unpack *u, struct slice *in, struct buf *out, size_t want, struct buf *why)
 {
     static unpack_step *const steps[] = {
-        [PACKING_GZIP] = gunzip, [PACKING_ZSTD] = unzstd, [PACKING_BZIP2] = bunzip2, [PACKING_XZ] = unxz};
+        [PACKING_GZIP] = gunzip, [PACKING_ZSTD] = unzstd, [PACKING_BZIP2] = bunzip2, [PACKING_XZ] = unxz,
+        [PACKING_ZLIB] = gunzip};
     size_t enough = out->n + want;
 
     while (out->n < enough) {

@@ -4,7 +4,7 @@
 
 #include "base/base.h"
 
-enum packing { PACKING_NONE, PACKING_GZIP, PACKING_ZSTD, PACKING_BZIP2, PACKING_XZ };
+enum packing { PACKING_NONE, PACKING_GZIP, PACKING_ZSTD, PACKING_BZIP2, PACKING_XZ, PACKING_ZLIB };
 /* By the name's end: ".gz", ".zst". */
 enum packing mr__packing_of(const char *path);
 

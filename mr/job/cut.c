@@ -2,7 +2,7 @@
 #include "mr/job/cut.h"
 
 #include "mr/input/diagnose.h"
-#include "mr/input/unpack.h"
+#include "mr/input/source.h"
 #include "mr/util.h"
 
 #define TASKS_MAX       (1U << 20) /* The coordinator needs about half a KiB for each. */
@@ -26,7 +26,8 @@ static int add_split(struct cutter *c, uint32_t file, uint64_t off, uint64_t len
 {
     struct plan *p = c->plan;
     if (p->splits_n == TASKS_MAX) {
-        mr__fmt(c->why, "the input needs more than %u map tasks; set a larger --split-size", TASKS_MAX);
+        mr__fmt(c->why, "the input needs more than %u map tasks; set a larger %s", TASKS_MAX,
+                c->format->task_records ? "--task-records" : "--split-size");
         return -E2BIG;
     }
     if (p->splits_n == c->capacity) {
@@ -40,7 +41,7 @@ static int add_split(struct cutter *c, uint32_t file, uint64_t off, uint64_t len
 
 static int check_size(const struct format *f, const struct input_file *file, struct buf *why)
 {
-    bool packed = !f->raw && mr__packing_of(file->path) != PACKING_NONE;
+    bool packed = mr__packing_by_name(f, file->path) != PACKING_NONE;
 
     if (packed && file->size == 0) {
         mr__fmt(why, "the compressed input %s is damaged: it is empty", file->path);
@@ -90,8 +91,8 @@ static int cut_records(struct cutter *c, uint32_t file, struct slice chunk, uint
     return 0;
 }
 
-/* Whether a line end is quoted depends on everything before it, so the file is scanned from its start. */
-static int cut_csv(struct cutter *c, uint32_t file, struct split_reader *reader)
+/* Whether a line end ends a record depends on everything before it, so the file is scanned from its start. */
+static int cut_by_scanning(struct cutter *c, uint32_t file, struct split_reader *reader)
 {
     uint64_t size = c->plan->files[file].size;
     uint64_t start = 0;
@@ -111,18 +112,55 @@ static int cut_csv(struct cutter *c, uint32_t file, struct split_reader *reader)
     return add_split(c, file, start, size - start);
 }
 
+/* Ends a split after every --task-records records. */
+static int count_records(struct cutter *c, uint32_t file, struct split_reader *reader)
+{
+    const struct input_file *f = &c->plan->files[file];
+    uint64_t start = 0, records = 0, at;
+    struct slice chunk;
+    int rc;
+    while ((rc = mr__split_next(reader, &chunk, &at, c->why)) > 0) {
+        c->scanned += chunk.n;
+        for (struct format_record record; mr__format_record(c->format, &chunk, &record); at += record.raw.n) {
+            if (records++ < c->format->task_records) continue;
+            if (!mr__split_seekable(reader)) {
+                mr__fmt(c->why, "--task-records cannot divide %s; decompress it and convert it to UTF-8 first",
+                        f->path);
+                return -EINVAL;
+            }
+            rc = add_split(c, file, start, at - start);
+            if (rc < 0) return rc;
+            start = at;
+            records = 1;
+        }
+        if (c->options->progress) c->options->progress(c->options->arg, c->plan->files_n, c->scanned);
+    }
+    return rc < 0 || records == 0 ? rc : add_split(c, file, start, f->size - start);
+}
+
+static int add_counted(struct cutter *c, uint32_t file)
+{
+    const struct input_file *f = &c->plan->files[file];
+    struct split_reader *reader = NULL;
+    if (f->size == 0) return 0;
+    int rc = mr__split_open(f->path, f->size, f->mtime_ns, 0, f->size, c->format, &reader, c->why);
+    if (rc == 0) rc = count_records(c, file, reader);
+    mr__split_close(reader);
+    return rc;
+}
+
 static int add_large(struct cutter *c, uint32_t file)
 {
     struct input_file *f = &c->plan->files[file];
     struct split_reader *reader;
-    bool csv = c->format->input == MR_IN_CSV;
-    int rc = mr__split_open(f->path, f->size, f->mtime_ns, 0, csv ? f->size : 1, c->format, &reader, c->why);
+    bool scan = c->format->input == MR_IN_CSV || c->format->record_lines;
+    int rc = mr__split_open(f->path, f->size, f->mtime_ns, 0, scan ? f->size : 1, c->format, &reader, c->why);
     if (rc < 0) return rc;
     if (c->format->input == MR_IN_PAIRS || !mr__split_seekable(reader)) {
         c->plan->uncut_n++;
         rc = add_split(c, file, 0, f->size);
     } else {
-        rc = csv ? cut_csv(c, file, reader) : cut_evenly(c, file);
+        rc = scan ? cut_by_scanning(c, file, reader) : cut_evenly(c, file);
     }
     mr__split_close(reader);
     if (c->options->progress) c->options->progress(c->options->arg, c->plan->files_n, c->scanned);
@@ -159,6 +197,8 @@ int mr__plan_cut(struct plan *p, uint64_t split_bytes, const struct format *f, c
         p->bytes += size;
         if (f->input == MR_IN_FILES)
             rc = add_split(&c, i, 0, size);
+        else if (f->task_records)
+            rc = add_counted(&c, i);
         else
             rc = needs_cut(&c, size) ? add_large(&c, i) : add_small(&c, i);
     }

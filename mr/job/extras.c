@@ -1,6 +1,8 @@
 /* extras.c - see extras.h. */
 #include "mr/job/extras.h"
 
+#include <ctype.h>
+
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
 #include "mr/util.h"
@@ -13,16 +15,51 @@ static bool reads_text(const struct format *f, const struct mr_extras *x, const 
     return f->input == MR_IN_LINES || f->input == MR_IN_CSV;
 }
 
-static int parse_keys(struct order_format *order, const struct mr_extras *x, struct buf *why)
+/* A key that may name a column is parsed when the header is known (header.h). */
+static int parse_key(struct format *f, const char *text, bool may_name, struct buf *why)
 {
+    struct sort_key *key = &f->order.keys[f->order.keys_n];
+    size_t said = why->n;
+    int rc = mr__sort_key_parse(text, key, why);
+    if (!may_name || !*text) {
+        if (rc < 0 && !isdigit((unsigned char)*text))
+            mr__fmt(why, "; a column name needs --header and the mapper sort or identity");
+        return rc;
+    }
+    if (rc < 0) *key = (struct sort_key){.from.field = 1, .to.field = 1};
+    why->n = said;
+    f->table.key_texts[f->order.keys_n] = mr__strf("%s", text);
+    return 0;
+}
+
+static int parse_keys(struct format *f, const struct mr_extras *x, const struct mr_app *map, struct buf *why)
+{
+    bool may_name = x->header && (map == &mr__app_sort || map == &mr__app_identity);
     int rc = 0;
     if (x->sort_keys_n > MR_SORT_KEYS_MAX) {
         mr__fmt(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
         return -EINVAL;
     }
-    for (; rc == 0 && order->keys_n < x->sort_keys_n; order->keys_n++)
-        rc = mr__sort_key_parse(x->sort_keys[order->keys_n], &order->keys[order->keys_n], why);
+    for (; rc == 0 && f->order.keys_n < x->sort_keys_n; f->order.keys_n++)
+        rc = parse_key(f, x->sort_keys[f->order.keys_n], may_name, why);
     return rc;
+}
+
+static bool sums_values(const struct job *j)
+{
+    return strcmp(j->combine && strcmp(j->combine, "distinct") != 0 ? j->combine : j->reduce, "sum") == 0;
+}
+
+static void apply_input(struct job *j, const struct mr_settings *s)
+{
+    struct format *f = &j->format;
+    f->sums = sums_values(j);
+    f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
+    f->task_records = s->task_records;
+    f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
+    f->table.columns = s->columns ? mr__strf("%s", s->columns) : NULL;
+    f->table.copies_header = s->output_header && !*s->output_header;
+    if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
 }
 
 int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why)
@@ -43,15 +80,18 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     f->order.map_only = strcmp(j->reduce, "none") == 0;
     if (f->order.map_only) f->partition = MR_PARTITION_HASH;
     if (p->reduce.app == &mr__app_sort && !f->order.by_mapper) f->sort_values = true;
+    apply_input(j, s);
     int rc = mr__decoder_open(&decoder, (struct slice){0}, x->encoding, why);
     mr__decoder_close(&decoder);
-    return rc < 0 ? rc : parse_keys(&f->order, x, why);
+    return rc < 0 ? rc : parse_keys(f, x, p->map.app, why);
 }
 
 /* Settings that came after release 0.2.0 are tagged fields: u8 tag and bytes32 value, in ascending order of the tags.
  * A setting that has its default value is left out. A job with an unknown tag is refused. */
 enum tag {
     TAG_PRESENT = 1, /* empty; it marks a job that has no other tagged field */
+    TAG_RECORDS = 2,
+    TAG_TABLE = 3,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -63,10 +103,35 @@ static void put_field(struct buf *b, enum tag tag, struct buf *value)
     buf_clear(value);
 }
 
+static void encode_records(struct buf *b, const struct format *f)
+{
+    if (!f->sums && !f->record_lines && !f->task_records) return;
+    put_u8(b, f->sums);
+    put_u32(b, f->record_lines);
+    put_u32(b, f->task_records);
+}
+
+static void encode_table(struct buf *b, const struct format *f)
+{
+    const struct table_format *t = &f->table;
+    if (!f->text.header && !t->escape && !t->columns && !t->output_header.n) return;
+    put_u8(b, t->escape);
+    put_u8(b, t->copies_header);
+    mr__put_text(b, t->columns);
+    mr__put_text(b, t->source);
+    put_slice32(b, buf_slice(&t->header));
+    put_slice32(b, buf_slice(&t->output_header));
+    for (uint32_t i = 0; i < f->order.keys_n; i++) mr__put_text(b, t->key_texts[i]);
+}
+
 static void encode_fields(struct buf *b, const struct job *j)
 {
     struct buf value = {0};
     put_field(b, TAG_PRESENT, &value);
+    encode_records(&value, &j->format);
+    put_field(b, TAG_RECORDS, &value);
+    encode_table(&value, &j->format);
+    put_field(b, TAG_TABLE, &value);
     buf_free(&value);
 }
 
@@ -94,11 +159,37 @@ static uint8_t get_at_most(struct reader *r, uint8_t most)
     return r->bad ? 0 : value;
 }
 
+static void decode_records(struct reader *r, struct format *f)
+{
+    f->sums = get_at_most(r, 1);
+    f->record_lines = get_u32(r);
+    f->task_records = get_u32(r);
+    if (f->record_lines == 1 || (f->record_lines && f->input != MR_IN_LINES)) r->bad = true;
+}
+
+static void decode_table(struct reader *r, struct format *f)
+{
+    struct table_format *t = &f->table;
+    t->escape = get_u8(r);
+    t->copies_header = get_at_most(r, 1);
+    t->columns = mr__get_text(r);
+    t->source = mr__get_text(r);
+    put_bytes(&t->header, get_slice32(r));
+    put_bytes(&t->output_header, get_slice32(r));
+    for (uint32_t i = 0; i < f->order.keys_n; i++) t->key_texts[i] = mr__get_text(r);
+}
+
 static void decode_field(uint8_t tag, struct reader *value, struct job *j)
 {
     switch (tag) {
     case TAG_PRESENT:
         j->format.tagged = true;
+        break;
+    case TAG_RECORDS:
+        decode_records(value, &j->format);
+        break;
+    case TAG_TABLE:
+        decode_table(value, &j->format);
         break;
     default:
         value->bad = true;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "mr/input/decode.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/util.h"
 
@@ -69,6 +70,11 @@ void mr__format_free(struct format *f)
     free(f->params);
     free(f->cuts);
     free(f->text.encoding);
+    for (size_t i = 0; i < MR_SORT_KEYS_MAX; i++) free(f->table.key_texts[i]);
+    free(f->table.columns);
+    free(f->table.source);
+    buf_free(&f->table.header);
+    buf_free(&f->table.output_header);
     *f = (struct format){0};
 }
 
@@ -161,7 +167,7 @@ bool mr__format_decode(struct reader *r, struct format *out)
 
 static size_t key_end(const struct format *f, struct slice line)
 {
-    return mr__fields_length((struct dialect){'\t', false}, line, f->key_fields);
+    return mr__fields_length(MR_TABS, line, f->key_fields);
 }
 
 /* A quoted CSV field goes to the same part as the same value without quotes. */
@@ -241,7 +247,8 @@ int64_t mr__format_get_pair(struct slice in, struct slice *key, struct slice *va
 
 static size_t line_end(const struct format *f, struct slice in, struct slice *text)
 {
-    size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(in, f->separator), in.n) : mr__find(in, '\n');
+    size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(mr__input_dialect(f), in), in.n) : mr__find(in, '\n');
+    for (uint32_t i = 1; i < f->record_lines && n + 1 < in.n; i++) n += 1 + mr__find(mr__after(in, n + 1), '\n');
     *text = slice_sub(in, 0, n && in.p[n - 1] == '\r' && !f->text.untouched ? n - 1 : n);
     return n + (n < in.n);
 }
@@ -272,4 +279,15 @@ bool mr__format_record(const struct format *f, struct slice *rest, struct format
     out->raw = slice_sub(*rest, 0, n);
     *rest = slice_sub(*rest, n, rest->n - n);
     return true;
+}
+
+struct slice mr__format_clean(const struct format *f, struct slice records, struct buf *space)
+{
+    if (!mr__reads_exact_csv(f) || mr__find(records, '\r') == records.n) return mr__clean_lines(records, space);
+    buf_clear(space);
+    for (struct format_record record; mr__format_record(f, &records, &record);) {
+        put_bytes(space, record.text);
+        put_u8(space, '\n');
+    }
+    return buf_slice(space);
 }

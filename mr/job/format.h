@@ -9,6 +9,7 @@
 
 #define MR_PARAMS_MAX 256u
 #define MR_FIELDS_MAX 1000u
+#define MR_RECORD_SLACK (8u * KIB)     /* a record may grow by a TAB or by grep's prefix and still pass */
 
 struct text_format {
     bool normalize;                    /* the input is text: see source.h */
@@ -22,6 +23,17 @@ struct order_format {
     uint32_t keys_n;
     bool by_mapper;                    /* the mapper is the sort application, which applies the keys itself */
     bool map_only;                     /* pairs are not sorted at all */
+};
+
+/* header.h fills in what depends on the header of the input. */
+struct table_format {
+    uint8_t escape;                    /* --csv-escape */
+    char *columns;                     /* --columns; NULL: all */
+    char *key_texts[MR_SORT_KEYS_MAX]; /* the sort keys that may name columns */
+    bool copies_header;                /* --output-header without a text */
+    char *source;                      /* the first file that has a header; NULL: none */
+    struct buf header;                 /* of that file, without its line end */
+    struct buf output_header;          /* empty: none */
 };
 
 struct format {
@@ -52,17 +64,27 @@ struct format {
 
     /* A job that release 0.2.0 or earlier started has none of the following, and keeps the rules of its release. */
     bool tagged;
+    bool sums;                         /* the mapper's values go to the application sum */
+    uint32_t record_lines;             /* 0, or at least 2 */
+    uint32_t task_records;             /* 0: tasks are cut by size */
+    struct table_format table;
 };
 
 static inline struct dialect mr__input_dialect(const struct format *f)
 {
-    return (struct dialect){f->separator, f->input == MR_IN_CSV};
+    return (struct dialect){f->separator, f->input == MR_IN_CSV, f->table.escape};
 }
+
+/* Returns true if each line is a record, so that reading can start at any offset. */
+static inline bool mr__reads_lines(const struct format *f) { return f->input == MR_IN_LINES && !f->record_lines; }
+
+/* Returns true if the input is CSV by the rules of csv.h. Older jobs change the line ends inside quotes too. */
+static inline bool mr__reads_exact_csv(const struct format *f) { return f->input == MR_IN_CSV && f->tagged; }
 
 /* How a map output key divides into fields. A mapper of CSV input may print either CSV or TAB-separated keys. */
 static inline struct dialect mr__key_dialect(const struct format *f)
 {
-    return f->input == MR_IN_CSV && f->key_fields > 1 ? (struct dialect){'\t', false} : mr__input_dialect(f);
+    return f->input == MR_IN_CSV && (f->key_fields > 1 || f->table.columns) ? MR_TABS : mr__input_dialect(f);
 }
 
 extern const struct format mr__format_default;
@@ -91,5 +113,7 @@ struct format_record {
 };
 /* Takes the next record off `rest`. False: there is none. */
 bool mr__format_record(const struct format *f, struct slice *rest, struct format_record *out);
+/* Returns text records that each end in one LF. The result is `records` itself or lies in `space`. */
+struct slice mr__format_clean(const struct format *f, struct slice records, struct buf *space);
 
 #endif

@@ -10,8 +10,11 @@
 #include <unistd.h>
 
 #include "mr/job/cut.h"
+#include "mr/job/repeats.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
+
+#define TINY_BYTES 4096U /* a larger file is assumed to have a record */
 
 struct planner {
     struct plan *plan;
@@ -20,6 +23,7 @@ struct planner {
     char *output; /* the real path of the job's output, if it exists */
     uid_t user;
     size_t cap;
+    struct buf identities; /* repeats.h */
     struct buf *why;
 };
 
@@ -87,6 +91,7 @@ static int add_path(struct planner *pl, const char *path, bool below)
         pl->cap = pl->cap ? 2 * pl->cap : 64;
         pl->plan->files = xrealloc(pl->plan->files, pl->cap * sizeof *pl->plan->files);
     }
+    mr__identities_add(&pl->identities, &st);
     pl->plan->files[pl->plan->files_n++] =
         (struct input_file){.path = mr__absolute(path), .size = (uint64_t)st.st_size, .mtime_ns = mr__mtime(&st)};
     return 0;
@@ -98,11 +103,40 @@ static const char *base_of(const char *path)
     return slash ? slash + 1 : path;
 }
 
-/* A pattern finds what begins with "_" only where it says so. */
-static bool asks_for_hidden(const char *pattern)
+/* Removes the first name from a path. It is empty at the end. */
+static struct slice next_name(const char **path)
 {
-    const char *base = base_of(pattern);
-    return *base == '_' || strstr(base, "{_") || strstr(base, ",_");
+    *path += strspn(*path, "/");
+    struct slice name = slice_of(*path, strcspn(*path, "/"));
+    *path += name.n;
+    return name;
+}
+
+static size_t depth_of(const char *path)
+{
+    size_t depth = 0;
+    while (next_name(&path).n) depth++;
+    return depth;
+}
+
+static bool asks_for_hidden(struct slice part)
+{
+    for (size_t i = 0; i < part.n; i++)
+        if (part.p[i] == '_' && (i == 0 || strchr("{,\\", part.p[i - 1]))) return true;
+    return false;
+}
+
+/* A pattern finds a name that begins with "_" only where it says so. Braces around a slash shift the levels. */
+static bool is_hidden(const char *pattern, const char *path)
+{
+    bool aligned = depth_of(pattern) == depth_of(path);
+    const char *parts = pattern;
+    for (struct slice name; (name = next_name(&path)).n;) {
+        struct slice part = next_name(&parts);
+        if (name.p[0] != '_') continue;
+        if (aligned ? !asks_for_hidden(part) : !memmem(pattern, strlen(pattern), name.p, name.n)) return true;
+    }
+    return false;
 }
 
 /* Returns true if the directories before the first wildcard lead into the output. */
@@ -118,14 +152,14 @@ static bool names_output(const struct planner *pl, const char *pattern)
 
 static int add_pattern(struct planner *pl, const char *pattern)
 {
-    bool hidden = asks_for_hidden(pattern), explicit = names_output(pl, pattern);
+    bool explicit = names_output(pl, pattern);
     size_t found = 0;
     glob_t g;
     int rc = glob(pattern, GLOB_ERR | GLOB_BRACE, NULL, &g);
 
     if (rc && rc != GLOB_NOMATCH) return fail(pl->why, errno ? -errno : -EIO, "cannot search for the input", pattern);
     for (size_t i = 0; rc == 0 && i < g.gl_pathc; i++) {
-        if (*base_of(g.gl_pathv[i]) == '_' && !hidden) continue;
+        if (is_hidden(pattern, g.gl_pathv[i])) continue;
         if (!explicit && is_in_output(pl, g.gl_pathv[i])) continue;
         rc = add_path(pl, g.gl_pathv[i], false);
         found++;
@@ -166,62 +200,36 @@ static int add_input(struct planner *pl, const char *const *inputs, size_t n, si
     if (stat(inputs[i], &st) < 0) return add_pattern(pl, inputs[i]);
     if (n > 1 && is_in_output(pl, inputs[i]))
         mr__warn(&pl->plan->warnings, "the previous output %s is also named as an input, so this job reads it", pl->output);
-    return is_named_by_chance(inputs, n, i) ? 0 : add_path(pl, inputs[i], false);
+    size_t before = pl->plan->files_n;
+    int rc = is_named_by_chance(inputs, n, i) ? 0 : add_path(pl, inputs[i], false);
+    if (S_ISDIR(st.st_mode) && pl->plan->files_n == before && pl->format->tagged)
+        mr__warn(&pl->plan->warnings, "the input directory %s is empty, or has only %snames that begin with . or _",
+                 inputs[i], pl->format->flat ? "subdirectories and " : "");
+    return rc;
 }
 
-/* Real paths of directories; files of one directory come together. */
-struct real_dir {
-    char *path, *real;
-};
-
-/* The same for every way to write a path: where its directory really is, and its name in there. */
-static char *real_name(const char *path, struct real_dir *d)
+/* A small file may hold only a header, a byte order mark or an empty compressed stream. */
+static bool may_have_records(const struct input_file *file, const struct format *f)
 {
-    size_t n = (size_t)(base_of(path) - path);
-    if (!d->path || strlen(d->path) != n || memcmp(d->path, path, n) != 0) {
-        free(d->path);
-        free(d->real);
-        d->path = mr__str(slice_of(path, n));
-        d->real = realpath(d->path, NULL);
-    }
-    return mr__strf("%s/%s", d->real ? d->real : d->path, path + n);
+    struct split_reader *in = NULL;
+    struct buf why = {0};
+    struct slice chunk;
+    uint64_t at;
+    if (f->input == MR_IN_FILES || file->size > TINY_BYTES) return true;
+    if (file->size == 0) return false;
+    bool may = mr__split_open(file->path, file->size, file->mtime_ns, 0, file->size, f, &in, &why) < 0 ||
+               mr__split_next(in, &chunk, &at, &why) != 0;
+    mr__split_close(in);
+    buf_free(&why);
+    return may;
 }
 
-struct named {
-    char *name;
-    size_t at;
-};
-
-static int by_name_and_place(const void *a, const void *b)
+static void warn_if_empty(struct plan *p, const struct format *f)
 {
-    const struct named *x = a, *y = b;
-    int c = strcmp(x->name, y->name);
-    return c ? c : x->at < y->at ? -1 : x->at > y->at;
-}
-
-/* Keeps the first of each file, in order. */
-static void drop_repeated(struct plan *p)
-{
-    struct named *v = xmalloc((p->files_n + 1) * sizeof *v);
-    bool *repeated = xcalloc(p->files_n + 1, sizeof *repeated);
-    struct real_dir dir = {0};
-    size_t kept = 0;
-
-    for (size_t i = 0; i < p->files_n; i++) v[i] = (struct named){real_name(p->files[i].path, &dir), i};
-    qsort(v, p->files_n, sizeof *v, by_name_and_place);
-    for (size_t i = 1; i < p->files_n; i++) repeated[v[i].at] = strcmp(v[i].name, v[i - 1].name) == 0;
-    for (size_t i = 0; i < p->files_n; i++) {
-        if (repeated[i])
-            free(p->files[i].path);
-        else
-            p->files[kept++] = p->files[i];
-    }
-    for (size_t i = 0; i < p->files_n; i++) free(v[i].name);
-    p->files_n = kept;
-    free(dir.path);
-    free(dir.real);
-    free(v);
-    free(repeated);
+    if (!f->tagged || (p->files_n == 0 && p->warnings.n)) return;
+    for (size_t i = 0; i < p->files_n; i++)
+        if (may_have_records(&p->files[i], f)) return;
+    mr__warn(&p->warnings, "the input is empty: it has no records%s", f->text.header ? " after the header" : "");
 }
 
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,
@@ -241,9 +249,11 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     if (o->output) pl.output = realpath(o->output, NULL);
     for (size_t i = 0; i < n && rc == 0; i++) rc = add_input(&pl, inputs, n, i);
     if (rc == 0) {
-        drop_repeated(out);
+        mr__drop_repeats(out, &pl.identities);
         rc = mr__plan_cut(out, split_bytes, f, o, why);
     }
+    if (rc == 0) warn_if_empty(out, f);
+    buf_free(&pl.identities);
     free(pl.output);
     if (rc < 0) mr__plan_free(out);
     return rc;

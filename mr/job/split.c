@@ -1,6 +1,7 @@
 /* split.c - reading a split (split.h).
  *
- * Bytes come from a source (source.h). The planner cuts CSV files exactly between records. Line borders are
+ * Bytes come from a source (source.h). The planner cuts CSV and --record-lines exactly between records.
+ * Line borders are
  * found by the reader: it begins behind the first LF at or after the byte before the split (so a line that begins
  * exactly at the border is its own) and goes on to the end of the line that its last byte belongs to.
  *
@@ -12,6 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
 #include "mr/input/source.h"
 #include "mr/job/warning.h"
@@ -39,6 +41,7 @@ struct split_reader {
     struct source source;
     uint64_t counted;     /* the file offset up to which `taken` has been reported */
     struct buf header, warnings;
+    struct csv_scan csv;  /* of the last window */
 };
 
 /* ---- the stream ---- */
@@ -68,8 +71,8 @@ static int fill(struct split_reader *r, uint64_t n, struct buf *why)
 /* Moves to the first line that begins in the split. */
 static int skip_to_line(struct split_reader *r, struct buf *why)
 {
-    mr__source_seek(&r->source, r->at - (r->format->input == MR_IN_LINES));
-    if (r->format->input != MR_IN_LINES) return 0;
+    mr__source_seek(&r->source, r->at - mr__reads_lines(r->format));
+    if (!mr__reads_lines(r->format)) return 0;
     for (r->at--; r->at < r->size;) {
         int rc = fill(r, READ_BYTES, why);
         if (rc < 0) return rc;
@@ -223,14 +226,46 @@ static size_t whole_lines(const struct split_reader *r, const struct window *w)
     return w->at_end ? n : 0;
 }
 
-/* Bytes that are whole pairs; 0: not one. *bad: what stands there is none. */
-static size_t whole_pairs(const struct window *w, bool *bad)
+/* Bytes that are whole records of several lines and begin in the split. *bad: the stream ends inside one. */
+static size_t whole_line_groups(struct split_reader *r, const struct window *w, bool *bad)
 {
-    struct slice rest = w->bytes, key, value;
-    int64_t n;
-    while ((n = mr__format_get_pair(rest, &key, &value)) > 0) rest = slice_sub(rest, (size_t)n, rest.n - (size_t)n);
-    if (n < 0 || (w->at_end && rest.n)) *bad = true;
-    return w->bytes.n - rest.n;
+    size_t n = 0, at = 0;
+    for (uint64_t lines = 1; at < w->bytes.n && r->at + n < r->end; lines++) {
+        at += mr__find(mr__after(w->bytes, at), '\n');
+        if (at == w->bytes.n && !w->at_end) break;
+        at += at < w->bytes.n;
+        if (lines % r->format->record_lines == 0) n = at;
+    }
+    if (!w->at_end || r->at + n >= r->end) return n;
+    *bad = text_trim(mr__after(w->bytes, n)).n > 0;
+    r->end = r->at + n; /* Blank lines at the end are no record. */
+    return n;
+}
+
+/* Bytes that are whole pairs; 0: not one. *bad: what stands there is none. */
+static size_t whole_pairs(const struct split_reader *r, const struct window *w, bool *bad)
+{
+    struct slice key, value;
+    size_t n = 0;
+    for (int64_t length; r->at + n < r->end; n += (size_t)length) {
+        if ((length = mr__format_get_pair(mr__after(w->bytes, n), &key, &value)) > 0) continue;
+        *bad = length < 0 || (w->at_end && n < w->bytes.n);
+        break;
+    }
+    return n;
+}
+
+static size_t whole_exact_csv(struct split_reader *r, const struct window *w, bool *bad)
+{
+    r->csv = (struct csv_scan){.dialect = mr__input_dialect(r->format),
+                               .text = w->bytes.n ? r->buf.p + r->pos : NULL,
+                               .length = w->bytes.n,
+                               .limit = (size_t)min_u64(r->end - r->at, SIZE_MAX),
+                               .at_end = w->at_end,
+                               .lone_cr = r->source.text};
+    size_t n = mr__csv_scan(&r->csv);
+    *bad = r->csv.fault != CSV_VALID;
+    return n;
 }
 
 /* Bytes that are whole CSV records and begin in the split. *bad: the stream ends inside a quoted field. */
@@ -239,7 +274,7 @@ static size_t whole_csv(const struct split_reader *r, const struct window *w, bo
     size_t n = 0;
     while (n < w->bytes.n && r->at + n < r->end) {
         struct slice rest = mr__after(w->bytes, n);
-        size_t end = mr__csv_record_end(rest, r->format->separator);
+        size_t end = mr__csv_record_end(mr__input_dialect(r->format), rest);
         *bad = end == MR_CSV_UNCLOSED && w->at_end;
         if (end >= rest.n) return w->at_end && !*bad ? w->bytes.n : n;
         n += end + 1;
@@ -248,7 +283,7 @@ static size_t whole_csv(const struct split_reader *r, const struct window *w, bo
 }
 
 /* How many bytes can be given; 0: more must be looked at. */
-static size_t find_records(const struct split_reader *r, const struct window *w, bool *bad)
+static size_t find_records(struct split_reader *r, const struct window *w, bool *bad)
 {
     size_t size = r->format->record_bytes, n = (size_t)min_u64(w->bytes.n, r->end - r->at);
 
@@ -256,13 +291,14 @@ static size_t find_records(const struct split_reader *r, const struct window *w,
     case MR_IN_FILES:
         return w->at_end ? w->bytes.n : 0;
     case MR_IN_CSV:
-        return whole_csv(r, w, bad);
+        return mr__reads_exact_csv(r->format) ? whole_exact_csv(r, w, bad) : whole_csv(r, w, bad);
     case MR_IN_PAIRS:
-        return whole_pairs(w, bad);
+        return whole_pairs(r, w, bad);
     case MR_IN_RECORDS:
         *bad = w->at_end && n % size;
         return n / size * size;
     case MR_IN_LINES:
+        if (r->format->record_lines) return whole_line_groups(r, w, bad);
         break;
     }
     return w->bytes.n > w->searched || w->at_end ? whole_lines(r, w) : 0;
@@ -283,11 +319,57 @@ static int too_large(const struct split_reader *r, struct buf *why)
     return -EMSGSIZE;
 }
 
+/* A chunk can exceed the limit, because the window doubles. Only its first record can be that long. */
+static bool starts_too_large(const struct split_reader *r)
+{
+    struct slice chunk = slice_sub(rest_of(r), 0, r->given);
+    struct format_record first;
+    return r->format->tagged && chunk.n > record_max(r->format) && mr__format_record(r->format, &chunk, &first) &&
+           first.text.n > record_max(r->format);
+}
+
+/* Returns the number of the line at an offset from the current position. The file is read again to count them. */
+static unsigned long long line_at(const struct split_reader *r, size_t ahead)
+{
+    struct format lines = *r->format;
+    struct source source = {.format = &lines, .path = r->file.path, .fd = r->file.fd, .size = r->size};
+    struct buf text = {0}, why = {0};
+    unsigned long long line = 1;
+    lines.input = MR_IN_LINES;
+    int rc = mr__source_open(&source, &why);
+    for (uint64_t left = r->at + ahead; rc == 0 && left && !source.eof; left -= text.n) {
+        buf_clear(&text);
+        rc = mr__source_read(&source, READ_BYTES, &text, &why);
+        text.n = min_u64(text.n, left);
+        for (size_t i = 0; i < text.n; i++) line += text.p[i] == '\n';
+    }
+    mr__source_close(&source);
+    buf_free(&text);
+    buf_free(&why);
+    return line;
+}
+
+static void explain_text_after_quote(const struct split_reader *r, struct buf *why)
+{
+    struct slice rest = mr__after(rest_of(r), r->csv.closed);
+    unsigned long long opened = line_at(r, r->csv.opened), closed = line_at(r, r->csv.closed);
+    mr__fmt(why, "%s, line %llu: text follows a closing quote: '%s'; ", r->file.path, closed,
+            text_show(slice_of(rest.p, mr__find(rest, '\n'))).text);
+    if (opened != closed) mr__fmt(why, "the quote was opened on line %llu and may be a stray one; ", opened);
+    mr__fmt(why, "write a quote inside quotes as \"\"%s", r->format->table.escape ? "" : ", or use --csv-escape '\\' if the file writes \\\"");
+}
+
 static int cut_off(const struct split_reader *r, struct buf *why)
 {
     unsigned long long at = r->at + r->given;
-    if (r->format->input == MR_IN_CSV)
-        mr__fmt(why, "%s: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path, at,
+    if (r->csv.fault == CSV_TEXT_AFTER_QUOTE)
+        explain_text_after_quote(r, why);
+    else if (r->format->record_lines)
+        mr__fmt(why, "%s, line %llu: the last record has fewer than %u lines; check the file and --record-lines",
+                r->file.path, line_at(r, r->given), r->format->record_lines);
+    else if (r->format->input == MR_IN_CSV)
+        mr__fmt(why, "%s, line %llu: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path,
+                line_at(r, r->given), at,
                 text_show(mr__after(rest_of(r), r->given)).text);
     else
         mr__fmt(why, "%s: the %s at byte %llu is invalid or cut off", r->file.path,
@@ -322,6 +404,7 @@ static void account(struct split_reader *r, struct slice chunk)
     uint64_t reached = mr__split_seekable(r) ? r->at + chunk.n : r->source.offset;
     if (r->source.text && !r->begun) mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
     if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
+    if (mr__reads_exact_csv(r->format)) mr__diagnose_escapes(r->format, r->file.path, chunk, &r->warnings);
     r->begun = true;
     r->left -= min_u64(r->left, chunk.n);
     r->taken = reached - r->counted;
@@ -344,7 +427,7 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
         r->given = find_records(r, &w, &bad);
         if (r->given || bad || (whole && w.at_end)) break;
         w.searched = w.bytes.n;
-        if (w.bytes.n > record_max(r->format)) return too_large(r, why);
+        if (w.bytes.n > record_max(r->format) + strlen("\r")) return too_large(r, why);
         if (w.bytes.n < rest.n) {
             look *= 2;
             continue;
@@ -353,11 +436,22 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
         want = max_u64(want, r->buf.n);
     }
     if (bad) return cut_off(r, why);
+    if (starts_too_large(r)) return too_large(r, why);
     if (over(r)) return finish(r, why);
     *chunk = slice_sub(rest_of(r), 0, r->given);
     *off = r->at;
     account(r, *chunk);
     return 1;
+}
+
+int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why)
+{
+    struct slice chunk = {0};
+    uint64_t at = 0;
+    int rc;
+    while ((rc = mr__split_next(r, &chunk, &at, why)) > 0 && at + chunk.n < offset) continue;
+    if (rc > 0) r->given = (size_t)(offset - at);
+    return rc < 0 ? rc : 0;
 }
 
 void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }

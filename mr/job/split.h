@@ -37,7 +37,7 @@ struct plan {
 };
 
 /* Files as they are, globs in byte order, directories with all below them in byte order (both without names that begin
- * with "." or "_"); a file that is named twice, in whatever spelling, counts once. A job's records (_SUCCESS ...) are
+ * with "." or "_"); a file that is reached twice, by whatever path, counts once. A job's records (_SUCCESS ...) are
  * left out where something else of their directory is named with them: a shell's pattern did it. Empty files have a
  * split only where files are taken whole. 0, or a negative error and `why`. */
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,
@@ -69,13 +69,15 @@ void mr__split_forget(struct split_file *kept); /* closes what is kept */
 /* 1 with a chunk that lives until the next call, and where in the file (or in what comes out of a compressed one) it
  * begins; 0 at the end; or an error, also there if the file has changed meanwhile. */
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why);
+/* Moves forward to `offset`, where a record starts or the last one ends. Returns 0, or an error and `why`. */
+int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why);
 /* Gives no more, once so many bytes were given: for a sample. Whole files stay whole. */
 void mr__split_limit(struct split_reader *r, uint64_t bytes);
 /* Bytes of the file that the last chunk stands for; of a compressed file: that were read for it. */
 uint64_t mr__split_taken(const struct split_reader *r);
 /* Returns true if the file can be read from any offset, and so can have several splits. */
 bool mr__split_seekable(const struct split_reader *r);
-/* Returns true if chunks are text, which needs mr__clean_lines() before a program sees its line ends. */
+/* Returns true if chunks are text, which needs mr__format_clean() before a program sees its line ends. */
 bool mr__split_is_text(const struct split_reader *r);
 /* With --header, returns the first record of the file. It is never part of a chunk. */
 struct slice mr__split_header(const struct split_reader *r);

@@ -20,12 +20,44 @@ static const char *check_input(const struct format *f, const struct mr_options *
     return NULL;
 }
 
+static const char *check_records(const struct format *f, const struct mr_options *o)
+{
+    if (f->record_lines && f->input != MR_IN_LINES) return "--record-lines applies only to --input-format lines";
+    if (f->record_lines && (f->text.header || f->table.columns))
+        return "--record-lines cannot be combined with --header or --columns";
+    if (f->task_records && o->split_bytes) return "--task-records and --split-size both size the tasks; omit one";
+    if (f->task_records > 1 && f->input == MR_IN_FILES)
+        return "a file that is read whole is always a task of its own; omit --task-records";
+    return NULL;
+}
+
+static const char *check_table(const struct job *j, const struct programs *p)
+{
+    const struct format *f = &j->format;
+    const struct table_format *t = &f->table;
+    if (t->escape && f->input != MR_IN_CSV) return "--csv-escape applies only to --input-format csv";
+    if (t->escape && (t->escape == f->separator || strchr("\r\n", t->escape)))
+        return "--csv-escape cannot be the field separator or a line end";
+    if (t->columns && !mr__program_is_built_in(j->map))
+        return "--columns applies only to the built-in mappers; another mapper selects its own columns";
+    if (t->columns && f->input != MR_IN_LINES && f->input != MR_IN_CSV)
+        return "--columns applies only to --input-format lines or csv";
+    if ((t->copies_header || t->output_header.n) && f->output != MR_OUT_LINES)
+        return "--output-header applies only to --output-format lines";
+    if (t->copies_header && !f->text.header)
+        return "--output-header copies the header of the input; add --header, or write --output-header=TEXT";
+    if (t->copies_header && mr__app_scans_text(p->map.app))
+        return "the output of this application has other columns than its input; write --output-header=TEXT";
+    return NULL;
+}
+
 static const char *check_fields(const struct format *f, const struct mr_options *o, const struct programs *p)
 {
     bool commands = p->map.command || p->combine.command || p->reduce.command;
     bool fixed_keys = mr__app_scans_text(p->map.app) || f->order.by_mapper;
     bool separates = f->input == MR_IN_CSV || f->partition == MR_PARTITION_FIELD || f->order.keys_n ||
-                     (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity;
+                     (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity ||
+                     f->table.columns;
     if (f->pipe == MR_PIPE_PAIRS && !commands) return "--pipe applies only to commands, and this job runs none";
     if (f->key_fields > 1 && fixed_keys && !commands)
         return "--key-fields does not apply to this application; to sort by fields, use --sort-key";
@@ -74,6 +106,8 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
 {
     const struct format *f = &j->format;
     const char *problem = check_input(f, o);
+    if (!problem) problem = check_records(f, o);
+    if (!problem) problem = check_table(j, p);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_fields(f, o, p);
     if (!problem) return 0;

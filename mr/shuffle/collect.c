@@ -84,10 +84,12 @@ int mr__collect_error(const struct collect *c, struct slice *what)
 
 /* ---- taking in ---- */
 
-static bool too_large(struct collect *c, struct slice key, size_t value_n)
+/* `encoded`: the key was made from sort keys. */
+static bool too_large(struct collect *c, struct slice key, size_t value_n, bool encoded)
 {
     if (c->err) return true;
-    if (key.n <= MR_KEY_MAX && value_n <= MR_PAIR_MAX - key.n) return false;
+    if (key.n <= MR_KEY_MAX + MR_RECORD_SLACK && value_n <= MR_PAIR_MAX - key.n) return false;
+    if (encoded && key.n <= MR_STORED_MAX && value_n <= MR_STORED_MAX - key.n) return false;
     mr__fmt(&c->what, "a pair with a key of %zu and a value of %zu bytes is too large (key: %u MiB, both: %u MiB)",
             key.n, value_n, MR_KEY_MAX / MIB, MR_PAIR_MAX / MIB);
     c->err = -EMSGSIZE;
@@ -97,7 +99,7 @@ static bool too_large(struct collect *c, struct slice key, size_t value_n)
 static void add_entry(struct collect *c, struct slice key, struct slice value)
 {
     struct slice routed = c->wraps ? mr__order_wrap(&c->wrapper, c->o.format, &key, &value) : key;
-    if (c->wraps && too_large(c, key, value.n)) return;
+    if (c->wraps && too_large(c, key, value.n, true)) return;
     uint8_t *p = arena_take(&c->arena, 8 + key.n + value.n);
     store_u32(p, (uint32_t)key.n);
     store_u32(p + 4, (uint32_t)value.n);
@@ -166,7 +168,7 @@ static __attribute__((noinline)) void add_number(struct collect *c, struct slice
     char text[MR_DECIMAL_MAX];
     if (c->o.fold != MR_FOLD_SUM) {
         mr__collect_pair(c, key, mr__decimal(text, n));
-    } else if (!too_large(c, key, sizeof text)) {
+    } else if (!too_large(c, key, sizeof text, false)) {
         c->pairs++;
         spill_if_full(c);
         mr__table_add(c->table, key, 1, n);
@@ -206,7 +208,7 @@ static void add_decimal(struct collect *c, struct slice key, struct slice value)
 void mr__collect_pair(struct collect *c, struct slice key, struct slice value)
 {
     int64_t n;
-    if (too_large(c, key, value.n)) return;
+    if (too_large(c, key, value.n, c->o.format->order.by_mapper)) return;
     if (c->o.fold == MR_FOLD_SUM) {
         if (mr__number(text_trim(value), &n))
             mr__collect_number(c, key, n);

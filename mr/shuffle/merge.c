@@ -16,7 +16,7 @@
 #include "mr/util.h"
 
 #define FAN_IN_MAX 256u
-#define BLOCK_MAX  (MR_PAIR_MAX + 64u)
+#define BLOCK_MAX  (MR_STORED_MAX + 64u)
 
 struct cursor {
     int fd;

@@ -81,7 +81,7 @@ static void move_to(struct run_writer *w, uint32_t part)
 
 void mr__run_add(struct run_writer *w, uint32_t part, struct slice key, struct slice value)
 {
-    check(key.n <= MR_KEY_MAX && key.n + value.n <= MR_PAIR_MAX);
+    check(key.n + value.n <= MR_STORED_MAX);
     move_to(w, part);
     size_t need = 8 + key.n + value.n;
     if (w->block.n && w->block.n + need > MR_BLOCK_BYTES) end_block(w);

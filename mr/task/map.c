@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
-#include "mr/input/decode.h"
 #include "mr/job/document.h"
+#include "mr/job/header.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/job/context.h"
@@ -29,13 +29,29 @@ static int collect_result(const struct collect *out, struct buf *why)
     return rc;
 }
 
+/* An empty cell adds nothing to a sum. A pair without a key either is a blank line, which sum ignores. */
+static struct slice summand(struct slice key, struct slice value)
+{
+    return text_trim(value).n || text_trim(key).n == 0 ? value : slice_str("0");
+}
+
 /* ---- applications ---- */
+
+struct mapping {
+    struct context x;
+    struct selection *selection; /* NULL: the application gets all columns */
+};
 
 /* What a mapper emits takes no way around: a word is counted in some 25 ns, all in all. */
 static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 {
     const struct context *x = container_of(c, struct context, pub);
     mr__collect_pair(x->arg, slice_of(key.p, key.n), slice_of(value.p, value.n));
+}
+
+static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
+{
+    emit(c, key, mr__bytes(summand(slice_of(key.p, key.n), slice_of(value.p, value.n))));
 }
 
 static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
@@ -48,19 +64,33 @@ static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
 static bool admit(struct skip *s, uint64_t off, uint64_t len)
 {
     if (!s) return true;
-    if (s->records >= s->limit || mr__skipped(s, off)) return false;
+    if (mr__skip_is_full(s) || mr__skipped(s, off)) return false;
     s->records++;
     s->last = (struct skip_range){off, len, s->file};
-    return true;
+    return s->records > s->first;
 }
 
 /* A CSV record or a whole file may contain line ends. `space` is NULL for input that is not text. */
 static struct slice record_text(const struct format *f, const struct format_record *record, struct buf *space)
 {
-    if (!space || f->input == MR_IN_LINES) return record->text;
-    struct slice text = mr__clean_lines(record->raw, space);
-    if (f->input == MR_IN_CSV) text.n--;
+    if (!space || mr__reads_lines(f) || mr__reads_exact_csv(f)) return record->text;
+    struct slice text = mr__format_clean(f, record->raw, space);
+    if (f->input != MR_IN_FILES) text.n--;
     return text;
+}
+
+static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
+{
+    struct selection *selection = container_of(x, struct mapping, x)->selection;
+    struct slice text = slice_of(r->text.p, r->text.n);
+    if (selection && text.n == 0) return 0;
+    if (selection && !mr__selection_apply(selection, &text)) {
+        x->pub.fail(&x->pub, "the record at byte %llu of %s has no column %u: '%s'; correct it, or use --skip-bad",
+                    (unsigned long long)r->offset, r->path, selection->highest, text_show(text).text);
+        return 1;
+    }
+    r->text = mr__bytes(text);
+    return app->map(&x->pub, r);
 }
 
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
@@ -70,10 +100,11 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
 
     if (!admit(s, r->offset, record->raw.n)) return 0;
     bool whole_line = x->cleaned && app->unit == MR_BLOCK && !mr__app_scans_text(app);
-    r->text = mr__bytes(whole_line ? mr__clean_lines(record->raw, x->cleaned) : record_text(x->c->format, record, x->cleaned));
+    r->text = mr__bytes(whole_line ? mr__format_clean(x->c->format, record->raw, x->cleaned)
+                                   : record_text(x->c->format, record, x->cleaned));
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
-    int result = app->map(&x->pub, r);
+    int result = map_columns(app, x, r);
     mr__context_moved(x);
     if (s && s->one_by_one && result == 0 && !x->failed) s->mark->within = false;
     return result;
@@ -117,39 +148,41 @@ static int map_lines(const struct mr_app *app, struct context *x, struct mr_reco
 static int map_chunk(const struct mr_app *app, struct context *x, struct mr_record *r, struct slice chunk)
 {
     const struct format *f = x->c->format;
-    bool block = app->unit == MR_BLOCK && (f->input == MR_IN_LINES || f->input == MR_IN_RECORDS);
+    bool lines = mr__reads_lines(f) && !f->table.columns;
+    bool block = app->unit == MR_BLOCK && (lines || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
     /* Where line ends have to change, each line is its own block, so that its offset stays right. */
-    if (block && x->cleaned && mr__clean_lines(chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
+    if (block && x->cleaned && mr__format_clean(f, chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
     if (block && !(x->c->skip && x->c->skip->one_by_one)) return app->map(&x->pub, r);
-    if (f->input == MR_IN_LINES && !x->c->skip) return map_lines(app, x, r, chunk);
+    if (lines && !x->c->skip) return map_lines(app, x, r, chunk);
     return map_records(app, x, r, chunk);
 }
 
 static int map_app(const struct mr_app *app, const struct program_context *c, struct split_reader *in,
-                   struct collect *out, struct buf *why)
+                   struct selection *selection, struct collect *out, struct buf *why)
 {
+    const struct format *f = c->format;
+    struct mapping m = {.selection = selection->count ? selection : NULL};
     struct mr_record r = {.document = mr__document_name(c->path, c->name_depth), .path = c->path};
     struct buf cleaned = {0};
     struct slice chunk;
-    struct context x;
     int rc;
 
-    mr__context_init(&x, c, why);
-    x.pub.emit = emit;
-    x.pub.emit_number = emit_number;
-    x.arg = out;
-    if (mr__split_is_text(in) && (!mr__app_scans_text(app) || c->format->input == MR_IN_CSV)) x.cleaned = &cleaned;
-    rc = app->begin ? mr__context_result(&x, app->begin(&x.pub), "begin") : 0;
+    mr__context_init(&m.x, c, why);
+    m.x.pub.emit = f->sums ? emit_summand : emit;
+    m.x.pub.emit_number = emit_number;
+    m.x.arg = out;
+    if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
+    rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
-        rc = mr__context_result(&x, map_chunk(app, &x, &r, chunk), "map");
+        rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
         if (rc == 0) rc = collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += taken;
         c->touch(c->arg, taken);
     }
-    if (rc == 0 && app->end) rc = mr__context_result(&x, app->end(&x.pub), "end");
+    if (rc == 0 && app->end) rc = mr__context_result(&m.x, app->end(&m.x.pub), "end");
     buf_free(&cleaned);
     return rc == 0 ? collect_result(out, why) : rc;
 }
@@ -159,24 +192,37 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
 struct command_output {
     const struct format *format;
     struct collect *out;
+    bool may_be_header; /* the next line is the first, and the parts get their own header */
 };
+
+static bool is_header(struct command_output *o, struct slice line)
+{
+    if (!o->may_be_header) return false;
+    o->may_be_header = false;
+    if (line.n && line.p[line.n - 1] == '\r') line.n--;
+    return mr__headers_equal(mr__input_dialect(o->format), line, buf_slice(&o->format->table.output_header));
+}
 
 static void line_to_collect(void *arg, struct slice line)
 {
     struct command_output *o = arg;
     struct slice key, value;
+    if (is_header(o, line)) return;
     mr__format_line(o->format, line, &key, &value);
-    mr__collect_pair(o->out, key, value);
+    mr__collect_pair(o->out, key, o->format->sums && key.n < line.n ? summand(key, value) : value);
 }
 
 static void pair_to_collect(void *arg, struct slice key, struct slice value)
 {
     struct command_output *o = arg;
-    mr__collect_pair(o->out, key, value);
+    mr__collect_pair(o->out, key, o->format->sums ? summand(key, value) : value);
 }
 
 /* In a map-only job, what a command prints is not divided into key and value. */
-static void output_to_collect(void *arg, struct slice bytes) { pair_to_collect(arg, (struct slice){0}, bytes); }
+static void output_to_collect(void *arg, struct slice bytes)
+{
+    if (!is_header(arg, bytes)) pair_to_collect(arg, (struct slice){0}, bytes);
+}
 
 /* What is written to a command. */
 struct feed {
@@ -211,7 +257,7 @@ static int make_feed(struct feed *feed, struct skip *skip, struct slice *chunk, 
     if (f->input == MR_IN_FILES) {
         if (admit(skip, off, chunk->n)) rc = put_record(feed, &record, why);
     } else {
-        while (rc == 0 && mr__format_record(f, &rest, &record))
+        while (rc == 0 && !mr__skip_is_full(skip) && mr__format_record(f, &rest, &record))
             if (admit(skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n))
                 rc = put_record(feed, &record, why);
     }
@@ -222,7 +268,7 @@ static int make_feed(struct feed *feed, struct skip *skip, struct slice *chunk, 
 static int feed_chunk(struct feed *feed, struct skip *skip, struct slice chunk, uint64_t off, struct buf *why)
 {
     int rc = make_feed(feed, skip, &chunk, off, why);
-    if (feed->text && feed->format->pipe == MR_PIPE_LINES) chunk = mr__clean_lines(chunk, &feed->cleaned);
+    if (feed->text && feed->format->pipe == MR_PIPE_LINES) chunk = mr__format_clean(feed->format, chunk, &feed->cleaned);
     return rc < 0 ? rc : mr__stream_feed(feed->stream, chunk, why);
 }
 
@@ -231,7 +277,7 @@ static int map_command(const struct program *p, const struct program_context *c,
 {
     struct environment env = {0};
     struct reporter reporter = {.c = c};
-    struct command_output output = {c->format, out};
+    struct command_output output = {c->format, out, c->format->text.header && c->format->table.output_header.n};
     struct feed feed = {.format = c->format, .text = mr__split_is_text(in)};
     struct slice chunk;
     uint64_t off;
@@ -254,7 +300,7 @@ static int map_command(const struct program *p, const struct program_context *c,
                                .idle_arg = c->arg};
     int rc = mr__stream_open(&o, &feed.stream, why);
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
-    while (rc == 0 && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
+    while (rc == 0 && !mr__skip_is_full(c->skip) && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
         rc = feed_chunk(&feed, c->skip, chunk, off, why);
         if (rc == 0) rc = collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);
@@ -274,7 +320,10 @@ static int map_command(const struct program *p, const struct program_context *c,
 int mr__program_map(const struct program *p, const struct program_context *c, struct split_reader *in,
                     struct collect *out, struct buf *why)
 {
-    int rc = p->app ? map_app(p->app, c, in, out, why) : map_command(p, c, in, out, why);
+    struct selection selection = {0};
+    int rc = mr__header_check(p, c, in, &selection, why);
+    if (rc == 0) rc = p->app ? map_app(p->app, c, in, &selection, out, why) : map_command(p, c, in, out, why);
+    mr__selection_free(&selection);
     mr__warnings_merge(&c->counters->warnings, mr__split_warnings(in));
     return rc;
 }

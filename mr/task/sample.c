@@ -86,7 +86,7 @@ static bool can_start_anywhere(const struct input_file *file, const struct forma
 {
     struct split_reader *in = NULL;
     struct buf why = {0};
-    if (f->input != MR_IN_LINES && f->input != MR_IN_RECORDS) return false;
+    if (!mr__reads_lines(f) && f->input != MR_IN_RECORDS) return false;
     bool can = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, &why) == 0 && mr__split_seekable(in);
     mr__split_close(in);
     buf_free(&why);

@@ -1,7 +1,11 @@
 /* skip.c - the search for bad records (skip.h).
  *
  * Each run of the map task is a child process (guard.h). One that fails by itself at no record, or on an empty
- * beginning of its input, is no matter of records: the task fails as it would have without this. */
+ * beginning of its input, is no matter of records: the task fails as it would have without this.
+ *
+ * After a bad record, the search goes on from there, so its cost is linear. That would blame good records if the program
+ * needs earlier ones, so the 2nd, 4th, 8th ... and last finds are checked from the start of the task. If one does not
+ * hold, the search starts over and runs from the start for every record. */
 #include "mr/task/skip.h"
 
 #include <stdlib.h>
@@ -11,16 +15,28 @@
 #include "mr/task/task.h"
 #include "mr/util.h"
 
+/* Returns the position of the first listed record that is not before this one. */
+static size_t position_of(const struct skip *s, uint32_t file, uint64_t off)
+{
+    size_t lo = 0, hi = s->n;
+    while (lo < hi) {
+        size_t mid = (lo + hi) / 2;
+        if (s->v[mid].file < file || (s->v[mid].file == file && s->v[mid].off < off))
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    return lo;
+}
+
 bool mr__skipped(const struct skip *s, uint64_t off)
 {
-    for (size_t i = 0; i < s->n; i++)
-        if (s->v[i].off == off && s->v[i].file == s->file) return true;
-    return false;
+    size_t i = position_of(s, s->file, off);
+    return i < s->n && s->v[i].off == off && s->v[i].file == s->file;
 }
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
 #define HEAD_BYTES     28u /* that in_child() puts before the result */
-#define DONE_AFTER_ALL 2 /* it did not happen again, and the map output is there */
 
 struct attempt {
     const struct skip_options *o;
@@ -75,50 +91,121 @@ static int run_once(const struct skip_options *o, struct task_result *r, bool ke
 /* Did the program itself fail, rather than its surroundings? Who was killed from outside did not (guard.h). */
 static bool is_programs(int rc, bool crashed) { return crashed || rc == -ECHILD || rc == -ECANCELED; }
 
-/* The record at which the application was when it failed. 1: found, 0: there is none. */
-static int find_marked(const struct skip_options *o, struct task_result *r, struct skip_range *bad)
+struct search {
+    const struct skip_options *o;
+    struct task_result *r;
+    struct skip *skip;
+    struct buf lines;
+    bool from_start;       /* every run starts with the task */
+    struct skip_range bad; /* the last find */
+    uint64_t passed, gap;  /* for a command: the good records before it, in all and since the previous one */
+};
+
+/* 1: it fails on the records from `first` up to `limit`, 0: it does not, or an error. */
+static int fails_on(struct search *s, uint64_t first, uint64_t limit)
 {
     bool crashed;
-    int rc;
-
-    if (!o->skip->one_by_one) {
-        o->skip->one_by_one = true;
-        rc = run_once(o, r, true, &crashed);
-        if (!is_programs(rc, crashed)) return rc < 0 ? rc : DONE_AFTER_ALL;
-    }
-    if (!o->skip->mark->within) return 0;
-    *bad = o->skip->mark->at;
-    return 1;
-}
-
-/* 1: it fails on the first n records, 0: it does not, or an error. */
-static int fails_on(const struct skip_options *o, struct task_result *r, uint64_t n)
-{
-    bool crashed;
-    o->skip->limit = n;
-    int rc = run_once(o, r, false, &crashed);
-    o->skip->limit = UINT64_MAX;
+    s->skip->first = first;
+    s->skip->limit = limit;
+    int rc = run_once(s->o, s->r, false, &crashed);
+    s->skip->first = 0;
+    s->skip->limit = UINT64_MAX;
     return is_programs(rc, crashed) ? 1 : rc;
 }
 
-/* Halves between a beginning of the input that works and one that fails: the last record of the shortest that fails is
- * the bad one. It is tried once more, so that a failure by chance costs no record. */
-static int find_by_halving(const struct skip_options *o, struct task_result *r, struct skip_range *bad)
-{
-    uint64_t good = 0, fails = o->skip->records;
-    int rc = fails_on(o, r, 0);
+/* The first `good` records work, and the first `fails` do not. */
+struct bounds {
+    uint64_t good, fails;
+};
 
-    if (rc != 0 || fails == 0) return rc == 1 ? 0 : rc;
-    while (fails - good > 1) {
-        uint64_t n = good + (fails - good) / 2;
-        if ((rc = fails_on(o, r, n)) < 0) return rc;
-        if (rc)
-            fails = n;
-        else
-            good = n;
+/* Runs the records from `first` up to `limit`, if that is between the bounds, and moves one of them there. */
+static int narrow(struct search *s, struct bounds *b, uint64_t first, uint64_t limit)
+{
+    if (limit <= b->good || limit >= b->fails) return 0;
+    int rc = fails_on(s, first, limit);
+    if (rc >= 0) *(rc ? &b->fails : &b->good) = limit;
+    return rc < 0 ? rc : 0;
+}
+
+static uint64_t middle(struct bounds b) { return b.good + (b.fails - b.good) / 2; }
+
+/* The last record of the shortest beginning that fails is the bad one. Halves that run alone give a cheap guess. The
+ * result is tried once more, so that a failure by chance costs no record. 1: found, 0: there is none. */
+static int find_by_halving(struct search *s, struct bounds b)
+{
+    struct bounds guess = b;
+    int rc = 0;
+    if (b.fails <= b.good) return 0;
+    while (rc == 0 && guess.fails - guess.good > 1) rc = narrow(s, &guess, guess.good, middle(guess));
+    if (rc == 0) rc = narrow(s, &b, 0, guess.good);
+    if (rc == 0) rc = narrow(s, &b, 0, guess.fails);
+    while (rc == 0 && b.fails - b.good > 1) rc = narrow(s, &b, 0, middle(b));
+    if (rc == 0) rc = fails_on(s, 0, b.fails);
+    if (rc != 1) return rc;
+    s->bad = s->skip->last;
+    s->gap = b.good;
+    s->passed += b.good;
+    return 1;
+}
+
+/* The record at which the application was when it failed. */
+static int take_marked(struct search *s)
+{
+    if (s->skip->mark->within) s->bad = s->skip->mark->at;
+    return s->skip->mark->within;
+}
+
+/* After a run of the whole task has failed. */
+static int find_first(struct search *s)
+{
+    struct bounds b = {0, s->skip->records};
+    if (!s->o->command) return take_marked(s);
+    int rc = fails_on(s, 0, 0);
+    s->passed = 0;
+    return rc == 0 ? find_by_halving(s, b) : rc < 0 ? rc : 0;
+}
+
+/* Moves the start of the runs past the last find. */
+static int pass_bad(struct search *s)
+{
+    const struct task *t = s->o->task;
+    struct skip_start *start = &s->skip->start;
+    struct input_file f = s->bad.file ? t->more[s->bad.file - 1] : (struct input_file){t->path, t->size, t->mtime_ns, 0};
+    int rc = 0;
+    buf_clear(&s->r->why);
+    if (!start->reader || start->file != s->bad.file) {
+        mr__split_close(start->reader);
+        *start = (struct skip_start){.file = s->bad.file};
+        rc = mr__split_open(f.path, f.size, f.mtime_ns, start->file ? 0 : t->off, start->file ? f.size : t->len,
+                            s->o->format, &start->reader, &s->r->why);
     }
-    rc = fails_on(o, r, fails);
-    *bad = o->skip->last;
+    return rc < 0 ? rc : mr__split_advance(start->reader, s->bad.off + s->bad.len, &s->r->why);
+}
+
+static int find_next(struct search *s)
+{
+    int rc = pass_bad(s);
+    if (rc < 0) return rc;
+    if (!s->o->command) return (rc = fails_on(s, 0, UINT64_MAX)) == 1 ? take_marked(s) : rc;
+    for (uint64_t good = 0, limit = s->gap + 1;; good = limit, limit *= 2) {
+        rc = fails_on(s, 0, limit);
+        if (rc == 1) return find_by_halving(s, (struct bounds){good, s->skip->records});
+        if (rc < 0 || s->skip->records < limit) return rc;
+    }
+}
+
+/* 1: the last find, which must not be listed, is also the first bad record of a run from the start of the task. */
+static int holds_from_start(struct search *s)
+{
+    struct skip_start start = s->skip->start;
+    const struct skip_mark *mark = s->skip->mark;
+    s->skip->start = (struct skip_start){0};
+    int rc = fails_on(s, 0, s->o->command ? s->passed : UINT64_MAX);
+    if (rc >= 0 && s->o->command)
+        rc = rc ? 0 : fails_on(s, 0, s->passed + 1);
+    else if (rc == 1)
+        rc = mark->within && mark->at.file == s->bad.file && mark->at.off == s->bad.off;
+    s->skip->start = start;
     return rc;
 }
 
@@ -127,60 +214,99 @@ static const char *path_of(const struct skip_options *o, struct skip_range bad)
     return bad.file && bad.file <= o->task->more_n ? o->task->more[bad.file - 1].path : o->task->path;
 }
 
-static void add(const struct skip_options *o, struct buf *lines, struct skip_range bad, struct slice why)
+static void add(struct search *s)
 {
-    const uint8_t *lf = why.n ? memchr(why.p, '\n', why.n) : NULL;
-    o->skip->v = xrealloc(o->skip->v, (o->skip->n + 1) * sizeof *o->skip->v);
-    o->skip->v[o->skip->n++] = bad;
-    if (lines->n > LIST_BYTES) return;
-    mr__fmt(lines, "%s\t%llu\t%llu\t%.*s\n", path_of(o, bad), (unsigned long long)bad.off, (unsigned long long)bad.len,
-            (int)min_u64(lf ? (size_t)(lf - why.p) : why.n, 300), why.p);
-    if (lines->n > LIST_BYTES) mr__fmt(lines, "%s\t\t\tfurther records of this task are not listed\n", path_of(o, bad));
+    struct skip *skip = s->skip;
+    struct slice why = buf_slice(&s->r->why);
+    const char *path = path_of(s->o, s->bad);
+    size_t at = position_of(skip, s->bad.file, s->bad.off);
+    skip->v = xrealloc(skip->v, (skip->n + 1) * sizeof *skip->v);
+    memmove(skip->v + at + 1, skip->v + at, (skip->n++ - at) * sizeof *skip->v);
+    skip->v[at] = s->bad;
+    if (s->lines.n > LIST_BYTES) return;
+    mr__fmt(&s->lines, "%s\t%llu\t%llu\t%.*s\n", path, (unsigned long long)s->bad.off, (unsigned long long)s->bad.len,
+            (int)min_u64(mr__find(why, '\n'), 300), why.p);
+    if (s->lines.n > LIST_BYTES) mr__fmt(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
-static int search(const struct skip_options *o, struct task_result *r, struct buf *lines)
+enum { NONE_FOUND, TRY_AGAIN, TOO_MANY };
+
+static int start_over(struct search *s)
 {
-    struct skip_range bad = {0};
-    for (;;) {
+    s->skip->n = 0;
+    buf_clear(&s->lines);
+    return TRY_AGAIN;
+}
+
+/* Lists bad records after a run of the whole task has failed. Returns a value from above, or an error. */
+static int sweep(struct search *s)
+{
+    bool checked = true;
+    int rc = find_first(s);
+    if (rc <= 0) return rc;
+    while (rc == 1) {
+        if (s->skip->n == s->o->max) return TOO_MANY;
+        add(s);
+        if (s->from_start) return TRY_AGAIN;
+        if ((rc = find_next(s)) != 1) break;
+        checked = __builtin_popcountll(s->skip->n + 1) == 1 || s->skip->n == s->o->max;
+        if (checked && (rc = holds_from_start(s)) == 0) return start_over(s);
+    }
+    if (rc < 0 || checked) return rc < 0 ? rc : TRY_AGAIN;
+    s->skip->n--;
+    rc = holds_from_start(s);
+    s->skip->n++;
+    return rc < 0 ? rc : rc ? TRY_AGAIN : start_over(s);
+}
+
+static int search(struct search *s)
+{
+    struct buf *why = &s->r->why, first_why = {0};
+    int rc = 0, found = TRY_AGAIN;
+    while (found == TRY_AGAIN) {
         bool crashed;
-        int rc = run_once(o, r, true, &crashed);
-        if (!is_programs(rc, crashed)) return rc;
-        struct buf why = {0};
-        put_bytes(&why, buf_slice(&r->why));
-        int found = o->command ? find_by_halving(o, r, &bad) : find_marked(o, r, &bad);
-        if (found == 1 && o->skip->n < o->max) {
-            add(o, lines, bad, buf_slice(&why));
-            buf_free(&why);
+        rc = run_once(s->o, s->r, true, &crashed);
+        if (!is_programs(rc, crashed)) break;
+        if (!s->o->command && !s->skip->one_by_one) {
+            s->skip->one_by_one = true;
             continue;
         }
-        if (found >= 0 && found != DONE_AFTER_ALL) {
-            buf_clear(&r->why);
-            if (found == 1)
-                mr__fmt(&r->why, "%u bad records were left out, and there is another at byte %llu of %s: ", o->max,
-                        (unsigned long long)bad.off, path_of(o, bad));
-            put_bytes(&r->why, buf_slice(&why));
-        }
-        buf_free(&why);
-        return found == DONE_AFTER_ALL ? 0 : found < 0 ? found : rc;
+        buf_clear(&first_why);
+        put_bytes(&first_why, buf_slice(why));
+        found = sweep(s);
+        mr__split_close(s->skip->start.reader);
+        s->skip->start = (struct skip_start){0};
+        s->from_start = true;
     }
+    if (found == TOO_MANY) {
+        buf_clear(&first_why);
+        mr__fmt(&first_why, "%u bad records were left out, and there is another at byte %llu of %s: %.*s", s->o->max,
+                (unsigned long long)s->bad.off, path_of(s->o, s->bad), (int)why->n, why->p);
+    }
+    if (found == TOO_MANY || found == NONE_FOUND) {
+        buf_clear(why);
+        put_bytes(why, buf_slice(&first_why));
+    }
+    buf_free(&first_why);
+    return found < 0 ? found : rc;
 }
 
 int mr__skip_run(const struct skip_options *o, struct task_result *r)
 {
-    struct buf lines = {0};
+    struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = o->format->input == MR_IN_FILES};
     size_t size = sizeof *o->skip->mark;
 
     o->skip->limit = UINT64_MAX;
     o->skip->mark = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (o->skip->mark == MAP_FAILED) return -errno;
-    int rc = search(o, r, &lines);
+    int rc = search(&s);
     munmap(o->skip->mark, size);
     if (rc == 0) {
         buf_clear(&r->why);
         r->counters.built_in[MR_SKIPPED] = o->skip->n;
-        put_bytes(&r->counters.skipped, buf_slice(&lines));
+        put_bytes(&r->counters.skipped, buf_slice(&s.lines));
     }
-    buf_free(&lines);
+    buf_free(&s.lines);
     free(o->skip->v);
     return rc;
 }

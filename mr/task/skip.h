@@ -1,7 +1,7 @@
 /* skip.h - leaving out the input records on which a map program fails (--skip-bad).
  *
  * An application marks in memory shared with its parent which record it is at; a command, which reads ahead as it
- * likes, is found out by running it on ever smaller beginnings of the split. */
+ * likes, is found out by running it on parts of the split. */
 #ifndef QFS_MR_SKIP_H
 #define QFS_MR_SKIP_H
 
@@ -13,13 +13,17 @@ struct skip_range {
 };
 
 struct skip {
-    struct skip_range *v;              /* to leave out */
+    struct skip_range *v;              /* to leave out, in input order */
     size_t n;
-    uint64_t limit;                    /* only so many of the split's other records */
+    struct skip_start {
+        struct split_reader *reader;   /* a run continues its own copy of it; NULL: the run starts with the task */
+        uint32_t file;
+    } start;
+    uint64_t first, limit;             /* of the other records from there, only this range is handed out */
     bool one_by_one;                   /* an application gets single records, also where it would take many */
     /* What the map side tells: */
     uint32_t file;                     /* the file being read */
-    uint64_t records;                  /* were handed out */
+    uint64_t records;                  /* were passed or handed out */
     struct skip_range last;            /* the last of them */
     struct skip_mark {
         struct skip_range at;
@@ -27,6 +31,9 @@ struct skip {
     } *mark;                           /* in shared memory */
 };
 
+static inline bool mr__skip_is_full(const struct skip *s) { return s && s->records >= s->limit; }
+
+struct format;
 struct task;
 struct task_result;
 /* Runs `map`, a map task that puts its outcome into its argument, again and again in child processes, until it is
@@ -36,6 +43,7 @@ struct skip_options {
     bool command;
     uint32_t max;
     const struct task *task;
+    const struct format *format;
     int (*run)(void *arg, struct task_result *r, bool keep);       /* keep: the map output is wanted */
     void (*touch)(void *arg);
     void *arg;

@@ -166,7 +166,7 @@ static int take_lines(struct stream *s, const uint8_t *p, size_t n, struct buf *
     while (n) {
         const uint8_t *lf = memchr(p, '\n', n);
         size_t len = lf ? (size_t)(lf - p) : n;
-        if (s->partial.n + len > MR_RECORD_MAX) {
+        if (s->partial.n + len > MR_RECORD_MAX + MR_RECORD_SLACK) {
             mr__fmt(why, "'%s' printed a line of more than %u MiB", s->command, MR_RECORD_MAX / MIB);
             return -EMSGSIZE;
         }

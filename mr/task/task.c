@@ -94,12 +94,12 @@ static int combine(void *arg, struct sorted *in, struct sink *out)
 
 static int map_file(struct running *r, struct program_context *c, const struct input_file *f, struct collect *out)
 {
-    struct split_reader *in = NULL;
+    struct split_reader *in = c->skip && c->skip->file == c->skip->start.file ? c->skip->start.reader : NULL;
     struct buf *why = &r->result->why;
 
     c->path = f->path;
     c->name_depth = f->name_depth;
-    int rc = mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
+    int rc = in ? 0 : mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
     rc = mr__program_map(&r->programs->map, c, in, out, why);
     if (rc < 0 && r->task->more_n) mr__fmt(why, " (while reading %s)", f->path);
@@ -114,10 +114,10 @@ static int map_split(struct running *r, struct collect *out, struct skip *skip)
     struct program_context c = context_of(r);
 
     c.skip = skip;
+    uint32_t start = skip ? skip->start.file : 0;
     if (skip) skip->file = 0;
-    int rc = map_file(r, &c, &(struct input_file){t->path, t->size, t->mtime_ns, t->name_depth}, out);
-    for (uint32_t i = 0; i < t->more_n && rc == 0; i++) {
-        if (skip && skip->records >= skip->limit) break;
+    int rc = start ? 0 : map_file(r, &c, &(struct input_file){t->path, t->size, t->mtime_ns, t->name_depth}, out);
+    for (uint32_t i = start ? start - 1 : 0; i < t->more_n && rc == 0 && !mr__skip_is_full(skip); i++) {
         if (skip) skip->file = i + 1;
         c.off = 0;
         c.len = t->more[i].size;
@@ -198,6 +198,7 @@ static int run_map(struct running *r)
                              .command = r->programs->map.command != NULL,
                              .max = r->job->format.skip_bad,
                              .task = r->task,
+                             .format = &r->job->format,
                              .run = map_skipping,
                              .touch = touch_skipping,
                              .arg = &s};

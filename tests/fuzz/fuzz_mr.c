@@ -118,7 +118,7 @@ static void read_run(const char *path, int fd, uint32_t parts)
         if (mr__merge_open(&src, 1, &o, &m, &failed) == 0) {
             struct sorted *s = mr__merge_sorted(m);
             struct slice key, value;
-            while (s->next(s, &key, &value)) check(key.n <= MR_KEY_MAX && key.n + value.n <= MR_PAIR_MAX);
+            while (s->next(s, &key, &value)) check(key.n + value.n <= MR_STORED_MAX);
             check(s->err <= 0);
             mr__merge_close(m);
         }

@@ -105,9 +105,47 @@ static void back_references(void **state)
     buf_free(&line);
 }
 
+static size_t candidate(const char *pattern, bool ignore_case, struct slice text)
+{
+    struct buf why = {0};
+    return mr__pattern_candidate(mr__pattern_get(pattern, ignore_case, false, &why), text);
+}
+
+static void text_without_a_literal_is_skipped(void **state)
+{
+    static const char *const patterns[] = {"Quasimodo|Ishmael", "\\<(Ishmael|Ahab)s?", "x?Ishmael+.*[|]",
+                                           "[]a]*Ishmael"};
+    char text[200];
+    size_t length = strlen("Ishmael");
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        for (size_t at = 0; at + length <= sizeof text; at++) {
+            memset(text, 'm', sizeof text);
+            memcpy(text + at, "Ishmael", length);
+            assert_int_equal(candidate(patterns[i], false, slice_of(text, sizeof text)), at);
+            assert_int_equal(candidate(patterns[i], false, slice_of(text, at + length)), at);
+            assert_int_equal(candidate(patterns[i], false, slice_of(text, at + length - 1)), at + length - 1);
+        }
+    assert_int_equal(candidate("ishmael", true, slice_str("me ISHMAEL")), 3);
+    assert_int_equal(candidate("  ", true, slice_str("none ")), 5);
+    assert_int_equal(candidate("Ishmael|.", false, slice_str("me Ishmael")), 0);
+}
+
+static void equivalent_characters_are_not_skipped(void **state)
+{
+    struct buf why = {0};
+    assert_true(mr__pattern_matches(mr__pattern_get("300 K|x", false, false, &why), slice_str("300 \u212a")));
+    assert_true(mr__pattern_matches(mr__pattern_get("best", true, false, &why), slice_str("be\u017ft")));
+    assert_true(mr__pattern_matches(mr__pattern_get("cafe\u0301|x", false, false, &why), slice_str("caf\u00e9")));
+    assert_true(mr__pattern_matches(mr__pattern_get("caf\u00e9|x", false, false, &why), slice_str("cafe\u0301")));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_patterns), cmocka_unit_test(unusual_patterns),
-                                       cmocka_unit_test(large_repetitions), cmocka_unit_test(back_references)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_patterns),
+                                       cmocka_unit_test(unusual_patterns),
+                                       cmocka_unit_test(large_repetitions),
+                                       cmocka_unit_test(back_references),
+                                       cmocka_unit_test(text_without_a_literal_is_skipped),
+                                       cmocka_unit_test(equivalent_characters_are_not_skipped)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

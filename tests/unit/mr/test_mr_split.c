@@ -168,7 +168,7 @@ static void inputs_of_all_kinds(void **state)
     free(b);
 }
 
-/* One file, however its path is written; a link to it is another one, as its directory has both names. */
+/* One file, however its path is written, and through a link. */
 static void one_file_of_many_spellings(void **state)
 {
     struct plan p;
@@ -184,9 +184,8 @@ static void one_file_of_many_spellings(void **state)
     size_t n = sizeof spelt / sizeof *spelt;
     for (size_t i = 0; i < n; i++) inputs[i] = mr__strf("%s/%s", test_dir, spelt[i]);
     assert_int_equal(mr__plan((const char *const *)inputs, n, 100, &mr__format_default, &p, &why), 0);
-    assert_int_equal(p.files_n, 2);
+    assert_int_equal(p.files_n, 1);
     assert_string_equal(p.files[0].path, in_dir("spell/a"));
-    assert_string_equal(p.files[1].path, in_dir("spell/b"));
     mr__plan_free(&p);
     for (size_t i = 0; i < n; i++) free(inputs[i]);
 }

@@ -1,0 +1,52 @@
+/* csv.c - see csv.h. */
+#include "mr/input/csv.h"
+
+#include "mr/util.h"
+
+static size_t find(const struct csv_scan *s, size_t from, size_t to, uint8_t byte)
+{
+    return from + mr__find(slice_of(s->text + from, to - from), byte);
+}
+
+/* Returns the offset of the next quote that starts a field, or the length. Replaces the lone CRs before it. */
+static size_t opening_quote(struct csv_scan *s, size_t at)
+{
+    for (;; at++) {
+        size_t quote = find(s, at, s->length, '"');
+        for (; s->lone_cr && (at = find(s, at, quote, '\r')) < quote; at++)
+            if (at + 1 < s->length ? s->text[at + 1] != '\n' : s->at_end) s->text[at] = '\n';
+        at = quote;
+        if (at == 0 || at == s->length || s->text[at - 1] == s->dialect.separator || s->text[at - 1] == '\n') return at;
+    }
+}
+
+static bool ends_field(const struct csv_scan *s, size_t at)
+{
+    if (at == s->length || s->text[at] == s->dialect.separator || s->text[at] == '\n') return true;
+    return s->text[at] == '\r' && (s->lone_cr || at + 1 == s->length || s->text[at + 1] == '\n');
+}
+
+size_t mr__csv_scan(struct csv_scan *s)
+{
+    size_t complete = 0;
+    s->fault = CSV_VALID;
+    for (size_t at = 0; s->length; at = s->closed + 1) {
+        s->opened = opening_quote(s, at);
+        size_t last_line = max_u64(at, s->limit - 1);
+        size_t end = last_line < s->opened ? find(s, last_line, s->opened, '\n') : s->opened;
+        if (end < s->opened) return end + 1;
+        const uint8_t *lf = memrchr(s->text + at, '\n', s->opened - at);
+        if (lf) complete = (size_t)(lf - s->text) + 1;
+        if (s->opened == s->length) return s->at_end ? s->length : complete;
+        s->closed = mr__closing_quote(s->dialect, slice_of(s->text, s->length), s->opened);
+        if (s->closed == s->length) {
+            if (s->at_end) s->fault = CSV_UNCLOSED;
+            break;
+        }
+        if (!ends_field(s, s->closed + 1)) {
+            s->fault = CSV_TEXT_AFTER_QUOTE;
+            break;
+        }
+    }
+    return complete;
+}

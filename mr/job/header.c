@@ -1,0 +1,207 @@
+/* header.c - see header.h. */
+#include "mr/job/header.h"
+
+#include <stdlib.h>
+
+#include "mr/apps/apps.h"
+#include "mr/job/context.h"
+#include "mr/job/warning.h"
+#include "mr/shuffle/order.h"
+#include "mr/util.h"
+
+#define HEADER_BYTES_MAX MIB /* Every worker gets the header in one message. */
+#define SORT_OPTIONS     "bdfghiMnRrV"
+
+static bool header_of(const struct format *f, const struct split_reader *in, struct slice *text)
+{
+    struct slice raw = mr__split_header(in);
+    struct format_record record;
+    bool present = mr__format_record(f, &raw, &record);
+    *text = record.text;
+    return present;
+}
+
+static int read_first_header(struct format *f, const struct plan *plan, struct buf *why)
+{
+    for (const struct input_file *file = plan->files; file < plan->files + plan->files_n && !f->table.source; file++) {
+        struct split_reader *in;
+        struct slice text;
+        if (file->size == 0) continue;
+        int rc = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, why);
+        if (rc < 0) return rc;
+        if (header_of(f, in, &text)) {
+            put_bytes(&f->table.header, slice_of(text.p, min_u64(text.n, HEADER_BYTES_MAX)));
+            f->table.source = mr__strf("%s", file->path);
+        }
+        mr__split_close(in);
+    }
+    return 0;
+}
+
+/* ---- sort keys ---- */
+
+struct named_key {
+    struct dialect dialect;
+    struct slice header;
+    int from, to;
+    struct slice options;
+};
+
+static bool are_options(struct slice text)
+{
+    for (size_t i = 0; i < text.n; i++)
+        if (!strchr(SORT_OPTIONS, text.p[i])) return false;
+    return true;
+}
+
+/* Matches NAME or NAME,NAME. */
+static bool match_names(struct named_key *k, struct slice text)
+{
+    k->from = k->to = mr__column_named(k->dialect, k->header, text);
+    for (size_t at = 0; !(k->from && k->to) && (at += mr__find(mr__after(text, at), ',')) < text.n; at++) {
+        k->from = mr__column_named(k->dialect, k->header, slice_of(text.p, at));
+        k->to = mr__column_named(k->dialect, k->header, mr__after(text, at + 1));
+    }
+    return k->from && k->to;
+}
+
+/* Options follow a colon, or else "userid" would be the column "user" with two options. Only the form of sort(1), with
+ * the same name twice, needs none. */
+static bool match_key(struct named_key *k, struct slice text)
+{
+    for (size_t end = text.n; end > 0 && are_options(k->options = mr__after(text, end)); end--) {
+        struct slice names = slice_of(text.p, end);
+        bool twice = end % 2 && text.p[end / 2] == ',' && memcmp(text.p, text.p + end / 2 + 1, end / 2) == 0;
+        if ((end == text.n || twice) && match_names(k, names)) return true;
+        if (text.p[end - 1] == ':') return match_names(k, slice_of(text.p, end - 1));
+    }
+    return false;
+}
+
+/* After the mapper identity, sort keys count the fields of the pair. They reach the value only after a TAB. */
+static bool is_reachable(const struct format *f, size_t column, size_t columns)
+{
+    bool whole_record = !f->table.columns && (f->input != MR_IN_CSV || f->key_fields == 1);
+    if (f->order.by_mapper || whole_record || column <= f->key_fields) return true;
+    return f->input == MR_IN_CSV ? columns == f->key_fields + 1 : f->separator == '\t';
+}
+
+static int resolve_key(struct format *f, uint32_t i, struct slice header, struct buf *why)
+{
+    const char *text = f->table.key_texts[i];
+    struct named_key k = {.dialect = mr__input_dialect(f), .header = header};
+    struct buf numeric = {0};
+    size_t columns = mr__fields_count(k.dialect, header);
+    bool numbered = mr__sort_key_parse(text, &f->order.keys[i], &numeric) == 0;
+    bool named = match_key(&k, slice_str(text));
+    int rc = -EINVAL;
+    buf_clear(&numeric);
+    if (numbered && (!named || f->order.keys[i].from.field <= columns)) {
+        rc = 0;
+    } else if (!named) {
+        mr__fmt(why,
+                "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with names from "
+                "the header '%s' and OPTS from " SORT_OPTIONS,
+                text, text_show(header).text);
+    } else if (k.from < 0 || k.to < 0) {
+        mr__fmt(why, "invalid --sort-key '%s': the header has that name several times; use a field number", text);
+    } else if (!is_reachable(f, (size_t)k.to, columns)) {
+        mr__fmt(why, "invalid --sort-key '%s': the column is not part of the key; raise --key-fields", text);
+    } else {
+        mr__fmt(&numeric, "%d,%d%.*s", k.from, k.to, (int)k.options.n, k.options.p);
+        rc = mr__sort_key_parse((const char *)numeric.p, &f->order.keys[i], why);
+    }
+    buf_free(&numeric);
+    return rc;
+}
+
+static int resolve_keys(struct job *j, struct slice header, struct buf *why)
+{
+    struct format *f = &j->format;
+    int rc = 0;
+    for (uint32_t i = 0; rc == 0 && i < f->order.keys_n; i++)
+        if (f->table.key_texts[i]) rc = resolve_key(f, i, header, why);
+    bool groups =
+        mr__program_is_built_in(j->reduce) && strcmp(j->reduce, "sort") != 0 && strcmp(j->reduce, "identity") != 0;
+    if (rc < 0 || !groups || !mr__order_separates_keys(f)) return rc;
+    mr__fmt(why, "the first --sort-key lies outside the key; sort the result with --then --app sort");
+    return -EINVAL;
+}
+
+/* ---- the header of the parts ---- */
+
+static void put_pair(void *arg, struct slice key, struct slice value)
+{
+    put_bytes(arg, key);
+    if (value.n) put_u8(arg, '\t');
+    put_bytes(arg, value);
+}
+
+static void ignore_progress(void *arg, uint64_t bytes) {}
+
+/* The mapper identity divides the header as it does the records. */
+static int make_output_header(struct job *j, struct slice header, struct buf *why)
+{
+    struct format *f = &j->format;
+    struct counters counters = {0};
+    struct program_context c = {.format = f, .path = f->table.source, .counters = &counters, .touch = ignore_progress};
+    struct context x;
+    if (strcmp(j->map, "identity") != 0) {
+        put_bytes(&f->table.output_header, header);
+        return 0;
+    }
+    mr__context_init(&x, &c, why);
+    x.pair = put_pair;
+    x.arg = &f->table.output_header;
+    int rc =
+        mr__context_result(&x, mr__app_identity.map(&x.pub, &(struct mr_record){.text = mr__bytes(header)}), "map");
+    mr__counters_free(&counters);
+    return rc;
+}
+
+int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
+{
+    struct format *f = &j->format;
+    struct selection selection = {0};
+    int rc = f->tagged && f->text.header ? read_first_header(f, plan, why) : 0;
+    if (rc < 0 || !f->table.source) return rc;
+    struct slice header = buf_slice(&f->table.header);
+    if (f->table.columns)
+        rc = mr__selection_open(&selection, mr__input_dialect(f), f->table.columns, header, f->table.source, why);
+    if (rc == 0 && f->table.columns && !mr__selection_apply(&selection, &header)) {
+        mr__fmt(why, "--columns selects column %u, but the header of %s is '%s'; check --field-separator",
+                selection.highest, f->table.source, text_show(header).text);
+        rc = -EINVAL;
+    }
+    if (rc == 0) rc = resolve_keys(j, header, why);
+    if (rc == 0 && f->table.copies_header) rc = make_output_header(j, header, why);
+    mr__selection_free(&selection);
+    return rc;
+}
+
+/* ---- each file ---- */
+
+#define DIFFERENT_HEADERS "the header of %s, '%s', differs from that of %s, '%s'"
+
+int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
+                     struct selection *selection, struct buf *why)
+{
+    const struct format *f = c->format;
+    const struct table_format *t = &f->table;
+    struct dialect dialect = mr__input_dialect(f);
+    struct slice header, first = buf_slice(&t->header);
+    if (!header_of(f, in, &header) && f->text.header) return 0;
+    int rc = t->columns ? mr__selection_open(selection, dialect, t->columns, header, c->path, why) : 0;
+    selection->unquote = mr__app_scans_text(map->app);
+    header.n = min_u64(header.n, HEADER_BYTES_MAX);
+    if (rc < 0 || !t->source || selection->by_name || mr__headers_equal(dialect, header, first)) return rc;
+    /* Other programs may cope: a command gets the header of each file, and wc has no use for columns. */
+    if (!t->columns && !t->copies_header && map->app != &mr__app_identity && map->app != &mr__app_sort) {
+        mr__warn(&c->counters->warnings, DIFFERENT_HEADERS, c->path, text_show(header).text, t->source,
+                 text_show(first).text);
+        return 0;
+    }
+    mr__fmt(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with --columns", c->path,
+            text_show(header).text, t->source, text_show(first).text);
+    return -EINVAL;
+}

@@ -1,0 +1,18 @@
+/* header.h - what a job derives from the header of its input: the positions of named columns, the header of its parts,
+ * and the check that all files have the same columns. */
+#ifndef QFS_MR_JOB_HEADER_H
+#define QFS_MR_JOB_HEADER_H
+
+#include "mr/input/columns.h"
+#include "mr/job/job.h"
+#include "mr/job/split.h"
+
+/* Reads the first header of a new job's input, and completes the job's format. Returns 0, or an error and `why`. */
+int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why);
+
+/* Compares the header of a file with the job's, and resolves --columns for that file. Returns 0, or -EINVAL and `why`.
+ * The caller zeroes `selection` and frees it in either case. */
+int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
+                     struct selection *selection, struct buf *why);
+
+#endif
