@@ -1,4 +1,5 @@
 base_sources = files(
+  'authority.c',
   'buf.c',
   'check.c',
   'crc.c',

@@ -3,17 +3,15 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "io/tls.h"
+#include "io/ca.h"
 
 #define SERIAL_BITS 127
-#define BACKDATE_S  3600L /* tolerates machines whose clocks are behind */
+/* A certificate starts before its issue, for machines whose clocks are behind. The share keeps a short-lived
+ * certificate from being due for renewal at once. */
+#define BACKDATE_MAX_S 3600
+#define BACKDATE_SHARE 10
 
-struct signer {
-    EVP_PKEY *key;
-    X509 *cert;
-};
-
-static void signer_free(struct signer *s)
+void io__signer_free(struct io__signer *s)
 {
     EVP_PKEY_free(s->key);
     X509_free(s->cert);
@@ -36,22 +34,45 @@ static void add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
     X509_EXTENSION_free(extension);
 }
 
-/* Returns a new key and an unsigned certificate for it. */
-static struct signer signer_new(int64_t lifetime)
+EVP_PKEY *io__key_new(void)
 {
-    struct signer s = {.key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256"), .cert = X509_new()};
-    BIGNUM *serial = BN_new();
-    check(s.key && s.cert && serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
-    check(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(s.cert)));
-    BN_free(serial);
-    check(X509_set_version(s.cert, X509_VERSION_3) && X509_set_pubkey(s.cert, s.key));
-    check(X509_gmtime_adj(X509_getm_notBefore(s.cert), -BACKDATE_S));
-    check(X509_gmtime_adj(X509_getm_notAfter(s.cert), lifetime));
-    add_extension(s.cert, s.cert, NID_subject_key_identifier, "hash");
-    return s;
+    EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+    check(key);
+    return key;
 }
 
-static void sign(X509 *cert, const struct signer *ca)
+static int64_t backdating(int64_t share) { return share < BACKDATE_MAX_S ? share : BACKDATE_MAX_S; }
+
+X509 *io__cert_new(EVP_PKEY *key, int64_t lifetime)
+{
+    X509 *cert = X509_new();
+    BIGNUM *serial = BN_new();
+    check(cert && serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
+    check(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)));
+    BN_free(serial);
+    check(X509_set_version(cert, X509_VERSION_3) && X509_set_pubkey(cert, key));
+    check(X509_gmtime_adj(X509_getm_notBefore(cert), -backdating(lifetime / BACKDATE_SHARE)));
+    /* This fails only beyond the year 9999. */
+    if (!X509_gmtime_adj(X509_getm_notAfter(cert), lifetime))
+        check(ASN1_TIME_set_string(X509_getm_notAfter(cert), "99991231235959Z"));
+    add_extension(cert, cert, NID_subject_key_identifier, "hash");
+    return cert;
+}
+
+int64_t io__cert_lifetime(struct io_validity validity)
+{
+    int64_t length = validity.ends - validity.starts;
+    return length - backdating(length / (BACKDATE_SHARE + 1));
+}
+
+/* Returns a new key and an unsigned certificate for it. */
+static struct io__signer signer_new(int64_t lifetime)
+{
+    EVP_PKEY *key = io__key_new();
+    return (struct io__signer){.key = key, .cert = io__cert_new(key, lifetime)};
+}
+
+static void sign(X509 *cert, const struct io__signer *ca)
 {
     check(X509_set_issuer_name(cert, X509_get_subject_name(ca->cert)));
     check(X509_sign(cert, ca->key, NULL) > 0); /* with the key type's default digest */
@@ -117,7 +138,7 @@ static FILE *open_part(const char *dir, const char *name, struct buf *why)
     return file;
 }
 
-static int load_ca(const char *dir, struct signer *ca, struct buf *why)
+int io__ca_load(const char *dir, struct io__signer *ca, struct buf *why)
 {
     FILE *file = open_part(dir, "ca.key", why);
     if (!file) return QE_IDENTITY;
@@ -140,7 +161,7 @@ int io_ca_init(const char *dir, int64_t lifetime, struct buf *why)
 {
     char name[IDENTITY_NAME_MAX];
     struct path key = path_in(dir, "ca.key");
-    struct signer ca = signer_new(lifetime);
+    struct io__signer ca = signer_new(lifetime);
     snprintf(name, sizeof name, "quorumfs CA %016llx", (unsigned long long)io_random());
     check(add_name(ca.cert, "CN", name));
     add_extension(ca.cert, ca.cert, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
@@ -152,18 +173,16 @@ int io_ca_init(const char *dir, int64_t lifetime, struct buf *why)
         err = write_pem(path_in(dir, "ca.crt").text, (struct pem){.cert = ca.cert}, why);
         if (err) unlink(key.text);
     }
-    signer_free(&ca);
+    io__signer_free(&ca);
     return err;
 }
 
-static int certify(X509 *cert, const struct signer *ca, const struct io_cert_request *request, struct buf *why)
+bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role)
 {
     char unit[IDENTITY_NAME_MAX];
-    snprintf(unit, sizeof unit, IO_ROLE_PREFIX "%s", identity_role_name(request->role));
+    snprintf(unit, sizeof unit, IO_ROLE_PREFIX "%s", identity_role_name(role));
     check(add_name(cert, "OU", unit));
-    if (!identity_name_valid(request->name) || !add_name(cert, "CN", request->name))
-        return io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters",
-                                 IDENTITY_NAME_MAX);
+    if (!identity_name_valid(name) || !add_name(cert, "CN", name)) return false;
     if (ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0)
         check(X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)));
     add_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");
@@ -171,7 +190,7 @@ static int certify(X509 *cert, const struct signer *ca, const struct io_cert_req
     add_extension(cert, ca->cert, NID_ext_key_usage, "clientAuth,serverAuth");
     add_extension(cert, ca->cert, NID_authority_key_identifier, "keyid,issuer");
     sign(cert, ca);
-    return 0;
+    return true;
 }
 
 /* The CA's copy is written first, so that every identity in use can be revoked by name. */
@@ -190,14 +209,16 @@ static int store(const struct io_cert_request *request, struct pem pem, const ch
 
 int io_ca_issue(const struct io_cert_request *request, struct identity *out, struct buf *why)
 {
-    struct signer ca = {0}, subject = signer_new(request->lifetime);
-    int err = load_ca(request->ca, &ca, why);
-    if (!err) err = certify(subject.cert, &ca, request, why);
+    struct io__signer ca = {0}, subject = signer_new(request->lifetime);
+    int err = io__ca_load(request->ca, &ca, why);
+    if (!err && !io__certify(subject.cert, &ca, request->name, request->role))
+        err = io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters",
+                                IDENTITY_NAME_MAX);
     if (!err) {
         check(io__cert_describe(subject.cert, NULL, out));
         err = store(request, (struct pem){.key = subject.key, .cert = subject.cert, .ca = ca.cert}, out->serial, why);
     }
-    signer_free(&subject);
-    signer_free(&ca);
+    io__signer_free(&subject);
+    io__signer_free(&ca);
     return err;
 }

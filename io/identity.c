@@ -4,12 +4,11 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "io/tls.h"
+#include "io/ca.h"
 
 #define FILE_BYTES_MAX ((size_t)MIB)
 #define MESSAGE_MAX    (PATH_MAX + 512)
 #define SERIAL_SLOT    (IDENTITY_SERIAL_MAX + 1)
-#define REVOKED_PREFIX "revoked "
 
 int io__identity_fail(struct buf *why, const char *fmt, ...)
 {
@@ -64,6 +63,11 @@ static int64_t seconds_of(const ASN1_TIME *when)
     return ASN1_TIME_to_tm(when, &tm) ? timegm(&tm) : 0;
 }
 
+struct io_validity io__cert_validity(const X509 *cert)
+{
+    return (struct io_validity){seconds_of(X509_get0_notBefore(cert)), seconds_of(X509_get0_notAfter(cert))};
+}
+
 bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
@@ -100,6 +104,24 @@ static int explain_invalid(X509_STORE_CTX *ctx, struct buf *why)
     return io__identity_fail(
         why, "the certificate cannot be verified (%s); the file must include the certificate of the CA that issued it",
         X509_verify_cert_error_string(err));
+}
+
+/* Without an authority key identifier, OpenSSL would try only the first CA that has the issuer's name. A valid CA is
+ * preferred, and an expired one is returned so that the error names the cause. */
+static int find_issuer(X509 **issuer, X509_STORE_CTX *ctx, X509 *cert)
+{
+    STACK_OF(X509) *candidates = X509_STORE_CTX_get1_certs(ctx, X509_get_issuer_name(cert));
+    X509 *found = NULL;
+    ERR_set_mark();
+    for (int i = 0; i < sk_X509_num(candidates); i++) {
+        X509 *ca = sk_X509_value(candidates, i);
+        if (X509_check_issued(ca, cert) != X509_V_OK || X509_verify(cert, X509_get0_pubkey(ca)) != 1) continue;
+        if (!found || X509_cmp_timeframe(NULL, X509_get0_notBefore(ca), X509_get0_notAfter(ca)) == 0) found = ca;
+    }
+    ERR_pop_to_mark();
+    *issuer = found && X509_up_ref(found) ? found : NULL;
+    sk_X509_pop_free(candidates, X509_free);
+    return *issuer != NULL;
 }
 
 static int verify(struct io__identity *id, struct buf *why)
@@ -169,6 +191,8 @@ static int parse_pem(struct io__identity *id, const char *text, struct buf *why)
         X509_free(cert);
     }
     BIO_free(certs);
+    if (sk_X509_OBJECT_num(X509_STORE_get0_objects(id->trusted)) > 1)
+        X509_STORE_set_get_issuer(id->trusted, find_issuer);
     ERR_clear_error();
     return id->cert ? 0 : io__identity_fail(why, "it contains no certificate that matches its private key");
 }
@@ -177,8 +201,8 @@ static int parse_revoked(struct io__identity *id, char *text, struct buf *why)
 {
     char *save = NULL;
     for (char *line = strtok_r(text, "\r\n", &save); line; line = strtok_r(NULL, "\r\n", &save)) {
-        if (strncmp(line, REVOKED_PREFIX, strlen(REVOKED_PREFIX)) != 0) continue;
-        char serial[SERIAL_SLOT] = "", *word = line + strlen(REVOKED_PREFIX);
+        if (strncmp(line, IO_REVOKED_PREFIX, strlen(IO_REVOKED_PREFIX)) != 0) continue;
+        char serial[SERIAL_SLOT] = "", *word = line + strlen(IO_REVOKED_PREFIX);
         word[strcspn(word, " ")] = 0;
         if (!identity_serial_parse(word, serial))
             return io__identity_fail(why, "the line '%s' does not give a valid serial number", line);
@@ -187,10 +211,9 @@ static int parse_revoked(struct io__identity *id, char *text, struct buf *why)
     return 0;
 }
 
-int io__identity_load(const char *path, struct io__identity **out, struct buf *why)
+/* Frees the text. */
+static int parse(char *text, struct io__identity **out, struct buf *why)
 {
-    char *text = read_text(path, why);
-    if (!text) return QE_IDENTITY;
     size_t length = strlen(text);
     struct io__identity *id = xcalloc(1, sizeof *id);
     id->trusted = X509_STORE_new();
@@ -205,6 +228,17 @@ int io__identity_load(const char *path, struct io__identity **out, struct buf *w
     else
         *out = id;
     return err;
+}
+
+int io__identity_load(const char *path, struct io__identity **out, struct buf *why)
+{
+    char *text = read_text(path, why);
+    return text ? parse(text, out, why) : QE_IDENTITY;
+}
+
+int io__identity_parse(struct slice text, struct io__identity **out, struct buf *why)
+{
+    return parse(memcpy(xcalloc(1, text.n + 1), text.p, text.n), out, why);
 }
 
 void io__identity_free(struct io__identity *id)

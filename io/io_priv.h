@@ -52,6 +52,9 @@ struct io__tls {
     char *path;                    /* the identity file; NULL: TLS is off */
     struct io__identity *identity; /* loaded, with ctx, when TCP is first used */
     struct ssl_ctx_st *ctx;
+    struct io__authority *authority; /* NULL unless this process holds the CA key */
+    struct buf token;                /* encoded; a joining machine uses it instead of an identity */
+    uint64_t records_max;            /* of one connection between two key updates */
     bool writers_only;
     net_revoked_fn *revoked;
     void *revoked_arg;

@@ -1,23 +1,30 @@
 /* tls.c - a loop's TLS configuration, and the rules for accepting a peer. Peers are identified by CA and role; host
  * names are not compared with certificates. Sessions are never resumed, so every connection verifies a certificate. */
-#include "io/tls.h"
+#include "io/ca.h"
 
 #define CIPHERS         "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384"
 #define CHAIN_BYTES_MAX (32L * KIB)
 #define HANDSHAKE_NS    (5 * NS_PER_S)
 #define HANDSHAKES_MAX  1024u
-#define FILES_SHARE     8u /* handshakes may use one in this many file descriptors */
+#define RECORDS_MAX     (UINT64_C(1) << 23) /* RFC 8446, 5.5 allows 2^24.5 records for an AES-GCM key */
+#define FILES_SHARE     8u                  /* handshakes may use one in this many file descriptors */
 
 static struct io__net *net_of(struct net *base) { return container_of(base, struct io__net, base); }
 
 /* ---- peers ---- */
 
+static bool is_revoked(const struct io__tls *tls, const char *serial)
+{
+    return io__identity_revokes(tls->identity, serial) || (tls->revoked && tls->revoked(tls->revoked_arg, serial));
+}
+
 int io__tls_authorize(const struct io__conn *c)
 {
     const struct io__tls *tls = &c->net->tls;
     const struct identity *peer = &c->base.identity;
-    if (io__identity_revokes(tls->identity, peer->serial)) return QE_PEER_REVOKED;
-    if (tls->revoked && tls->revoked(tls->revoked_arg, peer->serial)) return QE_PEER_REVOKED;
+    char origin[IDENTITY_SERIAL_MAX + 1];
+    serial_origin(peer->serial, origin);
+    if (is_revoked(tls, peer->serial) || is_revoked(tls, origin)) return QE_PEER_REVOKED;
     if (tls->writers_only) return peer->role == ROLE_READ_ONLY ? QE_PEER_ROLE : 0;
     return c->tls->accept || peer->role == ROLE_NODE ? 0 : QE_PEER_ROLE;
 }
@@ -89,6 +96,15 @@ void io__tls_revocations(struct net *base, net_revoked_fn *revoked, void *arg)
     close_rejected(n, false);
 }
 
+void io_tls_redial(struct io_loop *l)
+{
+    list_for_each_safe(link, next, &l->net.tls.established)
+    {
+        struct io__conn *c = SSL_get_app_data(container_of(link, struct io__tls_conn, link)->ssl);
+        if (!c->tls->accept) io__conn_fail(c, -ECONNRESET);
+    }
+}
+
 void io_tls_writers_only(struct io_loop *l) { l->net.tls.writers_only = true; }
 
 /* ---- this process's identity ---- */
@@ -113,6 +129,7 @@ static SSL_CTX *context_new(const struct io__identity *id, struct buf *why)
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ctx, 0);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    io__token_accept(ctx);
     return ctx;
 }
 
@@ -199,6 +216,7 @@ void io__tls_init(struct io__tls *tls)
     tls->path = path ? strdup(path) : NULL;
     check(tls->path || !path);
     tls->handshake_ns = HANDSHAKE_NS;
+    tls->records_max = RECORDS_MAX;
     tls->handshakes_max = (unsigned)min_u64(HANDSHAKES_MAX, io_files_max() / FILES_SHARE + 1);
     list_init(&tls->handshakes);
     list_init(&tls->established);
@@ -209,6 +227,8 @@ void io__tls_free(struct io__tls *tls)
     SSL_CTX_free(tls->ctx);
     BIO_meth_free(tls->bio);
     io__identity_free(tls->identity);
+    io__authority_free(tls->authority);
+    buf_free(&tls->token);
     buf_free(&tls->sealed);
     free(tls->received);
     free(tls->path);

@@ -10,9 +10,11 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "base/authority.h"
 #include "io/io_priv.h"
 
-#define IO_ROLE_PREFIX "quorumfs:" /* an organizational unit that names a role */
+#define IO_ROLE_PREFIX    "quorumfs:" /* an organizational unit that names a role */
+#define IO_REVOKED_PREFIX "revoked "  /* a line of an identity file that names a rejected certificate */
 
 /* The contents of an identity file. */
 struct io__identity {
@@ -33,6 +35,8 @@ struct io__tls_conn {
     struct buf unsent;                         /* ciphertext that the kernel has not accepted yet */
     void (*accept)(void *arg, struct conn *c); /* NULL for a dialled connection */
     void *accept_arg;
+    struct token_grant grant; /* of an accepted connection that uses a token */
+    uint64_t records;         /* sent and received since the last key update */
 };
 
 /* ---- identity.c ---- */
@@ -40,6 +44,7 @@ struct io__tls_conn {
 __attribute__((format(printf, 2, 3))) int io__identity_fail(struct buf *why, const char *fmt, ...);
 /* Reads and verifies an identity file. Returns 0, or QE_IDENTITY with a message in `why`. */
 int io__identity_load(const char *path, struct io__identity **out, struct buf *why);
+int io__identity_parse(struct slice text, struct io__identity **out, struct buf *why);
 void io__identity_free(struct io__identity *id);
 bool io__identity_revokes(const struct io__identity *id, const char *serial);
 /* Returns false unless the certificate has a valid name and exactly one role. `chain` may be NULL. */
@@ -48,6 +53,12 @@ bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
 /* ---- tls.c ---- */
 /* Returns 0 if the peer's role is acceptable and its certificate is not revoked. */
 int io__tls_authorize(const struct io__conn *c);
+
+/* ---- tls_token.c ---- */
+/* Lets the clients of this context use a token while the loop has an authority that listens. */
+void io__token_accept(SSL_CTX *ctx);
+/* Completes a handshake that used a token. */
+void io__token_established(struct io__conn *c);
 
 /* ---- tls_record.c ---- */
 /* Takes the socket away from OpenSSL after the handshake. */

@@ -72,6 +72,11 @@ int io__tls_error(const struct io__conn *c)
         return QE_CERT_ROLE;
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
         return QE_CERT_FOREIGN;
+    case SSL_R_BINDER_DOES_NOT_VERIFY:
+        return -EKEYREJECTED;
+    case SSL_R_SSLV3_ALERT_ILLEGAL_PARAMETER: /* OpenSSL releases differ in how they report a wrong pre-shared key. */
+    case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
+        return c->net->tls.token.n ? -EKEYREJECTED : QE_TLS;
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
         return QE_PEER_MISSING;
     case SSL_R_WRONG_VERSION_NUMBER:
@@ -120,7 +125,10 @@ static void on_ready(uv_poll_t *poll, int status, int events)
     ERR_clear_error();
     switch (SSL_get_error(c->tls->ssl, SSL_do_handshake(c->tls->ssl))) {
     case SSL_ERROR_NONE:
-        finish(c);
+        if (SSL_session_reused(c->tls->ssl))
+            io__token_established(c);
+        else
+            finish(c);
         break;
     case SSL_ERROR_WANT_READ:
         io__conn_poll(c, UV_READABLE, on_ready);

@@ -99,12 +99,22 @@ static struct slice next_record(struct plaintext *p, uint8_t joined[RECORD_BYTES
     return slice_of(joined, n);
 }
 
+/* The peer is asked to update its key too, because 0.2.0 never does so by itself. */
+static void count_sent_record(struct io__conn *c)
+{
+    if (++c->tls->records < c->net->tls.records_max) return;
+    if (SSL_key_update(c->tls->ssl, SSL_KEY_UPDATE_REQUESTED)) c->tls->records = 0;
+    ERR_clear_error();
+}
+
 static int seal(struct io__conn *c, struct plaintext *p, size_t *consumed)
 {
     uint8_t joined[RECORD_BYTES];
     while (p->v < p->end && c->net->tls.sealed.n < SEAL_BYTES) {
         struct slice record = next_record(p, joined);
-        if (record.n && SSL_write(c->tls->ssl, record.p, (int)record.n) <= 0) return io__tls_error(c);
+        if (record.n == 0) continue;
+        count_sent_record(c);
+        if (SSL_write(c->tls->ssl, record.p, (int)record.n) <= 0) return io__tls_error(c);
         *consumed += record.n;
     }
     return 0;
@@ -145,6 +155,7 @@ ssize_t io__tls_decrypt(struct io__conn *c, uint8_t *to, size_t size)
     if (t->arrived.n == 0 && SSL_pending(t->ssl) == 0) return 0;
     int n = SSL_read(t->ssl, to, (int)min_u64(size, RECORD_BYTES));
     keep_sealed(c); /* reading can produce an alert or a key update */
+    t->records += n > 0;
     if (n > 0) return n;
     return SSL_get_error(t->ssl, n) == SSL_ERROR_WANT_READ && t->unsent.n <= 2 * SEAL_BYTES ? 0 : io__tls_error(c);
 }

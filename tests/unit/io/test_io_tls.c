@@ -1,7 +1,7 @@
 /* TLS connections: data under backpressure, the limits of the handshake, and peers that stop being acceptable. */
 #include "helper.h"
 
-#include "io/io_priv.h"
+#include "io/ca.h"
 
 #define HOUR_S 3600
 
@@ -226,6 +226,139 @@ static void a_reload_closes_only_untrusted_connections(void **state)
     assert_true(connect_client());
 }
 
+static void count_key_updates(int sent, int version, int type, const void *message, size_t n, SSL *ssl, void *count)
+{
+    *(unsigned *)count += sent && type == SSL3_RT_HANDSHAKE && *(const uint8_t *)message == SSL3_MT_KEY_UPDATE;
+}
+
+static void watch_key_updates(struct conn *conn, unsigned *count)
+{
+    SSL *ssl = container_of(conn, struct io__conn, base)->tls->ssl;
+    SSL_set_msg_callback(ssl, count_key_updates);
+    SSL_set_msg_callback_arg(ssl, count);
+}
+
+static void send_frames(struct end *from, const struct end *to, unsigned total)
+{
+    while (to->frames < total) {
+        struct slice payload = payload_of(to->frames);
+        unsigned before = to->frames;
+        assert_int_equal(conn_send(from->conn, 1, &payload, 1), 0);
+        run_until(loop, to->frames > before || to->closed);
+        assert_false(to->closed);
+    }
+}
+
+static void long_connections_update_their_keys(void **state)
+{
+    static unsigned by_client, by_server;
+    listen_as(ROLE_NODE, HOUR_S);
+    assert_true(connect_client());
+    watch_key_updates(client.conn, &by_client);
+    watch_key_updates(server.conn, &by_server);
+    loop->net.tls.records_max = 10;
+    send_frames(&client, &server, 11); /* more than 90 records */
+    assert_in_range(by_client, 9, 12);
+    send_frames(&server, &client, 1);
+    assert_in_range(by_server, 1, by_client);
+    send_frames(&server, &client, 11);
+    send_frames(&client, &server, 22);
+}
+
+static struct token_grant accepted_grant;
+
+static void on_token(void *arg, struct conn *conn, const struct token_grant *grant)
+{
+    accepted_grant = *grant;
+    conn->cb = &callbacks;
+    conn->arg = arg;
+    on_open(conn);
+}
+
+static void stop_other_loop(struct timer *t) { io_loop_stop(t->arg); }
+
+static void run_briefly(struct io_loop *l)
+{
+    struct timer stop = {.fire = stop_other_loop, .arg = l};
+    clock_arm(io_clock(l), &stop, clock_now(io_clock(l)) + NS_PER_MS);
+    io_loop_run(l);
+    clock_disarm(io_clock(l), &stop);
+}
+
+/* Returns the error of the handshake. */
+static int connect_with(const struct token *token)
+{
+    struct io_loop *joiner = io_loop_new();
+    client = (struct end){0};
+    io_tls_use_token(joiner, token);
+    net_dial(io_net(joiner), addr, &callbacks, &client);
+    while (!client.closed && !(client.open && accepted_grant.role)) {
+        run_briefly(joiner);
+        run_briefly(loop);
+    }
+    int err = client.err;
+    io_loop_free(joiner);
+    return err;
+}
+
+static void a_token_authenticates_both_sides(void **state)
+{
+    static struct end holder;
+    struct buf why = {0};
+    struct token token = {.grant = {.role = ROLE_READ_ONLY, .expires = 1}};
+    listen_as(ROLE_NODE, HOUR_S);
+    assert_int_equal(connect_with(&token), -ENOKEY);
+    struct authority *authority = io_authority_open(loop, "ca", &why);
+    authority->listen(authority, on_token, &holder);
+    authority->mint(authority, &token);
+    struct token stronger = token, longer = token;
+    stronger.grant.role = ROLE_NODE;
+    longer.grant.expires++;
+    assert_int_equal(connect_with(&stronger), -EKEYREJECTED);
+    assert_int_equal(connect_with(&longer), -EKEYREJECTED);
+    assert_false(holder.open);
+    assert_int_equal(connect_with(&token), 0);
+    assert_int_equal(accepted_grant.role, ROLE_READ_ONLY);
+    assert_false(server.open); /* The user of the port never sees such a connection. */
+}
+
+static bool is_the_revoked_serial(void *revoked, const char *serial) { return strcmp(revoked, serial) == 0; }
+
+static void renew_identity(struct authority *authority)
+{
+    struct buf why = {0}, request = {0}, pem = {0};
+    struct io_key *key = io_key_new(&request);
+    assert_int_equal(authority->renew(authority, server.conn, slice_str("not a request"), &pem), -EINVAL);
+    assert_int_equal(authority->renew(authority, server.conn, buf_slice(&request), &pem), 0);
+    assert_int_equal(io_identity_install("id.pem", key, buf_slice(&pem), &why), 0);
+    assert_true(io_tls_reload(loop));
+    io_tls_redial(loop);
+    run_until(loop, client.closed && server.closed);
+    assert_true(connect_client());
+    io_key_free(key);
+    buf_free(&request);
+    buf_free(&pem);
+}
+
+static void a_revocation_covers_all_renewals(void **state)
+{
+    static struct identity first;
+    struct io_validity before, after;
+    struct buf why = {0};
+    listen_as(ROLE_NODE, HOUR_S / 2);
+    assert_true(connect_client());
+    first = server.conn->identity;
+    assert_true(io_tls_validity(loop, &before));
+    for (unsigned i = 0; i < 2; i++) renew_identity(io_authority_open(loop, "ca", &why));
+    assert_true(io_tls_validity(loop, &after));
+    assert_in_range(after.ends - after.starts, before.ends - before.starts - 1, before.ends - before.starts + 2);
+    assert_string_not_equal(server.conn->identity.serial, first.serial);
+    net_revocations(io_net(loop), is_the_revoked_serial, first.serial);
+    run_until(loop, client.closed && server.closed);
+    assert_false(connect_client());
+    assert_int_equal(client.err, QE_PEER_REVOKED);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -237,6 +370,9 @@ int main(void)
         TEST(a_server_must_be_a_node),
         TEST(expiry_closes_the_connection),
         TEST(a_reload_closes_only_untrusted_connections),
+        TEST(long_connections_update_their_keys),
+        TEST(a_token_authenticates_both_sides),
+        TEST(a_revocation_covers_all_renewals),
     };
     alarm(WATCHDOG_S);
     setenv(IO_IDENTITY_ENV, "id.pem", 1);

@@ -1,0 +1,43 @@
+/* ca.h - the parts of a certificate authority that ca.c and authority.c share. Private to io/. */
+#ifndef QFS_IO_CA_H
+#define QFS_IO_CA_H
+
+#include "io/authority.h"
+#include "io/tls.h"
+
+struct io__signer {
+    EVP_PKEY *key;
+    X509 *cert;
+};
+
+/* A node's CA. */
+struct io__authority {
+    struct authority base;
+    struct io__signer ca;
+    authority_accept_fn *accept;
+    void *arg;
+};
+
+/* ---- ca.c ---- */
+/* The caller frees `ca` even after a failure. */
+int io__ca_load(const char *dir, struct io__signer *ca, struct buf *why);
+void io__signer_free(struct io__signer *s);
+EVP_PKEY *io__key_new(void);
+/* Returns an unsigned certificate with a random serial number that is valid for `lifetime` seconds from now. */
+X509 *io__cert_new(EVP_PKEY *key, int64_t lifetime);
+/* The inverse: the lifetime that gives a validity of this length, which includes the time before the issue. */
+int64_t io__cert_lifetime(struct io_validity validity);
+/* Adds the subject and signs. Returns false if the name is not valid. */
+bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role);
+
+/* ---- identity.c ---- */
+struct io_validity io__cert_validity(const X509 *cert);
+
+/* ---- authority.c ---- */
+/* These append PEM blocks. */
+void io__pem_key(const EVP_PKEY *key, struct buf *out);
+void io__pem_cert(const X509 *cert, struct buf *out);
+void io__authority_free(struct io__authority *a);
+void io__token_secret(const struct io__authority *a, struct token *token);
+
+#endif
