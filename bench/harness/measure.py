@@ -1,18 +1,22 @@
 """Runs the workloads round by round. The systems take turns, so that a disturbance affects them alike."""
+import argparse
 import contextlib
+import fnmatch
+import json
 import os
 import sqlite3
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from . import fs_peers, kv_peers
 from .quorumfs import Quorumfs, TcpQuorumfs
-from .report import Results, number
+from .report import Results, number, tables
 from .system import Failure, Settings, System
-from .workloads import RELEASES, Group
+from .workloads import GROUPS, RELEASES, Group
 
 PEERS: dict[str, type[System]] = {
     "ext4": System, "passthrough": fs_peers.Passthrough, "moosefs": fs_peers.MooseFS, "gluster": fs_peers.GlusterFS,
@@ -20,6 +24,8 @@ PEERS: dict[str, type[System]] = {
 }
 USUAL_ROUNDS = 3
 REPEAT_SECONDS = 5      # Without --rounds, a system repeats a workload only until it has used this much time.
+
+Plan = list[tuple[Group, list[str], list[str]]]     # a workload, its systems and its rows
 
 
 class Session:
@@ -48,7 +54,7 @@ class Session:
         for row, value in zip(group.rows, group.measure(system, work)):
             if row in wanted:
                 self.results.setdefault(row, {}).setdefault(system.name, []).append(value)
-                print(f"{system.name:12} {row:22} {number(value):>10} {group.rows[row]}", file=sys.stderr)
+                print(f"{system.name:14} {row:22} {number(value):>10} {group.rows[row]}", file=sys.stderr)
             if row == wanted[-1]:
                 break
         if work != system.root:
@@ -69,3 +75,29 @@ class Session:
                     self.failures.append(f"{group.name} on {name}")
                     print(f"bench: {group.name} failed on {name}: {error}", file=sys.stderr)
                     del spent[name]
+
+
+def make_plan(patterns: list[str], names: list[str]) -> Plan:
+    plan, used = [], set()
+    for group in GROUPS:
+        systems = [name for name in group.systems if name in names]
+        matches = [(row, pattern) for row in group.rows for pattern in patterns
+                   if pattern == group.name or fnmatch.fnmatch(row, pattern)]
+        if systems and matches:
+            plan.append((group, systems, [row for row, _ in matches]))
+            used |= {pattern for _, pattern in matches}
+    if unused := set(patterns) - used:
+        raise Failure(f"no row matches {', '.join(sorted(unused))} for these systems; see bench/run --list")
+    return plan
+
+
+def compare(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
+    """Yields the tables even if some workloads failed."""
+    with contextlib.ExitStack() as stack:
+        session = Session(settings, root, stack)
+        for group, systems, rows in args.plan:
+            session.run_group(group, systems, rows, args.rounds)
+    (args.out / f"{args.suite}.json").write_text(json.dumps(session.results, indent=1))
+    yield f"Each value is a median, with the number of rounds in parentheses.\n\n{tables(session.results)}"
+    if session.failures:
+        raise Failure("failed: " + ", ".join(session.failures))

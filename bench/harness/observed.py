@@ -1,22 +1,17 @@
-"""A cluster whose processes are observed through /proc, and the command line of bench/capacity and bench/fragments."""
-import argparse
+"""A cluster whose processes are observed through /proc."""
 import contextlib
 import dataclasses
 import json
 import re
-import signal
 import statistics
 import subprocess
-import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from . import prepare
 from .quorumfs import Quorumfs
-from .system import COMMAND_SECONDS, TOP, Failure, Process, Settings
+from .system import COMMAND_SECONDS, Process
 
 
 @dataclasses.dataclass
@@ -79,37 +74,3 @@ class Observed(Quorumfs):
         yield cost
         cost.wall += time.monotonic()
         cost.cpu += self.cpu()
-
-
-def print_table(rows: list[list[str]]) -> None:
-    lines = ["| " + " | ".join(row) + " |" for row in rows]
-    print("", lines[0], "|---|" + "--:|" * (len(rows[0]) - 1), *lines[1:], sep="\n", flush=True)
-
-
-def verdict(met: bool, target: str) -> str:
-    return f"{'meets' if met else '**misses**'} {target}"
-
-
-def run_benchmark(parser: argparse.ArgumentParser,
-                  measure: Callable[[argparse.Namespace, Path, Settings], None]) -> None:
-    add = parser.add_argument
-    add("--scale", type=float, default=1.0, metavar="F", help="multiply sizes and counts by F (at least 0.001)")
-    add("--build-dir", type=Path, metavar="DIR", help="measure this build as it is, instead of a new release build")
-    add("--data-dir", type=Path, default="/var/tmp", metavar="DIR", help="store the data here (default: /var/tmp)")
-    args = parser.parse_args()
-    if not args.scale >= 0.001:
-        parser.error("--scale must be at least 0.001")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    build = (args.build_dir or TOP / "build-bench").resolve()
-    try:
-        if not args.build_dir:
-            prepare.build_release(TOP, build)
-        start = time.monotonic()
-        print(f"Measured on {prepare.hardware(args.data_dir)}.")
-        with tempfile.TemporaryDirectory(prefix="qfs-", dir=args.data_dir.resolve()) as root:
-            measure(args, Path(root), Settings(build, build, build, build, args.scale, keep_caches=True))
-        print(f"{parser.prog}: took {time.monotonic() - start:.0f} s", file=sys.stderr)
-    except (Failure, OSError, subprocess.TimeoutExpired) as error:
-        sys.exit(f"{parser.prog}: {error}")
-    except KeyboardInterrupt:
-        sys.exit(f"{parser.prog}: interrupted")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .system import TOP, Failure, run
 
-BASELINE_COMMIT = "ac0d5a2"     # release 0.1.0
+BASELINE_COMMIT = "1018744"     # release 0.2.0
 RELEASE = ("-Dbuildtype=release", "-Dtests=false")
 CLONE_NEWNET = 0x40000000
 
@@ -38,7 +38,7 @@ def build_baseline(build: Path) -> None:
         try:
             run("git", "-C", TOP, "archive", "-o", source / "source.tar", BASELINE_COMMIT)
         except Failure as error:
-            raise Failure(f"{error}\nPass a build of 0.1.0 with --baseline, or leave it out of --systems.") from error
+            raise Failure(f"{error}\nPass an older build with --baseline.") from error
         run("tar", "xf", source / "source.tar", "-C", source)
     build_release(source, build)
 

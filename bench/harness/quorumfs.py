@@ -1,12 +1,12 @@
-"""A three-node quorumfs cluster: this build in either mode, or the baseline release."""
+"""A quorumfs cluster. The words in its name select the older build (old), TLS (tls) and write-back (writeback)."""
 import json
 import os
 import re
 from pathlib import Path
 
-from .system import NODES, PORTS, Process, System, load_result, run
+from .system import PORTS, Process, System, load_result, run
 
-BASELINE = "0.1.0"
+OLD_MODES = ("old", "old-writeback")
 ONE_WAY_MICROSECONDS = 500
 
 
@@ -17,29 +17,48 @@ class Quorumfs(System):
         return f"unix:{self.root}/{node}.sock"
 
     def start(self) -> None:
-        self.build = self.settings.baseline if self.name == BASELINE else self.settings.build
+        variant = self.name.split("-")
+        self.build = self.settings.baseline if "old" in variant else self.settings.build
         self.program = self.build / "quorumfs"
-        self.options = ["-o", "writeback"] if self.name == "writeback" else []
+        self.options = ["-o", "writeback"] if "writeback" in variant else []
         self.launcher: list[object] = []
-        self.addresses = {node: self.address(node) for node in NODES}
+        self.environment = self.issue_identity() if "tls" in variant else []
+        self.addresses = {node: self.address(node) for node in self.machine.hosts}
         self.members = ",".join(f"{node}={address}" for node, address in self.addresses.items())
-        self.nodes = {node: self.start_node(node) for node in NODES}
-        self.wait_for("three voters", self.healthy)
+        self.nodes = {node: self.start_node(node) for node in self.machine.hosts}
+        self.wait_for("all voters", self.healthy)
+
+    def issue_identity(self) -> list[object]:
+        """Returns the prefix that makes a command use it."""
+        ca = self.root / "ca"
+        run(self.program, "cert", "init", "--ca", ca)
+        for role in ("node", "admin"):
+            run(self.program, "cert", "issue", "--ca", ca, "--name", role, "--role", role, "--out", f"{ca}/{role}.pem")
+        return ["env", f"QUORUMFS_IDENTITY={ca}/node.pem"]
+
+    def command(self, host: int = 1) -> list[object]:
+        return [*self.machine.on(host), *self.environment, self.program]
+
+    def lead_from_first_node(self) -> bool:
+        admin = ["--identity", self.root / "ca/admin.pem"] if self.environment else []
+        run(*self.command(), "transfer", *admin, "-C", self.members, 1)
+        return bool(json.loads(self.status())["leader"] == 1)
 
     def start_node(self, node: int) -> Process:
-        return self.spawn(self.program, "node", "--id", node, "--data", self.root / f"n{node}",
+        return self.spawn(*self.command(node), "node", "--id", node, "--data", self.root / f"n{node}",
                           "--listen", self.addresses[node], "--cluster", self.members, "--new")
 
     def status(self) -> str:
-        return run(self.program, "status", "-C", self.members, "--json")
+        return run(*self.command(), "status", "-C", self.members, "--json")
 
     def healthy(self) -> bool:
         members = json.loads(self.status())["members"]
         return (all(member.get("standing") == "voter" for member in members)
                 and len({member["commit"] for member in members}) == 1)
 
-    def mount_command(self, point: Path) -> list[object]:
-        return [*self.launcher, self.program, "mount", "-f", *self.options, ",".join(self.addresses.values()), point]
+    def mount_command(self, point: Path, host: int) -> list[object]:
+        cluster = ",".join(self.addresses.values())
+        return [*self.launcher, *self.environment, self.program, "mount", "-f", *self.options, cluster, point]
 
     def peak_mount_mib(self) -> float:
         """Excludes the pages of the program and its shared libraries."""
@@ -48,7 +67,8 @@ class Quorumfs(System):
         return (peak - code) / 1024
 
     def load(self, operation: str, size: int, clients: int, seconds: float) -> dict[str, float]:
-        return load_result(run(self.build / "bench/kvload", self.members, operation, size, clients, seconds))
+        kvload = self.build / "bench/kvload"
+        return load_result(run(*self.environment, kvload, self.members, operation, size, clients, seconds))
 
     def failover_ms(self) -> float:
         """Kills the leader under load, and returns the time until a put sent afterwards is acknowledged."""
@@ -62,7 +82,7 @@ class Quorumfs(System):
 
 class TcpQuorumfs(Quorumfs):
     def address(self, node: int) -> str:
-        return f"127.0.0.1:{next(PORTS)}"
+        return f"{self.machine.address(node) or '127.0.0.1'}:{next(PORTS)}"
 
     def start_proxies(self) -> list[object]:
         """Returns a launcher for commands that reach the nodes only through bench/delay."""

@@ -23,6 +23,20 @@ class Failure(Exception):
     pass
 
 
+class Machine:
+    """Says where the servers run. Here all hosts are this machine."""
+
+    hosts: tuple[int, ...] = NODES
+
+    def address(self, host: int) -> str | None:
+        """Returns None if the host has no address of its own."""
+        return None
+
+    def on(self, host: int) -> list[object]:
+        """Returns the prefix that runs a command on the host."""
+        return []
+
+
 @dataclasses.dataclass
 class Settings:
     build: Path
@@ -31,6 +45,7 @@ class Settings:
     tree: Path
     scale: float
     keep_caches: bool
+    machine: Machine = Machine()
 
 
 def run(*command: object, ok: int = 0) -> str:
@@ -68,6 +83,7 @@ class System:
 
     def __init__(self, name: str, root: Path, settings: Settings) -> None:
         self.name, self.root, self.settings = name, root, settings
+        self.machine = settings.machine
         self.point = root / "mnt"
         self.cleanup = contextlib.ExitStack()
         self.clients: dict[Path, Process] = {}
@@ -75,7 +91,7 @@ class System:
     def start(self) -> None:
         """Starts the servers."""
 
-    def mount_command(self, point: Path) -> list[object]:
+    def mount_command(self, point: Path, host: int) -> list[object]:
         """Returns a command that mounts the system and stays in the foreground, or nothing for a local directory."""
         return []
 
@@ -110,10 +126,10 @@ class System:
             time.sleep(0.05)
         raise self.failure(f"timed out waiting for {what}")
 
-    def mount(self, point: Path) -> None:
+    def mount(self, point: Path, host: int = 1) -> None:
         point.mkdir(exist_ok=True)
-        if command := self.mount_command(point):
-            client = self.clients[point] = self.spawn(*command)
+        if command := self.mount_command(point, host):
+            client = self.clients[point] = self.spawn(*self.machine.on(host), *command)
             self.cleanup.callback(lambda: is_mounted(point) and run("umount", "-f", "-l", point))
             self.wait_for("the mount", lambda: is_mounted(point) or client.poll() is not None)
             if client.poll() is not None:

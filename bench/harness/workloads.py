@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from .quorumfs import BASELINE, Quorumfs, TcpQuorumfs
+from .quorumfs import OLD_MODES, Quorumfs, TcpQuorumfs
 from .system import System, run
 
 BIG_MIB = 1024
@@ -21,9 +21,9 @@ FAILOVER_TRIALS = 5
 GIT = ("git", "-c", "user.name=bench", "-c", "user.email=bench@localhost", "-c", "gc.auto=0", "-C")
 
 MODES = ("default", "writeback")
-FILESYSTEMS = (*MODES, "ext4", "passthrough", "moosefs", "gluster")
-RELEASES = (*MODES, BASELINE)
-STORES = ("default", BASELINE, "etcd", "libraft", "redis")
+RELEASES = (*MODES, *OLD_MODES)
+FILESYSTEMS = (*RELEASES, "ext4", "passthrough", "moosefs", "gluster")
+STORES = ("default", "old", "etcd", "libraft", "redis")
 
 Values = Iterator[float]
 
@@ -54,7 +54,7 @@ def timed(*command: object, ok: int = 0) -> float:
 def big(system: System, work: Path) -> Values:
     yield rate(system, "seq_write", work / "big", BIG_MIB)
     system.make_cold()
-    for _ in ("cold", "warm"):
+    for _ in ("cold", "second", "warm"):        # A mount caches a long stream on its second pass.
         yield rate(system, "seq_read", work / "big", BIG_MIB)
     system.make_cold()
     yield rate(system, "random_read", work / "big", 4000)
@@ -149,8 +149,7 @@ def latency(system: System, work: Path) -> Values:
 def scale(system: System, work: Path) -> Values:
     """Ten times the files, with a cache that is smaller than their data."""
     assert isinstance(system, Quorumfs)
-    if system.name != BASELINE:
-        system.options += ["-o", f"cache={CACHE_BOUND_MIB}M"]
+    system.options += ["-o", f"cache={CACHE_BOUND_MIB}M"]
     for factor in (1, 10):
         system.make_cold()
         for workload in ("create", "stat"):
@@ -185,7 +184,8 @@ def kv_group(label: str, size: int, cells: list[tuple[str, int]]) -> Group:
 
 GROUPS = [
     Group("big", FILESYSTEMS, big,
-          rows("MiB/s", "seq_write seq_read_cold seq_read_warm") | rows("ops/s", "rand_read_cold rand_write_fsync")),
+          rows("MiB/s", "seq_write seq_read_cold seq_read_second seq_read_warm")
+          | rows("ops/s", "rand_read_cold rand_write_fsync")),
     Group("small", FILESYSTEMS, small,
           rows("files/s", "small_create") | rows("s", "small_ls_cold small_ls_warm")
           | rows("files/s", "small_stat_warm small_stat_cold small_read_cold small_read_warm")
@@ -204,5 +204,5 @@ GROUPS = [
     kv_group("256b", 256, [("put", 1), ("put", 64), ("get", 1), ("get", 64)]),
     kv_group("4k", 4096, [("put", 64)]),
     kv_group("1m", 1 << 20, [("put", 1)]),
-    Group("failover", ("default", BASELINE), failover, rows("ms", "kv_failover kv_failover_worst"), tcp=True),
+    Group("failover", ("default", "old"), failover, rows("ms", "kv_failover kv_failover_worst"), tcp=True),
 ]

@@ -8,19 +8,19 @@ bench() {
         --keep-caches --scale 0.01 --rounds 1 "$@"
 }
 bench --systems default,writeback,ext4 --rows big,small,alternate,latency,kv_failover > table
-grep -E '^\| seq_write .*x ext4 \(.* 0.24x\)' table
+grep -E '^\| seq_write .*x ext4 ' table
 PYTHONPATH=$TOP/bench python3 - <<'P'
 import json, tarfile
 from harness.report import ratio_cell
 results = json.load(open("out/fs.json"))
-assert len(results) == 20, list(results)
+assert len(results) == 21, list(results)
 # Each file needs at least two commits, and each of those crosses the proxy.
 assert results["rtt_untar"]["default"][0] > 0.002 * len(tarfile.open("tree.tar").getnames()), results
 times = {"tree_untar": {"default": [2, 4, 9], "writeback": [1], "moosefs": [2], "passthrough": [0.7]}}
-assert ratio_cell(times, "tree_untar", "default") == "0.500x moosefs (**misses** 1x)"
-assert ratio_cell(times, "tree_untar", "writeback") == "0.700x passthrough (meets 0.6x)"
-rates = {"x1_create": {"default": [100]}, "x10_create": {"default": [90]}}
-assert ratio_cell(rates, "x10_create", "default") == "0.900x x1_create (meets 0.8x)"
+assert ratio_cell(times, "tree_untar", "default") == "0.500x moosefs"
+rates = {"x1_create": {"default": [100], "writeback": [90], "old-writeback": [100], "moosefs": [50]}}
+assert ratio_cell(rates, "x1_create", "default") == "2.00x moosefs"
+assert ratio_cell(rates, "x1_create", "writeback") == "0.900x old-writeback"
 P
 say "an unknown row and a failing workload are errors"
 must_fail bench --rows nothing 2> error

@@ -1,22 +1,21 @@
-#!/usr/bin/env python3
-"""Measures fragmented files before and after defragmentation, and how long freeing them delays another client. It needs
-root and 10 GiB of disk. See docs/PERFORMANCE.md."""
+"""Measures fragmented files before and after defragmentation, and how long freeing them delays another client."""
 import argparse
 import os
 import random
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
-from harness.observed import Cost, Observed, median, print_table, proc_number, run_benchmark, verdict
-from harness.system import NODES, Failure, Settings, run
+from .observed import Cost, Observed, median, proc_number
+from .report import markdown
+from .system import NODES, Failure, Settings, run
 
 MIB, BLOCK, RECORD = 1 << 20, 4096, 100
 APPENDS, OVERWRITES, IMAGE_BLOCKS = 200_000, 100_000, 512 * MIB // BLOCK
 ROUNDS = 31     # Single reads vary by a factor of two.
 LOG_CACHE = 32 * MIB
 SWEEP_SECONDS = 3
-SPEED_MIN, AMPLIFICATION_MAX, WAIT_MS_MAX = 0.7, 2, 100
 
 
 def write_files(point: Path, scale: float) -> None:
@@ -61,11 +60,9 @@ class Trial(Observed):
             results = [(*self.read(name), self.read(f"{name}.fresh")[0]) for _ in range(rounds)]
             cost, fresh = median([result[0] for result in results]), median([result[2] for result in results])
             amplification = sorted(result[1] for result in results)[rounds // 2] / stat.st_size
-            met = fresh.wall / cost.wall >= SPEED_MIN and amplification <= AMPLIFICATION_MAX
             rows.append([f"{name.capitalize()}, {state}", f"{stat.st_size / MIB / cost.wall:.0f}",
                          f"{fresh.wall / cost.wall:.2f}x", f"{fresh.cpu / cost.cpu:.2f}x", f"{amplification:.2f}x",
-                         f"{stat.st_blocks * 512 / stat.st_size:.2f}x",
-                         verdict(met, f"{SPEED_MIN}x, {AMPLIFICATION_MAX}x") if state == "settled" else ""])
+                         f"{stat.st_blocks * 512 / stat.st_size:.2f}x"])
         return rows
 
     def stall_row(self, label: str, *command: object) -> list[str]:
@@ -85,8 +82,7 @@ class Trial(Observed):
         if process.wait():
             raise Failure(f"{command[0]} exited with {process.returncode}")
         longest = 1000 * max(cost.wall for cost in waits)
-        return [label, f"{longest:.0f}", f"{1000 * max(cost.cpu for cost in waits):.0f}",
-                verdict(longest <= WAIT_MS_MAX, str(WAIT_MS_MAX))]
+        return [label, f"{longest:.0f}", f"{1000 * max(cost.cpu for cost in waits):.0f}"]
 
     def stall_rows(self) -> list[list[str]]:
         size = (self.point / "image").stat().st_size
@@ -108,24 +104,17 @@ class Trial(Observed):
         return cost
 
 
-def measure(args: argparse.Namespace, root: Path, settings: Settings) -> None:
+def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     trial = Trial("default", root / "cluster", settings)
     with trial.running():
-        writer = trial.mount_with("writer", "" if args.synchronous else "writeback")
+        writer = trial.mount_with("writer", "writeback" if "writeback" in args.systems else "")
         write_files(writer, args.scale)
         trial.unmount(writer)
         trial.mount_with("mnt", "cache=64M")
         fragmented = trial.read_rows("fragmented", 1)
-        print_table([["Operation on the fragmented image", "Longest wait, ms", "CPU ms", "Target"],
-                     *trial.stall_rows()])
+        yield markdown([["Operation on the fragmented image", "Longest wait, ms", "CPU ms"], *trial.stall_rows()])
         cost = trial.settle()
-        print_table([["File", "MiB/s", "vs. fresh", "By CPU time", "Read amplification", "`du` / size", "Targets"],
-                     *fragmented, *trial.read_rows("settled", ROUNDS)])
-        print(f"\nDefragmentation rewrote {trial.leader()['defrag_bytes'] / MIB:.0f} MiB in {cost.wall:.0f} s "
-              f"({cost.cpu:.1f} s of CPU time).")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="bench/fragments", description=__doc__)
-    parser.add_argument("--synchronous", action="store_true", help="write without write-back: one log entry per write")
-    run_benchmark(parser, measure)
+        yield markdown([["File", "MiB/s", "vs. fresh", "By CPU time", "Read amplification", "`du` / size"],
+                        *fragmented, *trial.read_rows("settled", args.rounds or ROUNDS)])
+        yield (f"Defragmentation rewrote {trial.leader()['defrag_bytes'] / MIB:.0f} MiB in {cost.wall:.0f} s "
+               f"({cost.cpu:.1f} s of CPU time).")

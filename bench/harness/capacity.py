@@ -1,22 +1,21 @@
-#!/usr/bin/env python3
-"""Measures clusters of 100,000, 1 million and 10 million small files. It needs root, 12 GiB of RAM and 20 GiB of disk.
-See docs/PERFORMANCE.md."""
+"""Measures clusters of 100,000, 1 million and 10 million small files."""
 import argparse
 import contextlib
 import os
 import random
 import shutil
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
-from harness.observed import Cost, Observed, median, print_table, proc_number, run_benchmark, verdict
-from harness.system import COMMAND_SECONDS, Failure, Settings, run
+from .observed import Cost, Observed, median, proc_number
+from .report import markdown
+from .system import COMMAND_SECONDS, Failure, Settings, run
 
 COUNTS = (100_000, 1_000_000, 10_000_000)
 FILES_PER_DIRECTORY = 1000      # as in populate.c
 ROUNDS, CREATES, STATS = 200, 3, 15      # Short rounds let a disturbance affect all clusters alike.
 NEW_NODE = 4
-FILE_BYTES_MAX, RATE_RATIO_MIN = 400, 0.8
 
 
 class Trial(Observed):
@@ -92,37 +91,17 @@ class Trial(Observed):
         }
 
 
-def print_targets(small: Trial, large: Trial) -> None:
-    memory = large.peak / large.files
-    rows = [[f"{large.files:,} files against {small.files:,}", "Result", "By CPU time", "Target"],
-            ["Peak bytes per file", f"{memory:.0f}", "", verdict(memory <= FILE_BYTES_MAX, str(FILE_BYTES_MAX))]]
-    rates = [("Create rate", "create", 1.0, RATE_RATIO_MIN), ("Stat rate", "stat", 1.0, RATE_RATIO_MIN),
-             ("Files loaded per second of a restart", "restart", large.files / small.files, 1.0)]
-    for label, name, work, target in rates:
-        wall = work * small.cost(name).wall / large.cost(name).wall
-        cpu = work * small.cost(name).cpu / large.cost(name).cpu
-        rows.append([label, f"{wall:.2f}x", f"{cpu:.2f}x", verdict(wall >= target, f"{target}x")])
-    print_table(rows)
-
-
-def measure(args: argparse.Namespace, root: Path, settings: Settings) -> None:
+def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     trials = [Trial("default", root / str(i), settings) for i in range(len(COUNTS))]
     with contextlib.ExitStack() as stack:
         for trial, count in reversed(list(zip(trials, COUNTS))):
             print(f"loading {int(count * args.scale):,} files", file=sys.stderr)
             stack.enter_context(trial.running())
-            trial.populate(int(count * args.scale), args.size)
+            trial.populate(int(count * args.scale), args.file_size)
         for trial in trials * min(ROUNDS, trials[0].files // 50):
             trial.run_round()
         for trial in trials:
             trial.restart_and_replace()
             trial.cleanup.close()
     columns = [trial.column() for trial in trials]
-    print_table([[label, *(column[label] for column in columns)] for label in columns[0]])
-    print_targets(trials[0], trials[-1])
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="bench/capacity", description=__doc__)
-    parser.add_argument("--size", type=int, default=100, metavar="BYTES", help="the size of each file (default: 100)")
-    run_benchmark(parser, measure)
+    yield markdown([[label, *(column[label] for column in columns)] for label in columns[0]])
