@@ -1,6 +1,7 @@
 mount_sources = files(
   'caller/caller.c',
   'caller/interrupt.c',
+  'caller/loader.c',
   'caller/signals.c',
   'fence.c',
   'handle.c',

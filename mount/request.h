@@ -38,7 +38,11 @@ struct request {
     struct {
         struct timer timer;
         uint64_t since;
-    } delay; /* moved.c */
+    } delay; /* moved.c and loader.c */
+    struct {
+        bool confirmed; /* The OPEN is for loading a program or library. */
+        void (*resume)(struct request *r);
+    } loader;
     struct {
         struct byte_range range; /* that a change in flight may overwrite */
         uint64_t serial;         /* of node->overwritten when a page read was sent */

@@ -50,6 +50,7 @@ struct mount {
     const struct trace *trace;
     bool debug, dead, inited, tuned;
     bool strict;
+    bool callers_hidden;              /* this process may not inspect its callers' system calls (loader.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
     struct list handles;

@@ -20,6 +20,7 @@ struct pages {
     _Atomic uint64_t shrinks; /* times that the size was reduced; notifier threads read it */
     bool oversize;            /* the kernel may have ignored a reply that reduced the size */
     bool known;               /* attributes have been reported */
+    bool elf;                 /* a read has found an ELF header */
 };
 
 /* Notifications to send before a GETATTR reply. They make the kernel ignore that reply for its own inode. */

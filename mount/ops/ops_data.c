@@ -2,6 +2,7 @@
  *
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
+#include "mount/caller/loader.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mapped.h"
 #include "mount/locks.h"
@@ -25,6 +26,7 @@ static void finish_read(struct request *r, const struct kv_reply *reply)
     if (reply->data.n > r->size) return mount__reply_err(r, QE_FRAME);
     if (!r->direct && !mount__mapped_accept_read(r, send_read)) return;
     if (reply->data.n < r->size && !r->direct) pages__short_read(&r->node->pages, r->off + reply->data.n);
+    if (r->off == 0) mount__loader_note_header(r->node, reply->data);
     mount__reply_data(r, reply->data);
 }
 

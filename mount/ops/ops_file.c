@@ -7,6 +7,7 @@
  * returns for its own and checks no permissions, so they are checked here; a refusal is ESTALE, which makes the kernel
  * look the name up again and judge by itself. */
 #include "mount/caller/caller.h"
+#include "mount/caller/loader.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 
@@ -60,7 +61,9 @@ static void send_truncation(struct request *r)
 static struct handle *hand_out(struct request *r, const struct fs_attr *attr)
 {
     r->fi.keep_cache = pages__cached(&r->node->pages) && !pages__stale(&r->node->pages, attr);
-    return mount__handle_new(r->m, r->node, &r->fi);
+    struct handle *h = mount__handle_new(r->m, r->node, &r->fi);
+    if (r->loader.confirmed) r->fi.direct_io = 0;
+    return h;
 }
 
 static void send_open(struct request *r);
@@ -144,7 +147,7 @@ void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     r->fi = *fi;
     r->node = n;
     node_open(m, n);
-    send_open(r);
+    mount__loader_identify(r, send_open);
 }
 
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

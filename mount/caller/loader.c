@@ -1,0 +1,95 @@
+/* loader.c - see loader.h.
+ *
+ * The dynamic loader opens a library like any other file, but the system call comes from the loader's own code. This
+ * file avoids /proc/PID/maps, whose lock another thread of the caller may hold while it waits for this mount. */
+#include "mount/caller/loader.h"
+
+#include <elf.h>
+#include <fcntl.h>
+#include <link.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "mount/state.h"
+
+#define OPEN_FOR_EXEC     040 /* the kernel's __FMODE_EXEC, which open(2) removes from its flags */
+#define LOADER_CODE_BYTES ((uint64_t)256 * KIB)
+#define POLL_NS           (100 * NS_PER_US)
+#define WAIT_MAX_NS       (200 * NS_PER_MS)
+#define AUXV_MAX          64u
+
+/* The words of /proc/PID/syscall. */
+enum { CALL_NUMBER, CALL_OPENAT_FLAGS = 3, CALL_ADDRESS = 8, CALL_WORDS };
+
+enum opener { OPENER_OTHER, OPENER_LOADER, OPENER_RUNNING };
+
+/* Returns the number of bytes, or a negative errno. */
+static ssize_t read_proc(pid_t tid, const char *name, void *out, size_t size)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return -errno;
+    ssize_t n = read(fd, out, size);
+    if (n < 0) n = -errno;
+    close(fd);
+    return n;
+}
+
+static uint64_t loader_address(pid_t tid)
+{
+    ElfW(auxv_t) entries[AUXV_MAX] = {0};
+    if (read_proc(tid, "auxv", entries, sizeof entries) <= 0) return 0;
+    for (unsigned i = 0; i < AUXV_MAX && entries[i].a_type != AT_NULL; i++)
+        if (entries[i].a_type == AT_BASE) return entries[i].a_un.a_val;
+    return 0;
+}
+
+/* musl's loader is also its C library, so the address proves nothing there. It never passes exactly these flags. */
+static enum opener classify(struct mount *m, pid_t tid)
+{
+    char text[256] = "";
+    uint64_t call[CALL_WORDS];
+    /* Yama refuses the file to ordinary users, and logs each attempt. */
+    if (read_proc(tid, "syscall", text, sizeof text - 1) == -EPERM && geteuid() != 0) m->callers_hidden = true;
+    if (strcmp(text, "running\n") == 0) return OPENER_RUNNING;
+    char *next = text;
+    for (unsigned i = 0; i < CALL_WORDS; i++) call[i] = strtoull(next, &next, 0);
+    if (call[CALL_NUMBER] != SYS_openat || call[CALL_OPENAT_FLAGS] != (O_RDONLY | O_CLOEXEC)) return OPENER_OTHER;
+    uint64_t loader = loader_address(tid);
+    return loader && call[CALL_ADDRESS] - loader < LOADER_CODE_BYTES ? OPENER_LOADER : OPENER_OTHER;
+}
+
+/* The request can arrive before its caller has gone to sleep, and only then does the kernel describe the call. */
+static void poll_opener(struct timer *timer)
+{
+    struct request *r = timer->arg;
+    uint64_t now = clock_now(r->m->clock);
+    enum opener opener = classify(r->m, fuse_req_ctx(r->req)->pid);
+    if (opener == OPENER_RUNNING && now - r->delay.since < WAIT_MAX_NS) {
+        r->phase = REQUEST_PARKED;
+        clock_arm(r->m->clock, timer, now + POLL_NS);
+        return;
+    }
+    r->loader.confirmed = opener == OPENER_LOADER;
+    r->loader.resume(r);
+}
+
+void mount__loader_identify(struct request *r, void (*resume)(struct request *r))
+{
+    const struct mount *m = r->m;
+    bool eligible = m->kernel.direct_mmap && !m->strict && (r->fi.flags & O_ACCMODE) == O_RDONLY;
+    r->loader.confirmed = eligible && r->fi.flags & OPEN_FOR_EXEC;
+    if (!eligible || r->loader.confirmed || !r->node->pages.elf || m->callers_hidden) return resume(r);
+    r->loader.resume = resume;
+    r->delay.since = clock_now(m->clock);
+    r->delay.timer = (struct timer){.fire = poll_opener, .arg = r};
+    poll_opener(&r->delay.timer);
+}
+
+void mount__loader_note_header(struct node *node, struct slice data)
+{
+    if (data.n >= SELFMAG) node->pages.elf = memcmp(data.p, ELFMAG, SELFMAG) == 0;
+}
