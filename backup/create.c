@@ -31,12 +31,15 @@ static int fail_request(struct creation *c, int err, struct buf *path)
 static int pin_snapshot(struct creation *c)
 {
     struct kv_reply reply;
+    kv_client_read_nearby(c->job->kv, KV_SMALL_READ);
     int err = backup__call(c->job, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
     if (!err) err = backup__call(c->job, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
     if (err) return fail_request(c, err, &c->dir);
     c->job->index = reply.index;
     c->fetch.session = kv_client_session(c->job->kv);
-    return 0;
+    /* Followers learn of a commit with the next entry, so this empty change makes them pin the snapshot at once. */
+    err = backup__call(c->job, &(struct kv_op){.code = KV_RELEASE}, &reply);
+    return err ? fail_request(c, err, &c->dir) : 0;
 }
 
 static void estimate_size(struct creation *c)

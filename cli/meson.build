@@ -21,6 +21,7 @@ cli_sources = cli_common + files(
   'kv/kv_txn.c',
   'kv/kv_watch.c',
   'main.c',
+  'mount/memory_limit.c',
   'mount/mount.c',
   'mount/mount_caller.c',
   'mount/mount_log.c',

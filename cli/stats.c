@@ -83,6 +83,9 @@ static void print_table(const json_t *now, const json_t *before)
            number(now, "waiting_requests"));
     printf("cache        %.1f of %.0f MiB, hit rate %.1f %% of %.0f queries\n", number(now, "cache_bytes") / MIB,
            number(now, "cache_limit_bytes") / MIB, 100 * ratio(hits, queries), queries);
+    printf("read from    this machine %.1f MiB, followers %.1f MiB, the leader %.1f MiB; %.0f fallbacks\n",
+           number(now, "read_local_bytes") / MIB, number(now, "read_follower_bytes") / MIB,
+           number(now, "read_leader_bytes") / MIB, number(now, "read_fallbacks"));
     printf("leases       %.0f, of which %.0f are exclusive\n", number(now, "leases"), number(now, "exclusive_leases"));
     printf("recalls      %.0f received; %.0f changes waited for another mount\n", number(now, "recalls"),
            number(now, "conflicts"));

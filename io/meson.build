@@ -14,6 +14,7 @@ io_sources = files(
   'identity_key.c',
   'library.c',
   'listen.c',
+  'local.c',
   'loop.c',
   'memory.c',
   'net.c',

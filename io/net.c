@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
+#include "io/local.h"
 
 #define ACCEPT_BURST   64
 #define ACCEPT_REST_NS (50 * NS_PER_MS)
@@ -244,6 +245,8 @@ static struct conn *op_dial(struct net *base, const char *addr, const struct con
 
 /* ---- the turn's steps -------------------------------------------------------------------------------------------- */
 
+static bool op_local(struct conn *c) { return io__peer_is_local(container_of(c, struct io__conn, base)->fd); }
+
 const struct net_ops io__net_ops = {
     .listen = op_listen,
     .dial = op_dial,
@@ -255,6 +258,7 @@ const struct net_ops io__net_ops = {
     .patient = io__conn_patient,
     .identity = io__tls_identity,
     .revocations = io__tls_revocations,
+    .local = op_local,
 };
 
 void io__net_init(struct io__net *n, struct io_loop *l)

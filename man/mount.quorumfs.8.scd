@@ -105,8 +105,12 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	*fsync*(2). This excludes *sync*, *dirsync* and *cache*=0.
 
 *cache*=_SIZE_
-	The memory limit of the mount's cache. The default is an eighth of the machine's memory, at
-	most 2G. The value 0 disables the cache.
+	The memory limit of the mount's cache. The default is an eighth of the machine's memory or of
+	the cgroup's memory limit, at most 2G. The value 0 disables the cache.
+
+*readfrom*=_NODE_
+	The source of file data. With *nearest*, the default, it is a node on this machine or else a follower.
+	With *leader*, it is always the leader. Reads return current data either way.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in

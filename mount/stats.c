@@ -73,6 +73,7 @@ static json_t *describe_operations(const struct mount_stats *stats, uint64_t upt
 static json_t *describe(const struct mount *m)
 {
     struct cache_stats cache = cache_stats(m->cache);
+    struct kv_read_stats reads = kv_client_read_stats(m->client);
     uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
     set_count(root, "uptime_ms", uptime_ms);
@@ -82,6 +83,10 @@ static json_t *describe(const struct mount *m)
     set_ratio(root, "cache_hit_rate", cache.hits, cache.hits + cache.misses);
     set_count(root, "cache_bytes", cache.bytes);
     set_count(root, "cache_limit_bytes", cache.limit_bytes);
+    set_count(root, "read_local_bytes", reads.local_bytes);
+    set_count(root, "read_follower_bytes", reads.follower_bytes);
+    set_count(root, "read_leader_bytes", reads.leader_bytes);
+    set_count(root, "read_fallbacks", reads.fallbacks);
     set_count(root, "leases", cache.leases);
     set_count(root, "exclusive_leases", cache.exclusive_leases);
     set_count(root, "recalls", cache.recalls);

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "cli/mount/memory_limit.h"
 #include "cli/options.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
@@ -45,7 +46,9 @@ static const struct option_row options[] = {
     {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
     {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
     {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
-     "cache memory (default: 1/8 of RAM, at most 2G); 0: no cache"},
+     "cache memory (default: 1/8 of RAM or of the cgroup's limit, at most 2G); 0: no cache"},
+    {"readfrom=NODE", OPTION_CHOICE, FIELD(read_from), "the source of file data: nearest (default) or leader",
+     .choices = "nearest leader"},
     {"hard", OPTION_OFF, FIELD(soft), "block while the cluster is unavailable (default)"},
     {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
@@ -113,8 +116,7 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
 
 static uint64_t default_cache_bytes(void)
 {
-    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    return min_u64(memory / CACHE_SHARE_OF_RAM, CACHE_DEFAULT_MAX);
+    return max_u64(min_u64(memory_limit() / CACHE_SHARE_OF_RAM, CACHE_DEFAULT_MAX), CACHE_MIN);
 }
 
 void mount_config_init(struct mount_config *config)
@@ -163,6 +165,8 @@ int mount_config_finish(struct mount_config *config)
         return usage_error("mount", "-o cache must be 0 or at least 1M; give the size a unit, as in cache=256M");
     if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
         return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
+    if (o->cache_bytes >= memory_limit() && !config->remount)
+        fail(0, "warning: -o cache exceeds the %" PRIu64 " MiB that this process may use", memory_limit() / MIB);
     /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
     if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
         fail(0, "warning: -o timeout has no effect without -o soft");

@@ -11,10 +11,13 @@ struct mount_privileges {
     bool suid, dev;
 };
 
+enum read_from { READ_FROM_NEAREST, READ_FROM_LEADER };
+
 struct mount_config {
     struct mount_options mount; /* passed to mount_new() */
     uint64_t timeout_ms;        /* limit for one operation of a soft mount */
     uint64_t wait_ms;           /* limit for the first reply of the cluster */
+    uint64_t read_from;         /* enum read_from */
     const char *log;
     const char *identity;
     const char *subdir; /* as given; mount.subdir is the directory in effect */

@@ -269,6 +269,7 @@ static void serve(struct process *p)
                                       .owed = owed,
                                       .arg = p};
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
+    if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);
     probe(p, p->args->config.wait_ms);
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
