@@ -85,7 +85,8 @@ class Headers(JobCase):
     def test_sort_keys_by_name(self):
         write("in", SALES)
         for key in "unit price:nr", "unit price,unit pricenr", "2,2nr":
-            self.assertEqual(self.job("--app=sort", *CSV, "--sort-key", key), b'"Bergen, N",10,\nOslo,9,1\nOslo,2,"20"\n')
+            out = self.job("--app=sort", *CSV, "--sort-key", key)
+            self.assertEqual(out, b'"Bergen, N",10,\nOslo,9,1\nOslo,2,"20"\n')
         self.refused("invalid --sort-key 'townid'.*header", "--app=sort", *CSV, "--sort-key=townid")
         self.refused("needs --header", "--app=sort", "--sort-key=town")
         write("in", "n,2024,n\na,2,0\nb,1,0\n")
@@ -95,7 +96,8 @@ class Headers(JobCase):
     def test_each_part_has_one_header(self):
         write("in", "id,n\n" + "".join(f"{n},1\n" for n in range(300)))
         jobs = [(b"id,n", "--app=sort", "--reducers=3"), (b"id\tn", *SUM, "--reducers=2"), (b"id,n", *CAT),
-                (b"n,id", "--app=sort", "--columns=n,id"), (b"id", "--map=cut -d, -f1", "--reducers=0", "--output-header=id")]
+                (b"n,id", "--app=sort", "--columns=n,id"),
+                (b"id", "--map=cut -d, -f1", "--reducers=0", "--output-header=id")]
         for header, *job in jobs:
             self.job(*CSV, "--output-header", "--split-size=200", *job, how="--workers=1")
             lines = [path.read_bytes().splitlines() for path in Path("out").glob("part-*")]

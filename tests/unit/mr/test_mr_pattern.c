@@ -116,11 +116,12 @@ static void text_without_a_literal_is_skipped(void **state)
     static const char *const patterns[] = {"Quasimodo|Ishmael", "\\<(Ishmael|Ahab)s?", "x?Ishmael+.*[|]",
                                            "[]a]*Ishmael"};
     char text[200];
-    size_t length = strlen("Ishmael");
+    struct slice name = slice_str("Ishmael");
+    size_t length = name.n;
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
         for (size_t at = 0; at + length <= sizeof text; at++) {
             memset(text, 'm', sizeof text);
-            memcpy(text + at, "Ishmael", length);
+            memcpy(text + at, name.p, length);
             assert_int_equal(candidate(patterns[i], false, slice_of(text, sizeof text)), at);
             assert_int_equal(candidate(patterns[i], false, slice_of(text, at + length)), at);
             assert_int_equal(candidate(patterns[i], false, slice_of(text, at + length - 1)), at + length - 1);
