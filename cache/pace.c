@@ -3,6 +3,7 @@
 
 #define TARGET_NS    (500 * NS_PER_MS)
 #define WINDOW_NS    (5 * NS_PER_S)
+#define JITTER_NS    (10 * NS_PER_MS)
 #define FIRST_BUDGET ((uint64_t)32 * KIB)
 #define LEAST_BUDGET ((uint64_t)8 * KIB)
 #define GROWTH       4u /* A shaped link lets a short burst pass at full speed, so small commits prove little. */
@@ -27,6 +28,9 @@ void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t by
     pace->delivered += bytes;
     uint64_t moved = pace->delivered - sent.delivered;
     uint64_t fits = moved * TARGET_NS / elapsed;
+    if (moved == bytes) pace->unqueued_ns = min_u64(elapsed, TARGET_NS);
+    /* The extra quarter lets the pipeline grow until the commits start to queue. */
+    pace->pipeline = moved * (pace->unqueued_ns + pace->unqueued_ns / 4 + JITTER_NS) / elapsed;
     if (elapsed > TARGET_NS) {
         pace->current = pace->previous = max_u64(min_u64(budget, fits), LEAST_BUDGET);
     } else {

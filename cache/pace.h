@@ -12,6 +12,8 @@ struct pace {
     uint64_t delivered; /* all bytes that have been committed */
     uint64_t window_start;
     uint64_t current, previous; /* the best budgets of this window and the one before */
+    uint64_t unqueued_ns;       /* the time of the last commit that waited for no other */
+    uint64_t pipeline; /* Enough bytes in flight to keep the links busy. More would only delay small changes. */
 };
 
 /* Taken when a change is sent. */

@@ -10,6 +10,7 @@
 #define RETURN_DELAY_NS (100 * NS_PER_MS)
 #define AGE_MAX_NS      (100 * NS_PER_MS)
 #define CHUNK_BYTES     ((size_t)512 * KIB)
+#define BULK_BYTES      ((size_t)64 * KIB)
 #define HEAVY_WORK      64u
 
 static void chunk_free(struct stream *s, struct chunk *chunk)
@@ -159,6 +160,7 @@ bool cache__stream_admits(struct cache *c, uint64_t bytes)
         return list_empty(&s->chunks);
     }
     if (list_empty(&s->chunks)) return true;
+    if (bytes >= BULK_BYTES && s->bytes >= s->pace.pipeline && !kv_client_is_local(c->client)) return false;
     uint64_t age = c->now - chunk_of(s->chunks.next)->sent.time + CHANGE_DELAY_NS;
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }

@@ -28,5 +28,5 @@ test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig
   suite: 'unit', timeout: 600)
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
-test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', dependencies: [sim_cluster_dep, cmocka]),
+test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['unit', 'slow'], timeout: 600)

@@ -4,12 +4,14 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include <cmocka.h>
 
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
+#include "tests/sim/cache_rig.h"
 
 #define LINK        (12ULL * MIB) /* bytes per second; about 100 Mbit/s */
 #define VALUE_BYTES (256 * KIB)
@@ -190,6 +192,39 @@ static void test_one_client_keeps_its_order(void **state)
     end(r);
 }
 
+/* Returns the speed in percent of a link. `sync_ns` is the wait of a small change that follows the writes. */
+static uint64_t write_back(uint64_t link, uint64_t one_way_ns, uint64_t *sync_ns)
+{
+    enum { WARM_UP = 120, MEASURED = 80 };
+    static const uint8_t data[VALUE_BYTES];
+    struct rig rig;
+    uint64_t started = 0;
+    rig_start(&rig, true, 256ULL * MIB);
+    sim_net_config(rig.cluster->net)->machine_bytes_per_s = link;
+    for (unsigned i = 0; i < rig.cluster->opt.n; i++) sim_slow_way(rig.cluster->net, rig.a.proc, i, one_way_ns);
+    uint64_t ino = rig_make(&rig.a, FS_ROOT_INO, "large", S_IFREG);
+    for (unsigned i = 0; i < WARM_UP + MEASURED; i++) {
+        if (i == WARM_UP) started = sim_now(rig.cluster->world);
+        const struct kv_op op = {.code = KV_WRITE, .ino = ino, .data = slice_of(data, sizeof data)};
+        assert_int_equal(rig_call(&rig.a, op), 0);
+    }
+    uint64_t took = sim_now(rig.cluster->world) - started;
+    assert_int_equal(rig_call(&rig.a, (struct kv_op){0}), 0);
+    *sync_ns = rig.a.took_ns;
+    rig_stop(&rig);
+    uint64_t percent = (uint64_t)MEASURED * VALUE_BYTES * NS_PER_S / link * 100 / took;
+    if (getenv("QFS_FIGURES")) print_message("%u%%, sync %u ms\n", (unsigned)percent, (unsigned)(*sync_ns / NS_PER_MS));
+    return percent;
+}
+
+static void test_write_back_keeps_its_queue_short(void **state)
+{
+    uint64_t sync_ns = 0;
+    assert_in_range(write_back(4 * LINK, 0, &sync_ns), 95, 105);
+    assert_in_range(sync_ns, 1, 60 * NS_PER_MS);
+    assert_in_range(write_back(4 * LINK, 40 * NS_PER_MS, &sync_ns), 90, 105);
+}
+
 enum fault { KILLED, POWER_CUT, FROZEN, CUT_FROM_NEXT, SLOW_IN, SLOW_OUT, FAULTS };
 
 static void inject(struct run *r, enum fault fault, unsigned position)
@@ -290,10 +325,15 @@ static void test_random_faults(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_link_speed),         cmocka_unit_test(test_writer_is_last),
-        cmocka_unit_test(test_small_changes_pass), cmocka_unit_test(test_one_client_keeps_its_order),
-        cmocka_unit_test(test_failed_relay),       cmocka_unit_test(test_slow_relay_from_the_start),
-        cmocka_unit_test(test_link_speed_returns), cmocka_unit_test(test_older_nodes_do_not_relay),
+        cmocka_unit_test(test_link_speed),
+        cmocka_unit_test(test_writer_is_last),
+        cmocka_unit_test(test_small_changes_pass),
+        cmocka_unit_test(test_one_client_keeps_its_order),
+        cmocka_unit_test(test_failed_relay),
+        cmocka_unit_test(test_slow_relay_from_the_start),
+        cmocka_unit_test(test_link_speed_returns),
+        cmocka_unit_test(test_older_nodes_do_not_relay),
+        cmocka_unit_test(test_write_back_keeps_its_queue_short),
         cmocka_unit_test(test_random_faults),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
