@@ -105,6 +105,7 @@ struct node_facts {
     bool answered, stranger;                /* stranger: it is of another cluster than whose word counts */
     uint64_t instead;                       /* not 0: it did not answer at its address, but this other node */
     struct buf text;                        /* its status */
+    int64_t asked_at;                       /* by this machine's clock, in seconds since 1970 */
     int err;                                /* why the request for it failed, or 0 */
     bool is_member, votes, fenced, silent;  /* by the leader's words; is_member: by anybody's who answers */
     char seat[16];                          /* "voter", "learner", "joining", "leaving", "-": no member */
@@ -128,6 +129,11 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
 uint64_t facts_number(const struct node_facts *n, const char *key);
 bool facts_is(const struct node_facts *n, const char *key, const char *value);
 void facts_each_line(const struct node_facts *n, void (*line)(void *ctx, const char *key, const char *val), void *ctx);
+struct mount_facts {
+    const char *name, *mode;                /* mode: NULL if the mount has not reported it */
+    int64_t expires;                        /* of its certificate; 0 if unknown */
+};
+void facts_each_mount(const struct node_facts *leader, void (*mount)(void *ctx, const struct mount_facts *m), void *ctx);
 void facts_free(struct cluster_facts *f);
 /* Without a leader: which voters are there, and what is missing. The caller frees it. */
 char *facts_missing(const struct cluster_facts *f);

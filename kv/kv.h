@@ -262,11 +262,15 @@ struct omap *kv_server_map(struct kv_server *s);                /* for checkers 
 
 /* ---- client ------------------------------------------------------------------------------------------------------ */
 
+/* How a mount describes itself in `status`. KV_MOUNT is set whenever another flag is. */
+enum { KV_MOUNT = 1, KV_MOUNT_WRITEBACK = 2, KV_MOUNT_STRICT = 4, KV_MOUNT_READ_ONLY = 8, KV_MOUNT_SOFT = 16, KV_MOUNT_SUBDIR = 32 };
+
 struct kv_client_config {
     const char *const *addrs;           /* members to begin with; it learns the others */
     unsigned naddrs;
     const char *name;                   /* text for `status`: host, mount point */
     bool mount;                         /* this session keeps files open */
+    uint8_t mount_mode;                 /* KV_MOUNT and its flags, or 0 */
     uint32_t ttl_ms;                    /* session expiry; 0: 60 s */
     uint64_t seed;
     const struct trace *trace;
@@ -297,6 +301,9 @@ const char *kv_client_refusal(const struct kv_client *c);
 /* Describes why the client has not reached a leader, and returns `out`. The text is empty if no reason is known. */
 #define KV_EXPLANATION_MAX 4096
 const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION_MAX]);
+/* If calls have been waiting for long, describes the cause and the remedy in `out` and returns it; otherwise NULL. The
+ * client also logs this text. */
+const char *kv_client_waiting(const struct kv_client *c, char out[KV_EXPLANATION_MAX]);
 /* Returns the certificate error if the client has never connected and every reachable address has failed with one, else 0.
  * Waiting cannot help then, so calls that have a deadline time out immediately. */
 int kv_client_rejected(const struct kv_client *c);

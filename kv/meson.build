@@ -3,6 +3,7 @@ kv_sources = files(
   'client/client_conn.c',
   'client/client_reach.c',
   'client/client_status.c',
+  'client/client_waiting.c',
   'client/client_watch.c',
   'client/nearby.c',
   'client/nearby_read.c',

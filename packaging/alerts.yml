@@ -8,6 +8,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader, so all operations are blocked.
+      - alert: QuorumfsCommitsStalled
+        expr: quorumfs_commit_stalled == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The leader cannot commit, so changes are blocked. Run quorumfs status to see why.
+      - alert: QuorumfsNodeCloned
+        expr: quorumfs_duplicate_id > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Two processes run as node {{ $value }}. Stop the copy.
+      - alert: QuorumfsClockWrong
+        expr: abs(quorumfs_clock_timestamp_seconds - timestamp(quorumfs_clock_timestamp_seconds)) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of node {{ $labels.node }} is wrong by more than a minute.
       - alert: QuorumfsNodeDown
         expr: up{job="quorumfs"} == 0 or quorumfs_up == 0
         for: 2m

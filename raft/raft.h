@@ -153,6 +153,9 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta);
  * under way already: what is proposed beyond takes the room in which deletions are logged. */
 bool node_disk_full(const struct node *n, uint64_t bytes);
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
+/* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
+bool node_hand_over(struct node *n);
+void node_check_space(struct node *n);          /* to be called once a second */
 uint64_t node_room_step(const struct node *n);  /* node_room() falls by this much at a time: one log segment */
 void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */
 
@@ -203,6 +206,10 @@ struct node_status {
     uint64_t disk_total, disk_avail;
     uint64_t snapshots_sent, snapshots_installed, repairs;
     bool damaged;
+    bool disk_full;                     /* as the leader, it would refuse new data */
+    bool log_blocked;                   /* it has been unable to store entries for lack of space */
+    bool commit_stalled;                /* it leads, but has committed none of its waiting entries for seconds */
+    uint64_t duplicate_id;              /* two processes keep connecting under this member's id; 0: none */
     uint64_t peers_connected;
     uint64_t relayed_bytes;             /* that followers got from each other while this node led */
     uint64_t relay_exclusions;          /* how often a stalled or slow follower was taken out of the chain */

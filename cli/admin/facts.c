@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define ASK_MS 1500
 #define HOPS_MAX 16u    /* from one node that knows better to the next: as many changes of members as an address is old */
@@ -44,6 +45,22 @@ void facts_each_line(const struct node_facts *n, void (*line)(void *ctx, const c
     free(copy);
 }
 
+void facts_each_mount(const struct node_facts *leader, void (*mount)(void *ctx, const struct mount_facts *m), void *ctx)
+{
+    struct slice text = buf_slice(&leader->text);
+    char key[32], name[512], mode[128];
+    for (unsigned i = 0;; i++) {
+        struct mount_facts m = {.name = name};
+        snprintf(key, sizeof key, "mount.%u", i);
+        if (!status_value(text, key, name, sizeof name)) return;
+        snprintf(key, sizeof key, "mount_mode.%u", i);
+        if (status_value(text, key, mode, sizeof mode)) m.mode = mode;
+        snprintf(key, sizeof key, "mount_expires.%u", i);
+        m.expires = (int64_t)facts_number(leader, key);
+        mount(ctx, &m);
+    }
+}
+
 /* One that answered rather than one of the same number that did not: the address of that is wrong or old. */
 struct node_facts *facts_find(struct cluster_facts *f, uint64_t id)
 {
@@ -67,6 +84,7 @@ static void ask(const struct facts_source *source, struct node_facts *n, const s
     n->member = *m;
     n->err = source->status(source->arg, m->addr, &n->text);
     n->answered = n->err == 0;
+    n->asked_at = time(NULL);
 }
 
 /* Whoever is at an address that the user gave. */

@@ -29,7 +29,7 @@ static const struct command_line command_line = {
     .usage = "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
              "\n"
              "Shows the members, mounts and disk space of a cluster.\n",
-    .notes = "The exit code is 3 if no leader with a quorum is reachable.\n",
+    .notes = "The exit code is 3 if the cluster cannot complete operations, as without a leader or a quorum.\n",
     .options = options,
 };
 
@@ -85,9 +85,13 @@ void status_table(FILE *to, const struct cluster_facts *f)
     facts_strangers(to, f);
 }
 
-static void print_mount(void *ctx, const char *key, const char *val)
+static void print_mount(void *ctx, const struct mount_facts *m)
 {
-    if (strncmp(key, "mount.", 6) == 0) printf("  %s\n", val);
+    char date[IO_DATE_MAX];
+    printf("  %s", m->name);
+    if (m->mode && strcmp(m->mode, "default") != 0) printf("  (%s)", m->mode);
+    if (m->expires) printf("  certificate expires %s", io_date(m->expires, date));
+    putchar('\n');
 }
 
 static void print_rest(const struct node_facts *leader)
@@ -105,7 +109,7 @@ static void print_rest(const struct node_facts *leader)
                (unsigned long long)facts_number(leader, "late_changes"), (unsigned long long)facts_number(leader, "rescued_changes"),
                (unsigned long long)facts_number(leader, "rescued_files"));
     printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
-    facts_each_line(leader, print_mount, NULL);
+    facts_each_mount(leader, print_mount, NULL);
 }
 
 /* lost.K OFFSET LENGTH NAME */
@@ -238,8 +242,8 @@ int cmd_status(int argc, char **argv)
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
-        if (!healthy) print_missing(&f);
-        if (healthy && degraded) print_verdict(&f, problems);
+        if (!healthy && !health_outage(&f)) print_missing(&f);
+        else if (degraded) print_verdict(&f, problems);
         print_needs(&f);
         diagnose_warnings(stdout, &f);
     }

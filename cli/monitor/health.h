@@ -6,6 +6,9 @@
 
 #include "cli/cli.h"
 
+/* Why operations hang although a majority of the voters follows a leader, or NULL. */
+const char *health_outage(const struct cluster_facts *f);
+/* Returns true if the cluster completes operations. */
 bool health_has_quorum(const struct cluster_facts *f);
 /* The number of committed entries that a member lacks according to the leader, or 0 without a leader. */
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n);

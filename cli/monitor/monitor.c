@@ -84,7 +84,7 @@ static enum http_status serve_health(struct monitor *m, struct http_request *req
     } else if (!survey_ready(m, request)) {
         return HTTP_LATER;
     } else if (!health_has_quorum(&m->last.facts)) {
-        fault = "has no leader with a quorum";
+        fault = health_outage(&m->last.facts) ? "cannot commit changes" : "has no leader with a quorum";
     }
     if (fault)
         fprintf(request->body, "the %s %s\n", m->node ? "node" : "cluster", fault);

@@ -23,10 +23,28 @@ static void set_number(json_t *object, const char *key, uint64_t value)
 
 static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
 {
-    static const char *const texts[] = {"role", "standing", "version", "commit_us_buckets"};
-    static const char *const numbers[] = {"term",        "applied",    "disk_total",  "disk_avail", "log_disk_bytes",
-                                          "sync_us_p99", "bytes",      "files",       "dirs",       "reads",
-                                          "writes",      "read_bytes", "write_bytes", "commits",    "commit_us_sum"};
+    static const char *const texts[] = {"role", "standing", "version", "commit_us_buckets", "tls", "scrub_state"};
+    static const char *const numbers[] = {"term",
+                                          "applied",
+                                          "disk_total",
+                                          "disk_avail",
+                                          "log_disk_bytes",
+                                          "sync_us_p99",
+                                          "bytes",
+                                          "files",
+                                          "dirs",
+                                          "reads",
+                                          "writes",
+                                          "read_bytes",
+                                          "write_bytes",
+                                          "commits",
+                                          "commit_us_sum",
+                                          "tls_expires",
+                                          "scrub_percent",
+                                          "scrub_due",
+                                          "scrub_last_finished",
+                                          "scrub_last_repaired",
+                                          "scrub_last_unrepaired"};
     char value[1024];
     bool answered = n->answered && !n->stranger;
     json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",
@@ -41,21 +59,24 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     return member;
 }
 
-static void add_mount(void *mounts, const char *key, const char *value)
+static void add_mount(void *root, const struct mount_facts *m)
 {
-    if (strncmp(key, "mount.", strlen("mount.")) == 0) json_array_append_new(mounts, display_string(value));
+    json_t *details = json_pack("{s:o, s:o, s:I}", "name", display_string(m->name), "mode",
+                                m->mode ? display_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
+    json_array_append_new(json_object_get(root, "mounts"), display_string(m->name));
+    json_array_append_new(json_object_get(root, "mount_details"), details);
 }
 
 void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
 {
-    json_t *problems = health_problems(f), *members = json_array(), *mounts = json_array();
-    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:o}", "health", health_name(f, problems), "problems", problems,
-                             "leader", "members", members, "mounts", mounts);
+    json_t *problems = health_problems(f), *members = json_array();
+    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
+                             problems, "leader", "members", members, "mounts", "mount_details");
     set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {
         set_number(root, "leader", f->nodes[f->leader].member.id);
-        facts_each_line(&f->nodes[f->leader], add_mount, mounts);
+        facts_each_mount(&f->nodes[f->leader], add_mount, root);
     }
     json_dumpf(root, to, JSON_COMPACT);
     json_decref(root);

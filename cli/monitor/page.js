@@ -18,6 +18,7 @@ function scaled(value, step, units) {
 const bytes = value => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
 const duration = us => scaled(us, 1000, [" µs", " ms", " s"]);
 const count = value => value?.toLocaleString("en") ?? UNKNOWN;
+const date = seconds => seconds ? `${new Date(seconds * 1000).toISOString().slice(0, 16).replace("T", " ")} UTC` : UNKNOWN;
 const byId = id => document.getElementById(id);
 
 const CHARTS = [
@@ -127,6 +128,35 @@ function memberRow(m, leader) {
   return row;
 }
 
+function lastScrub(m) {
+  if (!m.scrub_last_finished) return "never";
+  const damage = m.scrub_last_repaired + m.scrub_last_unrepaired;
+  return `${date(m.scrub_last_finished)}, ` +
+    (damage ? `${m.scrub_last_repaired} repaired, ${m.scrub_last_unrepaired} still damaged` : "no damage");
+}
+
+function nextScrub(m) {
+  if (m.scrub_state === "idle") return m.scrub_due ? date(m.scrub_due) : "not scheduled";
+  return m.scrub_state === "-" ? UNKNOWN : `${m.scrub_state}, ${m.scrub_percent} %`;
+}
+
+function upkeepCells(m) {
+  if (!m.answered) return [m.id, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN];
+  return [m.id, { on: "on", local: "not needed (unix socket)" }[m.tls] ?? "off", date(m.tls_expires), lastScrub(m),
+    nextScrub(m)];
+}
+
+// Like setList(), it leaves an unchanged table alone.
+function setTable(id, rows) {
+  const shown = [...byId(id).rows].map(row => [...row.cells].map(cell => cell.textContent));
+  if (JSON.stringify(shown) === JSON.stringify(rows.map(cells => cells.map(String)))) return;
+  byId(id).replaceChildren(...rows.map(cells => {
+    const row = element("tr", "");
+    row.append(...cells.map(text => element("td", text)));
+    return row;
+  }));
+}
+
 // Leaves an unchanged list alone, so that the reader can select its text.
 function setList(id, items) {
   const rows = byId(id).children;
@@ -152,7 +182,8 @@ function drawStatus(status) {
   byId("files").textContent = count(leader?.files);
   byId("free").textContent = bytes(Math.min(...answering.map(m => m.disk_avail)));
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
-  setList("mounts", status.mounts);
+  setTable("upkeep", status.members.map(upkeepCells));
+  setTable("mounts", status.mount_details.map(m => [m.name, m.mode ?? UNKNOWN, date(m.tls_expires)]));
 }
 
 // ---- polling ----

@@ -398,6 +398,7 @@ void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
     c->unreached[0] = c->refusal[0] = 0;
     reply.update = update;
     if (!kv__nearby_leader_replied(c, q, &reply)) answered(c, q, &reply);
+    if (!c->dead && c->reach.waiting.reported) kv__waiting_report(c);
 }
 
 /* ---- the session ---- */

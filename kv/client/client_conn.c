@@ -121,6 +121,7 @@ static void next(struct kv_client *c, bool soon)
 {
     drop(c);
     c->tries++;
+    kv__waiting_disconnected(c);
     if (!kv__client_wants(c)) return;
     if (soon) dial(c);
     else wait_and_dial(c);
@@ -187,9 +188,16 @@ static uint64_t give_up_at(const struct kv_client *c)
     return min_u64(max_u64(sent, c->passed) + c->patience, sent + KV_PATIENCE_MAX_NS);
 }
 
+/* The first HELLO cannot carry the mode, because a node of an older release could not decode it. */
+static bool reports_mode(const struct kv_client *c)
+{
+    return c->config.mount_mode && c->state == LINK_READY && c->protocol.version >= kv_version_of(LEVEL_0_3);
+}
+
 void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version)
 {
     struct kv__hello h = {.version = version, .cluster = c->cluster, .session = c->session};
+    if (conn == c->conn && reports_mode(c)) h.mount_mode = c->config.mount_mode;
     buf_clear(&c->out);
     kv__hello_encode(&h, &c->out);
     struct slice v = buf_slice(&c->out);
@@ -232,6 +240,7 @@ static void watch_fired(struct timer *t)
     }
     kv__client_enter(c);
     look_at_bytes(c, now);
+    kv__waiting_connected(c);
     uint64_t quiet = silence(c);
     if (flying(c) && now >= give_up_at(c)) {
         trace_warn(c->trace, "client: %s has not answered a request; reconnecting", c->target);
@@ -286,6 +295,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     if (kv__ack_decode(payload, &a) || a.version != c->protocol.version ||
         (c->cluster && a.cluster && c->cluster != a.cluster)) {
         trace_warn(c->trace, "client: %s belongs to another cluster or uses another protocol version", c->target);
+        kv__reach_failed(c, QE_CLUSTER);
         next(c, false);
         return;
     }
@@ -309,6 +319,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     clock_disarm(c->clock, &c->retry);
     c->state = LINK_READY;
     kv__reach_leader(c);
+    if (reports_mode(c)) greet(c);
     kv__nearby_members(c, &a);
     trace_debug(c->trace, "client: connected to node %llu at %s", (unsigned long long)c->node, c->target);
     kv__client_pump(c);
@@ -346,8 +357,9 @@ static void on_refused(struct kv_client *c, struct slice payload)
             redial_older(c);
             return;
         }
-        trace_warn(c->trace, "client: %s refuses: %.*s (%s)", c->target, (int)text.n, (const char *)text.p,
-                   err_text(err));
+        if (err == QE_CLUSTER || err == QE_VERSION) kv__reach_failed(c, err);
+        if (!c->reach.waiting.reported)
+            trace_warn(c->trace, "client: %s refuses: %.*s (%s)", c->target, (int)text.n, (const char *)text.p, err_text(err));
         snprintf(c->refusal, sizeof c->refusal, "%s: %.*s", c->target, (int)min_u64(text.n, 200), (const char *)text.p);
     }
     next(c, false);

@@ -57,6 +57,7 @@ void kv__reach_follower(struct kv_client *c, uint64_t leader, const char *addr)
 void kv__reach_leader(struct kv_client *c)
 {
     c->reach.n = c->reach.timeouts = 0;
+    c->reach.waiting.disconnected_at = 0;
     c->reach.ever_connected = true;
 }
 

@@ -28,6 +28,7 @@ void kv__hello_encode(const struct kv__hello *h, struct buf *out)
     put_u32(out, h->version);
     put_u64(out, h->cluster);
     put_u64(out, h->session);
+    if (h->mount_mode) put_u8(out, h->mount_mode);
 }
 
 int kv__hello_decode(struct slice in, struct kv__hello *h)
@@ -36,6 +37,9 @@ int kv__hello_decode(struct slice in, struct kv__hello *h)
     h->version = get_u32(&r);
     h->cluster = get_u64(&r);
     h->session = get_u64(&r);
+    bool has_mode = h->version >= kv_version_of(LEVEL_0_3) && reader_left(&r);
+    h->mount_mode = has_mode ? get_u8(&r) : 0;
+    if (has_mode && !(h->mount_mode & KV_MOUNT)) return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

@@ -38,6 +38,7 @@ enum {
 struct kv__hello {
     uint32_t version;
     uint64_t cluster, session;
+    uint8_t mount_mode; /* 0 is not encoded; any other value needs a connection that has agreed on protocol 6 */
 };
 
 struct kv__ack {

@@ -202,6 +202,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
     c->session = kv__access_session(c, h.session) ? h.session : 0;
     c->greeted = true;
     c->version = h.version;
+    c->mount_mode = h.mount_mode;
     send_ack(c);
 }
 
@@ -229,6 +230,7 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
     bool compares = op->code == KV_CAS || op->code == KV_TXN;
     int refusal = kv__space_admit(s, op, bytes.n);
+    if (refusal == -ENOSPC && node_hand_over(s->node)) return kv__send_redirect(c, call->id);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
     if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
     else if (kv__blocked_ahead(c, call)) kv__blocked_add_change(q ? q : kv__query_new(c, call, bytes));

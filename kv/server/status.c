@@ -44,6 +44,8 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
     number(out, "members_index", r->members_index);
     line(out, "change %s", r->joint ? "under way" : "none");
     line(out, "disk %s", r->disk_late ? "late" : "in time");
+    number(out, "commit_stalled", st->commit_stalled);
+    number(out, "duplicate_id", st->duplicate_id);
     for (uint32_t i = 0; i < r->npeers; i++) {
         const struct raft_peer_status *p = &r->peers[i];
         line(out, "peer.%" PRIu64 " %s %" PRIu64 " %s", p->id, p->state, p->match, p->recent ? "recent" : "silent");
@@ -60,6 +62,8 @@ static void storage(const struct node_status *st, struct buf *out)
     number(out, "log_live_bytes", st->log.live_bytes);
     number(out, "log_replay_bytes", st->log.log_bytes);
     number(out, "log_compactions", st->log.compactions);
+    number(out, "disk_full", st->disk_full);
+    number(out, "log_blocked", st->log_blocked);
     number(out, "disk_total", st->disk_total);
     number(out, "disk_avail", st->disk_avail);
     number(out, "sync_us_p50", st->log.sync_ns_p50 / NS_PER_US);
@@ -99,6 +103,24 @@ static void waiting(const struct node_status *st, struct buf *out)
     number(out, "snapshot_lacks_bytes", st->lacks_bytes);
 }
 
+static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t session)
+{
+    list_for_each(link, &s->conns) {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c->conn && c->session == session && c->mount_mode) return c;
+    }
+    return NULL;
+}
+
+static void mount_mode(struct buf *out, unsigned n, const struct kv__conn *c)
+{
+    if (!c) return;
+    unsigned mode = c->mount_mode;
+    line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : "default",
+         mode & KV_MOUNT_STRICT ? ", strict" : "", mode & KV_MOUNT_READ_ONLY ? ", read-only" : "",
+         mode & KV_MOUNT_SOFT ? ", soft" : "", mode & KV_MOUNT_SUBDIR ? ", sub-directory" : "");
+}
+
 static void contents(struct kv_server *s, struct buf *out)
 {
     struct fs_usage used;
@@ -124,6 +146,7 @@ static void contents(struct kv_server *s, struct buf *out)
         if (!ss.mount) continue;
         for (unsigned i = 0; i < ss.name_n; i++)
             if ((uint8_t)ss.name[i] < ' ') ss.name[i] = '?';
+        mount_mode(out, n, connection_of_mount(s, ss.id));
         line(out, "mount.%u %.*s", n++, (int)ss.name_n, ss.name);
     }
 }
@@ -146,6 +169,8 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     line(out, "format_level %s", level_release(kv__level(s)));
     number(out, "id", s->config.node.id);
     line(out, "addr %s", s->config.listen);
+    number(out, "process", (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
+    number(out, "clock", (uint64_t)clock_wall(s->clock) / NS_PER_S);
     security(s, out);
     consensus(s, &st, out);
     storage(&st, out);

@@ -269,6 +269,8 @@ bool raft_lease_valid(const struct raft *r, uint64_t now);
 /* Leader: so many bytes of new entries fit on enough of the others' disks for a majority with this node. UINT64_MAX where
  * there is none anyway, and until they have told. */
 uint64_t raft_room(const struct raft *r);
+/* Leader: if a majority without this node has more than `bytes` free, returns the voter that has most; otherwise 0. */
+uint64_t raft_heir_with_room(const struct raft *r, uint64_t bytes);
 const char *raft_role_name(enum raft_role role);
 /* Checks the core's own invariants; for tests and the simulator. NULL or what is broken. */
 const char *raft_invariant(const struct raft *r);

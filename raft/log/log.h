@@ -202,6 +202,7 @@ void log_look_again(struct log *log);
 void log_stats(const struct log *log, struct log_stats *out);
 /* True when so little space is left that only what frees space should be accepted. */
 bool log_disk_full(const struct log *log);
+bool log_blocked(const struct log *log); /* a write waits for free space */
 /* So many bytes of entries surely fit before that is so. */
 uint64_t log_room(struct log *log);
 /* So many bytes of entries, in so many ranges, surely do not fit, for the disk lacks what it returns; 0: they may. */

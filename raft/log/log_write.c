@@ -201,6 +201,8 @@ void raft__write_turn(struct log *log)
     raft__seg_take(log, &w->take, PAGE_LOG, DISK_LANE_LOG, rolled);
 }
 
+bool log_blocked(const struct log *log) { return log->lane.stalled || (log->w.told && log->w.next <= log->last); }
+
 uint64_t log_logged(const struct log *log) { return log->logged_bytes; }
 
 void raft__write_cut(struct log *log, uint64_t from)

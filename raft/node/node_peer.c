@@ -14,8 +14,6 @@
 #define SAY_AGAIN_NS (60 * NS_PER_S)
 #define HALT_NS      (1 * NS_PER_S)
 #define STAYS_NS     (1 * NS_PER_S)
-#define OUSTS        3u
-#define OUSTS_NS     (4 * NS_PER_S)
 
 #define BACKOFF_MIN_NS (20 * NS_PER_MS)
 #define BACKOFF_MAX_NS (1 * NS_PER_S)
@@ -400,9 +398,9 @@ static void oust(struct peer *p, const struct conn *newer)
 {
     struct node *n = p->node;
     uint64_t now = clock_now(n->clock);
-    if (now >= p->ousted_at + OUSTS_NS) p->ousted = 0;
+    if (now >= p->ousted_at + NODE_OUSTS_NS) p->ousted = 0;
     p->ousted_at = now;
-    if (++p->ousted == OUSTS)
+    if (++p->ousted == NODE_OUSTS)
         trace_error(n->trace, "node %llu: two nodes use the id %llu, from %s and %s: stop one of them",
                     (unsigned long long)n->cfg.id, (unsigned long long)p->member.id, p->in->peer, newer->peer);
     node__hang_up(&p->in);

@@ -17,6 +17,8 @@
 #define NODE_APPLY_NS (20 * NS_PER_MS)  /* the same, for entries of few bytes and much work */
 #define NODE_DIGEST_EVERY 1024u         /* state digests are compared at indexes divisible by this */
 #define NODE_DIGESTS 16u
+#define NODE_OUSTS 3u                   /* a peer's connection is replaced this often, with gaps below */
+#define NODE_OUSTS_NS (4 * NS_PER_S)    /* this, only if two nodes use its id */
 #define SNAP_WINDOW 4u                  /* blocks under way to one follower */
 #define SNAP_RETRY_NS (1 * NS_PER_S)
 #define SNAP_MOVING_NS (20 * NS_PER_S)  /* the same, while bytes are on their way: a block on a line of 128 kbit/s */
@@ -190,6 +192,12 @@ struct node {
     uint64_t ckpt_begun_at;
     uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
 
+    struct {
+        uint64_t hand_over_term, hand_over_at;  /* the last attempt to leave a full disk */
+        uint64_t durable;                       /* at the last node_check_space() */
+        unsigned blocked_checks;                /* consecutive ones without progress */
+    } health;
+
     struct scrub scrub;
     struct relay relay;
     struct snap_in in;
@@ -272,6 +280,9 @@ void node__mend(struct node *n, uint64_t index, uint32_t off, uint32_t len);    
 void node__mend_again(struct node *n, uint64_t now);
 /* Who may have the range of a fetch that ended with -ENOTCONN and has not said; no more than max of them. */
 uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
+
+/* node_health.c */
+void node__health_status(struct node *n, struct node_status *out);
 
 /* node_formats.c */
 enum format_level node__own_level(const struct node *n);

@@ -95,7 +95,15 @@ def main(driver, page, cluster):
         browser.wait_for("#health", "^ok$")
         browser.wait_for("#mounts", re.escape('<img/src=x/onerror=alert(1)><b>"&amp;'))
         browser.wait_for("#mounts", r"caf\?")
-        assert browser.evaluate("document.querySelectorAll('#mounts li *').length") == 0
+        assert browser.evaluate("document.querySelectorAll('#mounts td *').length") == 0
+        browser.wait_for("#mounts", r"caf\?\s+write-back, soft")
+        browser.wait_for("#upkeep", r"1\s+not needed \(unix socket\)\s+–\s+never\s+20\d\d-")
+        subprocess.check_call([os.environ["QFS"], "scrub", "-C", cluster])
+        browser.wait_for("#upkeep", r"UTC, no damage")
+        secured = {"id": 7, "answered": True, "tls": "on", "tls_expires": 86400, "scrub_state": "running",
+                   "scrub_percent": 40}
+        cells = browser.evaluate("upkeepCells(arguments[0])", secured)
+        assert cells == [7, "on", "1970-01-02 00:00 UTC", "never", "running, 40 %"], cells
         check_rates(browser)
         check_charts(browser, Path(cluster))
         check_failures(browser, Path(cluster))

@@ -133,6 +133,74 @@ static void small_disks(uint64_t seed)
 
 static void test_small_disks(void **state) { sim_seeds(1, 6, small_disks); }
 
+static bool reports(const struct sim_server *s, const char *line)
+{
+    struct buf text = {0};
+    kv_server_status(s->kv, &text);
+    put_u8(&text, 0);
+    bool found = strstr((const char *)text.p, line);
+    buf_free(&text);
+    return found;
+}
+
+/* The leader's disk fills while a client writes, or while the cluster is idle. It hands over, so no write is refused. When the
+ * next leader's disk fills too, no majority has space, and the leadership stays where it is. */
+static void full_leader(uint64_t seed)
+{
+    static uint8_t bytes[300000];
+    char key[16];
+    struct sim_options o = scene_short_log(seed, "full leader", 3, 3);
+    struct sim_cluster *c = scene_with_values(&o, bytes, sizeof bytes);
+    struct sim_server *first = &c->servers[sim_leader(c)];
+    bool idle = seed % 2;
+    sim_disk_capacity(first->disk, idle ? sim_disk_used(first->disk) : 8 * MIB);
+    sim_sleep(c, 3000);
+    if (idle && (&c->servers[sim_leader(c)] == first || !reports(first, "\ndisk_full 1"))) sim_fail(c, "the full node still leads");
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(key, sizeof key, "m%u", i);
+        int status = put_or_not(c, key, bytes, sizeof bytes);
+        if (status) sim_fail(c, "value %u: %s", i, err_text(status));
+    }
+    struct sim_server *second = &c->servers[sim_leader(c)];
+    uint64_t term = second->node->term;
+    if (second == first) sim_fail(c, "the leader's disk did not fill");
+    sim_disk_capacity(second->disk, sim_disk_used(second->disk));
+    sim_sleep(c, 30000);
+    if (put_or_not(c, "more", bytes, 1000) != -ENOSPC) sim_fail(c, "a write was not refused");
+    if (second->node->term != term) sim_fail(c, "the leadership moved although no majority has space");
+    sim_cluster_free(c);
+}
+
+static void test_full_leader(void **state) { sim_seeds(1, 8, full_leader); }
+
+/* One voter is too full to store entries and another one stops. Both remaining nodes report why nothing commits. */
+static void full_and_down(uint64_t seed)
+{
+    static uint8_t bytes[300000];
+    char key[16];
+    struct sim_options o = scene_short_log(seed, "full and down", 3, 3);
+    struct sim_cluster *c = scene_with_values(&o, bytes, sizeof bytes);
+    unsigned l = (unsigned)sim_leader(c);
+    struct sim_server *full = &c->servers[(l + 1) % 3], *sound = &c->servers[(l + 2) % 3];
+    sim_disk_capacity(full->disk, 8 * MIB);
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(key, sizeof key, "m%u", i);
+        scene_put(c, key, bytes, sizeof bytes);
+    }
+    sim_sleep(c, 10000);
+    if (!reports(full, "\nlog_blocked 1") && !says_that_it_lacks_space(full)) sim_fail(c, "the full node does not say so");
+    if (reports(&c->servers[l], "\ncommit_stalled 1") || reports(sound, "\nlog_blocked 1")) sim_fail(c, "a sound node complains");
+    sim_server_end(c, l, SIM_KILLED);
+    sim_sleep(c, 10000);
+    if (!reports(sound, "\ncommit_stalled 1")) sim_fail(c, "the new leader does not say that it cannot commit");
+    sim_server_start(c, l);
+    scene_put(c, "again", bytes, 10);
+    if (reports(sound, "\ncommit_stalled 1")) sim_fail(c, "it still says so");
+    sim_cluster_free(c);
+}
+
+static void test_full_and_down(void **state) { sim_seeds(1, 4, full_and_down); }
+
 /* There is so much room left on each, and values are put until they are refused. */
 static void fill_disks(struct sim_cluster *c, uint64_t room, struct slice value)
 {
@@ -674,6 +742,8 @@ int main(void)
         cmocka_unit_test(test_small_disk),
         cmocka_unit_test(test_too_small),
         cmocka_unit_test(test_small_disks),
+        cmocka_unit_test(test_full_leader),
+        cmocka_unit_test(test_full_and_down),
         cmocka_unit_test(test_refused_for_long),
         cmocka_unit_test(test_filled_by_small),
         cmocka_unit_test(test_full_for_long),

@@ -37,6 +37,7 @@ lines() { cat "$D/log/n1" "$D/log/n2" "$D/log/n3" | wc -l; }
 mkdir "$D/n9"
 "$QFS" node --id 3 --data "$D/n9" --listen "unix:$D/n9.sock" --cluster "1=$a,2=$b,3=unix:$D/n9.sock" 2> "$D/log/n9" &
 until_ok 60 grep -q "two nodes use the id 3" "$D/log/n1"
+until_ok 30 sh -c "'$QFS' status --check -C '$a' | grep -q 'node 3 is cloned'"
 before=$(lines) from=$(date +%s)
 sleep 5         # to count what is said meanwhile
 said=$(($(lines) - before)) seconds=$(($(date +%s) - from + 1))
@@ -44,6 +45,7 @@ said=$(($(lines) - before)) seconds=$(($(date +%s) - from + 1))
 [ "$(grep -c "two nodes use the id" "$D/log/n1")" = 1 ] || die "it is said again and again"
 end 9
 until_ok 30 q kv put second value -C "$a"
+until_ok 30 q status --check -C "$a"
 
 say "a member that was emptied formed another cluster"
 q transfer 2 -C "$a"

@@ -8,7 +8,7 @@ isolate --net
 up --http 127.0.0.1:7180
 for name in '<img/src=x/onerror=alert(1)><b>"&amp;' $'caf\xe9'; do
     mkdir -p "$WORK/$name"
-    q mount "$D" "$WORK/$name"
+    q mount -o writeback,soft "$D" "$WORK/$name"
 done
 HOME=$WORK TMPDIR=/run chromedriver --port=9515 --silent &
 until_ok 60 bash -c ': </dev/tcp/127.0.0.1/9515'

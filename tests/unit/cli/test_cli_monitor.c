@@ -50,6 +50,8 @@ static void test_health_rules(void **state)
         {"", "disk_total 1000\ndisk_avail 50", NULL},
         {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
         {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
+        {"", "disk_total 1000\ndisk_avail 700\ndisk_full 1", "node 2 is low on disk space"},
+        {"duplicate_id 2", "", "node 2 is cloned: two processes use its id; stop the copy"},
         {"", "lost_parts 1", "node 2 reports lost file data"},
         {"", "tls_expires 99999999999", NULL},
         {"", "tls_expires 1", "node 2 has a certificate that is valid for less than a week"},
@@ -64,6 +66,54 @@ static void test_health_rules(void **state)
         json_decref(problems);
         facts_free(&f);
     }
+}
+
+/* `lines` holds further status lines for each of three voters, or NULL for one that is down. Node 1 leads. */
+static int voter_status(void *lines, const char *addr, struct buf *out)
+{
+    char text[1024];
+    int id = addr[0] - 'a' + 1;
+    const char *own = ((const char **)lines)[id - 1];
+    if (!own) return -ECONNREFUSED;
+    snprintf(text, sizeof text,
+             "%s\nid %d\nrole %s\nstanding voter\nleader 1\n"
+             "member.1 voter sound a:1\nmember.2 voter sound b:1\nmember.3 voter sound c:1\n",
+             own, id, id == 1 ? "leader" : "follower");
+    buf_append(out, text, strlen(text));
+    return 0;
+}
+
+static void expect_verdict(const char *first, const char *second, const char *third, const char *verdict,
+                           const char *problem)
+{
+    const char *lines[] = {first, second, third};
+    struct cluster cluster = {.n = 1, .members = {{.id = 1, .addr = "a:1"}}};
+    struct cluster_facts f;
+    facts_collect(&(struct facts_source){.status = voter_status, .arg = lines}, &cluster, &f);
+    for (unsigned i = 0; i < f.n; i++) f.nodes[i].asked_at = 1000;
+    json_t *problems = health_problems(&f);
+    assert_string_equal(health_name(&f, problems), verdict);
+    if (problem) assert_non_null(strstr(json_string_value(json_array_get(problems, 0)), problem));
+    json_decref(problems);
+    facts_free(&f);
+}
+
+static void test_a_cluster_that_hangs_is_unavailable(void **state)
+{
+    expect_verdict("", "", "log_blocked 1", "degraded", "node 3 has a full disk");
+    expect_verdict("", NULL, "disk_full 1", "degraded", "node 2 does not answer");
+    expect_verdict("", NULL, "log_blocked 1", "unavailable", "disk space");
+    expect_verdict("", "snapshot_lacks_bytes 5", "log_blocked 1", "unavailable", "disk space");
+    expect_verdict("commit_stalled 1", "", "", "unavailable", "cannot commit");
+}
+
+static void test_the_majority_decides_which_clock_is_wrong(void **state)
+{
+    expect_verdict("clock 1050", "clock 950", "", "ok", NULL);
+    expect_verdict("clock 1000", "clock 1000", "clock 1061", "degraded", "node 3 has a clock that is 61 s ahead");
+    expect_verdict("clock 100", "clock 1000", "", "degraded", "node 1 has a clock that is 900 s behind");
+    expect_verdict("clock 100", "clock 100", "clock 1000", "degraded", "node 3 has a clock that is 900 s ahead");
+    expect_verdict("clock 100", "clock 100", "clock 100", "degraded", "this machine has a clock that is 900 s ahead");
 }
 
 /* Returns both documents in one text, for the caller to free. */
@@ -113,6 +163,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_rules),
+        cmocka_unit_test(test_a_cluster_that_hangs_is_unavailable),
+        cmocka_unit_test(test_the_majority_decides_which_clock_is_wrong),
         cmocka_unit_test(test_lost_file_names_are_not_served),
         cmocka_unit_test(test_commit_histogram),
     };

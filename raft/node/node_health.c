@@ -1,0 +1,54 @@
+/* node_health.c - moves leadership away from a full disk, and finds the conditions that make operations hang. */
+#include "raft/node/node_priv.h"
+
+#define HAND_OVER_RETRY_NS (10 * NS_PER_S)
+#define BLOCKED_CHECKS     2u
+#define STALL_NS           (5 * NS_PER_S)
+#define STALL_SENDING_NS   (60 * NS_PER_S) /* while a large entry is crossing a slow link */
+
+bool node_hand_over(struct node *n)
+{
+    struct raft_status status;
+    uint64_t now = clock_now(n->clock), own = log_room(n->log);
+    if (n->dead || n->role != RAFT_LEADER) return false;
+    raft_status(n->core, &status);
+    if (status.transferee) return true;
+    if (n->health.hand_over_term == n->term && now < n->health.hand_over_at + HAND_OVER_RETRY_NS) return false;
+    /* The margin keeps disks that fill at the same rate from passing the leadership around. */
+    uint64_t heir = raft_heir_with_room(n->core, 2 * own + n->cfg.log.segment_bytes / 2);
+    if (!heir) return false;
+    trace_warn(n->trace, "node %llu: the disk is nearly full; transferring leadership to node %llu",
+               (unsigned long long)n->cfg.id, (unsigned long long)heir);
+    n->health.hand_over_term = n->term;
+    n->health.hand_over_at = now;
+    node_transfer(n, heir);
+    return true;
+}
+
+void node_check_space(struct node *n)
+{
+    /* A log that waits for its own checkpoint is blocked only briefly. */
+    bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
+    n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
+    n->health.durable = log_durable(n->log);
+    if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
+}
+
+static bool is_sending_large_entry(const struct node *n, uint64_t now)
+{
+    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
+        const struct flow *flow = &p->out_flow;
+        if (p->used && p->up && !p->snap.active && flow->seen != flow->whole && now < flow->at + STALL_NS) return true;
+    }
+    return false;
+}
+
+void node__health_status(struct node *n, struct node_status *out)
+{
+    uint64_t now = clock_now(n->clock), patience = is_sending_large_entry(n, now) ? STALL_SENDING_NS : STALL_NS;
+    out->disk_full = log_room(n->log) == 0;
+    out->log_blocked = n->health.blocked_checks >= BLOCKED_CHECKS && log_blocked(n->log);
+    out->commit_stalled = n->role == RAFT_LEADER && n->commit < log_last(n->log) && now >= n->moved_at + patience;
+    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++)
+        if (p->used && p->ousted >= NODE_OUSTS && now < p->ousted_at + NODE_OUSTS_NS) out->duplicate_id = p->member.id;
+}
