@@ -193,7 +193,7 @@ static void execute(struct kv__query *q, bool lease)
     if (q->op.code == KV_STATFS) {
         struct node_status st;
         node_status(s->node, &st);
-        disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_available(s)};
+        disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_offered(s)};
     }
     kv__query(s->store, &q->op, &disk, &s->res);
     if (lease && !node_read_valid(s->node)) {

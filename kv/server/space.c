@@ -25,6 +25,20 @@ uint64_t kv__space_available(struct kv_server *s)
     return room - min_u64(room, held_back(s, fs_reserved(&s->store->fs)));
 }
 
+/* Between statfs and fallocate, the log may take another segment and the mount may get write-back credit. A small disk
+ * sets only this fraction aside for the credit, or it would seem full. */
+enum { CREDIT_DIVISOR = 16 };
+
+uint64_t kv__space_offered(struct kv_server *s)
+{
+    uint64_t room = node_room(s->node);
+    uint64_t slack = node_room_step(s->node) + min_u64(KV_LEASE_CREDIT, room / CREDIT_DIVISOR);
+    uint64_t promised = kv__flow_bytes(s) + kv__leases_credit(s);
+    room -= min_u64(room, slack + promised + MARGIN_SEGMENTS * node_room_step(s->node));
+    uint64_t reservable = room / (OVERHEAD_DIVISOR + 1) * OVERHEAD_DIVISOR; /* the inverse of held_back() */
+    return reservable - min_u64(reservable, fs_reserved(&s->store->fs));
+}
+
 /* An invalid operation reserves nothing; it gets its own error when it is applied. */
 static uint64_t bytes_to_reserve(const struct fs *fs, const struct kv_op *op)
 {

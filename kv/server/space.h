@@ -9,6 +9,9 @@
 /* Returns the bytes that new files can still use. */
 uint64_t kv__space_available(struct kv_server *s);
 
+/* Returns the bytes that df reports as available. A reservation of that size is granted. */
+uint64_t kv__space_offered(struct kv_server *s);
+
 /* Returns -ENOSPC if the change must be refused, otherwise 0. `bytes` is its encoded size. */
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes);
 

@@ -27,7 +27,7 @@ static void all_kinds_of_calls(void **state)
     assert_int_equal(call(w, c, &s, (struct kv_op){.code = KV_STATFS}), 0);
     struct kv_statfs sf;
     assert_int_equal(kv_statfs_decode(s.reply.data, &sf), 0);
-    assert_true(sf.total == 1000000 && sf.avail == 300000 && sf.used.files == 1 && sf.used.dirs == 2);
+    assert_true(sf.total == 1000000 && sf.avail == 255912 && sf.used.files == 1 && sf.used.dirs == 2);
     assert_int_equal(call(w, c, &s, (struct kv_op){.code = KV_SESSIONS}), 0);
     assert_true(s.reply.data.n > 20);
     struct kv_op huge = op_put("huge", "");
