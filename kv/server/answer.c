@@ -7,6 +7,7 @@
  * file was overwritten), the query starts again. Bytes that no node has any more are EIO.
  *
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
+#include "kv/server/any_node.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -41,7 +42,8 @@ struct kv__query *kv__query_new(struct kv__conn *c, const struct kv__call *call,
 static size_t cost_of(const struct kv__query *q)
 {
     if (q->want) return q->want;
-    if (q->op.code == KV_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
+    if (q->op.code == KV_READ || kv__any_node_op(q->op.code)) return min_u64(q->op.len, KV_DATA_MAX) + 1;
+    if (q->op.code == KV_READ_PROBE) return min_u64(min_u64(q->op.len, q->op.off2), KV_DATA_MAX) + 1;
     if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
@@ -195,7 +197,8 @@ static void execute(struct kv__query *q, bool lease)
         node_status(s->node, &st);
         disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_offered(s)};
     }
-    kv__query(s->store, &q->op, &disk, &s->res);
+    if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
+    else kv__query(s->store, &q->op, &disk, &s->res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);
         return;
@@ -244,7 +247,8 @@ void kv__query_again(struct kv__query *q)
 {
     q->read = (struct node_read){.done = may_read, .arg = q};
     list_init(&q->read.link);
-    node_read(q->server->node, &q->read);
+    if (kv__any_node_op(q->op.code)) may_read(&q->read, 0, false);
+    else node_read(q->server->node, &q->read);
 }
 
 static void take_room(struct kv__query *q, size_t cost)
@@ -262,16 +266,17 @@ static void begin(struct kv__query *q)
     kv__query_again(q);
 }
 
+static bool may_answer(const struct kv__query *q) { return q->server->leading || kv__any_node_op(q->op.code); }
+
 void kv__query_start(struct kv__query *q)
 {
-    struct kv_server *s = q->server;
     struct kv__conn *c = q->conn;
     check(q->cost == 0 && list_empty(&q->link));
     if (!c->conn) {
         kv__query_drop(q);
         return;
     }
-    if (!s->leading) {
+    if (!may_answer(q)) {
         send_away(q);
         return;
     }
@@ -287,7 +292,7 @@ void kv__query_release_held(struct kv__conn *c)
         struct kv__query *q = container_of(c->held.next, struct kv__query, link);
         if (!may_begin(q)) break;
         list_remove(&q->link);
-        if (q->server->leading) begin(q);
+        if (may_answer(q)) begin(q);
         else send_away(q);
     }
     c->releasing = false;
@@ -301,7 +306,7 @@ static void tell_unreadable(const struct kv__query *q, const struct kv__result *
     trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
     if (err != QE_GONE || q->read_bad >= res->npieces) return;
     const struct kv__piece *p = &res->pieces[q->read_bad];
-    if (q->op.code == KV_READ) kv__lost_read(q->server, q->op.ino, q->op.off + p->at, p);
+    if (q->op.code == KV_READ || q->op.code == KV_READ_PROBE) kv__lost_read(q->server, q->op.ino, q->op.off + p->at, p);
     if (q->op.code == KV_GET) kv__lost_read(q->server, res->reply.attr.ino, p->at, p);
 }
 
@@ -309,6 +314,10 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
 {
     if (!q->conn->conn) {
         kv__query_drop(q);
+        return;
+    }
+    if (err && kv__any_node_op(q->op.code)) {
+        kv__query_answer(q, &(struct kv_reply){.status = -EAGAIN});
         return;
     }
     bool settled = q->op.code == KV_TXN && q->applied, died = err && kv__piece_died(q, &res->pieces[q->read_bad]);
