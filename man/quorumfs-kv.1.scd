@@ -13,6 +13,9 @@ quorumfs-kv - use a quorumfs cluster as a key/value store
 A key is a path in the filesystem, and its value is the file's contents. A key has at most 4095
 bytes, and 255 in each component. A value has at most 4 MiB; write larger files through a mount.
 
+Inside a sub-directory mount, or with *-C* _CLUSTER_:/_PATH_, keys start at that directory. The
+absolute path of a file in a mount of the cluster can stand for its key.
+
 A _VALUE_ of "-" is read from standard input, and @_FILE_ is read from a file. Write @@ for a
 literal leading @. Put "--" before a value that starts with a hyphen.
 

@@ -14,7 +14,8 @@ quorumfs keeps one filesystem on several machines and replicates it with Raft. T
 available while a majority of the voting nodes runs. Clients mount it or use it as a key/value
 store.
 
-An _ADDR_ is _HOST_:_PORT_ or unix:_PATH_. A _TIME_ is a whole number of seconds, or has the unit
+An _ADDR_ is _HOST_:_PORT_, [_IPV6_]:_PORT_ or unix:_PATH_. To listen on all IPv4 and IPv6 addresses,
+use \*:_PORT_. A _TIME_ is a whole number of seconds, or has the unit
 ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G or T.
 
 # COMMON OPTIONS
@@ -23,6 +24,10 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 	The cluster for a client command: a comma-separated list of addresses, or a directory made by *up*.
 	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
 	or directory contains the current directory.
+
+	For *kv*, *backup* and *restore*, keys and paths start at the _PATH_ of _CLUSTER_:/_PATH_, or without
+	*-C* at the directory of the current sub-directory mount. A path that leads into a mount of the
+	cluster means that location. Inside a mount, write ./_NAME_ for a directory below the current one.
 
 *--identity* _FILE_
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
@@ -136,8 +141,8 @@ reloads its identity.
 
 ## status
 
-Shows the members, mounts and disk space. The exit code is 3 if no leader with a quorum is
-reachable.
+Shows the members, mounts and disk space. The exit code is 3 if the cluster cannot complete
+operations, as without a leader or a quorum.
 
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded.

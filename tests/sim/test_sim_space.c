@@ -173,13 +173,17 @@ static void full_leader(uint64_t seed)
 
 static void test_full_leader(void **state) { sim_seeds(1, 8, full_leader); }
 
-/* One voter is too full to store entries and another one stops. Both remaining nodes report why nothing commits. */
+/* One voter is too full to store entries and another one stops. Both remaining nodes and a client report why nothing commits. */
 static void full_and_down(uint64_t seed)
 {
     static uint8_t bytes[300000];
     char key[16];
     struct sim_options o = scene_short_log(seed, "full and down", 3, 3);
-    struct sim_cluster *c = scene_with_values(&o, bytes, sizeof bytes);
+    static struct series s;
+    char why[KV_EXPLANATION_MAX];
+    struct sim_cluster *c = sim_cluster_new(&o);
+    series_begin(c, &s);
+    series_run(c, &s, KV_PUT, slice_of(bytes, 100), 3, 1);
     unsigned l = (unsigned)sim_leader(c);
     struct sim_server *full = &c->servers[(l + 1) % 3], *sound = &c->servers[(l + 2) % 3];
     sim_disk_capacity(full->disk, 8 * MIB);
@@ -193,9 +197,17 @@ static void full_and_down(uint64_t seed)
     sim_server_end(c, l, SIM_KILLED);
     sim_sleep(c, 10000);
     if (!reports(sound, "\ncommit_stalled 1")) sim_fail(c, "the new leader does not say that it cannot commit");
+    int status = 1;
+    struct kv_call call = {.op = {.code = KV_PUT, .name = slice_str("waits")}, .done = scene_call_done, .arg = &status};
+    kv_call(s.kv, &call);
+    sim_sleep(c, 20000);
+    const char *reason = kv_client_waiting(s.kv, why);
+    if (!reason || !strstr(reason, "the leader does not complete")) sim_fail(c, "the client says: %s", reason ? reason : "nothing");
     sim_server_start(c, l);
-    scene_put(c, "again", bytes, 10);
+    if (!sim_wait(c, scene_answered, &status, 60000) || status) sim_fail(c, "the write did not complete");
+    if (kv_client_waiting(s.kv, why)) sim_fail(c, "the client still says: %s", why);
     if (reports(sound, "\ncommit_stalled 1")) sim_fail(c, "it still says so");
+    series_end(c, &s);
     sim_cluster_free(c);
 }
 
