@@ -1,9 +1,9 @@
 standin = static_library('qfs_test_standin', 'standin.c', include_directories: root, dependencies: [kv_dep, threads])
-foreach name : ['node', 'dir', 'signals']
+foreach name : ['node', 'dir', 'signals', 'moves', 'overwritten']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', dependencies: [mount_dep, cmocka]),
     suite: 'unit', timeout: 300)
 endforeach
-foreach name : ['files', 'coherence', 'faults', 'nameless']
+foreach name : ['files', 'coherence', 'faults', 'nameless', 'mapped']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', link_whole: standin, dependencies: [mount_dep, cmocka]),
     suite: 'unit', timeout: 300, is_parallel: false)
 endforeach
