@@ -104,7 +104,8 @@ static void on_tick(struct timer *timer)
 struct cache *cache_new(struct clock *clock, struct kv_client *client, const struct cache_config *config)
 {
     struct cache *c = xmalloc(sizeof *c);
-    *c = (struct cache){.clock = clock, .client = client, .config = *config, .tick_at = UINT64_MAX};
+    *c =
+        (struct cache){.clock = clock, .client = client, .config = *config, .root = FS_ROOT_INO, .tick_at = UINT64_MAX};
     c->tick = (struct timer){.fire = on_tick, .arg = c};
     c->replica = kv_replica_new();
     c->fs = kv_replica_fs(c->replica);
@@ -121,6 +122,8 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     cache__requests_init(c);
     return c;
 }
+
+void cache_set_root(struct cache *c, uint64_t ino) { c->root = ino; }
 
 void cache_retire(struct cache *c)
 {

@@ -44,6 +44,8 @@ struct cache;
 
 /* All filesystem changes of the client's session must go through the cache from now on. */
 struct cache *cache_new(struct clock *clock, struct kv_client *client, const struct cache_config *config);
+/* Makes a sub-directory the start of logged paths and the location of lost+found. */
+void cache_set_root(struct cache *c, uint64_t ino);
 /* Stops answering locally and stops polling, so that the client can be closed after a last cache_sync(). */
 void cache_retire(struct cache *c);
 /* Discards uncommitted changes. Unanswered calls get -EINTR. Call it before the client is freed. */

@@ -137,7 +137,7 @@ const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t s
     char name[FS_NAME_MAX + 1];
     char *start = out + size - 1;
     *start = '\0';
-    while (ino && ino != FS_ROOT_INO) {
+    while (ino && ino != c->root) {
         ino = cache__locate(c, ino, name);
         if (ino && !cache__path_prepend(out, &start, name)) ino = 0;
     }

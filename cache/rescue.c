@@ -72,7 +72,7 @@ static struct slice next_step(const struct item *item)
 
 static struct kv_op next_op(const struct item *item, char name[FS_NAME_MAX + 1])
 {
-    struct kv_op op = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
+    struct kv_op op = {.code = KV_GETATTR, .ino = item->attr.ino};
     if (item->progress.ino) {
         check(kv_op_decode(next_step(item), &op) == 0);
         op.ino = item->progress.ino;
@@ -105,6 +105,7 @@ static int advance(struct item *item, enum kv_code code, const struct kv_reply *
         if (!item->progress.looking) try_next_name(item);
     } else if (reply->status < 0) {
         item->progress.may_exist |= code == KV_MKNOD && reply->status == QE_SESSION;
+        if (!item->parent && reply->status == -ENOENT) item->attr.ino = FS_ROOT_INO; /* The sub-directory is gone. */
         return reply->status;
     } else if (item->progress.ino) {
         item->progress.done += sizeof(uint32_t) + next_step(item).n;

@@ -88,7 +88,7 @@ static void replay_setattr(struct item *item, const struct kv_op *op)
 static void replay_setxattr(struct item *item, const struct kv_op *op)
 {
     size_t length = strlen(USER_PREFIX);
-    if (op->name.n < length || memcmp(op->name.p, USER_PREFIX, length) != 0 || item->attr.ino == FS_ROOT_INO) return;
+    if (op->name.n < length || memcmp(op->name.p, USER_PREFIX, length) != 0) return;
     put_step(item, &(struct kv_op){.code = KV_SETXATTR, .name = op->name, .data = op->data});
     item->has_news = true;
 }
@@ -149,7 +149,7 @@ static void place(struct planner *p, struct item *item)
         struct item *parent = p->rescue->top;
         uint64_t dir = cache__locate(p->cache, item->attr.ino, item->name);
         if (!dir) snprintf(item->name, sizeof item->name, "inode-%llu", (unsigned long long)item->attr.ino);
-        if (dir && dir != FS_ROOT_INO) parent = find_or_add(p, &(struct fs_attr){.ino = dir, .mode = S_IFDIR});
+        if (dir && dir != p->cache->root) parent = find_or_add(p, &(struct fs_attr){.ino = dir, .mode = S_IFDIR});
         adopt(is_within(parent, item) ? p->rescue->top : parent, item);
     }
 }
@@ -197,7 +197,7 @@ static void name_top(const struct cache *c, char name[FS_NAME_MAX + 1])
 static void plan_top(const struct cache *c, struct rescue *rescue)
 {
     const struct fs_attr directory = {.mode = S_IFDIR};
-    rescue->root = item_new(rescue, &directory);
+    rescue->root = item_new(rescue, &(struct fs_attr){.ino = c->root});
     rescue->lost_found = item_new(rescue, &directory);
     rescue->top = item_new(rescue, &directory);
     snprintf(rescue->lost_found->name, sizeof rescue->lost_found->name, "lost+found");
@@ -215,6 +215,7 @@ void cache__rescue_plan(struct cache *c, struct rescue *rescue)
     {
         struct item *item = container_of(link, struct item, link);
         if (!item->has_news || item->attr.nlink == 0 || cache__find(c, item->attr.ino)->unlinked) continue;
+        if (item->attr.ino == c->root) continue;
         finish_contents(item);
         place(&p, item);
         claim_path(rescue, item);

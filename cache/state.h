@@ -163,7 +163,8 @@ struct cache {
     struct clock *clock;
     struct kv_client *client;
     struct cache_config config;
-    uint64_t now; /* read at the start of each call and callback */
+    uint64_t now;  /* read at the start of each call and callback */
+    uint64_t root; /* the directory that the mount shows */
     bool retired, freeing;
     struct kv_replica *replica;
     struct fs *fs;

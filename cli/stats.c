@@ -92,8 +92,11 @@ static void print_table(const json_t *now, const json_t *before)
     printf("changes      %.0f local, %.0f synchronous\n", number(now, "local_changes"),
            number(now, "synchronous_changes"));
     printf("uncommitted  %.0f bytes\n", number(now, "uncommitted_bytes"));
+    if (number(now, "late_changes") > 0)
+        printf("late         %.0f changes were applied after an interruption\n", number(now, "late_changes"));
     if (number(now, "losses") > 0)
-        printf("LOSSES       %.0f; the log of the mount names the files\n", number(now, "losses"));
+        printf("LOSSES       %.0f; %.0f changes rescued, %.0f files saved in lost+found; the mount's log names them\n",
+               number(now, "losses"), number(now, "rescued_changes"), number(now, "rescued_files"));
     print_operations(json_object_get(now, "operations"), json_object_get(before, "operations"),
                      growth(now, before, "uptime_ms") / 1e3);
 }

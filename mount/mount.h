@@ -66,6 +66,8 @@ void mount_flush(struct mount *m, struct kv_call *call);
 /* Stops caching and completes `call` when all changes are committed; with -EIO if some were lost and no fsync has
  * reported that. Call it before closing the client. */
 void mount_drain(struct mount *m, struct kv_call *call);
+/* Logs the path of everything whose changes are only in memory, each after `prefix`, and returns their number. */
+uint64_t mount_log_uncommitted(const struct mount *m, const char *prefix);
 /* Unmounts if that has not happened; what is under way gets EINTR. Before the client is freed. */
 void mount_free(struct mount *m);
 /* Requests under way, for a clean stop. */

@@ -95,6 +95,9 @@ static json_t *describe(const struct mount *m)
     set_count(root, "synchronous_changes", cache.synchronous_changes);
     set_count(root, "uncommitted_bytes", cache.uncommitted_bytes);
     set_count(root, "losses", cache.losses);
+    set_count(root, "late_changes", cache.late_changes);
+    set_count(root, "rescued_changes", cache.rescued_changes);
+    set_count(root, "rescued_files", cache.rescued_files);
     json_object_set_new(root, "operations", describe_operations(&m->stats, uptime_ms));
     return root;
 }

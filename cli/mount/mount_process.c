@@ -10,6 +10,7 @@
 #include "cli/mount/mount_record.h"
 
 #define CLOSE_SESSION_MS    2000
+#define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
 #define BACKGROUND_RETRY_MS 60000
 
 struct process {
@@ -25,6 +26,7 @@ struct process {
     struct mount_log log;
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
+    struct timer overdue;
     bool signalled, closing, lost_changes;
     int code;
 };
@@ -57,15 +59,35 @@ static void client_closed(void *arg)
 static void drained(struct kv_call *call, const struct kv_reply *reply)
 {
     struct process *p = call->arg;
+    if (p->lost_changes) return; /* The process has given up. */
     p->lost_changes = reply->status < 0;
     if (p->lost_changes) report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
     kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
+}
+
+/* SIGKILL often follows a request to stop, and would leave no record of the loss. */
+static void on_overdue(struct timer *timer)
+{
+    struct process *p = timer->arg;
+    unsigned long long count = mount_log_uncommitted(p->mount, "still waiting to commit changes to");
+    if (count)
+        trace_error(&p->log.trace,
+                    "write-back: the changes to %llu files and directories are lost if this process is "
+                    "killed before the cluster has a quorum; to give up, run: kill -USR2 %d",
+                    count, getpid());
+}
+
+static void expect_exit(struct process *p)
+{
+    struct clock *clock = io_clock(p->loop);
+    clock_arm(clock, &p->overdue, clock_now(clock) + OVERDUE_MS * NS_PER_MS);
 }
 
 static void finish(struct process *p)
 {
     if (p->closing) return;
     p->closing = true;
+    expect_exit(p);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
     p->watch = p->events = NULL;
@@ -91,9 +113,23 @@ static void on_signal(void *arg, int signum)
     } else if (p->signalled) {
         finish(p);
     } else {
+        expect_exit(p);
         mount_unmount(p->mount);
     }
     p->signalled = true;
+}
+
+static void on_give_up(void *arg, int signum)
+{
+    struct process *p = arg;
+    p->signalled = true;
+    on_signal(p, signum);
+    unsigned long long count = p->mount ? mount_log_uncommitted(p->mount, "could not commit changes to") : 0;
+    if (count == 0) return;
+    p->lost_changes = true;
+    report(p, EXIT_FAILED, "gave up waiting for the cluster; the changes to %llu files and directories may be lost",
+           count);
+    io_loop_stop(p->loop);
 }
 
 static void on_hangup(void *arg, int signum)
@@ -273,9 +309,12 @@ static void serve(struct process *p)
     probe(p, p->args->config.wait_ms);
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
+    io_on_signal(p->loop, SIGUSR2, on_give_up, p);
     io_on_signal(p->loop, SIGHUP, on_hangup, p);
     io_on_signal(p->loop, MOUNT_FLUSH_SIGNAL, on_flush_signal, p);
+    p->overdue = (struct timer){.fire = on_overdue, .arg = p};
     io_loop_run(p->loop);
+    clock_disarm(io_clock(p->loop), &p->overdue);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
     if (p->mount) mount_free(p->mount);

@@ -4,6 +4,7 @@
 
 #include <malloc.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* ---- hooks of the cache ---- */
 
@@ -30,15 +31,27 @@ static void fence_lost_file(void *mount, uint64_t ino)
 
 static void return_memory(void *mount) { malloc_trim(0); }
 
+/* The kernel keeps the names above every open file and working directory, however long they have been idle. */
+static uint64_t locate(void *mount, uint64_t ino, char name[FS_NAME_MAX + 1])
+{
+    const struct mount *m = mount;
+    return mount__inode_of(mount__dentry_locate(&m->nodes.dentries, ino, name));
+}
+
 void mount__caching_init(struct mount *m, const struct mount_options *options)
 {
     m->cache_config = (struct cache_config){
         .bytes = options->cache_bytes,
         .writeback = options->writeback,
         .blocks = options->cache_blocks,
-        .hooks = {.arg = m, .invalidate = invalidate_attributes, .lost = fence_lost_file, .shrunk = return_memory},
+        .hooks = {.arg = m,
+                  .invalidate = invalidate_attributes,
+                  .lost = fence_lost_file,
+                  .shrunk = return_memory,
+                  .locate = locate},
         .trace = options->trace,
     };
+    gethostname(m->cache_config.host, CACHE_HOST_MAX);
 }
 
 /* ---- kernel timeouts ---- */
@@ -126,4 +139,9 @@ void mount_drain(struct mount *m, struct kv_call *call)
     if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
     cache_retire(m->cache);
     cache_sync(m->cache, call);
+}
+
+uint64_t mount_log_uncommitted(const struct mount *m, const char *prefix)
+{
+    return cache_log_uncommitted(m->cache, prefix);
 }

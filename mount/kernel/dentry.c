@@ -51,17 +51,32 @@ uint64_t mount__dentry_set(struct dentries *d, struct slice dentry, uint64_t ino
     return old;
 }
 
-/* Removes one name of the inode and returns it in `storage`. The result is empty if there is none. */
-static struct slice take_name(struct dentries *d, uint64_t ino, struct inode_key *storage)
+/* Returns one name of the inode in `storage`. The result is empty if there is none. */
+static struct slice find_name(const struct dentries *d, uint64_t ino, struct inode_key *storage)
 {
     struct omap_iter it;
     if (!omap_seek(&it, d->by_inode, inode_key(storage, ino, (struct slice){0}))) return (struct slice){0};
     struct slice found = omap_iter_key(&it);
     if (load_u64(found.p) != ino) return (struct slice){0};
     memcpy(storage->bytes, found.p, found.n);
-    struct slice dentry = slice_of(storage->bytes + INO_SIZE, found.n - INO_SIZE);
+    return slice_of(storage->bytes + INO_SIZE, found.n - INO_SIZE);
+}
+
+static struct slice take_name(struct dentries *d, uint64_t ino, struct inode_key *storage)
+{
+    struct slice dentry = find_name(d, ino, storage);
     mount__dentry_set(d, dentry, 0);
     return dentry;
+}
+
+uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1])
+{
+    struct inode_key storage;
+    struct slice dentry = find_name(d, ino, &storage);
+    if (dentry.n == 0) return 0;
+    memcpy(name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
+    name[dentry.n - INO_SIZE] = '\0';
+    return load_u64(dentry.p);
 }
 
 void mount__dentry_forget(struct dentries *d, uint64_t ino)

@@ -117,6 +117,8 @@ void mount__dentry_key(struct buf *key, uint64_t parent, const char *name);
 uint64_t mount__dentry_get(const struct dentries *d, struct slice dentry); /* 0 if it is not recorded */
 uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
                            uint64_t ino); /* 0 removes; returns the old inode */
+/* Stores one name of the inode and returns the node id of its directory, or returns 0. */
+uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1]);
 void mount__dentry_forget(struct dentries *d, uint64_t ino);
 void mount__dentry_evict(struct mount *m, uint64_t ino); /* makes the kernel drop all names of ino */
 /* Completes and sends a notice that drops one name of ino. Returns false if no name is recorded. */

@@ -42,6 +42,7 @@ static void descend(struct mount *m, uint64_t directory)
     size_t length = strcspn(name, "/");
     if (!length) {
         root->ino = directory;
+        cache_set_root(m->cache, directory);
         return end_search(m, 0);
     }
     root->rest = name + length;

@@ -138,6 +138,10 @@ static void on_turn(struct timer *timer)
         return;
     }
     if (w->finishing) return;
+    if (w->solo && a != w->actors && !w->solo_injured) {
+        clock_arm(clock_of(a), timer, clock_now(clock_of(a)) + prng_below(&w->rng, REST_NS));
+        return;
+    }
     t->call = (struct kv_call){.op = sim__draw_op(a), .done = on_done, .arg = t};
     struct event *event = record(t);
     if (kernel_answers(a, &t->call.op, event)) {

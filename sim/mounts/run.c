@@ -9,6 +9,10 @@
 #define PROGRESS_MS  60000u
 #define FAULT_GAP_NS (8 * NS_PER_S)
 #define OUTAGE_NS    (16 * NS_PER_S)
+#define REVOKED_NS   (10 * NS_PER_S) /* An outage of this length costs a mount the leases that others need. */
+#define EXPIRED_NS   (4 * NS_PER_S)  /* And this one costs it a session of SHORT_TTL_MS. */
+#define SHORT_TTL_MS 2000u
+#define SOLO_PERCENT 40u
 #define DRIFT_PPM    50000
 
 static void set_cut(struct actor *a, bool outgoing, bool incoming)
@@ -26,6 +30,7 @@ static void recover(struct sim_event *event)
     sim_cancel(a->world->cluster->world, event);
     sim_pause(a->world->cluster->world, a->proc, false);
     set_cut(a, false, false);
+    a->world->solo_injured = false;
 }
 
 /* A fault is most interesting while a mount has uncommitted changes. */
@@ -58,10 +63,33 @@ static const char *injure(struct world *w, struct actor *a)
     }
 }
 
+/* Contention makes write-back rare, so some runs aim long outages at a mount that works alone. The next outage often
+ * interrupts the recovery from the previous one. */
+static void injure_solo(struct world *w)
+{
+    struct sim_world *world = w->cluster->world;
+    struct actor *a = w->actors;
+    uint64_t end = sim_now(world);
+    if (cache_stats(a->cache).uncommitted_bytes && prng_chance(&w->rng, 60)) {
+        uint32_t change_percent = prng_chance(&w->rng, 50) ? 0 : 60;
+        for (unsigned i = 1; i < w->nactors; i++) w->actors[i].change_percent = change_percent;
+        const char *what = injure(w, a);
+        sim_say(w->cluster, "mount %u %s", a->life, what);
+        w->solo_injured = true;
+        end += (w->ttl_ms == SHORT_TTL_MS ? EXPIRED_NS : REVOKED_NS) + prng_below(&w->rng, EXPIRED_NS);
+        sim_at(world, &a->recovery, end);
+    }
+    sim_at(world, &w->fault, end + 1 + prng_below(&w->rng, 20 * NS_PER_MS));
+}
+
 static void on_fault(struct sim_event *event)
 {
     struct world *w = event->arg;
     struct sim_world *world = w->cluster->world;
+    if (w->solo) {
+        injure_solo(w);
+        return;
+    }
     struct actor *a = pick_victim(w);
     sim_at(world, event, sim_now(world) + prng_below(&w->rng, a ? FAULT_GAP_NS : 20 * NS_PER_MS));
     if (!a) return;
@@ -77,6 +105,10 @@ static void add_actor(struct world *w, bool caches)
     if (caches) a->config.bytes = prng_chance(&w->rng, 20) ? 24 * KIB : 4 * MIB;
     a->config.writeback = caches && prng_chance(&w->rng, 60);
     a->change_percent = prng_chance(&w->rng, 25) ? 0 : (uint32_t)prng_between(&w->rng, 5, 60);
+    if (w->solo && a == w->actors) {
+        a->config.writeback = true;
+        a->change_percent = 70;
+    }
     sim_drift(w->cluster->world, a->proc, (int32_t)prng_below(&w->rng, DRIFT_PPM) - DRIFT_PPM / 2);
     sim__actor_start(a);
 }
@@ -88,7 +120,8 @@ static void populate(struct world *w)
     w->names = (unsigned)prng_between(&w->rng, 2, 8);
     w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
     w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
-    w->ttl_ms = prng_chance(&w->rng, 25) ? 2000 : 60000;
+    w->solo = w->faults && prng_chance(&w->rng, SOLO_PERCENT);
+    w->ttl_ms = prng_chance(&w->rng, w->solo ? 60 : 25) ? SHORT_TTL_MS : 60000;
     for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
     if (prng_chance(&w->rng, 70)) add_actor(w, false);
     w->fault = (struct sim_event){.run = on_fault, .arg = w};
@@ -143,7 +176,7 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
     struct sim_load *load = sim_load_new(w.cluster, &background);
     populate(&w);
     sim_sleep(w.cluster, swarm->quiet_ms);
-    struct sim_nemesis *nemesis = sim_nemesis_new(w.cluster, load, swarm->faults, 4 * swarm->pause_ms);
+    struct sim_nemesis *nemesis = sim_nemesis_new(w.cluster, load, swarm->faults, (w.solo ? 32 : 4) * swarm->pause_ms);
     sim_wait(w.cluster, has_enough, &w, RUN_MS);
     sim_nemesis_stop(nemesis);
     check_progress(&w);
