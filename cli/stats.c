@@ -81,6 +81,8 @@ static void print_table(const json_t *now, const json_t *before)
     printf("mode         %s, mounted for %.0f s, %.0f requests waiting\n",
            json_is_true(json_object_get(now, "writeback")) ? "write-back" : "default", number(now, "uptime_ms") / 1e3,
            number(now, "waiting_requests"));
+    const char *reason = json_string_value(json_object_get(now, "waiting_reason"));
+    if (reason) printf("WAITING      %s\n", reason);
     printf("cache        %.1f of %.0f MiB, hit rate %.1f %% of %.0f queries\n", number(now, "cache_bytes") / MIB,
            number(now, "cache_limit_bytes") / MIB, 100 * ratio(hits, queries), queries);
     printf("read from    this machine %.1f MiB, followers %.1f MiB, the leader %.1f MiB; %.0f fallbacks\n",

@@ -70,6 +70,16 @@ static json_t *describe_operations(const struct mount_stats *stats, uint64_t upt
     return all;
 }
 
+/* The text can quote addresses, which need not be UTF-8. */
+static json_t *describe_waiting(const struct mount *m)
+{
+    char text[KV_EXPLANATION_MAX];
+    if (!kv_client_waiting(m->client, text)) return json_null();
+    for (char *c = text; *c; c++)
+        if (*c < ' ' || *c > '~') *c = '?';
+    return json_string(text);
+}
+
 static json_t *describe(const struct mount *m)
 {
     struct cache_stats cache = cache_stats(m->cache);
@@ -78,6 +88,7 @@ static json_t *describe(const struct mount *m)
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
     set_count(root, "uptime_ms", uptime_ms);
     set_count(root, "waiting_requests", m->nactive - 1);
+    json_object_set_new(root, "waiting_reason", describe_waiting(m));
     set_count(root, "cache_hits", cache.hits);
     set_count(root, "cache_misses", cache.misses);
     set_ratio(root, "cache_hit_rate", cache.hits, cache.hits + cache.misses);

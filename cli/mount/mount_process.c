@@ -285,6 +285,13 @@ static void probe(struct process *p, uint64_t wait_ms)
     kv_call(p->client, &p->probe);
 }
 
+static uint8_t mode_flags(const struct mount_options *o)
+{
+    return (uint8_t)(KV_MOUNT | (o->writeback ? KV_MOUNT_WRITEBACK : 0) | (o->strict ? KV_MOUNT_STRICT : 0) |
+                     (o->readonly ? KV_MOUNT_READ_ONLY : 0) | (o->soft_timeout_ms ? KV_MOUNT_SOFT : 0) |
+                     (o->subdir[0] ? KV_MOUNT_SUBDIR : 0));
+}
+
 static void serve(struct process *p)
 {
     char name[512], host[128] = "?";
@@ -299,6 +306,7 @@ static void serve(struct process *p)
                                       .naddrs = p->cluster->n,
                                       .name = name,
                                       .mount = true,
+                                      .mount_mode = mode_flags(&p->args->config.mount),
                                       .seed = io_random(),
                                       .trace = &p->log.trace,
                                       .session_lost = lost,
