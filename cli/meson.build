@@ -30,6 +30,7 @@ cli_sources = cli_common + files(
   'mount/mount_record.c',
   'mr/mr.c',
   'mr/mr_format.c',
+  'mr/mr_hosts.c',
   'mr/mr_lab.c',
   'mr/mr_options.c',
   'mr/revocations.c',

@@ -25,14 +25,14 @@ A _JOB_ is a job directory, the job's output path, or its id.
 # COMMANDS
 
 *mr run*
-	Run a job with local workers. *--then* starts the options of another job, which reads the output of
+	Run a job and start its workers. *--then* starts the options of another job, which reads the output of
 	the previous one.
 
 *mr coordinator --listen* _ADDR_
 	Run a job without starting workers.
 
-*mr worker* _JOB_|_ADDR_ [*--workdir* _DIR_] [*--listen* _ADDR_] [*--host* _NAME_]
-	Join a running job.
+*mr worker* _JOB_|_ADDR_ [*--slots* _N_] [*--wait*] [*--workdir* _DIR_] [*--listen* _ADDR_] [*--host* _NAME_]
+	Join a job or chain and run _N_ tasks at a time. With *--wait*, the job need not have started.
 
 *mr status* _JOB_...|*--all* [_DIR_...] [*--json*]
 	Show the progress of jobs.
@@ -78,6 +78,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--set* _NAME_=_VALUE_
 	Pass a parameter. Commands receive it in their environment.
 
+*--file* _FILE_
+	Run each task in a private directory that holds _FILE_. It may be repeated.
+
 *--resume* _JOB_
 	Continue a job whose coordinator has stopped.
 
@@ -93,7 +96,14 @@ A _JOB_ is a job directory, the job's output path, or its id.
 # RESOURCE OPTIONS
 
 *--workers* _N_
-	The number of worker processes. The default is one for each processor.
+	The number of local workers. The default is one for each processor, or none with the next two options.
+
+*--hosts* _HOST_[:_N_],...
+	Start _N_ workers on each host through ssh, by default one for each processor. The name *cluster*
+	stands for the machines of the members.
+
+*--launcher* _COMMAND_
+	Start workers through a scheduler, as in *--launcher 'srun -n 16'*.
 
 *--local*
 	Run all tasks in this process.

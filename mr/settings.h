@@ -5,6 +5,13 @@
 
 #include "mr/mr.h"
 
+#define MR_SLOTS_MAX 1000U
+
+struct mr_host {
+    char *name;     /* as ssh takes it */
+    uint32_t slots; /* 0: one for each CPU */
+};
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
@@ -12,6 +19,13 @@ struct mr_settings {
     const char *output_header; /* the first line of each part; empty: the header of the input */
     uint32_t record_lines, task_records;
     char csv_escape;
+    const char *const *files; /* for the directory of each task */
+    size_t files_n;
+
+    /* Where workers are started. A chain uses those of its first job. */
+    struct mr_host *hosts;
+    size_t hosts_n;
+    const char *launcher; /* a shell command that runs its arguments on other machines */
 };
 
 /* Runs one job or a chain of `n` jobs, like mr_chain_with(). */
@@ -19,5 +33,14 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
 
 /* Runs one task alone, like mr_task_with(). */
 int mr_run_task(const struct mr_options *options, const struct mr_settings *settings);
+
+/* Like mr_worker(), with `slots` tasks at a time. With `wait`, the job need not have started yet. */
+int mr_run_workers(const struct mr_worker_options *options, uint32_t slots, bool wait);
+
+/* Returns the TLS identity file of the mount that holds `path`, or NULL. The caller frees it. */
+typedef char *mr_identity_fn(const char *path);
+
+/* Runs `quorumfs mr launched`, the command that --hosts and --launcher start on other machines. */
+int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_mount);
 
 #endif

@@ -201,6 +201,13 @@ int mr__rmtree(const char *path)
     return rc;
 }
 
+void mr__remove_in(const char *dir, const char *name)
+{
+    char *path = mr__strf("%s/%s", dir, name);
+    if (unlink(path) < 0 && errno == EISDIR) mr__rmtree(path);
+    free(path);
+}
+
 int mr__sync(int fd) { return fsync(fd) < 0 && errno != EINVAL ? -errno : 0; }
 
 int mr__sync_dir(const char *path)

@@ -42,6 +42,7 @@ int mr__read_all(int fd, void *p, size_t n);                     /* from a pipe;
 char *mr__absolute(const char *path);                            /* against the current directory; free() it */
 int mr__mkdirs(const char *path);                                /* with its parents; there already: 0 */
 int mr__rmtree(const char *path);                                /* not there: 0 */
+void mr__remove_in(const char *dir, const char *name);           /* a file or a whole directory */
 int mr__sync(int fd);                                            /* fsync; 0 where the file cannot be synced */
 int mr__sync_dir(const char *path);
 int mr__sync_parent(const char *path);                           /* the directory that contains `path` */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/mr/mr_format.h"
+#include "cli/mr/mr_hosts.h"
 #include "cli/mr/mr_options.h"
 #include "cli/mr/revocations.h"
 #include "mr/mr.h"
@@ -43,6 +44,8 @@ static int check_ways(const struct mr_args *a, unsigned of)
         return options_bad_value("mr", "--listen", "HOST:PORT, *:PORT or unix:PATH", o->listen);
     if (o->local && (o->listen || a->has_workers))
         return usage_error("mr", "--local must be used without --workers and --listen");
+    if (o->local && (a->hosts || a->s.launcher))
+        return usage_error("mr", "--local must be used without --hosts and --launcher");
     if (of == OF_COORDINATOR && (o->local || a->has_workers || !o->listen))
         return usage_error("mr",
                            "coordinator requires --listen ADDR; for --local or --workers, use mr run");
@@ -111,9 +114,19 @@ static char *rerun_text(const struct mr_options *o, const struct mr_settings *s)
     add_option(&b, "--workdir", o->workdir);
     mr_format_words(o, add_word, &b);
     mr_settings_words(s, add_word, &b);
+    for (size_t i = 0; i < s->files_n; i++) add_option(&b, "--file", s->files[i]);
     for (size_t i = 0; i < o->inputs_n; i++) add_option(&b, "--input", o->inputs[i]);
     put_u8(&b, 0);
     return (char *)b.p;
+}
+
+static int run_jobs(const char *hosts, const struct mr_options *o, struct mr_settings *s, size_t n)
+{
+    int code = mr_hosts_prepare(hosts, o->resume ? o->resume : o->output, s);
+    mr_tls_expect(!o->listen && (hosts || s->launcher) ? "*" : o->listen);
+    if (code == 0) code = mr_run_jobs(o, s, n);
+    mr_hosts_free(s);
+    return code;
 }
 
 static int run_job(struct mr_args *a, const char *name, unsigned of)
@@ -124,8 +137,7 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     if (of == OF_TASK) return mr_run_task(&a->o, &a->s);
     char *rerun = rerun_text(&a->o, &a->s);
     a->o.rerun = rerun;
-    mr_tls_expect(a->o.listen);
-    code = mr_run_jobs(&a->o, &a->s, 1);
+    code = run_jobs(a->hosts, &a->o, &a->s, 1);
     free(rerun);
     return code;
 }
@@ -137,7 +149,7 @@ static int run_worker(struct mr_args *a)
         a->w.coordinator = a->o.inputs[0];
     else if (a->o.inputs_n)
         a->w.job = a->o.inputs[0];
-    return mr_worker(&a->w);
+    return mr_run_workers(&a->w, a->slots, a->wait);
 }
 
 static int run_status(const struct mr_args *a)
@@ -163,6 +175,8 @@ static struct mr_args next_stage(const struct mr_args *first)
                                   .replace = o->replace,
                                   .json = o->json},
                             .s.extras.force = first->s.extras.force,
+                            .s.launcher = first->s.launcher,
+                            .hosts = first->hosts,
                             .has_workers = first->has_workers};
 }
 
@@ -195,6 +209,8 @@ static void share_ways(struct mr_args *v, size_t n)
         if (!o->task_timeout_s) o->task_timeout_s = last->task_timeout_s;
         if (!o->worker_timeout_s) o->worker_timeout_s = last->worker_timeout_s;
         v[i].has_workers = v[n - 1].has_workers;
+        v[i].hosts = v[n - 1].hosts;
+        v[i].s.launcher = v[n - 1].s.launcher;
     }
 }
 
@@ -226,8 +242,7 @@ static int run_stages(struct mr_args *v, size_t n)
         s[i] = v[i].s;
         o[i].rerun = rerun[i] = rerun_text(&o[i], &s[i]);
     }
-    mr_tls_expect(o->listen);
-    int code = mr_run_jobs(o, s, n);
+    int code = run_jobs(v->hosts, o, s, n);
     for (size_t i = 0; i < n; i++) free(rerun[i]);
     free(rerun);
     free(o);
@@ -278,6 +293,7 @@ int cmd_mr(int argc, char **argv)
     mr_tls_init(revocations_follow);
     if (strcmp(argv[1], "lab") == 0) return mr_lab(argc - 1, argv + 1);
     if (strcmp(argv[1], "executor") == 0 && argc == 2) return mr_executor();
+    if (strcmp(argv[1], "launched") == 0) return mr_launched(argc - 2, argv + 2, mr_identity_of_mount);
     for (size_t i = 0; i < sizeof subs / sizeof *subs; i++)
         if (strcmp(argv[1], subs[i].name) == 0) of = subs[i].of;
     if (of == OF_RUN && is_chain(argc, argv)) return run_chain(argc - 1, argv + 1);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cli/mr/mr_format.h"
+#include "cli/mr/mr_hosts.h"
 
 #define TIMEOUT_MAX_S (30 * 86400)
 
@@ -47,6 +48,18 @@ static const char *take_output_header(void *field, const char *value)
     return NULL;
 }
 
+static const char *take_hosts(void *field, const char *value)
+{
+    *(const char **)field = value;
+    return mr_hosts_check(value);
+}
+
+static const char *take_launcher(void *field, const char *value)
+{
+    *(const char **)field = value;
+    return value[strspn(value, " \t\n")] ? NULL : "a command such as 'srun -n 16'";
+}
+
 /* ---- the table ---- */
 
 #define FIELD(member) OPTION_FIELD(struct mr_args, member)
@@ -65,6 +78,8 @@ static const struct option_row options[] = {
      .tag = DEFINES | PROGRAM},
     {"--set NAME=VALUE", OPTION_CALL, FIELD(params), "set a parameter; commands get it as an environment variable",
      .call = take_param, .verbs = TASKS, .tag = DEFINES},
+    {"--file FILE", OPTION_LIST, FIELD(files),
+     "run each task in a private directory that holds FILE; may be repeated", .verbs = TASKS, .tag = DEFINES},
     {"--pipe FORMAT", OPTION_CHOICE, FIELD(o.pipe_format), "exchange lines (default) or binary pairs with commands",
      .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
     {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
@@ -133,8 +148,13 @@ static const struct option_row options[] = {
      .verbs = JOBS},
 
     OPTION_HEADING("Execution:"),
-    {"--workers N", OPTION_NUMBER, FIELD(o.workers), "number of worker processes (default: one for each CPU)", .min = 1,
+    {"--workers N", OPTION_NUMBER, FIELD(o.workers), "number of local workers (default: one for each CPU)", .min = 1,
      .max = 1000, .verbs = JOBS},
+    {"--hosts LIST", OPTION_CALL, FIELD(hosts),
+     "start the workers through ssh, as in a,b:4,c (default: one for each CPU); 'cluster' means the members' machines",
+     .call = take_hosts, .verbs = JOBS},
+    {"--launcher COMMAND", OPTION_CALL, FIELD(s.launcher), "start the workers through a scheduler, as in 'srun -n 16'",
+     .call = take_launcher, .verbs = JOBS},
     {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS},
     {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
      .min = 1, .max = 1000, .verbs = JOBS},
@@ -155,6 +175,9 @@ static const struct option_row options[] = {
     {"--json", OPTION_ON, FIELD(o.json), "print progress and the result as JSON lines", .verbs = JOBS " status"},
 
     OPTION_HEADING("Other subcommands:"),
+    {"--slots N", OPTION_NUMBER, FIELD(slots), "worker: run N tasks at a time (default: 1)", .min = 1,
+     .max = MR_SLOTS_MAX, .verbs = "worker"},
+    {"--wait", OPTION_ON, FIELD(wait), "worker: wait for a job that has not started", .verbs = "worker"},
     {"--host NAME", OPTION_TEXT, FIELD(w.host), "worker: workers with the same NAME share files directly",
      .verbs = "worker"},
     {"--coordinator ADDR", OPTION_TEXT, FIELD(w.coordinator), NULL, .verbs = "worker"},
@@ -168,7 +191,7 @@ static const char usage[] =
     "                       [--then (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]]...\n"
     "       quorumfs mr run --resume JOB [--standby]          continue an interrupted job\n"
     "       quorumfs mr coordinator --listen ADDR [OPTIONS]   run a job without starting workers\n"
-    "       quorumfs mr worker JOB|ADDR [--workdir DIR] [--listen ADDR] [--host NAME]\n"
+    "       quorumfs mr worker JOB|ADDR [--slots N] [--wait] [--workdir DIR] [--listen ADDR] [--host NAME]\n"
     "       quorumfs mr status JOB...|--all [DIR...] [--json]\n"
     "       quorumfs mr cancel JOB [--workdir DIR]            end a job without output\n"
     "       quorumfs mr task --only map:N|reduce:N [OPTIONS]  run one task and print its output\n"
@@ -196,8 +219,8 @@ static const struct {
     {"partitioner", "use --partition field:N"},
     {"inputformat", "use --input-format"},
     {"outputformat", "use --output-format"},
-    {"file", "omit it, because commands run in the current directory"},
-    {"files", "omit it, because commands run in the current directory"},
+    {"file", "use --file"},
+    {"files", "use --file for each file"},
     {"archives", "extract the archive into the current directory, where commands run"},
 };
 
@@ -282,6 +305,8 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->o.params_n = a->params.count;
     a->s.extras.sort_keys = a->sort_keys.items;
     a->s.extras.sort_keys_n = a->sort_keys.count;
+    a->s.files = a->files.items;
+    a->s.files_n = a->files.count;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0;
@@ -293,5 +318,6 @@ void mr_args_free(struct mr_args *a)
 {
     free(a->inputs.items);
     free(a->params.items);
+    free(a->files.items);
     free(a->sort_keys.items);
 }

@@ -9,7 +9,10 @@ struct mr_args {
     struct mr_options o;
     struct mr_worker_options w;
     struct mr_settings s;
-    struct option_list inputs, params, sort_keys;
+    struct option_list inputs, params, sort_keys, files;
+    const char *hosts;
+    uint32_t slots;
+    bool wait;
     const struct option_row *defining; /* a given option that only a new job takes */
     const char *program;               /* the value of the previous option, if that option names a program */
     int operands_seen;

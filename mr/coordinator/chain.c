@@ -17,6 +17,7 @@
  * Failure modes: those of jobs. */
 #include "mr/coordinator/chain.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -30,6 +31,7 @@
 struct chain {
     const struct mr_options *how; /* it is run: workers, addresses, --local, --json */
     const struct mr_settings *settings; /* of a new chain, one for each job; the first says how it is run */
+    struct launch *launch;
     bool force;
     struct chainfile file;
     struct jobdir place;
@@ -89,7 +91,7 @@ static int run_stage(struct chain *c, uint32_t i)
     char *begun = living_job(out);
     struct buf rerun = {0};
     struct mr_options o = *c->how;
-    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked};
+    struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch};
 
     mr__fmt(&rerun, "%s", s->rerun ? s->rerun : "");
     if (in) {
@@ -161,7 +163,16 @@ static int stopped(struct chain *c)
     return MR_EXIT_FAILED;
 }
 
-static int run_stages(struct chain *c)
+/* Workers that wait for the next job leave when they see this file. A job that has begun writes it itself. */
+static void note_failure(const struct chain *c, uint32_t stage)
+{
+    char *path = mr__strf("%s/failed", c->place.own), *text = mr__strf("job %u of the chain failed", stage + 1);
+    if (access(path, F_OK) < 0 && mr__jobdir_mine(&c->place) == 0) mr__write_file(c->place.own, "failed", slice_str(text));
+    free(path);
+    free(text);
+}
+
+static int run_each_stage(struct chain *c)
 {
     int code = MR_EXIT_OK;
     for (uint32_t i = stages_done(c->place.path, c->file.n); i < c->file.n && code == MR_EXIT_OK; i++) {
@@ -175,8 +186,17 @@ static int run_stages(struct chain *c)
         }
         if (c->asked) return stopped(c);
         code = run_stage(c, i);
+        if (code != MR_EXIT_OK) note_failure(c, i);
     }
     return code == MR_EXIT_OK ? publish(c) : code;
+}
+
+static int run_stages(struct chain *c)
+{
+    c->launch = mr__launch_new(c->settings);
+    int code = run_each_stage(c);
+    mr__launch_end(c->launch, code == MR_EXIT_OK);
+    return code;
 }
 
 /* ---- how it begins ---- */
@@ -299,6 +319,7 @@ static void adopt(struct chain *c, const char *path)
     for (uint32_t i = 0; i < c->file.n; i++) {
         struct stage *s = &c->file.v[i];
         mr__repath_in(&s->job.cwd, &m);
+        for (uint32_t k = 0; k < s->job.files.count; k++) mr__repath_in(&s->job.files.paths[k], &m);
         for (uint32_t k = 0; k < s->inputs_n; k++) mr__repath_in(&s->inputs[k], &m);
     }
     free(from);
@@ -383,6 +404,17 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
     int code;
     if (n != 1) return run_new(options, settings, n);
     return options->resume && resume(options, settings, &code) ? code : mr__run(options, settings, NULL);
+}
+
+bool mr__chain_is(const char *path)
+{
+    char *name = mr__strf("%s/job", path);
+    uint8_t start[16];
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    int64_t n = fd < 0 ? 0 : mr__read_at(fd, start, sizeof start, 0);
+    if (fd >= 0) close(fd);
+    free(name);
+    return n > 0 && mr__chainfile_is(slice_of(start, (size_t)n));
 }
 
 char *mr__chain_job(const char *path)

@@ -4,6 +4,7 @@
 
 #include "mr/job/fingerprint.h"
 #include "mr/job/jobfile.h"
+#include "mr/coordinator/launch.h"
 #include "mr/coordinator/output.h"
 #include "mr/coordinator/progress.h"
 
@@ -22,12 +23,14 @@ struct in_chain {
     struct jobdir *place;              /* the chain's: who holds its token may take the job over at once */
     uint32_t no, of;                   /* from 1 */
     int *asked;                        /* a signal to end that came when this job was all but done */
+    struct launch *launch;             /* may be NULL */
 };
 
 struct run {
     const struct mr_options *o;
     const struct in_chain *chain;      /* NULL: a job on its own */
     const struct mr_settings *settings;
+    struct launch *launch;             /* of --hosts and --launcher; may be NULL */
     struct valid_epochs valid;         /* results of earlier epochs came from other programs */
     struct mr_options own;             /* what o points to, where a job is gone on with */
     struct job job;

@@ -12,6 +12,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/output.h"
+#include "mr/job/address.h"
 #include "mr/util.h"
 
 struct local {
@@ -94,7 +95,8 @@ static void give_up(struct local *l, const struct sched_effect *e)
         mr__run_lost(l->run, -ESTALE);
         return;
     }
-    mr__report(&l->run->why, l->run->o, &l->run->job, &l->run->plan, l->result, attempts);
+    mr__notices_drop_failures(&l->run->progress.notices);
+    mr__report(&l->run->why, l->run->o, &l->run->job, &l->run->plan, l->result, attempts, NULL);
 }
 
 /* Map outputs are in our own directory and end with us: what the journal says of them is worth no more than the reduce
@@ -174,9 +176,7 @@ static void run_assigned(struct local *l)
     stop_if_asked(l->run);
     beat(l);
     l->result = &result;
-    if (result.outcome != TASK_DONE)
-        mr__progress_note(&l->run->progress, "%s task %u, attempt %u: %.*s", e.phase == SCHED_MAP ? "map" : "reduce",
-                          e.task, (e.attempt & 0xffff) + 1, (int)min_u64(result.why.n, 500), result.why.p);
+    if (result.outcome != TASK_DONE) mr__notices_failure(&l->run->progress.notices, &result, mr__machine_name());
     for (size_t i = 0; i < result.lost_n; i++)
         step(l, (struct sched_event){.kind = SCHED_LOST,
                                      .phase = e.phase,

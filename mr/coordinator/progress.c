@@ -23,13 +23,25 @@
 
 static double seconds(const struct progress *p) { return (double)(mr__now() - p->began) / (double)NS_PER_S; }
 
+/* In bytes per second. */
 static double rate(const struct progress *p)
 {
     double s = seconds(p);
-    return s > 0 ? (double)p->bytes / s / 1e6 : 0;
+    return s > 0 ? (double)p->bytes / s : 0;
 }
 
 static const char *s_of(uint64_t n) { return n == 1 ? "" : "s"; }
+
+struct size_text mr__size_text(double bytes)
+{
+    static const char *const units[] = {"bytes", "kB", "MB", "GB", "TB", "PB"};
+    struct size_text size;
+    unsigned unit = 0;
+    for (; bytes >= 999.5 && unit + 1 < sizeof units / sizeof *units; unit++) bytes /= 1000;
+    snprintf(size.text, sizeof size.text, "%.*f %s", unit && bytes < 9.95 ? 1 : 0, bytes,
+             unit == 0 && bytes == 1 ? "byte" : units[unit]);
+    return size;
+}
 
 static void put_event(struct buf *b, const struct progress *p, const char *event)
 {
@@ -71,17 +83,24 @@ void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes)
     p->printed = mr__now();
     p->shown = true;
     mr__fmt(&b, "%splanning: %zu file%s found", p->terminal ? "\r" : "", files, s_of(files));
-    if (scanned_bytes) mr__fmt(&b, ", %.0f MB of CSV scanned", (double)scanned_bytes / 1e6);
+    if (scanned_bytes) mr__fmt(&b, ", %s of CSV scanned", mr__size_text((double)scanned_bytes).text);
     mr__fmt(&b, p->terminal ? "\033[K" : "\n");
     print(2, &b);
 }
 
-void mr__progress_warnings(struct progress *p, struct slice list)
+/* Frees `lines`. */
+static void print_warnings(struct progress *p, struct buf *lines)
 {
-    struct slice rest = mr__after(list, p->warned);
-    if (!p->phase) return; /* The job has not begun. */
-    p->warned = list.n;
+    struct slice rest = buf_slice(lines);
     for (struct slice w; mr__warnings_next(&rest, &w);) mr__progress_note(p, "warning: %.*s", (int)w.n, w.p);
+    buf_free(lines);
+}
+
+void mr__progress_warnings(struct progress *p)
+{
+    struct buf lines = {0};
+    mr__notices_rest(&p->notices, &lines);
+    print_warnings(p, &lines);
 }
 
 void mr__progress_begin(struct progress *p, const struct run *r)
@@ -98,6 +117,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .maps = (uint32_t)plan->splits_n,
                            .reduces = r->job.reducers,
                            .total = plan->bytes,
+                           .notices.warnings = &plan->warnings,
                            .began = mr__now()};
     p->printed = p->began;
     if (p->json) {
@@ -110,8 +130,9 @@ void mr__progress_begin(struct progress *p, const struct run *r)
         print(1, &b);
     } else {
         put_stage(&b, p, ", ");
-        mr__fmt(&b, "job %s: %zu file%s, %.1f MB, %u map and %u reduce task%s; %s\n", r->job.id, plan->files_n,
-                s_of(plan->files_n), (double)plan->bytes / 1e6, p->maps, p->reduces, s_of(p->reduces), p->directory);
+        mr__fmt(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", r->job.id, plan->files_n,
+                s_of(plan->files_n), mr__size_text((double)plan->bytes).text, p->maps, p->reduces,
+                s_of(p->reduces), p->directory);
         print(2, &b);
     }
 }
@@ -169,8 +190,8 @@ void mr__progress_text(struct progress *p, const struct sched_facts *f, bool jso
     look_at_phase(p, f);
     if (!json) {
         put_stage(b, p, ", ");
-        mr__fmt(b, "%s: map %u/%u, reduce %u/%u, %u worker%s, %.1f MB/s, %.1f s", p->phase, f->maps_done, p->maps,
-                f->reduces_done, p->reduces, f->workers, s_of(f->workers), rate(p), seconds(p));
+        mr__fmt(b, "%s: map %u/%u, reduce %u/%u, %u worker%s, %s/s, %.1f s", p->phase, f->maps_done, p->maps,
+                f->reduces_done, p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text, seconds(p));
         put_left(b, p, f);
         mr__fmt(b, "\n");
         return;
@@ -181,7 +202,7 @@ void mr__progress_text(struct progress *p, const struct sched_facts *f, bool jso
             "\"workers\": %u, \"running\": %u, \"bytes\": %llu, \"total_bytes\": %llu, \"bytes_per_second\": %.0f, "
             "\"failed_attempts\": %u, \"lost_attempts\": %u, \"backup_attempts\": %u, \"seconds_left\": ",
             p->phase, f->maps_done, p->maps, f->reduces_done, p->reduces, f->workers, f->busy,
-            (unsigned long long)p->bytes, (unsigned long long)p->total, rate(p) * 1e6, f->failed, f->lost, f->backups);
+            (unsigned long long)p->bytes, (unsigned long long)p->total, rate(p), f->failed, f->lost, f->backups);
     double left = seconds_left(p, f);
     if (left < 0)
         mr__fmt(b, "null}\n");
@@ -211,8 +232,8 @@ static void put_bar(struct buf *b, const struct progress *p, const struct sched_
 {
     struct buf words = {0};
     put_stage(&words, p, "  ");
-    mr__fmt(&words, "map %u/%u  reduce %u/%u  %u worker%s  %.0f MB/s", f->maps_done, p->maps, f->reduces_done,
-            p->reduces, f->workers, s_of(f->workers), rate(p));
+    mr__fmt(&words, "map %u/%u  reduce %u/%u  %u worker%s  %s/s", f->maps_done, p->maps, f->reduces_done,
+            p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text);
     put_left(&words, p, f);
 
     uint32_t room = columns() - 1, n = (uint32_t)min_u64(words.n, room);
@@ -234,6 +255,8 @@ void mr__progress_show(struct progress *p, const struct sched_facts *f)
 
     if (mr__now() < mr__progress_next(p)) return;
     p->printed = mr__now();
+    mr__notices_due(&p->notices, p->printed, &b);
+    print_warnings(p, &b);
     if (!p->terminal && done == p->last_done && p->shown) return;
     p->shown = true;
     p->last_done = done;
@@ -279,6 +302,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
     struct buf b = {0};
     const uint64_t *n = c->built_in;
 
+    mr__progress_warnings(p);
     mr__progress_clear(p);
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {
@@ -292,10 +316,10 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
                 (unsigned long long)n[MR_SKIPPED], f->failed, f->lost);
     } else {
         put_stage(&b, p, "");
-        mr__fmt(&b, "%s: %u part%s, %llu line%s, %.1f MB; %.1f MB read in %.2f s (%.1f MB/s)",
+        mr__fmt(&b, "%s: %u part%s, %llu line%s, %s; %s read in %.2f s (%s/s)",
                 p->stages ? "" : p->output, p->reduces, s_of(p->reduces), (unsigned long long)n[MR_OUTPUT_LINES],
-                s_of(n[MR_OUTPUT_LINES]), (double)n[MR_OUTPUT_BYTES] / 1e6, (double)n[MR_INPUT_BYTES] / 1e6, seconds(p),
-                rate(p));
+                s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
+                mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
         if (n[MR_SKIPPED]) /* of a chain only the last job's list stays */
             mr__fmt(&b, "; %llu bad record%s left out%s", (unsigned long long)n[MR_SKIPPED], s_of(n[MR_SKIPPED]),
                     p->stage == p->stages ? ", see _skipped" : "");
@@ -310,6 +334,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
 void mr__progress_failed(struct progress *p, struct slice why)
 {
     struct buf b = {0};
+    mr__progress_warnings(p);
     mr__progress_clear(p);
     if (p->json) {
         put_event(&b, p, "failed");
@@ -402,13 +427,14 @@ static void put_way(struct buf *b, const char *cwd)
 }
 
 void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, const struct plan *plan,
-                const struct task_result *r, uint32_t attempts)
+                const struct task_result *r, uint32_t attempts, const char *host)
 {
     bool map = r->phase == SCHED_MAP;
     mr__fmt(b, "%s task %u failed", map ? "map" : "reduce", r->no);
     if (attempts > 1) mr__fmt(b, " %u times; last error", attempts);
     mr__fmt(b, ": %.*s", (int)r->why.n, r->why.p);
     mr__fmt(b, "\n  program: %s", map ? j->map : j->reduce);
+    if (host) mr__fmt(b, "\n  host:    %s", host);
     if (map && r->no < plan->splits_n) {
         mr__fmt(b, "\n  input:   ");
         mr__plan_describe(b, plan, &plan->splits[r->no]);

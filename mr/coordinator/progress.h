@@ -2,6 +2,7 @@
 #ifndef QFS_MR_PROGRESS_H
 #define QFS_MR_PROGRESS_H
 
+#include "mr/coordinator/notices.h"
 #include "mr/job/counters.h"
 #include "mr/job/job.h"
 #include "mr/sched/sched.h"
@@ -21,8 +22,14 @@ struct progress {
     const char *phase;
     uint64_t phase_began, phase_bytes;
     uint32_t phase_done;
-    size_t warned;                     /* bytes of the warning list that were printed */
+    struct notices notices;
 };
+
+/* A size for people, such as "12 bytes", "3.4 kB" or "480 MB". */
+struct size_text {
+    char text[32];
+};
+struct size_text mr__size_text(double bytes);
 
 struct run;
 struct in_chain;
@@ -30,8 +37,8 @@ struct in_chain;
 void mr__progress_planning(struct progress *p, bool json);
 void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes);
 void mr__progress_clear(struct progress *p);
-/* Prints the warnings (warning.h) that were added to the list since the last call. */
-void mr__progress_warnings(struct progress *p, struct slice list);
+/* Prints the warnings and failed attempts that are still held (notices.h). */
+void mr__progress_warnings(struct progress *p);
 void mr__progress_begin(struct progress *p, const struct run *r);
 void mr__progress_bytes(struct progress *p, uint64_t bytes);
 /* Call it often; it prints when it is time. */
@@ -49,8 +56,8 @@ void mr__progress_plan(const struct job *j, const struct in_chain *chain, const 
 void mr__progress_refused(bool json, struct slice why);
 
 /* What a user has to know of a task that failed for good: the program, how it ended, its stderr, its input, and how to
- * run it again alone. `plan` is for the input; NULL: a reduce task. */
+ * run it again alone. `plan` is for the input; NULL: a reduce task. `host` may be NULL. */
 void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, const struct plan *plan,
-                const struct task_result *r, uint32_t attempts);
+                const struct task_result *r, uint32_t attempts, const char *host);
 
 #endif

@@ -14,6 +14,7 @@
 #include "mr/job/header.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
+#include "mr/job/shipped.h"
 #include "mr/coordinator/resume.h"
 #include "mr/task/sample.h"
 #include "mr/job/validate.h"
@@ -35,6 +36,7 @@ static void run_free(struct run *r)
     for (size_t i = 0; r->of_maps && i < r->plan.splits_n; i++) mr__counters_free(&r->of_maps[i]);
     for (uint32_t i = 0; r->of_reduces && i < r->job.reducers; i++) mr__counters_free(&r->of_reduces[i]);
     mr__counters_free(&r->so_far);
+    mr__notices_free(&r->progress.notices);
     free(r->of_maps);
     free(r->of_reduces);
     free(r->reduced_by);
@@ -172,7 +174,6 @@ void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32
     buf_free(&c->warnings);
     r->recount = r->recount || memcmp(at, &nothing, sizeof nothing) != 0;
     if (!r->recount) count(r, c);
-    mr__progress_warnings(&r->progress, buf_slice(&r->plan.warnings));
     mr__counters_free(at);
     *at = *c;
     *c = (struct counters){0};
@@ -327,7 +328,7 @@ static int dry_run(const struct run *r)
     }
     mr__fmt(&b, "map:      %s\n", r->job.map);
     if (r->job.combine) mr__fmt(&b, "combine:  %s\n", r->job.combine);
-    mr__fmt(&b, "reduce:   %s\ninput:    %zu files, %.1f MB\n", r->job.reduce, p->files_n, (double)p->bytes / 1e6);
+    mr__fmt(&b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
     for (size_t i = 0; i < p->splits_n; i++) {
         mr__fmt(&b, "map %zu:    ", i);
         mr__plan_describe(&b, p, &p->splits[i]);
@@ -413,9 +414,11 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     }
     if (rc == 0 && !o->resume) {
         rc = begin(&r, o);
+        if (rc == 0) rc = mr__shipped_store(&r.job, r.place.epoch, &r.why);
     } else if (rc == 0) {
         rc = mr__resume_take(&r);
         if (rc == 0) rc = equip(&r);
+        if (rc == 0) rc = mr__shipped_store(&r.job, r.place.epoch, &r.why);
         if (rc == 0) rc = mr__resume_replay(&r);
     }
     if (rc == MR_RESUME_DONE) {
@@ -425,20 +428,24 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     if (rc == 0) rc = mr__fingerprint_record(&r.job, &r.place, &r.why);
     if (rc < 0) return refused(&r);
     mr__progress_begin(&r.progress, &r);
-    mr__progress_warnings(&r.progress, buf_slice(&r.plan.warnings));
+    mr__progress_warnings(&r.progress);
     if (r.plan.uncut_n)
         mr__progress_note(
             &r.progress,
             "%zu input files are larger than a split, but cannot be cut (compressed, not UTF-8, or pairs); "
             "each is one task",
             r.plan.uncut_n);
+    r.launch = chain ? chain->launch : mr__launch_new(s);
     code = r.o->local ? mr__run_local(&r) : mr__coordinate(&r);
     if (code != MR_EXIT_OK) {
         mr__progress_failed(&r.progress, buf_slice(&r.why));
         keep_failure(&r);
         say_how_to_go_on(&r);
     }
-    if (chain) *chain->asked = r.asked;
+    if (chain)
+        *chain->asked = r.asked;
+    else
+        mr__launch_end(r.launch, code == MR_EXIT_OK);
     if (r.cancelled) mr__rmtree(r.cancelled); /* what we wrote while it was removed */
     run_free(&r);
     return code;
@@ -482,7 +489,7 @@ static int run_task(struct run *r, const struct programs *p, const struct task *
     mr__task_run(&r->job, p, t, &at, &result);
     int rc = result.outcome == TASK_DONE ? 0 : -ECANCELED;
     mr__warnings_merge(&r->plan.warnings, buf_slice(&result.counters.warnings));
-    if (rc < 0) mr__report(&r->why, r->o, &r->job, &r->plan, &result, 1);
+    if (rc < 0) mr__report(&r->why, r->o, &r->job, &r->plan, &result, 1, NULL);
     mr__result_free(&result);
     return rc;
 }

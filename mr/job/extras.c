@@ -5,6 +5,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
+#include "mr/job/shipped.h"
 #include "mr/util.h"
 
 /* Whole files may be images or archives, so they count as text only if the mapper or the user says so. */
@@ -92,6 +93,7 @@ enum tag {
     TAG_PRESENT = 1, /* empty; it marks a job that has no other tagged field */
     TAG_RECORDS = 2,
     TAG_TABLE = 3,
+    TAG_FILES = 4,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -132,6 +134,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_RECORDS, &value);
     encode_table(&value, &j->format);
     put_field(b, TAG_TABLE, &value);
+    mr__shipped_encode(&value, &j->files);
+    put_field(b, TAG_FILES, &value);
     buf_free(&value);
 }
 
@@ -190,6 +194,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_TABLE:
         decode_table(value, &j->format);
+        break;
+    case TAG_FILES:
+        mr__shipped_decode(value, &j->files);
         break;
     default:
         value->bad = true;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/job/script.h"
+#include "mr/job/shipped.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
 
@@ -40,12 +41,24 @@ static void add_program(struct fingerprint *f, const char *program, const char *
     if (program && !mr__program_is_built_in(program)) mr__script_files(program, cwd, add_file, f);
 }
 
+/* Any other shipped file may be a module or table that the mapper reads. */
+static bool only_reducer_names(const struct job *j, const char *name)
+{
+    return strstr(j->reduce, name) && !strstr(j->map, name) && !(j->combine && strstr(j->combine, name));
+}
+
 static struct fingerprints fingerprints_of(const struct job *j)
 {
     struct fingerprints f = {0};
-    add_program(&f.map, j->map, j->cwd);
-    add_program(&f.map, j->combine, j->cwd);
-    add_program(&f.reduce, j->reduce, j->cwd);
+    const char *cwd = mr__shipped_search_root(j);
+    for (uint32_t i = 0; i < j->files.count; i++) {
+        char *path = mr__shipped_path(j, i);
+        add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path);
+        free(path);
+    }
+    add_program(&f.map, j->map, cwd);
+    add_program(&f.map, j->combine, cwd);
+    add_program(&f.reduce, j->reduce, cwd);
     return f;
 }
 

@@ -6,6 +6,7 @@
 
 #include "io/io.h"
 #include "mr/job/extras.h"
+#include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/job/context.h"
 #include "mr/util.h"
@@ -122,13 +123,16 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
     struct programs p;
     struct program map = {0};
     struct format format = {0};
+    struct job shipping = {0};
     int rc = check_options(o, why);
 
     *out = (struct job){0};
-    if (rc == 0) rc = mr__program_open(o->map, PROGRAM_MAP, &map, why);
+    if (rc == 0) rc = mr__shipped_make(s, &shipping.files, why);
+    if (rc == 0) rc = mr__shipped_open_program(&shipping, o->map, PROGRAM_MAP, &map, why);
     if (rc == 0) rc = mr__format_make(o, &format, why);
     if (rc < 0) {
         mr__program_close(&map);
+        mr__shipped_free(&shipping.files);
         return rc;
     }
     adapt_format(map.app, o, &format);
@@ -143,6 +147,7 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
         .task_timeout_ns = TASK_TIMEOUT_DEFAULT * NS_PER_S,
         .beat_ns = WORKER_TIMEOUT_DEFAULT * NS_PER_S / 8,
         .format = format,
+        .files = shipping.files,
     };
     mr__program_close(&map);
     rc = mr__programs_open(out, &p, why);
@@ -166,6 +171,7 @@ void mr__job_free(struct job *j)
     free(j->cwd);
     free(j->attempts);
     mr__format_free(&j->format);
+    mr__shipped_free(&j->files);
     free(j->lab);
     *j = (struct job){0};
 }
@@ -225,9 +231,9 @@ int mr__job_decode(struct slice in, struct job *out)
 int mr__programs_open(const struct job *j, struct programs *out, struct buf *why)
 {
     *out = (struct programs){.combines = j->combine != NULL};
-    int rc = mr__program_open(j->map, PROGRAM_MAP, &out->map, why);
-    if (rc == 0) rc = mr__program_open(j->reduce, PROGRAM_REDUCE, &out->reduce, why);
-    if (rc == 0 && j->combine) rc = mr__program_open(j->combine, PROGRAM_COMBINE, &out->combine, why);
+    int rc = mr__shipped_open_program(j, j->map, PROGRAM_MAP, &out->map, why);
+    if (rc == 0) rc = mr__shipped_open_program(j, j->reduce, PROGRAM_REDUCE, &out->reduce, why);
+    if (rc == 0 && j->combine) rc = mr__shipped_open_program(j, j->combine, PROGRAM_COMBINE, &out->combine, why);
     return rc;
 }
 

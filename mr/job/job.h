@@ -8,6 +8,13 @@
 
 #define MR_REDUCERS_MAX 65536u
 
+/* The files of --file (shipped.h). */
+struct shipped {
+    char **paths;                      /* absolute, of the originals */
+    uint32_t count;
+    uint32_t copy;                     /* 1 + the epoch whose copy tasks use; 0: they use the originals */
+};
+
 struct job {
     char *id;                          /* of lower-case letters and digits */
     char *map, *combine, *reduce;      /* programs; combine may be NULL */
@@ -19,6 +26,7 @@ struct job {
     uint64_t memory;
     uint64_t task_timeout_ns, beat_ns; /* see worker.c */
     struct format format;
+    struct shipped files;
     char *lab;                         /* in the lab's mode (lab.h): the job's name, and */
     uint32_t lab_maps;                 /* how many map tasks it has */
 };

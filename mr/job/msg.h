@@ -8,12 +8,13 @@
 
 #include "base/base.h"
 
-#define MR_PROTOCOL 5u
+#define MR_PROTOCOL 6 /* without a suffix, because launched.h makes a string of it */
 
 enum mr__msg {
     MR_HELLO = 128,      /* worker: u32 MR_PROTOCOL, u32 pid, text host, text directory, text address to fetch from
                           * (":port": at the address the connection comes from), text id of the job that it has
-                          * worked on, or nothing (no text is longer than a path); then it says what it has, by */
+                          * worked on, or nothing, and optionally text name of its machine (no text is longer than a
+                          * path); then it says what it has, by */
     MR_WELCOME = 129,    /* coordinator: the job (job.c) */
     MR_REFUSED = 130,    /* coordinator: text; then it closes */
     MR_TASK_MAP = 131,   /* coordinator: a map task (taskmsg.c) */
@@ -33,6 +34,9 @@ enum mr__msg {
     MR_FETCH = 140,      /* worker to worker: text job, u32 map task, u32 attempt, u32 partitions, u32 partition */
     MR_DATA = 141,       /* the answer: blocks of the partition, in pieces, then */
     MR_DATA_END = 142,   /* u32 error (0: that was all), u64 bytes */
+    MR_ENVIRONMENT = 143,/* coordinator, before MR_WELCOME and only on a private connection: a block (environment.h) */
+    MR_DIGEST = 144,     /* worker that got none, after MR_WELCOME: u32 all, u32 used (struct environment_digest) */
+    MR_DISMISSED = 145,  /* coordinator: text; the worker must not come back */
     /* The lab's calls (lab.h): one connection a call, whoever dials asks. */
     MR_LAB_REGISTER = 160,   /* worker to master: text, its address; answer: */
     MR_LAB_REGISTERED = 161, /* nothing */

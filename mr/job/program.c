@@ -36,7 +36,7 @@ bool mr__program_is_built_in(const char *text)
     return strcmp(text, "none") == 0 || strcmp(text, "distinct") == 0;
 }
 
-static bool is_shared_object(const char *text)
+bool mr__program_is_shared_object(const char *text)
 {
     size_t n = strlen(text);
     return n > 3 && strcmp(text + n - 3, ".so") == 0 && !strpbrk(text, " \t\n;|&<>");
@@ -44,7 +44,7 @@ static bool is_shared_object(const char *text)
 
 char *mr__program_absolute(const char *text)
 {
-    return is_shared_object(text) ? mr__absolute(text) : mr__strf("%s", text);
+    return mr__program_is_shared_object(text) ? mr__absolute(text) : mr__strf("%s", text);
 }
 
 /* Does the application have what the role needs? */
@@ -172,7 +172,7 @@ int mr__program_open(const char *text, enum program_role role, struct program *o
     }
     for (size_t i = 0; i < sizeof shipped / sizeof *shipped; i++)
         if (strcmp(text, shipped[i].name) == 0) return take_app(shipped[i].app, role, text, out, why);
-    if (is_shared_object(text)) return open_shared(text, role, out, why);
+    if (mr__program_is_shared_object(text)) return open_shared(text, role, out, why);
     out->command = text;
     return check_command(text, role, why);
 }

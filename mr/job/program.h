@@ -22,6 +22,7 @@ struct program {
 int mr__program_open(const char *text, enum program_role role, struct program *out, struct buf *why);
 void mr__program_close(struct program *p);
 bool mr__program_is_built_in(const char *text);
+bool mr__program_is_shared_object(const char *text);
 /* The parameters (--set) that a shipped program knows, with blanks between them; NULL: it is none of ours, which may know
  * any. */
 const char *mr__program_params(const struct program *p);

@@ -13,7 +13,9 @@
 
 #include "mr/job/cut.h"
 #include "mr/shuffle/collect.h"
+#include "mr/job/shipped.h"
 #include "mr/task/guard.h"
+#include "mr/task/private.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/util.h"
 
@@ -58,6 +60,17 @@ static int map_piece(const struct piece *p, const struct program *map, struct co
     return rc;
 }
 
+static int map_privately(struct piece p, const struct program *map, struct collect *out, struct counters *counters,
+                         struct buf *why)
+{
+    struct private_dirs dirs;
+    int rc = mr__private_enter(&dirs, p.job, p.dir, p.name, why);
+    p.job = &dirs.job;
+    if (rc == 0) rc = map_piece(&p, map, out, counters, why);
+    mr__private_leave(&dirs);
+    return rc;
+}
+
 /* In a child process. */
 static int run_piece(void *arg, struct buf *why)
 {
@@ -71,8 +84,8 @@ static int run_piece(void *arg, struct buf *why)
     struct program map;
     struct slice what;
 
-    int rc = mr__program_open(p->job->map, PROGRAM_MAP, &map, why);
-    if (rc == 0) rc = map_piece(p, &map, out, &counters, why);
+    int rc = mr__shipped_open_program(p->job, p->job->map, PROGRAM_MAP, &map, why);
+    if (rc == 0) rc = map_privately(*p, &map, out, &counters, why);
     if (rc == 0) rc = mr__collect_finish(out, p->path, NULL, NULL);
     if (rc < 0 && why->n == 0 && mr__collect_error(out, &what) < 0) put_bytes(why, what);
     if (rc < 0 && why->n == 0) mr__fmt(why, "%s", err_text(rc));

@@ -18,6 +18,7 @@
 #include "mr/lab/lab.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
+#include "mr/task/private.h"
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
@@ -43,7 +44,7 @@ void mr__task_sweep(const char *dir, enum sched_phase phase, uint32_t no, uint32
 
     for (struct dirent *e; d && (e = readdir(d));)
         if (strncmp(e->d_name, name, n) == 0 && (e->d_name[n] == 0 || e->d_name[n] == '-'))
-            unlinkat(dirfd(d), e->d_name, 0);
+            mr__remove_in(dir, e->d_name);
     if (d) closedir(d);
     free(path);
 }
@@ -298,13 +299,22 @@ static int run_reduce(struct running *r)
 void mr__task_run(const struct job *j, const struct programs *p, const struct task *t, const struct task_place *at,
                   struct task_result *out)
 {
-    struct running r = {j, p, t, at, out};
+    struct private_dirs dirs;
+    struct running r = {&dirs.job, p, t, at, out};
+    char *name = mr__strf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
     *out = (struct task_result){.phase = t->phase, .no = t->no, .attempt = t->attempt};
-    int rc = t->phase == SCHED_MAP ? run_map(&r) : run_reduce(&r);
+    int rc = mr__private_enter(&dirs, j, at->dir, name, &out->why);
+    if (rc == 0) rc = t->phase == SCHED_MAP ? run_map(&r) : run_reduce(&r);
+    mr__private_leave(&dirs);
+    free(name);
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) mr__fmt(&out->why, "%s", err_text(rc));
-    struct slice warnings = buf_slice(&out->counters.warnings); /* They often explain the failure. */
+    struct buf shown = {0}, lines = {0}; /* Warnings often explain the failure. */
+    mr__warnings_group(buf_slice(&out->counters.warnings), &shown, false, &lines);
+    struct slice warnings = buf_slice(&lines);
     for (struct slice w; mr__warnings_next(&warnings, &w);) mr__fmt(&out->why, "\n  warning: %.*s", (int)w.n, w.p);
+    buf_free(&shown);
+    buf_free(&lines);
     mr__counters_free(&out->counters);
 }

@@ -143,6 +143,6 @@ void mr__estate_tidy(const char *dir)
     DIR *d = opendir(dir);
     if (!d) return;
     for (struct dirent *e; (e = readdir(d));)
-        if (is_scratch(e->d_name)) unlinkat(dirfd(d), e->d_name, 0);
+        if (is_scratch(e->d_name)) mr__remove_in(dir, e->d_name);
     closedir(d);
 }

@@ -30,6 +30,7 @@ struct process {
 struct runner {
     struct runner_options o;
     struct process *process; /* NULL: none */
+    char **environment;      /* NULL: ours */
     bool busy;
     enum sched_phase phase; /* of the task at hand */
     uint32_t no, attempt;
@@ -252,6 +253,7 @@ static int start_process(struct runner *x)
 
     *p = (struct process){.runner = x, .in = to[1], .out = from[0], .err = err[0]};
     struct io_child_options o = {.argv = argv,
+                                 .env = x->environment,
                                  .stdin_fd = to[0],
                                  .stdout_fd = from[1],
                                  .stderr_fd = err[1],
@@ -339,10 +341,17 @@ void mr__runner_reload(struct runner *x)
     let_go(x);
 }
 
+void mr__runner_environment(struct runner *x, char **environment)
+{
+    free(x->environment);
+    x->environment = environment;
+}
+
 void mr__runner_free(struct runner *x)
 {
     if (!x) return;
     clock_disarm(clock_of(x), &x->timer);
     let_go(x);
+    free(x->environment);
     free(x);
 }

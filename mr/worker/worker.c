@@ -1,5 +1,5 @@
 /* worker.c - a worker: a process that runs one task at a time for a coordinator and keeps map outputs for the others
- * (mr_worker()).
+ * (mr__worker_session()).
  *
  * Happy path: it makes its directory, listens for workers of other machines, dials the coordinator, says hello, is
  * welcomed with the job, then runs what it is given, beating all the while, until it is told that the job is over.
@@ -16,7 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/coordinator/chain.h"
+#include "mr/job/address.h"
+#include "mr/job/environment.h"
 #include "mr/worker/estate.h"
 #include "mr/worker/fetch.h"
 #include "mr/job/jobdir.h"
@@ -24,6 +25,7 @@
 #include "mr/job/msg.h"
 #include "mr/job/owner.h"
 #include "mr/util.h"
+#include "mr/worker/session.h"
 #include "mr/worker/workdir.h"
 #include "mr/worker/worker.h"
 #include "mr/loop.h"
@@ -33,6 +35,7 @@
 #define SILENCE_NS (10 * NS_PER_S) /* until a job says otherwise */
 #define ORPHAN     6u              /* so many times the silence of a lost one a new coordinator is looked for */
 #define DYING_NS   (1 * NS_PER_S)  /* so long the kernel may take to end a process whose connection is broken already */
+#define ROUNDS     3u              /* A launched worker tries each address this often before it gives up. */
 #define RETRY_NS   (20 * NS_PER_MS)
 #define QUEUE_MAX  (2u * MIB) /* of what is said about map outputs: there may be very many */
 
@@ -53,11 +56,15 @@ struct adoption {
 };
 
 struct worker {
+    const struct worker_setup *setup;
     const struct mr_worker_options *o;
     struct io_loop *loop;
     bool needs_revocations; /* it uses TLS and knows no cluster yet */
     struct conn *conn; /* to the coordinator; NULL: none */
     char *coordinator; /* its address */
+    unsigned misses;   /* connections that ended without a welcome; it selects the next address to try */
+    int last_error;    /* of the last one */
+    char **environment; /* the job's, if it was sent on this connection */
     char *host, *dir, *addr;
     int code;
     char **dirs; /* our own, and those taken over */
@@ -420,6 +427,39 @@ static void take_job(struct worker *w, struct job *j)
     w->list = mr__estate_begin(w->dir, w->job.id);
 }
 
+/* The executor starts with the coordinator's environment. Without one, the coordinator compares digests. */
+static void settle_environment(struct worker *w)
+{
+    struct buf b = {0};
+    if (!w->environment && mr__job_has_user_code(&w->job)) {
+        struct environment_digest digest = mr__environment_digest(&w->job);
+        put_u32(&b, digest.all);
+        put_u32(&b, digest.used);
+        send(w, MR_DIGEST, &b);
+        buf_free(&b);
+    }
+    mr__runner_environment(w->runner, w->environment);
+    w->environment = NULL;
+}
+
+static int take_environment(struct worker *w, struct slice payload)
+{
+    if (w->welcome || w->environment) return -EBADMSG;
+    w->environment = mr__environment_import(payload);
+    return w->environment ? 0 : -EBADMSG;
+}
+
+/* Every command would fail on this machine, so it leaves the job to the others. */
+static bool lacks_directory(const struct worker *w)
+{
+    const struct job *j = &w->job;
+    if (!w->setup->launched || !j->cwd || j->files.count || !mr__job_runs_commands(j) || access(j->cwd, X_OK) == 0)
+        return false;
+    mr__say("cannot enter the directory %s, where the job's commands run: %s; start the job on the mount, or use --file",
+            j->cwd, err_text(-errno));
+    return true;
+}
+
 static int take_welcome(struct worker *w, struct slice payload)
 {
     struct job j;
@@ -432,6 +472,11 @@ static int take_welcome(struct worker *w, struct slice payload)
     }
     set_text(&w->theirs, mr__strf("%.*s", (int)(n - tail), j.attempts));
     if (!w->place) w->place = mr__strf("%s", w->theirs);
+    if (strcmp(basename(w->place), basename(w->theirs)) != 0) { /* Another job has this address now. */
+        mr__job_free(&j);
+        conn_close(w->conn);
+        return 0;
+    }
     w->moved = mr__moved(w->theirs, w->place);
     w->welcome = true;
     w->seek_until = 0;
@@ -439,12 +484,18 @@ static int take_welcome(struct worker *w, struct slice payload)
         w->job.memory = j.memory; /* --resume may set other limits, and the programs may have changed. */
         w->job.task_timeout_ns = j.task_timeout_ns;
         w->job.beat_ns = j.beat_ns;
+        w->job.files.copy = j.files.copy;
         mr__job_free(&j);
         end_task(w, true); /* nobody waits for it any more */
         mr__runner_reload(w->runner);
     } else {
         take_job(w, &j);
     }
+    if (lacks_directory(w)) {
+        stop(w, MR_EXIT_FAILED);
+        return 0;
+    }
+    settle_environment(w);
     adopt_all(w);
     tell(w);
     return 0;
@@ -478,9 +529,11 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
         stop(w, MR_EXIT_OK);
     } else if (type == MR_REFUSED && w->known) {
         conn_close(c); /* it publishes, or has another job now: the job's directory will say */
-    } else if (type == MR_REFUSED) {
+    } else if (type == MR_REFUSED || type == MR_DISMISSED) {
         mr__say("the coordinator refuses this worker: %.*s", (int)payload.n, payload.p);
         stop(w, MR_EXIT_FAILED);
+    } else if (type == MR_ENVIRONMENT) {
+        rc = take_environment(w, payload);
     } else if (type == MR_WELCOME) {
         rc = take_welcome(w, payload);
     } else {
@@ -501,6 +554,7 @@ static void on_open(struct conn *c)
     put_slice16(&b, slice_str(w->dir));
     put_slice16(&b, slice_str(w->addr));
     put_slice16(&b, slice_str(w->known ? w->job.id : ""));
+    put_slice16(&b, slice_str(mr__machine_name()));
     send(w, MR_HELLO, &b);
     buf_free(&b);
 }
@@ -520,16 +574,39 @@ static void on_silence(struct timer *t)
     if (w->conn) conn_close(w->conn);
 }
 
+/* These mean that nothing listens at the address, as opposed to a coordinator that rejects this worker. */
+static const int absent_errors[] = {-ECONNREFUSED, -ENOENT, -ETIMEDOUT, -EHOSTUNREACH, -ENETUNREACH, QE_HOST};
+
+static bool is_absent(int err)
+{
+    for (size_t i = 0; i < sizeof absent_errors / sizeof *absent_errors; i++)
+        if (err == absent_errors[i]) return true;
+    return err == 0;
+}
+
+/* A worker tries several addresses, and explains it only if none works. */
+static void print_network_warning(void *arg, enum trace_level level, const char *text)
+{
+    const char *reason = strstr(text, "cannot connect to ") ? strrchr(text, ':') : NULL;
+    for (size_t i = 0; reason && i < sizeof absent_errors / sizeof *absent_errors; i++)
+        if (strstr(reason, err_text(absent_errors[i]))) return;
+    mr__say("%s", text);
+}
+
 static void on_closed(struct conn *c, int err)
 {
     struct worker *w = c->arg;
     w->conn = NULL;
+    w->misses += !w->welcome;
+    w->last_error = err ? err : -ETIMEDOUT;
+    free(w->environment);
+    w->environment = NULL;
     w->welcome = w->beats = false;
     w->told = 0;
     for (size_t i = 0; i < w->adoptions_n; i++) w->adoptions[i].asked = 0;
     clock_disarm(io_clock(w->loop), &w->silence);
     if (w->stopped) return;
-    if (!w->place) {
+    if (!w->place && !(w->setup->wait && is_absent(err))) {
         mr__say("cannot reach the coordinator at %s: %s", w->coordinator, err_text(err ? err : -ECONNRESET));
         stop(w, MR_EXIT_FAILED);
         return;
@@ -547,17 +624,14 @@ static void dial(struct worker *w)
     conn_patient(w->conn); /* on_silence() says when it is gone */
 }
 
-/* "ADDRESS TAB HOST TAB ADDRESS FOR OTHERS" (coord.c). NULL: no way for us. */
-static char *address_for(const struct worker *w, const char *line)
+/* `look` is NULL if the job's directory cannot be read. */
+static struct addresses addresses_in(const struct worker *w, const struct job_look *look)
 {
-    const char *host = line ? strchr(line, '\t') : NULL, *other = host ? strchr(host + 1, '\t') : NULL;
-    if (!other) return NULL;
-    size_t n = (size_t)(other - host - 1);
-    char *this_host = mr__this_host();
-    bool here = strlen(this_host) == n && strncmp(host + 1, this_host, n) == 0;
-    free(this_host);
-    if (here) return mr__strf("%.*s", (int)(host - line), line);
-    return other[1] ? mr__strf("%s", other + 1) : NULL;
+    char *host = mr__this_host();
+    struct addresses list = {0};
+    if (look && look->address) list = mr__addresses_for(look->address, host, w->o->coordinator);
+    free(host);
+    return list;
 }
 
 /* What the job's directory says. */
@@ -567,33 +641,49 @@ static bool is_over(const struct worker *w, int rc, const struct job_look *l)
     return rc == 0 && (l->state == JOB_DONE || l->state == JOB_CANCELLED);
 }
 
+static bool gives_up(const struct worker *w, const struct addresses *list)
+{
+    if (!w->known && w->setup->wait) return false;
+    if (!w->known && w->setup->launched && list->count && w->misses >= ROUNDS * list->count) return true;
+    return now(w) >= w->seek_until; /* also where a dead one's address is all that there is */
+}
+
+static void explain_giving_up(const struct worker *w, const struct addresses *list, bool has_address)
+{
+    if (has_address && list->count == 0)
+        mr__say("the coordinator of the job %s cannot be reached from this machine: it runs without --listen", w->place);
+    else if (list->count && !w->known)
+        mr__say("cannot reach the coordinator at %s: %s; if it is running, check the firewall and --listen",
+                w->coordinator, err_text(w->last_error));
+    else
+        mr__say("the job %s has no coordinator; start one with mr run --resume", w->place);
+}
+
 /* Who coordinates the job now? */
 static void on_seek(struct timer *t)
 {
     struct worker *w = t->arg;
-    struct job_look look;
+    struct job_look look = {0};
 
-    int rc = mr__jobdir_look(w->place, &look);
-    if (is_over(w, rc, &look)) {
-        mr__look_free(&look);
-        stop(w, MR_EXIT_OK);
+    if (!w->place) { /* --wait with an address */
+        dial(w);
         return;
     }
-    char *address = rc == 0 ? address_for(w, look.address) : NULL;
-    bool far = rc == 0 && look.address && !address;
-    if (rc == 0) mr__look_free(&look);
-    if (now(w) >= w->seek_until) { /* also where a dead one's address is all that there is */
-        mr__say(far ? "the coordinator of the job %s cannot be reached from this machine: it runs without --listen"
-                    : "the job %s has no coordinator; start one with mr run --resume",
-                w->place);
-        free(address);
+    int rc = mr__jobdir_look(w->place, &look);
+    struct addresses list = addresses_in(w, rc == 0 ? &look : NULL);
+    if (is_over(w, rc, &look)) {
+        stop(w, MR_EXIT_OK);
+    } else if (gives_up(w, &list) || (look.address && !list.count && !w->known && w->setup->wait)) {
+        explain_giving_up(w, &list, look.address != NULL);
         stop(w, MR_EXIT_FAILED);
-    } else if (address) {
-        set_text(&w->coordinator, address);
+    } else if (list.count) {
+        set_text(&w->coordinator, mr__strf("%s", list.items[w->misses % list.count]));
         dial(w);
     } else {
         arm(w, t, now(w) + SEEK_NS);
     }
+    mr__addresses_free(&list);
+    mr__look_free(&look);
 }
 
 /* ---- life ---- */
@@ -656,6 +746,10 @@ static bool job_is_over(const struct worker *w)
 
 static void worker_free(struct worker *w)
 {
+    sigset_t term, old_mask; /* A supervisor's SIGTERM must not interrupt the removal of the directories. */
+    sigemptyset(&term);
+    sigaddset(&term, SIGTERM);
+    sigprocmask(SIG_BLOCK, &term, &old_mask);
     if (w->gather) mr__gather_cancel(w->gather);
     mr__runner_free(w->runner);
     if (w->known) clock_disarm(io_clock(w->loop), &w->beat);
@@ -683,34 +777,26 @@ static void worker_free(struct worker *w)
     mr__job_free(&w->job);
     for (size_t i = 0; i < w->held_n; i++) buf_free(&w->held[i].result);
     free(w->held);
-    free(w->place);
+    free(w->environment);
     free(w->theirs);
     free(w->coordinator);
     free(w->host);
     free(w->addr);
+    sigprocmask(SIG_SETMASK, &old_mask, NULL);
 }
 
-/* By the job's directory, or by an address. */
-static int find_job(struct worker *w, struct buf *why)
+/* A first look, to know whether the job is of this machine alone. */
+static void find_coordinator(struct worker *w)
 {
-    if (!w->o->job) {
-        w->coordinator = mr__strf("%s", w->o->coordinator);
-        return 0;
-    }
     struct job_look look;
-    w->place = mr__jobdir_find(w->o->job, why);
-    if (!w->place) return -ENOENT;
-    char *of_chain = mr__chain_job(w->place);
-    if (of_chain) {
-        free(w->place);
-        w->place = of_chain;
-    }
-    /* A first look, to know whether the job is of this machine alone. */
-    if (mr__jobdir_look(w->place, &look) == 0) {
-        w->coordinator = address_for(w, look.address);
+    if (!w->place) {
+        w->coordinator = mr__strf("%s", w->o->coordinator);
+    } else if (mr__jobdir_look(w->place, &look) == 0) {
+        struct addresses list = addresses_in(w, &look);
+        if (list.count) w->coordinator = mr__strf("%s", list.items[0]);
+        mr__addresses_free(&list);
         mr__look_free(&look);
     }
-    return 0;
 }
 
 /* A worker that does not know its coordinator's address yet listens on TCP. */
@@ -721,21 +807,24 @@ static void prepare_tls(struct worker *w)
     w->needs_revocations = !mr__loop_follow(w->loop, w->place, true);
 }
 
-int mr_worker(const struct mr_worker_options *o)
+int mr__worker_session(const struct worker_setup *setup, char **place)
 {
-    struct worker w = {.o = o, .list = -1, .code = MR_EXIT_FAILED};
+    const struct mr_worker_options *o = &setup->options;
+    struct worker w = {.setup = setup, .o = o, .place = *place, .list = -1, .code = MR_EXIT_FAILED};
     struct buf why = {0};
     int lock;
 
+    static const struct trace warnings = {.level = TRACE_INFO, .line = print_network_warning};
     w.loop = mr__loop_new();
+    io_loop_trace(w.loop, &warnings);
     w.server.clock = io_clock(w.loop);
     w.seek = (struct timer){.fire = on_seek, .arg = &w};
     w.silence = (struct timer){.fire = on_silence, .arg = &w};
     w.adopt = (struct timer){.fire = on_adopt, .arg = &w};
     w.host = o->host ? mr__strf("%s", o->host) : mr__this_host();
-    int rc = find_job(&w, &why);
-    if (rc == 0) prepare_tls(&w);
-    if (rc == 0) rc = mr__workdir_make(o->workdir, &w.dir, &lock, &why);
+    find_coordinator(&w);
+    prepare_tls(&w);
+    int rc = mr__workdir_make(o->workdir, &w.dir, &lock, &why);
     if (rc == 0) {
         add_dir(&w, w.dir, lock);
         rc = listen_for_fetches(&w, &why);
@@ -754,5 +843,6 @@ int mr_worker(const struct mr_worker_options *o)
     }
     buf_free(&why);
     worker_free(&w);
+    *place = w.place;
     return w.code;
 }

@@ -26,6 +26,8 @@ bool mr__runner_runs(const struct runner *x, enum sched_phase phase, uint32_t no
 void mr__runner_cancel(struct runner *x);
 /* Ends the idle executor, so that the next task loads the job and its shared objects again. */
 void mr__runner_reload(struct runner *x);
+/* Takes the environment of future executors, from mr__environment_import(). NULL means that of this process. */
+void mr__runner_environment(struct runner *x, char **environment);
 void mr__runner_free(struct runner *x);
 
 /* ---- gather: from "who has what" to the sources of a reduce task ---- */

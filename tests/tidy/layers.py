@@ -57,7 +57,7 @@ SUBFOLDERS = {
     "cli/kv": ".",
     "cli/monitor": ". admin",
     "cli/mount": ".",
-    "cli/mr": ".",
+    "cli/mr": ". mount/mount_record.h",
     "sim/lab": ".",
     "sim/mounts": ".",
 }

@@ -73,7 +73,7 @@ mkdir input
 for n in 1 2 3 4; do seq 1000 >"input/$n"; done
 # A map task waits until both workers have one, so every reduce task must fetch from the other worker.
 "$QFS" mr coordinator --identity writer.pem --listen "$(addr 5)" --input input --output output --reducers 2 --reduce cat \
-    --map "touch $WORK/started\$WORKER; until [ -e $WORK/started6 ] && [ -e $WORK/started7 ]; do sleep 0.1; done; cat" \
+    --map "touch $WORK/started\$MR_WORKER_NO; until [ -e $WORK/started6 ] && [ -e $WORK/started7 ]; do sleep 0.1; done; cat" \
     2>"$D/log/coordinator" &
 coordinator=$!
 logged coordinator "waiting for workers"
@@ -81,9 +81,9 @@ worker() { timeout 100 unshare --mount "$QFS" mr worker --coordinator "$(addr 5)
 expect 1 "certificate is required" worker
 expect 1 "role of this identity" worker --identity reader.pem
 expect 1 "has been revoked" worker --identity former.pem
-WORKER=6 worker --identity writer.pem --listen "$(addr 6)" &
+MR_WORKER_NO=6 worker --identity writer.pem --listen "$(addr 6)" &
 until_ok 30 test -e started6
 expect 3 "certificate is required" q status -C "$(addr 6)"
-WORKER=7 worker --identity writer.pem --listen "$(addr 7)" &
+MR_WORKER_NO=7 worker --identity writer.pem --listen "$(addr 7)" &
 wait $coordinator
 cut -f1 output/part-* | sort | cmp - <(sort input/*)

@@ -4,7 +4,7 @@ they show. The terminal is a screen of WIDTH columns that knows CR, LF, BS and "
 import fcntl, json, os, pty, re, select, signal, struct, subprocess, sys, termios, time
 
 QFS = sys.argv[1]
-BAR = re.compile(r"(?:\[([#.]+)\] )?(job \d of \d  )?map (\d+)/(\d+)  reduce (\d+)/(\d+)  (\d+) workers?  \d+ MB/s"
+BAR = re.compile(r"(?:\[([#.]+)\] )?(job \d of \d  )?map (\d+)/(\d+)  reduce (\d+)/(\d+)  (\d+) workers?  [\d.]+ (?:bytes?|kB|MB)/s"
                  r"(?:, (\d+) (s|min) left of (map|reduce))?$")
 
 
@@ -108,7 +108,7 @@ def check_frames(frames):
 def check_end(screen, output, what):
     text = screen.lines
     assert screen.line == [], f"{what}: the cursor stays behind {''.join(screen.line)!r}"
-    assert re.match(rf"{output}: 3 parts, \d+ lines, [\d.]+ MB; [\d.]+ MB read in [\d.]+ s \([\d.]+ MB/s\)", text[-1]), (what, text)
+    assert re.match(rf"{output}: 3 parts, \d+ lines, [\d.]+ kB; [\d.]+ kB read in [\d.]+ s \([\d.]+ \w+/s\)", text[-1]), (what, text)
     assert not [l for l in text if "#" in l or ".." in l or " worker" in l], (what, text)       # nothing of the bar stays
 
 
@@ -143,7 +143,7 @@ print("a window that changes ... ok")
 
 # What is said meanwhile has a line of its own.
 s, code = on_terminal(slow("noted", "--map", "sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || exit 9; cat"), 80)
-assert code == 0 and any(re.match(r"map task 3, attempt 1 at worker \d: .*exited with status 9$", l) for l in s.lines), s.lines
+assert code == 0 and any(re.match(r"warning: a map task was retried .*exited with status 9$", l) for l in s.lines), s.lines
 assert any(f == "" for _, f in s.frames)
 assert re.match(r"noted: .*; 1 attempt failed, 0 were lost with workers$", s.lines[-1]) and s.line == [], s.lines
 assert not [l for l in s.lines if re.search(" workers?  ", l)], s.lines
@@ -175,7 +175,7 @@ for name, terminal in (("pipe", False), ("dumb", True)):
         assert re.fullmatch(r"pipe: 3 parts, .*\n", p.stdout), p.stdout
         assert "\r" not in p.stderr and "\033" not in p.stderr, p.stderr
     assert code == 0
-    shown = [l for l in lines if re.fullmatch(r"(map|reduce|publish): map \d/8, reduce \d/3, \d workers?, [\d.]+ MB/s, [\d.]+ s"
+    shown = [l for l in lines if re.fullmatch(r"(map|reduce|publish): map \d/8, reduce \d/3, \d workers?, [\d.]+ \w+/s, [\d.]+ s"
                                               r"(, \d+ s left of (map|reduce))?", l)]
     assert 1 <= len(shown) <= 4, lines          # one in two seconds
     print(f"plain lines ({name}) ... ok")

@@ -6,6 +6,7 @@
 #include "mr/worker/fetch.h"
 #include "mr/job/jobdir.h"
 #include "mr/job/msg.h"
+#include "mr/job/warning.h"
 #include "mr/coordinator/resume.h"
 #include "mr/coordinator/scribe.h"
 #include "mr/shuffle/shuffle.h"
@@ -348,6 +349,51 @@ static void nobody_who_never_joins(void **state)
     assert_int_equal(coordinate(say_nothing), MR_EXIT_FAILED);
     struct buf b = job_says("now/failed");
     buf_free(&b);
+}
+
+static void join_too_late(struct io_loop *l)
+{
+    struct far f;
+    loop = l;
+    says_nothing = true;
+    fake_io_signal(l, SIGTERM);
+    fake_io_run(l, STEP);
+    l->stopped = false; /* as if the coordinator still waited for one of its own workers */
+    join(&f);
+    says_nothing = false;
+    assert_true(f.got[MR_WELCOME] == 1 && f.got[MR_BYE] == 1 && f.got[MR_REFUSED] == 0);
+}
+
+static void a_late_worker_is_told_goodbye(void **state)
+{
+    assert_int_equal(coordinate(join_too_late), MR_EXIT_FAILED);
+    struct buf b = job_says("now/failed");
+    buf_free(&b);
+}
+
+/* The first warning of a kind is printed after a delay, and the rest of that kind at the end. */
+static void warnings_are_held_and_grouped(void **state)
+{
+    struct buf list = {0}, lines = {0};
+    struct notices n = {.warnings = &list};
+    mr__warnings_merge(&list, slice_str("a line from the journal of 0.2.0\n"));
+    for (unsigned i = 0; i < 8; i++) mr__warn(&list, "file-%u is odd", i / 2);
+    mr__notices_due(&n, 1, &lines);
+    assert_int_equal(lines.n, 0);
+    mr__notices_due(&n, 1 + MR_NOTICE_DELAY_NS, &lines);
+    for (unsigned i = 0; i < 5000; i++) mr__warn(&list, "file-%u is odd", i);
+    mr__warn(&list, "this one matters");
+    mr__notices_due(&n, 2 * MR_NOTICE_DELAY_NS, &lines);
+    mr__notices_due(&n, 3 * MR_NOTICE_DELAY_NS, &lines);
+    mr__notices_rest(&n, &lines);
+    put_u8(&lines, 0);
+    assert_string_equal((char *)lines.p, "a line from the journal of 0.2.0\n"
+                                         "file-0 is odd (also file-1, file-2 and 1 more)\n"
+                                         "this one matters\n"
+                                         "file-4 is odd (also file-5, file-6 and at least 93 more)\n");
+    mr__notices_free(&n);
+    buf_free(&list);
+    buf_free(&lines);
 }
 
 static void leave(struct far *f)
@@ -1000,6 +1046,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_task_that_is_given_up_is_named),
         cmocka_unit_test(tasks_that_do_not_exist),
+        cmocka_unit_test(a_late_worker_is_told_goodbye),
+        cmocka_unit_test(warnings_are_held_and_grouped),
         cmocka_unit_test(outputs_that_are_brought),
         cmocka_unit_test(stderr_of_what_somebody_runs),
         cmocka_unit_test(long_names),

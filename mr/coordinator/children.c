@@ -1,0 +1,151 @@
+/* children.c - the workers that a coordinator starts: its own child processes, and those of --hosts and --launcher
+ * (state.h). */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mr/coordinator/state.h"
+#include "mr/job/address.h"
+#include "mr/job/warning.h"
+#include "mr/loop.h"
+#include "mr/util.h"
+
+#define DEATHS_MAX     10U /* in a row, and as many again for each worker that is wanted */
+#define LAUNCH_POLL_NS (50 * NS_PER_MS)
+
+uint32_t mr__children_wanted(const struct run *r)
+{
+    long n = r->o->workers;
+    if (n == 0 && r->launch) return 0;
+    if (n == 0) n = sysconf(_SC_NPROCESSORS_ONLN);
+    return n < 0 ? 0 : n == 0 ? 1 : (uint32_t)n;
+}
+
+static void on_child_exited(void *arg, int64_t status, int signum)
+{
+    struct child *ch = arg;
+    struct coord *c = ch->c;
+
+    list_remove(&ch->link);
+    free(ch);
+    c->children_n--;
+    if (c->state == LEAVING) {
+        mr__coord_end_loop(c);
+        return;
+    }
+    if (signum)
+        mr__warn(&c->run->plan.warnings, "a worker on %s was killed by signal %d (%s)", mr__machine_name(), signum,
+                 strsignal(signum));
+    else if (status)
+        mr__warn(&c->run->plan.warnings, "a worker on %s exited with status %lld", mr__machine_name(), (long long)status);
+    if (c->state == PUBLISHING) return;
+    if (++c->deaths > DEATHS_MAX * (1 + c->wanted)) {
+        mr__fmt(&c->run->why, "workers keep dying: %u in a row, and no task was finished meanwhile", c->deaths);
+        mr__coord_leave(c, MR_EXIT_FAILED);
+        return;
+    }
+    /* The first to die are replaced at once; if that does not help, more slowly. */
+    arm(c, &c->spawn, c->deaths <= c->wanted ? 0 : now(c) + NS_PER_S / 4);
+}
+
+static int spawn_one(struct coord *c)
+{
+    /* Detached: Ctrl-C on a terminal is for us alone, we end them. They survive our death, for a coordinator that takes
+     * over; if none does they end by themselves. */
+    char *base = mr__strf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
+    char *argv[] = {"/proc/self/exe", "mr", "worker", "--coordinator", c->addr, "--workdir", base, NULL};
+    struct child *ch = xcalloc(1, sizeof *ch);
+    struct io_child_options o = {.argv = argv,
+                                 .stdin_fd = -1,
+                                 .stdout_fd = 2,
+                                 .stderr_fd = 2,
+                                 .detached = true,
+                                 .exited = on_child_exited,
+                                 .arg = ch};
+
+    ch->c = c;
+    int rc = io_spawn(c->loop, &o, &ch->process);
+    free(base);
+    if (rc < 0) {
+        free(ch);
+        return rc;
+    }
+    list_push_back(&c->children, &ch->link);
+    c->children_n++;
+    return 0;
+}
+
+/* Workers of this machine that somebody else started. */
+static uint32_t adopted(const struct coord *c)
+{
+    uint32_t n = 0;
+    list_for_each(it, &c->peers)
+    {
+        struct peer *p = container_of(it, struct peer, link);
+        bool own = !p->joined || strcmp(p->host, c->host) != 0;
+        list_for_each(at, &c->children) own =
+            own || io_child_pid(container_of(at, struct child, link)->process) == p->pid;
+        n += !own;
+    }
+    return n;
+}
+
+void mr__children_spawn(struct timer *t)
+{
+    struct coord *c = t->arg;
+    uint32_t others = c->run->restored[SCHED_MAP] ? adopted(c) : 0;
+    while (c->state == WORKING && c->children_n + others < c->wanted) {
+        int rc = spawn_one(c);
+        if (rc == 0) continue;
+        if (c->children_n) return; /* the others will have to do */
+        mr__fmt(&c->run->why, "cannot start a worker process: %s", err_text(rc));
+        mr__coord_leave(c, MR_EXIT_FAILED);
+    }
+}
+
+void mr__children_kill(struct coord *c, const struct peer *p)
+{
+    if (strcmp(p->host, c->host) != 0) return;
+    list_for_each(it, &c->children)
+    {
+        struct child *ch = container_of(it, struct child, link);
+        if (io_child_pid(ch->process) == p->pid) io_child_kill(ch->process, SIGKILL);
+    }
+}
+
+/* ---- workers on other machines ---- */
+
+static void warn(void *run, const char *text) { mr__progress_note(&((struct run *)run)->progress, "warning: %s", text); }
+
+static void poll_launch(struct timer *t)
+{
+    struct coord *c = t->arg;
+    if (c->state == LEAVING) return;
+    bool expected = mr__launch_poll(c->run->launch, warn, c->run);
+    if (expected || c->wanted || !list_empty(&c->peers) || c->state != WORKING) {
+        arm(c, t, now(c) + LAUNCH_POLL_NS);
+        return;
+    }
+    mr__fmt(&c->run->why, "no host has a worker for this job; correct the problems above and resume it with --hosts or "
+                          "--launcher");
+    mr__coord_leave(c, MR_EXIT_FAILED);
+}
+
+/* The input of a chain's later jobs is in the chain's directory, and that of a resumed job may not be needed. */
+static const char *needed_input(const struct run *r)
+{
+    if (r->plan.files_n == 0 || (r->chain && r->chain->no > 1)) return NULL;
+    return access(r->plan.files[0].path, R_OK) == 0 ? r->plan.files[0].path : NULL;
+}
+
+void mr__children_launch(struct coord *c)
+{
+    const struct run *r = c->run;
+    if (!r->launch) return;
+    struct launch_job job = {.directory = r->chain ? r->chain->place->path : r->place.path,
+                             .workdir = r->o->workdir,
+                             .identity = mr__uses_tls(c->addr) ? io_identity_path() : NULL,
+                             .input = needed_input(r)};
+    mr__launch_start(r->launch, &job);
+    c->launch = (struct timer){.fire = poll_launch, .arg = c};
+    poll_launch(&c->launch);
+}

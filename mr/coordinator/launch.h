@@ -1,0 +1,42 @@
+/* launch.h - the processes that start workers elsewhere: one ssh for each of --hosts, and the --launcher.
+ *
+ * They last for a whole chain, while each job of the chain has its own event loop. They are therefore polled. */
+#ifndef QFS_MR_COORDINATOR_LAUNCH_H
+#define QFS_MR_COORDINATOR_LAUNCH_H
+
+#include "mr/settings.h"
+
+struct launch;
+
+struct launch_job {
+    const char *directory;           /* of the job or chain */
+    const char *workdir, *identity;  /* may be NULL */
+    const char *input;               /* a file that every machine needs; may be NULL */
+};
+
+typedef void launch_warn_fn(void *arg, const char *text);
+
+/* Returns NULL if the settings name no host and no launcher. It borrows the settings and starts nothing. */
+struct launch *mr__launch_new(const struct mr_settings *settings);
+
+/* Starts the processes, unless an earlier call did. */
+void mr__launch_start(struct launch *l, const struct launch_job *job);
+
+/* `l` may be NULL. */
+bool mr__launch_started(const struct launch *l);
+
+/* Reports each new problem once, without blocking. Returns false if no further worker can be expected. */
+bool mr__launch_poll(struct launch *l, launch_warn_fn *warn, void *arg);
+
+/* Ends the processes and frees `l`, which may be NULL. After a job that succeeded, it reports the remaining problems to
+ * stderr, including the hosts that never replied. */
+void mr__launch_end(struct launch *l, bool succeeded);
+
+/* ---- launch_command.c ---- */
+
+/* Each returns an argument vector, which the caller frees with mr__command_free(). */
+char **mr__command_for_host(const struct mr_host *host, const struct launch_job *job);
+char **mr__command_for_launcher(const char *launcher, const struct launch_job *job);
+void mr__command_free(char **argv);
+
+#endif

@@ -1,0 +1,84 @@
+/* launch_command.c - the command lines that start workers elsewhere (launch.h). */
+#include <stdlib.h>
+
+#include "mr/coordinator/launch.h"
+#include "mr/job/address.h"
+#include "mr/job/launched.h"
+#include "mr/util.h"
+
+static void put_word(struct buf *b, const char *word)
+{
+    put_u8(b, ' ');
+    text_shell_quote(b, word ? word : "");
+}
+
+/* Returns a one-line shell script that runs the workers with the first program that has this release. It tries this
+ * program's own path and then PATH. The script begins with ":;" so that `sh -c SCRIPT` also works under a launcher that
+ * joins its arguments and passes them to a shell. */
+static char *worker_script(const struct launch_job *job, uint32_t slots, bool uses_stdin)
+{
+    struct buf b = {0};
+    char *program = realpath("/proc/self/exe", NULL), *slots_text = mr__strf("%u", slots);
+    char *workdir = job->workdir ? mr__absolute(job->workdir) : NULL;
+    const char *arguments[LAUNCHED_ARGUMENTS] = {
+        [LAUNCHED_JOB] = job->directory,     [LAUNCHED_SLOTS] = slots_text, [LAUNCHED_WORKDIR] = workdir,
+        [LAUNCHED_IDENTITY] = job->identity, [LAUNCHED_INPUT] = job->input, [LAUNCHED_STDIN] = uses_stdin ? "1" : NULL,
+    };
+
+    mr__fmt(&b, ":; problem='quorumfs is not installed'; for program in");
+    put_word(&b, program ? program : "quorumfs");
+    mr__fmt(&b, " quorumfs; do command -v \"$program\" >/dev/null || continue; "
+                "if [ \"$(\"$program\" mr launched 2>/dev/null </dev/null)\" = '" MR_RELEASE "' ]; then "
+                "exec \"$program\" mr launched");
+    for (unsigned i = 0; i < LAUNCHED_ARGUMENTS; i++) put_word(&b, arguments[i]);
+    mr__fmt(&b, "; fi; problem=\"$program is another release ($(\"$program\" --version 2>&1 </dev/null))\"; done; "
+                "echo \"" MR_REPORT_PREFIX "$(uname -n): $problem; install quorumfs " QFS_VERSION " there\" >&2");
+    free(program);
+    free(slots_text);
+    free(workdir);
+    return (char *)b.p;
+}
+
+static char **copy_words(const char *const *words)
+{
+    size_t n = 0;
+    while (words[n]) n++;
+    char **argv = xcalloc(n + 1, sizeof *argv);
+    while (n--) argv[n] = mr__strf("%s", words[n]);
+    return argv;
+}
+
+char **mr__command_for_host(const struct mr_host *host, const struct launch_job *job)
+{
+    struct buf remote = {0};
+    char *script = worker_script(job, host->slots, true);
+    mr__fmt(&remote, "exec sh -c");
+    put_word(&remote, script);
+    put_u8(&remote, 0);
+    /* ssh has no terminal to ask for a password, and a terminal on the other side would alter the environment block. */
+    const char *through_ssh[] = {
+        "ssh", "-T",       "-oBatchMode=yes",      "-oConnectTimeout=15", "-oServerAliveInterval=15", "-oLogLevel=ERROR",
+        "--",  host->name, (const char *)remote.p, NULL};
+    const char *directly[] = {"/bin/sh", "-c", script, NULL};
+    char **argv = copy_words(mr__names_this_machine(host->name) ? directly : through_ssh);
+    buf_free(&remote);
+    free(script);
+    return argv;
+}
+
+char **mr__command_for_launcher(const char *launcher, const struct launch_job *job)
+{
+    /* If the coordinator dies, only this shell gets SIGTERM. It passes the signal on to its process group. */
+    char *wrapper = mr__strf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
+    char *script = worker_script(job, 1, false);
+    char **argv = copy_words((const char *[]){"/bin/sh", "-c", wrapper, "sh", "/bin/sh", "-c", script, NULL});
+    free(wrapper);
+    free(script);
+    return argv;
+}
+
+void mr__command_free(char **argv)
+{
+    for (char **word = argv; *word; word++) free(*word);
+    free(argv);
+}

@@ -1,0 +1,110 @@
+/* state.h - the state of a running coordinator, and the calls between its parts: the scheduler's effects and the end of
+ * the job (coord.c), its listener (listen.c), the workers that it starts (children.c), the messages of workers
+ * (peers.c) and their directories (homes.c). */
+#ifndef QFS_MR_COORDINATOR_STATE_H
+#define QFS_MR_COORDINATOR_STATE_H
+
+#include "io/io.h"
+#include "mr/coordinator/coord.h"
+#include "mr/coordinator/scribe.h"
+#include "mr/job/environment.h"
+
+/* A directory with map outputs: a worker's own, or what one has left. */
+struct home {
+    struct list link;
+    char *host, *dir;
+    struct peer *keeper; /* who serves it; NULL: nobody */
+    struct peer *asked;  /* whether it can */
+    bool ask_again;      /* somebody has had it since, so that a no means nothing */
+    uint32_t index;      /* in the message at hand */
+};
+
+struct peer {
+    struct list link;
+    struct coord *c;
+    struct conn *conn;
+    bool joined, beats; /* beats: it has said what it has, and takes tasks */
+    uint32_t id; /* while joined, for the scheduler; never used again */
+    pid_t pid;
+    char *host, *addr;
+    char *name;     /* of its machine, for messages */
+    bool dismissed; /* nothing more is read from it */
+    struct home *own;
+    struct timer stranger; /* until it has joined */
+    bool claims;           /* to be done with a reduce task; the last one: */
+    uint32_t claimed_no, claimed_attempt;
+};
+
+struct child {
+    struct list link;
+    struct coord *c;
+    struct io_child *process;
+};
+
+enum coord_state { WORKING, PUBLISHING, LEAVING };
+enum face { FACE_PROGRESS, FACE_PROGRESS_JSON, FACE_TASKS, FACE_COUNTERS, FACE_HEAVIEST, FACES };
+
+struct coord {
+    struct run *run;
+    struct io_loop *loop;
+    struct sched *sched;
+    enum coord_state state;
+    int code;
+    struct list peers, homes, children;
+    uint32_t next_id, children_n, wanted, deaths;
+    char *addr, *host;     /* where our children find us; what they call this machine */
+    struct home **held_in; /* by map task: where its output is, or was */
+    uint32_t *held_attempt;
+    struct task_result *result; /* while a step is about it */
+    struct home *result_in;
+    const char *result_from; /* the name of the machine */
+    struct environment_digest digest; /* what a worker must match if it cannot be sent the environment */
+    bool has_digest;
+    struct timer tick, spawn, goodbye, beat, launch;
+    struct scribe *scribe;
+    uint64_t shown[FACES]; /* hashes of what people see in the job's directory */
+    struct buf publish_why;
+    int publish_rc;
+    bool publish_runs, given_away;
+    bool writes; /* what is known so far, before it ends as it was asked to */
+    bool over; /* the job: done or cancelled, for everybody */
+};
+
+static inline uint64_t now(const struct coord *c) { return clock_now(io_clock(c->loop)); }
+static inline void arm(struct coord *c, struct timer *t, uint64_t at) { clock_arm(io_clock(c->loop), t, at); }
+
+/* ---- coord.c ---- */
+void mr__coord_step(struct coord *c, struct sched_event e);
+void mr__coord_send(struct peer *p, uint8_t type, const struct buf *payload);
+/* Ends the job with this exit code and says goodbye to the workers. */
+void mr__coord_leave(struct coord *c, int code);
+/* Stops the loop if the coordinator is leaving and waits for nothing more. */
+void mr__coord_end_loop(struct coord *c);
+struct peer *mr__coord_find_peer(struct coord *c, uint32_t id);
+
+/* ---- listen.c ---- */
+/* Listens and writes the address file. Returns 0, or a negative error and the run's `why`. */
+int mr__coord_listen(struct coord *c);
+
+/* ---- children.c ---- */
+uint32_t mr__children_wanted(const struct run *r);
+void mr__children_spawn(struct timer *t);
+void mr__children_kill(struct coord *c, const struct peer *p);
+/* Starts the run's launch, if it has one, and polls it from then on. */
+void mr__children_launch(struct coord *c);
+
+/* ---- peers.c ---- */
+void mr__peers_accept(void *arg, struct conn *conn);
+
+/* ---- homes.c ---- */
+/* Records that `p` serves the directory, and takes `dir`. */
+struct home *mr__home_of(struct coord *c, struct peer *p, char *dir);
+bool mr__home_needed(const struct coord *c, const struct home *h);
+void mr__home_abandon(struct coord *c, const struct home *h);
+void mr__home_find_keeper(struct coord *c, struct home *h);
+void mr__home_free(struct home *h);
+void mr__homes_find_keepers(struct coord *c);
+void mr__homes_forget_keeper(struct coord *c, const struct peer *p);
+void mr__homes_free(struct coord *c, bool all);
+
+#endif

@@ -1,0 +1,40 @@
+/* shipped.h - the files that --file gives to every task.
+ *
+ * The job records their original paths. Each coordinator copies them to `files-E` in the job's directory, where E is its
+ * epoch. Workers read only that copy, so they need no access to the originals and all see the same content. */
+#ifndef QFS_MR_JOB_SHIPPED_H
+#define QFS_MR_JOB_SHIPPED_H
+
+#include "mr/job/job.h"
+
+#define MR_SHIPPED_MAX 1000U
+
+/* Checks the files that the settings name and records them. Returns 0, or a negative error and `why`. */
+int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct buf *why);
+void mr__shipped_free(struct shipped *files);
+void mr__shipped_encode(struct buf *b, const struct shipped *files);
+void mr__shipped_decode(struct reader *r, struct shipped *files);
+
+/* Copies the files into the job's directory. If an original is missing, as on a standby's machine, the latest earlier
+ * copy takes its place. Returns 0, or a negative error and `why`. */
+int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why);
+
+/* Returns the name that a file has in a task's directory. */
+const char *mr__shipped_name(const struct job *j, uint32_t index);
+
+/* Returns the path of the file's copy, or of the original if there is no copy. The caller frees it. */
+char *mr__shipped_path(const struct job *j, uint32_t index);
+
+/* Returns the directory against which to resolve the names in the job's commands. With --file, relative names are those
+ * of the shipped files, so it is a directory in which nothing is found. */
+static inline const char *mr__shipped_search_root(const struct job *j) { return j->files.count ? "/dev/null" : j->cwd; }
+
+/* Like mr__program_open(), but the program may be one of the job's files. */
+int mr__shipped_open_program(const struct job *j, const char *text, enum program_role role, struct program *out,
+                             struct buf *why);
+
+/* Creates `to` with the content, permissions and modification time of `from`. Its owner may always read and execute it.
+ */
+int mr__copy_file(const char *from, const char *to, bool durable);
+
+#endif

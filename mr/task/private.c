@@ -1,0 +1,113 @@
+/* private.c - see private.h.
+ *
+ * A worker fetches each shipped file once, into a cache in its directory. A task gets its own copy of a small file and
+ * a hard link to a large one. If a task changes a linked file, the next task fetches it again. */
+#include "mr/task/private.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mr/job/environment.h"
+#include "mr/job/shipped.h"
+#include "mr/job/split.h"
+#include "mr/util.h"
+
+#define COPIED_BYTES ((off_t)MIB)
+
+/* setenv() would keep every value for the life of the process. */
+static void set_variable(struct private_dirs *p, const char *name, const char *value)
+{
+    const char *previous = getenv(name);
+    struct private_variable *v = &p->variables[p->variables_n++];
+    *v = (struct private_variable){name, mr__strf("%s=%s", name, value), previous ? mr__strf("%s", previous) : NULL};
+    putenv(v->entry);
+}
+
+static int refresh_cache(const char *source, const char *cached, off_t *size)
+{
+    struct stat original, copy;
+    if (stat(source, &original) < 0) return -errno;
+    *size = original.st_size;
+    if (stat(cached, &copy) == 0 && copy.st_size == *size && mr__mtime(&copy) == mr__mtime(&original)) return 0;
+    unlink(cached);
+    return mr__copy_file(source, cached, false);
+}
+
+static int provide_file(const struct private_dirs *p, const char *dir, uint32_t index, struct buf *why)
+{
+    const char *name = mr__shipped_name(&p->job, index);
+    char *source = mr__shipped_path(&p->job, index), *target = mr__strf("%s/%s", p->work, name);
+    char *cached = mr__strf("%s/file-%u-%u", dir, p->job.files.copy, index);
+    off_t size = 0;
+    int rc = refresh_cache(source, cached, &size);
+    if (rc == 0 && (size <= COPIED_BYTES || link(cached, target) < 0)) rc = mr__copy_file(cached, target, false);
+    if (rc < 0) mr__fmt(why, "cannot copy %s to %s: %s", source, dir, err_text(rc));
+    free(source);
+    free(target);
+    free(cached);
+    return rc;
+}
+
+static int make_directory(const char *path, struct buf *why)
+{
+    int rc = mkdir(path, S_IRWXU) < 0 && errno != EEXIST ? -errno : 0;
+    if (rc < 0) mr__fmt(why, "cannot make the task's directory %s: %s", path, err_text(rc));
+    return rc;
+}
+
+/* As in Hadoop, the directory is also searched for programs. */
+static int enter_work(struct private_dirs *p, const char *dir, struct buf *why)
+{
+    int rc = make_directory(p->work, why);
+    for (uint32_t i = 0; i < p->job.files.count && rc == 0; i++) rc = provide_file(p, dir, i, why);
+    if (rc < 0) return rc;
+    p->previous_directory = open(".", O_PATH | O_CLOEXEC);
+    if (chdir(p->work) < 0) return -errno;
+    const char *inherited = getenv("PATH");
+    char *path = mr__strf("%s:%s", p->work, inherited ? inherited : "/usr/bin:/bin");
+    set_variable(p, "PATH", path);
+    set_variable(p, "PWD", p->work);
+    p->job.cwd = p->work;
+    free(path);
+    return 0;
+}
+
+int mr__private_enter(struct private_dirs *p, const struct job *j, const char *dir, const char *name, struct buf *why)
+{
+    *p = (struct private_dirs){.job = *j, .previous_directory = -1};
+    if (!mr__job_has_user_code(j)) return 0;
+    p->tmp = mr__strf("%s/%s-tmp", dir, name);
+    int rc = make_directory(p->tmp, why);
+    if (rc < 0) return rc;
+    set_variable(p, "TMPDIR", p->tmp);
+    if (j->files.count == 0) return 0;
+    p->work = mr__strf("%s/%s-work", dir, name);
+    return enter_work(p, dir, why);
+}
+
+static void remove_directory(char *path)
+{
+    if (path && rmdir(path) < 0) mr__rmtree(path);
+    free(path);
+}
+
+void mr__private_leave(struct private_dirs *p)
+{
+    while (p->variables_n) {
+        struct private_variable *v = &p->variables[--p->variables_n];
+        if (v->previous)
+            setenv(v->name, v->previous, 1);
+        else
+            unsetenv(v->name);
+        free(v->entry);
+        free(v->previous);
+    }
+    if (p->previous_directory >= 0) {
+        (void)!fchdir(p->previous_directory);
+        close(p->previous_directory);
+    }
+    remove_directory(p->tmp);
+    remove_directory(p->work);
+}

@@ -1,0 +1,146 @@
+/* follow.c - finds the job that a worker is to join, and moves on to the next job of a chain (session.h). */
+#include <libgen.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mr/coordinator/chain.h"
+#include "mr/job/jobdir.h"
+#include "mr/util.h"
+#include "mr/worker/session.h"
+
+#define POLL_MS     100
+#define PLANNING_NS (600 * NS_PER_S) /* for a chain's coordinator to begin the next job */
+
+/* A directory that cannot be read counts as cancelled. */
+static enum job_state state_of(const char *path, bool *has_address)
+{
+    struct job_look look;
+    if (mr__jobdir_look(path, &look) < 0) return JOB_CANCELLED;
+    enum job_state state = look.state;
+    if (has_address) *has_address = look.address != NULL;
+    mr__look_free(&look);
+    return state;
+}
+
+/* Returns true if the coordinator of a job, or of a chain's current job, has said where it listens. */
+static bool is_joinable(const char *path)
+{
+    bool has_address = false;
+    char *stage = mr__chain_job(path);
+    bool live = state_of(stage ? stage : path, &has_address) == JOB_LIVE;
+    free(stage);
+    return live && has_address;
+}
+
+/* Waits until a job of this name can be joined or has come and gone. A job that was already over at the start is an
+ * earlier run with the same output, and is ignored. */
+static char *await_job(const char *name)
+{
+    struct buf unused = {0};
+    char *earlier = mr__jobdir_find(name, &unused), *path = NULL;
+    enum job_state state = earlier ? state_of(earlier, NULL) : JOB_CANCELLED;
+    bool ignored = state == JOB_DONE || state == JOB_CANCELLED;
+
+    if (ignored) mr__say("waiting for %s job '%s'", earlier ? "the next" : "the", name);
+    for (;; poll(NULL, 0, POLL_MS)) {
+        buf_clear(&unused);
+        path = mr__jobdir_find(name, &unused);
+        bool is_new = path && !(ignored && earlier && strcmp(path, earlier) == 0);
+        if (is_new && (is_joinable(path) || state_of(path, NULL) == JOB_DONE)) break;
+        free(path);
+    }
+    buf_free(&unused);
+    free(earlier);
+    return path;
+}
+
+static bool has_failed(const char *chain)
+{
+    char *path = mr__strf("%s/now/failed", chain);
+    bool failed = access(path, F_OK) == 0;
+    free(path);
+    return failed;
+}
+
+/* Returns the directory of the chain's next job once that can be joined. Otherwise it returns NULL and sets *code. */
+static char *await_stage(const char *chain, bool has_worked, int *code)
+{
+    *code = MR_EXIT_OK;
+    for (uint64_t deadline = mr__now() + PLANNING_NS; mr__now() < deadline; poll(NULL, 0, POLL_MS)) {
+        bool has_address = false;
+        if (state_of(chain, NULL) != JOB_LIVE || (has_worked && has_failed(chain))) return NULL;
+        char *stage = mr__chain_job(chain);
+        if (stage && state_of(stage, &has_address) == JOB_LIVE && has_address) return stage;
+        free(stage);
+    }
+    mr__say("the job %s has no coordinator; start one with mr run --resume", chain);
+    *code = MR_EXIT_FAILED;
+    return NULL;
+}
+
+/* Returns the chain that the job in `place` belongs to, or NULL. */
+static char *chain_of(const char *place)
+{
+    char *copy = mr__strf("%s", place);
+    const char *parent = dirname(copy);
+    char *chain = mr__chain_is(parent) ? mr__strf("%s", parent) : NULL;
+    free(copy);
+    return chain;
+}
+
+/* `path` is the directory of a job or chain, or NULL if the worker has only an address. */
+static int work_on(const struct worker_setup *setup, const char *path, bool *discarded)
+{
+    int code = MR_EXIT_OK;
+    char *place = !path ? NULL : mr__chain_is(path) ? await_stage(path, false, &code) : mr__strf("%s", path);
+    for (bool more = place || !path; more; more = place != NULL) {
+        code = mr__worker_session(setup, &place);
+        /* A job that is still live has failed or was stopped, and so has its chain. */
+        char *chain = code == MR_EXIT_OK && place && state_of(place, NULL) != JOB_LIVE ? chain_of(place) : NULL;
+        free(place);
+        place = chain ? await_stage(chain, true, &code) : NULL;
+        free(chain);
+    }
+    *discarded = code == MR_EXIT_OK && path && state_of(path, NULL) == JOB_CANCELLED;
+    return code;
+}
+
+static bool exists(const char *name)
+{
+    struct buf unused = {0};
+    char *path = mr__jobdir_find(name, &unused);
+    bool found = path && state_of(path, NULL) != JOB_CANCELLED;
+    buf_free(&unused);
+    free(path);
+    return found;
+}
+
+int mr__worker_follow(const struct worker_setup *setup)
+{
+    const char *name = setup->options.job;
+    struct buf why = {0};
+    bool discarded = false;
+    int code = MR_EXIT_FAILED;
+
+    if (!name) return work_on(setup, NULL, &discarded);
+    do { /* A new job with the same output discards an interrupted one, and is then the job to wait for. */
+        char *path = setup->wait && !discarded ? await_job(name) : mr__jobdir_find(name, &why);
+        discarded = false;
+        if (path)
+            code = work_on(setup, path, &discarded);
+        else
+            mr__say("%.*s", (int)why.n, why.p);
+        free(path);
+    } while (setup->wait && discarded && exists(name));
+    buf_free(&why);
+    return code;
+}
+
+int mr_run_workers(const struct mr_worker_options *options, uint32_t slots, bool wait)
+{
+    struct worker_setup setup = {.options = *options, .slots = slots, .wait = wait};
+    return slots > 1 ? mr__worker_supervise(&setup) : mr__worker_follow(&setup);
+}
+
+int mr_worker(const struct mr_worker_options *o) { return mr_run_workers(o, 1, false); }

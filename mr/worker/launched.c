@@ -1,0 +1,138 @@
+/* launched.c - `quorumfs mr launched`: checks that this machine can work on a job, and runs its workers
+ * (mr/job/launched.h).
+ *
+ * It reports a problem and still exits with status 0, because a scheduler may end all tasks when one fails. */
+#include "mr/job/launched.h"
+
+#include <mntent.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "io/io.h"
+#include "mr/job/environment.h"
+#include "mr/job/jobdir.h"
+#include "mr/job/jobfile.h"
+#include "mr/util.h"
+#include "mr/worker/session.h"
+
+#define ENVIRONMENT_MAX (16U * MIB)
+
+/* Returns `mount` joined with the longest end of `path` that exists there, or NULL. */
+static char *find_below(const char *mount, const char *path)
+{
+    for (const char *end = path; end; end = strchr(end + 1, '/')) {
+        char *candidate = mr__strf("%s%s", mount, end);
+        if (access(candidate, F_OK) == 0) return candidate;
+        free(candidate);
+    }
+    return NULL;
+}
+
+/* This machine may have mounted the cluster elsewhere. The random ID in the directory's name rules out a false match.
+ */
+static char *find_job(const char *path)
+{
+    if (access(path, F_OK) == 0) return mr__strf("%s", path);
+    int err = -errno;
+    char *found = NULL;
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    for (const struct mntent *m; mounts && !found && (m = getmntent(mounts));)
+        if (strcmp(m->mnt_type, "fuse.quorumfs") == 0) found = find_below(m->mnt_dir, path);
+    if (mounts) endmntent(mounts);
+    if (!found)
+        mr__worker_report("cannot open the job's directory %s: %s; is the filesystem mounted there?", path,
+                          err_text(err));
+    return found;
+}
+
+static bool is_live(const char *directory)
+{
+    struct job_look look;
+    if (mr__jobdir_look(directory, &look) < 0) return false;
+    bool live = look.state == JOB_LIVE;
+    mr__look_free(&look);
+    return live;
+}
+
+static bool has_input(char *const *arguments, const char *directory)
+{
+    if (!*arguments[LAUNCHED_INPUT]) return true;
+    struct moved moved = mr__moved(arguments[LAUNCHED_JOB], directory);
+    char *path = mr__repath(arguments[LAUNCHED_INPUT], &moved);
+    int err = access(path, R_OK) < 0 ? -errno : 0;
+    if (err && is_live(directory))
+        mr__worker_report("cannot read the input %s: %s; is the filesystem mounted there?", path, err_text(err));
+    free(path);
+    return err == 0;
+}
+
+static bool use_identity(const char *path)
+{
+    struct identity identity;
+    struct buf unused = {0};
+    bool usable = path && io_identity_check(path, &identity, &unused) == 0 && identity.role != ROLE_READ_ONLY;
+    buf_free(&unused);
+    return usable && setenv(IO_IDENTITY_ENV, path, 1) == 0;
+}
+
+/* Private keys never travel, so a machine uses an identity of its own. */
+static bool choose_identity(const char *coordinators, const char *directory, mr_identity_fn *identity_of_mount)
+{
+    if (!*coordinators) return unsetenv(IO_IDENTITY_ENV) == 0;
+    char *mounts = identity_of_mount(directory);
+    bool found = use_identity(io_identity_path()) || use_identity(coordinators) || use_identity(mounts);
+    if (!found)
+        mr__worker_report("the job uses TLS, and this user has no identity there that may write; install one as %s",
+                          coordinators);
+    free(mounts);
+    return found;
+}
+
+/* Returns false if stdin ends first, which means that the job is over. */
+static bool receive_environment(void)
+{
+    uint8_t length[sizeof(uint32_t)];
+    struct buf block = {0};
+    char **entries = NULL;
+    if (mr__read_all(0, length, sizeof length) < 0 || load_u32(length) > ENVIRONMENT_MAX) return false;
+    if (mr__read_all(0, buf_extend(&block, load_u32(length)), load_u32(length)) == 0)
+        entries = mr__environment_import(buf_slice(&block));
+    buf_free(&block);
+    if (entries) environ = entries;
+    return entries != NULL;
+}
+
+static uint32_t usable_cpus(void)
+{
+    cpu_set_t set;
+    long count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
+    return count > 0 ? (uint32_t)count : 1;
+}
+
+int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_mount)
+{
+    int64_t slots;
+    if (count == 0) return puts(MR_RELEASE) < 0 ? MR_EXIT_FAILED : MR_EXIT_OK;
+    if (count != LAUNCHED_ARGUMENTS || !mr__number(slice_str(arguments[LAUNCHED_SLOTS]), &slots) || slots < 0 ||
+        slots > MR_SLOTS_MAX) {
+        mr__say("only a coordinator runs 'mr launched'; use mr worker");
+        return MR_EXIT_USAGE;
+    }
+    struct worker_setup setup = {
+        .options.workdir = *arguments[LAUNCHED_WORKDIR] ? arguments[LAUNCHED_WORKDIR] : NULL,
+        .slots = slots ? (uint32_t)slots : usable_cpus(),
+        .launched = true,
+        .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
+    };
+    char *directory = find_job(arguments[LAUNCHED_JOB]);
+    if (directory && has_input(arguments, directory) &&
+        choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount)) {
+        mr__worker_report(MR_REPORT_READY);
+        setup.options.job = directory;
+        if (!setup.watches_stdin || receive_environment()) mr__worker_supervise(&setup);
+    }
+    free(directory);
+    return MR_EXIT_OK;
+}

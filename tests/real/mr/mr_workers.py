@@ -1,0 +1,228 @@
+"""Workers that join a job, the surroundings of their tasks, and what a job prints."""
+import contextlib
+import glob
+import os
+import select
+import socket
+import subprocess
+import time
+import unittest
+from pathlib import Path
+
+from mr_case import CAT, QFS, JobCase, parts, script, tool, write
+
+TCP = "127.0.0.1:7070"
+HOST = socket.gethostname()
+
+
+def meeting(workers):
+    """Returns a command that waits until that many workers have run it in this job."""
+    mark = os.path.abspath("met")
+    return f"touch {mark}-$MR_JOB-$PPID; until [ $(ls {mark}-$MR_JOB-* | wc -l) -ge {workers} ]; do sleep 0.05; done; "
+
+
+def lines():
+    return set(parts().decode().split())
+
+
+class WorkerCase(JobCase):
+    def setUp(self):
+        super().setUp()
+        for n in range(4):
+            write(f"in/{n}", f"line{n}\n")
+        self.unix = "unix:" + os.path.abspath("socket")
+
+    def start(self, *args, **variables):
+        process = subprocess.Popen([QFS, "mr", *args], env=dict(os.environ, **variables), text=True,
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.terminate)
+        return process
+
+    def start_job(self, *args, verb="run", **variables):
+        return self.start(verb, "--input=in", "--output=out", "--replace", *args, **variables)
+
+    def finish(self, process, status=0):
+        said = process.communicate(timeout=120)[0]
+        self.assertEqual(process.returncode, status, said)
+        return said
+
+    def until(self, condition):
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.02)
+
+
+class Environment(WorkerCase):
+    def test_a_joined_worker_gets_the_job_variables_and_keeps_its_machine_variables(self):
+        worker = self.start("worker", "--wait", self.unix, UNIT="feet", EXTRA="own", HOME="/b", MR_WORKER_GPU="1")
+        report = meeting(2) + 'echo "$UNIT,${EXTRA-unset}" "$HOME,$MR_WORKER_GPU"'
+        self.finish(self.start_job("--workers=1", "--listen", self.unix, "--map", report, "--reducers=0",
+                                   UNIT="metres", HOME="/a", TOKEN="hunter2"))
+        self.finish(worker)
+        self.assertEqual(lines(), {"metres,unset", "/a,", "/b,1"})
+        for path in Path().glob(".out.mr-*/**/*"):
+            self.assertFalse(path.is_file() and b"hunter2" in path.read_bytes(), path)
+
+    def test_plain_tcp_does_not_carry_the_environment(self):
+        job = self.start_job("--listen", TCP, *CAT, verb="coordinator", TOKEN="hunter2")
+        self.until(lambda: glob.glob(".out.mr-*/now/address"))
+        received = b""
+        with socket.create_server(("127.0.0.1", 7071)) as relay:
+            worker = self.start("worker", "127.0.0.1:7071")
+            with relay.accept()[0] as near, socket.create_connection(("127.0.0.1", 7070)) as far:
+                while worker.poll() is None:
+                    for source in select.select([near, far], [], [], 0.1)[0]:
+                        with contextlib.suppress(ConnectionError):
+                            data = source.recv(65536)
+                            received += data
+                            (far if source is near else near).sendall(data)
+        self.finish(job)
+        self.assertIn(b"/attempts", received)
+        self.assertNotIn(b"hunter2", received)
+
+    def test_plain_tcp_refuses_a_worker_that_would_change_the_output(self):
+        script("map", 'until [ -e go ]; do sleep 0.05; done; echo "$UNIT"')
+        job = self.start_job("--workers=1", "--listen", TCP, "--map=./map", "--reducers=0", UNIT="metres")
+        for variables in {}, {"UNIT": "feet"}, {"UNIT": "metres", "TZ": "Asia/Tokyo"}:
+            self.assertIn("--set", self.finish(self.start("worker", "--wait", TCP, **variables), status=1))
+        worker = self.start("worker", TCP, UNIT="metres", UNUSED="1")
+        self.until(lambda: any(" 2 workers" in path.read_text() for path in Path().glob(".out.mr-*/now/progress")))
+        write("go", "")
+        said = self.finish(job)
+        self.finish(worker)
+        self.assertEqual(lines(), {"metres"})
+        self.assertEqual(said.count(f"on {HOST} was refused"), 1, said)
+        self.assertIn("keeps its own environment", said)
+
+
+class Joining(WorkerCase):
+    def test_workers_stay_for_a_chain(self):
+        stage = "--map", meeting(3) + "cat", "--reducers=0"
+        for target, listen in ("out", self.unix), (self.unix, self.unix), (TCP, TCP):
+            with self.subTest(target):
+                workers = self.start("worker", "--wait", "--slots=3", target)
+                if target == "out":
+                    self.assertIn("waiting", workers.stdout.readline())
+                self.finish(self.start_job("--listen", listen, "--workers=1", *stage, "--then", *stage))
+                self.assertEqual(self.finish(workers), "")
+                self.assertEqual(len(lines()), 4)
+        self.assertEqual(os.listdir(os.environ["TMPDIR"]), [])
+
+    def test_workers_leave_a_chain_that_cannot_continue(self):
+        write("gone", "")
+        worker = self.start("worker", "--wait", "out")
+        job = self.start_job("--workers=1", "--map", meeting(2) + "rm -f gone", "--reducers=0", "--then", *CAT, "--file=gone")
+        self.assertIn("--file", self.finish(job, status=1))
+        self.finish(worker)
+
+    def test_wait_ignores_an_earlier_run(self):
+        self.job(*CAT)
+        worker = self.start("worker", "--wait", "out")
+        self.assertIn("the next job", worker.stdout.readline())
+        self.finish(self.start_job("--listen", self.unix, *CAT, verb="coordinator"))
+        self.finish(worker)
+
+    def test_a_killed_slot_is_replaced(self):
+        workers = self.start("worker", "--wait", "--slots=2", self.unix)
+        kill = "if mkdir killed; then kill -9 $(ps -o ppid= $PPID); exit; fi; "
+        self.finish(self.start_job("--listen", self.unix, "--map", kill + meeting(2), "--reducers=0", verb="coordinator"))
+        self.assertIn("was replaced", self.finish(workers))
+
+    def test_slots_print_an_error_once(self):
+        self.assertEqual(self.mr("worker", "--slots=4", TCP, status=1).count("cannot reach"), 1)
+
+    def test_a_launcher_may_pass_its_arguments_to_a_shell(self):
+        script("rsh", 'exec sh -c "$*"')
+        self.assertEqual(len(self.job(*CAT, how="--launcher=./rsh", warning="without TLS").split()), 4)
+
+    def test_bad_options(self):
+        for hosts in "", "a,", "a:0", "a:x", "-oProxyCommand=x", "a b", "a;b", "a:1001":
+            self.mr("run", "--app=wc", "--input=in", "--output=out", f"--hosts={hosts}", status=2)
+        self.refused("--local", *CAT, "--hosts=localhost", status=2)
+        self.job(*CAT, how="--hosts=cluster", status=1)
+        self.assertIn("QUORUMFS_CLUSTER", self.said)
+
+
+class Directories(WorkerCase):
+    def test_each_task_has_a_private_tmpdir_and_keeps_the_current_directory(self):
+        report = 'ls "$TMPDIR"; cat >"$TMPDIR/x"; echo "$TMPDIR" "$PWD"'
+        for how in "--local", "--workers=2":
+            self.job("--map", report, "--reduce", "cut -f1; " + report, how=how)
+            directories = lines() - {os.getcwd()}
+            self.assertEqual(len(directories), 5, directories)
+            self.assertFalse(any(map(os.path.exists, directories)))
+
+    def test_tasks_do_not_share_shipped_files(self):
+        write("lib/map", "#!/bin/sh\nls; cat small; wc -c <large; echo x | tee scratch >>small; echo x >>large\n")
+        write("small", "original\n")
+        write("large", bytes(2000000))
+        files = "--file=lib/map", "--file=small", "--file=large"
+        for how, command in ("--local", "map"), ("--workers=2", "./map"):
+            self.job(*files, "--map", command, "--reduce=cut -f1", "--reducers=2", "--partition=range", how=how)
+            self.assertEqual(lines(), {"large", "map", "small", "original", "2000000"})
+            self.assertEqual(glob.glob(".out.mr-*/files*"), [])
+        self.assertIn("original", self.mr("task", "--only=map:0", "--input=in", *files, "--map=./map", "--reducers=0"))
+        self.assertEqual(Path("small").read_text(), "original\n")
+
+    def test_a_shared_object_is_shipped(self):
+        top = os.environ["TOP"]
+        tool("cc", "-shared", "-fPIC", "-xc", f"-I{top}/mr", "-o", "app.so", "-", data=b"""#include "mr.h"
+            #include <unistd.h>
+            static int map(struct mr_ctx *c, const struct mr_record *r)
+            { c->emit(c, r->text, r->text); return access("app.so", F_OK); }
+            const struct mr_app mr_application = {.abi = MR_ABI, .map = map};""")
+        job = self.start_job("--listen", self.unix, "--file=app.so", "--map=./app.so", "--reducers=0", verb="coordinator")
+        self.until(lambda: os.path.exists("socket"))
+        os.remove("app.so")
+        self.mr("worker", self.unix)
+        self.finish(job)
+        self.assertEqual(len(lines()), 4)
+
+    def test_resume_ships_changed_files_and_survives_missing_ones(self):
+        script("reduce", '[ "$MR_TASK" = 0 ] && cat table')
+        write("table", "old\n")
+        write("unchanged", "kept\n")
+        self.job("--file=reduce", "--file=table", "--file=unchanged", "--map=cat", "--reduce=./reduce", "--reducers=2", status=1)
+        os.remove("unchanged")
+        self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=out", "--local", status=1))
+        script("reduce", "cat table unchanged")
+        write("table", "new\n")
+        self.assertIn("has changed", self.mr("run", "--resume=out", "--workers=1"))
+        self.assertEqual(parts(), b"new\nkept\n" * 2)
+
+    def test_bad_files(self):
+        script("other/0", "cat")
+        self.refused("cannot read --file absent", *CAT, "--file=absent")
+        self.refused("not a regular file", *CAT, "--file=in")
+        self.refused("same name", *CAT, "--file=in/0", "--file=other/0")
+        self.refused("add --file other/0", "--map=other/0", "--reducers=0", "--file=in/1")
+
+
+class Messages(WorkerCase):
+    def test_warnings_are_grouped_by_kind(self):
+        for n in range(10, 50):
+            write(f"in/a{n}", "text\n\ufeffmore\n")
+        write("in/z", b"caf\xe9\n")
+        for how in "--local", "--workers=1":
+            self.job("--app=wc", how=how, warning=r"a10 has a byte order mark.*\(also \S+a11, \S+a12 and \d+ more\)")
+            self.assertLessEqual(self.said.count("byte order mark"), 2)
+            self.assertEqual(self.said.count("not valid UTF-8"), 1)
+
+    def test_a_repeated_error_is_printed_once_with_its_host(self):
+        flaky = "--map=[ $MR_ATTEMPT = 2 ] || exit 9", "--reducers=0"
+        self.job(*flaky, "--attempts=3", how="--workers=2", warning=f"retried .* on {HOST} failed")
+        self.assertLessEqual(self.said.count("status 9"), 1)
+        self.job(*flaky, "--attempts=2", how="--workers=2", status=1)
+        self.assertEqual(self.said.count("status 9"), 1)
+        self.assertRegex(self.said, f"host: +{HOST}")
+
+    def test_small_sizes(self):
+        self.job(*CAT)
+        self.assertIn("4 files, 24 bytes", self.said)
+        self.assertIn("24 bytes read", self.said)
+        self.assertNotRegex(self.said + self.mr("run", "--input=in", "--output=new", "--app=wc", "--dry-run"), r"\b0\.0 .B")
+
+
+unittest.main()
