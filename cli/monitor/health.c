@@ -64,7 +64,17 @@ static const char *replication_fault(const struct cluster_facts *f, const struct
 static bool is_low_on_space(const struct node_facts *n)
 {
     uint64_t limit = min_u64(facts_number(n, "disk_total") / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
-    return facts_number(n, "disk_avail") < limit || facts_number(n, "disk_full") || lacks_space_for_entries(n);
+    return facts_number(n, "disk_avail") < limit || lacks_space_for_entries(n);
+}
+
+/* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
+static bool refuses_writes(const struct cluster_facts *f)
+{
+    unsigned with_space = 0;
+    if (!health_has_quorum(f)) return false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        with_space += n->votes && n->answered && !facts_number(n, "disk_full");
+    return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], "disk_full");
 }
 
 static bool certificate_expires(const struct node_facts *n)
@@ -148,6 +158,8 @@ json_t *health_problems(const struct cluster_facts *f)
             add(problems, n, "has damage that its last scrub could not repair");
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }
+    if (refuses_writes(f))
+        json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
     check_clocks(problems, f);
     return problems;
 }

@@ -50,7 +50,8 @@ static void test_health_rules(void **state)
         {"", "disk_total 1000\ndisk_avail 50", NULL},
         {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
         {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
-        {"", "disk_total 1000\ndisk_avail 700\ndisk_full 1", "node 2 is low on disk space"},
+        {"", "disk_total 1000\ndisk_avail 700\ndisk_full 1", NULL},
+        {"disk_full 1", "", "writes fail, because too few voters have disk space"},
         {"duplicate_id 2", "", "node 2 is cloned: two processes use its id; stop the copy"},
         {"", "lost_parts 1", "node 2 reports lost file data"},
         {"", "tls_expires 99999999999", NULL},
@@ -101,6 +102,8 @@ static void expect_verdict(const char *first, const char *second, const char *th
 static void test_a_cluster_that_hangs_is_unavailable(void **state)
 {
     expect_verdict("", "", "log_blocked 1", "degraded", "node 3 has a full disk");
+    expect_verdict("", "", "disk_full 1", "ok", NULL);
+    expect_verdict("", "disk_full 1", "disk_full 1", "degraded", "writes fail");
     expect_verdict("", NULL, "disk_full 1", "degraded", "node 2 does not answer");
     expect_verdict("", NULL, "log_blocked 1", "unavailable", "disk space");
     expect_verdict("", "snapshot_lacks_bytes 5", "log_blocked 1", "unavailable", "disk space");
