@@ -123,6 +123,23 @@ static void write_back_credit_cannot_be_reserved(void **state)
     rig_stop(&f.rig);
 }
 
+static void offered_space_can_be_reserved(void **state)
+{
+    for (uint64_t earlier = 0; earlier <= 1000; earlier += 1000) {
+        struct fixture f;
+        begin(&f, 320ULL * MIB);
+        if (earlier) assert_int_equal(reserve(&f, earlier), 0);
+        uint64_t offered = kv__space_offered(leader(&f));
+        take_write_back_credit(&f);
+        struct kv_op op = {.code = KV_FALLOCATE, .ino = f.filler, .len = offered + 4ULL * MIB};
+        assert_int_equal(rig_call(&f.rig.kv, op), -ENOSPC);
+        op.len = offered;
+        assert_int_equal(rig_call(&f.rig.kv, op), 0);
+        assert_int_equal(kv__space_offered(leader(&f)), 0);
+        rig_stop(&f.rig);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +148,7 @@ int main(void)
         cmocka_unit_test(large_reservation_covers_the_log_overhead),
         cmocka_unit_test(write_back_credit_does_not_block_reserved_writes),
         cmocka_unit_test(write_back_credit_cannot_be_reserved),
+        cmocka_unit_test(offered_space_can_be_reserved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

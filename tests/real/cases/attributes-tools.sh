@@ -87,9 +87,34 @@ for name in edit move drop; do echo $name >"$WORK/lower/$name"; done
 mount -t overlay overlay -o "lowerdir=$WORK/lower,upperdir=$M/upper,workdir=$M/work" "$WORK/merged"
 (cd "$WORK/merged" && echo more >>edit && mv move moved && rm -r drop tree && mkdir tree)
 same "$(find "$WORK/merged" -mindepth 1 -printf '%P\n' | sort | xargs)" "edit moved tree"
+if printf '6.10\n%s\n' "$(uname -r)" | sort -VC; then
+    python3 -c 'import os, sys
+fd = os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR)
+os.write(fd, b"unnamed")
+os.link(str(fd), sys.argv[1] + "/named", src_dir_fd=os.open("/proc/self/fd", os.O_RDONLY))' "$WORK/merged"
+    same "$(cat "$WORK/merged/named")" unnamed
+else
+    echo "skipped: O_TMPFILE in an overlay: it needs Linux 6.10"
+fi
 umount "$WORK/merged"
 same "$(xargs <upper/edit)" "edit more"
 same "$(stat -c '%F %t:%T' upper/move)" "character special file 0:0"
+
+if printf '6.6\n%s\n' "$(uname -r)" | sort -VC; then
+    say "statx reports the birth time, and the same attributes as stat"
+    mknod born c 259 70000
+    birth=$(stat -c %.9Z born)
+    chown 4321:1234 born
+    touch -a -d @1000.25 born
+    touch -m -d @2000.5 born
+    for file in born "$WORK/m2/born"; do
+        same "$(stat -c '%.9W %.2X %.2Y %u:%g %Hr:%Lr' "$file")" "$birth 1000.25 2000.50 4321:1234 259:70000"
+    done
+    fields='%i %f %h %s %b %o %.9Z'
+    same "$(stat -c "$fields %W" upper/edit | cut -d ' ' -f 1-7)" "$(stat -c "$fields" upper/edit)"
+else
+    echo "skipped: birth time: it needs Linux 6.6"
+fi
 
 say "flags and ACLs survive a restart"
 cd /

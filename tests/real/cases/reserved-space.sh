@@ -16,7 +16,7 @@ up
 for i in 1 2 3; do pid_of $i >"$WORK/n$i.pid"; done # cleanup unmounts $D before it reads the lock files
 uses 0 || die "an empty filesystem uses $(mib used) MiB"
 available=$(mib avail)
-share=$((available * 6 / 10))
+share=$((available * 3 / 4))
 say "$available MiB are available"
 
 no_space fallocate -l 1T "$M/huge"
@@ -27,6 +27,11 @@ python3 -c 'import os, sys
 os.posix_fallocate(os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR), 0, 1 << 20)
 space = os.statvfs(sys.argv[1])
 assert (space.f_blocks - space.f_bfree) * space.f_frsize == 1 << 20' "$M"
+until_ok 30 uses 0
+
+say "fallocate grants all that df offers"
+fallocate -l "$(df -B1 --output=avail "$M" | tail -1 | xargs)" "$M/ballast"
+rm "$M/ballast"
 until_ok 30 uses 0
 
 say "a reservation counts once"

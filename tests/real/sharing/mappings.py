@@ -38,6 +38,22 @@ class Mappings(Case):
         mapping.flush()
         self.assertEqual((self.b / "f").read_bytes(), b"mmww")
 
+    def test_stores_beside_a_write_do_not_undo_it(self):
+        mapping = self.map(bytes(PAGE))
+        writer, remote = self.open(self.a / "f", os.O_WRONLY), self.open(self.b / "f")
+
+        def count():
+            before = mapping[0]
+            mapping[0] = after = (before + 1) % 256
+            self.assertEqual(mapping[0], after)
+
+        with self.meanwhile(count):
+            for n in range(ROUNDS):
+                os.pwrite(writer, b"%08d" % n, PAGE // 2)
+                self.assertEqual(os.pread(self.fd, 8, PAGE // 2), b"%08d" % n)
+        mapping.flush()
+        self.assertEqual(os.pread(remote, 8, PAGE // 2), b"%08d" % n)
+
     def test_read_sees_dirty_page(self):
         self.map(b"old")[:] = b"new"
         self.assertEqual(os.pread(self.fd, 3, 0), b"new")

@@ -2,6 +2,7 @@
 import ctypes
 import os
 import stat
+import struct
 import time
 
 from harness import ROUNDS, Case
@@ -126,6 +127,47 @@ class Moved(Case):
         with self.meanwhile(read("current"), read("current"), read("new/job"), create_and_rename):
             for _ in range(ROUNDS):
                 exchange(self.a / "current", self.a / "new/job")
+
+
+class Reopened(Case):
+    """An NFS server opens a directory for each request and seeks to where its last reply ended."""
+
+    def batch(self, directory, offset):
+        buffer, names, at = ctypes.create_string_buffer(1024), [], 0
+        fd = os.open(directory, os.O_RDONLY)
+        os.lseek(fd, offset, os.SEEK_SET)
+        size = ctypes.CDLL(None).getdents64(fd, buffer, len(buffer))
+        os.close(fd)
+        self.assertGreaterEqual(size, 0)
+        while at < size:
+            _, offset, length = struct.unpack_from("QqH", buffer, at)
+            names.append(ctypes.string_at(ctypes.addressof(buffer) + at + struct.calcsize("QqHB")).decode())
+            at += length
+        return names, offset
+
+    def check(self, mounts, deletes):
+        created, listed, offset = [f"message-{n:04}" for n in range(200)], [], 0
+        for name in created:
+            os.mknod(self.a / name)
+        for directory in mounts * len(created):
+            names, offset = self.batch(directory, offset)
+            if not names:
+                break
+            for name in names:
+                if name in created:
+                    listed.append(name)
+                    if deletes(name):
+                        os.unlink(self.a / name)
+        self.assertEqual(listed, created)
+
+    def test_some_names_are_deleted(self):
+        self.check([self.b], lambda name: name[-1] != "0")
+
+    def test_offsets_of_another_mount(self):
+        self.check([self.a, self.b], lambda name: False)
+
+    def test_offsets_of_another_mount_whose_names_are_deleted(self):
+        self.check([self.a, self.b], lambda name: True)
 
 
 class Removed(Case):

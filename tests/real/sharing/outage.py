@@ -1,10 +1,13 @@
 """Signals during an outage neither repeat nor fail an operation."""
 import contextlib
 import ctypes
+import errno
+import fcntl
 import mmap
 import os
 import resource
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -54,6 +57,8 @@ class Outage(Case):
             writer = self.blocked(lambda: os.write(fd, b"once"), signal.SIGALRM)
             os.kill(writer.pid, signal.SIGALRM)
             time.sleep(LONGER_THAN_GRACE)
+            timed = self.blocked(lambda: self.assertEqual(LIBC.access(bytes(self.a), os.F_OK), 0), signal.SIGALRM)
+            os.kill(timed.pid, signal.SIGALRM)
             waiters = {signal.SIGTSTP: self.blocked((self.a / "log").stat),
                        signal.SIGCHLD: self.blocked((self.a / "log").stat, signal.SIGCHLD),
                        signal.SIGALRM: self.blocked(lambda: self.assertEqual(mapping[:], b"m"), signal.SIGALRM)}
@@ -61,8 +66,8 @@ class Outage(Case):
                 os.kill(process.pid, number)
             time.sleep(LONGER_THAN_GRACE)
             os.kill(waiters[signal.SIGTSTP].pid, signal.SIGCONT)
-            self.assertTrue(all(process.is_alive() for process in [writer, *waiters.values()]))
-        for process in [writer, *waiters.values()]:
+            self.assertTrue(all(process.is_alive() for process in [writer, timed, *waiters.values()]))
+        for process in [writer, timed, *waiters.values()]:
             self.join(process)
         self.assertEqual((self.b / "log").read_bytes(), b"once")
 
@@ -105,6 +110,33 @@ class Outage(Case):
             first.kill()
             self.join(first, -signal.SIGKILL)
             self.join(second, -signal.SIGKILL)
+
+    def test_lock_waiter_of_a_stopping_mount(self):
+        point = Path(os.environ["WORK"], "stopping")
+        pidfile = point.with_suffix(".pid")
+        point.mkdir()
+        subprocess.run([os.environ["QFS"], "mount", "--pidfile", pidfile, os.environ["CLUSTER"], point], check=True)
+        mount = int(pidfile.read_text())
+        fcntl.flock(self.open(self.a / "lock"), fcntl.LOCK_EX)
+
+        def wait(lock):
+            with self.assertRaises(OSError) as failure:
+                lock(os.open(point / self.a.name / "lock", os.O_RDWR), fcntl.LOCK_EX)
+            self.assertEqual(failure.exception.errno, errno.ENOTCONN)
+
+        def stop():
+            """The first signal waits for the open files, and the second one does not."""
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(mount, signal.SIGTERM)
+            return set(thread_states(mount)) <= {"Z"}
+
+        fcntl.lockf(self.open(self.a / "lock"), fcntl.LOCK_EX)
+        waiters = [self.start(wait, lock) for lock in (fcntl.flock, fcntl.lockf)]
+        self.wait_until(lambda: subprocess.check_output(
+            [os.environ["QFS"], "locks", "-C", os.environ["CLUSTER"]], text=True).count("waiting") == len(waiters))
+        self.wait_until(stop)
+        for waiter in waiters:
+            self.join(waiter)
 
     def test_uncommitted_write_is_invisible(self):
         (self.a / "f").write_bytes(b"o" * PAGE)
