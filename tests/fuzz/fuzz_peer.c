@@ -25,6 +25,7 @@ enum {
     DO_READ,
     DO_RESTART,
     DO_PAYLOAD,
+    DO_PIECE,
     DOS
 };
 
@@ -294,7 +295,7 @@ static void send_msg(struct play *y, struct far *p)
         uint32_t fill = kind & 64 ? get_u16(&y->r) : 0;
         struct slice body = fuzz_bytes(&y->r);
         put_u64(&b, term);
-        put_u8(&b, kind % 4);
+        put_u8(&b, kind & (3 | RELAY_REFERENCE));
         put_u32(&b, (uint32_t)body.n + fill);
         put_bytes(&b, body);
         if (fill) memset(buf_extend(&b, fill), 'f', fill);
@@ -316,6 +317,18 @@ static void send_snapshot(struct play *y, struct far *p)
     put_u32(&b, (uint32_t)fuzz_number(&y->r));
     put_bytes(&b, fuzz_bytes(&y->r));
     send(p->to, RAFT_FRAME_SNAPSHOT, &b);
+    buf_free(&b);
+}
+
+static void send_piece(struct play *y, struct far *p)
+{
+    struct buf b = {0};
+    for (unsigned i = 0; i < 3; i++) put_u64(&b, fuzz_number(&y->r)); /* term, leader, transfer */
+    for (unsigned i = 0; i < 2; i++) put_u32(&b, (uint32_t)fuzz_number(&y->r)); /* total and piece length */
+    put_u8(&b, get_u8(&y->r));
+    put_slice16(&b, fuzz_bytes(&y->r));
+    put_bytes(&b, fuzz_bytes(&y->r));
+    send(p->to, RAFT_FRAME_PIECE, &b);
     buf_free(&b);
 }
 
@@ -381,6 +394,9 @@ static void step(struct play *y)
         break;
     case DO_SNAPSHOT:
         send_snapshot(y, p);
+        break;
+    case DO_PIECE:
+        send_piece(y, p);
         break;
     case DO_RAW_IN:
     case DO_RAW_OUT: {
@@ -484,6 +500,19 @@ static void put_snapshot(struct buf *b, uint8_t index, uint8_t block, uint8_t bl
     put_u8(b, 2);
 }
 
+/* A transfer of two pieces, and the APPEND that refers to it. */
+static void put_relayed(struct buf *b, uint8_t index)
+{
+    for (uint8_t number = 0; number < 2; number++) {
+        put_bytes(b, slice_of(((const uint8_t[]){DO_PIECE, 1, 2, 1, 16, 8, number}), 7));
+        put_fuzz_bytes(b, slice_of("\3\0\0\0\0\0\0\0", 8));
+        put_fuzz_bytes(b, slice_str("8 bytes."));
+    }
+    put_msg(b, 0, RAFT_MSG_APPEND, 0, (const uint8_t[]){1, index, 1, index, (uint8_t)(index + 1), 9});
+    put_bytes(b, slice_of(((const uint8_t[]){1, 1, RAFT_COMMAND | RELAY_REFERENCE}), 3));
+    put_fuzz_bytes(b, slice_of("\1\0\0\0\0\0\0\0head", 12));
+}
+
 static void seed_follower(struct buf *b)
 {
     for (unsigned peer = 0; peer < 2; peer++)
@@ -506,6 +535,7 @@ static void seed_follower(struct buf *b)
     put_u8(b, DO_PASS);
     put_u8(b, 50);
     put_append(b, 40, 3, 42);
+    put_relayed(b, 43);
     put_u8(b, DO_DIGEST);
     put_u8(b, 0);
     put_u8(b, 0);
