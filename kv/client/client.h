@@ -5,6 +5,7 @@
 
 #include "kv/client/client_reach.h"
 #include "kv/client/nearby.h"
+#include "kv/enroll.h"
 #include "kv/proto/wire.h"
 
 #define KV_ADDRS_MAX 32u
@@ -66,6 +67,8 @@ struct kv_client {
     struct raft_member addrs[KV_ADDRS_MAX]; /* id 0: not known yet */
     uint32_t naddrs, at;
     uint64_t cluster;
+    kv_members_fn *on_members;              /* may be NULL */
+    void *on_members_arg;
     char hint[ADDR_MAX];                    /* where the leader is said to be; empty: unknown */
 
     /* the connection */

@@ -309,6 +309,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
         return;
     }
     c->protocol.level = level_max(c->protocol.level, a.level);
+    if (c->on_members) c->on_members(c->on_members_arg, a.members, a.n);
     if (c->state != LINK_DIAL) {
         kv__nearby_members(c, &a);
         kv__client_pump(c);
@@ -432,5 +433,11 @@ enum format_level kv_client_level(const struct kv_client *c) { return level_max(
 bool kv_client_is_local(const struct kv_client *c) { return strncmp(c->target, "unix:", strlen("unix:")) == 0; }
 
 bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }
+
+void kv_client_on_members(struct kv_client *c, kv_members_fn *changed, void *arg)
+{
+    c->on_members = changed;
+    c->on_members_arg = arg;
+}
 
 void kv__link_close(struct kv_client *c) { drop(c); }

@@ -1,8 +1,9 @@
-/* client_status.c - one question to one node, over a connection of its own: its status text (kv_status), or a change of
- * the cluster (kv_admin). Whatever goes wrong - the node cannot be reached, does not answer until the deadline, is no
+/* client_status.c - one question to one node, over a connection of its own: its status text (kv_status), a change of
+ * the cluster (kv_admin), or an enrollment (kv_enroll). Whatever goes wrong - the node cannot be reached, does not answer until the deadline, is no
  * quorumfs node - comes as the error of done(). */
 #include <stdlib.h>
 
+#include "kv/enroll.h"
 #include "kv/proto/wire.h"
 
 #define RESOLVE_POLL_NS (50 * NS_PER_MS)
@@ -10,6 +11,7 @@
 struct asking {
     struct kv_status_call *status; /* one of the two */
     struct kv_admin_call *admin;
+    struct buf enrollment; /* if not empty, a status call sends this instead */
     struct clock *clock;
     struct conn *conn;
     struct timer deadline;
@@ -26,6 +28,7 @@ static void finish(struct asking *a, int err, struct slice text, uint64_t leader
         a->conn->arg = NULL;
         conn_close(a->conn);
     }
+    buf_free(&a->enrollment);
     free(a);
     if (status) {
         status->priv = NULL;
@@ -45,7 +48,8 @@ static void on_open(struct conn *conn)
     struct asking *a = conn->arg;
     if (!a) return;
     if (a->status) {
-        conn_send(conn, KV_FRAME_STATUS, NULL, 0);
+        struct slice request = buf_slice(&a->enrollment);
+        conn_send(conn, request.n ? KV_FRAME_ENROLL : KV_FRAME_STATUS, &request, request.n > 0);
         return;
     }
     struct kv__admin_ask ask = {.what = a->admin->what, .id = a->admin->id, .wait_ms = a->admin->wait_ms};
@@ -65,7 +69,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     uint64_t leader;
     char addr[ADDR_MAX];
     if (!a) return;
-    if (type == KV_FRAME_STATUS_RESP && a->status)
+    if (type == (a->enrollment.n ? KV_FRAME_ENROLL_RESP : KV_FRAME_STATUS_RESP) && a->status)
         finish(a, 0, payload, 0, "");
     else if (type == KV_FRAME_ADMIN_RESP && a->admin && kv__admin_resp_decode(payload, &err, &leader, addr, &text) == 0)
         finish(a, err, text, leader, addr);
@@ -115,6 +119,13 @@ static struct asking *ask(struct net *net, struct clock *clock, const struct ask
 void kv_status(struct net *net, struct clock *clock, struct kv_status_call *call)
 {
     call->priv = ask(net, clock, &(struct asking){.status = call}, call->addr, call->deadline);
+}
+
+void kv_enroll(struct net *net, struct clock *clock, struct kv_status_call *call, struct slice request)
+{
+    struct asking what = {.status = call};
+    put_bytes(&what.enrollment, request);
+    call->priv = ask(net, clock, &what, call->addr, call->deadline);
 }
 
 void kv_admin(struct net *net, struct clock *clock, struct kv_admin_call *call)

@@ -28,6 +28,8 @@ enum {
     KV_FRAME_REPLY_UPDATE,      /* u32 length, kv_reply.update, then as KV_FRAME_REPLY */
     KV_FRAME_ADMIN = 80,        /* u8 what, u64 id, u32 wait in ms, text address; no HELLO needed */
     KV_FRAME_ADMIN_RESP,        /* i32 status, u64 leader (0: unknown), text its address, text for people */
+    KV_FRAME_ENROLL = 90,       /* kv_enroll_request_encode(); no HELLO needed */
+    KV_FRAME_ENROLL_RESP,       /* kv_enroll_reply_encode() */
 };
 
 #define KV_CALL_HEAD 33u
