@@ -24,16 +24,15 @@ uint64_t cache__pace_budget(struct pace *pace, uint64_t now)
 void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t bytes, uint64_t now)
 {
     uint64_t budget = cache__pace_budget(pace, now);
-    uint64_t elapsed = max_u64(now - sent.time, 1);
+    uint64_t latency = max_u64(now - sent.time, 1);
     pace->delivered += bytes;
+    pace->delivered_at = now;
     uint64_t moved = pace->delivered - sent.delivered;
-    uint64_t fits = moved * TARGET_NS / elapsed;
-    if (moved == bytes) pace->unqueued_ns = min_u64(elapsed, TARGET_NS);
-    /* The extra quarter lets the pipeline grow until the commits start to queue. */
-    pace->pipeline = moved * (pace->unqueued_ns + pace->unqueued_ns / 4 + JITTER_NS) / elapsed;
-    if (elapsed > TARGET_NS) {
-        pace->current = pace->previous = max_u64(min_u64(budget, fits), LEAST_BUDGET);
+    if (latency > TARGET_NS) {
+        pace->current = pace->previous = max_u64(min_u64(budget, moved * TARGET_NS / latency), LEAST_BUDGET);
     } else {
-        pace->current = max_u64(pace->current, min_u64(fits, GROWTH * moved));
+        /* Earlier changes may have been using the link since the previous commit. */
+        uint64_t elapsed = moved > bytes ? max_u64(now - sent.delivered_at, latency) : latency;
+        pace->current = max_u64(pace->current, min_u64(moved * TARGET_NS / elapsed, GROWTH * moved));
     }
 }

@@ -9,7 +9,7 @@
 #include "base/base.h"
 
 struct pace {
-    uint64_t delivered; /* all bytes that have been committed */
+    uint64_t delivered, delivered_at; /* all bytes that have been committed, and when the last were */
     uint64_t window_start;
     uint64_t current, previous; /* the best budgets of this window and the one before */
     uint64_t unqueued_ns;       /* the time of the last commit that waited for no other */
@@ -18,14 +18,14 @@ struct pace {
 
 /* Taken when a change is sent. */
 struct pace_mark {
-    uint64_t time, delivered;
+    uint64_t time, delivered, delivered_at;
 };
 
 void cache__pace_init(struct pace *pace);
 uint64_t cache__pace_budget(struct pace *pace, uint64_t now);
 static inline struct pace_mark cache__pace_mark(const struct pace *pace, uint64_t now)
 {
-    return (struct pace_mark){now, pace->delivered};
+    return (struct pace_mark){now, pace->delivered, pace->delivered_at};
 }
 void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t bytes, uint64_t now);
 

@@ -359,7 +359,7 @@ static void recall_over_a_slow_link(size_t write_bytes)
         for (unsigned i = 0; i < 1000 && !s.r.a.busy; i++) rig_begin(&s.r.a, big_write(s.file, write_bytes));
         if (tick % 500 == 50) {
             assert_false(s.r.kv.busy);
-            assert_in_range(s.r.kv.took_ns * (tick > 50), 0, 3000 * NS_PER_MS);
+            assert_in_range(s.r.kv.took_ns * (tick > 50), 0, 1200 * NS_PER_MS);
             rig_begin(&s.r.kv, named(KV_READDIR, s.dir, ""));
         }
         sim_sleep(s.r.cluster, 10);
