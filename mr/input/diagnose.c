@@ -122,3 +122,15 @@ void mr__diagnose_split(const struct format *f, const char *path, struct buf *wa
     mr__warn(warnings, "%s is split at line ends; use --input-format csv to keep quoted fields whole%s", path,
              f->text.header ? "" : ", and --header if its first line names the columns");
 }
+
+void mr__explain_text_after_quote(const struct source *s, const struct csv_scan *scan, uint64_t offset, struct buf *why)
+{
+    struct slice rest = mr__after(slice_of(scan->text, scan->length), scan->closed);
+    unsigned long long opened = mr__source_line(s, offset + scan->opened);
+    unsigned long long closed = mr__source_line(s, offset + scan->closed);
+    mr__fmt(why, "%s, line %llu: text follows a closing quote: '%s'; ", s->path, closed,
+            text_show(slice_of(rest.p, mr__find(rest, '\n'))).text);
+    if (opened != closed) mr__fmt(why, "the quote was opened on line %llu and may be a stray one; ", opened);
+    mr__fmt(why, "write a quote inside quotes as \"\", and check --field-separator");
+    if (!scan->dialect.escape) mr__fmt(why, "; if the file writes \\\", use --csv-escape '\\'");
+}

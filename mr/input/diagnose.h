@@ -2,7 +2,8 @@
 #ifndef QFS_MR_INPUT_DIAGNOSE_H
 #define QFS_MR_INPUT_DIAGNOSE_H
 
-#include "mr/job/format.h"
+#include "mr/input/csv.h"
+#include "mr/input/source.h"
 
 /* Checks the first records of a text file against the job's format. */
 void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings);
@@ -15,5 +16,9 @@ void mr__diagnose_encoding(const char *path, struct slice records, struct buf *w
 
 /* Checks the options for a file that is cut into several splits. */
 void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings);
+
+/* Describes the fault CSV_TEXT_AFTER_QUOTE of a scan that started at `offset` of the stream. */
+void mr__explain_text_after_quote(const struct source *s, const struct csv_scan *scan, uint64_t offset,
+                                  struct buf *why);
 
 #endif

@@ -180,3 +180,24 @@ void mr__source_close(struct source *s)
     buf_free(&s->packed.bytes);
     buf_free(&s->pending);
 }
+
+unsigned long long mr__source_line(const struct source *s, uint64_t offset)
+{
+    struct format lines = *s->format;
+    struct source again = {.format = &lines, .path = s->path, .fd = s->fd, .size = s->size};
+    struct buf text = {0};
+    struct buf why = {0};
+    unsigned long long line = 1;
+    lines.input = MR_IN_LINES;
+    int rc = mr__source_open(&again, &why);
+    for (uint64_t left = offset; rc == 0 && left && !again.eof; left -= text.n) {
+        buf_clear(&text);
+        rc = mr__source_read(&again, STEP_BYTES, &text, &why);
+        text.n = min_u64(text.n, left);
+        for (size_t i = 0; i < text.n; i++) line += text.p[i] == '\n';
+    }
+    mr__source_close(&again);
+    buf_free(&text);
+    buf_free(&why);
+    return line;
+}

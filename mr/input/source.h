@@ -43,6 +43,9 @@ void mr__source_seek(struct source *s, uint64_t offset);
 /* Appends about `want` bytes, and at least one unless it sets `eof`. Returns 0, or a negative error and `why`. */
 int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
 
+/* Returns the number of the line that holds an offset of the stream. It reads the file again, so it is for messages. */
+unsigned long long mr__source_line(const struct source *s, uint64_t offset);
+
 /* Returns the compression that the name of a file implies, whatever its contents. */
 enum packing mr__packing_by_name(const struct format *f, const char *path);
 

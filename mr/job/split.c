@@ -328,42 +328,16 @@ static bool starts_too_large(const struct split_reader *r)
            first.text.n > record_max(r->format);
 }
 
-/* Returns the number of the line at an offset from the current position. The file is read again to count them. */
 static unsigned long long line_at(const struct split_reader *r, size_t ahead)
 {
-    struct format lines = *r->format;
-    struct source source = {.format = &lines, .path = r->file.path, .fd = r->file.fd, .size = r->size};
-    struct buf text = {0}, why = {0};
-    unsigned long long line = 1;
-    lines.input = MR_IN_LINES;
-    int rc = mr__source_open(&source, &why);
-    for (uint64_t left = r->at + ahead; rc == 0 && left && !source.eof; left -= text.n) {
-        buf_clear(&text);
-        rc = mr__source_read(&source, READ_BYTES, &text, &why);
-        text.n = min_u64(text.n, left);
-        for (size_t i = 0; i < text.n; i++) line += text.p[i] == '\n';
-    }
-    mr__source_close(&source);
-    buf_free(&text);
-    buf_free(&why);
-    return line;
-}
-
-static void explain_text_after_quote(const struct split_reader *r, struct buf *why)
-{
-    struct slice rest = mr__after(rest_of(r), r->csv.closed);
-    unsigned long long opened = line_at(r, r->csv.opened), closed = line_at(r, r->csv.closed);
-    mr__fmt(why, "%s, line %llu: text follows a closing quote: '%s'; ", r->file.path, closed,
-            text_show(slice_of(rest.p, mr__find(rest, '\n'))).text);
-    if (opened != closed) mr__fmt(why, "the quote was opened on line %llu and may be a stray one; ", opened);
-    mr__fmt(why, "write a quote inside quotes as \"\"%s", r->format->table.escape ? "" : ", or use --csv-escape '\\' if the file writes \\\"");
+    return mr__source_line(&r->source, r->at + ahead);
 }
 
 static int cut_off(const struct split_reader *r, struct buf *why)
 {
     unsigned long long at = r->at + r->given;
     if (r->csv.fault == CSV_TEXT_AFTER_QUOTE)
-        explain_text_after_quote(r, why);
+        mr__explain_text_after_quote(&r->source, &r->csv, r->at, why);
     else if (r->format->record_lines)
         mr__fmt(why, "%s, line %llu: the last record has fewer than %u lines; check the file and --record-lines",
                 r->file.path, line_at(r, r->given), r->format->record_lines);

@@ -83,8 +83,8 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
 {
     struct selection *selection = container_of(x, struct mapping, x)->selection;
     struct slice text = slice_of(r->text.p, r->text.n);
-    if (selection && text.n == 0) return 0;
     if (selection && !mr__selection_apply(selection, &text)) {
+        if (text_trim(text).n == 0) return 0; /* a blank line */
         x->pub.fail(&x->pub, "the record at byte %llu of %s has no column %u: '%s'; correct it, or use --skip-bad",
                     (unsigned long long)r->offset, r->path, selection->highest, text_show(text).text);
         return 1;

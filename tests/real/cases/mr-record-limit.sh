@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every kind of job takes a record of 256 MiB, and refuses one that is a byte longer.
 # tier: long
+# limit: 1200
 . "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"
 job() { q mr run --local --attempts 1 --replace --workdir "$WORK" --output out "$@" >log 2>&1; }

@@ -78,7 +78,7 @@ class Headers(JobCase):
         self.refused("names 'city', but the header", *SUM, *CSV, "--columns=city,units")
         self.refused("names and --header", *SUM, "--columns=town,units")
         self.refused("only to the built-in", *CAT, *CSV, "--columns=town")
-        write("in", "a\t1\t2\n\nb\t3\n")
+        write("in", "a\t1\t2\n\n \nb\t3\n")
         self.refused("has no column 3", *SUM, "--columns=1,3")
         self.assertEqual(self.job(*SUM, "--columns=1,3", "--skip-bad=1"), b"a\t2\n")
 
