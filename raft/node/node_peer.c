@@ -303,6 +303,7 @@ void node__peers_busy(struct node *n)
         struct peer *p = &n->peers[i];
         if (!p->used) continue;
         bool in = p->in && flows(&p->in_flow, p->in->moved, now);
+        if (p->in && p->relay.in && flows(&p->piece_flow, p->relay.in->moved, now)) in = true;
         /* Only a leader sends what is large. An answer to a leader that has vanished is on its way for ever. */
         bool out = n->role == RAFT_LEADER && p->out && flows(&p->out_flow, conn_flow(p->out), now);
         if (in || out) tell_core(n, p->member.id, RAFT_EV_PEER_BUSY);
@@ -331,7 +332,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
 {
     struct peer *p = c->arg;
     if (p->node->dead || p->in != c) return;
-    p->in_flow.whole = c->moved;
+    if (type != RAFT_FRAME_PIECE) p->in_flow.whole = c->moved;
     switch (type) {
     case RAFT_FRAME_MSG:
         in_msg(p, payload);
@@ -346,7 +347,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         node__scrub_advance(p->node, payload);
         break;
     case RAFT_FRAME_PIECE:
-        node__relay_piece(p->node, payload);
+        if (!node__relay_piece(p->node, payload)) p->in_flow.whole = c->moved;
         break;
     case RAFT_FRAME_PIECES_ACK:
         node__relay_acked(p, payload);

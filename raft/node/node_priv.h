@@ -81,7 +81,7 @@ struct peer {
     uint64_t in_cluster;                /* the cluster id its HELLO named */
     struct flow {
         uint64_t whole, seen, at;       /* while nothing is under way in parts; as looked at last; and since when */
-    } in_flow, out_flow;                /* of in->moved, of conn_flow(out) */
+    } in_flow, out_flow, piece_flow;    /* of in->moved, of conn_flow(out), of relay.in->moved */
     struct node_digest told;            /* its state's, the latest it told */
 };
 

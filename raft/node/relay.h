@@ -128,7 +128,9 @@ void relay__expire(struct timer *timer);
 void node__relay_accept(struct peer *p, struct conn *c);
 /* Closes the outgoing connection for pieces, and with `both` also the incoming one. */
 void node__relay_disconnect(struct peer *p, bool both);
-void node__relay_piece(struct node *n, struct slice payload);
+/* Returns whether more pieces of its transfer are expected. Like a partial frame, they count as contact with the
+ * sender. */
+bool node__relay_piece(struct node *n, struct slice payload);
 /* Replaces a reference by the entry's data, which stays valid until node__relay_release(). */
 bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice *body);
 /* Returns a new reference to the blob of a resolved body, or NULL for any other body. */

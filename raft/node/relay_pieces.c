@@ -44,8 +44,8 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
     struct peer *p = c->arg;
     if (type != RAFT_FRAME_PIECE)
         conn_close(c);
-    else if (!p->node->dead)
-        node__relay_piece(p->node, payload);
+    else if (!p->node->dead && !node__relay_piece(p->node, payload))
+        p->piece_flow.whole = c->moved;
 }
 
 static void on_in_closed(struct conn *c, int err) { ((struct peer *)c->arg)->relay.in = NULL; }
@@ -57,6 +57,7 @@ void node__relay_accept(struct peer *p, struct conn *c)
 {
     node__hang_up(&p->relay.in);
     p->relay.in = c;
+    p->piece_flow = (struct flow){.whole = c->moved};
     c->cb = &in_callbacks;
     c->arg = p;
 }
@@ -211,19 +212,21 @@ static bool is_current(const struct node *n, uint64_t term, uint64_t leader)
     return n->role == RAFT_FOLLOWER && term == n->term && leader && leader == n->leader;
 }
 
-void node__relay_piece(struct node *n, struct slice payload)
+bool node__relay_piece(struct node *n, struct slice payload)
 {
     struct piece piece;
-    if (!decode(payload, &piece) || !is_current(n, piece.term, piece.leader)) return;
+    if (!decode(payload, &piece) || !is_current(n, piece.term, piece.leader)) return false;
     struct relay_assembly *a = assembly_for(n, &piece);
     uint64_t bit = UINT64_C(1) << piece.number;
-    if (a->id != piece.transfer || !a->data || !(a->missing & bit)) return;
-    if (a->data->n != piece.total_bytes || a->piece_bytes != piece.piece_bytes) return;
+    bool more = piece.number + 1U < count_pieces(&piece);
+    if (a->id != piece.transfer || !a->data || !(a->missing & bit)) return more;
+    if (a->data->n != piece.total_bytes || a->piece_bytes != piece.piece_bytes) return more;
     forward(n, piece);
     memcpy(a->data->p + (size_t)piece.number * piece.piece_bytes, piece.data.p, piece.data.n);
     a->missing &= ~bit;
     a->expires = clock_now(n->clock) + RELAY_KEEP_NS;
     if (!a->missing) acknowledge(n, a->id);
+    return more;
 }
 
 /* ---- references ---- */
