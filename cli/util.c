@@ -193,7 +193,6 @@ int daemonize(const char *logfile)
     }
     close(fds[0]);
     ready_fd = fds[1];
-    setsid();
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int log = logfile ? open(logfile, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644) : -1;
     if (logfile && log < 0) {
@@ -221,6 +220,8 @@ void daemon_ready(int code, const char *text)
         if (text) fputs(text, stderr);
         return;
     }
+    /* Not earlier: while an automounter waits for a mount, only its own process group may use the mount point. */
+    setsid();
     unsigned char c = (unsigned char)code;
     if (write(ready_fd, &c, 1) == 1 && text && write(ready_fd, text, strlen(text)) < 0) return;
     close(ready_fd);

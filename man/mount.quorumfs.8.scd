@@ -92,6 +92,9 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 *wait*=_TIME_
 	How long to wait for the cluster when mounting. The default is 60s, or 2s with *bg*.
 
+*nowait*
+	Mount at once, and let operations wait until the cluster answers. This excludes *wait* and *bg*.
+
 *bg*, *fg*
 	With *bg*, the command succeeds after the wait even if the cluster has not answered, and a
 	background process keeps trying. Until it mounts, programs see the underlying directory. The
@@ -136,7 +139,7 @@ uses the codes of *quorumfs*(1).
 An entry in /etc/fstab:
 
 ```
-a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,identity=/etc/quorumfs/mount.pem 0 0
+a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,nowait,identity=/etc/quorumfs/mount.pem 0 0
 ```
 
 # SEE ALSO

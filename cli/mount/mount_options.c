@@ -53,6 +53,7 @@ static const struct option_row options[] = {
     {"soft", OPTION_ON, FIELD(soft), "fail with ETIMEDOUT while the cluster is unavailable"},
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
     {"wait=TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for the cluster when mounting (default 60s)"},
+    {"nowait", OPTION_ON, FIELD(nowait), "mount at once, and let operations wait for the cluster"},
     {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
     {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
     {"identity=FILE", OPTION_PATH, FIELD(identity), "connect with this TLS identity"},
@@ -174,6 +175,8 @@ int mount_config_finish(struct mount_config *config)
     o->dev |= is_allowed("dev", config->allowed.dev, config->denied.dev);
     if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))
         return usage_error("mount", "only root can use the options suid, dev and nosymfollow");
+    if (config->nowait && (config->retry_in_background || is_given(config, find_row("wait"))))
+        return usage_error("mount", "-o nowait cannot be combined with wait or bg; omit one of them");
     if (config->retry_in_background && !is_given(config, find_row("wait"))) config->wait_ms = BACKGROUND_WAIT_MS;
     o->soft_timeout_ms = config->soft ? config->timeout_ms : 0;
     return 0;
@@ -185,7 +188,8 @@ static bool is_fixed(const struct option_row *row)
     static const size_t others[] = {OFFSET(mount.readonly),      OFFSET(mount.noexec),      OFFSET(mount.suid),
                                     OFFSET(mount.dev),           OFFSET(mount.nosymfollow), OFFSET(mount.sync),
                                     OFFSET(mount.noatime),       OFFSET(remount),           OFFSET(wait_ms),
-                                    OFFSET(retry_in_background), OFFSET(allowed.suid),      OFFSET(allowed.dev)};
+                                    OFFSET(retry_in_background), OFFSET(allowed.suid),      OFFSET(allowed.dev),
+                                    OFFSET(nowait)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (row->field.offset == others[i]) return false;
     return true;

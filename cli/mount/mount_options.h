@@ -25,6 +25,7 @@ struct mount_config {
     struct mount_privileges denied;  /* by a final nosuid or nodev */
     bool soft;
     bool retry_in_background;
+    bool nowait;
     bool remount;
     bool names_user;          /* user=NAME was given */
     const char *remount_only; /* a given option that is valid only with remount */

@@ -314,14 +314,17 @@ static void serve(struct process *p)
                                       .arg = p};
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
     if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);
-    probe(p, p->args->config.wait_ms);
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
     io_on_signal(p->loop, SIGUSR2, on_give_up, p);
     io_on_signal(p->loop, SIGHUP, on_hangup, p);
     io_on_signal(p->loop, MOUNT_FLUSH_SIGNAL, on_flush_signal, p);
     p->overdue = (struct timer){.fire = on_overdue, .arg = p};
-    io_loop_run(p->loop);
+    if (p->args->config.nowait)
+        start_serving(p);
+    else
+        probe(p, p->args->config.wait_ms);
+    if (!p->code) io_loop_run(p->loop);
     clock_disarm(io_clock(p->loop), &p->overdue);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
