@@ -74,6 +74,7 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
         if (err >= 0) err = find_name(s, parent.attr.ino, ino, &name);
         if (!err && strlen(out) + name.n + 2 > PATH_MAX) err = -ENAMETOOLONG;
+        if (!err && !name.p) err = QE_FRAME;
         if (err) break;
         memmove(out + name.n + 1, out, strlen(out) + 1);
         out[0] = '/';

@@ -46,8 +46,8 @@ const char *health_node_fault(const struct node_facts *n)
     if (facts_is(n, "standing", "unformed")) return "has not joined a cluster yet";
     if (facts_is(n, "standing", "fenced")) return "has lost data and is being rebuilt";
     if (facts_number(n, "leader") == 0) return "has no leader";
-    if (facts_is(n, "disk", "late")) return "has a stalled disk";
     if (lacks_space_for_entries(n)) return "has a full disk and cannot store new entries";
+    if (facts_is(n, "disk", "late")) return "has a stalled disk";
     if (facts_number(n, "commit_stalled")) return "leads but cannot commit";
     return NULL;
 }

@@ -51,6 +51,12 @@ def check_command(path, documented, elsewhere):
                               if output(PROGRAM, *path, verb, "--help") != text)
 
 
+def check_documented_options_exist(command, text):
+    defined = re.findall(r"\*(--[a-z][a-z0-9-]*)\*", " ".join(re.findall(r"^\*-.*", text, re.M)))
+    known = output(PROGRAM, command, "--help") + (output(PROGRAM, "mr", "lab", "--help") if command == "mr" else "")
+    require(defined, re.findall(r"--[a-z][a-z0-9-]*", known), f"the help of '{command}', unlike its man page,")
+
+
 def check_commands():
     main = page("quorumfs.1")
     sections = dict(re.findall(r"^##? ([^\n]+)\n(.*?)(?=^#|\Z)", main, re.M | re.S))
@@ -61,6 +67,7 @@ def check_commands():
     for command in commands:
         text = page(OWN_PAGES[command]) if command in OWN_PAGES else sections.get(command, "")
         count += check_command([command], bold_words(sections["COMMON OPTIONS"] + text), bold_words(main))
+        check_documented_options_exist(command, text)
     assert len(commands) > 10 and count > 90, "the help texts were not parsed"
 
 
