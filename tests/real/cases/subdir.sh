@@ -105,6 +105,19 @@ expect 0 '^w$' tar -xOf "$WORK/sub.tar" k
 q mount -o "subdir=$A/sub" "$D" "$WORK/x"
 expect 0 '^w$' cat "$WORK/x/k"
 
+say "with nowait, calls wait for the directory and never see the root of the cluster"
+mkdir "$WORK/early"
+kill -STOP "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+mount_at -o "nowait,log=$WORK/early.log" "$D:/late" "$WORK/early"
+ls "$WORK/early" &
+lister=$!
+until_ok 20 sh -c "'$QFS' stats '$WORK/early' | grep -q ' 1 requests waiting'"
+kill -CONT "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+must_fail wait "$lister"
+expect 0 'directory /late of the cluster: No such file' cat "$WORK/early.log"
+kv put late/file value
+expect 0 '^file$' ls "$WORK/early"
+
 say "once the directory is removed, nothing is written elsewhere"
 cd "$WORK/x"
 rm -r "$M/site"
