@@ -94,6 +94,7 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
 {
     struct cache *c = f->cache;
     struct fs_attr attr;
+    if (op->code == KV_LINK) cache__seen_at(c, f->entry[1], op->ino2, op->name);
     if (op->code == KV_RENAME) cache__seen_at(c, f->entry[1], op->ino2, op->name2);
     if (op->code == KV_RENAME && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(c, f->entry[3], op->ino, op->name);
     for (unsigned i = 0; i < f->n; i++) {

@@ -105,7 +105,8 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after
-	*fsync*(2). This excludes *sync*, *dirsync* and *cache*=0.
+	*fsync*(2). After a long pause or disconnection they are applied late, or saved in lost+found
+	if they conflict. This excludes *sync*, *dirsync* and *cache*=0.
 
 *cache*=_SIZE_
 	The memory limit of the mount's cache. The default is an eighth of the machine's memory or of
@@ -125,9 +126,12 @@ SIGTERM and SIGINT detach the mount, and the process exits when the last file is
 signal stops it from waiting for open files. SIGHUP reopens the log file, reloads the identity and
 keeps the mount. *quorumfs down* sends SIGUSR1 to make a write-back mount commit its changes.
 
-A write-back mount can still be sending changes after *umount*(8) returns. At shutdown,
-quorumfs-mounts.service waits up to five minutes for the mount processes of root before the node and
-the network stop. Stopping that unit unmounts their filesystems.
+A write-back mount can still be sending changes after *umount*(8) returns. If that takes more than
+2 seconds, it logs their paths. SIGUSR2 makes it stop waiting: it logs every path that it could not
+commit, and exits with status 1 if there was one.
+
+At shutdown, quorumfs-mounts.service waits for the mount processes of root before the node and the
+network stop. It sends SIGUSR2 after 275 seconds. Stopping that unit unmounts their filesystems.
 
 # EXIT STATUS
 
