@@ -48,6 +48,34 @@ struct omap *omap_new(void)
     return m;
 }
 
+struct omap *omap_new_view(const struct omap_source *source)
+{
+    struct omap *m = omap_new();
+    m->frozen = true;
+    m->source = *source;
+    return m;
+}
+
+void omap_observe(struct omap *m, const struct omap_observer *observer)
+{
+    m->observer = observer ? *observer : (struct omap_observer){0};
+}
+
+static bool is_observed(const struct omap *m, struct slice key)
+{
+    return m->observer.wants && m->observer.wants(m->observer.ctx, key);
+}
+
+/* The observer may move the rows that *key and *value point into, so they are redirected to `copy` first. */
+static void notify(struct omap *m, struct slice *key, struct slice *value, struct buf *copy)
+{
+    buf_append(copy, key->p, key->n);
+    if (value && value->n) buf_append(copy, value->p, value->n);
+    key->p = copy->p;
+    if (value) value->p = copy->p + key->n;
+    m->observer.before(m->observer.ctx, *key, value);
+}
+
 void omap_free(struct omap *m)
 {
     if (!m) return;
@@ -111,6 +139,7 @@ static uint64_t row_hash(struct slice key, struct slice value)
 
 bool omap_get(const struct omap *m, struct slice key, struct slice *value)
 {
+    if (m->source.get) return m->source.get(m->source.ctx, key, value);
     const struct omap_page *p = m->root;
     while (p->level) p = omap__prefetch(omap__child(p, omap__find_child(p, key)));
     unsigned at;
@@ -121,6 +150,10 @@ bool omap_get(const struct omap *m, struct slice key, struct slice *value)
 
 bool omap_get_at(const struct omap *m, struct slice key, struct slice *value, struct omap_spot *spot)
 {
+    if (m->source.get) {
+        *spot = (struct omap_spot){0};
+        return omap_get(m, key, value);
+    }
     struct omap_page *p = m->root;
     bool own = p->refs == 1;
     for (; p->level; own &= p->refs == 1) p = omap__prefetch(omap__child(p, omap__find_child(p, key)));
@@ -420,7 +453,7 @@ static void replace_row(struct omap *m, struct path *path, struct omap_row row)
     insert_row(m, path, d, at, row);
 }
 
-void omap_put(struct omap *m, struct slice key, struct slice value)
+static void put_row(struct omap *m, struct slice key, struct slice value)
 {
     check(!m->frozen);
     check(key.n > 0 && key.n <= OMAP_KEY_MAX && value.n <= OMAP_VALUE_MAX);
@@ -450,13 +483,22 @@ void omap_put(struct omap *m, struct slice key, struct slice value)
 }
 
 /* The shape tells that the page is still part of the map, and its own path; a snapshot since then, that it is shared. */
+void omap_put(struct omap *m, struct slice key, struct slice value)
+{
+    struct buf copy = {0};
+    if (!is_observed(m, key)) return put_row(m, key, value);
+    notify(m, &key, &value, &copy);
+    put_row(m, key, value);
+    buf_free(&copy);
+}
+
 void omap_put_at(struct omap *m, struct slice key, struct slice value, const struct omap_spot *spot)
 {
     struct omap_page *p = spot->page;
     unsigned at = spot->at;
     bool there = p && spot->shape == m->shape && m->root->refs == 1 && p->slot[at].vlen == value.n &&
                  slice_eq(omap__key(p, at), key);
-    if (!there || value.n > OMAP_INLINE_MAX) {
+    if (!there || value.n > OMAP_INLINE_MAX || is_observed(m, key)) {
         omap_put(m, key, value);
         return;
     }
@@ -467,7 +509,7 @@ void omap_put_at(struct omap *m, struct slice key, struct slice value, const str
 
 /* ---- deletion ---------------------------------------------------------------------------------------------------- */
 
-bool omap_del(struct omap *m, struct slice key)
+static bool delete_row(struct omap *m, struct slice key)
 {
     check(!m->frozen);
     struct path path;
@@ -481,4 +523,14 @@ bool omap_del(struct omap *m, struct slice key)
     omap__remove(path.v[d].page, at);
     settle(m, &path);
     return true;
+}
+
+bool omap_del(struct omap *m, struct slice key)
+{
+    struct buf copy = {0};
+    if (!is_observed(m, key)) return delete_row(m, key);
+    notify(m, &key, NULL, &copy);
+    bool found = delete_row(m, key);
+    buf_free(&copy);
+    return found;
 }

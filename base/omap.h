@@ -48,6 +48,27 @@ void omap_put_at(struct omap *m, struct slice key, struct slice value, const str
 /* False if there was none. `key` may point into m itself. */
 bool omap_del(struct omap *m, struct slice key);
 
+/* An observer is called before each put or deletion of a key that it wants. It may change rows that it does not want.
+ * `value` is NULL for a deletion. */
+struct omap_observer {
+    void *ctx;
+    bool (*wants)(void *ctx, struct slice key);
+    void (*before)(void *ctx, struct slice key, const struct slice *value);
+};
+void omap_observe(struct omap *m, const struct omap_observer *observer);        /* NULL removes the observer */
+
+/* A view is a read-only map whose rows come from a source. It supports gets and iterators. */
+struct omap_direction {
+    bool forward, inclusive;
+};
+struct omap_source {
+    void *ctx;
+    bool (*get)(void *ctx, struct slice key, struct slice *value);
+    /* Finds the row that is nearest to `from`. The results must stay valid while the view is in use. */
+    bool (*step)(void *ctx, struct slice from, struct omap_direction to, struct slice *key, struct slice *value);
+};
+struct omap *omap_new_view(const struct omap_source *source);
+
 /* An iterator is a plain value; it is valid until the next change of its map. */
 #define OMAP_DEPTH_MAX 16
 struct omap_iter {
@@ -57,6 +78,7 @@ struct omap_iter {
         unsigned at;
     } path[OMAP_DEPTH_MAX];
     unsigned depth;
+    struct slice key, value;    /* in a view */
     bool valid;
 };
 

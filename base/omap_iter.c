@@ -51,8 +51,15 @@ static bool locate(struct omap_iter *it, const struct omap *m, struct slice key)
     return omap__find(p, key, &it->path[d].at);
 }
 
+static bool step_in_view(struct omap_iter *it, const struct omap *m, struct slice from, bool forward, bool inclusive)
+{
+    it->m = m;
+    return it->valid = m->source.step(m->source.ctx, from, (struct omap_direction){forward, inclusive}, &it->key, &it->value);
+}
+
 bool omap_seek(struct omap_iter *it, const struct omap *m, struct slice key)
 {
+    if (m->source.step) return step_in_view(it, m, key, true, true);
     locate(it, m, key);
     it->valid = it->path[it->depth].at < page_at(it, it->depth)->n;
     return it->valid || leave_leaf(it, true);
@@ -60,6 +67,7 @@ bool omap_seek(struct omap_iter *it, const struct omap *m, struct slice key)
 
 bool omap_seek_le(struct omap_iter *it, const struct omap *m, struct slice key)
 {
+    if (m->source.step) return step_in_view(it, m, key, false, true);
     if (locate(it, m, key)) return it->valid = true;
     if (it->path[it->depth].at == 0) return leave_leaf(it, false);
     it->path[it->depth].at--;
@@ -69,6 +77,7 @@ bool omap_seek_le(struct omap_iter *it, const struct omap *m, struct slice key)
 bool omap_next(struct omap_iter *it)
 {
     if (!it->valid) return false;
+    if (it->m->source.step) return step_in_view(it, it->m, it->key, true, false);
     if (++it->path[it->depth].at < page_at(it, it->depth)->n) return true;
     return leave_leaf(it, true);
 }
@@ -76,6 +85,7 @@ bool omap_next(struct omap_iter *it)
 bool omap_prev(struct omap_iter *it)
 {
     if (!it->valid) return false;
+    if (it->m->source.step) return step_in_view(it, it->m, it->key, false, false);
     if (it->path[it->depth].at == 0) return leave_leaf(it, false);
     it->path[it->depth].at--;
     return true;
@@ -84,11 +94,13 @@ bool omap_prev(struct omap_iter *it)
 struct slice omap_iter_key(const struct omap_iter *it)
 {
     check(it->valid);
+    if (it->m->source.step) return it->key;
     return omap__key(page_at(it, it->depth), it->path[it->depth].at);
 }
 
 struct slice omap_iter_value(const struct omap_iter *it)
 {
     check(it->valid);
+    if (it->m->source.step) return it->value;
     return omap__value(page_at(it, it->depth), it->path[it->depth].at);
 }

@@ -2,6 +2,7 @@
 #ifndef QFS_OMAP_MAP_H
 #define QFS_OMAP_MAP_H
 
+#include "base/omap.h"
 #include "base/omap_page.h"
 
 struct omap {
@@ -9,7 +10,9 @@ struct omap {
     uint64_t count, digest;
     uint64_t bytes;             /* allocations of pages and blobs that this map reaches */
     uint64_t shape;             /* rises with every change but that of a value in its place */
-    bool frozen;                /* a snapshot */
+    bool frozen;                /* a snapshot or a view */
+    struct omap_observer observer;
+    struct omap_source source;  /* of a view */
 };
 
 /* The slots of a page are read next, all over: let their cache lines come at once instead of one after the other. The

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "fs/extent.h"
+#include "fs/history.h"
 #include "fs/payload.h"
 
 /* At pos of the log entry, references begin (+1) or end (-1). */
@@ -23,6 +24,7 @@ struct checker {
     struct buf *why;
     struct counters found, stored;
     uint64_t extents, extent_rows;   /* found from inodes, and all */
+    struct fs_snapshot_totals snapshots; /* found */
     struct buf named;                /* uint64_t each */
     struct buf borders;              /* struct border each */
 };
@@ -83,11 +85,16 @@ static int check_dir(struct checker *c, const struct inode *n)
                                                                      INO(n->a.ino));
 }
 
+static void count_reference(struct checker *c, const struct extent *e, int64_t step)
+{
+    struct border b[2] = {{e->loc.index, e->loc.off, step}, {e->loc.index, (uint64_t)e->loc.off + e->len, -step}};
+    if (fs__extent_in_log(e)) buf_append(&c->borders, b, sizeof(b));
+}
+
 static void count_extent(struct checker *c, const struct extent *e)
 {
-    struct border b[2] = {{e->loc.index, e->loc.off, 1}, {e->loc.index, (uint64_t)e->loc.off + e->len, -1}};
     c->extents++;
-    if (fs__extent_in_log(e)) buf_append(&c->borders, b, sizeof(b));
+    count_reference(c, e, 1);
 }
 
 static int check_extents(struct checker *c, const struct inode *n)
@@ -205,6 +212,30 @@ static int check_discard(struct checker *c, struct slice key, struct slice value
     return 0;
 }
 
+static int check_saved(struct checker *c, const struct omap_iter *it)
+{
+    struct saved_row row;
+    struct extent e;
+    struct fs_snapshot_totals totals = fs_snapshot_totals(c->fs);
+    if (!fs__saved_row(it, &row) || row.id > totals.last_id) return wrong(c, "a saved row is unreadable");
+    if (totals.count == 0 && !totals.sweeping) return wrong(c, "a saved row belongs to no snapshot");
+    if (row.key.p[0] != ROW_EXTENT || !row.present) return 0;
+    if (fs__extent_decode(row.key, row.value, &e)) return wrong(c, "a saved extent is invalid");
+    count_reference(c, &e, REFERENCE_SAVED);
+    return 0;
+}
+
+static int check_snapshots(struct checker *c)
+{
+    struct fs_snapshot_totals is = fs_snapshot_totals(c->fs);
+    for (struct fs_snapshot s = {0}, named; fs_snapshot_next(c->fs, s.id, &s); c->snapshots.count++)
+        if (!fs_snapshot_named(c->fs, s.name, &named) || named.id != s.id) return wrong(c, "snapshot %u has no name", s.id);
+    if (is.count != c->snapshots.count || is.retained != c->snapshots.retained)
+        return wrong(c, "the totals say that %u snapshots retain %llu bytes; there are %u and %llu", is.count, INO(is.retained),
+                     c->snapshots.count, INO(c->snapshots.retained));
+    return 0;
+}
+
 static int check_row(struct checker *c, struct slice key, struct slice value)
 {
     struct run x;
@@ -270,6 +301,7 @@ static int expect_run(struct checker *c, struct omap_iter *it, uint64_t index, c
         is.refs != must->refs)
         return wrong(c, "files refer %llu times to bytes [%llu, %llu) of log entry %llu; the payload rows differ",
                      INO(must->refs), INO(must->lo), INO(must->hi), INO(index));
+    if (fs__is_retained(is.refs)) c->snapshots.retained += is.hi - is.lo;
     omap_next(it);
     return 0;
 }
@@ -319,7 +351,7 @@ static int check_rows(struct checker *c)
     const uint8_t first = 0;
     int err = 0;
     for (bool ok = omap_seek(&it, c->fs->map, slice_of(&first, 1)); ok && !err; ok = omap_next(&it))
-        err = check_row(c, omap_iter_key(&it), omap_iter_value(&it));
+        err = omap_iter_key(&it).p[0] == ROW_SAVED ? check_saved(c, &it) : check_row(c, omap_iter_key(&it), omap_iter_value(&it));
     return err;
 }
 
@@ -333,6 +365,7 @@ int fs_check(const struct fs *fs, struct buf *why)
     if (!err) err = check_names(&c);
     if (!err) err = check_payload(&c);
     if (!err) err = check_counters(&c);
+    if (!err) err = check_snapshots(&c);
     buf_free(&c.named);
     buf_free(&c.borders);
     return err;

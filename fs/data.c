@@ -105,11 +105,12 @@ int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struc
     return fs__plan_check(&d->plan, &d->inode, &d->counters);
 }
 
-int fs__data_plan_copy(struct data *d, const struct fs *fs, uint64_t contents, uint64_t off, uint64_t to_off, uint64_t len)
+int fs__data_plan_copy(struct data *d, const struct fs *fs, const struct omap *from, uint64_t contents, uint64_t off,
+                       uint64_t to_off, uint64_t len)
 {
     struct extent_iter i;
     struct extent e;
-    int got = fs__extent_first(&i, fs->map, contents, off, &e);
+    int got = fs__extent_first(&i, from, contents, off, &e);
     for (; got > 0 && e.off < off + len; got = fs__extent_next(&i, &e)) {
         if (e.reserved && !d->leaves) continue;
         struct extent part = fs__extent_part(&e, off, off + len);
@@ -156,8 +157,8 @@ int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64
     if (any && !d->leaves) return fs__plan_init_bounded(&d->plan, fs, contents, lo, hi);
     d->plan = fs__plan_blank(contents, 0, FS_SIZE_MAX);
     if (!d->leaves) return 0;
-    int err = fs__data_plan_copy(d, fs, contents, 0, 0, lo);
-    return err ? err : fs__data_plan_copy(d, fs, contents, hi, hi, FS_SIZE_MAX - hi);
+    int err = fs__data_plan_copy(d, fs, fs->map, contents, 0, 0, lo);
+    return err ? err : fs__data_plan_copy(d, fs, fs->map, contents, hi, hi, FS_SIZE_MAX - hi);
 }
 
 int fs__data_plan_replace(struct data *d, const struct fs *fs, struct slice data, struct fs_loc loc)

@@ -30,7 +30,8 @@ int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struc
 int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64_t hi);
 /* Adds the extents of [off, off + len) of other contents to the plan, moved to `to_off`, and checks it. Reserved
  * extents are included only with d->leaves, when the file keeps its own. */
-int fs__data_plan_copy(struct data *d, const struct fs *fs, uint64_t contents, uint64_t off, uint64_t to_off, uint64_t len);
+int fs__data_plan_copy(struct data *d, const struct fs *fs, const struct omap *from, uint64_t contents, uint64_t off,
+                       uint64_t to_off, uint64_t len);
 /* Plans that data is all there is. */
 int fs__data_plan_replace(struct data *d, const struct fs *fs, struct slice data, struct fs_loc loc);
 /* Replaces the contents in the most frequent case, without a plan: the old ones are one inline extent, and so are the

@@ -9,7 +9,9 @@
 
 #include <stdlib.h>
 
+#include "fs/history.h"
 #include "fs/payload.h"
+#include "fs/retained.h"
 #include "fs/varint.h"
 
 enum { EXTENT_INLINE = 0, EXTENT_LOG = 1, EXTENT_RESERVED = 2 };
@@ -184,7 +186,7 @@ bool fs_some_extents(const struct fs *fs, struct fs_extent_at *at, uint32_t max,
         if (fs__inode_get(fs->map, ino, &n) || !fs__is_regular(&n)) continue;
         if (some_of(fs, n.contents, at, &max, emit, ctx)) return true;
     }
-    return false;
+    return fs__some_retained(fs, at, max, emit, ctx);
 }
 
 /* An inode's blocks are the sum over its extents, and an inline one takes one: if there is one block, it is the only
@@ -344,8 +346,9 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
         if (fs__extent_in_log(&p->add.v[i])) fs__payload_adjust(fs, p->add.v[i].loc, p->add.v[i].len, 1);
     for (size_t i = 0, next = 0; i < p->old.n; i++) {
         struct key k;
-        if (!put_again(p, p->old.v[i].off, &next))
-            check(omap_del(fs->map, fs__key_pair(&k, ROW_EXTENT, p->contents, p->old.v[i].off)));
+        struct slice key = fs__key_pair(&k, ROW_EXTENT, p->contents, p->old.v[i].off);
+        if (put_again(p, p->old.v[i].off, &next)) fs__history_preserve(fs, key);
+        else check(omap_del(fs->map, key));
         if (!fs__extent_in_log(&p->old.v[i])) continue;
         struct extent cut = fs__extent_part(&p->old.v[i], p->lo, p->hi);
         fs__payload_adjust(fs, cut.loc, cut.len, -1);

@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "fs/defrag.h"
 #include "fs/partial.h"
+#include "fs/snapshot.h"
 
 #define FS_ROOT_INO 1u
 #define FS_NAME_MAX 255u
@@ -100,6 +101,7 @@ struct fs {
                                        * log, and a key that is put belongs to ctx->uid */
     bool extended;                    /* the rules of batch 3 are in force; replicated, and never cleared once it is set */
     bool partial;                     /* a copy without extents: see fs/partial.h */
+    struct fs_snapshot newest;        /* without its name; all zero if there is no snapshot */
 };
 
 /* An empty filesystem: the root directory (mode 0755, owned by 0:0) and the counters. For a map without rows. */
@@ -146,7 +148,7 @@ void fs_usage(const struct fs *fs, struct fs_usage *out);
 uint64_t fs_reserved(const struct fs *fs);
 /* Returns how many bytes of the range are neither written nor reserved, or an error. */
 int64_t fs_unallocated(const struct fs *fs, uint64_t ino, uint64_t off, uint64_t len);
-/* Returns EPERM if the inode flags forbid open(2) with these O_* flags. */
+/* Returns EPERM if the inode flags forbid open(2) with these O_* flags, or EROFS for writing in a snapshot. */
 int fs_may_open(const struct fs_attr *attr, int open_flags);
 
 /* ---- changing: *out (where given, may be NULL) is the object's attributes afterwards ---- */
@@ -192,7 +194,8 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
 int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mode, uint64_t off, uint64_t len,
                  struct fs_attr *out);
 /* Shares the extents of [off, off + len) of one file with another; returns the bytes "copied": fewer where either side
- * has more than 16,384 extents there (one step's worth while fs_sweep has work), or this entry of the log has done enough. */
+ * has more than 16,384 extents there (one step's worth while fs_sweep has work), or this entry of the log has done enough.
+ * `ino` may have the tag of a snapshot. */
 int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
                       uint64_t to_off, uint64_t len, struct fs_attr *out);
 /* flags: XATTR_CREATE 1, XATTR_REPLACE 2. ENOSPC: one more than FS_XATTR_MAX. */
@@ -246,12 +249,15 @@ void fs_live_ranges(const struct fs *fs, uint64_t index, void (*emit)(void *ctx,
 void fs_all_ranges(const struct fs *fs, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len), void *ctx);
 /* Whose it is: the extents of all files that are in the log, `off` in the file, file by file from *at on (zeroed: the first)
  * until emit returns false or max files and extents were looked at. True: there may be more; *at is where to go on, where
- * emit returned false with that same extent. */
+ * emit returned false with that same extent. The pseudo files of FS_INO_RETAINED come last. */
 struct fs_extent_at {
     uint64_t ino, off;
 };
 typedef bool fs_extent_fn(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len);
 bool fs_some_extents(const struct fs *fs, struct fs_extent_at *at, uint32_t max, fs_extent_fn *emit, void *ctx);
+/* As fs_read(), but `ino` may also be such a pseudo file, of which only the retained pieces are emitted. */
+int64_t fs_read_stored(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
+                       void (*emit)(void *ctx, const struct fs_piece *piece), void *ctx);
 
 /* Walks everything and checks what must hold between the rows (link counts, parents, extents against payload
  * references, counters). 0, or -EUCLEAN with a text of the first contradiction. For tests and `quorumfs check`. */

@@ -5,6 +5,9 @@
 #include "fs/fs.h"
 
 enum {
+    ROW_SNAPSHOT = 'T',
+    ROW_SAVED = 'U',
+    ROW_SNAPSHOT_NAME = 'V',
     ROW_DISCARD = 'W',
     ROW_XATTR = 'a',
     ROW_NAME = 'b',

@@ -6,6 +6,7 @@ fs_sources = files(
   'dirent.c',
   'discard.c',
   'extent.c',
+  'history.c',
   'inode.c',
   'key.c',
   'list.c',
@@ -23,7 +24,10 @@ fs_sources = files(
   'paths.c',
   'payload.c',
   'protect.c',
+  'retained.c',
   'session.c',
+  'snapshot.c',
+  'view.c',
   'xattr.c',
 )
 fs_lib = static_library('qfs_fs', fs_sources, include_directories: root, dependencies: [base_dep])

@@ -28,29 +28,30 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
     return 0;
 }
 
-int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
-                      uint64_t to_off, uint64_t len, struct fs_attr *out)
+/* `from` is the tree that holds the source. */
+static int64_t copy_range(struct fs *fs, const struct fs_ctx *ctx, const struct fs *from, uint64_t ino, uint64_t off,
+                          uint64_t to_ino, uint64_t to_off, uint64_t len, struct fs_attr *out)
 {
     struct inode source;
     struct data d;
-    int err = fs__regular_get(fs->map, ino, &source);
+    int err = fs__regular_get(from->map, ino, &source);
     if (!err) err = fs__data_init(&d, fs, to_ino);
     if (!err) err = fs__may_modify(&d.inode);
     if (err) return err;
     len = off < source.a.size ? min_u64(len, source.a.size - off) : 0;
     err = fs__range_check(to_off, len);
     if (err) return err;
-    if (ino == to_ino && len && off < to_off + len && to_off < off + len) return -EINVAL;
+    if (from == fs && ino == to_ino && len && off < to_off + len && to_off < off + len) return -EINVAL;
     if (len) {
         uint64_t end, to_end;
         unsigned most = fs_unswept(fs) ? fs__step(fs) : PIECES_MAX;     /* copies must not outrun fs_sweep */
         unsigned max = fs->freed > most ? PIECES_LATE : most;
-        err = fs__extent_reach(fs->map, source.contents, off, off + len, max, &end);
+        err = fs__extent_reach(from->map, source.contents, off, off + len, max, &end);
         if (!err) err = fs__extent_reach(fs->map, d.inode.contents, to_off, to_off + len, max, &to_end);
         if (err) return err;
         len = min_u64(end - off, to_end - to_off);
         err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, to_off, to_off + len);
-        if (!err) err = fs__data_plan_copy(&d, fs, source.contents, off, to_off, len);
+        if (!err) err = fs__data_plan_copy(&d, fs, from->map, source.contents, off, to_off, len);
         if (!err) {
             fs__data_apply(&d, fs, ctx, max_u64(d.inode.a.size, to_off + len));
             fs__data_store(&d, fs);
@@ -60,4 +61,16 @@ int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uin
     }
     fs__attr_out(&d.inode, out);
     return (int64_t)len;
+}
+
+int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
+                      uint64_t to_off, uint64_t len, struct fs_attr *out)
+{
+    struct fs_snapshot snapshot;
+    struct fs_view view;
+    if (!fs_snapshot_tagged(fs, ino, &snapshot)) return copy_range(fs, ctx, fs, ino, off, to_ino, to_off, len, out);
+    fs_view_open(&view, fs, &snapshot, NULL);
+    int64_t copied = copy_range(fs, ctx, &(struct fs){.map = view.map}, fs_untagged(ino), off, to_ino, to_off, len, out);
+    fs_view_close(&view);
+    return copied;
 }

@@ -46,10 +46,16 @@ void fs_export_entry(const struct fs *fs, uint64_t dir, struct slice name, struc
     put_slice16(out, row_or_empty(fs, fs__key_name(&k, ROW_ENTRY, dir, name)));
 }
 
+bool fs_inos_exhausted(const struct fs *fs)
+{
+    struct counters counters;
+    return fs__counters_get(fs->map, &counters) == 0 && counters.next_ino > FS_INO_END - UINT32_MAX;
+}
+
 uint64_t fs_reserve_inos(struct fs *fs, uint64_t count)
 {
     struct counters counters;
-    if (fs__counters_get(fs->map, &counters)) return 0;
+    if (fs__counters_get(fs->map, &counters) || fs_inos_exhausted(fs)) return 0;
     counters.next_ino += count;
     fs__counters_put(fs->map, &counters);
     return counters.next_ino - count;

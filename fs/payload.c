@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "fs/history.h"
 #include "fs/varint.h"
 
 struct runs {
@@ -113,7 +114,8 @@ bool fs__payload_shared(const struct omap *map, struct fs_loc loc, uint32_t len)
 struct adjust {
     struct fs *fs;
     uint64_t index, lo, hi;
-    int sign;
+    int64_t step;
+    int64_t retained;         /* the change of fs_snapshot_totals.retained */
     struct runs out;
 };
 
@@ -131,11 +133,12 @@ static void emit_run(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t refs)
 /* Bytes of the changed range, all with `refs` references before. */
 static void emit_changed(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t refs)
 {
-    if (lo >= hi || (refs == 0 && a->sign < 0)) return;
-    uint64_t now = a->sign > 0 ? refs + 1 : refs - 1;
+    if (lo >= hi || (refs == 0 && a->step < 0)) return;
+    uint64_t now = refs + (uint64_t)a->step;
+    a->retained += (fs__is_retained(now) - fs__is_retained(refs)) * (int64_t)(hi - lo);
     if ((refs == 0 || now == 0) && a->fs->on_live) {
         struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
-        a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->sign);
+        a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->step > 0 ? 1 : -1);
     }
     emit_run(a, lo, hi, now);
 }
@@ -172,16 +175,17 @@ static void store(struct omap *map, uint64_t index, const struct runs *was, cons
     }
 }
 
-void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int sign)
+void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step)
 {
-    check(sign == 1 || sign == -1);
-    struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len, .sign = sign};
+    check(step == 1 || step == -1 || step == REFERENCE_SAVED || step == -REFERENCE_SAVED);
+    struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len, .step = step};
     struct runs rows;
     runs_init(&rows);
     runs_init(&a.out);
     check(runs_load(fs->map, loc.index, a.lo, a.hi, &rows) == 0);
     compute(&a, &rows);
     store(fs->map, loc.index, &rows, &a.out);
+    if (a.retained) fs__retained_add(fs->map, a.retained);
     runs_free(&a.out);
     runs_free(&rows);
 }

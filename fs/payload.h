@@ -4,6 +4,10 @@
 
 #include "fs/key.h"
 
+/* The references of saved extents (fs/history.h) are counted in the upper half of `refs`. */
+#define REFERENCE_SAVED (INT64_C(1) << 32)
+static inline bool fs__is_retained(uint64_t refs) { return refs && refs % REFERENCE_SAVED == 0; }
+
 /* A run of payload bytes of one log entry, [lo, hi), each referred to by `refs` extents. */
 struct run {
     uint64_t lo, hi, refs;
@@ -17,7 +21,8 @@ int fs__run_decode(struct slice key, struct slice row, struct run *out);
 int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, bool must_live);
 /* Returns whether any of these bytes has more than one reference. */
 bool fs__payload_shared(const struct omap *map, struct fs_loc loc, uint32_t len);
-/* One reference more (+1) or less (-1) to each of these bytes, after a successful fs__payload_check. */
-void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int sign);
+/* One reference more (+1) or less (-1) to each of these bytes, after a successful fs__payload_check. For a saved
+ * extent, `step` is REFERENCE_SAVED with that sign. */
+void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step);
 
 #endif

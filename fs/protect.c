@@ -26,6 +26,7 @@ int fs_setflags(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t 
 
 int fs_may_open(const struct fs_attr *attr, int open_flags)
 {
+    if (fs_tag_of(attr->ino) && (open_flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY) return -EROFS;
     if (open_flags & O_TRUNC) return attr->flags & FS_FLAGS_PROTECTING ? -EPERM : 0;
     if ((open_flags & O_ACCMODE) == O_RDONLY) return 0;
     return attr->flags & (open_flags & O_APPEND ? FS_FLAG_IMMUTABLE : FS_FLAGS_PROTECTING) ? -EPERM : 0;

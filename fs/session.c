@@ -12,6 +12,7 @@
  * leaves its contents to a new file of that kind. A session that owes for very many files and ends keeps the rest
  * of its debts, without being registered: fs_sweep() answers for them, too. */
 #include "fs/data.h"
+#include "fs/history.h"
 #include "fs/session.h"
 
 int fs__funeral_init(struct funeral *f, const struct omap *map, const struct inode *n, const struct counters *c)
@@ -234,12 +235,14 @@ void fs_sweep(struct fs *fs)
         if (!free_portion(fs, ino)) bury(fs, ino);
     }
     while (fs->freed < fs__step(fs) && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
+    fs__history_sweep(fs);
 }
 
 bool fs_unswept(const struct fs *fs)
 {
     uint64_t ino;
-    return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map);
+    return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map) ||
+           fs_snapshot_totals(fs).sweeping;
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)

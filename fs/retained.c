@@ -1,0 +1,53 @@
+/* retained.c - see retained.h. */
+#include "fs/retained.h"
+
+#include "fs/payload.h"
+
+/* Moves to the payload row that holds this byte of the entry, or to one before the next row that could. */
+static void seek_run(struct omap_iter *it, const struct omap *map, uint64_t index, uint64_t off)
+{
+    struct key k;
+    struct slice key = fs__key_pair(&k, ROW_PAYLOAD, index, off);
+    if (!omap_seek_le(it, map, key) || !fs__key_of(omap_iter_key(it), ROW_PAYLOAD, index)) omap_seek(it, map, key);
+}
+
+static bool run_here(const struct omap_iter *it, uint64_t *index, struct run *run)
+{
+    if (!it->valid || !fs__key_of_kind(omap_iter_key(it), ROW_PAYLOAD)) return false;
+    *index = fs__key_get_id(omap_iter_key(it));
+    return fs__run_decode(omap_iter_key(it), omap_iter_value(it), run) == 0;
+}
+
+bool fs__some_retained(const struct fs *fs, struct fs_extent_at *at, uint32_t max, fs_extent_fn *emit, void *ctx)
+{
+    struct omap_iter it;
+    struct run run;
+    uint64_t index;
+    if (fs_snapshot_totals(fs).retained == 0) return false;
+    if (!(at->ino & FS_INO_RETAINED)) *at = (struct fs_extent_at){.ino = FS_INO_RETAINED};
+    for (seek_run(&it, fs->map, at->ino & ~FS_INO_RETAINED, at->off); run_here(&it, &index, &run); omap_next(&it)) {
+        if (at->ino != (FS_INO_RETAINED | index)) *at = (struct fs_extent_at){.ino = FS_INO_RETAINED | index};
+        if (run.hi <= at->off) continue;
+        if (max-- == 0) return true;
+        struct fs_loc loc = {.index = index, .off = (uint32_t)max_u64(run.lo, at->off)};
+        if (fs__is_retained(run.refs) && !emit(ctx, at->ino, loc.off, loc, (uint32_t)(run.hi - loc.off))) return true;
+        at->off = run.hi;
+    }
+    return false;
+}
+
+int64_t fs_read_stored(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
+                       void (*emit)(void *ctx, const struct fs_piece *piece), void *ctx)
+{
+    struct omap_iter it;
+    struct run run;
+    uint64_t index, wanted = ino & ~FS_INO_RETAINED;
+    if (!(ino & FS_INO_RETAINED)) return fs_read(fs, ino, off, len, emit, ctx);
+    seek_run(&it, fs->map, wanted, off);
+    for (; run_here(&it, &index, &run) && index == wanted && run.lo < off + len; omap_next(&it)) {
+        uint64_t lo = max_u64(run.lo, off), hi = min_u64(run.hi, off + len);
+        struct fs_piece piece = {.kind = FS_PIECE_LOG, .file_off = lo, .len = (uint32_t)(hi - lo), .loc = {index, (uint32_t)lo}};
+        if (lo < hi && fs__is_retained(run.refs)) emit(ctx, &piece);
+    }
+    return len;
+}
