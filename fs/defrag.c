@@ -63,7 +63,8 @@ bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *ru
     struct extent e;
     bool found = first_extent(fs, ino, run->off, &it, &e);
     for (; found && e.off<run->off + run->len; found = fs__extent_next(&it, &e)> 0)
-        if (fs__extent_in_log(&e) && (e.loc.index <= fs->newest.index || fs__payload_shared(fs->map, e.loc, e.len))) return true;
+        if (fs__extent_in_log(&e) && (e.loc.index <= fs->newest.index || fs__payload_shared(fs->map, e.loc, e.len)))
+            return true;
     return false;
 }
 

@@ -117,7 +117,8 @@ static bool is_needed(const struct fs *fs, const struct omap_iter *it, const str
     if (!fs__snapshot_at_most(fs, row->id, &snapshot) || fs__key_get_id(row->key) >= snapshot.next_ino) return false;
     omap_prev(&back);
     if (fs__saved_row(&back, &other) && slice_eq(other.key, row->key) && other.id >= snapshot.id) return false;
-    return row->present || fs__saved_find(fs->map, row->key, row->id + 1, &other) || omap_get(fs->map, row->key, &current);
+    return row->present || fs__saved_find(fs->map, row->key, row->id + 1, &other) ||
+           omap_get(fs->map, row->key, &current);
 }
 
 static void drop(struct fs *fs, struct slice saved_key, const struct saved_row *row)

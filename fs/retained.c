@@ -46,7 +46,8 @@ int64_t fs_read_stored(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t
     seek_run(&it, fs->map, wanted, off);
     for (; run_here(&it, &index, &run) && index == wanted && run.lo < off + len; omap_next(&it)) {
         uint64_t lo = max_u64(run.lo, off), hi = min_u64(run.hi, off + len);
-        struct fs_piece piece = {.kind = FS_PIECE_LOG, .file_off = lo, .len = (uint32_t)(hi - lo), .loc = {index, (uint32_t)lo}};
+        struct fs_piece piece = {
+            .kind = FS_PIECE_LOG, .file_off = lo, .len = (uint32_t)(hi - lo), .loc = {index, (uint32_t)lo}};
         if (lo < hi && fs__is_retained(run.refs)) emit(ctx, &piece);
     }
     return len;

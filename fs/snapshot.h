@@ -61,8 +61,9 @@ struct fs_snapshot_totals fs_snapshot_totals(const struct fs *fs);
 
 /* A read-only filesystem with the contents of a snapshot. Its inode numbers carry no tag.
  *
- * A view skips the rows that are newer than its snapshot. With `gaps`, it remembers long runs of such rows, and it gives
- * up after a bounded number of them. The caller must then discard its results and try again, which makes progress. */
+ * A view skips the rows that are newer than its snapshot. With `gaps`, it remembers long runs of such rows, and it
+ * gives up after a bounded number of them. The caller must then discard its results and try again, which makes
+ * progress. */
 struct fs_view {
     struct omap *map; /* for a struct fs */
     bool exhausted;
@@ -72,8 +73,8 @@ struct fs_view {
     uint32_t id, budget;
     uint64_t next_ino;
 };
-/* `gaps` is NULL, or a map that all views of `fs` share and that is not replicated. The view must keep its address, and it
- * is valid until the next change of `fs`. */
+/* `gaps` is NULL, or a map that all views of `fs` share and that is not replicated. The view must keep its address, and
+ * it is valid until the next change of `fs`. */
 void fs_view_open(struct fs_view *view, const struct fs *fs, const struct fs_snapshot *snapshot, struct omap *gaps);
 void fs_view_close(struct fs_view *view);
 

@@ -30,7 +30,8 @@ static bool current_neighbour(const struct omap *rows, struct slice from, struct
 {
     struct omap_iter it;
     bool found = to.forward ? omap_seek(&it, rows, from) : omap_seek_le(&it, rows, from);
-    if (found && !to.inclusive && slice_eq(omap_iter_key(&it), from)) found = to.forward ? omap_next(&it) : omap_prev(&it);
+    if (found && !to.inclusive && slice_eq(omap_iter_key(&it), from))
+        found = to.forward ? omap_next(&it) : omap_prev(&it);
     if (found) *key = omap_iter_key(&it);
     return found;
 }
@@ -41,8 +42,10 @@ static bool saved_neighbour(const struct omap *rows, struct slice from, struct o
     struct omap_iter it;
     struct saved_row saved;
     struct slice bound = fs__saved_key(&k, from, to.forward == to.inclusive ? 0 : UINT32_MAX);
-    if (to.forward) omap_seek(&it, rows, bound);
-    else omap_seek_le(&it, rows, bound);
+    if (to.forward)
+        omap_seek(&it, rows, bound);
+    else
+        omap_seek_le(&it, rows, bound);
     /* Only a caller's key with a zero byte in its name can sort among the saved rows of an earlier key. */
     while (to.forward && fs__saved_row(&it, &saved) && slice_cmp(saved.key, from) < 0) omap_next(&it);
     if (!fs__saved_row(&it, &saved)) return false;
@@ -117,16 +120,20 @@ static bool view_step(void *ctx, struct slice from, struct omap_direction to, st
         if (!start.n) start = *key;
         from = *key;
         to.inclusive = false;
-        if (gap_before(view, from, &gap) && slice_cmp(from, gap.last) <= 0) from = to.forward ? gap.last : gap.first;
-        else if (++skipped >= GAP_ROWS_MIN && view->gaps) view->exhausted = --view->budget == 0;
+        if (gap_before(view, from, &gap) && slice_cmp(from, gap.last) <= 0)
+            from = to.forward ? gap.last : gap.first;
+        else if (++skipped >= GAP_ROWS_MIN && view->gaps)
+            view->exhausted = --view->budget == 0;
     }
-    if (skipped >= GAP_ROWS_MIN && view->gaps) remember_gap(view, to.forward ? (struct gap){start, from} : (struct gap){from, start});
+    if (skipped >= GAP_ROWS_MIN && view->gaps)
+        remember_gap(view, to.forward ? (struct gap){start, from} : (struct gap){from, start});
     return found;
 }
 
 void fs_view_open(struct fs_view *view, const struct fs *fs, const struct fs_snapshot *snapshot, struct omap *gaps)
 {
-    *view = (struct fs_view){.rows = fs->map, .gaps = gaps, .id = snapshot->id, .budget = SKIP_BUDGET, .next_ino = snapshot->next_ino};
+    *view = (struct fs_view){
+        .rows = fs->map, .gaps = gaps, .id = snapshot->id, .budget = SKIP_BUDGET, .next_ino = snapshot->next_ino};
     view->map = omap_new_view(&(struct omap_source){.ctx = view, .get = view_get, .step = view_step});
 }
 

@@ -10,6 +10,7 @@
 
 #include "fs/fs.h"
 #include "kv/proto/lease.h"
+#include "kv/proto/named.h"
 #include "kv/proto/snapshot.h"
 #include "kv/lock/lock.h"
 #include "raft/raft.h"
@@ -102,6 +103,12 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(SNAPSHOT_OPEN, 103, KV_CHANGE, 0, 0)                                                                                       \
     X(SNAPSHOT_SCAN, 104, KV_QUERY, A_OFF | A_LEN | A_NAME | A_DATA, R_DATA) /* directory NAME, cursor DATA, about LEN bytes */  \
     X(SNAPSHOT_READ, 105, KV_QUERY, A_OFF | A_LEN | A_DATA, R_DATA)  /* DATA: file ranges, LEN bytes in total */                 \
+    /* named snapshots: see kv/proto/named.h */                                                                                  \
+    X(SNAPSHOT_CREATE, 120, KV_CHANGE, A_NAME, R_OFF)                /* NAME may be empty; reply OFF: the id */                  \
+    X(SNAPSHOT_DELETE, 121, KV_CHANGE, A_NAME, 0)                                                                                \
+    X(SNAPSHOT_LIST, 122, KV_QUERY, A_OFF, R_DATA)                   /* those whose id is above OFF */                           \
+    X(SNAPSHOT_SCHEDULE, 123, KV_CHANGE, A_DATA, 0)                                                                              \
+    X(SNAPSHOT_DUE, 124, KV_CHANGE, A_OFF | A_OFF2, 0)               /* leader only: at time OFF, or expires snapshot OFF2 */    \
     /* certificates: NAME is a serial number */                                                                                  \
     X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
     X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \

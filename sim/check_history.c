@@ -147,6 +147,7 @@ static void outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code
     struct witness *w = arg;
     check(pos < w->nrecords);
     judge(w, &w->records[pos], what, code, reply);
+    sim__snapshots_follow(w);
     sim__after_record(w, &w->records[pos], reply);
     if (pos + 1 < w->nrecords) sim__before_record(w, &w->records[pos + 1]);
 }
@@ -350,6 +351,7 @@ void sim_check_history(struct sim_cluster *c, const struct sim_history *h, const
     if (fs_check(&w.store->fs, &why))
         sim_fail(c, "the filesystem is inconsistent: %.*s", (int)why.n, (const char *)why.p);
     buf_free(&why);
+    sim__snapshots_finish(&w);
     kv__store_free(w.store);
     free(w.changes);
     free(w.queries);

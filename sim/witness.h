@@ -11,6 +11,7 @@ struct gone;
 struct witness {
     struct sim_cluster *cluster;
     const struct sim_history *history;
+    struct buf snapshots; /* check_snapshots.c */
     struct kv__store *store;
     struct sim_record **changes; /* by (session, seq) */
     size_t nchanges;
@@ -43,5 +44,9 @@ void sim__after_batch(struct witness *w);
 /* A transaction was answered that bytes it had read are no longer kept. */
 void sim__said_gone(struct witness *w, const struct sim_record *r, const struct kv_reply *draft);
 void sim__after_all(struct witness *w);
+
+/* check_snapshots.c. The first follows each record. The second ends the check and deletes the snapshots of w->store. */
+void sim__snapshots_follow(struct witness *w);
+void sim__snapshots_finish(struct witness *w);
 
 #endif

@@ -51,6 +51,7 @@ struct sim_load {
     uint64_t inos[INOS]; /* files and directories seen lately */
     uint64_t sizes[INOS];
     uint64_t dirs[8];
+    uint32_t snapshots[4]; /* ids of snapshots created lately */
     uint64_t answered;
     struct trace trace;
 };
@@ -368,6 +369,30 @@ static void fs_change(struct client *c, struct call *call, struct kv_op *op)
     }
 }
 
+static void snapshot_operation(struct client *c, struct call *call, struct kv_op *op)
+{
+    struct sim_load *l = c->load;
+    uint32_t id = l->snapshots[prng_below(&l->rng, 4)];
+    uint64_t tag = id ? fs_snapshot_tag(id) : FS_TAG_LIST;
+    unsigned what = (unsigned)prng_below(&l->rng, 100);
+    if (what < 35) {
+        op->code = what < 20 ? KV_SNAPSHOT_CREATE : KV_SNAPSHOT_DELETE;
+        op->name = text(&call->name, "s%u", (unsigned)prng_below(&l->rng, 6));
+    } else if (what < 37) {
+        buf_clear(&call->data);
+        kv_schedule_encode(&(struct kv_schedule){.every_s = 1 + what % 2, .keep[KV_SNAPSHOT_EVERY] = 2}, &call->data);
+        *op = (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&call->data)};
+    } else if (what < 55) {
+        *op = (struct kv_op){.code = KV_COPY_RANGE, .ino = any_ino(l) | tag};
+        op->len = prng_below(&l->rng, 30000);
+        op->ino2 = any_ino(l);
+    } else {
+        if (what < 60) fs_change(c, call, op);
+        else fs_query(c, call, op);
+        op->ino |= tag;
+    }
+}
+
 /* ---- calls ---- */
 
 static void pump(struct client *c);
@@ -403,7 +428,8 @@ static void learn(struct sim_load *l, const struct sim_record *r, const struct k
 {
     uint64_t ino = reply->attr.ino;
     struct kv_op op;
-    if (reply->status < 0 || !ino || kv_op_decode(buf_slice(&r->op), &op)) return;
+    if (r->code == KV_SNAPSHOT_CREATE && reply->status == 0) l->snapshots[prng_below(&l->rng, 4)] = (uint32_t)reply->off;
+    if (reply->status < 0 || !ino || fs_tag_of(ino) || kv_op_decode(buf_slice(&r->op), &op)) return;
     if (op.name.n >= strlen(SIM_APPEND_ONLY) && memcmp(op.name.p, SIM_APPEND_ONLY, strlen(SIM_APPEND_ONLY)) == 0)
         return;
     if (S_ISDIR(reply->attr.mode))
@@ -475,6 +501,8 @@ static void begin(struct client *c, struct call *call)
         call->last = c->left == 1;
         if (call->last)
             append_token(c, call, &op);
+        else if (l->opt.snapshots && prng_chance(&l->rng, 10))
+            snapshot_operation(c, call, &op);
         else if (!prng_chance(&l->rng, l->opt.fs_percent))
             kv_operation(c, call, &op);
         else if (prng_chance(&l->rng, l->opt.read_percent))

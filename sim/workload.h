@@ -15,6 +15,7 @@ struct sim_load_options {
     uint32_t ttl_ms;
     bool mounts;      /* some sessions are mounts' */
     bool single_keys; /* no transactions */
+    bool snapshots; /* named snapshots are created, read, scheduled and deleted */
     bool rare;        /* also operations that are seldom asked for, values larger than a segment, calls with a deadline */
     bool pieces;      /* some files get more extents than one entry of the log may free */
 };

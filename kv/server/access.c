@@ -80,8 +80,17 @@ static bool audit_revocation(const struct kv__conn *c, const struct kv_op *op)
     return audit(c, action);
 }
 
+static bool audit_snapshots(const struct kv__conn *c, const struct kv_op *op)
+{
+    char action[TEXT_MAX];
+    snprintf(action, sizeof action, "snapshot delete %.*s", (int)min_u64(op->name.n, ADDR_MAX),
+             (const char *)op->name.p);
+    return audit(c, op->code == KV_SNAPSHOT_DELETE ? action : "snapshot schedule");
+}
+
 int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
 {
+    if (op->code == KV_SNAPSHOT_DELETE || op->code == KV_SNAPSHOT_SCHEDULE) return audit_snapshots(c, op) ? 0 : -EACCES;
     if (op->code == KV_CERT_REVOKE) return audit_revocation(c, op) ? 0 : -EACCES;
     return role_of(c) != ROLE_READ_ONLY || only_reads(op) ? 0 : -EROFS;
 }

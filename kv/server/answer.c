@@ -11,6 +11,7 @@
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
+#include "kv/store/named.h"
 
 #include <stdlib.h>
 
@@ -45,7 +46,7 @@ static size_t cost_of(const struct kv__query *q)
     if (q->op.code == KV_READ || kv__any_node_op(q->op.code)) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_READ_PROBE) return min_u64(min_u64(q->op.len, q->op.off2), KV_DATA_MAX) + 1;
     if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
-    if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST) return KV_PAGE_MAX;
+    if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST || q->op.code == KV_SNAPSHOT_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
     if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;
     if (q->op.code == KV_CAS) return q->op.name2.n + 1;
@@ -180,7 +181,7 @@ static bool must_wait(struct kv__query *q, size_t bytes)
 static bool seeks_on(struct kv__query *q, const struct kv__result *res)
 {
     struct kv_op first;
-    if (q->op.code != KV_SEEK) return false;
+    if (q->op.code != KV_SEEK) return res->more;
     check(kv_op_decode(slice_of(q->bytes, q->nbytes), &first) == 0);
     bool cut = res->reply.status == -ENXIO && q->op.off != first.off;
     if (cut) q->op = first;
@@ -205,7 +206,8 @@ static void execute(struct kv__query *q, bool lease)
     }
     if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &s->res.reply)) return;
     if (seeks_on(q, &s->res)) {
-        kv__flow_took(q->conn, KV_TURN_BYTES / KV_TURN_SEEKS);
+        q->resumed = true;
+        kv__flow_took(q->conn, kv__named_answers(&q->op) ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
     } else if (s->res.npieces) {
         kv__query_payload(q, &s->res);
@@ -220,7 +222,7 @@ static bool has_turn(const struct kv__query *q)
     const struct kv_server *s = q->server;
     size_t bytes = max_u64(q->want, q->cost);
     if (s->turn_bytes > KV_TURN_BYTES) bytes = max_u64(bytes, true_cost_of(q));
-    if (q->op.code == KV_SEEK && s->turn_bytes > KV_TURN_BYTES) bytes = KV_SMALL_ANSWER + 1;
+    if ((q->op.code == KV_SEEK || q->resumed) && s->turn_bytes > KV_TURN_BYTES) bytes = KV_SMALL_ANSWER + 1;
     return kv__flow_may_answer(q->conn, bytes);
 }
 

@@ -2,7 +2,7 @@
  *
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
-#include "kv/server/server.h"
+#include "kv/server/space.h"
 
 #define REVIEW_NS (100 * NS_PER_MS)
 /* Waiting changes must not trigger the backpressure that would keep holders from returning their leases. */
@@ -113,9 +113,14 @@ static void review_changes(struct kv__conn *c, uint64_t now)
         struct kv__query *q = query_of(link);
         stopped |= conflicts(q, kv__leases_recall);
         stopped = stopped || (q->call.seq != successor && behind_barrier(c->server->store, &q->call));
+        int refusal = !stopped && q->awaits_space ? kv__space_admit(c->server, &q->op, q->nbytes) : 0;
+        stopped = stopped || (refusal && kv__snapshots_make_space(c->server, &q->op));
         if (stopped) continue;
         successor = q->call.seq + 1;
-        kv__propose(c->server, c, &q->call, &q->op, slice_of(q->bytes, q->nbytes), unpark(link));
+        if (refusal)
+            kv__propose_refusal(c->server, c, &q->call, q->op.code, refusal, unpark(link));
+        else
+            kv__propose(c->server, c, &q->call, &q->op, slice_of(q->bytes, q->nbytes), unpark(link));
     }
     if (stopped) review_by(c->server, now + REVIEW_NS);
 }

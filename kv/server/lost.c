@@ -27,7 +27,9 @@ static void put_name(const struct kv_server *s, uint64_t ino, struct buf *out)
 {
     size_t begin = out->n;
     char text[32];
-    if (fs_keys(&s->store->fs, ino, first_name, out) || out->n == begin) {
+    if (ino & FS_INO_RETAINED || fs_tag_of(ino)) {
+        put_bytes(out, slice_str("(data of a snapshot)"));
+    } else if (fs_keys(&s->store->fs, ino, first_name, out) || out->n == begin) {
         int n = snprintf(text, sizeof text, "(inode %" PRIu64 ")", ino);
         buf_append(out, text, (size_t)n);
     }
@@ -65,7 +67,7 @@ static bool next_piece(const struct kv_server *s, const struct kv__lost_part *p,
 {
     struct wanted w = {.index = p->index};
     for (int64_t n = 1; at < p->end && n > 0 && !w.found; at += (uint64_t)n) {
-        n = fs_read(&s->store->fs, p->ino, at, (uint32_t)min_u64(p->end - at, LOOK_BYTES), look, &w);
+        n = fs_read_stored(&s->store->fs, p->ino, at, (uint32_t)min_u64(p->end - at, LOOK_BYTES), look, &w);
         if (n < 0) return false;
     }
     *out = w.piece;

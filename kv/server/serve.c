@@ -232,7 +232,11 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     int refusal = kv__space_admit(s, op, bytes.n);
     if (refusal == -ENOSPC && node_hand_over(s->node)) return kv__send_redirect(c, call->id);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
-    if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
+    if (refusal && kv__snapshots_make_space(s, op)) {
+        if (!q) q = kv__query_new(c, call, bytes);
+        q->awaits_space = true;
+        kv__blocked_add_change(q);
+    } else if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
     else if (kv__blocked_ahead(c, call)) kv__blocked_add_change(q ? q : kv__query_new(c, call, bytes));
     else kv__propose(s, c, call, op, bytes, q);
 }
@@ -243,6 +247,7 @@ static bool forbidden(const struct kv_op *op)
     struct kv_txn t;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
     if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE) return true;
+    if (op->code == KV_SNAPSHOT_DUE) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }

@@ -143,6 +143,7 @@ static void tick_fired(struct timer *t)
     kv__locks_tick(s);
     kv__propose_tick(s);
     kv__defrag_tick(s);
+    kv__snapshots_tick(s);
     node_check_space(s->node);
 }
 

@@ -12,6 +12,7 @@
 #include "kv/server/defrag.h"
 #include "kv/server/group.h"
 #include "kv/server/leases.h"
+#include "kv/server/snapshots.h"
 #include "kv/server/traffic.h"
 #include "kv/proto/txn.h"
 
@@ -93,6 +94,8 @@ struct kv__query {
     uint64_t poll_until;                    /* LEASE_POLL: when it is answered without a recall */
     unsigned tries;
     unsigned undecided;                     /* how often a change came back to be compared again */
+    bool resumed;                           /* a query that takes several loop iterations */
+    bool awaits_space;                      /* a change that has not been admitted yet */
     bool applied;                           /* a transaction whose draft is in `kept`; only bytes are missing */
     struct buf kept;                        /* of a transaction: what was looked at, later the draft */
     size_t cost, want;                      /* as counted in busy, 0: not started; the answer's size if known */
@@ -211,6 +214,7 @@ struct kv_server {
     struct kv__traffic traffic;
     struct kv__lost lost;
     struct kv__missing missing;
+    struct kv__expiry expiry;
     struct kv__leases leases;
     struct list admins;                     /* requests of admin.c that wait */
     struct timer admin_timer;

@@ -88,6 +88,7 @@ int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
     uint64_t in_flight = kv__flow_bytes(s) + bytes;
     uint64_t needed = in_flight + kv__leases_credit(s);
     bool has_reservations = fs_reserved(fs) > 0;
+    if (op->code != KV_WRITE && fs_inos_exhausted(fs)) return kv__full_disk_error(s->store, op);
     if (!node_disk_full(s->node, needed)) {
         if (op->code == KV_FALLOCATE) return reservation_fits(s, op, needed) ? 0 : -ENOSPC;
         if (!has_reservations || needed <= kv__space_available(s)) return 0;

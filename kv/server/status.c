@@ -1,5 +1,6 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
+#include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
 
@@ -132,6 +133,12 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, "defrag_pending", kv__defrag_pending(s));
     number(out, "defrag_bytes", s->store->rewritten_bytes);
     number(out, "backups", s->store->pins.n);
+    struct kv_snapshot_summary snapshots = kv__named_summary(s->store);
+    number(out, "snapshots", snapshots.totals.count);
+    number(out, "snapshot_bytes", snapshots.totals.retained);
+    number(out, "snapshot_newest_at", (uint64_t)s->store->fs.newest.time / NS_PER_S);
+    number(out, "snapshots_expired", snapshots.expired);
+    number(out, "snapshots_expired_at", (uint64_t)snapshots.expired_at / NS_PER_S);
     number(out, "sessions", s->store->sessions);
     number(out, "mounts", s->store->mounts);
     struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);

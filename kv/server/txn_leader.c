@@ -124,7 +124,7 @@ static void add_live(void *ctx, uint32_t off, uint32_t len)
 
 bool kv__piece_died(const struct kv__query *q, const struct kv__piece *p)
 {
-    if (q->op.code == KV_SNAPSHOT_READ) return false; /* Its pin keeps the bytes alive. */
+    if (q->op.code == KV_SNAPSHOT_READ && !(q->op.off & KV_SNAPSHOT_NAMED)) return false; /* Its pin keeps the bytes alive. */
     struct part part = {.from = p->off, .to = (uint64_t)p->off + p->len};
     fs_live_ranges(&q->server->store->fs, p->index, add_live, &part);
     return part.live < p->len;

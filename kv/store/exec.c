@@ -6,6 +6,7 @@
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
 #include "kv/store/changes.h"
 #include "kv/store/locks.h"
+#include "kv/store/named.h"
 #include "kv/proto/txn.h"
 #include "kv/store/revoked.h"
 
@@ -120,6 +121,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     bool held = st->cur.mount && (op->code == KV_RENAME ? op->mode & 1 : op->flags & 1);
     bool undecided = false;
     int err = -EINVAL;
+    r->status = st->level >= LEVEL_0_3 ? kv_changes_snapshot(op) : 0;
+    if (r->status) return true;
     switch (op->code) {
     case KV_MKNOD: err = fs_mknod(fs, &ctx, op->ino, op->name, op->mode, op->rdev, op->name2, &r->attr); break;
     case KV_CREATE: err = create(st, &ctx, op, r); break;
@@ -149,6 +152,9 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
     case KV_SNAPSHOT_PREPARE:
     case KV_SNAPSHOT_OPEN: err = kv__pins_exec(st, op); break;
+    case KV_SNAPSHOT_CREATE:
+    case KV_SNAPSHOT_DELETE:
+    case KV_SNAPSHOT_SCHEDULE: err = kv__named_exec(st, op, index, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;
     default: break;

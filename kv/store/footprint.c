@@ -12,7 +12,7 @@ struct walk {
 
 static void use(const struct walk *w, uint64_t ino, enum kv_access access)
 {
-    if (ino) w->visit(w->ctx, ino, access);
+    if (ino && !fs_tag_of(ino)) w->visit(w->ctx, ino, access);
 }
 
 static void use_name(const struct walk *w, uint64_t dir, enum kv_access on_dir, struct slice name,

@@ -110,7 +110,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     kv_footprint(&st->fs, op, check_inode, &s);
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
-    if (op->code == KV_SNAPSHOT_OPEN) check_snapshot(&s);
+    if (op->code == KV_SNAPSHOT_OPEN || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s);
     return s.found;
 }
 

@@ -174,12 +174,17 @@ static int read_ranges(const struct fs *fs, const struct kv_op *op, struct kv__r
     return reader_done(&in) && res->data.n == op->len ? 0 : -EINVAL;
 }
 
+int kv__tree_query(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct kv__result *res)
+{
+    int err = op->code == KV_SNAPSHOT_SCAN ? scan_page(fs, op, &res->data) : read_ranges(fs, op, res);
+    if (err) kv__query_blank(st, res);
+    res->reply.data = buf_slice(&res->data);
+    return err;
+}
+
 int kv__pins_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     struct fs fs;
     int err = kv__pins_find(st, op->off, &fs);
-    if (!err) err = op->code == KV_SNAPSHOT_SCAN ? scan_page(&fs, op, &res->data) : read_ranges(&fs, op, res);
-    if (err) kv__query_blank(st, res);
-    res->reply.data = buf_slice(&res->data);
-    return err;
+    return err ? err : kv__tree_query(st, &fs, op, res);
 }

@@ -3,6 +3,7 @@
 #include "kv/store/query.h"
 #include "fs/defrag.h"
 #include "kv/store/locks.h"
+#include "kv/store/named.h"
 #include "kv/store/revoked.h"
 
 #include <stdio.h>
@@ -242,6 +243,11 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     const struct fs *fs = &st->fs;
     struct kv_reply *r = &res->reply;
     kv__query_blank(st, res);
+    if (kv__named_answers(op)) {
+        int status = kv__named_query(st, op, res);
+        r->status = status;
+        return;
+    }
     int err = -EINVAL;
     switch (op->code) {
     case KV_LOOKUP: err = fs_lookup(fs, op->ino, op->name, &r->attr); break;

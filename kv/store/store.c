@@ -11,6 +11,7 @@
 #include "kv/store/store.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
+#include "kv/store/named.h"
 
 #include <stdlib.h>
 
@@ -66,6 +67,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     st->map = omap_new();
     st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st};
     st->level = LEVEL_0_1;
+    st->snapshot_gaps = omap_new();
     fs_format(&st->fs, 0);
     kv__history_init(&st->history);
     return st;
@@ -76,6 +78,7 @@ void kv__store_free(struct kv__store *st)
     if (!st) return;
     kv__restore_cancel(st);
     kv__pins_clear(st);
+    omap_free(st->snapshot_gaps);
     omap_free(st->map);
     buf_free(&st->scratch);
     buf_free(&st->draft);
@@ -117,6 +120,7 @@ void kv__store_load_state(struct kv__store *st)
     st->cluster = st->born ? load_u64(row.p + 8) : 0;
     st->sessions = st->born ? load_u64(row.p + 16) : 0;
     st->mounts = st->born ? load_u64(row.p + 24) : 0;
+    fs_snapshots_load(&st->fs);
     kv__lease_recount(st);
     st->cur.id = 0;
 }
@@ -297,6 +301,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_REWRITE:
         rewrite(st, &op, index, entry);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_SNAPSHOT_DUE:
+        kv__named_exec(st, &op, index, &reply);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

@@ -75,20 +75,45 @@ static void random_change(struct world *w, struct prng *rng, uint64_t source_tag
     w->ctx.now++;
     fs->freed = prng_chance(rng, 10) ? 100000 : 0; /* A busy entry leaves its work to the sweep. */
     switch (prng_below(rng, 16)) {
-    case 0: fs_mknod(fs, &w->ctx, ino, name, S_IFDIR | 0755, 0, S(""), NULL); break;
-    case 1: fs_mknod(fs, &w->ctx, ino, name, S_IFLNK | 0777, 0, S("target"), NULL); break;
+    case 0:
+        fs_mknod(fs, &w->ctx, ino, name, S_IFDIR | 0755, 0, S(""), NULL);
+        break;
+    case 1:
+        fs_mknod(fs, &w->ctx, ino, name, S_IFLNK | 0777, 0, S("target"), NULL);
+        break;
     case 2:
-    case 3: fs_mknod(fs, &w->ctx, ino, name, S_IFREG | 0644, 0, S(""), NULL); break;
-    case 4: fs_unlink(fs, &w->ctx, ino, name, false); break;
-    case 5: fs_rmdir(fs, &w->ctx, ino, name); break;
-    case 6: fs_rename(fs, &w->ctx, ino, name, other, random_name(rng), 0, false); break;
-    case 7: fs_link(fs, &w->ctx, other, ino, name, NULL); break;
-    case 8: fs_setxattr(fs, &w->ctx, ino, name, slice_of(data, len % 3), 0); break;
-    case 9: fs_removexattr(fs, &w->ctx, ino, name); break;
-    case 10: fs_setattr(fs, &w->ctx, ino, FS_SET_SIZE, &(struct fs_attr){.size = off * (len % 2)}, NULL); break;
-    case 11: fs_fallocate(fs, &w->ctx, ino, len % 2 ? FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE : 0, off, len * 3, NULL); break;
-    case 12: fs_copy_range(fs, &w->ctx, other | source_tag, off / 2, ino, off, len, NULL); break;
-    default: world_write(w, ino, off * (len % 4 != 0), data, len);
+    case 3:
+        fs_mknod(fs, &w->ctx, ino, name, S_IFREG | 0644, 0, S(""), NULL);
+        break;
+    case 4:
+        fs_unlink(fs, &w->ctx, ino, name, false);
+        break;
+    case 5:
+        fs_rmdir(fs, &w->ctx, ino, name);
+        break;
+    case 6:
+        fs_rename(fs, &w->ctx, ino, name, other, random_name(rng), 0, false);
+        break;
+    case 7:
+        fs_link(fs, &w->ctx, other, ino, name, NULL);
+        break;
+    case 8:
+        fs_setxattr(fs, &w->ctx, ino, name, slice_of(data, len % 3), 0);
+        break;
+    case 9:
+        fs_removexattr(fs, &w->ctx, ino, name);
+        break;
+    case 10:
+        fs_setattr(fs, &w->ctx, ino, FS_SET_SIZE, &(struct fs_attr){.size = off * (len % 2)}, NULL);
+        break;
+    case 11:
+        fs_fallocate(fs, &w->ctx, ino, len % 2 ? FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE : 0, off, len * 3, NULL);
+        break;
+    case 12:
+        fs_copy_range(fs, &w->ctx, other | source_tag, off / 2, ino, off, len, NULL);
+        break;
+    default:
+        world_write(w, ino, off * (len % 4 != 0), data, len);
     }
 }
 

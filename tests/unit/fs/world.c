@@ -81,7 +81,8 @@ static bool mark_extent(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc
 {
     struct tally *t = ctx;
     struct fs_attr attr;
-    assert_int_equal(fs_getattr(&t->w->fs, ino, &attr), 0);
+    if (ino & FS_INO_RETAINED) attr.size = UINT32_MAX;
+    else assert_int_equal(fs_getattr(&t->w->fs, ino, &attr), 0);
     assert_true(loc.index < t->w->entries && len > 0 && off + len <= attr.size);
     for (uint32_t i = loc.off; i < loc.off + len; i++) {
         assert_true(t->w->log[loc.index].live[i]);

@@ -1,0 +1,79 @@
+/* snapshots.c - see snapshots.h. */
+#include <inttypes.h>
+
+#include "kv/server/space.h"
+#include "kv/store/named.h"
+
+/* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
+#define CONFIRM_NS (3 * NS_PER_S)
+#define RECLAIM_NS (10 * NS_PER_S)
+#define EXPLAIN_NS (60 * NS_PER_S)
+
+static bool is_confirmed(struct kv__expiry *e, uint64_t now)
+{
+    if (!e->short_seen || now - e->short_seen > 2 * KV_TICK_NS) e->short_since = now;
+    e->short_seen = now;
+    return now - e->short_since >= CONFIRM_NS;
+}
+
+/* Returns true until the last deletion has had its effect. Less than a segment frees nothing and is not awaited. */
+static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
+{
+    struct kv__expiry *e = &s->expiry;
+    struct fs_snapshot snapshot;
+    if (e->deleting && e->term == s->term) {
+        if (fs_snapshot_get(&s->store->fs, e->deleting, &snapshot) || totals->sweeping) return true;
+        if (e->retained_before >= totals->retained + node_room_step(s->node) || totals->retained == 0) {
+            e->reclaim_until = now + RECLAIM_NS;
+            e->retained_before = 0;
+        }
+    }
+    e->deleting = 0;
+    return now < e->reclaim_until;
+}
+
+static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
+{
+    if (totals->retained == 0 || (s->expiry.explained_at && now - s->expiry.explained_at < EXPLAIN_NS)) return;
+    s->expiry.explained_at = now;
+    trace_warn(s->trace,
+               "the disks are full, and manual snapshots retain %" PRIu64 " bytes; see `quorumfs snapshot list`",
+               totals->retained);
+}
+
+/* Returns true while space may become free. */
+static bool expire_oldest(struct kv_server *s)
+{
+    struct kv__expiry *e = &s->expiry;
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    uint64_t now = clock_now(s->clock);
+    bool confirmed = is_confirmed(e, now);
+    if (awaits_deletion(s, &totals, now)) return true;
+    uint32_t oldest = totals.retained ? kv__named_oldest_scheduled(s->store) : 0;
+    if (!oldest) explain(s, &totals, now);
+    if (!oldest || !confirmed) return oldest != 0;
+    trace_warn(s->trace, "the disks are full: deleting the oldest scheduled snapshot");
+    e->deleting = oldest;
+    e->term = s->term;
+    e->retained_before = max_u64(e->retained_before, totals.retained);
+    kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off2 = oldest});
+    return true;
+}
+
+bool kv__snapshots_make_space(struct kv_server *s, const struct kv_op *op)
+{
+    /* A reservation that cannot fit in any case must not cost the history. */
+    uint64_t most =
+        kv__space_available(s) + max_u64(fs_snapshot_totals(&s->store->fs).retained, s->expiry.retained_before);
+    bool hopeless = op->code == KV_FALLOCATE && op->len > most && clock_now(s->clock) >= s->expiry.reclaim_until;
+    return !hopeless && expire_oldest(s);
+}
+
+void kv__snapshots_tick(struct kv_server *s)
+{
+    int64_t wall = clock_wall(s->clock);
+    if (!s->leading || s->store->level < LEVEL_0_3) return;
+    if (s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node)) expire_oldest(s);
+    if (wall > 0 && kv__named_due(s->store, (uint64_t)wall / NS_PER_S))
+        kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off = (uint64_t)wall / NS_PER_S});
+}

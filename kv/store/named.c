@@ -1,0 +1,204 @@
+/* named.c - see named.h. */
+#include "kv/store/named.h"
+
+#include <stdio.h>
+
+#include "kv/store/store.h"
+
+enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, NAME_BYTES = 80 };
+#define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
+#define TIME_MAX_S      ((uint64_t)INT64_MAX / NS_PER_S)
+
+static const uint8_t SCHEDULE_KEY[] = {'X'};
+
+struct schedule_row {
+    struct kv_schedule schedule;
+    uint64_t slot[KV_SNAPSHOT_KINDS];
+    uint64_t expired;
+    int64_t expired_at;
+};
+
+static struct schedule_row load_row(const struct omap *map)
+{
+    struct schedule_row row = {0};
+    struct slice bytes;
+    if (!omap_get(map, slice_of(SCHEDULE_KEY, sizeof SCHEDULE_KEY), &bytes)) return row;
+    struct reader in = reader_of(bytes);
+    kv_schedule_decode(&in, &row.schedule);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) row.slot[kind] = get_u64(&in);
+    row.expired = get_u64(&in);
+    row.expired_at = get_i64(&in);
+    return reader_done(&in) ? row : (struct schedule_row){0};
+}
+
+static void save_row(struct omap *map, const struct schedule_row *row)
+{
+    struct buf bytes = {0};
+    kv_schedule_encode(&row->schedule, &bytes);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) put_u64(&bytes, row->slot[kind]);
+    put_u64(&bytes, row->expired);
+    put_i64(&bytes, row->expired_at);
+    omap_put(map, slice_of(SCHEDULE_KEY, sizeof SCHEDULE_KEY), buf_slice(&bytes));
+    buf_free(&bytes);
+}
+
+struct kv_snapshot_summary kv__named_summary(const struct kv__store *st)
+{
+    struct schedule_row row = load_row(st->map);
+    return (struct kv_snapshot_summary){fs_snapshot_totals(&st->fs), row.schedule, row.expired, row.expired_at};
+}
+
+/* ---- names ---- */
+
+static unsigned days_in_month(unsigned year, unsigned month)
+{
+    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    bool leap_day = month == 1 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    return days[month] + (leap_day ? 1U : 0U);
+}
+
+/* Formats a name such as "daily-20260131-000000", in UTC. A pure folder cannot call gmtime(). */
+static size_t format_name(char name[NAME_BYTES], unsigned kind, uint64_t time_s)
+{
+    unsigned day = (unsigned)(time_s / DAY_S), second = (unsigned)(time_s % DAY_S), month = 0, year = 1970;
+    while (day >= days_in_month(year, month)) {
+        day -= days_in_month(year, month);
+        month = (month + 1) % 12;
+        year += month == 0;
+    }
+    return (size_t)snprintf(name, NAME_BYTES, "%s-%04u%02u%02u-%02u%02u%02u", kv_snapshot_kind_name(kind), year,
+                            month + 1, day + 1, second / HOUR_S, second / MINUTE_S % MINUTE_S, second % MINUTE_S);
+}
+
+/* ---- manual snapshots ---- */
+
+static uint32_t count_kind(const struct fs *fs, unsigned kind)
+{
+    uint32_t count = 0;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(fs, s.id, &s);) count += s.kind == kind;
+    return count;
+}
+
+static struct slice unused_name(const struct kv__store *st, char name[NAME_BYTES])
+{
+    struct fs_snapshot other;
+    size_t length = format_name(name, KV_SNAPSHOT_MANUAL, st->wall > 0 ? (uint64_t)st->wall / NS_PER_S : 0);
+    for (unsigned serial = 2; fs_snapshot_named(&st->fs, slice_str(name), &other); serial++)
+        snprintf(name + length, NAME_BYTES - length, "-%u", serial);
+    return slice_str(name);
+}
+
+static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+{
+    char name[NAME_BYTES];
+    struct fs_snapshot snapshot = {
+        .index = index, .time = st->wall, .name = op->name.n ? op->name : unused_name(st, name)};
+    kv__pins_session_ends(st, st->cur.id); /* This ends the session's SNAPSHOT_PREPARE. */
+    if (kv_snapshot_name_problem(snapshot.name)) return -EINVAL;
+    if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
+    int err = fs_snapshot_create(&st->fs, &snapshot);
+    reply->off = snapshot.id;
+    return err;
+}
+
+static int delete_snapshot(struct kv__store *st, uint32_t id)
+{
+    omap_free(st->snapshot_gaps);
+    st->snapshot_gaps = omap_new();
+    return fs_snapshot_delete(&st->fs, id);
+}
+
+/* ---- the schedule ---- */
+
+static uint64_t slot_start(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s)
+{
+    const uint64_t periods[KV_SNAPSHOT_KINDS] = {0, HOUR_S, DAY_S, WEEK_S, schedule->every_s};
+    uint64_t into = (now_s + (kind == KV_SNAPSHOT_WEEKLY ? MONDAY_OFFSET_S : 0)) % periods[kind];
+    return now_s - min_u64(now_s, into);
+}
+
+static bool is_due(const struct schedule_row *row, unsigned kind, uint64_t now_s)
+{
+    return row->schedule.keep[kind] && row->slot[kind] != slot_start(&row->schedule, kind, now_s);
+}
+
+bool kv__named_due(const struct kv__store *st, uint64_t now_s)
+{
+    struct schedule_row row = load_row(st->map);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (is_due(&row, kind, now_s)) return true;
+    return false;
+}
+
+static void keep_newest(struct kv__store *st, unsigned kind, uint32_t keep)
+{
+    uint32_t count = count_kind(&st->fs, kind);
+    for (struct fs_snapshot s = {0}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
+        if (s.kind == kind && delete_snapshot(st, s.id) == 0) count--;
+}
+
+static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
+{
+    struct schedule_row row = load_row(st->map);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
+        char name[NAME_BYTES];
+        if (!is_due(&row, kind, now_s)) continue;
+        row.slot[kind] = slot_start(&row.schedule, kind, now_s);
+        save_row(st->map, &row);
+        struct fs_snapshot other, snapshot = {.kind = (uint8_t)kind, .index = index, .time = st->wall};
+        snapshot.name = slice_of(name, format_name(name, kind, row.slot[kind]));
+        if (fs_snapshot_named(&st->fs, snapshot.name, &other)) continue;
+        keep_newest(st, kind, row.schedule.keep[kind] - 1);
+        fs_snapshot_create(&st->fs, &snapshot);
+    }
+}
+
+/* The snapshots of a kind that is no longer scheduled stay. */
+static int set_schedule(struct kv__store *st, struct slice encoded)
+{
+    struct schedule_row row = load_row(st->map);
+    struct reader in = reader_of(encoded);
+    if (!kv_schedule_decode(&in, &row.schedule) || !reader_done(&in)) return -EINVAL;
+    save_row(st->map, &row);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (row.schedule.keep[kind]) keep_newest(st, kind, row.schedule.keep[kind]);
+    return 0;
+}
+
+uint32_t kv__named_oldest_scheduled(const struct kv__store *st)
+{
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);)
+        if (s.kind != KV_SNAPSHOT_MANUAL) return s.id;
+    return 0;
+}
+
+static void expire(struct kv__store *st, uint64_t id)
+{
+    struct schedule_row row = load_row(st->map);
+    struct fs_snapshot snapshot;
+    if (!fs_snapshot_get(&st->fs, id, &snapshot) || snapshot.kind == KV_SNAPSHOT_MANUAL) return;
+    delete_snapshot(st, snapshot.id);
+    row.expired++;
+    row.expired_at = st->wall;
+    save_row(st->map, &row);
+}
+
+int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+{
+    struct fs_snapshot snapshot;
+    if (st->level < LEVEL_0_3) return -EOPNOTSUPP;
+    switch (op->code) {
+    case KV_SNAPSHOT_CREATE:
+        return create_manual(st, op, index, reply);
+    case KV_SNAPSHOT_DELETE:
+        return fs_snapshot_named(&st->fs, op->name, &snapshot) ? delete_snapshot(st, snapshot.id) : -ENOENT;
+    case KV_SNAPSHOT_SCHEDULE:
+        return set_schedule(st, op->data);
+    default:
+        if (op->off2)
+            expire(st, op->off2);
+        else
+            run_schedule(st, min_u64(op->off, TIME_MAX_S), index);
+        return 0;
+    }
+}
