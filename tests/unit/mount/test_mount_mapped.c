@@ -65,7 +65,12 @@ static void expect_both(const char *changed)
     memcpy(contents + AT, changed, LENGTH);
     assert_memory_equal((void *)page, contents, PAGE);
     ok(msync((void *)page, PAGE, MS_SYNC));
-    expect_file(1, "f", contents, PAGE);
+    char stored[PAGE + 1];
+    int remote = open(on(1, "f"), O_RDONLY);
+    ssize_t size = read(remote, stored, sizeof stored);
+    close(remote); /* before a failure, or the unmount would wait for it */
+    assert_int_equal(size, PAGE);
+    assert_memory_equal(stored, contents, PAGE);
 }
 
 /* The page fault comes after the kernel has dropped the page for the change, and before the change is applied. */
