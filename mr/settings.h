@@ -34,8 +34,14 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
 /* Runs one task alone, like mr_task_with(). */
 int mr_run_task(const struct mr_options *options, const struct mr_settings *settings);
 
-/* Like mr_worker(), with `slots` tasks at a time. With `wait`, the job need not have started yet. */
-int mr_run_workers(const struct mr_worker_options *options, uint32_t slots, bool wait);
+struct mr_worker_settings {
+    uint32_t slots;  /* tasks at a time */
+    bool wait;       /* the job need not have started yet */
+    bool single_job; /* do not follow a chain, because each of its jobs starts its own local workers */
+};
+
+/* Like mr_worker(). */
+int mr_run_workers(const struct mr_worker_options *options, const struct mr_worker_settings *settings);
 
 /* Returns the TLS identity file of the mount that holds `path`, or NULL. The caller frees it. */
 typedef char *mr_identity_fn(const char *path);

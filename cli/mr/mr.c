@@ -149,7 +149,7 @@ static int run_worker(struct mr_args *a)
         a->w.coordinator = a->o.inputs[0];
     else if (a->o.inputs_n)
         a->w.job = a->o.inputs[0];
-    return mr_run_workers(&a->w, a->slots, a->wait);
+    return mr_run_workers(&a->w, &a->worker);
 }
 
 static int run_status(const struct mr_args *a)

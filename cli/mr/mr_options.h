@@ -11,8 +11,7 @@ struct mr_args {
     struct mr_settings s;
     struct option_list inputs, params, sort_keys, files;
     const char *hosts;
-    uint32_t slots;
-    bool wait;
+    struct mr_worker_settings worker;
     const struct option_row *defining; /* a given option that only a new job takes */
     const char *program;               /* the value of the previous option, if that option names a program */
     int operands_seen;

@@ -36,7 +36,9 @@ static void on_child_exited(void *arg, int64_t status, int signum)
         mr__warn(&c->run->plan.warnings, "a worker on %s was killed by signal %d (%s)", mr__machine_name(), signum,
                  strsignal(signum));
     else if (status)
-        mr__warn(&c->run->plan.warnings, "a worker on %s exited with status %lld", mr__machine_name(), (long long)status);
+        mr__warn(&c->run->plan.warnings, "a worker on %s exited with status %lld", mr__machine_name(),
+                 (long long)status);
+    mr__progress_new_warnings(&c->run->progress);
     if (c->state == PUBLISHING) return;
     if (++c->deaths > DEATHS_MAX * (1 + c->wanted)) {
         mr__fmt(&c->run->why, "workers keep dying: %u in a row, and no task was finished meanwhile", c->deaths);
@@ -52,7 +54,8 @@ static int spawn_one(struct coord *c)
     /* Detached: Ctrl-C on a terminal is for us alone, we end them. They survive our death, for a coordinator that takes
      * over; if none does they end by themselves. */
     char *base = mr__strf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
-    char *argv[] = {"/proc/self/exe", "mr", "worker", "--coordinator", c->addr, "--workdir", base, NULL};
+    char *argv[] = {"/proc/self/exe", "mr", "worker", "--coordinator", c->addr, "--workdir", base,
+                    "--single-job",   NULL};
     struct child *ch = xcalloc(1, sizeof *ch);
     struct io_child_options o = {.argv = argv,
                                  .stdin_fd = -1,
@@ -114,7 +117,10 @@ void mr__children_kill(struct coord *c, const struct peer *p)
 
 /* ---- workers on other machines ---- */
 
-static void warn(void *run, const char *text) { mr__progress_note(&((struct run *)run)->progress, "warning: %s", text); }
+static void warn(void *run, const char *text)
+{
+    mr__progress_note(&((struct run *)run)->progress, "warning: %s", text);
+}
 
 static void poll_launch(struct timer *t)
 {

@@ -23,8 +23,9 @@
 #define READS_MAX      16U
 #define FOREIGN_MAX    5U /* lines of a launcher's own output that are shown while it runs */
 #define REPORTED_BYTES ((size_t)64 * KIB)
-#define FINISH_NS      (3 * NS_PER_S) /* for workers to leave after a job that succeeded */
-#define STOP_NS        NS_PER_S       /* the same after any other job, and after SIGTERM */
+#define FINISH_NS      (3 * NS_PER_S)  /* for workers to leave after a job that succeeded */
+#define STOP_NS        NS_PER_S        /* the same after any other job, and after SIGTERM */
+#define REPLY_NS       (30 * NS_PER_S) /* until a silent host is reported; its mount may hang */
 #define END_POLL_MS    10
 #define EXIT_NOT_RUN   127
 
@@ -44,6 +45,7 @@ struct launch {
     const struct mr_settings *settings;
     struct process *processes;
     size_t count;
+    uint64_t started;
     struct buf environment;
     struct buf reported;  /* one problem on each line */
     launch_warn_fn *warn; /* NULL: problems are not reported */
@@ -116,6 +118,7 @@ void mr__launch_start(struct launch *l, const struct launch_job *job)
 {
     const struct mr_settings *s = l->settings;
     if (l->processes) return;
+    l->started = mr__now();
     put_u32(&l->environment, 0);
     mr__environment_export(&l->environment);
     store_u32(l->environment.p, (uint32_t)(l->environment.n - sizeof(uint32_t)));
@@ -209,6 +212,10 @@ static void poll_process(struct launch *l, struct process *p)
     }
     bool ended = p->pid < 0 || (p->pid > 0 && waitpid(p->pid, &status, WNOHANG) != 0);
     read_output(l, p);
+    if (!ended && p->pid && p->host && !p->ready && !p->complained && mr__now() > l->started + REPLY_NS) {
+        p->complained = true;
+        report(l, mr__strf("host %s: no reply yet; check its login and its mount", p->host->name));
+    }
     if (!ended) return;
     p->pid = 0;
     report_end(l, p, status);

@@ -9,9 +9,9 @@
 struct launch;
 
 struct launch_job {
-    const char *directory;           /* of the job or chain */
-    const char *workdir, *identity;  /* may be NULL */
-    const char *input;               /* a file that every machine needs; may be NULL */
+    const char *directory;          /* of the job or chain */
+    const char *workdir, *identity; /* may be NULL */
+    const char *input;              /* a file that every machine needs; may be NULL */
 };
 
 typedef void launch_warn_fn(void *arg, const char *text);

@@ -56,9 +56,16 @@ char **mr__command_for_host(const struct mr_host *host, const struct launch_job 
     put_word(&remote, script);
     put_u8(&remote, 0);
     /* ssh has no terminal to ask for a password, and a terminal on the other side would alter the environment block. */
-    const char *through_ssh[] = {
-        "ssh", "-T",       "-oBatchMode=yes",      "-oConnectTimeout=15", "-oServerAliveInterval=15", "-oLogLevel=ERROR",
-        "--",  host->name, (const char *)remote.p, NULL};
+    const char *through_ssh[] = {"ssh",
+                                 "-T",
+                                 "-oBatchMode=yes",
+                                 "-oConnectTimeout=15",
+                                 "-oServerAliveInterval=15",
+                                 "-oLogLevel=ERROR",
+                                 "--",
+                                 host->name,
+                                 (const char *)remote.p,
+                                 NULL};
     const char *directly[] = {"/bin/sh", "-c", script, NULL};
     char **argv = copy_words(mr__names_this_machine(host->name) ? directly : through_ssh);
     buf_free(&remote);

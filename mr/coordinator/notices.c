@@ -43,6 +43,8 @@ void mr__notices_due(struct notices *n, uint64_t now, struct buf *lines)
     if (n->due && now >= n->due) take(n, false, lines);
 }
 
+void mr__notices_new(struct notices *n, struct buf *lines) { take(n, false, lines); }
+
 void mr__notices_rest(struct notices *n, struct buf *lines) { take(n, true, lines); }
 
 void mr__notices_free(struct notices *n)

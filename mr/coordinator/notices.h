@@ -25,6 +25,9 @@ void mr__notices_drop_failures(struct notices *n);
 /* Appends the lines that are due at `now`. */
 void mr__notices_due(struct notices *n, uint64_t now, struct buf *lines);
 
+/* Appends the lines for new kinds without the delay. */
+void mr__notices_new(struct notices *n, struct buf *lines);
+
 /* Appends lines for everything that was not printed. */
 void mr__notices_rest(struct notices *n, struct buf *lines);
 

@@ -79,12 +79,16 @@ static void take_digest(struct peer *p, struct environment_digest digest)
     c->has_digest = true;
     if (digest.all == c->digest.all) return;
     if (digest.used == c->digest.used) {
-        mr__warn(warnings, "a worker on %s keeps its own environment, which differs from the job's; only TLS, --hosts "
-                 "and --set pass variables to other machines", p->name);
+        mr__warn(warnings,
+                 "a worker on %s keeps its own environment, which differs from the job's; only TLS, --hosts "
+                 "and --set pass variables to other machines",
+                 p->name);
         return;
     }
-    mr__warn(warnings, "a worker on %s was refused because its environment would change the output; use TLS, --hosts "
-             "or --set", p->name);
+    mr__warn(warnings,
+             "a worker on %s was refused because its environment would change the output; use TLS, --hosts "
+             "or --set",
+             p->name);
     refuse(p, MR_DISMISSED,
            "its locale, its time zone or a variable that the job's programs name differs from the job's, and the "
            "environment is not sent over TCP without TLS; set the same values here, or use TLS, --hosts or --set");
@@ -256,10 +260,12 @@ static int take_held(struct peer *p, struct slice payload)
     c->result_from = p->name;
     struct home *h = c->result_in = mr__home_of(c, p, dir);
     int rc = r.phase == SCHED_MAP && r.outcome == TASK_DONE && makes_sense(c, &r) ? 0 : -EBADMSG;
-    struct sched_event held = {.kind = SCHED_HELD, .worker = p->id, .task = r.no, .attempt = r.attempt, .digest = r.digest};
+    struct sched_event held = {
+        .kind = SCHED_HELD, .worker = p->id, .task = r.no, .attempt = r.attempt, .digest = r.digest};
     if (rc == 0 && !mr__run_outdated(c->run, SCHED_MAP, r.attempt)) mr__coord_step(c, held);
     bool taken = rc == 0 && c->held_in[r.no] == h;
-    if (h != p->own && !taken && !mr__home_needed(c, h)) mr__home_free(h); /* of no use, and anybody could name any number */
+    if (h != p->own && !taken && !mr__home_needed(c, h))
+        mr__home_free(h); /* of no use, and anybody could name any number */
     c->result = NULL;
     mr__result_free(&r);
     return rc;

@@ -103,6 +103,13 @@ void mr__progress_warnings(struct progress *p)
     print_warnings(p, &lines);
 }
 
+void mr__progress_new_warnings(struct progress *p)
+{
+    struct buf lines = {0};
+    mr__notices_new(&p->notices, &lines);
+    print_warnings(p, &lines);
+}
+
 void mr__progress_begin(struct progress *p, const struct run *r)
 {
     const struct plan *plan = &r->plan;

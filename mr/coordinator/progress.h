@@ -39,6 +39,8 @@ void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes);
 void mr__progress_clear(struct progress *p);
 /* Prints the warnings and failed attempts that are still held (notices.h). */
 void mr__progress_warnings(struct progress *p);
+/* Prints only those of a kind that was not printed before. */
+void mr__progress_new_warnings(struct progress *p);
 void mr__progress_begin(struct progress *p, const struct run *r);
 void mr__progress_bytes(struct progress *p, uint64_t bytes);
 /* Call it often; it prints when it is time. */

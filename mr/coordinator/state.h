@@ -24,7 +24,7 @@ struct peer {
     struct coord *c;
     struct conn *conn;
     bool joined, beats; /* beats: it has said what it has, and takes tasks */
-    uint32_t id; /* while joined, for the scheduler; never used again */
+    uint32_t id;        /* while joined, for the scheduler; never used again */
     pid_t pid;
     char *host, *addr;
     char *name;     /* of its machine, for messages */
@@ -57,7 +57,7 @@ struct coord {
     uint32_t *held_attempt;
     struct task_result *result; /* while a step is about it */
     struct home *result_in;
-    const char *result_from; /* the name of the machine */
+    const char *result_from;          /* the name of the machine */
     struct environment_digest digest; /* what a worker must match if it cannot be sent the environment */
     bool has_digest;
     struct timer tick, spawn, goodbye, beat, launch;
@@ -67,7 +67,7 @@ struct coord {
     int publish_rc;
     bool publish_runs, given_away;
     bool writes; /* what is known so far, before it ends as it was asked to */
-    bool over; /* the job: done or cancelled, for everybody */
+    bool over;   /* the job: done or cancelled, for everybody */
 };
 
 static inline uint64_t now(const struct coord *c) { return clock_now(io_clock(c->loop)); }

@@ -76,13 +76,21 @@ char *mr__address_local(const char *listen)
     return mr__strf("%s", listen);
 }
 
-/* Other machines may not know this machine's name, so its numeric addresses follow. */
-static void put_all_interfaces(struct buf *line, const char *port, bool ipv6)
+static void put_interfaces(struct buf *line, const char *port, int family)
 {
-    struct addresses own = interface_addresses(ipv6 ? AF_INET6 : AF_INET);
-    mr__fmt(line, "%s%s", mr__machine_name(), port);
-    for (unsigned i = 0; i < own.count; i++) mr__fmt(line, ipv6 ? "\t[%s]%s" : "\t%s%s", own.items[i], port);
+    struct addresses own = interface_addresses(family);
+    for (unsigned i = 0; i < own.count; i++)
+        mr__fmt(line, family == AF_INET6 ? "\t[%s]%s" : "\t%s%s", own.items[i], port);
     mr__addresses_free(&own);
+}
+
+/* Other machines may not know this machine's name, so its numeric addresses follow. */
+static void put_all_interfaces(struct buf *line, const char *listen)
+{
+    const char *port = strrchr(listen, ':');
+    mr__fmt(line, "%s%s", mr__machine_name(), port);
+    if (is_any_ipv4(listen)) put_interfaces(line, port, AF_INET);
+    if (is_any_ipv6(listen) || *listen == '*') put_interfaces(line, port, AF_INET6);
 }
 
 void mr__address_line(struct buf *line, const char *listen, bool advertised, const char *host)
@@ -90,7 +98,7 @@ void mr__address_line(struct buf *line, const char *listen, bool advertised, con
     char *local = mr__address_local(listen);
     mr__fmt(line, "%s\t%s\t", local, host);
     if (is_any_ipv4(listen) || is_any_ipv6(listen))
-        put_all_interfaces(line, strrchr(listen, ':'), is_any_ipv6(listen));
+        put_all_interfaces(line, listen);
     else if (advertised)
         mr__fmt(line, "%s", listen);
     put_u8(line, '\n');

@@ -17,7 +17,8 @@ struct addresses {
 /* Returns the address at which this machine reaches its own listener. The caller frees it. */
 char *mr__address_local(const char *listen);
 
-/* Appends the line for a coordinator that listens on `listen`. Unless `advertised`, it offers other machines nothing. */
+/* Appends the line for a coordinator that listens on `listen`. Unless `advertised`, it offers other machines nothing.
+ */
 void mr__address_line(struct buf *line, const char *listen, bool advertised, const char *host);
 
 /* Lists the addresses that a worker on `host` should try, best first. `line` and `given`, an address that the user

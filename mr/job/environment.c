@@ -14,7 +14,8 @@
 /* These lists hold prefixes of "NAME=VALUE", separated by spaces. */
 static const char machine_variables[] =
     "HOME= USER= LOGNAME= SHELL= MAIL= HOST= HOSTNAME= PWD= OLDPWD= SHLVL= _= TMPDIR= TMP= TEMP= " /* the account */
-    "DISPLAY= WAYLAND_DISPLAY= XAUTHORITY= SSH_ XDG_RUNTIME_DIR= XDG_SESSION_ DBUS_SESSION_ KRB5CCNAME= " /* the login */
+    "DISPLAY= WAYLAND_DISPLAY= XAUTHORITY= SSH_ XDG_RUNTIME_DIR= XDG_SESSION_ DBUS_SESSION_ KRB5CCNAME= " /* the login
+                                                                                                           */
     "INVOCATION_ID= JOURNAL_STREAM= NOTIFY_SOCKET= SYSTEMD_EXEC_PID= "
     "SLURM_ SLURMD_ SRUN_ PBS_ LSB_ SGE_ PMI_ PMIX_ OMPI_ " /* the scheduler */
     "CUDA_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES= GPU_DEVICE_ORDINAL= QUORUMFS_IDENTITY= QUORUMFS_CLUSTER= MR_WORKER_";

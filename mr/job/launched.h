@@ -15,8 +15,8 @@
 
 /* An argument that does not apply is empty. */
 enum launched_argument {
-    LAUNCHED_JOB,      /* the directory of the job or chain, as the coordinator sees it */
-    LAUNCHED_SLOTS,    /* 0: one for each CPU */
+    LAUNCHED_JOB,   /* the directory of the job or chain, as the coordinator sees it */
+    LAUNCHED_SLOTS, /* 0: one for each CPU */
     LAUNCHED_WORKDIR,
     LAUNCHED_IDENTITY, /* the coordinator's identity file, if the job uses TLS */
     LAUNCHED_INPUT,    /* an input file, which the machine must have */

@@ -1,7 +1,7 @@
 /* shipped.h - the files that --file gives to every task.
  *
- * The job records their original paths. Each coordinator copies them to `files-E` in the job's directory, where E is its
- * epoch. Workers read only that copy, so they need no access to the originals and all see the same content. */
+ * The job records their original paths. Each coordinator copies them to `files-E` in the job's directory, where E is
+ * its epoch. Workers read only that copy, so they need no access to the originals and all see the same content. */
 #ifndef QFS_MR_JOB_SHIPPED_H
 #define QFS_MR_JOB_SHIPPED_H
 

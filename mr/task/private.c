@@ -5,6 +5,7 @@
 #include "mr/task/private.h"
 
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +15,8 @@
 #include "mr/job/split.h"
 #include "mr/util.h"
 
-#define COPIED_BYTES ((off_t)MIB)
+#define COPIED_BYTES     ((off_t)MIB)
+#define OPEN_DIRECTORIES 16
 
 /* setenv() would keep every value for the life of the process. */
 static void set_variable(struct private_dirs *p, const char *name, const char *value)
@@ -87,9 +89,19 @@ int mr__private_enter(struct private_dirs *p, const struct job *j, const char *d
     return enter_work(p, dir, why);
 }
 
+static int make_writable(const char *path, const struct stat *st, int kind, struct FTW *position)
+{
+    if (S_ISDIR(st->st_mode)) chmod(path, S_IRWXU);
+    return 0;
+}
+
+/* A task may leave read-only directories, as when it unpacks an archive. */
 static void remove_directory(char *path)
 {
-    if (path && rmdir(path) < 0) mr__rmtree(path);
+    if (path && rmdir(path) < 0 && mr__rmtree(path) < 0) {
+        nftw(path, make_writable, OPEN_DIRECTORIES, FTW_PHYS);
+        mr__rmtree(path);
+    }
     free(path);
 }
 

@@ -97,7 +97,8 @@ static int work_on(const struct worker_setup *setup, const char *path, bool *dis
     for (bool more = place || !path; more; more = place != NULL) {
         code = mr__worker_session(setup, &place);
         /* A job that is still live has failed or was stopped, and so has its chain. */
-        char *chain = code == MR_EXIT_OK && place && state_of(place, NULL) != JOB_LIVE ? chain_of(place) : NULL;
+        bool follows = code == MR_EXIT_OK && place && !setup->settings.single_job && state_of(place, NULL) != JOB_LIVE;
+        char *chain = follows ? chain_of(place) : NULL;
         free(place);
         place = chain ? await_stage(chain, true, &code) : NULL;
         free(chain);
@@ -125,22 +126,22 @@ int mr__worker_follow(const struct worker_setup *setup)
 
     if (!name) return work_on(setup, NULL, &discarded);
     do { /* A new job with the same output discards an interrupted one, and is then the job to wait for. */
-        char *path = setup->wait && !discarded ? await_job(name) : mr__jobdir_find(name, &why);
+        char *path = setup->settings.wait && !discarded ? await_job(name) : mr__jobdir_find(name, &why);
         discarded = false;
         if (path)
             code = work_on(setup, path, &discarded);
         else
             mr__say("%.*s", (int)why.n, why.p);
         free(path);
-    } while (setup->wait && discarded && exists(name));
+    } while (setup->settings.wait && discarded && exists(name));
     buf_free(&why);
     return code;
 }
 
-int mr_run_workers(const struct mr_worker_options *options, uint32_t slots, bool wait)
+int mr_run_workers(const struct mr_worker_options *options, const struct mr_worker_settings *settings)
 {
-    struct worker_setup setup = {.options = *options, .slots = slots, .wait = wait};
-    return slots > 1 ? mr__worker_supervise(&setup) : mr__worker_follow(&setup);
+    struct worker_setup setup = {.options = *options, .settings = *settings};
+    return settings->slots > 1 ? mr__worker_supervise(&setup) : mr__worker_follow(&setup);
 }
 
-int mr_worker(const struct mr_worker_options *o) { return mr_run_workers(o, 1, false); }
+int mr_worker(const struct mr_worker_options *o) { return mr_run_workers(o, &(struct mr_worker_settings){0}); }

@@ -56,6 +56,14 @@ static bool is_live(const char *directory)
     return live;
 }
 
+static bool may_write(const char *directory)
+{
+    if (access(directory, W_OK) == 0) return true;
+    mr__worker_report("cannot write to the job's directory %s: %s; check the user and the mount options there",
+                      directory, err_text(-errno));
+    return false;
+}
+
 static bool has_input(char *const *arguments, const char *directory)
 {
     if (!*arguments[LAUNCHED_INPUT]) return true;
@@ -122,12 +130,12 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
     }
     struct worker_setup setup = {
         .options.workdir = *arguments[LAUNCHED_WORKDIR] ? arguments[LAUNCHED_WORKDIR] : NULL,
-        .slots = slots ? (uint32_t)slots : usable_cpus(),
+        .settings.slots = slots ? (uint32_t)slots : usable_cpus(),
         .launched = true,
         .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
     };
     char *directory = find_job(arguments[LAUNCHED_JOB]);
-    if (directory && has_input(arguments, directory) &&
+    if (directory && may_write(directory) && has_input(arguments, directory) &&
         choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount)) {
         mr__worker_report(MR_REPORT_READY);
         setup.options.job = directory;

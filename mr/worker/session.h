@@ -7,9 +7,8 @@
 
 struct worker_setup {
     struct mr_worker_options options;
-    uint32_t slots;
-    bool wait;         /* for a job that has not started */
-    bool launched;     /* by the coordinator, which reads our stderr (mr/job/launched.h) */
+    struct mr_worker_settings settings;
+    bool launched;      /* by the coordinator, which reads our stderr (mr/job/launched.h) */
     bool watches_stdin; /* the end of stdin stops the workers */
 };
 

@@ -111,7 +111,7 @@ static void read_messages(struct supervisor *s)
 
 static void signal_all(const struct supervisor *s, int signum)
 {
-    for (uint32_t slot = 0; slot < s->setup->slots; slot++)
+    for (uint32_t slot = 0; slot < s->setup->settings.slots; slot++)
         if (s->pids[slot]) kill(s->pids[slot], signum);
 }
 
@@ -130,12 +130,12 @@ static bool is_crash(int status)
 
 static void reap(struct supervisor *s)
 {
-    for (uint32_t slot = 0; slot < s->setup->slots; slot++) {
+    for (uint32_t slot = 0; slot < s->setup->settings.slots; slot++) {
         int status = 0;
         if (!s->pids[slot] || waitpid(s->pids[slot], &status, WNOHANG) == 0) continue;
         s->pids[slot] = 0;
         s->running--;
-        if (is_crash(status) && !s->signal_at && s->restarts++ < RESTARTS_PER_SLOT * s->setup->slots) {
+        if (is_crash(status) && !s->signal_at && s->restarts++ < RESTARTS_PER_SLOT * s->setup->settings.slots) {
             char *text = mr__strf("a worker was killed by signal %d and was replaced", WTERMSIG(status));
             print_once(s, text);
             free(text);
@@ -157,7 +157,7 @@ static void take_signals(struct supervisor *s)
 
 static void supervise(struct supervisor *s)
 {
-    for (uint32_t slot = 0; slot < s->setup->slots; slot++) start_slot(s, slot);
+    for (uint32_t slot = 0; slot < s->setup->settings.slots; slot++) start_slot(s, slot);
     while (s->running) {
         struct pollfd fds[] = {{.fd = s->setup->watches_stdin && !s->signal_at ? 0 : -1, .events = POLLIN},
                                {.fd = s->signals, .events = POLLIN},
@@ -175,7 +175,7 @@ static void supervise(struct supervisor *s)
 
 int mr__worker_supervise(const struct worker_setup *setup)
 {
-    struct supervisor s = {.setup = setup, .pids = xcalloc(setup->slots, sizeof *s.pids), .code = MR_EXIT_OK};
+    struct supervisor s = {.setup = setup, .pids = xcalloc(setup->settings.slots, sizeof *s.pids), .code = MR_EXIT_OK};
     sigset_t handled;
 
     sigemptyset(&handled);

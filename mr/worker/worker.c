@@ -606,7 +606,7 @@ static void on_closed(struct conn *c, int err)
     for (size_t i = 0; i < w->adoptions_n; i++) w->adoptions[i].asked = 0;
     clock_disarm(io_clock(w->loop), &w->silence);
     if (w->stopped) return;
-    if (!w->place && !(w->setup->wait && is_absent(err))) {
+    if (!w->place && !(w->setup->settings.wait && is_absent(err))) {
         mr__say("cannot reach the coordinator at %s: %s", w->coordinator, err_text(err ? err : -ECONNRESET));
         stop(w, MR_EXIT_FAILED);
         return;
@@ -643,7 +643,7 @@ static bool is_over(const struct worker *w, int rc, const struct job_look *l)
 
 static bool gives_up(const struct worker *w, const struct addresses *list)
 {
-    if (!w->known && w->setup->wait) return false;
+    if (!w->known && w->setup->settings.wait) return false;
     if (!w->known && w->setup->launched && list->count && w->misses >= ROUNDS * list->count) return true;
     return now(w) >= w->seek_until; /* also where a dead one's address is all that there is */
 }
@@ -673,7 +673,7 @@ static void on_seek(struct timer *t)
     struct addresses list = addresses_in(w, rc == 0 ? &look : NULL);
     if (is_over(w, rc, &look)) {
         stop(w, MR_EXIT_OK);
-    } else if (gives_up(w, &list) || (look.address && !list.count && !w->known && w->setup->wait)) {
+    } else if (gives_up(w, &list) || (look.address && !list.count && !w->known && w->setup->settings.wait)) {
         explain_giving_up(w, &list, look.address != NULL);
         stop(w, MR_EXIT_FAILED);
     } else if (list.count) {

@@ -56,7 +56,7 @@ static void check_hello(struct slice payload)
     y.dir = mr__str(dir);
     check(slice_eq(get_slice16(&r), slice_str("me:1")));
     get_slice16(&r);
-    check(reader_done(&r));
+    check(get_slice16(&r).n > 0 && reader_done(&r));
 }
 
 static void check_result(struct slice payload, bool held)
@@ -97,7 +97,7 @@ static void far_frame(struct conn *c, uint8_t type, struct slice payload)
         else if (type == MR_ADOPTED)
             check_dir(payload, true);
         else
-            check(type == MR_BEAT && payload.n == 16);
+            check((type == MR_BEAT && payload.n == 16) || (type == MR_DIGEST && payload.n == 8));
     } else if (who == HOLDER_1 || who == HOLDER_2) {
         check(type == MR_FETCH);
         check_fetch(payload);

@@ -2,8 +2,9 @@
 # `mr run --launcher` with a real Slurm on simulated machines.
 # shellcheck source=tests/real/lib/machines.sh
 . "$TOP/tests/real/lib/machines.sh"
-[ -x /usr/sbin/slurmctld ] && [ -x /usr/sbin/slurmd ] && command -v srun >/dev/null ||
-    skip "this case needs slurmctld, slurmd and slurm-client"
+for program in /usr/sbin/slurmctld /usr/sbin/slurmd /usr/bin/srun; do
+    [ -x $program ] || skip "this case needs slurmctld, slurmd and slurm-client"
+done
 make_machines 3
 
 mkdir in work state

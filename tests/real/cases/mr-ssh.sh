@@ -67,7 +67,7 @@ must_fail grep -i "warning\|error\|cannot" out
 [ "$(grep -c Accepted "$D/log/sshd2")" = 7 ] || die "the chain must log in once: $(cat "$D/log/sshd2")"
 
 say "an unreachable host, a missing mount and another release are named, and the job continues"
-printf '#!/bin/sh\n[ "$1" = --version ] && echo quorumfs 0.0.9\n' >other-release
+printf '#!/bin/sh\necho quorumfs 0.0.9\n' >other-release
 chmod +x other-release
 on 5 "mount --bind other-release '$QFS'"
 named() { [ "$(grep -c '^warning: host' "$D/log/broken")" = 3 ]; }

@@ -113,9 +113,17 @@ class Joining(WorkerCase):
     def test_workers_leave_a_chain_that_cannot_continue(self):
         write("gone", "")
         worker = self.start("worker", "--wait", "out")
-        job = self.start_job("--workers=1", "--map", meeting(2) + "rm -f gone", "--reducers=0", "--then", *CAT, "--file=gone")
+        job = self.start_job("--workers=1", "--map", meeting(2) + "rm -f gone", "--reducers=0",
+                             "--then", *CAT, "--file=gone")
         self.assertIn("--file", self.finish(job, status=1))
         self.finish(worker)
+
+    def test_the_coordinators_own_workers_end_with_their_job(self):
+        job = self.start_job("--listen", self.unix, "--workers=1", "--map", meeting(2) + "cat", "--reducers=0",
+                             "--then", "--map=until [ -e go ]; do sleep 0.05; done", "--reducers=0")
+        self.finish(self.start("worker", "--wait", "--single-job", self.unix))
+        write("go", "")
+        self.finish(job)
 
     def test_wait_ignores_an_earlier_run(self):
         self.job(*CAT)
@@ -124,10 +132,18 @@ class Joining(WorkerCase):
         self.finish(self.start_job("--listen", self.unix, *CAT, verb="coordinator"))
         self.finish(worker)
 
+    def test_wait_moves_from_a_failed_job_to_its_replacement(self):
+        self.job("--map=false", "--reducers=0", how="--workers=1", status=1)
+        worker = self.start("worker", "--wait", "out")
+        self.until(lambda: glob.glob(os.environ["TMPDIR"] + "/quorumfs-mr-*/fetch"))
+        self.finish(self.start_job("--listen", self.unix, *CAT, verb="coordinator"))
+        self.finish(worker)
+
     def test_a_killed_slot_is_replaced(self):
         workers = self.start("worker", "--wait", "--slots=2", self.unix)
         kill = "if mkdir killed; then kill -9 $(ps -o ppid= $PPID); exit; fi; "
-        self.finish(self.start_job("--listen", self.unix, "--map", kill + meeting(2), "--reducers=0", verb="coordinator"))
+        self.finish(self.start_job("--listen", self.unix, "--map", kill + meeting(2), "--reducers=0",
+                                   verb="coordinator"))
         self.assertIn("was replaced", self.finish(workers))
 
     def test_slots_print_an_error_once(self):
@@ -147,7 +163,7 @@ class Joining(WorkerCase):
 
 class Directories(WorkerCase):
     def test_each_task_has_a_private_tmpdir_and_keeps_the_current_directory(self):
-        report = 'ls "$TMPDIR"; cat >"$TMPDIR/x"; echo "$TMPDIR" "$PWD"'
+        report = 'ls "${TMPDIR:?}"; cat >"$TMPDIR/x"; echo "$TMPDIR" "$PWD"'
         for how in "--local", "--workers=2":
             self.job("--map", report, "--reduce", "cut -f1; " + report, how=how)
             directories = lines() - {os.getcwd()}
@@ -173,7 +189,8 @@ class Directories(WorkerCase):
             static int map(struct mr_ctx *c, const struct mr_record *r)
             { c->emit(c, r->text, r->text); return access("app.so", F_OK); }
             const struct mr_app mr_application = {.abi = MR_ABI, .map = map};""")
-        job = self.start_job("--listen", self.unix, "--file=app.so", "--map=./app.so", "--reducers=0", verb="coordinator")
+        job = self.start_job("--listen", self.unix, "--file=app.so", "--map=./app.so", "--reducers=0",
+                             verb="coordinator")
         self.until(lambda: os.path.exists("socket"))
         os.remove("app.so")
         self.mr("worker", self.unix)
@@ -184,7 +201,8 @@ class Directories(WorkerCase):
         script("reduce", '[ "$MR_TASK" = 0 ] && cat table')
         write("table", "old\n")
         write("unchanged", "kept\n")
-        self.job("--file=reduce", "--file=table", "--file=unchanged", "--map=cat", "--reduce=./reduce", "--reducers=2", status=1)
+        self.job("--file=reduce", "--file=table", "--file=unchanged", "--map=cat", "--reduce=./reduce",
+                 "--reducers=2", status=1)
         os.remove("unchanged")
         self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=out", "--local", status=1))
         script("reduce", "cat table unchanged")
@@ -222,7 +240,8 @@ class Messages(WorkerCase):
         self.job(*CAT)
         self.assertIn("4 files, 24 bytes", self.said)
         self.assertIn("24 bytes read", self.said)
-        self.assertNotRegex(self.said + self.mr("run", "--input=in", "--output=new", "--app=wc", "--dry-run"), r"\b0\.0 .B")
+        self.assertNotRegex(self.said, r"\b0\.0 .B")
+        self.assertIn("24 bytes", self.mr("run", "--input=in", "--output=new", "--app=wc", "--dry-run"))
 
 
 unittest.main()
