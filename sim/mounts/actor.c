@@ -4,8 +4,9 @@
 
 #include "sim/check_log.h"
 
-#define THINK_NS (2 * NS_PER_MS)
-#define REST_NS  (3 * NS_PER_S)
+#define THINK_NS   (2 * NS_PER_MS)
+#define SMALL_READ 100u /* Most files are smaller than KV_SMALL_READ. */
+#define REST_NS    (3 * NS_PER_S)
 
 uint64_t sim__tick(struct world *w)
 {
@@ -176,6 +177,7 @@ void sim__actor_start(struct actor *a)
     a->config.hooks = (struct cache_hooks){a, on_invalidate, on_lost, on_shrunk, NULL};
     a->config.trace = &c->trace;
     a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
+    if (prng_chance(&w->rng, 85)) kv_client_read_nearby(a->client, prng_chance(&w->rng, 70) ? 0 : SMALL_READ);
     a->cache = cache_new(clock_of(a), a->client, &a->config);
     for (struct thread *t = a->threads; t < a->threads + w->nthreads; t++) {
         *t = (struct thread){.actor = a, .timer = {.fire = on_turn, .arg = t}};
@@ -187,6 +189,10 @@ void sim__actor_kill(struct actor *a)
 {
     struct sim_mount_sums *sums = a->world->sums;
     struct cache_stats stats = cache_stats(a->cache);
+    struct kv_read_stats reads = kv_client_read_stats(a->client);
+    sums->local_bytes += reads.local_bytes;
+    sums->follower_bytes += reads.follower_bytes;
+    sums->fallbacks += reads.fallbacks;
     sums->hits += stats.hits;
     sums->local_changes += stats.local_changes;
     sums->recalls += stats.recalls;

@@ -109,6 +109,8 @@ static void add_actor(struct world *w, bool caches)
         a->config.writeback = true;
         a->change_percent = 70;
     }
+    if (prng_chance(&w->rng, 60))
+        sim_share_machine(w->cluster->net, a->proc, (unsigned)prng_below(&w->rng, w->cluster->opt.n));
     sim_drift(w->cluster->world, a->proc, (int32_t)prng_below(&w->rng, DRIFT_PPM) - DRIFT_PPM / 2);
     sim__actor_start(a);
 }

@@ -22,6 +22,8 @@ test('sim-cache-limits',
 test('sim-cache-data',
   executable('test_sim_cache_data', 'test_sim_cache_data.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-nearby', executable('test_sim_nearby', 'test_sim_nearby.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['unit', 'slow'], timeout: 900)
 test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
