@@ -112,6 +112,7 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     /* certificates: NAME is a serial number */                                                                                  \
     X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
     X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \
+    X(JOIN, 106, KV_CHANGE, A_NAME | A_DATA, 0)                      /* leader only: kv/store/joined.h */                        \
     /* sessions */                                                                                                               \
     /* NAME: text for people; FLAGS 1: a mount; LEN: ttl ms; OFF2: nonce */                                                      \
     X(SESSION_OPEN, 60, KV_CHANGE, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF)                                                     \

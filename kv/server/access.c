@@ -58,8 +58,7 @@ static bool only_reads(const struct kv_op *op)
 
 static enum role role_of(const struct kv__conn *c) { return c->conn->identity.role; }
 
-/* Logs the request, and returns whether the caller may make it. */
-static bool audit(const struct kv__conn *c, const char *action)
+bool kv__access_audit(const struct kv__conn *c, const char *action)
 {
     bool allowed = role_of(c) == ROLE_ADMIN || role_of(c) == ROLE_UNRESTRICTED;
     char text[TEXT_MAX];
@@ -77,7 +76,7 @@ static bool audit_revocation(const struct kv__conn *c, const struct kv_op *op)
     char action[TEXT_MAX];
     snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX),
              (const char *)op->name.p, (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
-    return audit(c, action);
+    return kv__access_audit(c, action);
 }
 
 static bool audit_snapshots(const struct kv__conn *c, const struct kv_op *op)
@@ -85,7 +84,7 @@ static bool audit_snapshots(const struct kv__conn *c, const struct kv_op *op)
     char action[TEXT_MAX];
     snprintf(action, sizeof action, "snapshot delete %.*s", (int)min_u64(op->name.n, ADDR_MAX),
              (const char *)op->name.p);
-    return audit(c, op->code == KV_SNAPSHOT_DELETE ? action : "snapshot schedule");
+    return kv__access_audit(c, op->code == KV_SNAPSHOT_DELETE ? action : "snapshot schedule");
 }
 
 int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
@@ -106,7 +105,7 @@ static bool refuse(struct kv__conn *c, enum role needed)
 
 bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
 {
-    if (ask->what == KV_ADMIN_SCRUB) return audit(c, "scrub") || refuse(c, ROLE_ADMIN);
+    if (ask->what == KV_ADMIN_SCRUB) return kv__access_audit(c, "scrub") || refuse(c, ROLE_ADMIN);
     static const char *const verbs[] = {[KV_ADMIN_ADD] = "member add",
                                         [KV_ADMIN_PROMOTE] = "member promote",
                                         [KV_ADMIN_REMOVE] = "member remove",
@@ -114,7 +113,7 @@ bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
     char action[TEXT_MAX];
     snprintf(action, sizeof action, "%s %llu%s%s", verbs[ask->what], (unsigned long long)ask->id,
              ask->addr[0] ? "=" : "", ask->addr);
-    return audit(c, action) || refuse(c, ROLE_ADMIN);
+    return kv__access_audit(c, action) || refuse(c, ROLE_ADMIN);
 }
 
 bool kv__access_peer(struct kv__conn *c)

@@ -7,6 +7,8 @@
 
 /* Returns 0 if the connection may request the operation, -EROFS if it may only read, or -EACCES. */
 int kv__access_op(const struct kv__conn *c, const struct kv_op *op);
+/* Logs an administrative request, and returns whether the connection may make it. */
+bool kv__access_audit(const struct kv__conn *c, const char *action);
 /* These refuse and close the connection, and return false, if its role does not permit the request. */
 bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask);
 bool kv__access_peer(struct kv__conn *c);

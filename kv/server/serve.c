@@ -14,6 +14,7 @@
 #include "kv/server/space.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
+#include "kv/server/enroll.h"
 #include "kv/server/any_node.h"
 
 #include <stdlib.h>
@@ -246,7 +247,7 @@ static bool forbidden(const struct kv_op *op)
 {
     struct kv_txn t;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
-    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE) return true;
+    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE || op->code == KV_JOIN) return true;
     if (op->code == KV_SNAPSHOT_DUE) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
@@ -323,6 +324,7 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     if (type == KV_FRAME_HELLO) on_hello(c, payload);
     else if (type == KV_FRAME_STATUS) send_status(c);
     else if (type == KV_FRAME_ADMIN) on_admin(c, payload);
+    else if (type == KV_FRAME_ENROLL) kv__enroll(c, payload);
     else if (type == KV_FRAME_CALL && c->client) on_call(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);

@@ -9,6 +9,7 @@
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/access.h"
+#include "kv/server/enroll.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -247,6 +248,7 @@ void kv_server_free(struct kv_server *s)
     clock_disarm(s->clock, &s->stop_timer);
     net_revocations(s->net, NULL, NULL);
     kv__admin_free(s);
+    kv__joins_free(s);
     kv__serve_free(s);
     s->leading = false;
     s->node = NULL;

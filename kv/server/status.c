@@ -108,14 +108,15 @@ static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t 
 {
     list_for_each(link, &s->conns) {
         const struct kv__conn *c = container_of(link, struct kv__conn, link);
-        if (c->conn && c->session == session && c->mount_mode) return c;
+        if (c->conn && c->session == session) return c;
     }
     return NULL;
 }
 
-static void mount_mode(struct buf *out, unsigned n, const struct kv__conn *c)
+static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c)
 {
-    if (!c) return;
+    if (c && c->conn->identity.expires) line(out, "mount_expires.%u %" PRId64, n, c->conn->identity.expires);
+    if (!c || !c->mount_mode) return;
     unsigned mode = c->mount_mode;
     line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : "default",
          mode & KV_MOUNT_STRICT ? ", strict" : "", mode & KV_MOUNT_READ_ONLY ? ", read-only" : "",
@@ -153,7 +154,7 @@ static void contents(struct kv_server *s, struct buf *out)
         if (!ss.mount) continue;
         for (unsigned i = 0; i < ss.name_n; i++)
             if ((uint8_t)ss.name[i] < ' ') ss.name[i] = '?';
-        mount_mode(out, n, connection_of_mount(s, ss.id));
+        describe_mount(out, n, connection_of_mount(s, ss.id));
         line(out, "mount.%u %.*s", n++, (int)ss.name_n, ss.name);
     }
 }

@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "kv/store/store.h"
+#include "kv/store/joined.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
@@ -305,6 +306,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_SNAPSHOT_DUE:
         kv__named_exec(st, &op, index, &reply);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_JOIN:
+        kv__join_exec(st, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

@@ -225,6 +225,7 @@ static void damaged_frames(void **state)
     struct kv_op forbidden[] = {{.code = KV_SESSION_EXPIRE, .ino = 1},
                                 {.code = KV_LOCK_EVICT, .ino = 1},
                                 {.code = KV_REWRITE, .ino = 1},
+                                {.code = KV_JOIN},
                                 {.code = KV_CAS, .name = slice_str("k"), .flags = 2}};
     for (unsigned i = 0; i < sizeof forbidden / sizeof *forbidden; i++) {
         raw_client(w, &r, "n1");
