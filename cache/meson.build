@@ -4,6 +4,7 @@ cache_sources = files(
   'data.c',
   'entry.c',
   'epoch.c',
+  'forward.c',
   'kernel.c',
   'local.c',
   'loss.c',

@@ -1,6 +1,6 @@
 /* state.h - what the files of cache/ share.
  *
- *   local.c     answers from the replica       request.c   forwards everything else
+ *   local.c     answers from the replica       request.c   keeps the other calls
  *   acquire.c   asks for leases                release.c   returns them
  *   data.c      serves and fetches data        stream.c    sends local changes and returns, in order
  *   epoch.c     renews, and starts over        kernel.c    tracks what the kernel has cached
@@ -8,7 +8,7 @@
  *   readahead.c prefetches and drops data      pattern.c   recognizes access patterns
  *   recovery.c  applies changes late           loss.c      reports those that cannot be applied
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
- *   wall.c      estimates the leader's clock
+ *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -231,7 +231,7 @@ enum verdict {
 /* Without `may_ask` it starts nothing new to wait for, which bounds how often a call stalls. */
 enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply);
 
-/* ---- request.c ---- */
+/* ---- request.c and forward.c ---- */
 void cache__requests_init(struct cache *c);
 void cache__requests_free(struct cache *c);
 /* Sends a call to the cluster, after the local changes that it depends on. done() runs later. */

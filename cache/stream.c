@@ -178,11 +178,9 @@ void cache__stream_free(struct cache *c)
 {
     struct stream *s = &c->stream;
     kv_cancel(c->client, &s->recovery);
-    while (!list_empty(&s->chunks)) {
-        struct chunk *newest = chunk_of(s->chunks.prev);
-        kv_cancel(c->client, &newest->call);
-        chunk_free(s, newest);
-    }
+    for (struct list *link = s->chunks.prev; link != &s->chunks; link = link->prev)
+        kv_cancel(c->client, &chunk_of(link)->call);
+    list_for_each_safe(link, next, &s->chunks) chunk_free(s, chunk_of(link));
     clock_disarm(c->clock, &s->timer);
     buf_free(&s->records);
     buf_free(&s->bases);

@@ -111,6 +111,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (code == KV_RENAME || code == KV_RMDIR) forget_names(a);
     if (reply->status >= 0 && (code == KV_LOOKUP || code == KV_GETATTR)) borrow(a, &call->op, &reply->attr);
     sim__learn(a, &call->op, reply);
+    if (event->epoch) sim__after_local_change(a, code);
     schedule(t);
 }
 

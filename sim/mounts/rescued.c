@@ -32,7 +32,7 @@ static void overlay(struct written *file, const struct event *e, const struct kv
     size_t size = op->code == KV_SETATTR ? op->len : max_u64(file->bytes.n, off + length);
     resize(&file->bytes, size);
     resize(&file->known, size);
-    if (op->code == KV_SETATTR) return;
+    if (op->code == KV_SETATTR || !file->known.p || !file->bytes.p) return;
     memset(file->known.p + off, op->code == KV_WRITE, length);
     if (op->code == KV_WRITE) memcpy(file->bytes.p + off, op->data.p, length);
 }

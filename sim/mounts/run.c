@@ -43,7 +43,8 @@ static struct actor *pick_victim(struct world *w)
 
 static const char *injure(struct world *w, struct actor *a)
 {
-    switch (prng_below(&w->rng, 5)) {
+    bool must_be_silent = w->solo && prng_chance(&w->rng, 70);
+    switch (must_be_silent ? 1 + 2 * prng_below(&w->rng, 2) : prng_below(&w->rng, 5)) {
     case 0:
         sim__actor_kill(a);
         sim__actor_start(a);
@@ -63,23 +64,29 @@ static const char *injure(struct world *w, struct actor *a)
     }
 }
 
-/* Contention makes write-back rare, so some runs aim long outages at a mount that works alone. The next outage often
- * interrupts the recovery from the previous one. */
+/* Contention makes write-back rare, so some runs aim long outages at a mount that works alone. An outage
+ * starts just after a local change, or interrupts the recovery from the previous one. */
 static void injure_solo(struct world *w)
 {
     struct sim_world *world = w->cluster->world;
     struct actor *a = w->actors;
-    uint64_t end = sim_now(world);
-    if (cache_stats(a->cache).uncommitted_bytes && prng_chance(&w->rng, 60)) {
-        uint32_t change_percent = prng_chance(&w->rng, 50) ? 0 : 60;
-        for (unsigned i = 1; i < w->nactors; i++) w->actors[i].change_percent = change_percent;
-        const char *what = injure(w, a);
-        sim_say(w->cluster, "mount %u %s", a->life, what);
-        w->solo_injured = true;
-        end += (w->ttl_ms == SHORT_TTL_MS ? EXPIRED_NS : REVOKED_NS) + prng_below(&w->rng, EXPIRED_NS);
-        sim_at(world, &a->recovery, end);
-    }
-    sim_at(world, &w->fault, end + 1 + prng_below(&w->rng, 20 * NS_PER_MS));
+    uint32_t change_percent = prng_chance(&w->rng, 50) ? 0 : 60;
+    uint64_t outage = (w->ttl_ms == SHORT_TTL_MS ? EXPIRED_NS : REVOKED_NS) + prng_below(&w->rng, EXPIRED_NS);
+    if (w->solo_injured || !cache_stats(a->cache).uncommitted_bytes) return;
+    for (unsigned i = 1; i < w->nactors; i++) w->actors[i].change_percent = change_percent;
+    const char *what = injure(w, a);
+    sim_say(w->cluster, "mount %u %s", a->life, what);
+    w->solo_injured = true;
+    sim_at(world, &a->recovery, sim_now(world) + outage);
+    if (prng_chance(&w->rng, 30))
+        sim_at(world, &w->fault, sim_now(world) + outage + prng_below(&w->rng, 5 * NS_PER_MS));
+}
+
+void sim__after_local_change(struct actor *a, enum kv_code code)
+{
+    struct world *w = a->world;
+    if (!w->solo || w->finishing || a != w->actors || !prng_chance(&w->rng, code == KV_WRITE ? 30 : 3)) return;
+    sim_at(w->cluster->world, &w->fault, sim_now(w->cluster->world) + prng_below(&w->rng, NS_PER_MS / 4));
 }
 
 static void on_fault(struct sim_event *event)

@@ -81,6 +81,9 @@ struct world {
     struct sim_event fault;
 };
 
+/* run.c */
+void sim__after_local_change(struct actor *a, enum kv_code code);
+
 /* actor.c */
 uint64_t sim__tick(struct world *w);
 void sim__actor_start(struct actor *a);

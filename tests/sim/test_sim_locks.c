@@ -198,6 +198,21 @@ static void test_frozen_holder_is_fenced_only_if_it_blocks(void **state)
     expect(-EAGAIN, A, 1, 8, EXCLUSIVE);
 }
 
+static void test_pause_of_the_nodes_restarts_the_silence(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT);
+    int leader = sim_leader(rig.cluster);
+    rig_pause(&rig, A, true);
+    sleep_ms(8500);
+    for (unsigned i = 0; i < RIG_SERVERS; i++) sim_pause(rig.cluster->world, i, true);
+    sleep_ms(11000);
+    for (unsigned i = 0; i < RIG_SERVERS; i++) sim_pause(rig.cluster->world, i, false);
+    assert_int_equal(status_within(waiter, 6000), RIG_PENDING);
+    assert_int_equal(sim_leader(rig.cluster), leader);
+    assert_int_equal(status_within(waiter, 6000), 0);
+}
+
 static void test_cluster_outage_loses_no_lock(void **state)
 {
     expect(0, A, 1, 9, EXCLUSIVE);
@@ -240,6 +255,7 @@ int main(void)
         SCENARIO(test_soft_timeout_counts_only_outages),
         SCENARIO(test_idle_delegation_of_a_silent_mount),
         SCENARIO(test_frozen_holder_is_fenced_only_if_it_blocks),
+        SCENARIO(test_pause_of_the_nodes_restarts_the_silence),
         SCENARIO(test_cluster_outage_loses_no_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

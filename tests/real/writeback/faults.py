@@ -1,4 +1,4 @@
-"""Interrupts write-back mounts of a real cluster. usage: faults.py SCENARIO; see tests/real/cases/writeback-faults.sh."""
+"""Interrupts write-back mounts of a real cluster. tests/real/cases/writeback-faults.sh names the scenario."""
 import errno
 import fcntl
 import json
@@ -52,8 +52,9 @@ class Mount:
         self.name, self.point, self.log = name, WORK / name, CLUSTER / "log" / f"mount-{name}"
         (OTHER / name / "deep").mkdir(parents=True)
         self.point.mkdir()
-        q("mount", "-o", "writeback" + options, "--pidfile", WORK / f"{name}.pid", "--log", self.log, CLUSTER, self.point)
-        self.pid = int((WORK / f"{name}.pid").read_text().split()[0])
+        pidfile = WORK / f"{name}.pid"
+        q("mount", "-o", "writeback" + options, "--pidfile", pidfile, "--log", self.log, CLUSTER, self.point)
+        self.pid = int(pidfile.read_text().split()[0])
         self.path = self.point / ("" if "subdir" in options else name) / "deep/f"
         self.remote = OTHER / name / "deep/f"
         self.fd = os.open(self.path, os.O_CREAT | os.O_RDWR | os.O_APPEND)
@@ -85,7 +86,8 @@ def pause_with_changes(mounts):
     """Restarts the nodes, so that they never read the chunks in their sockets."""
     write_without_quorum(mounts)
     # A child would close the mounts' descriptors, and wait for the paused processes.
-    restart = subprocess.Popen(["sh", "-c", 'read -r _; "$0" up --dir "$1" --no-mount', QFS, CLUSTER], stdin=subprocess.PIPE)
+    script = 'read -r _; "$0" up --dir "$1" --no-mount'
+    restart = subprocess.Popen(["sh", "-c", script, QFS, CLUSTER], stdin=subprocess.PIPE)
     for mount in mounts:
         mount.signal(signal.SIGSTOP)
     pids = [int(lock.read_text()) for lock in CLUSTER.glob("n*/lock")]
@@ -121,7 +123,8 @@ def check_rescued(mount, in_place):
     assert mount.remote.read_text() == in_place
     [saved] = mount.point.glob(f"lost+found/{socket.gethostname()}-*Z*/{mount.path.relative_to(mount.point)}")
     assert saved.read_bytes() == b"\0" * len("synced") + b"+more"
-    assert (saved.stat().st_uid, saved.stat().st_mode & 0o777, saved.parent.stat().st_mode & 0o777) == (USER, 0o600, 0o700)
+    assert (saved.stat().st_uid, saved.stat().st_mode & 0o777) == (USER, 0o600)
+    assert (saved.parent.stat().st_uid, saved.parent.stat().st_mode & 0o777) == (USER, 0o700)
     assert f"saved /{saved.relative_to(mount.point)}\n" in mount.log.read_text()
     assert (mount.stat("rescued_files"), mount.stat("late_changes")) == (1, 0)
 

@@ -1,0 +1,246 @@
+/* forward.c - sends the calls that the cache cannot answer to the cluster.
+ *
+ * A forwarded call first waits until the local changes that precede it are committed. A forwarded change pins its
+ * inodes until the reply brings their new rows: other clients can see the change before that, so the cache must not
+ * answer for those inodes in the meantime. A change that meets another mount's lease fails without effect, waits for
+ * the recall with LEASE_WAIT, and is sent again. */
+#include "cache/request.h"
+
+/* ---- pins ---- */
+
+static bool removes_names(const struct kv_op *op)
+{
+    return op->code == KV_UNLINK || op->code == KV_RMDIR || op->code == KV_RENAME;
+}
+
+static void make_blind(struct request *r)
+{
+    /* A CREATE may find an existing file, whose attributes must include all local changes. */
+    bool reads_child = r->op.code == KV_CREATE && r->cache->config.writeback;
+    if (r->blind || !(reads_child || removes_names(&r->op))) return;
+    r->blind = true;
+    r->cache->requests.blind++;
+    r->chunk = r->cache->stream.last_change;
+    if (!reads_child) cache__invalidate_all(r->cache);
+}
+
+static void blind_users_of(struct list *requests, uint64_t dir)
+{
+    list_for_each(link, requests)
+    {
+        struct request *r = request_of(link);
+        if (r->pinned.n && (r->op.ino == dir || r->op.ino2 == dir)) make_blind(r);
+    }
+}
+
+void cache__names_uncertain(struct cache *c, const struct entry *dir)
+{
+    if (dir->pins == 0) return;
+    blind_users_of(&c->requests.draining, dir->ino);
+    blind_users_of(&c->requests.sent, dir->ino);
+}
+
+static void pin(struct request *r)
+{
+    struct footprint f = cache__footprint(r->cache, &r->op);
+    for (unsigned i = 0; i < f.n; i++) {
+        struct entry *e = f.entry[i];
+        if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->pins)) make_blind(r);
+        if (f.access[i] >= KV_ACCESS_WRITE) cache__invalidate(r->cache, e);
+        if (r->op.code != KV_WRITE) cache__names_uncertain(r->cache, e);
+    }
+    for (unsigned i = 0; i < f.n; i++) f.entry[i]->pins++;
+    r->pinned = f;
+}
+
+void cache__request_unpin(struct request *r)
+{
+    while (r->pinned.n) r->pinned.entry[--r->pinned.n]->pins--;
+    r->cache->requests.blind -= r->blind;
+    r->blind = false;
+}
+
+/* ---- forwarding ---- */
+
+static void send_op(struct request *r, const struct kv_op *op, void (*done)(struct kv_call *, const struct kv_reply *))
+{
+    r->in_flight = true;
+    r->sent = cache__pace_mark(&r->cache->stream.pace, r->cache->now);
+    r->call = (struct kv_call){.op = *op, .deadline = r->user->deadline, .done = done, .arg = r};
+    request_move(r, &r->cache->requests.sent);
+    kv_call(r->cache->client, &r->call);
+}
+
+static void on_recalled(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    cache__enter(r->cache);
+    r->in_flight = false;
+    if (reply->status < 0) {
+        cache__request_end(r, reply->status);
+    } else {
+        cache__request_forward(r);
+    }
+}
+
+static void await_recall(struct request *r)
+{
+    struct kv_op outline = r->op;
+    struct buf bytes = {0};
+    r->cache->stats.conflicts++;
+    cache__request_unpin(r);
+    outline.data = (struct slice){0};
+    kv_op_encode(&outline, &bytes, NULL);
+    send_op(r, &(struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&bytes)}, on_recalled);
+    buf_free(&bytes);
+}
+
+static void take_outcome(struct request *r, const struct kv_reply *reply)
+{
+    struct cache *c = r->cache;
+    bool unknown = reply->status == -EINTR || reply->status == -ETIMEDOUT || reply->status == QE_SESSION;
+    if (unknown && !r->withdrawing) cache__epoch_close(c);
+    if (reply->status < 0) return;
+    c->stats.synchronous_changes++;
+    cache__pace_committed(&c->stream.pace, r->sent, r->op.data.n, c->now);
+    cache__apply_update(c, reply->update, r->sent.time);
+    cache__data_changed(c, &r->op, reply);
+    cache__note_rewrite(c, &r->op);
+}
+
+/* Completes the reply to a LOOKUP that has overtaken the stream. The name is current if the directory is clean, and
+ * the replica has the child's newer attributes, which a lease has protected since before the reply. Returns false if
+ * the LOOKUP must be repeated after the stream. */
+static bool complete_lookup(struct request *r, struct kv_reply *reply)
+{
+    struct cache *c = r->cache;
+    const struct entry *child = cache__find(c, reply->attr.ino);
+    const struct entry *dir = cache__find(c, r->op.ino);
+    if (reply->status < 0 || !child || !cache__dirty(c, child)) return true;
+    if ((dir && (cache__dirty(c, dir) || dir->pins)) || child->pins || c->requests.blind) return false;
+    return child->level >= KV_LEASE_ATTR && cache__valid_at(c, c->now) &&
+           fs_getattr(c->fs, child->ino, &reply->attr) == 0;
+}
+
+static void on_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    struct cache *c = cache__enter(r->cache);
+    r->in_flight = false;
+    if (reply->status == QE_LEASED && !r->abandoned) {
+        await_recall(r);
+        return;
+    }
+    struct kv_reply completed;
+    if (r->overtakes) {
+        completed = *reply;
+        reply = &completed;
+        r->overtakes = false;
+        if (!complete_lookup(r, &completed)) {
+            r->chunk = c->stream.last_change;
+            cache__request_proceed(r);
+            return;
+        }
+    }
+    if (r->pinned.n) take_outcome(r, reply);
+    if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
+        cache__seen_at(c, cache__entry(c, reply->attr.ino), r->op.ino, r->op.name);
+    r->user->session = call->session;
+    r->user->seq = call->seq;
+    cache__epoch_step(c);
+    cache__request_finish(r, reply);
+}
+
+/* After a RELEASE the store may free these unlinked files without a recall. */
+static void release_orphans(struct cache *c, struct slice inos)
+{
+    for (struct reader in = reader_of(inos); reader_left(&in) >= sizeof(uint64_t);) {
+        struct entry *e = cache__find(c, get_u64(&in));
+        if (e) cache__release(c, e, KV_LEASE_NONE);
+    }
+    cache__stream_flush(c);
+}
+
+/* ---- damaged files ---- */
+
+static void on_vetted(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    struct cache *c = cache__enter(r->cache);
+    r->in_flight = false;
+    r->vetted++;
+    if (reply->status == -EINTR || reply->status == -ETIMEDOUT) r->failure = reply->status;
+    if (reply->status >= 0 && cache__damaged(c, reply->attr.ino)) r->failure = -EIO;
+    cache__request_proceed(r);
+}
+
+/* Looks up the next file that a RENAME would move. Returns false if there is nothing to check. */
+static bool vet_rename(struct request *r)
+{
+    unsigned names = r->op.flags & FS_RENAME_EXCHANGE ? 2 : 1;
+    if (r->op.code != KV_RENAME || r->vetted == names || omap_count(r->cache->losses.damaged) == 0) return false;
+    const struct kv_op lookup = {
+        .code = KV_LOOKUP, .ino = r->vetted ? r->op.ino2 : r->op.ino, .name = r->vetted ? r->op.name2 : r->op.name};
+    send_op(r, &lookup, on_vetted);
+    return true;
+}
+
+/* ---- waiting for the stream ---- */
+
+/* No lease can be returned while a slow write occupies the link, so readers must not need one back. */
+static void give_up_exclusive(struct cache *c)
+{
+    cache__share_unchanged(c, 0);
+    cache__withdraw_exclusive(c);
+    cache__stream_flush(c);
+}
+
+static void send_request(struct request *r)
+{
+    struct cache *c = r->cache;
+    check(r->chunk <= c->stream.committed);
+    if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
+    if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, r->op.data.n)) give_up_exclusive(c);
+    send_op(r, &r->op, on_reply);
+}
+
+void cache__request_proceed(struct request *r)
+{
+    struct cache *c = r->cache;
+    if (r->chunk > c->stream.committed || (r->op.code == 0 && cache__rescue_busy(c))) {
+        if (r->chunk > c->stream.sent) cache__stream_flush(c);
+        cache__request_wait(r, &c->requests.draining);
+    } else if (r->op.code == 0) {
+        bool lost = r->op.flags & CACHE_SYNC_PEEK ? c->losses.unreported : cache__take_loss(c, r->op.ino);
+        cache__request_end(r, lost || r->failure ? -EIO : 0);
+    } else if (r->failure) {
+        cache__request_end(r, r->failure);
+    } else if (r->op.code == KV_LINK && cache__damaged(c, r->op.ino)) {
+        cache__request_end(r, -EIO);
+    } else if (!vet_rename(r)) {
+        send_request(r);
+    }
+}
+
+/* Finds the last chunk whose changes the query could observe. A LOOKUP whose child is unknown does not wait for the
+ * whole stream, or every path through a contended directory would cost a commit. */
+static void order_query(struct request *r)
+{
+    struct cache *c = r->cache;
+    struct footprint f = cache__footprint(c, &r->op);
+    r->chunk = f.n ? 0 : c->stream.last_change;
+    for (unsigned i = 0; i < f.n; i++) r->chunk = max_u64(r->chunk, f.entry[i]->chunk);
+    r->overtakes = r->op.code == KV_LOOKUP;
+}
+
+void cache__request_forward(struct request *r)
+{
+    if (kv_is_change(r->op.code)) {
+        pin(r);
+        r->chunk = r->cache->stream.last_change;
+        r->vetted = 0;
+    } else {
+        order_query(r);
+    }
+    cache__request_proceed(r);
+}

@@ -1,0 +1,48 @@
+/* request.h - a call that the cache could not answer at once. */
+#ifndef QFS_CACHE_REQUEST_H
+#define QFS_CACHE_REQUEST_H
+
+#include "cache/state.h"
+
+struct request {
+    struct list link; /* in one of the lists of struct requests */
+    struct cache *cache;
+    struct kv_call *user;
+    struct kv_op op;  /* code 0: a sync */
+    struct buf bytes; /* what `op` points to */
+    struct kv_call call;
+    bool in_flight;
+    bool withdrawing;
+    bool abandoned; /* The caller has gone, and `user` is a stand-in. */
+    bool blind;
+    int failure; /* to be reported at the next wake */
+    unsigned attempts;
+    uint64_t chunk;  /* must be committed first */
+    unsigned vetted; /* how many names of a RENAME are known not to refer to damaged files */
+    bool overtakes;  /* It is a LOOKUP that does not wait for changes of the child. */
+    struct pace_mark sent;
+    struct footprint pinned;
+    struct timer deadline;
+};
+
+static inline struct request *request_of(struct list *link) { return container_of(link, struct request, link); }
+
+static inline void request_move(struct request *r, struct list *list)
+{
+    list_remove(&r->link);
+    list_push_back(list, &r->link);
+}
+
+/* request.c. The first two free the request and complete the call that it served. */
+void cache__request_finish(struct request *r, const struct kv_reply *reply);
+void cache__request_end(struct request *r, int status);
+void cache__request_wait(struct request *r, struct list *list);
+
+/* forward.c */
+/* Pins the inodes of a change, finds the chunk that the request depends on, and proceeds. */
+void cache__request_forward(struct request *r);
+/* Sends or completes the request if its chunk has settled, and otherwise lets it wait. */
+void cache__request_proceed(struct request *r);
+void cache__request_unpin(struct request *r);
+
+#endif
