@@ -3,6 +3,7 @@
 #include "cli/address.h"
 #include "cli/identity.h"
 #include "cli/mount_table.h"
+#include "cli/setup/machine.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -152,9 +153,11 @@ bool cluster_of_path(const char *path, struct cluster *out)
     return err == 0;
 }
 
-static int check_identity(const struct cluster *c)
+static int check_identity(const char *command, const struct cluster *c)
 {
     struct identity self;
+    int code = strcmp(command, "node") == 0 ? 0 : machine_select_identity(c, strcmp(command, "mount") == 0);
+    if (code) return code;
     for (unsigned i = 0; i < c->n; i++)
         if (!address_is_local(c->members[i].addr)) return cli_identity(&self);
     return cli_identity_unused();
@@ -175,7 +178,7 @@ static int parse_list(const char *command, const char *list, struct cluster *out
 static int parse_directory(const char *command, const char *dir, struct cluster *out)
 {
     int err = cluster_load(dir, out);
-    if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, nor an address of the form HOST:PORT", dir);
+    if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT", dir);
     return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
 }
 
@@ -186,12 +189,13 @@ int cluster_parse_with_path(const char *command, const char *spec, struct cluste
     *out = (struct cluster){0};
     if (!spec) spec = cluster_variable();
     if (!spec && find_around(around, sizeof around)) spec = around;
+    if (!spec && access(MACHINE_SYSTEM_DIR "/cluster", F_OK) == 0) spec = MACHINE_SYSTEM_DIR;
     if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");
     int code = split_spec(spec, members, &path) ? parse_directory(command, members, out) : parse_list(command, members, out);
     if (code) return code;
     if (!cluster_path_normalize(path, out->path))
         return usage_error(command, "the directory '%s' must not contain '..' or a name of more than 255 bytes", path);
-    return check_identity(out);
+    return check_identity(command, out);
 }
 
 int cluster_parse(const char *command, const char *spec, struct cluster *out)

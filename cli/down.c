@@ -12,6 +12,7 @@
 #include "cli/identity.h"
 #include "cli/mount/mount_record.h"
 #include "cli/proc.h"
+#include "cli/setup/setup.h"
 #include "cli/up.h"
 #include "cli/options.h"
 #include "mount/mount.h"
@@ -141,8 +142,9 @@ static int flush_mounts(const char *records, const struct down_args *a)
 }
 
 /* The mounts that `up` did not start keep running unless they are unmounted already. */
-static int stop_mounts(const char *dir, const struct down_args *a)
+int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force)
 {
+    const struct down_args *a = &(struct down_args){.dir = dir, .wait_ms = wait_ms, .force = force};
     char path[UP_PATH_MAX], record[PATH_MAX];
     snprintf(path, sizeof path, "%s/mnt.pid", dir);
     int code = up_stop_mount(path, a->wait_ms, a->force);
@@ -212,9 +214,10 @@ int cmd_down(int argc, char **argv)
     if (code) return code;
     int err = cluster_load(a.dir, &cluster);
     if (err) return fail(EXIT_FAILED, "%s is not a directory made by `quorumfs up`: %s", a.dir, err_text(err));
+    if (setup_local_members(&cluster)) return EXIT_FAILED;
     int lock = up_lock(cluster.dir);
     if (lock < 0) return EXIT_FAILED;
-    code = stop_mounts(cluster.dir, &a);
+    code = up_stop_mounts(cluster.dir, a.wait_ms, a.force);
     if (!code) {
         code = remove_dead_mount(cluster.dir);
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;

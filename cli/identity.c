@@ -55,7 +55,7 @@ int cli_identity(struct identity *out)
 
 static bool never_connects(const char *command)
 {
-    static const char *const commands[] = {"down", "recover", "sim", "verify"};
+    static const char *const commands[] = {"down", "init", "join", "recover", "sim", "verify"};
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         if (strcmp(command, commands[i]) == 0) return true;
     return false;

@@ -2,6 +2,7 @@
  * mount`. */
 #include "cli/cli.h"
 #include "cli/identity.h"
+#include "cli/setup/setup.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,10 +16,14 @@ struct command {
 
 static const struct command commands[] = {
     {.name = "Start a cluster"},
+    {"init", cmd_init, "create a secured cluster, with its first node and mount on this machine"},
+    {"join", cmd_join, "add this machine to that cluster: join TOKEN"},
+    {"token", cmd_token, "create a token for one more machine: token create"},
+    {"leave", cmd_leave, "take this machine out of its cluster, and keep the data"},
     {"up", cmd_up, "start a local cluster and its mount: up --dir DIR [--nodes 3]"},
     {"down", cmd_down, "stop what `up` started: down --dir DIR"},
     {"node", cmd_node, "run one member of a cluster"},
-    {"cert", cmd_cert, "create, inspect and revoke TLS identities"},
+    {"cert", cmd_cert, "create, inspect, renew and revoke TLS identities"},
     {.name = "Use the data"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},

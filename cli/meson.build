@@ -1,5 +1,5 @@
 # What test and benchmark programs need in order to name a cluster and call it. They also link libmount.
-cli_common = files('address.c', 'cluster.c', 'identity.c', 'mount_table.c', 'util.c')
+cli_common = files('address.c', 'cluster.c', 'identity.c', 'mount_table.c', 'setup/files.c', 'setup/machine.c', 'util.c')
 cli_sources = cli_common + files(
   'admin/cert.c',
   'admin/diagnose.c',
@@ -28,6 +28,7 @@ cli_sources = cli_common + files(
   'mount/mount_options.c',
   'mount/mount_process.c',
   'mount/mount_record.c',
+  'mount/mount_upkeep.c',
   'mr/mr.c',
   'mr/mr_format.c',
   'mr/mr_hosts.c',
@@ -41,6 +42,17 @@ cli_sources = cli_common + files(
   'options_words.c',
   'proc.c',
   'scope.c',
+  'setup/enroll.c',
+  'setup/host.c',
+  'setup/host_directory.c',
+  'setup/host_system.c',
+  'setup/identities.c',
+  'setup/leave.c',
+  'setup/membership.c',
+  'setup/renewal.c',
+  'setup/setup.c',
+  'setup/token.c',
+  'setup/token_text.c',
   'sim.c',
   'stats.c',
   'up.c',

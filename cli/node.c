@@ -3,6 +3,7 @@
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
 #include "cli/options.h"
+#include "io/authority.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,6 +60,8 @@ static const struct option_row options[] = {
      "that know it, or indefinitely if LIST names only itself."},
     {"--join LIST", OPTION_TEXT, FIELD(join), "addresses of a running cluster; wait there for `quorumfs member add N=ADDR`"},
     {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},
+    {"--ca DIR", OPTION_PATH, FIELD(ca), "admit machines and renew certificates with the CA in DIR, and renew the *.pem files there"},
+    {"--check", OPTION_ON, FIELD(check), "only check the options, the identity and the CA, and exit"},
     {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
     OPTION_HEADING("Tuning:"),
     {"--heartbeat TIME", OPTION_TIME, FIELD(config.node.heartbeat_ms), "the interval between heartbeats (default 100ms)", .min = 5,
@@ -121,6 +124,17 @@ static int check_identity(const struct node_args *a)
                 identity_role_name(self.role));
 }
 
+static int check_ca(const char *dir)
+{
+    if (!io_identity_path()) return usage_error("node", "--ca needs --identity");
+    struct buf why = {0};
+    struct io_loop *loop = io_loop_new();
+    int code = io_authority_open(loop, dir, &why) ? EXIT_OK : fail(EXIT_FAILED, "%s", (char *)why.p);
+    io_loop_free(loop);
+    buf_free(&why);
+    return code;
+}
+
 static int parse_members(struct node_args *a)
 {
     struct node_config *node = &a->config.node;
@@ -145,5 +159,6 @@ int cmd_node(int argc, char **argv)
     if (!code) code = check_options(&a);
     if (!code) code = check_identity(&a);
     if (!code) code = parse_members(&a);
-    return code ? code : node_process_run(&a);
+    if (!code && a.ca) code = check_ca(a.ca);
+    return code || a.check ? code : node_process_run(&a);
 }

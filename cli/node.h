@@ -6,10 +6,11 @@
 
 struct node_args {
     struct kv_server_config config;
-    const char *data, *http;
+    const char *data, *http, *ca;
     const char *members, *join; /* the values of --cluster and --join */
     struct cluster cluster;     /* whichever of the two was given */
     enum trace_level level;
+    bool check; /* only check the options and the identity */
 };
 
 /* Runs the node until it is stopped, and returns the exit code. */

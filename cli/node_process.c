@@ -5,6 +5,9 @@
 #include "cli/identity.h"
 #include "cli/monitor/monitor.h"
 #include "cli/node.h"
+#include "cli/setup/renewal.h"
+#include "io/authority.h"
+#include "kv/enroll.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
 #define CLIENT_FILES_MIN 64
@@ -15,6 +18,7 @@ struct process {
     struct kv_server_config config;
     struct io_loop *loop;
     struct kv_server *server;
+    struct renewal *renewal;
     struct trace trace;
     struct kv_status_call probes[RAFT_PEERS_MAX];
     int code;
@@ -38,10 +42,34 @@ static void on_signal(void *arg, int signum)
     p->stopping = true;
 }
 
-static void on_hangup(void *arg, int signum)
+/* Returns NULL without --ca, and after logging an error. */
+static struct authority *load_authority(struct process *p)
+{
+    struct buf why = {0};
+    struct authority *authority = p->args->ca ? io_authority_open(p->loop, p->args->ca, &why) : NULL;
+    if (why.n) trace_error(&p->trace, "cannot load the CA: %s", (char *)why.p);
+    buf_free(&why);
+    return authority;
+}
+
+static void reload(void *arg)
 {
     struct process *p = arg;
     if (!io_tls_reload(p->loop)) trace_info(&p->trace, "received SIGHUP, but this node has no identity to reload");
+    load_authority(p);
+}
+
+static void on_hangup(void *arg, int signum)
+{
+    struct process *p = arg;
+    reload(p);
+    renewal_check(p->renewal);
+}
+
+static uint32_t list_members(void *arg, struct raft_member out[RAFT_PEERS_MAX])
+{
+    struct process *p = arg;
+    return node_members(kv_server_node(p->server), out);
 }
 
 static void on_fatal(void *arg, int err, const char *text)
@@ -104,7 +132,12 @@ static void serve(struct process *p)
     io_on_signal(p->loop, SIGINT, on_signal, p);
     announce(p);
     if (p->args->join) probe_cluster(p);
+    struct authority *authority = load_authority(p);
+    if (authority) kv_server_use_authority(p->server, authority);
+    p->renewal = renewal_start(p->loop, &(struct renewal_config){p->args->ca, &p->trace, list_members, reload, p});
     io_loop_run(p->loop);
+    renewal_stop(p->renewal);
+    p->renewal = NULL;
     monitor_stop(monitor);
 }
 

@@ -11,6 +11,8 @@
 #include "cli/monitor/monitor.h"
 #include "cli/mount/mount_record.h"
 #include "cli/options.h"
+#include "cli/setup/machine.h"
+#include "cli/setup/setup.h"
 #include "mount/mount.h"
 
 #include <dirent.h>
@@ -144,7 +146,7 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
     return 0;
 }
 
-static pid_t start_process(const char *const *argv, const char *log)
+pid_t up_start_process(const char *const *argv, const char *log)
 {
     pid_t pid = fork();
     if (pid) return pid;
@@ -172,7 +174,7 @@ static pid_t start_node(const char *dir, const struct cluster *cluster, unsigned
     snprintf(log, sizeof log, "%s/log/n%s.log", dir, id);
     const char *argv[] = {self_path(), "node",  "--id", id, "--data", data, "--listen", cluster->members[i].addr,
                           "--cluster", members, first ? "--new" : NULL, NULL};
-    return start_process(argv, log);
+    return up_start_process(argv, log);
 }
 
 /* Starts the nodes that neither run nor were started by us before. */
@@ -190,7 +192,7 @@ static int start_missing(const char *dir, const struct cluster *cluster, pid_t *
     return 0;
 }
 
-static void print_tail(const char *log)
+void up_print_tail(const char *log)
 {
     FILE *f = fopen(log, "re");
     char text[2048];
@@ -218,7 +220,7 @@ static bool has_ended(const char *dir, const struct cluster *cluster, unsigned i
     snprintf(log, sizeof log, "%s/log/n%llu.log", dir, (unsigned long long)cluster->members[i].id);
     fail(EXIT_FAILED, "node %llu exited during start-up; %s ends with:", (unsigned long long)cluster->members[i].id,
          log);
-    print_tail(log);
+    up_print_tail(log);
     return true;
 }
 
@@ -305,7 +307,7 @@ static int wait_for_leader(const char *dir, const struct cluster *cluster, pid_t
 
 /* A new cluster's top directory is root's, and mounts heed access rights: without this, who runs `up` as an ordinary user
  * could write nothing. Only he reaches the nodes, so it is his. */
-static void own_top(const struct cluster *cluster)
+void up_own_root(const struct cluster *cluster)
 {
     struct cli_client c;
     struct kv_reply top = {0};
@@ -333,14 +335,13 @@ static int require_writeback(const char *dir, const char *point)
     return writeback ? EXIT_OK : fail(EXIT_FAILED, "%s is already mounted without --writeback; unmount it first", point);
 }
 
-static int start_mount(const char *dir, const struct up_args *a)
+int up_start_mount(const char *dir, const char *point, const struct up_mount *a)
 {
-    char point[4200], log[4200], pid[4200];
-    snprintf(point, sizeof point, "%s/mnt", dir);
+    char log[4200], pid[4200];
     snprintf(log, sizeof log, "%s/log/mnt.log", dir);
     snprintf(pid, sizeof pid, "%s/mnt.pid", dir);
     pid_t holder = pidfile_holder(pid);
-    int err = holder && mount_is_at(point) ? mount_ask(point, ASK_MOUNT_MS) : -ENOTCONN;
+    int err = !holder || !mount_is_at(point) ? -ENOTCONN : a->nowait ? 0 : mount_ask(point, ASK_MOUNT_MS);
     if (!err) return a->writeback ? require_writeback(dir, point) : EXIT_OK;
     if (err == -ETIMEDOUT)
         return fail(EXIT_FAILED, "the mount process (pid %d) of %s does not answer: stop it (kill -9 %d) and run this again",
@@ -351,7 +352,7 @@ static int start_mount(const char *dir, const struct up_args *a)
     if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
     if (child == 0) {
         execl(self_path(), self_path(), "mount", "--log", log, "--pidfile", pid, "-o", a->writeback ? "writeback" : "rw",
-              dir, point, (char *)NULL);
+              "-o", a->nowait ? "nowait" : "fg", dir, point, (char *)NULL);
         _exit(127);
     }
     int status;
@@ -381,6 +382,16 @@ static int start_http(const char *addr, const struct cluster *cluster)
     return code ? code : monitor_spawn(addr, cluster, pid, log);
 }
 
+static int up_machine(const struct up_args *a)
+{
+    if (a->nodes) return usage_error("up", "--nodes does not apply to a directory made by `init` or `join`");
+    int lock = up_lock(a->dir);
+    if (lock < 0) return EXIT_FAILED;
+    int code = setup_up(a->dir, &(struct setup_up){a->http, a->wait_ms, a->no_mount, a->writeback});
+    close(lock);
+    return code;
+}
+
 int cmd_up(int argc, char **argv)
 {
     struct up_args a;
@@ -389,6 +400,7 @@ int cmd_up(int argc, char **argv)
     pid_t started[RAFT_PEERS_MAX] = {0};
     int lock = -1, code = parse_up(&a, argc, argv);
     if (!code) code = cli_identity_unused();
+    if (!code && machine_exists(a.dir)) return up_machine(&a);
     if (!code) code = prepare(&a, dir, &lock, &cluster);
     if (!code && a.http) code = start_http(a.http, &cluster);
     if (code) return code;
@@ -396,8 +408,8 @@ int cmd_up(int argc, char **argv)
     if (!code) code = wait_for_leader(dir, &cluster, started, a.wait_ms);
     if (!code) code = now_formed(dir);
     if (!code) code = wait_for_nodes(dir, &cluster, started);
-    if (!code && geteuid() != 0) own_top(&cluster);
-    if (!code && !a.no_mount) code = start_mount(dir, &a);
+    if (!code && geteuid() != 0) up_own_root(&cluster);
+    if (!code && !a.no_mount) code = up_start_mount(dir, machine_path(dir, "mnt").text, &(struct up_mount){a.writeback, .wait_ms = a.wait_ms});
     close(lock);
     if (code) return code;
     unsigned now = 0;

@@ -140,6 +140,15 @@ void io__authority_free(struct io__authority *a)
     free(a);
 }
 
+int io_authority_seal(const char *dir, struct token *token, struct buf *why)
+{
+    struct io__authority a = {0};
+    int err = io__ca_load(dir, &a.ca, why);
+    if (!err) io__token_secret(&a, token);
+    io__signer_free(&a.ca);
+    return err;
+}
+
 static int install_part(const char *dir, const char *name, struct slice pem, mode_t mode, struct buf *why)
 {
     char path[PATH_MAX + NAME_MAX];

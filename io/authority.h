@@ -12,6 +12,8 @@
 /* Returns the CA in `dir`, or NULL. It belongs to the loop. A second call reads the files again, and leaves the CA as
  * it was if that fails. */
 struct authority *io_authority_open(struct io_loop *l, const char *dir, struct buf *why);
+/* Computes the secret of a grant with the CA in `dir`. */
+int io_authority_seal(const char *dir, struct token *token, struct buf *why);
 /* Stores the output of authority.share() in `dir`. */
 int io_authority_install(const char *dir, struct slice pem, struct buf *why);
 

@@ -13,7 +13,7 @@ mount.quorumfs - mount a quorumfs cluster
 # DESCRIPTION
 
 _CLUSTER_ is a comma-separated list of _HOST_:_PORT_ addresses, or a directory made by *quorumfs
-up*. The command returns when the mount is ready, and a background process serves it. The types
+up*, *init* or *join*. The command returns when the mount is ready, and a background process serves it. The types
 quorumfs and fuse.quorumfs are equivalent.
 
 Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. If the cluster does not
@@ -80,7 +80,7 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	*mount*(8) takes it as a propagation flag and does not pass it on.
 
 *identity*=_FILE_
-	The TLS identity of the mount.
+	The TLS identity of the mount. A directory made by *init* or *join* supplies the default.
 
 *hard*, *soft*
 	While the cluster is unavailable, operations block (the default) or fail with ETIMEDOUT. A change

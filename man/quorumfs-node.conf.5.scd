@@ -27,7 +27,12 @@ spaces. An unknown name is an error. Restart the service after a change.
 
 *IDENTITY*
 	The node's TLS identity, which the user quorumfs must be able to read. Without it, anyone who can
-	connect has full access. Reload the service after replacing the file.
+	connect has full access. Reload the service after replacing the file; the reload fails if the node
+	cannot use it.
+
+*CA*
+	The directory of a CA with which the node admits machines and renews certificates. The service may
+	write to /etc/quorumfs/tls, which *quorumfs init* and *join* use.
 
 *LISTEN*
 	The address for peers and clients. The default is \*:7100, all IPv4 and IPv6 addresses.

@@ -21,9 +21,10 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 # COMMON OPTIONS
 
 *-C*, *--cluster*, *--dir* _CLUSTER_
-	The cluster for a client command: a comma-separated list of addresses, or a directory made by *up*.
+	The cluster for a client command: a comma-separated list of addresses, or a directory made by *up*,
+	*init* or *join*.
 	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
-	or directory contains the current directory.
+	or directory contains the current directory, and then the one that this machine has joined.
 
 	For *kv*, *backup* and *restore*, keys and paths start at the _PATH_ of _CLUSTER_:/_PATH_, or without
 	*-C* at the directory of the current sub-directory mount. A path that leads into a mount of the
@@ -31,7 +32,7 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 
 *--identity* _FILE_
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
-	*QUORUMFS_IDENTITY*.
+	*QUORUMFS_IDENTITY*, and then the identity that *init* or *join* gave this machine.
 
 *-h*, *--help*
 	Print the usage of a command.
@@ -41,10 +42,51 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 
 # COMMANDS
 
+## init
+
+Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It
+prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
+and the Debian package. It can be repeated after an interruption, and never overwrites a cluster.
+
+*--address* _HOST_[:_PORT_]
+	Where the other machines reach this one. The default is its IP address and port 7100.
+
+*--mount* _DIR_
+	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
+
+*--writeback*
+	Mount in write-back mode; see *mount.quorumfs*(8).
+
+*--dir* _DIR_
+	Keep everything in _DIR_ and do without systemd. _DIR_ then works with *-C*, *up* and *down*.
+
+## join
+
+*join* _TOKEN_
+	Add this machine to a cluster, like *init* and with its options *--address*, *--mount*,
+	*--writeback* and *--dir*. If _TOKEN_ is -, it is read from standard input. The second node stays a
+	learner until the third has joined.
+
+## token
+
+*token create* [*--role* _ROLE_] [*--ttl* _TIME_]
+	Print a token with which one machine can join, by default within 1h. The default role, node,
+	stores the data. A machine with the role read-write or read-only only mounts, and one with the role
+	admin can also administer the cluster. The command needs the role admin.
+
+## leave
+
+Undoes *init* or *join*: it unmounts, removes the node from the cluster, and deletes the machine's
+identities and settings. The data directory is kept.
+
+*--force*
+	Leave even if the mount is in use, the cluster cannot be reached, or this is its last node.
+
 ## up
 
 Starts a cluster on this machine and mounts it at _DIR_/mnt. Only missing processes are started, so
-the same command resumes after *down* or a crash.
+the same command resumes after *down* or a crash. In a directory made by *init* or *join*, it starts
+that node and its mount, and does not wait for the other machines.
 
 *--dir* _DIR_
 	The directory for data, sockets and logs. Required.
@@ -107,6 +149,13 @@ reloads its identity.
 
 *--http* _HOST_:_PORT_
 	Serve /metrics, /health and a status page, without authentication.
+
+*--ca* _DIR_
+	Admit machines and renew certificates with the CA in _DIR_, and renew the identity files there whose
+	names end in .pem.
+
+*--check*
+	Only check the options, the identity and the CA, and exit.
 
 *--heartbeat* _TIME_, *--election* _TIME_
 	The heartbeat interval and election timeout. The defaults are 100ms and 300ms.
@@ -252,15 +301,20 @@ majority is permanently lost, because it can lose acknowledged writes.
 *cert show* _FILE_
 	Print the name, role, serial number and expiry of a certificate.
 
-*cert revoke* _FILE_ | *--serial* _HEX_ | *--ca* _DIR_ *--name* _NAME_
-	Make all nodes reject one certificate, or all that were issued to _NAME_, and close their
-	connections. This needs the role admin.
+*cert renew* [*--if-due*] [_FILE_]
+	Replace the key and certificate of an identity, with the help of a node that holds its CA. The exit
+	code is 4 if none does. With *--if-due*, do so only after two thirds of the certificate's life.
+
+*cert revoke* _FILE_ | *--serial* _HEX_ | [*--ca* _DIR_] *--name* _NAME_
+	Make all nodes reject a certificate and its renewals, and close their connections. _NAME_ selects the
+	machines that joined under this host name, and the certificates that the CA in _DIR_ has issued to it.
+	This needs the role admin.
 
 *cert list*
 	Print the revoked certificates.
 
 *--timeout* _TIME_
-	How long *revoke* and *list* wait for the cluster. The default is 10s.
+	How long *renew*, *revoke* and *list* wait for the cluster. The default is 10s.
 
 ## mount
 

@@ -1,13 +1,15 @@
-/* cert.c - `quorumfs cert`: creates a CA, issues identities and revokes them. */
+/* cert.c - `quorumfs cert`: creates a CA, and issues, renews and revokes identities. */
 #include <dirent.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "cli/identity.h"
 #include "cli/options.h"
+#include "cli/setup/enroll.h"
+#include "cli/setup/renewal.h"
+#include "io/authority.h"
 
-#define DAY_S      (INT64_C(24) * 3600)
 #define CA_DAYS    3650
-#define CERT_DAYS  730
 #define DAYS_MAX   36500
 #define TIMEOUT_MS 10000
 
@@ -15,13 +17,15 @@ static const char usage[] =
     "usage: quorumfs cert init --ca DIR [--days N]\n"
     "       quorumfs cert issue --ca DIR --name NAME --role ROLE --out FILE [--days N]\n"
     "       quorumfs cert show FILE\n"
-    "       quorumfs cert revoke [-C CLUSTER] (FILE | --serial HEX | --ca DIR --name NAME)\n"
+    "       quorumfs cert renew [-C CLUSTER] [--if-due] [FILE]\n"
+    "       quorumfs cert revoke [-C CLUSTER] (FILE | --serial HEX | [--ca DIR] --name NAME)\n"
     "       quorumfs cert list [-C CLUSTER]\n"
     "\n"
     "  init     create a certificate authority (CA) in DIR\n"
     "  issue    write a new identity: one file with a key, its certificate and the CA certificate\n"
     "  show     print the name, role, serial number and expiry of a certificate\n"
-    "  revoke   make all nodes reject a certificate, or all that the CA has issued to NAME\n"
+    "  renew    replace the key and certificate of an identity, with the help of a node that holds the CA\n"
+    "  revoke   make all nodes reject a certificate and its renewals, or all that were issued to NAME\n"
     "  list     print the certificates that the cluster has revoked\n";
 
 struct args {
@@ -29,6 +33,7 @@ struct args {
     const char *file, *cluster;
     char serial[IDENTITY_SERIAL_MAX + 1];
     uint64_t timeout_ms, days;
+    bool if_due;
     struct buf why;
 };
 
@@ -37,7 +42,7 @@ struct args {
 static int run_init(struct args *a)
 {
     const char *dir = a->request.ca;
-    if (io_ca_init(dir, a->request.lifetime ? a->request.lifetime : CA_DAYS * DAY_S, &a->why))
+    if (io_ca_init(dir, a->request.lifetime ? a->request.lifetime : CA_DAYS * IO_DAY_S, &a->why))
         return fail(EXIT_FAILED, "%s", (char *)a->why.p);
     printf("created a CA in %s; keep %s/ca.key secret\n", dir, dir);
     return EXIT_OK;
@@ -54,7 +59,7 @@ static int print_identity(const char *path, const struct identity *id)
 static int run_issue(struct args *a)
 {
     struct identity id;
-    if (!a->request.lifetime) a->request.lifetime = CERT_DAYS * DAY_S;
+    if (!a->request.lifetime) a->request.lifetime = IO_CERT_LIFETIME_S;
     if (io_ca_issue(&a->request, &id, &a->why)) return fail(EXIT_FAILED, "%s", (char *)a->why.p);
     return print_identity(a->request.out, &id);
 }
@@ -72,6 +77,8 @@ static int run_show(struct args *a)
     return code ? code : print_identity(a->file, &id);
 }
 
+static int run_renew(struct args *a) { return renewal_run(a->file, a->cluster, a->if_due, a->timeout_ms); }
+
 /* ---- revocation ---- */
 
 static int find_issued(struct args *a, struct buf *found)
@@ -79,6 +86,7 @@ static int find_issued(struct args *a, struct buf *found)
     char path[PATH_MAX + NAME_MAX];
     snprintf(path, sizeof path, "%s/" IO_CA_ISSUED, a->request.ca);
     DIR *dir = opendir(path);
+    if (!dir && errno == ENOENT && access(a->request.ca, F_OK) == 0) return EXIT_OK;
     if (!dir) return fail(EXIT_FAILED, "cannot read the issued certificates in %s: %s", path, err_text(-errno));
     int code = EXIT_OK;
     for (const struct dirent *entry; !code && (entry = readdir(dir));) {
@@ -89,18 +97,46 @@ static int find_issued(struct args *a, struct buf *found)
         if (!code && strcmp(id.name, a->request.name) == 0) buf_append(found, &id, sizeof id);
     }
     closedir(dir);
+    return code;
+}
+
+/* Only nodes that hold the CA admit machines, so a cluster of an earlier release has none to report. */
+static int find_joined(const struct args *a, const struct cluster *cluster, struct buf *found)
+{
+    struct kv_enroll_request request = {.kind = KV_ENROLL_SERIALS};
+    struct enroll_result result;
+    struct identity id = {0};
+    if (!identity_name_valid(a->request.name)) return EXIT_OK;
+    snprintf(request.name, sizeof request.name, "%s", a->request.name);
+    memcpy(id.name, request.name, sizeof id.name);
+    struct io_loop *loop = io_loop_new();
+    int err = enroll_ask(loop, cluster, &request, a->timeout_ms, &result);
+    io_loop_free(loop);
+    for (struct reader r = reader_of(result.reply.data); !err && reader_left(&r) && !r.bad;) {
+        struct slice serial = get_slice16(&r);
+        snprintf(id.serial, sizeof id.serial, "%.*s", (int)serial.n, (const char *)serial.p);
+        buf_append(found, &id, sizeof id);
+    }
+    buf_free(&result.bytes);
+    return !err || err == -ENOKEY ? EXIT_OK : enroll_failed("revoke by name", err, &result);
+}
+
+static int find_named(struct args *a, const struct cluster *cluster, struct buf *found)
+{
+    int code = a->request.ca ? find_issued(a, found) : EXIT_OK;
+    if (!code) code = find_joined(a, cluster, found);
     if (code || found->n) return code;
-    return fail(EXIT_FAILED, "the CA in %s has issued no certificate to '%s'", a->request.ca, a->request.name);
+    if (a->request.ca)
+        return fail(EXIT_FAILED, "the CA in %s has issued no certificate to '%s'", a->request.ca, a->request.name);
+    return fail(EXIT_FAILED, "no machine called '%s' has joined; for a name from `cert issue`, add --ca DIR",
+                a->request.name);
 }
 
 /* Appends a struct identity for each certificate that the arguments select. */
-static int find_targets(struct args *a, struct buf *found)
+static int find_targets(struct args *a, const struct cluster *cluster, struct buf *found)
 {
     struct identity id = {.name = "-"};
-    bool by_name = a->request.name != NULL;
-    if ((a->file != NULL) + (a->serial[0] != '\0') + by_name != 1 || by_name != (a->request.ca != NULL))
-        return usage_error("cert", "revoke needs one of FILE, --serial HEX, or --ca DIR with --name NAME");
-    if (by_name) return find_issued(a, found);
+    if (a->request.name) return find_named(a, cluster, found);
     memcpy(id.serial, a->serial, sizeof id.serial);
     int code = a->file ? read_cert(a, a->file, &id) : EXIT_OK;
     buf_append(found, &id, sizeof id);
@@ -131,18 +167,22 @@ static int revoke_one(struct cli_client *client, const struct args *a, const str
     return EXIT_OK;
 }
 
-static int revoke_all(const struct args *a, const struct identity *targets, size_t n)
+/* Revoking the origin of a certificate covers its earlier and later renewals. */
+static int revoke_all(const struct args *a, const struct cluster *cluster, struct identity *targets, size_t n)
 {
-    struct cluster cluster;
     struct cli_client client;
     struct identity self;
+    char own[IDENTITY_SERIAL_MAX + 1];
     int code = cli_identity(&self);
-    if (!code) code = cluster_parse("cert", a->cluster, &cluster);
     if (code) return code;
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(targets[i].serial, self.serial) == 0)
+    serial_origin(self.serial, own);
+    for (size_t i = 0; i < n; i++) {
+        struct identity given = targets[i];
+        serial_origin(given.serial, targets[i].serial);
+        if (strcmp(targets[i].serial, own) == 0)
             return fail(EXIT_FAILED, "an identity cannot revoke itself; connect with another admin identity");
-    cli_client_open(&client, &cluster, "cert revoke");
+    }
+    cli_client_open(&client, cluster, "cert revoke");
     for (size_t i = 0; i < n && !code; i++) code = revoke_one(&client, a, &targets[i]);
     cli_client_close(&client);
     return code;
@@ -151,8 +191,13 @@ static int revoke_all(const struct args *a, const struct identity *targets, size
 static int run_revoke(struct args *a)
 {
     struct buf targets = {0};
-    int code = find_targets(a, &targets);
-    if (!code) code = revoke_all(a, (const struct identity *)targets.p, targets.n / sizeof(struct identity));
+    struct cluster cluster;
+    bool by_name = a->request.name != NULL;
+    if ((a->file != NULL) + (a->serial[0] != '\0') + by_name != 1 || (a->request.ca && !by_name))
+        return usage_error("cert", "revoke needs one of FILE, --serial HEX, or --name NAME with an optional --ca DIR");
+    int code = cluster_parse("cert", a->cluster, &cluster);
+    if (!code) code = find_targets(a, &cluster, &targets);
+    if (!code) code = revoke_all(a, &cluster, (struct identity *)targets.p, targets.n / sizeof(struct identity));
     buf_free(&targets);
     return code;
 }
@@ -214,26 +259,26 @@ static const struct option_row options[] = {
      .min = 1, .max = DAYS_MAX, .verbs = "init issue"},
     {"--serial HEX", OPTION_CALL, FIELD(serial), "the serial number of the certificate to revoke", .call = take_serial,
      .verbs = "revoke"},
-    {"-C, --cluster CLUSTER", OPTION_TEXT, FIELD(cluster), OPTION_CLUSTER_HELP, .verbs = "revoke list"},
+    {"--if-due", OPTION_ON, FIELD(if_due), "renew only if two thirds of the certificate's life have passed",
+     .verbs = "renew"},
+    {"-C, --cluster CLUSTER", OPTION_TEXT, FIELD(cluster), OPTION_CLUSTER_HELP, .verbs = "renew revoke list"},
     {"--identity FILE", OPTION_NOTE, .help = "the identity with which to connect; revoke needs the role admin"},
-    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long revoke and list wait for the cluster (default 10s)",
-     .verbs = "revoke list"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 10s)",
+     .verbs = "renew revoke list"},
     {0},
 };
 
 static const struct command_line command_line = {
-    .name = "cert", .usage = usage, .options = options, .verbs = "init issue show revoke list", .operands = 1};
+    .name = "cert", .usage = usage, .options = options, .verbs = "init issue show renew revoke list", .operands = 1};
 
 /* In the order of command_line.verbs. */
 static const struct verb {
     int (*run)(struct args *a);
     bool takes_file, needs_ca, needs_name;
 } verbs[] = {
-    {run_init, .needs_ca = true},
-    {run_issue, .needs_ca = true, .needs_name = true},
-    {run_show, .takes_file = true},
-    {run_revoke, .takes_file = true},
-    {.run = run_list},
+    {run_init, .needs_ca = true},     {run_issue, .needs_ca = true, .needs_name = true},
+    {run_show, .takes_file = true},   {run_renew, .takes_file = true},
+    {run_revoke, .takes_file = true}, {.run = run_list},
 };
 
 int cmd_cert(int argc, char **argv)
@@ -244,7 +289,7 @@ int cmd_cert(int argc, char **argv)
     if (code) return code;
     const struct verb *verb = &verbs[parsed.verb];
     a.file = parsed.count ? parsed.operands[0] : NULL;
-    a.request.lifetime = (int64_t)a.days * DAY_S;
+    a.request.lifetime = (int64_t)a.days * IO_DAY_S;
     if (a.file && !verb->takes_file) return usage_error("cert", "unexpected argument '%s'", a.file);
     if (verb->needs_ca && !a.request.ca) return usage_error("cert", "--ca is required");
     if (verb->needs_name && !a.request.name) return usage_error("cert", "--name is required");

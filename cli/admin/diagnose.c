@@ -44,6 +44,14 @@ bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_fa
     return false;
 }
 
+static void warn_about_mount(void *to, const struct mount_facts *mount)
+{
+    char date[IO_DATE_MAX];
+    if (cli_expires_soon(mount->expires))
+        fprintf(to, "warning: the certificate of the mount %s expires on %s\n", mount->name,
+                io_date(mount->expires, date));
+}
+
 void diagnose_warnings(FILE *to, const struct cluster_facts *f)
 {
     char date[IO_DATE_MAX];
@@ -61,6 +69,7 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
                     " expires on %s; replace its identity file and send it SIGHUP\n",
                     n->member.id, io_date(expires, date));
     }
+    if (f->leader >= 0) facts_each_mount(&f->nodes[f->leader], warn_about_mount, to);
     if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
         fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
     if (plaintext)

@@ -8,6 +8,8 @@
 
 #include "cli/mount/mount_log.h"
 #include "cli/mount/mount_record.h"
+#include "cli/mount/mount_upkeep.h"
+#include "cli/setup/machine.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
@@ -24,6 +26,7 @@ struct process {
     const char *unprobed;    /* the names of the sub-directory that the probe has yet to look up */
     unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
     struct mount_log log;
+    struct mount_upkeep upkeep;
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
     struct timer overdue;
@@ -136,7 +139,7 @@ static void on_hangup(void *arg, int signum)
 {
     struct process *p = arg;
     mount_log_reopen(&p->log);
-    io_tls_reload(p->loop);
+    mount_upkeep_reload(&p->upkeep);
 }
 
 static void on_flush_signal(void *arg, int signum);
@@ -199,7 +202,7 @@ static void create_records(struct process *p)
 {
     char dir[sizeof p->cluster->dir + sizeof MOUNT_RECORDS_CLUSTER];
     struct cluster local;
-    if (find_local_cluster(p->cluster, &local)) {
+    if (find_local_cluster(p->cluster, &local) && strcmp(local.dir, MACHINE_SYSTEM_DIR) != 0) {
         snprintf(dir, sizeof dir, "%s/" MOUNT_RECORDS_CLUSTER, local.dir);
         create_record(p, &p->cluster_record, dir);
     }
@@ -314,6 +317,7 @@ static void serve(struct process *p)
                                       .arg = p};
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
     if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);
+    mount_upkeep_start(&p->upkeep, p->loop, p->client, p->cluster, &p->log.trace);
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
     io_on_signal(p->loop, SIGUSR2, on_give_up, p);
@@ -329,6 +333,7 @@ static void serve(struct process *p)
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
     if (p->mount) mount_free(p->mount);
+    mount_upkeep_stop(&p->upkeep);
     kv_client_free(p->client);
     mount_record_remove(&p->system_record);
     if (p->lost_changes) mount_record_leave_loss(&p->cluster_record);

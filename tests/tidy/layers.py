@@ -26,7 +26,7 @@ PRIVATE = {
 }
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = "base/authority.h io/authority.h io/library.h kv/status_keys.h mount/proc_status.h mr/settings.h mr/text.h mr/tls.h"
+PUBLIC = "base/authority.h io/authority.h io/library.h kv/enroll.h kv/status_keys.h mount/proc_status.h mr/settings.h mr/text.h mr/tls.h"
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
@@ -52,12 +52,13 @@ SUBFOLDERS = {
     "mr/worker": ". job shuffle task coordinator/chain.h",
     "mr/coordinator": ". job sched shuffle task worker",
     "mr/lab": ". job shuffle task worker",
-    "cli/admin": ". monitor mount",
+    "cli/admin": ". monitor mount setup",
     "cli/backup": ".",
     "cli/kv": ".",
     "cli/monitor": ". admin",
-    "cli/mount": ".",
+    "cli/mount": ". setup",
     "cli/mr": ". mount/mount_record.h",
+    "cli/setup": ". admin/diagnose.h mount/mount_record.h",
     "sim/lab": ".",
     "sim/mounts": ".",
 }

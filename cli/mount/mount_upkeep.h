@@ -1,0 +1,21 @@
+/* mount_upkeep.h - keeps a mount able to connect for years: it renews the mount's certificate, and stores the current
+ * members in the directory of `init` or `join`, from which the next mount takes its addresses. */
+#ifndef QFS_CLI_MOUNT_UPKEEP_H
+#define QFS_CLI_MOUNT_UPKEEP_H
+
+#include "cli/cli.h"
+
+struct mount_upkeep {
+    struct io_loop *loop;
+    const struct trace *trace;
+    struct cluster cluster; /* with the members that the leader reported last */
+    struct renewal *renewal;
+};
+
+void mount_upkeep_start(struct mount_upkeep *u, struct io_loop *loop, struct kv_client *client,
+                        const struct cluster *cluster, const struct trace *trace);
+/* Reads the identity file again. */
+void mount_upkeep_reload(struct mount_upkeep *u);
+void mount_upkeep_stop(struct mount_upkeep *u);
+
+#endif

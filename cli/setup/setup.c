@@ -1,0 +1,304 @@
+/* setup.c - `quorumfs init` and `quorumfs join`.
+ *
+ * Both first refuse everything that they can foresee, so that a mistake does not spend a token. They then go through
+ * the stages of machine.h, and a repeated command continues at the stage that was recorded last. */
+#include "cli/setup/setup.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cli/options.h"
+#include "cli/setup/enroll.h"
+#include "cli/setup/files.h"
+#include "cli/setup/host.h"
+#include "cli/setup/identities.h"
+#include "cli/setup/membership.h"
+#include "cli/up.h"
+#include "mount/mount.h"
+
+#define SYSTEM_MOUNT "/mnt/quorumfs"
+#define MOUNT_ASK_MS 60000
+#define FIRST_TOKENS 2
+
+struct setup {
+    const char *command;
+    const char *address, *mount, *dir;
+    bool writeback;
+    bool founder;
+    struct token token;     /* of `join` */
+    struct cluster members; /* in the token */
+    struct machine machine;
+    bool readdressed; /* the node may be running with another address */
+};
+
+#define FIELD(member) OPTION_FIELD(struct setup, member)
+
+static const struct option_row options[] = {
+    {"--address HOST[:PORT]", OPTION_PATH, FIELD(address),
+     "where the other machines reach this one (default: its IP address, and port 7100)"},
+    {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
+    {"--writeback", OPTION_ON, FIELD(writeback),
+     "mount in write-back mode, where changes are durable only after fsync"},
+    {"--dir DIR", OPTION_PATH, FIELD(dir),
+     "keep everything in DIR and do without systemd; then use DIR with -C, `up` and `down`"},
+    {0},
+};
+
+static const struct command_line init_line = {
+    .name = "init",
+    .usage =
+        "usage: quorumfs init [OPTIONS]\n"
+        "\n"
+        "Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It prints\n"
+        "a command for each of the next two machines. An interrupted command can be repeated.\n",
+    .options = options,
+};
+
+static const struct command_line join_line = {
+    .name = "join",
+    .usage = "usage: quorumfs join TOKEN [OPTIONS]\n"
+             "\n"
+             "Adds this machine to the cluster that made the token, mounts it, and makes the node and the mount start\n"
+             "at boot. If TOKEN is -, it is read from stdin. An interrupted command can be repeated.\n",
+    .options = options,
+    .operands = 1,
+};
+
+/* ---- checks ---- */
+
+static bool is_empty(const char *path)
+{
+    DIR *dir = opendir(path);
+    bool empty = dir != NULL;
+    for (const struct dirent *e; empty && (e = readdir(dir));)
+        empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0;
+    if (dir) closedir(dir);
+    return empty;
+}
+
+static int check_path(const struct setup *s, const char *path)
+{
+    if (!strpbrk(path, "\n,")) return EXIT_OK;
+    return usage_error(s->command, "the path '%s' must not contain a comma or a line break", path);
+}
+
+static int choose_mount(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    const char *given = s->mount ? s->mount : m->system ? SYSTEM_MOUNT : NULL;
+    struct machine_path wanted = given ? (struct machine_path){0} : machine_path(m->dir, "mnt");
+    if (given) snprintf(wanted.text, sizeof wanted.text, "%s", given);
+    int code = check_path(s, wanted.text);
+    if (!code && !mount_is_at(wanted.text)) code = files_make_directory(wanted.text, 0755);
+    char *point = code ? NULL : mount_point(wanted.text);
+    if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));
+    if (mount_is_at(point) || !is_empty(point) || strcmp(point, m->dir) == 0)
+        code =
+            fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
+    snprintf(m->mount, sizeof m->mount, "%s", given ? point : "");
+    free(point);
+    return code ? code : host_of(m)->check_mount(m);
+}
+
+static int check_role(const struct setup *s)
+{
+    enum role role = s->machine.role;
+    if (s->address && role != ROLE_NODE)
+        return usage_error(s->command, "--address does not apply: with the role %s, this machine runs no node",
+                           identity_role_name(role));
+    if (s->writeback && role == ROLE_READ_ONLY)
+        return usage_error(s->command, "--writeback does not apply to a read-only token");
+    if (access("/dev/fuse", R_OK | W_OK) == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, "mounting needs /dev/fuse: %s; load the module fuse, or give the container the device",
+                err_text(-errno));
+}
+
+/* The nonce survives a repetition, because the cluster may have recorded it with the token. */
+static int begin(struct setup *s)
+{
+    struct machine *m = &s->machine, earlier = *m;
+    bool repeated = earlier.stage == STAGE_STARTED;
+    *m = (struct machine){.system = earlier.system, .has_left = earlier.has_left, .founder = s->founder};
+    memcpy(m->dir, earlier.dir, sizeof m->dir);
+    m->role = s->founder ? ROLE_NODE : s->token.grant.role;
+    m->writeback = s->writeback;
+    memcpy(m->token, s->token.grant.id, sizeof m->token);
+    for (size_t at = 0; at < sizeof m->nonce; at += sizeof(uint64_t))
+        store_u64(m->nonce + at, repeated ? load_u64(earlier.nonce + at) : io_random());
+    struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
+    int code = check_role(s);
+    if (!code && earlier.stage == STAGE_NONE && access(tls.text, F_OK) == 0 && !is_empty(tls.text))
+        code = fail(EXIT_FAILED, "%s already holds files, which were left unchanged; move them away first", tls.text);
+    if (!code && repeated) code = files_remove(machine_path(m->dir, "cluster").text);
+    if (!code) code = host_of(m)->check_unused(m);
+    if (!code && m->role == ROLE_NODE) code = host_choose_address(s->command, s->address, m);
+    if (!code && m->role == ROLE_NODE) code = host_check_port(m);
+    if (!code) code = choose_mount(s);
+    return code ? code : machine_save(m, STAGE_STARTED);
+}
+
+/* An unfinished `join` may also be repeated with a new token of the same cluster, which then stays unused. */
+static bool is_repetition(const struct setup *s)
+{
+    const struct machine *m = &s->machine;
+    struct cluster known;
+    if (m->founder || s->founder) return m->founder == s->founder;
+    if (memcmp(m->token, s->token.grant.id, sizeof m->token) == 0) return true;
+    return m->stage < STAGE_DONE && m->role == s->token.grant.role && cluster_load(m->dir, &known) == 0 &&
+           machine_shares_address(&known, &s->members);
+}
+
+static int refuse_change(const struct setup *s, const char *option)
+{
+    return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged",
+                s->machine.system ? "this machine" : s->machine.dir, option);
+}
+
+/* A node's address can be corrected until the cluster has reached it. */
+static int resume_address(struct setup *s)
+{
+    struct machine *m = &s->machine, changed = *m;
+    int code = host_choose_address(s->command, s->address, &changed);
+    if (code || strcmp(changed.node.addr, m->node.addr) == 0) return code;
+    if (m->stage > STAGE_ENROLLED) return refuse_change(s, "--address");
+    *m = changed;
+    s->readdressed = true;
+    return machine_save(m, m->stage);
+}
+
+static int resume(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (m->stage == STAGE_LEAVING) return fail(EXIT_FAILED, "`quorumfs leave` was interrupted; repeat it first");
+    if (!is_repetition(s))
+        return fail(EXIT_FAILED, "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave` first",
+                    m->system ? "this machine" : m->dir);
+    char *point = s->mount ? mount_point(s->mount) : NULL;
+    bool other_mount = s->mount && (!point || strcmp(point, host_mount_point(m).text) != 0);
+    free(point);
+    if (other_mount) return refuse_change(s, "--mount");
+    if (s->writeback && !m->writeback) return refuse_change(s, "--writeback");
+    int code = check_role(s);
+    return code || !s->address ? code : resume_address(s);
+}
+
+/* ---- the stages ---- */
+
+static int enroll(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (m->founder) m->node.id = 1;
+    int code = m->founder ? identities_create(m) : identities_request(m, &s->token, &s->members);
+    if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
+    return code ? code : machine_save(m, STAGE_ENROLLED);
+}
+
+/* Gives a new cluster its first settings. Each step must be safe to repeat. */
+static int configure_new_cluster(const struct machine *m)
+{
+    struct cluster cluster;
+    int code = cluster_parse("init", m->dir, &cluster);
+    if (!code && geteuid() != 0) up_own_root(&cluster);
+    return code;
+}
+
+static int form_cluster(const struct machine *m)
+{
+    int err = machine_write_members(m->dir, &m->node, 1);
+    if (err) return fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err));
+    int code = identities_register(m);
+    return code ? code : configure_new_cluster(m);
+}
+
+/* The second start_node() stores the settings without --new, with which an emptied node would form a second cluster. */
+static int run_node(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = host_of(m)->start_node(m, s->readdressed);
+    if (!code && m->stage == STAGE_ENROLLED) {
+        code = m->founder ? form_cluster(m) : membership_enter(m);
+        if (!code) code = machine_save(m, STAGE_MEMBER);
+        if (!code && m->founder) code = host_of(m)->start_node(m, false);
+    }
+    if (!code) printf("node %" PRIu64 ": running at %s, with its data in %s\n", m->node.id, m->node.addr, m->data);
+    fflush(stdout);
+    return code || m->founder ? code : membership_promote(m);
+}
+
+static int run_mount(struct machine *m)
+{
+    struct machine_path point = host_mount_point(m);
+    int code = m->stage < STAGE_MEMBER ? machine_save(m, STAGE_MEMBER) : EXIT_OK;
+    if (!code) code = host_of(m)->mount(m);
+    int err = code ? 0 : mount_ask(point.text, MOUNT_ASK_MS);
+    if (err)
+        return fail(EXIT_UNREACHABLE, "the mount at %s does not work: %s; see `quorumfs status`", point.text,
+                    err_text(err));
+    if (!code) code = machine_save(m, STAGE_DONE);
+    if (!code) printf("mounted at %s\n", point.text);
+    return code;
+}
+
+static int invite(const struct machine *m)
+{
+    struct cluster cluster;
+    int code = cluster_parse("init", m->dir, &cluster);
+    if (code) return code;
+    printf("\nRun one of these commands on each of the next two machines%s. Each works once, within an hour.\n\n",
+           m->system ? ", as root" : ", with --dir DIR if it has no systemd");
+    for (unsigned i = 0; !code && i < FIRST_TOKENS; i++)
+        code = token_print_new(&cluster, ROLE_NODE, TOKEN_LIFE_MS, "    quorumfs join ");
+    return code;
+}
+
+static int run_stages(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = m->stage <= STAGE_STARTED || m->stage == STAGE_LEFT ? begin(s) : resume(s);
+    if (!code && m->stage == STAGE_STARTED) code = enroll(s);
+    if (!code) code = host_select_identity(m);
+    if (!code && m->role == ROLE_NODE) code = run_node(s);
+    if (!code) code = run_mount(m);
+    return code || !m->founder ? code : invite(m);
+}
+
+static int run(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = s->dir ? check_path(s, s->dir) : system_check(s->command);
+    if (!code) code = files_make_directory(s->dir ? s->dir : MACHINE_SYSTEM_DIR, 0755);
+    if (!code) code = machine_load(s->dir, m);
+    if (!code && s->dir && m->system)
+        code = usage_error(s->command, "%s is for the systemd service; choose another --dir", m->dir);
+    if (code) return code;
+    int lock = host_lock(m);
+    if (lock < 0) return EXIT_FAILED;
+    code = machine_load(s->dir, m); /* Another command may have finished just before the lock was taken. */
+    if (!code) code = run_stages(s);
+    close(lock);
+    return code;
+}
+
+int cmd_init(int argc, char **argv)
+{
+    struct setup s = {.command = "init", .founder = true};
+    int code = options_parse(&init_line, argc, argv, &s, NULL);
+    return code ? code : run(&s);
+}
+
+int cmd_join(int argc, char **argv)
+{
+    struct setup s = {.command = "join"};
+    struct parsed_line parsed;
+    char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
+    int code = options_parse(&join_line, argc, argv, &s, &parsed);
+    if (code) return code;
+    if (!parsed.count)
+        return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member");
+    bool piped = strcmp(parsed.operands[0], "-") == 0;
+    if (piped && !fgets(line, sizeof line, stdin)) return usage_error("join", "stdin holds no token");
+    const char *fault = token_parse(piped ? line : parsed.operands[0], &s.token, &s.members);
+    return fault ? fail(EXIT_USAGE, "%s", fault) : run(&s);
+}

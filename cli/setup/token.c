@@ -1,0 +1,70 @@
+/* token.c - `quorumfs token create`. */
+#include <stdlib.h>
+
+#include "cli/options.h"
+#include "cli/setup/enroll.h"
+#include "cli/setup/setup.h"
+
+/* A further restriction of a token belongs in struct kv_enroll_request and in struct token_grant, from which the
+ * leader derives the identities. */
+struct token_args {
+    const char *cluster;
+    enum role role;
+    uint64_t life_ms;
+};
+
+static const char *take_role(void *role, const char *value)
+{
+    return identity_role_parse(value, role) ? NULL : "node, admin, read-write or read-only";
+}
+
+#define FIELD(member) OPTION_FIELD(struct token_args, member)
+
+static const struct option_row options[] = {
+    {"--role ROLE", OPTION_CALL, FIELD(role),
+     "node (default) stores the data. A machine with the role read-write or read-only only mounts, and admin can also "
+     "administer the cluster.",
+     .call = take_role},
+    {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
+     .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000)},
+    OPTION_CLUSTER(FIELD(cluster)),
+    OPTION_CLUSTER_DIR(FIELD(cluster)),
+    OPTION_IDENTITY,
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "token",
+    .usage = "usage: quorumfs token create [--role ROLE] [OPTIONS]\n"
+             "\n"
+             "Prints a token with which one more machine can run `quorumfs join`. It needs the role admin.\n",
+    .options = options,
+    .verbs = "create",
+};
+
+int token_print_new(const struct cluster *cluster, enum role role, uint64_t life_ms, const char *prefix)
+{
+    struct kv_enroll_request request = {.kind = KV_ENROLL_TOKEN, .role = role, .seconds = (int64_t)(life_ms / 1000)};
+    struct enroll_result result;
+    struct token token;
+    struct io_loop *loop = io_loop_new();
+    int err = enroll_ask(loop, cluster, &request, ENROLL_TIMEOUT_MS, &result);
+    io_loop_free(loop);
+    struct reader r = reader_of(result.reply.data);
+    if (!err && !token_decode(&r, &token)) err = QE_FRAME;
+    buf_free(&result.bytes);
+    if (err) return enroll_failed("create a token", err, &result);
+    char *text = token_format(&token, result.reply.members, result.reply.nmembers);
+    printf("%s%s\n", prefix, text);
+    free(text);
+    return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the token: %s", err_text(-errno)) : EXIT_OK;
+}
+
+int cmd_token(int argc, char **argv)
+{
+    struct token_args a = {.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS};
+    struct cluster cluster;
+    int code = options_parse(&command_line, argc, argv, &a, NULL);
+    if (!code) code = cluster_parse("token", a.cluster, &cluster);
+    return code ? code : token_print_new(&cluster, a.role, a.life_ms, "");
+}
