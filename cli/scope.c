@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/address.h"
+#include "kv/status_keys.h"
 #include "mount/mount.h"
 
 #define PAGE_BYTES (256 * 1024)
@@ -93,7 +94,7 @@ static bool ask_cluster_id(struct scope *s, const struct cluster *cluster, char 
     for (unsigned i = 0; i < cluster->n && !found; i++) {
         buf_clear(&text);
         found = cli_node_status(s->client->loop, cluster->members[i].addr, STATUS_MS, &text) == 0 &&
-                status_value(buf_slice(&text), "cluster", id, 64) && id[strspn(id, "0")];
+                status_value(buf_slice(&text), STATUS_CLUSTER, id, 64) && id[strspn(id, "0")];
     }
     buf_free(&text);
     return found;

@@ -13,6 +13,7 @@
 #include "cli/options.h"
 #include "cli/setup/machine.h"
 #include "cli/setup/setup.h"
+#include "kv/status_keys.h"
 #include "mount/mount.h"
 
 #include <dirent.h>
@@ -254,7 +255,7 @@ static bool all_unformed(const struct cluster_facts *f)
 {
     char standing[64];
     for (unsigned i = 0; i < f->n; i++)
-        if (!f->nodes[i].answered || strcmp(facts_value(&f->nodes[i], "standing", standing, sizeof standing), "unformed")) return false;
+        if (!f->nodes[i].answered || strcmp(facts_value(&f->nodes[i], STATUS_STANDING, standing, sizeof standing), "unformed")) return false;
     return true;
 }
 

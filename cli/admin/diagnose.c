@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "cli/identity.h"
+#include "kv/status_keys.h"
 
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
 {
@@ -21,18 +22,18 @@ static bool answered(const struct cluster_facts *f, uint64_t id)
 /* A node reports its leader for a moment after that has stopped, but its connections close at once. */
 static bool sees_majority(const struct cluster_facts *f, const struct node_facts *n)
 {
-    return n->answered && !n->stranger && facts_number(n, "peers_connected") + 1 > f->voters / 2;
+    return n->answered && !n->stranger && facts_number(n, STATUS_PEERS_CONNECTED) + 1 > f->voters / 2;
 }
 
 bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
 {
     char addr[ADDR_MAX];
     for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++) {
-        uint64_t leader = facts_number(n, "leader");
+        uint64_t leader = facts_number(n, STATUS_LEADER);
         if (!leader || !sees_majority(f, n)) continue;
         if (!answered(f, leader))
             fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
-                    leader, facts_value(n, "leader_addr", addr, sizeof addr));
+                    leader, facts_value(n, STATUS_LEADER_ADDR, addr, sizeof addr));
         else if (leader == n->member.id)
             fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
                     leader);
@@ -58,8 +59,8 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
     struct identity self;
     bool plaintext = false, secured = false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        int64_t expires = (int64_t)facts_number(n, "tls_expires");
-        if (facts_is(n, "tls", "on"))
+        int64_t expires = (int64_t)facts_number(n, STATUS_TLS_EXPIRES);
+        if (facts_is(n, STATUS_TLS, "on"))
             secured = true;
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;
@@ -76,6 +77,6 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
         fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs "
               "cert --help`\n",
               to);
-    if (f->leader >= 0 && !facts_is(&f->nodes[f->leader], "formats", "extended"))
+    if (f->leader >= 0 && !facts_is(&f->nodes[f->leader], STATUS_FORMATS, "extended"))
         fputs("note: the cluster uses the formats of 0.1.0 until every member is upgraded and running\n", to);
 }

@@ -2,6 +2,7 @@
  * with the newest configuration calls members next, and so on, until none knows a newer one: any one living address will
  * do, also that of a member that was removed. */
 #include "cli/cli.h"
+#include "kv/status_keys.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -93,7 +94,7 @@ static void ask_named(const struct facts_source *source, struct cluster_facts *f
     struct node_facts *n = take_place(f);
     if (!n) return;
     ask(source, n, m);
-    uint64_t id = facts_number(n, "id");
+    uint64_t id = facts_number(n, STATUS_ID);
     if (id || guessed) n->member.id = id;
 }
 
@@ -101,7 +102,7 @@ static void ask_named(const struct facts_source *source, struct cluster_facts *f
 static void ask_member(const struct facts_source *source, struct node_facts *n, const struct raft_member *m)
 {
     ask(source, n, m);
-    uint64_t id = facts_number(n, "id");
+    uint64_t id = facts_number(n, STATUS_ID);
     n->instead = id != m->id ? id : 0;
     if (n->instead) n->answered = false;
 }
@@ -110,7 +111,7 @@ static void ask_member(const struct facts_source *source, struct node_facts *n, 
 static bool is_stranger(const struct node_facts *n, const struct node_facts *to)
 {
     char a[64], b[64];
-    const char *its = facts_value(n, "cluster", a, sizeof a), *theirs = facts_value(to, "cluster", b, sizeof b);
+    const char *its = facts_value(n, STATUS_CLUSTER, a, sizeof a), *theirs = facts_value(to, STATUS_CLUSTER, b, sizeof b);
     return its[strspn(its, "0-")] && theirs[strspn(theirs, "0-")] && strcmp(its, theirs) != 0;
 }
 
@@ -124,8 +125,8 @@ static int best_of(const struct cluster_facts *f, int who, bool leads)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         if (who >= 0 && is_stranger(n, &f->nodes[who])) continue;
-        if (!n->answered || (leads && strcmp(facts_value(n, "role", role, sizeof role), "leader") != 0)) continue;
-        uint64_t v = facts_number(n, leads ? "term" : "members_index");
+        if (!n->answered || (leads && strcmp(facts_value(n, STATUS_ROLE, role, sizeof role), "leader") != 0)) continue;
+        uint64_t v = facts_number(n, leads ? STATUS_TERM : STATUS_MEMBERS_INDEX);
         if (best < 0 || v > most) {
             most = v;
             best = (int)i;
@@ -220,7 +221,7 @@ static void count(struct cluster_facts *f, int who)
         n->stranger = who >= 0 && is_stranger(n, &f->nodes[who]);
         f->voters += n->votes;
         if (!n->votes || !n->answered || n->stranger) continue;
-        facts_value(n, "standing", standing, sizeof standing);
+        facts_value(n, STATUS_STANDING, standing, sizeof standing);
         *(!strcmp(standing, "fenced") ? &f->fenced : !strcmp(standing, "unformed") ? &f->empty : &f->sound) += 1;
     }
 }
@@ -263,7 +264,7 @@ static void name_voters(FILE *to, const struct cluster_facts *f, const char *tit
         const struct node_facts *n = &f->nodes[i];
         bool there = n->answered && !n->stranger;
         if (!n->votes || there != (standing != NULL)) continue;
-        if (standing && strcmp(facts_value(n, "standing", its, sizeof its), standing) != 0) continue;
+        if (standing && strcmp(facts_value(n, STATUS_STANDING, its, sizeof its), standing) != 0) continue;
         fprintf(to, "%snode %llu (%s)", title, (unsigned long long)n->member.id, n->member.addr);
         title = ", ";
     }
@@ -276,8 +277,8 @@ static bool all_blank(const struct cluster_facts *f)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         if (!n->votes) continue;
-        const char *name = facts_value(n, "cluster", text, sizeof text);
-        if (name[strspn(name, "0-")] || facts_number(n, "applied")) return false;
+        const char *name = facts_value(n, STATUS_CLUSTER, text, sizeof text);
+        if (name[strspn(name, "0-")] || facts_number(n, STATUS_APPLIED)) return false;
     }
     return true;
 }
@@ -310,7 +311,7 @@ void facts_strangers(FILE *to, const struct cluster_facts *f)
         if (f->nodes[i].stranger)
             fprintf(to, "node %llu at %s belongs to ANOTHER CLUSTER (%s): see \"Two clusters\" in OPERATIONS.md\n",
                     (unsigned long long)f->nodes[i].member.id, f->nodes[i].member.addr,
-                    facts_value(&f->nodes[i], "cluster", id, sizeof id));
+                    facts_value(&f->nodes[i], STATUS_CLUSTER, id, sizeof id));
 }
 
 void facts_free(struct cluster_facts *f)

@@ -7,6 +7,7 @@
 
 #include "cli/admin/diagnose.h"
 #include "cli/options.h"
+#include "kv/status_keys.h"
 
 #define ASK_MS             5000u
 #define POLL_MS            200u
@@ -64,7 +65,7 @@ static void start(struct target *t, uint64_t rate)
         abandon(t, EXIT_UNREACHABLE, "the node does not answer");
     } else if (t->node->stranger) {
         abandon(t, EXIT_FAILED, "the node belongs to another cluster");
-    } else if (facts_is(t->node, "scrub_state", "-")) {
+    } else if (facts_is(t->node, STATUS_SCRUB_STATE, "-")) {
         abandon(t, EXIT_FAILED, "the node's version cannot scrub; upgrade it");
     } else {
         struct kv_admin_call call = {.what = KV_ADMIN_SCRUB, .id = rate, .done = started, .arg = t};
@@ -80,12 +81,12 @@ static void poll_target(struct target *t, uint64_t timeout_ms)
     struct node_facts *n = t->node;
     buf_clear(&n->text);
     n->answered = cli_node_status(t->loop, n->member.addr, ASK_MS, &n->text) == 0;
-    if (facts_number(n, "scrub_passes") >= t->pass) {
+    if (facts_number(n, STATUS_SCRUB_PASSES) >= t->pass) {
         t->running = false;
-        t->code = facts_number(n, "scrub_last_unrepaired") ? EXIT_FAILED : EXIT_OK;
-    } else if (facts_is(n, "scrub_state", "running")) {
+        t->code = facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED) ? EXIT_FAILED : EXIT_OK;
+    } else if (facts_is(n, STATUS_SCRUB_STATE, "running")) {
         t->active_ms = now_ms(t->loop);
-    } else if (facts_is(n, "scrub_state", "idle")) {
+    } else if (facts_is(n, STATUS_SCRUB_STATE, "idle")) {
         abandon(t, EXIT_FAILED, "a restart ended the pass; run the command again");
     } else if (now_ms(t->loop) - t->active_ms >= timeout_ms) {
         abandon(t, EXIT_UNREACHABLE,
@@ -100,8 +101,8 @@ static void print_progress(const struct run *r, bool terminal)
         fprintf(stderr, "%s node %" PRIu64, t == r->targets ? "" : ",", t->node->member.id);
         if (!t->running)
             fputs(t->error[0] ? " failed" : " done", stderr);
-        else if (facts_is(t->node, "scrub_state", "running"))
-            fprintf(stderr, " %" PRIu64 "%%", facts_number(t->node, "scrub_percent"));
+        else if (facts_is(t->node, STATUS_SCRUB_STATE, "running"))
+            fprintf(stderr, " %" PRIu64 "%%", facts_number(t->node, STATUS_SCRUB_PERCENT));
         else
             fputs(" waiting", stderr);
     }

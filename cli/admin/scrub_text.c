@@ -1,5 +1,6 @@
 /* scrub_text.c - prints scrub results. */
 #include "cli/admin/scrub.h"
+#include "kv/status_keys.h"
 
 #include <inttypes.h>
 #include <time.h>
@@ -7,8 +8,8 @@
 void scrub_print_result(const struct node_facts *n)
 {
     printf("checked %.1f MiB in %" PRIu64 " s, %" PRIu64 " repaired, %" PRIu64 " not repaired",
-           (double)facts_number(n, "scrub_last_bytes") / MIB, facts_number(n, "scrub_last_seconds"),
-           facts_number(n, "scrub_last_repaired"), facts_number(n, "scrub_last_unrepaired"));
+           (double)facts_number(n, STATUS_SCRUB_LAST_BYTES) / MIB, facts_number(n, STATUS_SCRUB_LAST_SECONDS),
+           facts_number(n, STATUS_SCRUB_LAST_REPAIRED), facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED));
 }
 
 static void print_time(const char *prefix, uint64_t seconds)
@@ -24,18 +25,18 @@ static void print_node(const struct node_facts *n)
 {
     char state[16];
     printf("  node %" PRIu64 ": ", n->member.id);
-    if (facts_number(n, "scrub_passes")) {
-        print_time("last pass ", facts_number(n, "scrub_last_finished"));
+    if (facts_number(n, STATUS_SCRUB_PASSES)) {
+        print_time("last pass ", facts_number(n, STATUS_SCRUB_LAST_FINISHED));
         printf(", ");
         scrub_print_result(n);
     } else {
         printf("no pass yet");
     }
-    if (!facts_is(n, "scrub_state", "idle"))
-        printf("; %s at %" PRIu64 "%%", facts_value(n, "scrub_state", state, sizeof state),
-               facts_number(n, "scrub_percent"));
-    else if (facts_number(n, "scrub_due"))
-        print_time("; next ", facts_number(n, "scrub_due"));
+    if (!facts_is(n, STATUS_SCRUB_STATE, "idle"))
+        printf("; %s at %" PRIu64 "%%", facts_value(n, STATUS_SCRUB_STATE, state, sizeof state),
+               facts_number(n, STATUS_SCRUB_PERCENT));
+    else if (facts_number(n, STATUS_SCRUB_DUE))
+        print_time("; next ", facts_number(n, STATUS_SCRUB_DUE));
     else
         printf("; the schedule is off");
     putchar('\n');
@@ -45,7 +46,7 @@ void scrub_print_status(const struct cluster_facts *f)
 {
     const char *heading = "scrub:\n";
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (facts_is(n, "scrub_state", "-")) continue;
+        if (facts_is(n, STATUS_SCRUB_STATE, "-")) continue;
         fputs(heading, stdout);
         heading = "";
         print_node(n);

@@ -1,5 +1,6 @@
 /* health.c - decides whether a cluster is healthy. docs/MONITORING.md lists the rules. */
 #include "cli/monitor/health.h"
+#include "kv/status_keys.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@ static bool has_majority(const struct cluster_facts *f) { return f->leader >= 0 
 
 static bool lacks_space_for_entries(const struct node_facts *n)
 {
-    return facts_number(n, "log_blocked") || facts_number(n, "snapshot_lacks_bytes");
+    return facts_number(n, STATUS_LOG_BLOCKED) || facts_number(n, STATUS_SNAPSHOT_LACKS_BYTES);
 }
 
 const char *health_outage(const struct cluster_facts *f)
@@ -24,9 +25,9 @@ const char *health_outage(const struct cluster_facts *f)
     unsigned storing = 0;
     if (!has_majority(f)) return NULL;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        storing += n->votes && !n->stranger && facts_is(n, "standing", "voter") && !lacks_space_for_entries(n);
+        storing += n->votes && !n->stranger && facts_is(n, STATUS_STANDING, "voter") && !lacks_space_for_entries(n);
     if (storing <= f->voters / 2) return "too few of the running voters have disk space for new log entries";
-    if (facts_number(&f->nodes[f->leader], "commit_stalled"))
+    if (facts_number(&f->nodes[f->leader], STATUS_COMMIT_STALLED))
         return "the leader cannot commit, because too few voters are storing its entries";
     return NULL;
 }
@@ -36,19 +37,19 @@ bool health_has_quorum(const struct cluster_facts *f) { return has_majority(f) &
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (f->leader < 0 || n == &f->nodes[f->leader]) return 0;
-    uint64_t commit = facts_number(&f->nodes[f->leader], "commit");
+    uint64_t commit = facts_number(&f->nodes[f->leader], STATUS_COMMIT);
     return commit > n->match ? commit - n->match : 0;
 }
 
 const char *health_node_fault(const struct node_facts *n)
 {
     if (!n->answered) return "does not answer";
-    if (facts_is(n, "standing", "unformed")) return "has not joined a cluster yet";
-    if (facts_is(n, "standing", "fenced")) return "has lost data and is being rebuilt";
-    if (facts_number(n, "leader") == 0) return "has no leader";
+    if (facts_is(n, STATUS_STANDING, "unformed")) return "has not joined a cluster yet";
+    if (facts_is(n, STATUS_STANDING, "fenced")) return "has lost data and is being rebuilt";
+    if (facts_number(n, STATUS_LEADER) == 0) return "has no leader";
     if (lacks_space_for_entries(n)) return "has a full disk and cannot store new entries";
-    if (facts_is(n, "disk", "late")) return "has a stalled disk";
-    if (facts_number(n, "commit_stalled")) return "leads but cannot commit";
+    if (facts_is(n, STATUS_DISK, "late")) return "has a stalled disk";
+    if (facts_number(n, STATUS_COMMIT_STALLED)) return "leads but cannot commit";
     return NULL;
 }
 
@@ -63,8 +64,8 @@ static const char *replication_fault(const struct cluster_facts *f, const struct
 
 static bool is_low_on_space(const struct node_facts *n)
 {
-    uint64_t limit = min_u64(facts_number(n, "disk_total") / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
-    return facts_number(n, "disk_avail") < limit || lacks_space_for_entries(n);
+    uint64_t limit = min_u64(facts_number(n, STATUS_DISK_TOTAL) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
+    return facts_number(n, STATUS_DISK_AVAIL) < limit || lacks_space_for_entries(n);
 }
 
 /* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
@@ -73,13 +74,13 @@ static bool refuses_writes(const struct cluster_facts *f)
     unsigned with_space = 0;
     if (!health_has_quorum(f)) return false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        with_space += n->votes && n->answered && !facts_number(n, "disk_full");
-    return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], "disk_full");
+        with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
+    return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);
 }
 
 static bool certificate_expires(const struct node_facts *n)
 {
-    uint64_t expires = facts_number(n, "tls_expires");
+    uint64_t expires = facts_number(n, STATUS_TLS_EXPIRES);
     return expires && expires < (uint64_t)time(NULL) + EXPIRY_MARGIN_S;
 }
 
@@ -90,9 +91,12 @@ static void add(json_t *problems, const struct node_facts *n, const char *fault)
 
 /* ---- clocks ---- */
 
-static bool has_clock(const struct node_facts *n) { return n->is_member && !n->stranger && facts_number(n, "clock"); }
+static bool has_clock(const struct node_facts *n)
+{
+    return n->is_member && !n->stranger && facts_number(n, STATUS_CLOCK);
+}
 
-static int64_t clock_offset(const struct node_facts *n) { return (int64_t)facts_number(n, "clock") - n->asked_at; }
+static int64_t clock_offset(const struct node_facts *n) { return (int64_t)facts_number(n, STATUS_CLOCK) - n->asked_at; }
 
 /* A member counts twice as much as this machine, which is often a member too. */
 static unsigned agreement(const struct cluster_facts *f, int64_t offset)
@@ -131,11 +135,11 @@ static void check_clocks(json_t *problems, const struct cluster_facts *f)
 /* The peers notice two copies that both connect to them. Two copies that were both asked show it themselves. */
 static bool is_cloned(const struct cluster_facts *f, const struct node_facts *member)
 {
-    uint64_t process = facts_number(member, "process");
+    uint64_t process = facts_number(member, STATUS_PROCESS);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (n->stranger) continue;
-        if (facts_number(n, "duplicate_id") == member->member.id) return true;
-        uint64_t other = n->member.id == member->member.id ? facts_number(n, "process") : 0;
+        if (facts_number(n, STATUS_DUPLICATE_ID) == member->member.id) return true;
+        uint64_t other = n->member.id == member->member.id ? facts_number(n, STATUS_PROCESS) : 0;
         if (process && other && other != process && !member->stranger) return true;
     }
     return false;
@@ -153,8 +157,8 @@ json_t *health_problems(const struct cluster_facts *f)
         add(problems, n, replication_fault(f, n));
         if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
         if (is_low_on_space(n)) add(problems, n, "is low on disk space");
-        if (facts_number(n, "lost_parts")) add(problems, n, "reports lost file data");
-        if (facts_number(n, "scrub_last_unrepaired"))
+        if (facts_number(n, STATUS_LOST_PARTS)) add(problems, n, "reports lost file data");
+        if (facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED))
             add(problems, n, "has damage that its last scrub could not repair");
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }

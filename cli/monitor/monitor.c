@@ -11,6 +11,7 @@
 #include "cli/monitor/libmicrohttpd.h"
 #include "cli/monitor/report.h"
 #include "cli/monitor/survey.h"
+#include "kv/status_keys.h"
 
 /* Requests share a survey for this long, which bounds the load that they can put on the peers. */
 #define SURVEY_REUSE_MS 250
@@ -60,7 +61,7 @@ static void read_own_status(const struct monitor *m, struct cluster_facts *f)
 {
     *f = (struct cluster_facts){.n = 1, .leader = -1, .nodes[0].answered = true};
     kv_server_status(m->node, &f->nodes[0].text);
-    f->nodes[0].member.id = facts_number(&f->nodes[0], "id");
+    f->nodes[0].member.id = facts_number(&f->nodes[0], STATUS_ID);
 }
 
 static enum http_status serve_metrics(struct monitor *m, struct http_request *request)

@@ -12,6 +12,7 @@
 #include "cli/address.h"
 #include "cli/identity.h"
 #include "cli/up.h"
+#include "kv/status_keys.h"
 
 #define DEFAULT_PORT "7100"
 #define SYSTEM_LOCK  "/run/quorumfs-setup.pid"
@@ -58,7 +59,7 @@ int host_ask_node(const struct machine *m)
     int err = cli_node_status(loop, m->node.addr, ASK_MS, &status);
     io_loop_free(loop);
     if (!err &&
-        !(status_value(buf_slice(&status), "id", text, sizeof text) && parse_u64(text, &id) && id == m->node.id))
+        !(status_value(buf_slice(&status), STATUS_ID, text, sizeof text) && parse_u64(text, &id) && id == m->node.id))
         err = -EADDRINUSE;
     buf_free(&status);
     return err;

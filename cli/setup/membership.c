@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cli/admin/diagnose.h"
+#include "kv/status_keys.h"
 
 #define POLL_MS    200
 #define LEADER_S   30 /* without a leader */
@@ -57,10 +58,10 @@ static int not_a_member(const struct machine *m)
 
 static void show_progress(const struct node_facts *own, const struct node_facts *leader)
 {
-    uint64_t total = facts_number(leader, "log_live_bytes");
+    uint64_t total = facts_number(leader, STATUS_LOG_LIVE_BYTES);
     fprintf(stderr, "catching up: about %" PRIu64 " of %" PRIu64 " MiB, %" PRIu64 " of %" PRIu64 " log entries\n",
-            min_u64(facts_number(own, "log_disk_bytes"), total) / MIB, total / MIB, own->match,
-            facts_number(leader, "commit"));
+            min_u64(facts_number(own, STATUS_LOG_DISK_BYTES), total) / MIB, total / MIB, own->match,
+            facts_number(leader, STATUS_COMMIT));
 }
 
 struct catching_up {
@@ -74,17 +75,17 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
     const struct node_facts *own = find_member(f, m->node.id), *leader = &f->nodes[f->leader];
     time_t now = time(NULL);
     if (!own) return not_a_member(m);
-    if (!c->goal) c->goal = facts_number(leader, "commit");
+    if (!c->goal) c->goal = facts_number(leader, STATUS_COMMIT);
     c->done = own == leader || (own->match >= c->goal && !own->fenced);
-    if (own->answered && facts_number(own, "leader")) c->contact = now;
+    if (own->answered && facts_number(own, STATUS_LEADER)) c->contact = now;
     if (c->done || now - c->shown >= PROGRESS_S) {
         show_progress(own, leader);
         c->shown = now;
     }
     if (c->done) return EXIT_OK;
-    if (facts_number(own, "snapshot_lacks_bytes"))
+    if (facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES))
         return fail(EXIT_FAILED, "%s needs %" PRIu64 " MiB more free space; add it and repeat the command", m->data,
-                    facts_number(own, "snapshot_lacks_bytes") / MIB + 1);
+                    facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES) / MIB + 1);
     if (now - c->contact < CONTACT_S) return EXIT_OK;
     return fail(EXIT_UNREACHABLE,
                 "the leader at %s cannot connect to this machine at %s. Open that TCP port in the firewall and repeat "
@@ -121,7 +122,7 @@ int membership_enter(const struct machine *m)
 static const struct node_facts *other_learner(const struct cluster_facts *f, uint64_t own)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && !n->votes && n->member.id != own && n->answered && facts_number(n, "leader")) return n;
+        if (n->is_member && !n->votes && n->member.id != own && n->answered && facts_number(n, STATUS_LEADER)) return n;
     return NULL;
 }
 

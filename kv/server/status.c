@@ -3,6 +3,7 @@
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
+#include "kv/status_keys.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -27,26 +28,26 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
     const struct raft_status *r = &st->raft;
     struct raft_member m;
     const char *leader = r->leader && node_member(s->node, r->leader, &m) ? m.addr : "-";
-    line(out, "role %s", raft_role_name(r->role));
-    line(out, "standing %s", raft_standing_name(r->standing));
-    number(out, "term", r->term);
-    number(out, "leader", r->leader);
-    line(out, "leader_addr %s", leader);
-    number(out, "commit", r->commit);
-    number(out, "applied", r->applied);
+    line(out, STATUS_ROLE " %s", raft_role_name(r->role));
+    line(out, STATUS_STANDING " %s", raft_standing_name(r->standing));
+    number(out, STATUS_TERM, r->term);
+    number(out, STATUS_LEADER, r->leader);
+    line(out, STATUS_LEADER_ADDR " %s", leader);
+    number(out, STATUS_COMMIT, r->commit);
+    number(out, STATUS_APPLIED, r->applied);
     number(out, "persisted", r->persisted);
     number(out, "first", r->first);
-    number(out, "last", r->last);
-    line(out, "cluster %016" PRIx64, st->cluster_id);
+    number(out, STATUS_LAST, r->last);
+    line(out, STATUS_CLUSTER " %016" PRIx64, st->cluster_id);
     number(out, "digest_index", st->digest_index);
     line(out, "digest %016" PRIx64, st->digest);
-    number(out, "peers_connected", st->peers_connected);
+    number(out, STATUS_PEERS_CONNECTED, st->peers_connected);
     line(out, "vote %s", r->voter ? "yes" : "no");
-    number(out, "members_index", r->members_index);
+    number(out, STATUS_MEMBERS_INDEX, r->members_index);
     line(out, "change %s", r->joint ? "under way" : "none");
-    line(out, "disk %s", r->disk_late ? "late" : "in time");
-    number(out, "commit_stalled", st->commit_stalled);
-    number(out, "duplicate_id", st->duplicate_id);
+    line(out, STATUS_DISK " %s", r->disk_late ? "late" : "in time");
+    number(out, STATUS_COMMIT_STALLED, st->commit_stalled);
+    number(out, STATUS_DUPLICATE_ID, st->duplicate_id);
     for (uint32_t i = 0; i < r->npeers; i++) {
         const struct raft_peer_status *p = &r->peers[i];
         line(out, "peer.%" PRIu64 " %s %" PRIu64 " %s", p->id, p->state, p->match, p->recent ? "recent" : "silent");
@@ -59,37 +60,37 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
 
 static void storage(const struct node_status *st, struct buf *out)
 {
-    number(out, "log_disk_bytes", st->log.disk_bytes);
-    number(out, "log_live_bytes", st->log.live_bytes);
+    number(out, STATUS_LOG_DISK_BYTES, st->log.disk_bytes);
+    number(out, STATUS_LOG_LIVE_BYTES, st->log.live_bytes);
     number(out, "log_replay_bytes", st->log.log_bytes);
     number(out, "log_compactions", st->log.compactions);
-    number(out, "disk_full", st->disk_full);
-    number(out, "log_blocked", st->log_blocked);
-    number(out, "disk_total", st->disk_total);
-    number(out, "disk_avail", st->disk_avail);
+    number(out, STATUS_DISK_FULL, st->disk_full);
+    number(out, STATUS_LOG_BLOCKED, st->log_blocked);
+    number(out, STATUS_DISK_TOTAL, st->disk_total);
+    number(out, STATUS_DISK_AVAIL, st->disk_avail);
     number(out, "sync_us_p50", st->log.sync_ns_p50 / NS_PER_US);
-    number(out, "sync_us_p99", st->log.sync_ns_p99 / NS_PER_US);
+    number(out, STATUS_SYNC_US_P99, st->log.sync_ns_p99 / NS_PER_US);
     number(out, "sync_us_max", st->log.sync_ns_max / NS_PER_US);
     number(out, "checkpoint", st->checkpoint_index);
     number(out, "checkpoint_bytes", st->log.checkpoint_bytes);
-    number(out, "snapshots_sent", st->snapshots_sent);
-    number(out, "snapshots_installed", st->snapshots_installed);
-    number(out, "repairs", st->repairs);
+    number(out, STATUS_SNAPSHOTS_SENT, st->snapshots_sent);
+    number(out, STATUS_SNAPSHOTS_INSTALLED, st->snapshots_installed);
+    number(out, STATUS_REPAIRS, st->repairs);
     number(out, "damaged", st->damaged);
 }
 
 static void scrubbing(const struct node_scrub_status *st, struct buf *out)
 {
-    line(out, "scrub_state %s", st->waiting ? "waiting" : st->running ? "running" : "idle");
-    number(out, "scrub_percent", st->percent);
-    if (st->due) number(out, "scrub_due", st->due);
-    number(out, "scrub_passes", st->record.passes);
-    number(out, "scrub_repairs", st->record.repaired_total);
-    number(out, "scrub_last_finished", st->record.last_finished);
-    number(out, "scrub_last_seconds", st->record.last_seconds);
-    number(out, "scrub_last_bytes", st->record.last.bytes);
-    number(out, "scrub_last_repaired", st->record.last.repaired);
-    number(out, "scrub_last_unrepaired", st->record.last.unrepaired);
+    line(out, STATUS_SCRUB_STATE " %s", st->waiting ? "waiting" : st->running ? "running" : "idle");
+    number(out, STATUS_SCRUB_PERCENT, st->percent);
+    if (st->due) number(out, STATUS_SCRUB_DUE, st->due);
+    number(out, STATUS_SCRUB_PASSES, st->record.passes);
+    number(out, STATUS_SCRUB_REPAIRS, st->record.repaired_total);
+    number(out, STATUS_SCRUB_LAST_FINISHED, st->record.last_finished);
+    number(out, STATUS_SCRUB_LAST_SECONDS, st->record.last_seconds);
+    number(out, STATUS_SCRUB_LAST_BYTES, st->record.last.bytes);
+    number(out, STATUS_SCRUB_LAST_REPAIRED, st->record.last.repaired);
+    number(out, STATUS_SCRUB_LAST_UNREPAIRED, st->record.last.unrepaired);
 }
 
 /* A snapshot that comes in, and for whom it waits. */
@@ -99,9 +100,9 @@ static void waiting(const struct node_status *st, struct buf *out)
     size_t at = 0;
     for (uint32_t i = 0; i < st->nwaits; i++)
         at += (size_t)snprintf(ids + at, sizeof ids - at, "%s%" PRIu64, i ? "," : "", st->waits_for[i]);
-    line(out, "snapshot_waits_for %s", ids);
-    number(out, "snapshot_waits_bytes", st->waits_bytes);
-    number(out, "snapshot_lacks_bytes", st->lacks_bytes);
+    line(out, STATUS_SNAPSHOT_WAITS_FOR " %s", ids);
+    number(out, STATUS_SNAPSHOT_WAITS_BYTES, st->waits_bytes);
+    number(out, STATUS_SNAPSHOT_LACKS_BYTES, st->lacks_bytes);
 }
 
 static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t session)
@@ -127,13 +128,13 @@ static void contents(struct kv_server *s, struct buf *out)
 {
     struct fs_usage used;
     fs_usage(&s->store->fs, &used);
-    number(out, "files", used.files);
-    number(out, "dirs", used.dirs);
-    number(out, "bytes", used.bytes);
-    number(out, "map_bytes", omap_bytes(s->store->map));
-    number(out, "defrag_pending", kv__defrag_pending(s));
-    number(out, "defrag_bytes", s->store->rewritten_bytes);
-    number(out, "backups", s->store->pins.n);
+    number(out, STATUS_FILES, used.files);
+    number(out, STATUS_DIRS, used.dirs);
+    number(out, STATUS_BYTES, used.bytes);
+    number(out, STATUS_MAP_BYTES, omap_bytes(s->store->map));
+    number(out, STATUS_DEFRAG_PENDING, kv__defrag_pending(s));
+    number(out, STATUS_DEFRAG_BYTES, s->store->rewritten_bytes);
+    number(out, STATUS_BACKUPS, s->store->pins.n);
     struct kv_snapshot_summary snapshots = kv__named_summary(s->store);
     number(out, "snapshots", snapshots.totals.count);
     number(out, "snapshot_bytes", snapshots.totals.retained);
@@ -141,12 +142,12 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, "snapshots_expired", snapshots.expired);
     number(out, "snapshots_expired_at", (uint64_t)snapshots.expired_at / NS_PER_S);
     number(out, "sessions", s->store->sessions);
-    number(out, "mounts", s->store->mounts);
+    number(out, STATUS_MOUNTS, s->store->mounts);
     struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);
-    number(out, "late_changes", writeback.late_changes);
-    number(out, "rescued_changes", writeback.rescued_changes);
-    number(out, "rescued_files", writeback.rescued_files);
-    number(out, "clients", s->nclients);
+    number(out, STATUS_LATE_CHANGES, writeback.late_changes);
+    number(out, STATUS_RESCUED_CHANGES, writeback.rescued_changes);
+    number(out, STATUS_RESCUED_FILES, writeback.rescued_files);
+    number(out, STATUS_CLIENTS, s->nclients);
     number(out, "watches", s->nwatches);
     number(out, "history_from", s->store->history.begin + 1);
     struct kv__session ss = {0};
@@ -162,23 +163,23 @@ static void contents(struct kv_server *s, struct buf *out)
 static void security(struct kv_server *s, struct buf *out)
 {
     const struct identity *self = net_identity(s->net);
-    line(out, "tls %s", self ? "on" : strncmp(s->config.listen, "unix:", strlen("unix:")) == 0 ? "local" : "off");
+    line(out, STATUS_TLS " %s", self ? "on" : strncmp(s->config.listen, "unix:", strlen("unix:")) == 0 ? "local" : "off");
     if (!self) return;
     line(out, "tls_name %s", self->name);
-    number(out, "tls_expires", (uint64_t)self->expires);
+    number(out, STATUS_TLS_EXPIRES, (uint64_t)self->expires);
 }
 
 void kv_server_status(struct kv_server *s, struct buf *out)
 {
     struct node_status st;
     node_status(s->node, &st);
-    line(out, "version %s", QFS_VERSION);
-    line(out, "formats %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
+    line(out, STATUS_VERSION " %s", QFS_VERSION);
+    line(out, STATUS_FORMATS " %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
     line(out, "format_level %s", level_release(kv__level(s)));
-    number(out, "id", s->config.node.id);
+    number(out, STATUS_ID, s->config.node.id);
     line(out, "addr %s", s->config.listen);
-    number(out, "process", (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
-    number(out, "clock", (uint64_t)clock_wall(s->clock) / NS_PER_S);
+    number(out, STATUS_PROCESS, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
+    number(out, STATUS_CLOCK, (uint64_t)clock_wall(s->clock) / NS_PER_S);
     security(s, out);
     consensus(s, &st, out);
     storage(&st, out);

@@ -1,5 +1,6 @@
 /* traffic.c - counters of the client traffic that a node has served since it started. */
 #include "kv/server/traffic.h"
+#include "kv/status_keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,8 +26,9 @@ void kv__traffic_status(const struct kv__traffic *t, struct buf *out)
 {
     char text[256];
     snprintf(text, sizeof text,
-             "reads %" PRIu64 "\nwrites %" PRIu64 "\nread_bytes %" PRIu64 "\nwrite_bytes %" PRIu64 "\ncommits %" PRIu64
-             "\ncommit_us_sum %" PRIu64 "\ncommit_us_buckets",
+             STATUS_READS " %" PRIu64 "\n" STATUS_WRITES " %" PRIu64 "\n" STATUS_READ_BYTES " %" PRIu64
+                          "\n" STATUS_WRITE_BYTES " %" PRIu64 "\n" STATUS_COMMITS " %" PRIu64 "\n" STATUS_COMMIT_US_SUM
+                          " %" PRIu64 "\n" STATUS_COMMIT_US_BUCKETS,
              t->reads, t->writes, t->read_bytes, t->write_bytes, t->commits, t->commit_us);
     buf_append(out, text, strlen(text));
     uint64_t total = 0;
