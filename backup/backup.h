@@ -19,24 +19,43 @@ struct backup_progress {
 struct backup_job {
     /* The caller sets these fields and zeroes the rest. */
     struct io_loop *loop;
-    struct kv_client *kv; /* not needed for backup_verify() */
-    uint64_t timeout_ms;  /* for each request; 0: no limit */
-    uint64_t stall_ms;    /* for output that accepts nothing; 0: no limit */
+    struct kv_client *kv;               /* not needed for backup_verify() */
+    uint64_t timeout_ms;                /* for each request; 0: no limit */
+    uint64_t stall_ms;                  /* for output that accepts nothing; 0: no limit */
+    const struct fs_snapshot *snapshot; /* the tree to read; NULL: the current one */
+    const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
 
     struct backup_progress progress;
-    uint64_t index;   /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
-    uint64_t sockets; /* left out, because tar cannot store them */
-    bool changed;     /* A restore has begun to create files. */
-    bool stuck;       /* A thread is blocked on the output. The loop cannot be freed, so the process must _exit(). */
-    int err;          /* the first failure */
+    uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
+    uint64_t id, base_id; /* identify the archive's tree, and the tree that it continues if it is an increment */
+    const char *action;   /* for messages */
+    uint64_t kept;        /* existing entries that undelete left alone */
+    uint64_t sockets;     /* left out, because tar cannot store them */
+    bool changed;         /* A restore has begun to create files. */
+    bool stuck; /* A thread is blocked on the output. The loop cannot be freed, so the process must _exit(). */
+    int err;    /* the first failure */
     char message[BACKUP_MESSAGE_MAX];
 };
 
 /* Archives the contents of `dir`. The snapshot stays pinned until the caller closes the client. */
 int backup_create(struct backup_job *job, const char *dir, int fd, bool compress);
 int backup_verify(struct backup_job *job, int fd);
-/* Extracts into `dir`, which must be empty or absent. Input that can seek is verified before anything changes. */
-int backup_restore(struct backup_job *job, int fd, const char *dir);
+/* Extracts an archive and its increments into `dir`, which must be empty or absent. Input that can seek is verified
+ * before anything changes, and several inputs must all be able to. */
+struct backup_input {
+    int fd;
+    const char *name;
+};
+int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir);
+
+/* Reports the differences from job->since to job->snapshot. The paths are relative to `dir`. */
+enum backup_difference { BACKUP_ADDED, BACKUP_CHANGED, BACKUP_REMOVED };
+typedef void backup_diff_fn(void *ctx, enum backup_difference kind, struct slice path, const struct fs_attr *attr);
+int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx);
+/* Copies what is missing at `to` from the path `from` of job->snapshot. */
+int backup_undelete(struct backup_job *job, const char *from, const char *to);
+/* Looks up a path in a snapshot. A result of -ENOENT does not make the job fail. */
+int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path, struct fs_attr *out);
 
 /* Makes the job fail, unless it has failed already. Control characters in the message are replaced. */
 __attribute__((format(printf, 3, 4))) int backup_fail(struct backup_job *job, int err, const char *format, ...);

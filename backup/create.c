@@ -1,56 +1,60 @@
-/* create.c - pins a snapshot and archives it, one page of its scan at a time. */
+/* create.c - archives a snapshot, one page of its scan at a time. */
 #include "backup/fetch.h"
-#include "backup/seal.h"
+#include "backup/increment.h"
 #include "backup/writer.h"
-
-#define SCAN_PAGE_BYTES ((uint64_t)256 * 1024)
 
 struct creation {
     struct backup_job *job;
     struct buf dir;
-    struct backup__request scan;
-    struct backup__member incomplete; /* the object whose END record has not arrived */
-    struct buf members;               /* the complete struct backup__member of this page */
-    struct omap *links;               /* inode number to u32 names still to come and the first path */
+    struct backup__tree trees[2];       /* the base of an increment, and the tree to archive */
+    struct backup__increment increment; /* if job->since is set */
+    struct buf members;                 /* the struct backup__member that have not been written */
+    struct omap *links;                 /* inode number to u32 names still to come and the first path */
     struct backup__fetch fetch;
     struct backup__writer *writer;
 };
 
-static int fail_request(struct creation *c, int err, struct buf *path)
+/* All backups of one directory in one named snapshot have the same id, so that an increment can name its base. */
+static uint64_t id_of(const struct creation *c, const struct fs_snapshot *snapshot)
 {
-    const char *cause = err_text(err);
-    if (err == -EOPNOTSUPP) cause = "every node must be upgraded from 0.1.0 first";
-    if (err == -EUSERS) cause = "too many backups are running; wait for one to finish";
-    if (err == -ENOENT) cause = "no such directory; give the path from the root of the cluster, not of this machine";
-    if (err == -EIO) cause = "no node can read this file or one shortly after it; run `quorumfs scrub` to find it";
-    if (err == -ESTALE || err == QE_SESSION)
-        cause = "the snapshot has expired or was lost when the nodes restarted; start the backup again";
-    return backup_fail(c->job, err, "cannot back up " PATH_FORMAT ": %s", path->n ? backup__text(path) : "/", cause);
+    struct buf text = {0};
+    put_i64(&text, snapshot->time);
+    put_u64(&text, snapshot->index);
+    put_u32(&text, snapshot->id);
+    put_bytes(&text, buf_slice(&c->dir));
+    uint64_t id = hash64(0, text.p, text.n);
+    buf_free(&text);
+    return max_u64(id, 1);
 }
 
-static int pin_snapshot(struct creation *c)
+static int open_trees(struct creation *c)
 {
-    struct kv_reply reply;
-    kv_client_read_nearby(c->job->kv, KV_SMALL_READ);
-    int err = backup__call(c->job, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
-    if (!err) err = backup__call(c->job, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
-    if (err) return fail_request(c, err, &c->dir);
-    c->job->index = reply.index;
-    c->fetch.session = kv_client_session(c->job->kv);
-    /* Followers learn of a commit with the next entry, so this empty change makes them pin the snapshot at once. */
-    err = backup__call(c->job, &(struct kv_op){.code = KV_RELEASE}, &reply);
-    return err ? fail_request(c, err, &c->dir) : 0;
+    struct backup_job *job = c->job;
+    kv_client_read_nearby(job->kv, KV_SMALL_READ);
+    int err = backup__tree_open(job, job->snapshot, &c->trees[1]);
+    if (err) return backup__read_failed(job, err, &c->dir);
+    job->index = c->trees[1].index;
+    job->id = job->snapshot ? id_of(c, job->snapshot) : io_random();
+    c->fetch.session = c->trees[1].handle;
+    if (!job->since) return 0;
+    job->base_id = id_of(c, job->since);
+    backup__tree_open(job, job->since, &c->trees[0]);
+    return backup__increment_plan(&c->increment, job, c->trees, &c->dir);
 }
 
-static void estimate_size(struct creation *c)
+static uint64_t estimate_size(struct creation *c)
 {
-    struct kv_statfs statfs;
-    backup__start(c->job, &c->scan, &(struct kv_op){.code = KV_STATFS});
-    if (backup__finish(c->job, &c->scan) == 0 && kv_statfs_decode(c->scan.reply.data, &statfs) == 0)
-        c->job->progress.total_bytes = statfs.used.bytes;
+    struct backup__request request = {0};
+    struct kv_statfs statfs = {0};
+    if (c->job->since || c->dir.n) return c->increment.bytes;
+    if (c->job->snapshot) return c->job->snapshot->bytes;
+    backup__start(c->job, &request, &(struct kv_op){.code = KV_STATFS});
+    if (backup__finish(c->job, &request) == 0) kv_statfs_decode(request.reply.data, &statfs);
+    buf_free(&request.data);
+    return statfs.used.bytes;
 }
 
-/* ---- from records to members ---- */
+/* ---- choosing members ---- */
 
 /* Turns every name of an inode but the first into a hard link. */
 static void resolve_link(struct creation *c, struct backup__member *member)
@@ -66,7 +70,7 @@ static void resolve_link(struct creation *c, struct backup__member *member)
     put_u32(&row, left);
     put_bytes(&row, buf_slice(member->hard_link ? &member->link : &member->path));
     if (row.n > OMAP_VALUE_MAX)
-        fail_request(c, -ENAMETOOLONG, &member->path);
+        backup__read_failed(c->job, -ENAMETOOLONG, &member->path);
     else if (left)
         omap_put(c->links, key, buf_slice(&row));
     else
@@ -74,65 +78,14 @@ static void resolve_link(struct creation *c, struct backup__member *member)
     buf_free(&row);
 }
 
-/* GNU tar extracts a sparse file correctly only if its ranges consist of whole blocks. */
-static void add_range(struct backup__member *member, uint64_t off, uint64_t len)
+static void take_member(struct creation *c, struct backup__member *member)
 {
-    struct buf *ranges = &member->ranges;
-    struct kv_file_range *last = ranges->n ? (struct kv_file_range *)(ranges->p + ranges->n) - 1 : NULL;
-    uint64_t start = off - off % TAR_BLOCK;
-    uint64_t end = min_u64((off + len + TAR_BLOCK - 1) / TAR_BLOCK * TAR_BLOCK, member->attr.size);
-    if (last && last->off + last->len >= start)
-        last->len = end - last->off;
-    else
-        buf_append(ranges, &(struct kv_file_range){member->attr.ino, start, end - start}, sizeof *last);
-}
-
-static void request_page(struct creation *c, struct slice cursor)
-{
-    struct kv_op op = {.code = KV_SNAPSHOT_SCAN,
-                       .off = c->fetch.session,
-                       .len = SCAN_PAGE_BYTES,
-                       .name = buf_slice(&c->dir),
-                       .data = cursor};
-    backup__start(c->job, &c->scan, &op);
-}
-
-static void take_record(struct creation *c, const struct kv_scan_record *record)
-{
-    struct backup__member *member = &c->incomplete;
-    switch (record->kind) {
-    case KV_SCAN_OBJECT:
-        member->attr = record->attr;
-        put_bytes(&member->path, record->name);
-        put_bytes(&member->link, record->value);
-        break;
-    case KV_SCAN_XATTR:
-        backup__member_add_xattr(member, record->name, record->value);
-        break;
-    case KV_SCAN_RANGE:
-        add_range(member, record->off, record->len);
-        break;
-    case KV_SCAN_END:
-        if (member->attr.nlink > 1 && !S_ISDIR(member->attr.mode)) resolve_link(c, member);
-        backup__fetch_add(&c->fetch, buf_slice(&member->ranges));
-        buf_append(&c->members, member, sizeof *member);
-        *member = (struct backup__member){0};
-        break;
-    case KV_SCAN_CURSOR:
-        request_page(c, record->value);
-        break;
-    }
-}
-
-/* Returns true if another page has been requested. */
-static bool take_page(struct creation *c)
-{
-    struct kv_scan_record record;
-    int err = backup__finish(c->job, &c->scan);
-    struct reader in = reader_of(c->scan.reply.data);
-    while (!err && !c->scan.pending && kv_scan_record_next(&in, &record)) take_record(c, &record);
-    if (err || !reader_done(&in)) fail_request(c, err ? err : QE_FRAME, &c->dir);
-    return c->scan.pending;
+    if (member->path.n == 0 && !S_ISDIR(member->attr.mode)) backup__read_failed(c->job, -ENOTDIR, &c->dir);
+    if (c->job->since && !backup__increment_has(&c->increment, buf_slice(&member->path))) return;
+    if (member->attr.nlink > 1 && !S_ISDIR(member->attr.mode)) resolve_link(c, member);
+    backup__fetch_add(&c->fetch, buf_slice(&member->ranges));
+    buf_append(&c->members, member, sizeof *member);
+    *member = (struct backup__member){0};
 }
 
 /* ---- writing ---- */
@@ -143,7 +96,7 @@ static void write_member(struct creation *c, struct backup__member *member)
     for (uint64_t left = backup__writer_begin(c->writer, member); left && !c->job->err; left -= bytes.n) {
         int err = backup__fetch_next(&c->fetch, left, &bytes);
         if (err) {
-            fail_request(c, err, &member->path);
+            backup__read_failed(c->job, err, &member->path);
             return;
         }
         backup__writer_data(c->writer, bytes);
@@ -166,16 +119,31 @@ static void write_members(struct creation *c)
     buf_clear(&c->members);
 }
 
+static void write_removals(struct creation *c)
+{
+    struct slice list = buf_slice(&c->increment.removed);
+    struct backup__member member = {
+        .attr = {.mode = S_IFREG | S_IRUSR | S_IWUSR, .size = list.n, .mtime = c->job->snapshot->time}};
+    put_bytes(&member.path, slice_str(INCREMENT_LIST_NAME));
+    if (list.n) buf_append(&member.ranges, &(struct kv_file_range){.len = list.n}, sizeof(struct kv_file_range));
+    if (backup__writer_begin(c->writer, &member)) backup__writer_data(c->writer, list);
+    backup__writer_end(c->writer, &member);
+    backup__member_free(&member);
+}
+
 static void write_tree(struct creation *c, int fd, bool compress)
 {
-    if (c->dir.n == 0) estimate_size(c);
+    struct backup__scan scan;
+    c->job->progress.total_bytes = estimate_size(c);
     c->writer = backup__writer_open(c->job, fd, compress);
-    request_page(c, (struct slice){0});
-    for (bool more = true; more && !c->job->err;) {
-        more = take_page(c);
-        write_members(c);
+    if (c->job->since) write_removals(c);
+    backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
+    for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
+        if (scan.pages != page) write_members(c);
+        take_member(c, &scan.member);
     }
-    backup__finish(c->job, &c->scan);
+    write_members(c);
+    backup__scan_close(&scan);
     backup__writer_close(c->writer);
 }
 
@@ -183,12 +151,12 @@ int backup_create(struct backup_job *job, const char *dir, int fd, bool compress
 {
     if (backup__libarchive_load(job)) return job->err;
     struct creation c = {.job = job, .links = omap_new(), .fetch.job = job};
-    if (backup__path_argument(job, dir, &c.dir) == 0 && pin_snapshot(&c) == 0) write_tree(&c, fd, compress);
+    job->action = "back up";
+    if (backup__path_argument(job, dir, &c.dir) == 0 && open_trees(&c) == 0) write_tree(&c, fd, compress);
     backup__fetch_free(&c.fetch);
-    backup__member_free(&c.incomplete);
+    backup__increment_free(&c.increment);
     omap_free(c.links);
     buf_free(&c.members);
-    buf_free(&c.scan.data);
     buf_free(&c.dir);
     return job->err;
 }

@@ -1,8 +1,10 @@
 backup_sources = files(
   'acl.c',
   'create.c',
+  'diff.c',
   'fetch.c',
   'gzip.c',
+  'increment.c',
   'job.c',
   'libarchive.c',
   'member.c',
@@ -10,9 +12,11 @@ backup_sources = files(
   'pipeline.c',
   'reader.c',
   'restore.c',
+  'scan.c',
   'seal.c',
   'sink.c',
   'source.c',
+  'undelete.c',
   'writer.c',
 )
 libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)

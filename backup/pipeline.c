@@ -10,6 +10,7 @@
 struct backup__inode {
     struct backup__pipeline *pipeline;
     uint64_t ino; /* 0: not known yet */
+    bool copying; /* A copy may take several requests, so later changes wait for it. */
     struct list waiting;
     unsigned refs;
     uint8_t final_flags;
@@ -66,7 +67,8 @@ static void send_change(struct change *change, const struct kv_op *op)
 {
     struct backup__inode *inode = change->inode;
     change->call = (struct kv_call){.op = *op, .done = on_reply, .arg = change};
-    if (op->code == KV_LINK)
+    inode->copying = op->code == KV_COPY_RANGE;
+    if (op->code == KV_LINK || op->code == KV_COPY_RANGE)
         change->call.op.ino2 = inode->ino;
     else
         change->call.op.ino = inode->ino;
@@ -85,7 +87,7 @@ static void submit(struct backup__inode *inode, const struct kv_op *op, struct b
     if (created) created->refs++;
     p->changes++;
     p->bytes += change->bytes;
-    if (inode->ino) {
+    if (inode->ino && !inode->copying) {
         send_change(change, op);
     } else {
         kv_op_encode(op, &change->encoded, NULL);
@@ -93,11 +95,12 @@ static void submit(struct backup__inode *inode, const struct kv_op *op, struct b
     }
 }
 
-/* Also drops the changes that wait for an inode that was not created. */
+/* After a failure, it also drops the changes that waited for this one. */
 static void free_change(struct change *change)
 {
     struct backup__pipeline *p = change->inode->pipeline;
-    for (struct list *link; change->created && (link = list_pop_front(&change->created->waiting));)
+    struct backup__inode *subject = change->created ? change->created : change->inode;
+    for (struct list *link; p->job->err && (link = list_pop_front(&subject->waiting));)
         free_change(container_of(link, struct change, link));
     p->changes--;
     p->bytes -= change->bytes;
@@ -127,12 +130,10 @@ void backup__inode_reset(struct backup__inode *inode)
     if (kv_client_extended(inode->pipeline->job->kv)) drop_inherited(inode, true, true);
 }
 
-static void on_created(struct backup__inode *inode, const struct fs_attr *attr)
+static void send_waiting(struct backup__inode *inode)
 {
     struct kv_op op;
-    inode->ino = attr->ino;
-    drop_inherited(inode, attr->flags != 0, attr->has_xattr);
-    for (struct list *link; (link = list_pop_front(&inode->waiting));) {
+    for (struct list *link; !inode->copying && (link = list_pop_front(&inode->waiting));) {
         struct change *change = container_of(link, struct change, link);
         check(kv_op_decode(buf_slice(&change->encoded), &op) == 0);
         send_change(change, &op);
@@ -140,13 +141,31 @@ static void on_created(struct backup__inode *inode, const struct fs_attr *attr)
     }
 }
 
+static void on_created(struct backup__inode *inode, const struct fs_attr *attr)
+{
+    inode->ino = attr->ino;
+    drop_inherited(inode, attr->flags != 0, attr->has_xattr);
+    send_waiting(inode);
+}
+
+static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t copied)
+{
+    inode->copying = false;
+    rest.off2 = rest.off += copied;
+    rest.len -= copied;
+    if (rest.len && copied) submit(inode, &rest, NULL);
+    send_waiting(inode);
+}
+
 static void on_reply(struct kv_call *call, const struct kv_reply *reply)
 {
     struct change *change = call->arg;
     struct backup__inode *subject = change->created ? change->created : change->inode;
     struct backup_job *job = subject->pipeline->job;
-    if (reply->status < 0) backup__restore_failed(job, reply->status, subject->path);
+    bool removed_since = call->op.code == KV_SETFLAGS && reply->status == -ENOENT; /* by an increment */
+    if (reply->status < 0 && !removed_since) backup__restore_failed(job, reply->status, subject->path);
     if (call->op.code == KV_MKNOD && !job->err) on_created(subject, &reply->attr);
+    if (call->op.code == KV_COPY_RANGE && !job->err) on_copied(subject, call->op, reply->off);
     job->changed |= reply->status != -EROFS;
     list_remove(&change->link);
     free_change(change);
@@ -170,13 +189,55 @@ struct backup__inode *backup__inode_create(struct backup__inode *parent, const s
     return inode;
 }
 
-void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags)
+static void set_flags(struct backup__inode *inode, uint8_t flags)
 {
     struct kv_op op = flags_op(flags);
     if (flags & FS_FLAGS_PROTECTING)
         inode->final_flags = flags;
     else if (flags)
         admit(inode, &op, NULL);
+}
+
+struct kv_op backup__creation(const struct backup__member *member, struct slice name, uint64_t linked)
+{
+    const struct fs_attr *attr = &member->attr;
+    return (struct kv_op){.code = member->hard_link ? KV_LINK : KV_MKNOD,
+                          .ino = linked,
+                          .name = name,
+                          .name2 = buf_slice(&member->link),
+                          .mode = attr->mode & (S_IFMT | S_IRWXU),
+                          .uid = attr->uid,
+                          .gid = attr->gid,
+                          .rdev = attr->rdev};
+}
+
+uint64_t backup__inode_number(const struct backup__inode *inode) { return inode->ino; }
+
+void backup__inode_restore_xattrs(struct backup__inode *inode, const struct backup__member *member)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
+        struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
+        op.data = get_slice32(&in);
+        if (S_ISDIR(member->attr.mode) && slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT))) continue;
+        backup__inode_change(inode, &op);
+    }
+}
+
+void backup__inode_restore(struct backup__inode *inode, const struct backup__member *member, bool resize)
+{
+    const struct fs_attr *attr = &member->attr;
+    struct kv_op op = {.code = KV_SETATTR,
+                       .flags = FS_SET_MODE | FS_SET_UID | FS_SET_GID | FS_SET_ATIME | FS_SET_MTIME |
+                                (resize ? FS_SET_SIZE : 0),
+                       .mode = attr->mode,
+                       .uid = attr->uid,
+                       .gid = attr->gid,
+                       .len = attr->size,
+                       .atime = attr->atime,
+                       .mtime = attr->mtime};
+    backup__inode_change(inode, &op);
+    backup__inode_restore_xattrs(inode, member);
+    set_flags(inode, attr->flags);
 }
 
 /* ---- the pipeline ---- */

@@ -5,7 +5,7 @@
 #ifndef QFS_BACKUP_PIPELINE_H
 #define QFS_BACKUP_PIPELINE_H
 
-#include "backup/job.h"
+#include "backup/member.h"
 
 struct backup__pipeline {
     struct backup_job *job;
@@ -28,12 +28,19 @@ void backup__pipeline_forget(struct backup__pipeline *pipeline, uint64_t ino);
 struct backup__inode *backup__inode_existing(struct backup__pipeline *pipeline, uint64_t ino, struct slice path);
 /* Submits a KV_MKNOD or KV_LINK in `parent`. A new inode does not keep the ACLs and flags that it inherits. */
 struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path);
-/* Submits a change of the inode. Waits if the pipeline is full. */
+/* Returns the operation that creates a member under `name`. A hard link refers to the inode `linked`. */
+struct kv_op backup__creation(const struct backup__member *member, struct slice name, uint64_t linked);
+/* Returns 0 while the inode is being created. */
+uint64_t backup__inode_number(const struct backup__inode *inode);
+/* Submits the member's attributes, and with `resize` its size. They must follow the data, because a write removes file
+ * capabilities. Protecting flags would forbid later links and entries, so they are set when the restore has succeeded.
+ */
+void backup__inode_restore(struct backup__inode *inode, const struct backup__member *member, bool resize);
+void backup__inode_restore_xattrs(struct backup__inode *inode, const struct backup__member *member);
+/* Submits a change of the inode, which is the target of a KV_COPY_RANGE. Waits if the pipeline is full. */
 void backup__inode_change(struct backup__inode *inode, const struct kv_op *op);
 /* Removes the ACLs and flags of a directory that existed before its member was read. */
 void backup__inode_reset(struct backup__inode *inode);
-/* Protecting flags would forbid later links and entries, so they are set when the restore has succeeded. */
-void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags);
 void backup__inode_release(struct backup__inode *inode);
 
 /* Makes the job fail because of a request about `path`. */

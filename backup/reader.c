@@ -78,9 +78,10 @@ static void take_entry(struct backup__reader *r, struct archive_entry *entry)
     if (member->hard_link)
         r->repeated = slice_eq(buf_slice(&member->path), buf_slice(&member->link));
     else
-        r->repeated =
-            own && r->job->progress.entries && slice_eq(buf_slice(&member->path), buf_slice(&r->previous_path));
-    r->job->progress.entries += !r->repeated;
+        r->repeated = own && r->members && slice_eq(buf_slice(&member->path), buf_slice(&r->previous_path));
+    bool is_removal_list = r->job->base_id && r->members == 0;
+    r->job->progress.entries += !r->repeated && !is_removal_list;
+    r->members++;
 }
 
 bool backup__reader_next(struct backup__reader *r)

@@ -16,6 +16,7 @@ struct backup__reader {
     struct backup__member member;
     bool repeated; /* The member only adds extended attributes to an earlier one. */
     struct buf previous_path;
+    uint64_t members;
 };
 
 void backup__reader_open(struct backup__reader *reader, struct backup_job *job, int fd);

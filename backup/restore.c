@@ -2,6 +2,7 @@
  *
  * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
  * therefore cannot leave its target, and it replaces only a file that an earlier member has created. */
+#include "backup/increment.h"
 #include "backup/pipeline.h"
 #include "backup/reader.h"
 
@@ -150,32 +151,10 @@ static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
     return end;
 }
 
-static void restore_xattrs(const struct backup__member *member, struct backup__inode *inode)
-{
-    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
-        struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
-        op.data = get_slice32(&in);
-        if (S_ISDIR(member->attr.mode) && slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT))) continue;
-        backup__inode_change(inode, &op);
-    }
-}
-
-/* The attributes come last, because a write or a change of owner removes file capabilities. */
 static void restore_inode(struct restore *r, struct backup__inode *inode)
 {
     const struct fs_attr *attr = &r->reader.member.attr;
-    struct kv_op op = {.code = KV_SETATTR,
-                       .flags = FS_SET_MODE | FS_SET_UID | FS_SET_GID | FS_SET_ATIME | FS_SET_MTIME,
-                       .mode = attr->mode,
-                       .uid = attr->uid,
-                       .gid = attr->gid,
-                       .len = attr->size,
-                       .atime = attr->atime,
-                       .mtime = attr->mtime};
-    if (S_ISREG(attr->mode) && restore_data(r, inode) != attr->size) op.flags |= FS_SET_SIZE;
-    backup__inode_change(inode, &op);
-    restore_xattrs(&r->reader.member, inode);
-    backup__inode_set_flags(inode, attr->flags);
+    backup__inode_restore(inode, &r->reader.member, S_ISREG(attr->mode) && restore_data(r, inode) != attr->size);
 }
 
 static bool seen_before(struct restore *r, struct slice path)
@@ -209,14 +188,8 @@ static void create_member(struct restore *r, struct backup__member *member)
 {
     const struct fs_attr *attr = &member->attr;
     struct slice path = buf_slice(&member->path), parent = path;
-    struct kv_op op = {.code = member->hard_link ? KV_LINK : KV_MKNOD,
-                       .ino = member->hard_link ? find_restored(r, &member->link) : 0,
-                       .name = backup__path_last(&parent),
-                       .name2 = buf_slice(&member->link),
-                       .mode = attr->mode & (S_IFMT | S_IRWXU),
-                       .uid = attr->uid,
-                       .gid = attr->gid,
-                       .rdev = attr->rdev};
+    struct kv_op op =
+        backup__creation(member, backup__path_last(&parent), member->hard_link ? find_restored(r, &member->link) : 0);
     if (enter(r, parent)) return;
     struct backup__inode *inode = backup__inode_create(current(r)->inode, &op, path);
     if (!member->hard_link) restore_inode(r, inode);
@@ -228,56 +201,135 @@ static void create_member(struct restore *r, struct backup__member *member)
     }
 }
 
+/* ---- increments ---- */
+
+static void remove_listed(struct restore *r, const char *entry, struct buf *path)
+{
+    bool known = entry[0] == REMOVED_FILE || entry[0] == REMOVED_DIRECTORY;
+    if (!known || !backup__path_normalize(entry + 1, path) || path->n == 0)
+        return backup__source_damaged(r->reader.source, "its list of removed files is invalid");
+    struct slice parent = buf_slice(path);
+    struct kv_op op = {.code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR, .name = backup__path_last(&parent)};
+    if (enter(r, parent) == 0) backup__inode_change(current(r)->inode, &op);
+}
+
+static void apply_removals(struct restore *r)
+{
+    struct buf list = {0}, path = {0};
+    struct slice bytes;
+    uint64_t off;
+    while (backup__reader_data(&r->reader, &bytes, &off)) put_bytes(&list, bytes);
+    const char *start = backup__text(&list);
+    for (const char *entry = start; entry < start + list.n && !r->job->err; entry += strlen(entry) + 1)
+        remove_listed(r, entry, &path);
+    backup__pipeline_drain(&r->pipeline);
+    buf_free(&list);
+    buf_free(&path);
+}
+
+/* Removes what an earlier archive has set on the current directory. ACLs are left to backup__inode_reset(). */
+static void forget_attributes(struct restore *r)
+{
+    struct backup__request request = {0};
+    struct backup__inode *inode = current(r)->inode;
+    backup__pipeline_forget(&r->pipeline, backup__inode_number(inode));
+    backup__start(r->job, &request, &(struct kv_op){.code = KV_LISTXATTR, .ino = backup__inode_number(inode)});
+    int err = backup__finish(r->job, &request);
+    if (err) backup__restore_failed(r->job, err, backup__text(&r->path));
+    const char *names = backup__text(&request.data);
+    for (const char *name = names; !err && name < names + request.data.n; name += strlen(name) + 1)
+        backup__inode_change(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(name)});
+    buf_free(&request.data);
+}
+
+/* ---- archives ---- */
+
 static void restore_member(struct restore *r, struct backup__member *member)
 {
     struct slice path = buf_slice(&member->path);
-    bool may_exist = S_ISDIR(member->attr.mode) && (path.n == 0 || !r->job->index);
+    bool may_exist = S_ISDIR(member->attr.mode) && (path.n == 0 || !r->job->index || r->job->base_id);
     if (!r->reader.repeated && seen_before(r, path)) remove_earlier(r, member);
     if (r->reader.repeated) {
         struct backup__inode *inode = backup__inode_existing(&r->pipeline, find_restored(r, &member->path), path);
-        if (member->xattrs.n && backup__pipeline_drain(&r->pipeline) == 0) restore_xattrs(member, inode);
+        if (member->xattrs.n && backup__pipeline_drain(&r->pipeline) == 0) backup__inode_restore_xattrs(inode, member);
         backup__inode_release(inode);
     } else if (!may_exist) {
         create_member(r, member);
     } else if (enter(r, path) == 0) {
         current(r)->mtime = member->attr.mtime;
+        current(r)->implicit = path.n && r->job->base_id && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
+        if (r->job->base_id) forget_attributes(r);
         backup__inode_reset(current(r)->inode);
         restore_inode(r, current(r)->inode);
     }
 }
 
-static void extract(struct restore *r, int fd)
+static void extract(struct restore *r)
 {
     struct slice top = slice_str("");
-    backup__pipeline_init(&r->pipeline, r->job);
-    backup__reader_open(&r->reader, r->job, fd);
     open_directory(r, backup__inode_existing(&r->pipeline, r->target.ino, top), top,
                    clock_wall(io_clock(r->job->loop)));
+    if (r->job->base_id && backup__reader_next(&r->reader)) apply_removals(r);
     while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
     while (r->stack.n) close_directory(r);
-    backup__pipeline_finish(&r->pipeline);
-    backup__reader_close(&r->reader);
+    backup__pipeline_drain(&r->pipeline);
 }
 
-static int verify_if_seekable(struct backup_job *job, int fd)
+/* The job describes inputs[at], and `previous_id` the input before it. */
+static int check_order(struct backup_job *job, const struct backup_input *inputs, size_t at, uint64_t previous_id)
 {
-    struct stat st;
-    off_t start = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
-    if (start < 0 || backup__reader_check(job, fd)) return job->err;
-    job->progress = (struct backup_progress){.total_bytes = job->progress.bytes};
-    return lseek(fd, start, SEEK_SET) < 0 ? backup_fail(job, -EIO, "cannot rewind the archive: %m") : 0;
+    if (at == 0 && job->base_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " is an increment; name its full backup and the earlier increments first",
+                           inputs[0].name);
+    if (at > 0 && !job->base_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " is not an increment; name one full backup and then its increments",
+                           inputs[at].name);
+    if (at > 0 && job->base_id != previous_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " does not continue " PATH_FORMAT
+                                       "; an increment is missing, misordered or of another backup",
+                           inputs[at].name, inputs[at - 1].name);
+    return job->err;
 }
 
-int backup_restore(struct backup_job *job, int fd, const char *dir)
+static int verify_inputs(struct backup_job *job, const struct backup_input *inputs, size_t count)
+{
+    for (size_t at = 0; at < count; at++) {
+        struct stat st;
+        int fd = inputs[at].fd;
+        uint64_t previous_id = job->id;
+        off_t start = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+        if (start < 0 && count == 1) return 0;
+        if (start < 0)
+            return backup_fail(
+                job, -ESPIPE,
+                PATH_FORMAT
+                " is not a regular file, so its place among the increments cannot be checked; save it to a file",
+                inputs[at].name);
+        if (backup__reader_check(job, fd) || check_order(job, inputs, at, previous_id)) return job->err;
+        if (lseek(fd, start, SEEK_SET) < 0) return backup_fail(job, -EIO, "cannot rewind the archive: %m");
+    }
+    job->progress = (struct backup_progress){.total_bytes = job->progress.bytes};
+    return 0;
+}
+
+int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir)
 {
     struct restore r = {.job = job, .seen = omap_new()};
     struct buf target = {0};
-    int err = backup__libarchive_load(job);
-    if (!err) err = backup__path_argument(job, dir, &target);
-    if (!err) err = find_target(&r, &target, false);
-    if (!err) err = verify_if_seekable(job, fd);
-    if (!err) err = find_target(&r, &target, true);
-    if (!err) extract(&r, fd);
+    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target) && !find_target(&r, &target, false))
+        verify_inputs(job, inputs, count);
+    backup__pipeline_init(&r.pipeline, job);
+    for (size_t at = 0; at < count && !job->err; at++) {
+        uint64_t previous_id = job->id;
+        backup__reader_open(&r.reader, job, inputs[at].fd);
+        if (check_order(job, inputs, at, previous_id) == 0 && (at > 0 || find_target(&r, &target, true) == 0))
+            extract(&r);
+        backup__reader_close(&r.reader);
+    }
+    backup__pipeline_finish(&r.pipeline);
     omap_free(r.seen);
     buf_free(&target);
     buf_free(&r.stack);

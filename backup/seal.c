@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <tar.h>
 
-#define NAME    "quorumfs-backup"
-#define PREFIX  "512 comment=" NAME " "
-#define VERSION "1"
+#define NAME              "quorumfs-backup"
+#define PREFIX            "512 comment=" NAME " "
+#define VERSION           "1"
+#define VERSION_INCREMENT "2" /* Earlier releases would take an increment for a whole tree, so they must refuse it. */
 
 enum { IDENTIFYING_BYTES = sizeof PREFIX VERSION " id=0123456789abcdef" - 1 };
 
@@ -37,9 +38,12 @@ void backup__seal_header(char block[TAR_BLOCK])
 
 void backup__seal_record(const struct backup__seal *seal, bool last, char block[TAR_BLOCK])
 {
-    int used = snprintf(block, TAR_BLOCK,
-                        PREFIX VERSION " id=%016" PRIx64 " index=%" PRIu64 " offset=%" PRIu64 " crc32c=%08x %s",
-                        seal->id, seal->index, seal->offset, seal->crc, last ? "last" : "more");
+    char base[sizeof " since=0123456789abcdef"] = "";
+    if (seal->base_id) snprintf(base, sizeof base, " since=%016" PRIx64, seal->base_id);
+    int used =
+        snprintf(block, TAR_BLOCK, PREFIX "%s id=%016" PRIx64 " index=%" PRIu64 "%s offset=%" PRIu64 " crc32c=%08x %s",
+                 seal->base_id ? VERSION_INCREMENT : VERSION, seal->id, seal->index, base, seal->offset, seal->crc,
+                 last ? "last" : "more");
     memset(block + used, ' ', (size_t)(TAR_BLOCK - used));
     block[TAR_BLOCK - 1] = '\n';
 }
@@ -51,10 +55,12 @@ int backup__seal_first(struct slice start, struct backup__seal *out)
     if (start.n < SEAL_BYTES) return 0;
     backup__seal_header(header);
     memcpy(record, start.p + TAR_BLOCK, TAR_BLOCK);
-    int fields = sscanf(record, PREFIX "%7[0-9] id=%16" SCNx64 " index=%" SCNu64, version, &out->id, &out->index);
+    int fields = sscanf(record, PREFIX "%7[0-9] id=%16" SCNx64 " index=%" SCNu64 " since=%16" SCNx64, version, &out->id,
+                        &out->index, &out->base_id);
     if (fields < 1) return memcmp(header, start.p, TAR_BLOCK) == 0 ? QE_CORRUPT : 0;
-    if (strcmp(version, VERSION) != 0) return QE_VERSION;
-    return fields == 3 && out->index ? 1 : QE_CORRUPT;
+    bool increment = strcmp(version, VERSION_INCREMENT) == 0;
+    if (!increment && strcmp(version, VERSION) != 0) return QE_VERSION;
+    return fields == 3 + increment && out->index ? 1 : QE_CORRUPT;
 }
 
 bool backup__seal_related(const char record[TAR_BLOCK], const uint8_t *block)

@@ -16,17 +16,19 @@ struct ustar {
 _Static_assert(sizeof(struct ustar) == TAR_BLOCK, "a header is one block");
 
 struct backup__seal {
-    uint64_t id;     /* random; distinguishes the seals of another backup that is stored in this one */
-    uint64_t index;  /* of the snapshot */
-    uint64_t offset; /* bytes so far */
-    uint32_t crc;    /* of those bytes */
+    uint64_t id;      /* unpredictable; distinguishes the seals of another backup that is stored in this one */
+    uint64_t base_id; /* the id of the backup that an increment continues; otherwise 0 */
+    uint64_t index;   /* of the snapshot */
+    uint64_t offset;  /* bytes so far */
+    uint32_t crc;     /* of those bytes */
 };
 
 void backup__seal_add(struct backup__seal *seal, struct slice bytes);
 /* The two blocks of a seal. The header must be added before the record is made. */
 void backup__seal_header(char block[TAR_BLOCK]);
 void backup__seal_record(const struct backup__seal *seal, bool last, char block[TAR_BLOCK]);
-/* Reads id and index from the start of an archive. Returns 1, 0 for another kind of file, QE_CORRUPT or QE_VERSION. */
+/* Reads the ids and the index from the start of an archive. Returns 1, 0 for another kind of file, QE_CORRUPT or
+ * QE_VERSION. */
 int backup__seal_first(struct slice start, struct backup__seal *out);
 /* Whether a block begins like `record` and so belongs to a seal of the same archive. */
 bool backup__seal_related(const char record[TAR_BLOCK], const uint8_t *block);

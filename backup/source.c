@@ -127,6 +127,8 @@ struct backup__source *backup__source_open(struct backup_job *job, int fd, struc
     if (sealed == QE_VERSION) backup_fail(job, sealed, "the backup is damaged or needs a newer release of quorumfs");
     if (sealed == QE_CORRUPT) backup__source_damaged(s, "the first header is invalid");
     job->index = s->seal.index;
+    job->id = s->seal.id;
+    job->base_id = s->seal.base_id;
     backup__seal_record(&s->seal, false, s->first_record);
     return s;
 }

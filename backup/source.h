@@ -7,7 +7,7 @@
 struct archive;
 struct backup__source;
 
-/* Sets job->index. Error messages name `member`, the path that the caller has read last. */
+/* Sets the index and the ids of the job. Error messages name `member`, the path that the caller has read last. */
 struct backup__source *backup__source_open(struct backup_job *job, int fd, struct buf *member);
 /* Returns the next bytes, which are valid until the next call. They are empty at the end and after a failure. */
 struct slice backup__source_next(struct backup__source *source);

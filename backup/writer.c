@@ -75,7 +75,7 @@ struct backup__writer *backup__writer_open(struct backup_job *job, int fd, bool 
     struct backup__writer *w = xmalloc(sizeof *w);
     *w = (struct backup__writer){.job = job,
                                  .sink = backup__sink_open(job, fd, compress),
-                                 .seal = {.id = io_random(), .index = job->index},
+                                 .seal = {.id = job->id, .base_id = job->base_id, .index = job->index},
                                  .utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL),
                                  .entry = libarchive.entry_new()};
     check(w->entry);

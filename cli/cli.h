@@ -29,6 +29,8 @@ int cmd_kv(int argc, char **argv);
 int cmd_mr(int argc, char **argv);
 int cmd_backup(int argc, char **argv);
 int cmd_restore(int argc, char **argv);
+int cmd_snapshot(int argc, char **argv);
+int cmd_undelete(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 int cmd_scrub(int argc, char **argv);
 int cmd_member(int argc, char **argv);
@@ -46,6 +48,9 @@ __attribute__((format(printf, 2, 3))) int usage_error(const char *command, const
 bool parse_bytes(const char *s, uint64_t *out);
 bool parse_ms(const char *s, uint64_t *out);
 bool parse_u64(const char *s, uint64_t *out);
+/* Formats a number of bytes as "512" or "1.5G". */
+#define SIZE_TEXT_MAX 32
+const char *size_text(uint64_t bytes, char out[SIZE_TEXT_MAX]);
 /* For JSON, which takes no other bytes than UTF-8. The caller frees it. */
 char *base64_of(struct slice s);
 

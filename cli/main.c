@@ -33,6 +33,8 @@ static const struct command commands[] = {
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"locks", cmd_locks, "list the holders of file locks and their waiters"},
     {.name = "Protect the data"},
+    {"snapshot", cmd_snapshot, "create, list, delete, schedule and compare snapshots"},
+    {"undelete", cmd_undelete, "restore a file or tree from a snapshot"},
     {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
     {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
     {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},

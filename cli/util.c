@@ -100,6 +100,22 @@ bool parse_ms(const char *s, uint64_t *out)
     return parse_scaled(s, units, factors, out);
 }
 
+const char *size_text(uint64_t bytes, char out[SIZE_TEXT_MAX])
+{
+    static const char units[] = " KMGTP";
+    double d = (double)bytes;
+    int u = 0;
+    while (d >= 1024 && u < 5) {
+        d /= 1024;
+        u++;
+    }
+    if (u == 0)
+        snprintf(out, SIZE_TEXT_MAX, "%llu", (unsigned long long)bytes);
+    else
+        snprintf(out, SIZE_TEXT_MAX, "%.1f%c", d, units[u]);
+    return out;
+}
+
 /* ---- pid files ---- */
 
 int pidfile_lock(const char *path, pid_t *holder)

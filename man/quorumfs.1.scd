@@ -257,6 +257,36 @@ majority is permanently lost, because it can lose acknowledged writes.
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
 
+## snapshot
+
+*snapshot create* [_NAME_]
+	Take a snapshot of the whole tree and print its name. Every mount shows it in _.snapshots/NAME_.
+
+*snapshot list* [*--json*]
+	Show the snapshots, the space that they retain and the schedule.
+
+*snapshot delete* _NAME_...
+	Delete snapshots. This needs the role admin.
+
+*snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
+	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
+	options, show the schedule.
+
+*snapshot diff* _OLDER_ [_NEWER_] [*--path* _DIR_] [*--json*]
+	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
+
+*--timeout* _TIME_
+	How long to wait for each reply of the cluster. The default is 30s.
+
+## undelete
+
+*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--timeout* _TIME_] _PATH_
+	Restore a file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
+	directory that still exists gets only the entries that it lacks. It exits with 4 if no snapshot has _PATH_.
+
+*undelete --list* _PATH_
+	Show the distinct versions of _PATH_, each with the newest snapshot that has it.
+
 ## backup
 
 *backup* [_OPTIONS_] _FILE_
@@ -266,6 +296,9 @@ majority is permanently lost, because it can lose acknowledged writes.
 
 *--path* _DIR_
 	Archive only the contents of this directory of the cluster.
+
+*--snapshot* _NAME_ [*--since* _OLDER_]
+	Archive a named snapshot. With *--since*, write only what changed after the snapshot _OLDER_.
 
 *--verify*
 	Check the backup in _FILE_, without a cluster. Here - means standard input.
@@ -281,7 +314,7 @@ majority is permanently lost, because it can lose acknowledged writes.
 
 ## restore
 
-*restore* [_OPTIONS_] _FILE_
+*restore* [_OPTIONS_] _FILE_ [_INCREMENT_...]
 	Load a backup or another tar archive into an empty cluster or directory. The command needs no mount
 	and never overwrites a file. A _FILE_ of - means standard input. *--timeout*, *-q* and *--quiet* work as
 	for *backup*.

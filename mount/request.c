@@ -73,11 +73,16 @@ uint64_t mount__deadline(const struct mount *m)
 
 void mount__call(struct mount *m, struct kv_call *call)
 {
+    if (kv_reads_snapshot(&call->op)) return kv_call(m->client, call); /* Snapshots have no leases. */
     cache_charge(m->cache, m->nodes.count * NODE_BYTES);
     cache_call(m->cache, call);
 }
 
-void mount__call_cancel(struct mount *m, struct kv_call *call) { cache_cancel(m->cache, call); }
+void mount__call_cancel(struct mount *m, struct kv_call *call)
+{
+    if (kv_reads_snapshot(&call->op)) kv_cancel(m->client, call);
+    else cache_cancel(m->cache, call);
+}
 
 void mount__send(struct request *r)
 {
@@ -89,6 +94,8 @@ void mount__send(struct request *r)
     r->call.arg = r;
     r->call.deadline = mount__deadline(m);
     mount__alias_remove(r);
+    int refusal = kv_changes_snapshot(&r->call.op);
+    if (refusal) return on_done(&r->call, &(struct kv_reply){.status = refusal});
     mount__call(m, &r->call);
 }
 
@@ -114,7 +121,7 @@ void mount__cancel(struct request *r)
 void mount__withdraw(struct request *r)
 {
     if (r->must_complete) return;
-    if (r->phase != REQUEST_CALL) return mount__cancel(r);
+    if (r->phase != REQUEST_CALL || kv_reads_snapshot(&r->call.op)) return mount__cancel(r);
     cache_withdraw(r->m->cache, &r->call);
 }
 

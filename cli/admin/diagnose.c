@@ -2,6 +2,7 @@
 #include "cli/admin/diagnose.h"
 
 #include <inttypes.h>
+#include <time.h>
 
 #include "cli/identity.h"
 #include "kv/status_keys.h"
@@ -53,6 +54,36 @@ static void warn_about_mount(void *to, const struct mount_facts *mount)
                 io_date(mount->expires, date));
 }
 
+const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX])
+{
+    if (strcmp(facts_value(n, "format_level", out, IO_DATE_MAX), "-") != 0) return out;
+    return level_release(facts_is(n, STATUS_FORMATS, "extended") ? LEVEL_0_2 : LEVEL_0_1);
+}
+
+const char *diagnose_supported(struct slice status)
+{
+    char value[IO_DATE_MAX];
+    if (status_value(status, "format_level", value, sizeof value)) return level_release(LEVEL_0_3);
+    return level_release(status_value(status, STATUS_FORMATS, value, sizeof value) ? LEVEL_0_2 : LEVEL_0_1);
+}
+
+static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
+{
+    enum { WARNING_S = 7 * 24 * 3600 };
+    char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
+    uint64_t retained = facts_number(leader, "snapshot_bytes"),
+             expired_at = facts_number(leader, "snapshots_expired_at");
+    if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
+        fprintf(to,
+                "warning: the disks were full, so the oldest scheduled snapshots were deleted early, last on %s; add "
+                "space or "
+                "keep fewer snapshots\n",
+                io_date((int64_t)expired_at, date));
+    if (retained && facts_number(leader, STATUS_DISK_FULL))
+        fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
+                size_text(retained, size));
+}
+
 void diagnose_warnings(FILE *to, const struct cluster_facts *f)
 {
     char date[IO_DATE_MAX];
@@ -77,6 +108,10 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
         fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs "
               "cert --help`\n",
               to);
-    if (f->leader >= 0 && !facts_is(&f->nodes[f->leader], STATUS_FORMATS, "extended"))
-        fputs("note: the cluster uses the formats of 0.1.0 until every member is upgraded and running\n", to);
+    if (f->leader < 0) return;
+    const struct node_facts *leader = &f->nodes[f->leader];
+    const char *level = diagnose_level(leader, date);
+    if (strcmp(level, level_release(LEVEL_NEWEST)) != 0)
+        fprintf(to, "note: the cluster uses the formats of %s until every member is upgraded and running\n", level);
+    warn_of_snapshots(to, leader);
 }

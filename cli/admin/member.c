@@ -207,10 +207,9 @@ static int check_candidate(struct job *j, uint64_t id, const char *addr)
                     "the node at %s belongs to another cluster (%s, this one is %s): start it with an empty data "
                     "directory",
                     addr, v, ours);
-    } else if (!status_value(buf_slice(&text), "formats", v, sizeof v) &&
-               strcmp(facts_value(&j->f.nodes[j->f.leader], "formats", ours, sizeof ours), "extended") == 0) {
-        code = fail(EXIT_FAILED, "the node at %s runs quorumfs 0.1.0, which cannot read the formats that this cluster "
-                                 "uses; upgrade it first", addr);
+    } else if (strverscmp(diagnose_supported(buf_slice(&text)), diagnose_level(&j->f.nodes[j->f.leader], ours)) < 0) {
+        code = fail(EXIT_FAILED, "the node at %s runs quorumfs %s, which cannot read the formats that this cluster "
+                                 "uses; upgrade it first", addr, diagnose_supported(buf_slice(&text)));
     }
     buf_free(&text);
     return code;

@@ -36,21 +36,8 @@ static const struct command_line command_line = {
 static void human_bytes(const char *digits, char *out, size_t size)
 {
     uint64_t v;
-    if (!parse_u64(digits, &v)) {
-        snprintf(out, size, "%s", digits);
-        return;
-    }
-    static const char units[] = " KMGTP";
-    double d = (double)v;
-    int u = 0;
-    while (d >= 1024 && u < 5) {
-        d /= 1024;
-        u++;
-    }
-    if (u == 0)
-        snprintf(out, size, "%llu", (unsigned long long)v);
-    else
-        snprintf(out, size, "%.1f%c", d, units[u]);
+    char text[SIZE_TEXT_MAX];
+    snprintf(out, size, "%s", parse_u64(digits, &v) ? size_text(v, text) : digits);
 }
 
 static const char *role_of(const struct node_facts *n, char *buf, size_t size)
@@ -102,6 +89,9 @@ static void print_rest(const struct node_facts *leader)
     human_bytes(facts_value(leader, "bytes", a, sizeof a), used, sizeof used);
     printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
            facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
+    if (facts_number(leader, "snapshots"))
+        printf("snapshots: %s, which retain %s\n", facts_value(leader, "snapshots", a, sizeof a),
+               size_text(facts_number(leader, "snapshot_bytes"), used));
     if (facts_number(leader, "backups"))
         printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, "backups", a, sizeof a));
     if (facts_number(leader, "late_changes") || facts_number(leader, "rescued_changes"))

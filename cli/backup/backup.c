@@ -2,16 +2,18 @@
 #include "cli/options.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_meter.h"
+#include "cli/backup/catalog.h"
 #include "cli/scope.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
 static const char backup_usage[] =
-    "usage: quorumfs backup [-C CLUSTER] [--path DIR] [OPTIONS] FILE\n"
+    "usage: quorumfs backup [-C CLUSTER] [--path DIR] [--snapshot NAME [--since OLDER]] [OPTIONS] FILE\n"
     "       quorumfs backup --verify FILE\n"
     "\n"
     "Writes a consistent snapshot of the tree to a tar archive while the cluster stays in use.\n"
@@ -19,13 +21,16 @@ static const char backup_usage[] =
     "when the new backup is complete.\n";
 
 static const char restore_usage[] =
-    "usage: quorumfs restore [-C CLUSTER] [--to DIR] [OPTIONS] FILE\n"
+    "usage: quorumfs restore [-C CLUSTER] [--to DIR] [OPTIONS] FILE [INCREMENT...]\n"
     "\n"
     "Loads a backup or another tar archive into an empty cluster or directory. It needs no mount\n"
-    "and never overwrites a file. A FILE of - means stdin.\n";
+    "and never overwrites a file. A FILE of - means stdin. Increments follow in the order of\n"
+    "their creation.\n";
 
 struct command {
-    const char *name, *spec, *dir, *file;
+    const char *name, *spec, *dir, *file, *snapshot, *since;
+    struct parsed_line parsed;
+    struct catalog catalog;
     bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
     struct scope scope;
@@ -48,6 +53,10 @@ static const struct option_row backup_options[] = {
     OPTION_IDENTITY,
     {"--path DIR", OPTION_PATH, FIELD(dir), "archive only the contents of this directory of the cluster", .once = true},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
+    {"--snapshot NAME", OPTION_TEXT, FIELD(snapshot), "archive this named snapshot instead of the current tree",
+     .once = true},
+    {"--since OLDER", OPTION_TEXT, FIELD(since), "write an increment: only what changed after the snapshot OLDER",
+     .once = true},
     {"--stall-timeout TIME", OPTION_TIME, FIELD(job.stall_ms),
      "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
     {"--verify", OPTION_ON, FIELD(verify), "check the backup in FILE (- means stdin), without a cluster",
@@ -77,30 +86,40 @@ static int observe(void *args, const struct option_row *row, const char *word)
 static const struct command_line backup_line = {
     .name = "backup", .usage = backup_usage, .options = backup_options, .operands = 1, .observe = observe};
 static const struct command_line restore_line = {
-    .name = "restore", .usage = restore_usage, .options = restore_options, .operands = 1};
+    .name = "restore", .usage = restore_usage, .options = restore_options, .operands = OPERANDS_ANY};
 
 static int parse(struct command *c, int argc, char **argv, const struct command_line *line)
 {
-    struct parsed_line parsed;
     *c = (struct command){
         .name = line->name, .file = "", .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .stall_ms = DEFAULT_STALL_MS}};
-    int code = options_parse(line, argc, argv, c, &parsed);
+    int code = options_parse(line, argc, argv, c, &c->parsed);
     if (code) return code;
-    if (!parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
-    c->file = parsed.operands[0];
+    if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
+    c->file = c->parsed.operands[0];
+    if (c->since && !c->snapshot)
+        return usage_error(c->name, "--since needs --snapshot; take one with `quorumfs snapshot create`");
     if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
 }
 
 /* ---- running a job ---- */
 
-static void on_signal(void *job, int signum) { backup_fail(job, -EINTR, "interrupted by SIG%s", sigabbrev_np(signum)); }
+static int find_snapshots(struct command *c)
+{
+    struct backup_job *job = &c->job;
+    int code = catalog_load(&c->catalog, &c->client, job->timeout_ms, 0);
+    if (!code) code = catalog_find(&c->catalog, c->snapshot, &job->snapshot);
+    if (!code && c->since) code = catalog_find(&c->catalog, c->since, &job->since);
+    if (code || !c->since || job->since->id < job->snapshot->id) return code;
+    return usage_error(c->name, "--since needs a snapshot that is older than '%s', not '%s'", c->snapshot, c->since);
+}
 
 static int connect_and_locate(struct command *c, bool exists)
 {
     cli_client_open(&c->client, &c->scope.cluster, c->name);
     int code = scope_open(&c->scope, &c->client, c->job.timeout_ms);
     if (!code) code = scope_directory(&c->scope, c->dir, exists, c->path);
+    if (!code && c->snapshot) code = find_snapshots(c);
     if (code) cli_client_close(&c->client);
     c->dir = c->path;
     return code;
@@ -110,22 +129,15 @@ static void start_job(struct command *c, const char *verb)
 {
     c->job.loop = c->verify ? io_loop_new() : c->client.loop;
     c->job.kv = c->client.kv;
-    io_on_signal(c->job.loop, SIGINT, on_signal, &c->job);
-    io_on_signal(c->job.loop, SIGTERM, on_signal, &c->job);
+    catalog_job_interruptible(&c->job);
     if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
 }
 
 static int report_failure(const struct command *c)
 {
-    const struct backup_job *job = &c->job;
-    int rejected = job->kv ? kv_client_rejected(job->kv) : 0;
-    if (rejected) return fail(EXIT_FAILED, "cannot connect to the cluster: %s", err_text(rejected));
-    fail(EXIT_FAILED, "%s", job->message);
-    if (job->changed)
-        fail(EXIT_FAILED, "the restore is incomplete; empty '%s' in the cluster before you retry", c->dir);
-    if (job->err != -ETIMEDOUT) return EXIT_FAILED;
-    cli_print_refusal(&c->client);
-    return fail(EXIT_UNREACHABLE, "the cluster did not respond; check it with `quorumfs status`");
+    int code = catalog_job_failed(&c->job, &c->client);
+    return c->job.changed ? fail(code, "the restore is incomplete; empty '%s' in the cluster before you retry", c->dir)
+                          : code;
 }
 
 static void exit_now(void *code) { _exit(*(int *)code); }
@@ -163,7 +175,7 @@ static int write_archive(struct command *c)
     if (implies_other_compression(suffix))
         return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
                            suffix);
-    int code = connect_and_locate(c, true);
+    int code = connect_and_locate(c, !c->snapshot);
     if (code) return code;
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
@@ -176,25 +188,33 @@ static int write_archive(struct command *c)
     return finish_job(c);
 }
 
-static int read_archive(struct command *c)
+static int open_input(const struct command *c, const char *name, struct backup_input *input)
 {
-    bool standard = strcmp(c->file, "-") == 0;
+    bool standard = strcmp(name, "-") == 0;
     if (standard && isatty(STDIN_FILENO))
         return usage_error(c->name, "stdin is a terminal; redirect it or name a file");
-    int fd = standard ? dup(STDIN_FILENO) : open(c->file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return fail(EXIT_FAILED, "cannot open '%s': %s", c->file, strerror(errno));
-    int code = c->verify ? 0 : connect_and_locate(c, false);
-    if (code) {
-        close(fd);
-        return code;
+    *input = (struct backup_input){standard ? dup(STDIN_FILENO) : open(name, O_RDONLY | O_CLOEXEC), name};
+    return input->fd < 0 ? fail(EXIT_FAILED, "cannot open '%s': %s", name, strerror(errno)) : 0;
+}
+
+static int read_archive(struct command *c)
+{
+    size_t count = (size_t)c->parsed.count, opened = 0;
+    struct backup_input *inputs = xcalloc(count, sizeof *inputs);
+    int code = 0;
+    while (opened < count && (code = open_input(c, c->parsed.operands[opened], &inputs[opened])) == 0) opened++;
+    if (!code && !c->verify) code = connect_and_locate(c, false);
+    if (!code) {
+        start_job(c, "restored");
+        if (c->verify)
+            backup_verify(&c->job, inputs[0].fd);
+        else
+            backup_restore(&c->job, inputs, count, c->dir);
+        code = finish_job(c);
     }
-    start_job(c, "restored");
-    if (c->verify)
-        backup_verify(&c->job, fd);
-    else
-        backup_restore(&c->job, fd, c->dir);
-    close(fd);
-    return finish_job(c);
+    while (opened) close(inputs[--opened].fd);
+    free(inputs);
+    return code;
 }
 
 int cmd_backup(int argc, char **argv)
@@ -202,7 +222,9 @@ int cmd_backup(int argc, char **argv)
     struct command c;
     int code = parse(&c, argc, argv, &backup_line);
     if (code) return code;
-    return c.verify ? read_archive(&c) : write_archive(&c);
+    code = c.verify ? read_archive(&c) : write_archive(&c);
+    catalog_free(&c.catalog);
+    return code;
 }
 
 int cmd_restore(int argc, char **argv)

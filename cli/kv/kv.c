@@ -120,7 +120,8 @@ int kv_explain(struct slice key, int status, bool changed)
     case -EFBIG:
         return fail(EXIT_FAILED, "%.*s is larger than 4 MiB: read it through a mount", n, k);
     case -ENOSPC:
-        return fail(EXIT_FAILED, "%.*s: the nodes' disks are nearly full: delete something, or give them more space", n, k);
+        return fail(EXIT_FAILED, "%.*s: the nodes' disks are nearly full: delete files or snapshots (see `quorumfs snapshot list`), "
+                                 "or give them more space", n, k);
     case QE_SESSION:
         return fail(EXIT_UNREACHABLE, "%.*s: %s", n, k, err_text(status));
     case -ETIMEDOUT:

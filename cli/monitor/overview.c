@@ -33,6 +33,8 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
                                           "bytes",
                                           "files",
                                           "dirs",
+                                          "snapshots",
+                                          "snapshot_bytes",
                                           "reads",
                                           "writes",
                                           "read_bytes",

@@ -180,6 +180,7 @@ function drawStatus(status) {
   byId("leader").textContent = leader ? `node ${leader.id}` : "none";
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);
+  byId("snapshots").textContent = leader?.snapshots ? `${count(leader.snapshots)} (${bytes(leader.snapshot_bytes)})` : count(leader?.snapshots);
   byId("free").textContent = bytes(Math.min(...answering.map(m => m.disk_avail)));
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
   setTable("upkeep", status.members.map(upkeepCells));

@@ -93,7 +93,7 @@ bool kv_snapshot_next(struct reader *in, struct fs_snapshot *out)
 
 bool kv_reads_snapshot(const struct kv_op *op)
 {
-    return op->code >= KV_LOOKUP && op->code <= KV_LISTXATTR && fs_tag_of(op->ino);
+    return ((op->code >= KV_LOOKUP && op->code <= KV_LISTXATTR) || op->code == KV_READ_PROBE) && fs_tag_of(op->ino);
 }
 
 int kv_changes_snapshot(const struct kv_op *op)

@@ -19,6 +19,7 @@ static bool is_serving(struct kv_server *s)
 static bool has_contents(const struct fs *fs, const struct kv_op *op)
 {
     struct fs_attr attr;
+    if (fs_tag_of(op->ino)) return true; /* A snapshot never changes, and the read fails if it is missing. */
     if (fs_getattr(fs, op->ino, &attr)) return false;
     return attr.version >= op->off2 || (op->ino2 && op->ino2 == kv__read_fingerprint(fs, &attr, op));
 }

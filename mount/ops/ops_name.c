@@ -28,10 +28,29 @@ static void finish_target(struct request *r, const struct kv_reply *reply)
     mount__reply_entry(r, &r->attr);
 }
 
+static void finish_snapshots(struct request *r, const struct kv_reply *reply)
+{
+    r->call.op = (struct kv_op){.code = KV_LOOKUP, .ino = r->m->root.ino};
+    finish_entry(r, reply);
+}
+
+/* The name .snapshots at the root leads to the snapshots, unless the directory has such an entry. */
+static bool look_up_snapshots(struct request *r)
+{
+    struct reader key = reader_of(buf_slice(&r->dentry[0]));
+    if (get_u64(&key) != r->m->root.ino || kv_client_level(r->m->client) < LEVEL_0_3) return false;
+    if (!slice_eq(get_bytes(&key, reader_left(&key)), slice_str(".snapshots"))) return false;
+    r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->m->root.ino | FS_TAG_LIST};
+    r->finish = finish_snapshots;
+    mount__send(r);
+    return true;
+}
+
 /* The target of a symbolic link is fetched before the kernel learns of the link. By the time of READLINK, a rename may
  * have replaced the link, and the store would no longer have it. */
 static void finish_lookup(struct request *r, const struct kv_reply *reply)
 {
+    if (reply->status == -ENOENT && look_up_snapshots(r)) return;
     if (reply->status == -ENOENT) mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);

@@ -1,0 +1,84 @@
+/* increment.c - see increment.h. */
+#include "backup/increment.h"
+
+static bool has_number(const struct omap *set, uint64_t number)
+{
+    struct slice value;
+    return omap_get(set, slice_of(&number, sizeof number), &value);
+}
+
+static void add_number(struct omap *set, uint64_t number)
+{
+    omap_put(set, slice_of(&number, sizeof number), slice_str(""));
+}
+
+static uint64_t hash_path(struct slice path) { return hash64(0, path.n ? path.p : (const uint8_t *)"", path.n); }
+
+bool backup__increment_has(const struct backup__increment *plan, struct slice path)
+{
+    return has_number(plan->paths, hash_path(path));
+}
+
+static void add_with_parents(struct backup__increment *plan, struct slice path)
+{
+    for (; path.n && !backup__increment_has(plan, path); backup__path_last(&path))
+        add_number(plan->paths, hash_path(path));
+}
+
+/* Archives have no sockets, so there is none to remove. */
+static void add_removal(struct backup__increment *plan, const struct backup__member *member)
+{
+    struct slice parent = buf_slice(&member->path);
+    if (S_ISSOCK(member->attr.mode)) return;
+    put_u8(&plan->removed, S_ISDIR(member->attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE);
+    put_bytes(&plan->removed, parent);
+    put_u8(&plan->removed, 0);
+    backup__path_last(&parent);
+    add_with_parents(plan, parent);
+}
+
+static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct backup__increment *plan = ctx;
+    bool directories = older && newer && S_ISDIR(older->attr.mode) && S_ISDIR(newer->attr.mode);
+    if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
+        return;
+    if (older && !directories) add_removal(plan, older);
+    if (!newer) return;
+    add_with_parents(plan, buf_slice(&newer->path));
+    if (S_ISREG(newer->attr.mode)) plan->bytes += newer->attr.size;
+    if (!S_ISDIR(newer->attr.mode) && newer->attr.nlink > 1) add_number(plan->linked, newer->attr.ino);
+}
+
+static void reverse_entries(struct buf *list)
+{
+    struct buf reversed = {0};
+    for (size_t end = list->n, start; end; end = start) {
+        const uint8_t *previous = memrchr(list->p, 0, end - 1);
+        start = previous ? (size_t)(previous - list->p) + 1 : 0;
+        buf_append(&reversed, list->p + start, end - start);
+    }
+    buf_free(list);
+    *list = reversed;
+}
+
+int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+                           struct buf *dir)
+{
+    *plan = (struct backup__increment){.paths = omap_new(), .linked = omap_new()};
+    add_number(plan->paths, hash_path(slice_str("")));
+    /* The first pass may have passed other names of a file before it found the new one. */
+    if (backup__scan_both(job, trees, dir, compare, plan) == 0 && omap_count(plan->linked)) {
+        plan->removed.n = plan->bytes = 0;
+        backup__scan_both(job, trees, dir, compare, plan);
+    }
+    reverse_entries(&plan->removed);
+    return job->err;
+}
+
+void backup__increment_free(struct backup__increment *plan)
+{
+    buf_free(&plan->removed);
+    omap_free(plan->paths);
+    omap_free(plan->linked);
+}

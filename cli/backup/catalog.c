@@ -1,0 +1,74 @@
+/* catalog.c - see catalog.h. */
+#include "cli/backup/catalog.h"
+
+#include <stdlib.h>
+
+int catalog_failed(int err, const char *action)
+{
+    if (err == -ETIMEDOUT)
+        return fail(EXIT_UNREACHABLE, "the cluster did not respond; check it with `quorumfs status`");
+    if (err == -EOPNOTSUPP)
+        return fail(EXIT_FAILED, "snapshots need release 0.3.0 on every node; see `quorumfs status`");
+    if (err == -EACCES)
+        return fail(EXIT_FAILED, "cannot %s: permission denied; use an identity with the role admin", action);
+    if (err == -EROFS)
+        return fail(EXIT_FAILED, "cannot %s: this identity is read-only; use one with the role read-write", action);
+    return fail(EXIT_FAILED, "cannot %s: %s", action, err_text(err));
+}
+
+/* Appends one page to catalog->encoded. Returns the number of its snapshots, or an error. */
+static int load_page(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t *after)
+{
+    struct buf page = {0};
+    int count = cli_call(client, &(struct kv_op){.code = KV_SNAPSHOT_LIST, .off = *after}, timeout_ms, NULL, &page);
+    struct reader in = reader_of(buf_slice(&page));
+    if (count == 0 && kv_snapshot_summary_decode(&in, &catalog->summary)) {
+        put_bytes(&catalog->encoded, slice_of(in.p, reader_left(&in)));
+        for (struct fs_snapshot snapshot; kv_snapshot_next(&in, &snapshot); count++) *after = snapshot.id;
+    }
+    buf_free(&page);
+    return count >= 0 && in.bad ? QE_FRAME : count;
+}
+
+int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t after)
+{
+    *catalog = (struct catalog){0};
+    for (int count = KV_SNAPSHOT_PAGE; count == KV_SNAPSHOT_PAGE; catalog->count += (size_t)count)
+        if ((count = load_page(catalog, client, timeout_ms, &after)) < 0)
+            return catalog_failed(count, "list the snapshots");
+    struct reader in = reader_of(buf_slice(&catalog->encoded));
+    catalog->snapshots = xcalloc(catalog->count + 1, sizeof *catalog->snapshots);
+    for (size_t i = 0; i < catalog->count; i++) kv_snapshot_next(&in, &catalog->snapshots[i]);
+    return 0;
+}
+
+int catalog_find(const struct catalog *catalog, const char *name, const struct fs_snapshot **out)
+{
+    for (*out = catalog->snapshots; *out < catalog->snapshots + catalog->count; ++*out)
+        if (slice_eq((*out)->name, slice_str(name))) return 0;
+    return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", name);
+}
+
+void catalog_free(struct catalog *catalog)
+{
+    free(catalog->snapshots);
+    buf_free(&catalog->encoded);
+}
+
+int catalog_job_failed(const struct backup_job *job, const struct cli_client *client)
+{
+    int rejected = job->kv ? kv_client_rejected(job->kv) : 0;
+    if (rejected) return fail(EXIT_FAILED, "cannot connect to the cluster: %s", err_text(rejected));
+    fail(EXIT_FAILED, "%s", job->message);
+    if (job->err != -ETIMEDOUT) return EXIT_FAILED;
+    cli_print_refusal(client);
+    return catalog_failed(job->err, "");
+}
+
+static void on_signal(void *job, int signum) { backup_fail(job, -EINTR, "interrupted by SIG%s", sigabbrev_np(signum)); }
+
+void catalog_job_interruptible(struct backup_job *job)
+{
+    io_on_signal(job->loop, SIGINT, on_signal, job);
+    io_on_signal(job->loop, SIGTERM, on_signal, job);
+}

@@ -1,0 +1,256 @@
+/* snapshot.c - `quorumfs snapshot`: creates, lists, deletes, schedules and compares named snapshots. */
+#include "cli/options.h"
+
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "cli/backup/catalog.h"
+#include "cli/kv.h"
+#include "cli/scope.h"
+
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000, MS_PER_S = 1000 };
+enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };
+
+static const char usage[] =
+    "usage: quorumfs snapshot create [NAME]\n"
+    "       quorumfs snapshot list [--json]\n"
+    "       quorumfs snapshot delete NAME...\n"
+    "       quorumfs snapshot schedule [--hourly N] [--daily N] [--weekly N] [--every TIME --keep N] [--off]\n"
+    "       quorumfs snapshot diff OLDER [NEWER] [--path DIR] [--json]\n"
+    "\n"
+    "A snapshot keeps the whole tree as it is at one moment. Every mount shows it in .snapshots/NAME.\n"
+    "`create` prints the name. `schedule` replaces the whole schedule, or shows it without options.\n"
+    "`diff` marks paths as added (A), changed (M) or removed (D); NEWER defaults to the current tree.\n";
+
+struct command {
+    const char *spec, *dir;
+    uint64_t timeout_ms, every_ms;
+    struct kv_schedule schedule;
+    bool json, off, sets_schedule;
+    struct parsed_line parsed;
+    struct scope scope;
+    struct cli_client client;
+    struct catalog catalog;
+};
+
+#define FIELD(member) OPTION_FIELD(struct command, member)
+#define KEEP(kind)                                                                                                     \
+    OPTION_NUMBER, FIELD(schedule.keep[kind]), .max = KV_SNAPSHOTS_PER_KIND, .verbs = "schedule", .tag = 1
+
+static const struct option_row options[] = {
+    OPTION_CLUSTER(FIELD(spec)),
+    OPTION_IDENTITY,
+    {"--json", OPTION_ON, FIELD(json), "print JSON; `diff` prints one object on each line", .verbs = "list diff"},
+    {"--hourly N", KEEP(KV_SNAPSHOT_HOURLY), .help = "take a snapshot every hour and keep the newest N"},
+    {"--daily N", KEEP(KV_SNAPSHOT_DAILY), .help = "the same every day at 00:00 UTC"},
+    {"--weekly N", KEEP(KV_SNAPSHOT_WEEKLY), .help = "the same every Monday"},
+    {"--every TIME", OPTION_TIME, FIELD(every_ms), "the same with another period, in whole seconds", .min = MS_PER_S,
+     .max = (uint64_t)366 * 24 * 3600 * MS_PER_S, .verbs = "schedule", .tag = 1},
+    {"--keep N", KEEP(KV_SNAPSHOT_EVERY), .min = 1, .help = "how many snapshots of --every to keep"},
+    {"--off", OPTION_ON, FIELD(off), "take no more snapshots; the existing ones stay", .verbs = "schedule"},
+    {"--path DIR", OPTION_PATH, FIELD(dir), "compare only this directory", .verbs = "diff"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each reply of the cluster (default 30s)"},
+    {0},
+};
+
+static int observe(void *args, const struct option_row *row, const char *word)
+{
+    ((struct command *)args)->sets_schedule |= row && row->tag;
+    return 0;
+}
+
+static const struct command_line command_line = {.name = "snapshot",
+                                                 .usage = usage,
+                                                 .options = options,
+                                                 .verbs = "create list delete schedule diff",
+                                                 .operands = OPERANDS_ANY,
+                                                 .observe = observe};
+
+static int call(struct command *c, struct kv_op op, struct kv_reply *reply)
+{
+    return cli_call(&c->client, &op, c->timeout_ms, reply, NULL);
+}
+
+/* ---- create and delete ---- */
+
+static int create(struct command *c)
+{
+    struct kv_reply reply;
+    const char *name = c->parsed.count ? c->parsed.operands[0] : "";
+    int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
+    if (!err) err = call(c, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str(name)}, &reply);
+    if (err == -EEXIST) return fail(EXIT_FAILED, "a snapshot named '%s' exists already; choose another name", name);
+    if (err == -EMLINK)
+        return fail(EXIT_FAILED, "the limit is %u manual snapshots; delete one first", KV_SNAPSHOTS_PER_KIND);
+    if (err) return catalog_failed(err, "create a snapshot");
+    if (name[0]) return printf("%s\n", name) < 0;
+    int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, (uint32_t)reply.off - 1);
+    if (code) return code;
+    const struct fs_snapshot *made = c->catalog.snapshots;
+    if (made->id != reply.off) return fail(EXIT_FAILED, "the new snapshot has been deleted already");
+    return printf("%.*s\n", (int)made->name.n, (const char *)made->name.p) < 0;
+}
+
+/* A mistyped name deletes nothing. */
+static int delete_named(struct command *c)
+{
+    const struct fs_snapshot *snapshot;
+    int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
+    for (int i = 0; !code && i < c->parsed.count; i++)
+        code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
+    for (int i = 0; !code && i < c->parsed.count; i++) {
+        int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str(c->parsed.operands[i])}, NULL);
+        if (err && err != -ENOENT) code = catalog_failed(err, "delete a snapshot");
+    }
+    return code;
+}
+
+/* ---- list and schedule ---- */
+
+static void print_schedule(const struct kv_schedule *schedule)
+{
+    bool any = false;
+    fputs("schedule:", stdout);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
+        if (schedule->keep[kind] == 0) continue;
+        printf(" --%s", kv_snapshot_kind_name(kind));
+        if (kind == KV_SNAPSHOT_EVERY) printf(" %" PRIu32 "s --keep", schedule->every_s);
+        printf(" %" PRIu32, schedule->keep[kind]);
+        any = true;
+    }
+    puts(any ? "" : " none");
+}
+
+static void print_table(const struct catalog *catalog)
+{
+    char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
+    const struct fs_snapshot_totals *totals = &catalog->summary.totals;
+    int width = (int)strlen("NAME");
+    for (size_t i = 0; i < catalog->count; i++) width = (int)max_u64((uint64_t)width, catalog->snapshots[i].name.n);
+    printf("%-*s  %-23s  %10s  %8s\n", width, "NAME", "CREATED", "FILES", "SIZE");
+    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++)
+        printf("%-*.*s  %-23s  %10" PRIu64 "  %8s\n", width, (int)s->name.n, (const char *)s->name.p,
+               io_date(s->time / (int64_t)NS_PER_S, date), s->files, size_text(s->bytes, size));
+    printf("\nretained: %s of data that only snapshots hold%s\n", size_text(totals->retained, size),
+           totals->sweeping ? "; deleted snapshots are still being freed" : "");
+    print_schedule(&catalog->summary.schedule);
+}
+
+static void print_json(const struct catalog *catalog)
+{
+    const struct kv_schedule *schedule = &catalog->summary.schedule;
+    char text[160];
+    kv_json_begin();
+    kv_json_u64("retained_bytes", catalog->summary.totals.retained);
+    kv_json_raw("freeing", catalog->summary.totals.sweeping ? "true" : "false");
+    kv_json_u64("expired", catalog->summary.expired);
+    snprintf(text, sizeof text, "{\"hourly\": %u, \"daily\": %u, \"weekly\": %u, \"every_seconds\": %u, \"keep\": %u}",
+             schedule->keep[KV_SNAPSHOT_HOURLY], schedule->keep[KV_SNAPSHOT_DAILY], schedule->keep[KV_SNAPSHOT_WEEKLY],
+             schedule->every_s, schedule->keep[KV_SNAPSHOT_EVERY]);
+    kv_json_raw("schedule", text);
+    kv_json_array("snapshots");
+    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++) {
+        if (s != catalog->snapshots) putchar(',');
+        kv_json_begin();
+        kv_json_bytes("name", s->name);
+        kv_json_text("kind", kv_snapshot_kind_name(s->kind));
+        kv_json_u64("time", (uint64_t)s->time / NS_PER_S);
+        kv_json_u64("index", s->index);
+        kv_json_u64("files", s->files);
+        kv_json_u64("bytes", s->bytes);
+        kv_json_end("");
+    }
+    kv_json_array_end("");
+    kv_json_end("\n");
+}
+
+static int list(struct command *c)
+{
+    int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
+    if (!code) (c->json ? print_json : print_table)(&c->catalog);
+    return code;
+}
+
+static int schedule(struct command *c)
+{
+    struct buf encoded = {0};
+    kv_schedule_encode(&c->schedule, &encoded);
+    bool changes = c->sets_schedule || c->off;
+    int err = changes ? call(c, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}, NULL) : 0;
+    buf_free(&encoded);
+    int code = err ? catalog_failed(err, "change the schedule")
+                   : catalog_load(&c->catalog, &c->client, c->timeout_ms, UINT32_MAX);
+    if (!code) print_schedule(&c->catalog.summary.schedule);
+    return code;
+}
+
+/* ---- diff ---- */
+
+static void print_difference(void *command, enum backup_difference kind, struct slice path, const struct fs_attr *attr)
+{
+    static const char *const words[] = {
+        [BACKUP_ADDED] = "added", [BACKUP_CHANGED] = "changed", [BACKUP_REMOVED] = "removed"};
+    const struct command *c = command;
+    if (path.n == 0) path = slice_str(".");
+    if (c->json) {
+        kv_json_begin();
+        kv_json_text("change", words[kind]);
+        kv_json_bytes("path", path);
+        kv_json_raw("directory", S_ISDIR(attr->mode) ? "true" : "false");
+        kv_json_end("\n");
+    } else {
+        printf("%c ", "AMD"[kind]);
+        kv_print_word(path, false);
+        puts(S_ISDIR(attr->mode) ? "/" : "");
+    }
+}
+
+static int diff(struct command *c)
+{
+    char path[PATH_MAX];
+    struct backup_job job = {.loop = c->client.loop, .kv = c->client.kv, .timeout_ms = c->timeout_ms};
+    int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
+    if (!code) code = catalog_find(&c->catalog, c->parsed.operands[0], &job.since);
+    if (!code && c->parsed.count > 1) code = catalog_find(&c->catalog, c->parsed.operands[1], &job.snapshot);
+    if (!code) code = scope_open(&c->scope, &c->client, c->timeout_ms);
+    if (!code) code = scope_directory(&c->scope, c->dir, false, path);
+    if (code) return code;
+    return backup_diff(&job, path, print_difference, c) ? catalog_job_failed(&job, &c->client) : 0;
+}
+
+/* ---- the command ---- */
+
+static int check_arguments(struct command *c)
+{
+    static const int most[] = {[CREATE] = 1, [DELETE] = INT_MAX, [DIFF] = 2};
+    const struct parsed_line *p = &c->parsed;
+    if (p->count > most[p->verb])
+        return usage_error("snapshot", "unexpected argument '%s'", p->operands[most[p->verb]]);
+    if (p->count == 0 && (p->verb == DELETE || p->verb == DIFF))
+        return usage_error("snapshot", "%s needs the name of a snapshot", p->verb_name);
+    const char *problem = p->verb == CREATE && p->count ? kv_snapshot_name_problem(slice_str(p->operands[0])) : NULL;
+    if (problem) return usage_error("snapshot", "%s; choose another name", problem);
+    if (c->off && c->sets_schedule) return usage_error("snapshot", "--off cannot be combined with a schedule");
+    if ((c->every_ms == 0) != (c->schedule.keep[KV_SNAPSHOT_EVERY] == 0))
+        return usage_error("snapshot", "--every and --keep need each other");
+    if (c->every_ms % MS_PER_S) return usage_error("snapshot", "--every needs a whole number of seconds");
+    c->schedule.every_s = (uint32_t)(c->every_ms / MS_PER_S);
+    return 0;
+}
+
+int cmd_snapshot(int argc, char **argv)
+{
+    static int (*const verbs[])(struct command *) = {create, list, delete_named, schedule, diff};
+    struct command c = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    int code = options_parse(&command_line, argc, argv, &c, &c.parsed);
+    if (!code) code = check_arguments(&c);
+    if (!code)
+        code = c.parsed.verb == DIFF ? scope_parse(&c.scope, "snapshot", c.spec, c.dir)
+                                     : cluster_parse("snapshot", c.spec, &c.scope.cluster);
+    if (code) return code;
+    cli_client_open(&c.client, &c.scope.cluster, "snapshot");
+    code = verbs[c.parsed.verb](&c);
+    cli_client_close(&c.client);
+    catalog_free(&c.catalog);
+    return code ? code : kv_flush();
+}
