@@ -1,7 +1,6 @@
 /* query.c - answers queries from the map. File bytes that are in the log are left as gaps, named by pieces, for the
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
-#include "fs/defrag.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/revoked.h"

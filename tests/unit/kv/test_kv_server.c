@@ -325,7 +325,7 @@ struct writer {
     unsigned changes;               /* under way; at least one place is kept for reads */
 };
 
-struct token {
+struct pending_call {
     struct kv_call call;
     struct writer *wr;
     unsigned n, key, before[CLIENTS];       /* query: each client's last acknowledged token of the key when it began */
@@ -361,7 +361,7 @@ static unsigned count_tokens(struct slice data, unsigned id, struct writer *wr, 
 
 static void token_done(struct kv_call *call, const struct kv_reply *reply)
 {
-    struct token *t = call->arg;
+    struct pending_call *t = call->arg;
     struct writer *wr = t->wr;
     wr->busy--;
     if (t->query) {
@@ -398,7 +398,7 @@ static void next_op(struct writer *wr)
 {
     static const char *const keys[KEYS] = {"k0", "k1", "dir/k2"};
     while (!wr->stop && wr->busy < 4) {
-        struct token *t = xcalloc(1, sizeof *t);
+        struct pending_call *t = xcalloc(1, sizeof *t);
         t->wr = wr;
         t->key = (unsigned)prng_below(&wr->r, KEYS);
         t->query = wr->changes == 3 || prng_chance(&wr->r, 20);
