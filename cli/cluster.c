@@ -178,7 +178,8 @@ static int parse_list(const char *command, const char *list, struct cluster *out
 static int parse_directory(const char *command, const char *dir, struct cluster *out)
 {
     int err = cluster_load(dir, out);
-    if (err == -ENOENT) return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT", dir);
+    if (err == -ENOENT)
+        return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT", dir);
     return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
 }
 

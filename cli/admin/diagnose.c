@@ -56,14 +56,14 @@ static void warn_about_mount(void *to, const struct mount_facts *mount)
 
 const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX])
 {
-    if (strcmp(facts_value(n, "format_level", out, IO_DATE_MAX), "-") != 0) return out;
+    if (strcmp(facts_value(n, STATUS_FORMAT_LEVEL, out, IO_DATE_MAX), "-") != 0) return out;
     return level_release(facts_is(n, STATUS_FORMATS, "extended") ? LEVEL_0_2 : LEVEL_0_1);
 }
 
 const char *diagnose_supported(struct slice status)
 {
     char value[IO_DATE_MAX];
-    if (status_value(status, "format_level", value, sizeof value)) return level_release(LEVEL_0_3);
+    if (status_value(status, STATUS_FORMAT_LEVEL, value, sizeof value)) return level_release(LEVEL_0_3);
     return level_release(status_value(status, STATUS_FORMATS, value, sizeof value) ? LEVEL_0_2 : LEVEL_0_1);
 }
 
@@ -71,8 +71,8 @@ static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
 {
     enum { WARNING_S = 7 * 24 * 3600 };
     char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
-    uint64_t retained = facts_number(leader, "snapshot_bytes"),
-             expired_at = facts_number(leader, "snapshots_expired_at");
+    uint64_t retained = facts_number(leader, STATUS_SNAPSHOT_BYTES),
+             expired_at = facts_number(leader, STATUS_SNAPSHOTS_EXPIRED_AT);
     if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
         fprintf(to,
                 "warning: the disks were full, so the oldest scheduled snapshots were deleted early, last on %s; add "

@@ -6,6 +6,7 @@
 #include "cli/options.h"
 #include "cli/address.h"
 #include "cli/admin/diagnose.h"
+#include "kv/status_keys.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -69,7 +70,7 @@ static int no_leader(const struct job *j)
 static bool all_have_a_leader(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++)
-        if (f->nodes[i].answered && f->nodes[i].votes && !facts_number(&f->nodes[i], "leader")) return false;
+        if (f->nodes[i].answered && f->nodes[i].votes && !facts_number(&f->nodes[i], STATUS_LEADER)) return false;
     return true;
 }
 
@@ -199,10 +200,10 @@ static int check_candidate(struct job *j, uint64_t id, const char *addr)
                     "  quorumfs node --id %llu --data DIR --listen %s --join %s",
                     (unsigned long long)id, addr, err_text(err), (unsigned long long)id, addr,
                     j->f.nodes[j->f.leader].member.addr);
-    } else if (!status_value(buf_slice(&text), "id", v, sizeof v) || !parse_u64(v, &got) || got != id) {
+    } else if (!status_value(buf_slice(&text), STATUS_ID, v, sizeof v) || !parse_u64(v, &got) || got != id) {
         code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, v, (unsigned long long)id);
-    } else if (status_value(buf_slice(&text), "cluster", v, sizeof v) && strspn(v, "0") != strlen(v) &&
-               strcmp(v, facts_value(&j->f.nodes[j->f.leader], "cluster", ours, sizeof ours)) != 0) {
+    } else if (status_value(buf_slice(&text), STATUS_CLUSTER, v, sizeof v) && strspn(v, "0") != strlen(v) &&
+               strcmp(v, facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, ours, sizeof ours)) != 0) {
         code = fail(EXIT_FAILED,
                     "the node at %s belongs to another cluster (%s, this one is %s): start it with an empty data "
                     "directory",
@@ -242,7 +243,7 @@ static int remove_member(struct job *j, uint64_t id)
     for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
         if (!n->votes || n->member.id == id) continue;
         voters++;
-        running += !n->stranger && facts_is(n, "standing", "voter");
+        running += !n->stranger && facts_is(n, STATUS_STANDING, "voter");
     }
     bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
     int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
@@ -288,7 +289,7 @@ static void print_list(const struct job *j)
                leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->fenced ? "fenced" : "follows",
                (unsigned long long)n->match, n->member.addr);
     }
-    printf("the log has %s entries\n", facts_value(leader, "last", last, sizeof last));
+    printf("the log has %s entries\n", facts_value(leader, STATUS_LAST, last, sizeof last));
     facts_strangers(stdout, &j->f);
 }
 

@@ -3,6 +3,7 @@
 #include "cli/monitor/health.h"
 #include "cli/admin/diagnose.h"
 #include "cli/admin/scrub.h"
+#include "kv/status_keys.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -43,7 +44,7 @@ static void human_bytes(const char *digits, char *out, size_t size)
 static const char *role_of(const struct node_facts *n, char *buf, size_t size)
 {
     bool votes = n->votes || !n->is_member || strcmp(n->seat, "learner") != 0;
-    return votes ? facts_value(n, "role", buf, size) : "learner";
+    return votes ? facts_value(n, STATUS_ROLE, buf, size) : "learner";
 }
 
 void status_table(FILE *to, const struct cluster_facts *f)
@@ -60,12 +61,12 @@ void status_table(FILE *to, const struct cluster_facts *f)
                     "-", n->member.addr, instead);
             continue;
         }
-        human_bytes(facts_value(n, "log_disk_bytes", b[0], 64), log, sizeof log);
-        human_bytes(facts_value(n, "log_live_bytes", b[0], 64), live, sizeof live);
-        snprintf(sync, sizeof sync, "%s us", facts_value(n, "sync_us_p99", b[0], 64));
+        human_bytes(facts_value(n, STATUS_LOG_DISK_BYTES, b[0], 64), log, sizeof log);
+        human_bytes(facts_value(n, STATUS_LOG_LIVE_BYTES, b[0], 64), live, sizeof live);
+        snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], 64));
         fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s%s\n", id,
-               role_of(n, b[1], 64), facts_value(n, "standing", b[2], 64), facts_value(n, "term", b[3], 64),
-               facts_value(n, "commit", b[4], 64), facts_value(n, "applied", b[5], 64), log, live, sync,
+               role_of(n, b[1], 64), facts_value(n, STATUS_STANDING, b[2], 64), facts_value(n, STATUS_TERM, b[3], 64),
+               facts_value(n, STATUS_COMMIT, b[4], 64), facts_value(n, STATUS_APPLIED, b[5], 64), log, live, sync,
                n->member.addr, n->is_member ? "" : "  (no member)");
     }
     diagnose_unreachable(to, f);
@@ -84,21 +85,21 @@ static void print_mount(void *ctx, const struct mount_facts *m)
 static void print_rest(const struct node_facts *leader)
 {
     char a[64], b[64], total[32], avail[32], used[32];
-    human_bytes(facts_value(leader, "disk_total", a, sizeof a), total, sizeof total);
-    human_bytes(facts_value(leader, "disk_avail", a, sizeof a), avail, sizeof avail);
-    human_bytes(facts_value(leader, "bytes", a, sizeof a), used, sizeof used);
+    human_bytes(facts_value(leader, STATUS_DISK_TOTAL, a, sizeof a), total, sizeof total);
+    human_bytes(facts_value(leader, STATUS_DISK_AVAIL, a, sizeof a), avail, sizeof avail);
+    human_bytes(facts_value(leader, STATUS_BYTES, a, sizeof a), used, sizeof used);
     printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
-           facts_value(leader, "files", a, sizeof a), facts_value(leader, "dirs", b, sizeof b), avail, total);
-    if (facts_number(leader, "snapshots"))
-        printf("snapshots: %s, which retain %s\n", facts_value(leader, "snapshots", a, sizeof a),
-               size_text(facts_number(leader, "snapshot_bytes"), used));
-    if (facts_number(leader, "backups"))
-        printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, "backups", a, sizeof a));
-    if (facts_number(leader, "late_changes") || facts_number(leader, "rescued_changes"))
+           facts_value(leader, STATUS_FILES, a, sizeof a), facts_value(leader, STATUS_DIRS, b, sizeof b), avail, total);
+    if (facts_number(leader, STATUS_SNAPSHOTS))
+        printf("snapshots: %s, which retain %s\n", facts_value(leader, STATUS_SNAPSHOTS, a, sizeof a),
+               size_text(facts_number(leader, STATUS_SNAPSHOT_BYTES), used));
+    if (facts_number(leader, STATUS_BACKUPS))
+        printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, STATUS_BACKUPS, a, sizeof a));
+    if (facts_number(leader, STATUS_LATE_CHANGES) || facts_number(leader, STATUS_RESCUED_CHANGES))
         printf("write-back: %llu changes applied late; %llu changes rescued, with %llu files saved in lost+found\n",
-               (unsigned long long)facts_number(leader, "late_changes"), (unsigned long long)facts_number(leader, "rescued_changes"),
-               (unsigned long long)facts_number(leader, "rescued_files"));
-    printf("mounts: %s\n", facts_value(leader, "mounts", a, sizeof a));
+               (unsigned long long)facts_number(leader, STATUS_LATE_CHANGES), (unsigned long long)facts_number(leader, STATUS_RESCUED_CHANGES),
+               (unsigned long long)facts_number(leader, STATUS_RESCUED_FILES));
+    printf("mounts: %s\n", facts_value(leader, STATUS_MOUNTS, a, sizeof a));
     facts_each_mount(leader, print_mount, NULL);
 }
 
@@ -120,22 +121,22 @@ static void print_needs(const struct cluster_facts *f)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         char who[200], bytes[32], parts[32], more[32];
-        const char *waits = facts_value(n, "snapshot_waits_for", who, sizeof who);
+        const char *waits = facts_value(n, STATUS_SNAPSHOT_WAITS_FOR, who, sizeof who);
         if (waits[0] >= '0' && waits[0] <= '9')
             printf("\nnode %llu cannot install its snapshot until node %s answers, which may hold %s bytes that the others have "
                    "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
-                   (unsigned long long)n->member.id, who, facts_value(n, "snapshot_waits_bytes", bytes, sizeof bytes));
+                   (unsigned long long)n->member.id, who, facts_value(n, STATUS_SNAPSHOT_WAITS_BYTES, bytes, sizeof bytes));
         uint64_t k;
-        if (parse_u64(facts_value(n, "snapshot_lacks_bytes", bytes, sizeof bytes), &k) && k) {
+        if (parse_u64(facts_value(n, STATUS_SNAPSHOT_LACKS_BYTES, bytes, sizeof bytes), &k) && k) {
             human_bytes(bytes, more, sizeof more);
             printf("\nnode %llu needs %s more disk space to install its snapshot.\nAdd space or delete files.\n",
                    (unsigned long long)n->member.id, more);
         }
-        if (!parse_u64(facts_value(n, "lost_parts", parts, sizeof parts), &k) || !k) continue;
+        if (!parse_u64(facts_value(n, STATUS_LOST_PARTS, parts, sizeof parts), &k) || !k) continue;
         if (!lost) printf("\n");
         lost = true;
         facts_each_line(n, print_lost, (void *)n);
-        if (facts_value(n, "lost_more", more, sizeof more)[0] == '1')
+        if (facts_value(n, STATUS_LOST_MORE, more, sizeof more)[0] == '1')
             printf("node %llu: the list is full; further losses appear after these files are restored or deleted\n",
                    (unsigned long long)n->member.id);
     }

@@ -3,6 +3,7 @@
 
 #include "cli/monitor/health.h"
 #include "cli/monitor/report.h"
+#include "kv/status_keys.h"
 
 /* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
 static json_t *display_string(const char *text)
@@ -23,30 +24,31 @@ static void set_number(json_t *object, const char *key, uint64_t value)
 
 static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
 {
-    static const char *const texts[] = {"role", "standing", "version", "commit_us_buckets", "tls", "scrub_state"};
-    static const char *const numbers[] = {"term",
-                                          "applied",
-                                          "disk_total",
-                                          "disk_avail",
-                                          "log_disk_bytes",
-                                          "sync_us_p99",
-                                          "bytes",
-                                          "files",
-                                          "dirs",
-                                          "snapshots",
-                                          "snapshot_bytes",
-                                          "reads",
-                                          "writes",
-                                          "read_bytes",
-                                          "write_bytes",
-                                          "commits",
-                                          "commit_us_sum",
-                                          "tls_expires",
-                                          "scrub_percent",
-                                          "scrub_due",
-                                          "scrub_last_finished",
-                                          "scrub_last_repaired",
-                                          "scrub_last_unrepaired"};
+    static const char *const texts[] = {STATUS_ROLE, STATUS_STANDING,   STATUS_VERSION, STATUS_COMMIT_US_BUCKETS,
+                                        STATUS_TLS,  STATUS_SCRUB_STATE};
+    static const char *const numbers[] = {STATUS_TERM,
+                                          STATUS_APPLIED,
+                                          STATUS_DISK_TOTAL,
+                                          STATUS_DISK_AVAIL,
+                                          STATUS_LOG_DISK_BYTES,
+                                          STATUS_SYNC_US_P99,
+                                          STATUS_BYTES,
+                                          STATUS_FILES,
+                                          STATUS_DIRS,
+                                          STATUS_SNAPSHOTS,
+                                          STATUS_SNAPSHOT_BYTES,
+                                          STATUS_READS,
+                                          STATUS_WRITES,
+                                          STATUS_READ_BYTES,
+                                          STATUS_WRITE_BYTES,
+                                          STATUS_COMMITS,
+                                          STATUS_COMMIT_US_SUM,
+                                          STATUS_TLS_EXPIRES,
+                                          STATUS_SCRUB_PERCENT,
+                                          STATUS_SCRUB_DUE,
+                                          STATUS_SCRUB_LAST_FINISHED,
+                                          STATUS_SCRUB_LAST_REPAIRED,
+                                          STATUS_SCRUB_LAST_UNREPAIRED};
     char value[1024];
     bool answered = n->answered && !n->stranger;
     json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",

@@ -136,11 +136,11 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, STATUS_DEFRAG_BYTES, s->store->rewritten_bytes);
     number(out, STATUS_BACKUPS, s->store->pins.n);
     struct kv_snapshot_summary snapshots = kv__named_summary(s->store);
-    number(out, "snapshots", snapshots.totals.count);
-    number(out, "snapshot_bytes", snapshots.totals.retained);
-    number(out, "snapshot_newest_at", (uint64_t)s->store->fs.newest.time / NS_PER_S);
-    number(out, "snapshots_expired", snapshots.expired);
-    number(out, "snapshots_expired_at", (uint64_t)snapshots.expired_at / NS_PER_S);
+    number(out, STATUS_SNAPSHOTS, snapshots.totals.count);
+    number(out, STATUS_SNAPSHOT_BYTES, snapshots.totals.retained);
+    number(out, STATUS_SNAPSHOT_NEWEST_AT, (uint64_t)s->store->fs.newest.time / NS_PER_S);
+    number(out, STATUS_SNAPSHOTS_EXPIRED, snapshots.expired);
+    number(out, STATUS_SNAPSHOTS_EXPIRED_AT, (uint64_t)snapshots.expired_at / NS_PER_S);
     number(out, "sessions", s->store->sessions);
     number(out, STATUS_MOUNTS, s->store->mounts);
     struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);
@@ -175,7 +175,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     node_status(s->node, &st);
     line(out, STATUS_VERSION " %s", QFS_VERSION);
     line(out, STATUS_FORMATS " %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
-    line(out, "format_level %s", level_release(kv__level(s)));
+    line(out, STATUS_FORMAT_LEVEL " %s", level_release(kv__level(s)));
     number(out, STATUS_ID, s->config.node.id);
     line(out, "addr %s", s->config.listen);
     number(out, STATUS_PROCESS, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
