@@ -29,8 +29,9 @@ void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t by
     pace->delivered_at = now;
     uint64_t moved = pace->delivered - sent.delivered;
     if (moved == bytes) pace->unqueued_ns = min_u64(latency, TARGET_NS);
-    /* The extra quarter lets the pipeline grow until the commits start to queue. */
-    pace->pipeline = moved * (pace->unqueued_ns + pace->unqueued_ns / 4 + JITTER_NS) / latency;
+    /* The extra quarter lets the pipeline grow until the commits start to queue. One more change covers the delays
+     * of acknowledgements on busy links, which an unqueued commit does not see. */
+    pace->pipeline = bytes + moved * (pace->unqueued_ns + pace->unqueued_ns / 4 + JITTER_NS) / latency;
     if (latency > TARGET_NS) {
         pace->current = pace->previous = max_u64(min_u64(budget, moved * TARGET_NS / latency), LEAST_BUDGET);
     } else {

@@ -160,8 +160,11 @@ bool cache__stream_admits(struct cache *c, uint64_t bytes)
         return list_empty(&s->chunks);
     }
     if (list_empty(&s->chunks)) return true;
-    if (bytes >= BULK_BYTES && s->bytes >= s->pace.pipeline && !kv_client_is_local(c->client)) return false;
     uint64_t age = c->now - chunk_of(s->chunks.next)->sent.time + CHANGE_DELAY_NS;
+    if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
+        if (s->bytes >= s->pace.pipeline) return false;
+        age -= min_u64(age, s->pace.unqueued_ns); /* Otherwise the pipeline would drain on a slow link. */
+    }
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }
 

@@ -222,7 +222,7 @@ static void test_write_back_keeps_its_queue_short(void **state)
     uint64_t sync_ns = 0;
     assert_in_range(write_back(4 * LINK, 0, &sync_ns), 95, 105);
     assert_in_range(sync_ns, 1, 60 * NS_PER_MS);
-    assert_in_range(write_back(4 * LINK, 40 * NS_PER_MS, &sync_ns), 90, 105);
+    assert_in_range(write_back(4 * LINK, 80 * NS_PER_MS, &sync_ns), 90, 105);
 }
 
 enum fault { KILLED, POWER_CUT, FROZEN, CUT_FROM_NEXT, SLOW_IN, SLOW_OUT, FAULTS };
