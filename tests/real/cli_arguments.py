@@ -14,6 +14,12 @@ JOB = "--input in --output out"
 # where nothing listens. Commands that take any number of operands have no "stray" entry.
 USAGE_ERRORS = {
     "up --dir d": "stray, --no-mount --writeback, --json",
+    "init --dir d": "stray, --force",
+    "join t --dir d": "stray, --force",
+    "leave --dir d": "stray, --writeback",
+    "token create -C {c}": "stray, --role=root, --ttl=soon",
+    "snapshot list -C {c}": "stray, --hourly=1, --path=d",
+    "undelete f -C {c}": "stray, --json",
     "down --dir d": "stray, --nodes=3",
     "status -C {c}": "stray, --learner",
     "locks -C {c}": "stray, --learner",
@@ -22,7 +28,7 @@ USAGE_ERRORS = {
     "verify a b": "--learner",
     "backup f -C {c}": "stray, --to=d, --verify, --path=a --path=b, --timeout=soon",
     "backup --verify f": "stray, --path=d, --timeout=1s, --stall-timeout=1s",
-    "restore f -C {c}": "stray, --path=d, --verify, --stall-timeout=1s, --to=",
+    "restore f -C {c}": "--path=d, --verify, --stall-timeout=1s, --to=",
     "member list -C {c}": "stray, --learner",
     "member add 4={c} -C {c}": "stray",
     "member promote 4 -C {c}": "stray, --learner",
