@@ -1,17 +1,9 @@
 #!/usr/bin/env bash
 # limit: 900
-# The README's installation and local examples work as typed, in a copy of the source tree. Its three-machine recipe is
-# the one in docs/SECURITY.md, which the case three-machines runs.
+# The README's installation and local examples work as typed, in a copy of the source tree. The case three-commands runs
+# its recipe for three machines.
 . "$TOP/tests/real/lib/lib.sh"
-python3 - > examples.sh <<'P'
-import os, pathlib, re
-top = pathlib.Path(os.environ["TOP"])
-for block in re.findall(r"^```sh\n(.*?)^```", (top / "README.md").read_text(), re.M | re.S):
-    if block.startswith("# On "):
-        assert block in (top / "docs/SECURITY.md").read_text(), f"README.md differs from docs/SECURITY.md in:\n{block}"
-    else:
-        print(block)
-P
+awk '/^```$/ { inside = 0 } inside { print } /^```sh$/ { inside = 1 }' "$TOP/README.md" > examples.sh
 mkdir source bin
 tar c -C "$TOP" --anchored --exclude='./build*' --exclude=./.git --exclude=./quickstart.d . | tar x -C source
 # This sudo redirects the installation into the case's directory.

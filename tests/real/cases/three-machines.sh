@@ -1,47 +1,9 @@
 #!/usr/bin/env bash
 # limit: 240
 # Runs the recipe in docs/SECURITY.md on three simulated Debian machines, each with its own network, name and /etc.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
-
-# The machines have no sshd, so ssh and scp enter their namespaces.
-ssh() { nsenter -t "$(cat "$WORK/$1.pid")" --net --mount --uts "${@:2}"; }
-scp() {
-    local target=${*: -1}
-    cp "${@:1:$#-1}" "/proc/$(cat "$WORK/${target%%:*}.pid")/root${target#*:}"
-}
-export -f ssh scp
-on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout 100 bash -ec "cd; $2"; }
-
-power_off() {
-    local code=$? file namespace process
-    for file in "$WORK"/host?.pid; do
-        namespace=/proc/$(cat "$file")/ns/net
-        if [ "$namespace" -ef /proc/self/ns/net ]; then continue; fi
-        for process in /proc/[0-9]*; do
-            if [ "$process/ns/net" -ef "$namespace" ]; then echo "${process#/proc/}"; fi
-        done
-    done | xargs -r kill -9 || true
-    set +e
-    (exit "$code")
-    cleanup
-}
-trap power_off EXIT
-
-overlay /usr/sbin
-ln -sf "$QFS" /usr/sbin/quorumfs
-ln -sf "$QFS" /usr/sbin/mount.quorumfs
-ip link add lan up type bridge
-for n in 1 2 3; do
-    mkdir "home$n"
-    unshare --net --mount --uts sh -c "echo \$\$ >host$n.pid; exec sleep infinity" &
-    until_ok 10 test -s "host$n.pid"
-    ip link add "port$n" up master lan type veth peer name eth0 netns $!
-    on $n "hostname host$n; ip link set lo up; ip addr add 10.77.0.$n/24 dev eth0; ip link set eth0 up
-        umount -l /etc; overlay /etc; overlay /mnt; overlay /var/lib; rm -rf /etc/{hosts,fstab,nsswitch.conf}
-        echo 'hosts: files' >/etc/nsswitch.conf
-        { echo 127.0.0.1 localhost; printf '10.77.0.%d host%d\n' 1 1 2 2 3 3; } | sed 's/10.77.0.$n/127.0.1.1/' >/etc/hosts"
-done
+# shellcheck source=tests/real/lib/debian-hosts.sh
+. "$TOP/tests/real/lib/debian-hosts.sh"
+power_on
 
 say "the recipe"
 awk '/^```$/ { file = "" } file { print > file } /^```sh$/ { file = "step" ++n }' "$TOP/docs/SECURITY.md"
@@ -53,7 +15,8 @@ for step in step?; do
     esac
     for n in "${hosts[@]}"; do on "$n" "$(cat "$step")" >>"$D/log/host$n" 2>&1 || die "$step failed on host$n"; done
 done
-logged host1 "^mounts: 3"
+logged host1 "^mounts: "
+until_ok 30 on 1 "quorumfs status -C host1:7100 --identity admin.pem | grep '^mounts: 3'"
 must_fail grep "warning:" "$D/log/host1"
 on 1 "echo shared >/mnt/qfs/file; chmod 600 /mnt/qfs/file"
 expect 0 "^shared$" on 3 "cat /mnt/qfs/file"

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# limit: 400
+# Runs the README's three commands on three simulated machines that have the package's files, with a stand-in for
+# systemctl. Then it checks a closed port, a staggered boot, the reload of an identity, and `leave`.
+# shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
+# shellcheck source=tests/real/lib/debian-hosts.sh
+. "$TOP/tests/real/lib/debian-hosts.sh"
+overlay /usr
+install "$QFS" /usr/bin/quorumfs
+install -D -t /usr/libexec/quorumfs "$TOP/packaging/run-node"
+power_on
+install "$TOP/tests/real/lib/systemctl" /usr/sbin
+printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
+for n in 1 2 3; do
+    on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
+        id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
+        echo "# a comment" >/etc/fstab'
+done
+# command_for HOST prints the README's command for that machine.
+command_for() { sed -n "s/^ *\(sudo quorumfs [^#]*\)# on $1\b.*/\1/p" "$TOP/README.md" | grep .; }
+boot() { on "$1" "test -e /etc/quorumfs.enabled; systemctl start quorumfs.service; mount -a"; }
+shut_down() { on "$1" "umount -c /mnt/quorumfs; systemctl stop quorumfs.service"; }
+
+say "init does not take over a node that was set up by hand"
+on 1 "echo ID=7 >>/etc/quorumfs/node.conf"
+expect 1 "already configures node 7" on 1 "quorumfs init"
+on 1 "sed -i /^ID=/d /etc/quorumfs/node.conf"
+
+say "the recipe, with the third machine's port closed at first"
+first=$(command_for host1) second=$(command_for host2) third=$(command_for host3)
+mapfile -t tokens < <(on 1 "$first" | sed -n 's/^ *quorumfs join //p')
+on 2 "${second/TOKEN1/${tokens[0]}}"
+on 3 'nft "add table ip f; add chain ip f input { type filter hook input priority 0; }"
+    nft add rule ip f input iifname eth0 tcp dport 7100 reject with tcp reset'
+expect 3 "cannot connect to this machine at 10.77.0.3:7100" on 3 "${third/TOKEN2/${tokens[1]}}"
+on 3 "nft flush ruleset; ${third/TOKEN2/${tokens[1]}}"
+expect 0 "^3$" on 2 "quorumfs member list | grep -c ' voter '"
+until_ok 30 on 3 "quorumfs status --check"
+expect 0 "^3$" on 1 "quorumfs status | grep -c 'certificate expires'"
+on 1 "echo shared >/mnt/quorumfs/file"
+expect 0 "^shared$" on 3 "quorumfs kv get file"
+expect 0 "^shared$" on 3 "quorumfs kv -C 10.77.0.2:7100 get file"
+expect 1 "use sudo" on 3 "cd /; setpriv --reuid nobody /usr/bin/quorumfs status"
+must_fail on 1 "grep -e --new /etc/quorumfs/node.conf"
+
+say "the mount exists at once after a boot, and finds the cluster without the first machine"
+for n in 1 2 3; do shut_down $n; done
+must_fail on 1 "touch /mnt/quorumfs/local"
+on 1 "mount -a; findmnt -t fuse.quorumfs /mnt/quorumfs"
+on 1 "echo early >/mnt/quorumfs/early" &
+writer=$!
+boot 2
+kill -0 $writer
+boot 3
+wait $writer
+expect 0 "^early$" on 2 "cat /mnt/quorumfs/early"
+boot 1
+until_ok 60 on 1 "quorumfs status --check"
+
+say "a reload fails if the node cannot read its new identity"
+on 1 "quorumfs cert issue --ca /etc/quorumfs/tls --name host1 --role node --out node.pem; install -m 600 node.pem /etc/quorumfs/tls"
+expect 1 "Permission denied" on 1 "systemctl reload quorumfs"
+on 1 "install -o quorumfs -m 600 node.pem /etc/quorumfs/tls; systemctl reload quorumfs"
+logged node1 "reloaded the identity"
+
+say "leave restores the configuration and keeps the data"
+expect 1 "stop the programs that use it" on 3 "cd /mnt/quorumfs; quorumfs leave"
+on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; test "$(cat /etc/fstab)" = "# a comment"
+    test ! -e /etc/quorumfs.enabled; rmdir /mnt/quorumfs; cksum /var/lib/quorumfs/meta >meta.sum'
+on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data'; cksum /var/lib/quorumfs/meta | cmp - meta.sum"
+expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
+
+say "the generator orders that mount after quorumfs-mounts.service"
+on 3 '"$TOP/packaging/quorumfs-generator" /run/generated; grep After=quorumfs-mounts "/run/generated/mnt-my\x20data.mount.d"/*'

@@ -1,0 +1,49 @@
+# shellcheck shell=bash
+# debian-hosts.sh - three simulated Debian machines, host1 to host3, each with its own network, name, /etc, /mnt, /run and
+# /var/lib. Their bridge ports are port1 to port3. Source it instead of net.sh.
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
+
+# The machines have no sshd, so ssh and scp enter their namespaces.
+ssh() { nsenter -t "$(cat "$WORK/$1.pid")" --net --mount --uts "${@:2}"; }
+scp() {
+    local target=${*: -1}
+    cp "${@:1:$#-1}" "/proc/$(cat "$WORK/${target%%:*}.pid")/root${target#*:}"
+}
+export -f ssh scp
+# on N SCRIPT
+on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout 100 bash -ec "cd; $2"; }
+
+power_off() {
+    local code=$? file namespace process
+    for file in "$WORK"/host?.pid; do
+        namespace=/proc/$(cat "$file")/ns/net
+        if [ "$namespace" -ef /proc/self/ns/net ]; then continue; fi
+        for process in /proc/[0-9]*; do
+            if [ "$process/ns/net" -ef "$namespace" ]; then echo "${process#/proc/}"; fi
+        done
+    done | xargs -r kill -9 || true
+    set +e
+    (exit "$code")
+    cleanup
+}
+trap power_off EXIT
+
+power_on() {
+    local n
+    overlay /usr/sbin
+    ln -sf "$QFS" /usr/sbin/quorumfs
+    ln -sf "$QFS" /usr/sbin/mount.quorumfs
+    ip link add lan up type bridge
+    for n in 1 2 3; do
+        mkdir "home$n"
+        unshare --net --mount --uts sh -c "echo \$\$ >host$n.pid; exec sleep infinity" &
+        until_ok 10 test -s "host$n.pid"
+        ip link add "port$n" up master lan type veth peer name eth0 netns $!
+        on $n "hostname host$n; ip link set lo up; ip addr add 10.77.0.$n/24 dev eth0; ip link set eth0 up
+            umount -l /etc; mount -t tmpfs tmpfs /run; overlay /etc; overlay /mnt; overlay /var/lib
+            rm -rf /etc/{hosts,fstab,nsswitch.conf,quorumfs} /var/lib/quorumfs
+            echo 'hosts: files' >/etc/nsswitch.conf
+            { echo 127.0.0.1 localhost; printf '10.77.0.%d host%d\n' 1 1 2 2 3 3; } | sed 's/10.77.0.$n/127.0.1.1/' >/etc/hosts"
+    done
+}
