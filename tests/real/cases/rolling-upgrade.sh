@@ -72,6 +72,8 @@ trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
 until_ok 60 trimmed
 both_progress
 is 2 format_level "$RELEASE" || die "the formats changed while a member was absent"
+must_fail q snapshot create -C "$C" early 2>"$WORK/err"
+grep -q "need release 0.3.0" "$WORK/err" || die "$(cat "$WORK/err")"
 QFS=$OLD node 3 "${options[@]}"
 until_ok 60 is 3 standing voter
 [ "$(field 3 snapshots_installed)" -ge 1 ] || die "node 3 needed no snapshot"
@@ -92,6 +94,12 @@ for file in old new; do
     for mount in "$M" "$WORK/m2"; do seq "$(cat "$WORK/$file.count")" | cmp - "$mount/$file"; done
 done
 agree
+
+say "the upgraded cluster takes a snapshot"
+q snapshot create -C "$C" upgraded
+mv "$M/old" "$M/renamed"
+cmp "$WORK/m2/.snapshots/upgraded/old" "$M/renamed"
+[ ! -e "$M/.snapshots" ] || die "the old mount shows snapshots"
 
 say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3

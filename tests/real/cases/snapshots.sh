@@ -20,7 +20,7 @@ describe() { listing "$1" && (cd "$1" && find . | sort | xargs -d '\n' getfattr 
 same() { diff <(describe "$1") <(describe "$2") || die "$1 and $2 differ"; }
 
 mkdir -p "$M/t/sub/deep" "$M/t/old" "$M/t/moved"
-head -c 3000000 /dev/urandom >"$M/t/big"
+dd if=/dev/urandom of="$M/t/big" bs=1000000 count=3 iflag=fullblock status=none
 echo one >"$M/t/sub/a"
 echo deep >"$M/t/sub/deep/b"
 echo unchanged >"$M/t/same"
@@ -39,7 +39,7 @@ S=$M2/.snapshots
 
 say "a snapshot keeps the tree, is read-only and is hidden"
 echo two >"$M/t/sub/a"
-dd if=/dev/zero of="$M/t/big" bs=1000 count=1000 conv=notrunc status=none
+dd if=/dev/zero of="$M/t/big" bs=1000000 count=1 conv=notrunc status=none
 rm -r "$M/t/old" "$M/t/link"
 mkdir "$M/t/link"
 echo new >"$M/t/old"

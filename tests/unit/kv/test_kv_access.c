@@ -78,6 +78,22 @@ static void a_reader_changes_nothing(void **state)
     assert_true(slice_eq(buf_slice(&result.data), slice_str("value")));
 }
 
+static void only_an_admin_destroys_history(void **state)
+{
+    static const uint8_t no_schedule[20];
+    const struct kv_op create = {.code = KV_SNAPSHOT_CREATE, .name = slice_str("s")};
+    const struct kv_op delete = {.code = KV_SNAPSHOT_DELETE, .name = slice_str("s")};
+    const struct kv_op schedule = {.code = KV_SNAPSHOT_SCHEDULE, .data = slice_of(no_schedule, sizeof no_schedule)};
+    assert_int_equal(run(connect_as("reader", ROLE_READ_ONLY), create), -EROFS);
+    struct kv_client *writer = connect_as("writer", ROLE_READ_WRITE);
+    assert_int_equal(run(writer, create), 0);
+    assert_int_equal(run(writer, delete), -EACCES);
+    assert_int_equal(run(writer, schedule), -EACCES);
+    struct kv_client *admin = connect_as("admin", ROLE_ADMIN);
+    assert_int_equal(run(admin, delete), 0);
+    assert_int_equal(run(admin, schedule), 0);
+}
+
 static int run_lock(struct kv_client *c, enum kv_code code, enum lock_action action, struct kv_lock lock)
 {
     struct buf record = {0};
@@ -167,7 +183,7 @@ static void revocations_are_replicated(void **state)
     assert_int_equal(run(admin, revocation("")), -EINVAL);
     assert_int_equal(run(admin, revocation("xyz")), -EINVAL);
     assert_int_equal(run(admin, revocation("12345678901234567890123456789012345678901")), -EINVAL);
-    struct kv__store *copy = restored_copy(4);
+    struct kv__store *copy = restored_copy(5);
     assert_true(kv__is_revoked(copy, "AB"));
     assert_false(kv__is_revoked(copy, "12"));
     kv__store_free(copy);
@@ -203,6 +219,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_reader_changes_nothing),
+        TEST(only_an_admin_destroys_history),
         TEST(a_reader_takes_only_shared_locks),
         TEST(a_reader_cannot_use_another_session),
         TEST(a_reader_keeps_its_session_with_a_new_leader),
