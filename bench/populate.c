@@ -1,4 +1,4 @@
-/* populate.c - creates many small files with large transactions, for bench/capacity.
+/* populate.c - creates many small files with large transactions, for bench/run capacity.
  *
  * File number 1234567 is data/dir-001234/file-01234567.txt. */
 #include "cli/cli.h"
