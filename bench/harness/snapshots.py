@@ -76,7 +76,8 @@ def creation_and_deletion(root: Path, settings: Settings, rounds: int) -> Iterat
         idle = longest_wait_ms(large, pool.submit(time.sleep, 3 * min(1, settings.scale)))
         deleting = longest_wait_ms(large, pool.submit(large.delete_and_wait, "large"))
         times = [(small.create_ms(), large.create_ms()) for _ in range(5 * rounds)]
-        yield row(f"Create a snapshot of {FEW:,} and of {many:,} files, ms", *map(statistics.median, zip(*times)))
+        yield row(f"Create a snapshot of {FEW:,} and of {many:,} files, ms",
+                  statistics.median(pair[0] for pair in times), statistics.median(pair[1] for pair in times))
         yield row(f"Longest write, idle and while a snapshot of {many:,} changed files is deleted, ms", idle, deleting)
 
 

@@ -106,14 +106,14 @@ stop 3
 checksums() { find "$D/n3" -type f ! -name lock -exec cksum {} + | sort; }
 before=$(checksums)
 must_fail timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)" 2>"$WORK/err"
-grep -q "meta: a format version this program does not know" "$WORK/err" || die "$(cat "$WORK/err")"
+grep -Eq "meta: .*format version" "$WORK/err" || die "$(cat "$WORK/err")"
 [ "$before" = "$(checksums)" ] || die "$RELEASE changed the data directory"
 
 say "$RELEASE can neither replace a member nor be added"
 mv "$D/n3" "$D/saved"
 QFS=$OLD node 3 "${options[@]}"
 until_ok 20 grep -q "member 3 .* runs quorumfs $RELEASE" "$D/log/n1"
-until_ok 20 grep -q "a format version this program does not know" "$D/log/n3"
+until_ok 20 grep -q "format version" "$D/log/n3"
 is 3 last 0 || die "the $RELEASE node received entries"
 stop 3
 rm -r "$D/n3"

@@ -48,7 +48,7 @@ setfattr -x user.k "$M/t/sub"
 chmod 644 "$M/t/private"
 sync "$M/t/big"
 same "$WORK/t1" "$S/s1/t"
-[ "$(ls -A "$M2")" = t ] && [ "$(ls "$S")" = s1 ] || die "the listings are wrong"
+[ "$(ls -A "$M2") $(ls "$S")" = "t s1" ] || die "the listings are wrong"
 is 's["retained_bytes"]' 1000000 || die "the retained bytes are wrong: $(q snapshot list)"
 for change in "touch $S/s1/t/same" "rm $S/s1/t/same" "mkdir $S/x" "rmdir $S/s1" "mv $M2/t/same $S/s1/x" "tee -a $S/s1/t/same"; do
     # shellcheck disable=SC2086

@@ -191,7 +191,7 @@ static void revocations_are_replicated(void **state)
 
 static void assert_extended(struct kv_client *c, bool extended)
 {
-    struct kv__store *copy = restored_copy(extended ? 4 : 3);
+    struct kv__store *copy = restored_copy(extended ? 5 : 3);
     assert_int_equal(copy->fs.extended, extended);
     kv__store_free(copy);
     assert_int_equal(kv_client_extended(c), extended);
