@@ -61,7 +61,7 @@ static const struct option_row options[] = {
     {"--join LIST", OPTION_TEXT, FIELD(join), "addresses of a running cluster; wait there for `quorumfs member add N=ADDR`"},
     {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},
     {"--ca DIR", OPTION_PATH, FIELD(ca), "admit machines and renew certificates with the CA in DIR, and renew the *.pem files there"},
-    {"--check", OPTION_ON, FIELD(check), "only check the options, the identity and the CA, and exit"},
+    {"--validate", OPTION_ON, FIELD(validate), "only check the options, the identity and the CA, and exit"},
     {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
     OPTION_HEADING("Tuning:"),
     {"--heartbeat TIME", OPTION_TIME, FIELD(config.node.heartbeat_ms), "the interval between heartbeats (default 100ms)", .min = 5,
@@ -160,5 +160,5 @@ int cmd_node(int argc, char **argv)
     if (!code) code = check_identity(&a);
     if (!code) code = parse_members(&a);
     if (!code && a.ca) code = check_ca(a.ca);
-    return code || a.check ? code : node_process_run(&a);
+    return code || a.validate ? code : node_process_run(&a);
 }

@@ -10,7 +10,7 @@ struct node_args {
     const char *members, *join; /* the values of --cluster and --join */
     struct cluster cluster;     /* whichever of the two was given */
     enum trace_level level;
-    bool check; /* only check the options and the identity */
+    bool validate; /* only check the options and the identity */
 };
 
 /* Runs the node until it is stopped, and returns the exit code. */

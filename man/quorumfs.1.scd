@@ -154,7 +154,7 @@ reloads its identity.
 	Admit machines and renew certificates with the CA in _DIR_, and renew the identity files there whose
 	names end in .pem.
 
-*--check*
+*--validate*
 	Only check the options, the identity and the CA, and exit.
 
 *--heartbeat* _TIME_, *--election* _TIME_

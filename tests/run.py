@@ -33,6 +33,8 @@ def parse_arguments():
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
+    tiers.add_argument("--systemd", action="store_true",
+                       help="install the Debian package on three containers that run systemd, and test it there")
     parser.add_argument("--real", action="store_true", help="run only the cases on real processes and mounts")
     parser.add_argument("--build-dir", metavar="DIR", type=os.path.realpath,
                         help="use only this existing build directory, and install no packages")
@@ -44,6 +46,8 @@ def parse_arguments():
     args = parser.parse_intermixed_args()
     if args.old_kernel and args.list:
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
+    if args.systemd and (args.list or args.names or args.real or args.build_dir):
+        parser.error("--systemd runs one test, builds its own packages, and takes no other arguments")
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     if args.build_dir and not os.path.exists(os.path.join(args.build_dir, "build.ninja")):
@@ -95,6 +99,15 @@ def run_on_old_kernel(args):
     return subprocess.run([os.path.join(TOP, "tests", "old-kernel", "run"), binary, *args.names]).returncode
 
 
+def run_under_systemd():
+    if os.geteuid() != 0:
+        sys.exit("test: --systemd needs root")
+    cache = os.path.join(TOP, "build-systemd")
+    run_quietly([os.path.join(TOP, "scripts", "setup"), "--package", "--systemd"])
+    return (subprocess.run([os.path.join(TOP, "tests", "systemd", "prepare"), cache]).returncode or
+            subprocess.run([os.path.join(TOP, "tests", "systemd", "run"), cache]).returncode)
+
+
 def summarize(selection, results, seconds):
     print(f"\nall tests took {seconds:.0f} s")
     if selection.tier == "quick" and not selection.words:
@@ -130,6 +143,8 @@ def main():
     if sys.argv[1:2] == ["--clean-up"]:
         return clean_up(int(sys.argv[2]), sys.argv[3])
     args = parse_arguments()
+    if args.systemd:
+        return run_under_systemd()
     if not args.build_dir and subprocess.run([os.path.join(TOP, "scripts", "setup"), "--tests"]).returncode:
         return 1
     if args.old_kernel:

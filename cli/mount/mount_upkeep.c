@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include "cli/setup/machine.h"
 #include "cli/setup/renewal.h"
 #include "io/authority.h"
 
@@ -50,7 +49,9 @@ void mount_upkeep_start(struct mount_upkeep *u, struct io_loop *loop, struct kv_
 {
     *u = (struct mount_upkeep){.loop = loop, .trace = trace, .cluster = *cluster};
     kv_client_on_members(client, on_members, u);
-    u->renewal = renewal_start(loop, &(struct renewal_config){NULL, trace, list_members, reload, u});
+    u->identities = machine_path(cluster->dir, MACHINE_TLS);
+    const char *dir = cluster->dir[0] && machine_exists(cluster->dir) ? u->identities.text : NULL;
+    u->renewal = renewal_start(loop, &(struct renewal_config){dir, trace, list_members, reload, u});
 }
 
 void mount_upkeep_reload(struct mount_upkeep *u)

@@ -1,14 +1,16 @@
-/* mount_upkeep.h - keeps a mount able to connect for years: it renews the mount's certificate, and stores the current
- * members in the directory of `init` or `join`, from which the next mount takes its addresses. */
+/* mount_upkeep.h - keeps a mount able to connect for years: it renews the certificates of the mount and its machine,
+ * and stores the current members in the directory of `init` or `join`, from which the next mount takes its addresses.
+ */
 #ifndef QFS_CLI_MOUNT_UPKEEP_H
 #define QFS_CLI_MOUNT_UPKEEP_H
 
-#include "cli/cli.h"
+#include "cli/setup/machine.h"
 
 struct mount_upkeep {
     struct io_loop *loop;
     const struct trace *trace;
     struct cluster cluster; /* with the members that the leader reported last */
+    struct machine_path identities;
     struct renewal *renewal;
 };
 

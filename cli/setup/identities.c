@@ -58,9 +58,18 @@ static void machine_name(char out[IDENTITY_NAME_MAX + 1])
     if (!out[0]) out[0] = '_';
 }
 
+static const char *const names[] = {"node.pem", "admin.pem", "mount.pem", "ca.key", "ca.crt"};
+
+bool identities_exist(const struct machine *m)
+{
+    struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (access(machine_path(tls.text, names[i]).text, F_OK) == 0) return true;
+    return false;
+}
+
 int identities_remove(const struct machine *m)
 {
-    static const char *const names[] = {"node.pem", "admin.pem", "mount.pem", "ca.key", "ca.crt"};
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
     int code = EXIT_OK;
     for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)

@@ -10,6 +10,7 @@ int identities_create(struct machine *m);
 int identities_register(const struct machine *m);
 /* For `join`: spends the token, stores the identities and the members, and completes m->node. */
 int identities_request(struct machine *m, const struct token *token, const struct cluster *cluster);
+bool identities_exist(const struct machine *m);
 /* Deletes the identities and the CA. */
 int identities_remove(const struct machine *m);
 

@@ -138,6 +138,10 @@ static int promote(const struct machine *m, struct cluster_facts *f)
         printf("node %" PRIu64
                ": stays a learner until a third node is running, because two voters survive no failure\n",
                m->node.id);
+        for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+            if (n->is_member && !n->votes && n != own)
+                fail(EXIT_OK, "warning: node %" PRIu64 " does not reply; start it and repeat this command",
+                     n->member.id);
         return EXIT_OK;
     }
     int code = f->voters == 1 ? change(m, "promote", other->member.id, NULL, "--timeout=1h") : EXIT_OK;

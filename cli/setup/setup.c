@@ -129,8 +129,9 @@ static int begin(struct setup *s)
         store_u64(m->nonce + at, repeated ? load_u64(earlier.nonce + at) : io_random());
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
     int code = check_role(s);
-    if (!code && earlier.stage == STAGE_NONE && access(tls.text, F_OK) == 0 && !is_empty(tls.text))
-        code = fail(EXIT_FAILED, "%s already holds files, which were left unchanged; move them away first", tls.text);
+    if (!code && !repeated && identities_exist(m))
+        code = fail(EXIT_FAILED, "%s already holds a CA or identities, which were left unchanged; move them away first",
+                    tls.text);
     if (!code && repeated) code = files_remove(machine_path(m->dir, "cluster").text);
     if (!code) code = host_of(m)->check_unused(m);
     if (!code && m->role == ROLE_NODE) code = host_choose_address(s->command, s->address, m);

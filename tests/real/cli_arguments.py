@@ -13,6 +13,10 @@ JOB = "--input in --output out"
 # Each row is a valid command line, followed by what must be refused when it is appended. {c} is a cluster address
 # where nothing listens. Commands that take any number of operands have no "stray" entry.
 USAGE_ERRORS = {
+    "init --dir d": "stray, --role=node, --identity=, --mount=",
+    "join token --dir d": "stray, --role=node",
+    "token create -C {c}": "stray, --role=root, --ttl=31d, --writeback",
+    "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
     "init --dir d": "stray, --force",
     "join t --dir d": "stray, --force",
@@ -40,6 +44,7 @@ USAGE_ERRORS = {
     "cert issue --ca d --name n --role admin --out f": "stray, --serial=1, --timeout=1s, -C {c}",
     "cert show f": "stray, --ca=d, --days=1, -C {c}",
     "cert revoke f -C {c}": "stray, --serial=1, --days=1, --role=admin",
+    "cert renew f -C {c}": "stray, --ca=d, --days=1",
     "cert list -C {c}": "stray, --ca=d, --name=n",
     "mount {c} m": "stray, -o bogus",
     "node --id 1 --data d --listen {c} --join {c}": "stray, --new, --cluster=1={c}",

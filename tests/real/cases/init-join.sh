@@ -41,6 +41,9 @@ expect 1 "already set up without this --address" q init --dir a --address "$(add
 mkdir local
 printf 'quorumfs cluster 1\n1 unix:n1.sock\n' >local/cluster
 expect 1 "already holds a cluster" q init --dir local --address "$(addr 9)"
+mkdir own
+q cert init --ca own/tls
+expect 1 "already holds a CA" q init --dir own --address "$(addr 9)"
 
 say "each bad token has its own error, and no mistake spends a token"
 short=$(q token create -C a --ttl 1s)
@@ -70,13 +73,24 @@ expect 1 "already been used" join c 3 "$token"
 
 say "the third node makes three voters, also after an interruption"
 interrupt c enrolled join "${tokens[1]}" --address "$(addr 3)" --mount "$WORK/third mount" --writeback
-expect 0 "catching up" join c 3 "${tokens[1]}"
+q down --dir b
+expect 0 "node 2 does not reply" join c 3 "${tokens[1]}"
+grep -q "^catching up" out
+q up --dir b
+until_ok 30 sh -c "'$QFS' member list -C a | grep '^2 .*follows'"
+until_ok 30 join c 3 "${tokens[1]}"
 [ "$(seats c)" = "1:voter 2:voter 3:voter" ] || die "wrong members: $(seats c)"
 expect 0 "^first$" cat "third mount/file"
 expect 0 "third mount .*write-back.*certificate expires" q status -C b
 expect 0 "^ok$" env -C b/mnt "$QFS" status --check
 [ "$(sed -s -n 2p {a,b,c}/tls/*.pem | sort -u | wc -l)" = 9 ] || die "two identities share a key"
 must_fail grep -rqF "$(sed -n 3p a/tls/ca.key)" a/n1
+
+say "the other commands find the cluster and the identity"
+env -C b/mnt "$QFS" mr run --app wc --input file --output counts
+env -C b/mnt "$QFS" backup "$WORK/backup.tar"
+q locks -C b
+expect 0 "^first$" q kv -C b get file
 
 say "any node admits a machine that only mounts"
 until_ok 30 grep -q "$(addr 3)" a/cluster

@@ -14,7 +14,7 @@ reported() { q status -C a --json | grep -E "\"$1\": $(expiry "$2")\b"; }
 trap 'code=$?; for dir in client a; do q down --force --dir $dir || true; done; set +e; (exit $code); cleanup' EXIT
 
 q init --dir a --address "$(addr 1)" >/dev/null
-q join "$(q token create -C a --role read-write)" --dir client
+q join "$(q token create -C a --role admin)" --dir client
 
 say "a node renews its own identity and the others beside it, but only those that are due"
 aged a/tls/node.pem node 17
@@ -31,8 +31,9 @@ expect 0 "^nobody 600$" stat -c '%U %a' a/tls/admin.pem
 [ "$(sed -n 2,3p old-admin.pem)" != "$(sed -n 2,3p a/tls/admin.pem)" ] || die "the key was not replaced"
 cmp young.pem a/tls/young.pem
 
-say "a mount renews its identity, also after an outage, and status shows it"
+say "a mount renews the identities of its machine, also after an outage, and status shows it"
 aged client/tls/mount.pem read-write 17
+aged client/tls/admin.pem admin 17
 echo "revoked ABCD" >>client/tls/mount.pem
 cp client/tls/mount.pem first.pem
 q down --dir a
@@ -40,6 +41,7 @@ kill -HUP "$(cat client/mnt.pid)"
 logged ../../client/log/mnt.log "cannot renew the certificate"
 q up --dir a --no-mount
 until_ok 90 is_fresh client/tls/mount.pem
+until_ok 90 is_fresh client/tls/admin.pem
 until_ok 30 reported "mount_expires.[0-9]+" client/tls/mount.pem
 expect 0 "warning: the certificate of the mount .*client/mnt expires" q status -C a
 echo renewed >client/mnt/file
@@ -57,11 +59,11 @@ for file in first second third; do
 done
 expect 1 "cannot revoke itself" q cert revoke -C a old-admin.pem
 
-say "a node without the CA renews nothing, and --check finds an unusable identity"
+say "a node without the CA renews nothing, and --validate finds an unusable identity"
 plain=(node --id 1 --data plain --listen "$(addr 2)" --cluster "1=$(addr 2)" --new)
-expect 1 "no unencrypted private key" q "${plain[@]}" --identity a/tls/ca.crt --check
-expect 1 "needs the role node" q "${plain[@]}" --identity young.pem --check
-q "${plain[@]}" --identity a/tls/node.pem --check
+expect 1 "no unencrypted private key" q "${plain[@]}" --identity a/tls/ca.crt --validate
+expect 1 "needs the role node" q "${plain[@]}" --identity young.pem --validate
+q "${plain[@]}" --identity a/tls/node.pem --validate
 must_fail test -e plain
 JOURNAL_STREAM=$(touch journal && stat -c %d:%i journal) "$QFS" "${plain[@]}" --identity a/tls/node.pem 2>>journal &
 until_ok 30 q status -C "$(addr 2)" --identity young.pem

@@ -354,6 +354,7 @@ static void a_revocation_covers_all_renewals(void **state)
     assert_in_range(after.ends - after.starts, before.ends - before.starts - 1, before.ends - before.starts + 2);
     assert_string_not_equal(server.conn->identity.serial, first.serial);
     net_revocations(io_net(loop), is_the_revoked_serial, first.serial);
+    assert_int_equal(conn_send(client.conn, 1, NULL, 0), -ENOTCONN);
     run_until(loop, client.closed && server.closed);
     assert_false(connect_client());
     assert_int_equal(client.err, QE_PEER_REVOKED);

@@ -1,0 +1,98 @@
+# shellcheck shell=bash
+# hosts.sh - three containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
+# namespace. It needs CACHE (see prepare) and WORK.
+
+say() { echo "--- $*"; }
+die() { echo "FAILED: $*" >&2; exit 1; }
+must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
+# eventually COMMAND...
+eventually() {
+    local end=$((SECONDS + 180))
+    until "$@" >/dev/null 2>&1; do
+        [ $SECONDS -lt $end ] || die "not within the time: $*"
+        sleep 0.5
+    done
+}
+
+# The hierarchies in which systemd tracks processes, each with the group that holds the containers.
+cgroups=()
+while read -r point type options; do
+    case $type,$options in
+    cgroup2,*) own=$(sed -n 's/^0:://p' /proc/self/cgroup) ;;
+    cgroup,*name=systemd*) own=$(sed -n 's/^[0-9]*:name=systemd://p' /proc/self/cgroup) ;;
+    *) continue ;;
+    esac
+    cgroups+=("$point${own%/}/quorumfs-test.$$")
+done < <(findmnt -rn -t cgroup,cgroup2 -o TARGET,FSTYPE,OPTIONS)
+
+nspawn=()
+init_of() { pgrep -P "${nspawn[$1]}" -x systemd; }
+# on N SCRIPT
+on() {
+    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=/root PATH=/usr/sbin:/usr/bin bash -ec "cd; $2"
+}
+
+# Gives host N a fresh copy of the root directory.
+create() {
+    local root=$WORK/host$1 layer
+    if mountpoint -q "$root"; then umount "$root"; fi
+    layer=$(mktemp -d "$WORK/layer.XXXXXX")
+    mkdir -p "$root" "$layer/upper" "$layer/work"
+    mount -t overlay overlay -o "lowerdir=$CACHE/root,upperdir=$layer/upper,workdir=$layer/work" "$root"
+    echo "host$1" >"$root/etc/hostname"
+    tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
+    { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3; } >"$root/etc/hosts"
+    printf '[Match]\nName=host0\n[Network]\nAddress=10.78.0.%d/24\nLinkLocalAddressing=no\n' "$1" \
+        >"$root/etc/systemd/network/10-host0.network"
+    systemctl --quiet --root "$root" enable systemd-networkd.service
+    cp "$CACHE"/{old,new}.deb "$root/root"
+}
+
+start_container() {
+    for group in "${cgroups[@]}"; do
+        mkdir -p "$group/host$1.$BASHPID"
+        echo $BASHPID >"$group/host$1.$BASHPID/cgroup.procs"
+    done
+    exec systemd-nspawn -b --register=no --keep-unit --network-bridge=br0 --bind=/dev/fuse --resolv-conf=off \
+        --console=read-only -M "host$1" -D "$WORK/host$1"
+}
+
+# boot N...
+boot() {
+    local n
+    for n; do
+        start_container "$n" >>"$WORK/console$n" 2>&1 </dev/null &
+        nspawn[n]=$!
+    done
+    for n; do eventually on "$n" "systemctl is-active multi-user.target"; done
+}
+
+# power_off N...
+power_off() {
+    local n
+    for n; do kill -RTMIN+4 "$(init_of "$n")"; done
+    for n; do
+        wait "${nspawn[n]}"
+        unset "nspawn[n]"
+    done
+}
+
+cleanup() {
+    local code=$? n
+    set +e
+    for n in "${!nspawn[@]}"; do
+        [ $code = 0 ] || { echo "## the journal of host$n"; on "$n" "journalctl --no-pager -n 40"; }
+        kill -9 "$(init_of "$n")"
+        wait "${nspawn[n]}"
+    done
+    [ $code = 0 ] || tail -n 15 "$WORK"/console?
+    find "${cgroups[@]}" -depth -type d -delete
+    umount "$WORK"/host?
+    rm -rf --one-file-system "$WORK"
+    if [ $code = 0 ]; then echo "1 passed, 0 failed, 0 skipped"; else echo "0 passed, 1 failed, 0 skipped"; fi
+    exit $code
+}
+trap cleanup EXIT
+
+mount -t tmpfs tmpfs /run
+ip link add br0 up type bridge
