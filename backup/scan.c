@@ -24,12 +24,12 @@ int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot
 {
     struct kv_reply reply;
     if (snapshot) {
-        *out = (struct backup__tree){KV_SNAPSHOT_NAMED | snapshot->id, snapshot->index};
+        *out = (struct backup__tree){.handle = KV_SNAPSHOT_NAMED | snapshot->id, .index = snapshot->index};
         return 0;
     }
     int err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
     if (!err) err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
-    *out = (struct backup__tree){kv_client_session(job->kv), reply.index};
+    *out = (struct backup__tree){.handle = kv_client_session(job->kv), .index = reply.index};
     /* Followers learn of a commit with the next entry, so this empty change makes them pin the snapshot at once. */
     return err ? err : backup__call(job, &(struct kv_op){.code = KV_RELEASE}, &reply);
 }
@@ -55,6 +55,7 @@ static void take_page(struct backup__scan *s)
     if (!err) put_bytes(&s->page, s->request.reply.data);
     struct reader in = s->unread = reader_of(buf_slice(&s->page));
     while (record.kind != KV_SCAN_CURSOR && kv_scan_record_next(&in, &record)) continue;
+    if (err == -ENOENT && s->tree.optional && s->pages == 1) return;
     if (err || !reader_done(&in))
         backup__read_failed(s->job, err ? err : QE_FRAME, s->path);
     else if (record.kind == KV_SCAN_CURSOR)
@@ -133,6 +134,7 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
     backup__scan_open(&older, job, trees[0], path);
     backup__scan_open(&newer, job, trees[1], path);
     bool has_older = backup__scan_next(&older), has_newer = backup__scan_next(&newer);
+    if (!has_older && !has_newer) backup__read_failed(job, -ENOENT, path);
     while ((has_older || has_newer) && !job->err) {
         int order = !has_older ? 1 : !has_newer ? -1 : compare_paths(&older.member.path, &newer.member.path);
         visit(ctx, order <= 0 ? &older.member : NULL, order >= 0 ? &newer.member : NULL);

@@ -8,6 +8,7 @@
 struct backup__tree {
     uint64_t handle; /* the OFF of SNAPSHOT_SCAN and SNAPSHOT_READ */
     uint64_t index;
+    bool optional; /* If the tree lacks the path to scan, the scan is empty and does not fail. */
 };
 
 struct backup__scan {
@@ -34,7 +35,8 @@ void backup__scan_open(struct backup__scan *scan, struct backup_job *job, struct
 bool backup__scan_next(struct backup__scan *scan);
 void backup__scan_close(struct backup__scan *scan);
 
-/* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL. */
+/* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL.
+ * At least one of the trees must have `path`. */
 typedef void backup__pair_fn(void *ctx, struct backup__member *older, struct backup__member *newer);
 int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
                       backup__pair_fn *visit, void *ctx);

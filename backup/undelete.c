@@ -17,7 +17,7 @@ struct undelete {
     struct backup__pipeline pipeline;
     uint64_t tag;
     struct buf from, to;
-    struct buf stack;    /* struct directory, from the parent of `to` down to the current one */
+    struct buf stack;    /* struct directory, from the root down to the current one */
     struct buf skipped;  /* a directory of the snapshot whose name now belongs to something else, and a slash */
     struct buf shown;    /* the path in the current tree of the object being restored */
     struct omap *copies; /* from an inode with several names to the number of its copy */
@@ -31,28 +31,6 @@ static int look_up(struct undelete *u, uint64_t dir, struct slice name, struct f
     int err = backup__call(u->job, &(struct kv_op){.code = KV_LOOKUP, .ino = dir, .name = name}, &reply);
     *out = reply.attr;
     return err;
-}
-
-/* Finds the directory that will hold the target. In place, it recreates missing directories as the snapshot has them.
- */
-static int find_parent(struct undelete *u, struct slice path, uint64_t *ino)
-{
-    bool in_place = slice_eq(buf_slice(&u->from), buf_slice(&u->to));
-    struct fs_attr now = {.ino = FS_ROOT_INO}, then = {.ino = FS_ROOT_INO | u->tag};
-    int err = 0;
-    while (path.n && !err) {
-        struct kv_reply reply;
-        struct kv_op op = {.code = KV_MKNOD, .ino = now.ino, .name = backup__path_next(&path)};
-        if (in_place) err = look_up(u, then.ino, op.name, &then);
-        if (err || (err = look_up(u, op.ino, op.name, &now)) != -ENOENT || !in_place) continue;
-        op.mode = then.mode;
-        op.uid = then.uid;
-        op.gid = then.gid;
-        err = backup__call(u->job, &op, &reply);
-        now = reply.attr;
-    }
-    *ino = now.ino;
-    return err ? backup__restore_failed(u->job, err, backup__text(&u->to)) : 0;
 }
 
 static void close_directory(struct undelete *u)
@@ -132,20 +110,55 @@ static void restore_object(struct undelete *u, struct backup__member *member)
         keep_existing(u, member, &existing);
 }
 
+/* Recreates one directory above the target with all its attributes. Its mode alone could grant more than its ACL did.
+ */
+static void copy_parent(struct undelete *u, struct backup__tree tree, struct slice name)
+{
+    struct backup__scan scan;
+    backup__scan_open(&scan, u->job, tree, &u->shown);
+    if (backup__scan_next(&scan)) copy_object(u, &scan.member, name);
+    backup__scan_close(&scan);
+}
+
+/* Opens the directories above the target. Missing ones are recreated only if the target is the original path. */
+static int open_parents(struct undelete *u, struct backup__tree tree)
+{
+    const struct backup__member top = {0};
+    struct slice path = buf_slice(&u->to);
+    if (path.n) backup__path_last(&path);
+    open_directory(u, backup__inode_existing(&u->pipeline, FS_ROOT_INO, slice_str("/")), &top, true);
+    while (path.n && !u->job->err) {
+        struct fs_attr attr;
+        struct slice name = backup__path_next(&path);
+        if (u->shown.n) put_u8(&u->shown, '/');
+        put_bytes(&u->shown, name);
+        int err = current(u)->existed ? look_up(u, backup__inode_number(current(u)->inode), name, &attr) : -ENOENT;
+        if (err == 0)
+            open_directory(u, backup__inode_existing(&u->pipeline, attr.ino, buf_slice(&u->shown)), &top, true);
+        else if (err != -ENOENT)
+            backup__restore_failed(u->job, err, backup__text(&u->to));
+        else if (slice_eq(buf_slice(&u->from), buf_slice(&u->to)))
+            copy_parent(u, tree, name);
+        else
+            backup_fail(u->job, err,
+                        "the cluster has no directory " PATH_FORMAT
+                        "; --to needs a path in an existing directory of a mount",
+                        backup__text(&u->shown));
+    }
+    return u->job->err;
+}
+
 static void restore_tree(struct undelete *u)
 {
     struct backup__scan scan;
     struct backup__tree tree;
-    struct slice parent = buf_slice(&u->to);
-    uint64_t ino;
-    if (parent.n) backup__path_last(&parent);
-    if (find_parent(u, parent, &ino)) return;
     backup__tree_open(u->job, u->job->snapshot, &tree);
     backup__pipeline_init(&u->pipeline, u->job);
-    open_directory(u, backup__inode_existing(&u->pipeline, ino, parent), &(struct backup__member){0}, true);
-    backup__scan_open(&scan, u->job, tree, &u->from);
-    while (backup__scan_next(&scan)) restore_object(u, &scan.member);
-    backup__scan_close(&scan);
+    if (open_parents(u, tree) == 0) {
+        backup__scan_open(&scan, u->job, tree, &u->from);
+        while (backup__scan_next(&scan)) restore_object(u, &scan.member);
+        backup__scan_close(&scan);
+    }
     while (u->stack.n) close_directory(u);
     backup__pipeline_finish(&u->pipeline);
 }

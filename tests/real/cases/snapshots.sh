@@ -80,6 +80,10 @@ q snapshot diff s1 s2 | diff - <(printf '%s\n' "M t/big" "M t/link/" "D t/moved/
 echo three >"$M/t/sub/a"
 [ "$(q snapshot diff s2)" = "M t/sub/a" ] || die "the comparison with the current tree is wrong"
 
+[ "$(q snapshot diff s1 --path /t/moved | xargs)" = "D ./ D second" ] || die "a removed directory is not compared"
+[ "$(q snapshot diff s1 s2 --path /t/renamed | xargs)" = "A ./ A second" ] || die "a new directory is not compared"
+fails_with "no such directory" q snapshot diff s1 --path /t/never
+
 say "incremental backups"
 chattr +i "$M/t/same"
 q snapshot create s3 >/dev/null
@@ -114,6 +118,18 @@ echo mine >"$M/t/same"
 q undelete "$M/t" | grep -q "left 2 existing" || die "undelete did not report what it kept"
 [ "$(cat "$M2/t/same")" = mine ] || die "undelete overwrote a file"
 diff -r -x same "$S/s4/t" "$M2/t"
+
+say "undelete recreates the directories above a file with their ACLs and attributes"
+mkdir -p "$M/outer/shared/inner"
+echo kept >"$M/outer/shared/inner/f"
+chmod 700 "$M/outer/shared"
+setfacl -m u:1234:rwx,d:u:77:rx "$M/outer/shared"
+setfattr -n user.k -v v "$M/outer/shared"
+q snapshot create acl >/dev/null
+rm -r "$M/outer/shared"
+q undelete "$M/outer/shared/inner/f"
+same "$S/acl/outer/shared" "$M2/outer/shared"
+fails_with "has no directory 'outer/never'" q undelete --to /outer/never/f /outer/shared/inner/f
 
 say "undelete copies a file of many extents completely"
 python3 -c 'import os, sys
