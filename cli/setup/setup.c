@@ -20,6 +20,7 @@
 
 #define SYSTEM_MOUNT "/mnt/quorumfs"
 #define MOUNT_ASK_MS 60000
+#define SCHEDULE_MS  60000
 #define FIRST_TOKENS 2
 
 struct setup {
@@ -196,13 +197,32 @@ static int enroll(struct setup *s)
     return code ? code : machine_save(m, STAGE_ENROLLED);
 }
 
+static int schedule_snapshots(const struct cluster *cluster)
+{
+    static const struct kv_schedule schedule = {
+        .keep = {[KV_SNAPSHOT_HOURLY] = 24, [KV_SNAPSHOT_DAILY] = 7, [KV_SNAPSHOT_WEEKLY] = 4}};
+    struct cli_client client;
+    struct buf encoded = {0};
+    kv_schedule_encode(&schedule, &encoded);
+    struct kv_op op = {.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)};
+    cli_client_open(&client, cluster, "init");
+    int err = cli_call(&client, &op, SCHEDULE_MS, NULL, NULL);
+    cli_client_close(&client);
+    buf_free(&encoded);
+    if (err) return fail(EXIT_FAILED, "cannot schedule snapshots: %s; repeat the command", err_text(err));
+    printf(
+        "snapshots: %u hourly, %u daily and %u weekly ones are kept; change that with `quorumfs snapshot schedule`\n",
+        schedule.keep[KV_SNAPSHOT_HOURLY], schedule.keep[KV_SNAPSHOT_DAILY], schedule.keep[KV_SNAPSHOT_WEEKLY]);
+    return EXIT_OK;
+}
+
 /* Gives a new cluster its first settings. Each step must be safe to repeat. */
 static int configure_new_cluster(const struct machine *m)
 {
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
     if (!code && geteuid() != 0) up_own_root(&cluster);
-    return code;
+    return code ? code : schedule_snapshots(&cluster);
 }
 
 static int form_cluster(const struct machine *m)
