@@ -28,6 +28,19 @@ bool identity_name_valid(const char *name)
     return name[0] && strlen(name) <= IDENTITY_NAME_MAX;
 }
 
+bool identity_confine(struct identity *id, const char *path)
+{
+    if (id->role != ROLE_READ_ONLY && id->role != ROLE_READ_WRITE) return false;
+    if (path[0] != '/' || strlen(path + 1) > IDENTITY_VOLUME_MAX) return false;
+    for (const char *p = path; *p; p++) {
+        size_t length = strcspn(p + 1, "/");
+        if ((unsigned char)*p < ' ' || *p == '\x7f') return false;
+        if (*p == '/' && length <= 2 && strspn(p + 1, ".") == length) return false;
+    }
+    memcpy(id->volume, path + 1, strlen(path));
+    return true;
+}
+
 bool identity_serial_parse(const char *text, char out[IDENTITY_SERIAL_MAX + 1])
 {
     size_t n = 0;

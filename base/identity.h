@@ -7,6 +7,7 @@
 
 #define IDENTITY_NAME_MAX   64 /* bytes; X.509 allows 64 characters in a common name */
 #define IDENTITY_SERIAL_MAX 40 /* hexadecimal digits; X.509 allows 20 bytes */
+#define IDENTITY_VOLUME_MAX 255 /* bytes */
 
 enum role {
     ROLE_UNRESTRICTED, /* no certificate: a unix socket, or a process that runs without an identity */
@@ -21,12 +22,16 @@ struct identity {
     char name[IDENTITY_NAME_MAX + 1];     /* contains no control characters */
     char serial[IDENTITY_SERIAL_MAX + 1]; /* upper case, without leading zeros */
     int64_t expires;                      /* the earliest expiry in the chain, in seconds since 1970 */
+    char volume[IDENTITY_VOLUME_MAX + 1]; /* the key of the volume to which it is confined, or "" */
 };
 
 const char *identity_role_name(enum role role);
 /* Returns false unless `text` names a role that a certificate can have. */
 bool identity_role_parse(const char *text, enum role *out);
 bool identity_name_valid(const char *name);
+/* Confines an identity whose role is set. Returns false unless that role is read-only or read-write, and `path` has the
+ * form "/a/b" without control characters. */
+bool identity_confine(struct identity *id, const char *path);
 /* Normalizes a hexadecimal serial number, which may contain colons. Returns false if it is not valid. */
 bool identity_serial_parse(const char *text, char out[IDENTITY_SERIAL_MAX + 1]);
 /* Returns true for the errors that persist until a certificate or the TLS configuration is changed. */

@@ -122,10 +122,22 @@ static void install(struct cache *c, struct entry *e, const struct kv_lease_imag
     if (!valid) cache__epoch_close(c);
 }
 
+static void leave_volume(struct cache *c, uint64_t volume)
+{
+    list_for_each_safe(link, next, &c->leases.exclusive)
+    {
+        struct entry *e = container_of(link, struct entry, aging);
+        if (fs_volume_of(c->fs, e->ino) == volume) cache__release(c, e, KV_LEASE_SHARED);
+    }
+}
+
 static void apply_image(struct cache *c, const struct kv_lease_image *image)
 {
     struct entry *e = cache__entry(c, image->ino);
     switch (image->kind) {
+    case KV_IMAGE_FULL:
+        leave_volume(c, image->ino);
+        break;
     case KV_IMAGE_GRANTED:
     case KV_IMAGE_CREATED:
         if (e->demand.withdrawn) break;
@@ -192,7 +204,7 @@ void cache__send_wanted(struct cache *c)
     struct acquisition *a = xmalloc(sizeof *a);
     *a = (struct acquisition){.requests = l->wanted, .sent = c->now, .call = {.done = on_acquired, .arg = c}};
     a->call.op = (struct kv_op){.code = KV_LEASE_ACQUIRE, .off = c->epoch.id, .data = buf_slice(&a->requests)};
-    a->call.op.flags = l->want_inos ? KV_LEASE_WANT_INOS : 0;
+    a->call.op.flags = KV_LEASE_VOLUMES | (l->want_inos ? KV_LEASE_WANT_INOS : 0);
     l->wanted = (struct buf){0};
     l->asking_inos |= l->want_inos;
     l->want_inos = false;

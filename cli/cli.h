@@ -38,6 +38,8 @@ int cmd_transfer(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
 int cmd_locks(int argc, char **argv);
 int cmd_verify(int argc, char **argv);
+int cmd_volume(int argc, char **argv);
+int cmd_volume_plugin(int argc, char **argv);
 int cmd_sim(int argc, char **argv);
 
 /* Prints "quorumfs: text" to stderr and returns `code`. */

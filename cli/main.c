@@ -28,6 +28,7 @@ static const struct command commands[] = {
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
+    {"volume", cmd_volume, "create, change, list and delete directories with limits"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},

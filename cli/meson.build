@@ -60,5 +60,7 @@ cli_sources = cli_common + files(
   'stats.c',
   'up.c',
   'verify.c',
+  'volume/volume.c',
+  'volume/volumes.c',
 )
 subdir('monitor')

@@ -12,6 +12,8 @@
 #include "fs/extent.h"
 #include "fs/history.h"
 #include "fs/payload.h"
+#include "fs/quota.h"
+#include "fs/varint.h"
 
 /* At pos of the log entry, references begin (+1) or end (-1). */
 struct border {
@@ -236,6 +238,14 @@ static int check_snapshots(struct checker *c)
     return 0;
 }
 
+static bool is_mount_row(const struct checker *c, struct slice value)
+{
+    struct reader r = reader_of(value);
+    if (value.n == 0) return true;
+    uint64_t volume = varint_get(&r);
+    return reader_done(&r) && volume > FS_ROOT_INO && volume < c->stored.next_ino;
+}
+
 static int check_row(struct checker *c, struct slice key, struct slice value)
 {
     struct run x;
@@ -251,7 +261,7 @@ static int check_row(struct checker *c, struct slice key, struct slice value)
     case ROW_EXTENT: c->extent_rows++; return 0;
     case ROW_TARGET: return fs__key_is_id(key) ? check_owner(c, key, S_IFLNK) : wrong(c, "a target has a bad key");
     case ROW_XATTR: return !fs__key_is_id(key) ? check_owner(c, key, 0) : wrong(c, "an extended attribute has no name");
-    case ROW_MOUNT: return fs__key_is_id(key) && value.n == 0 ? 0 : wrong(c, "a mount session's row is unreadable");
+    case ROW_MOUNT: return fs__key_is_id(key) && is_mount_row(c, value) ? 0 : wrong(c, "a mount session's row is unreadable");
     case ROW_PAYLOAD: return fs__run_decode(key, value, &x) == 0 ? 0 : wrong(c, "a payload row is unreadable");
     default: return check_debt(c, key);
     }
@@ -366,6 +376,8 @@ int fs_check(const struct fs *fs, struct buf *why)
     if (!err) err = check_payload(&c);
     if (!err) err = check_counters(&c);
     if (!err) err = check_snapshots(&c);
+    uint64_t ino = err ? 0 : fs__quota_check(fs);
+    if (ino) err = wrong(&c, "inode %llu contradicts the accounting of its volume", INO(ino));
     buf_free(&c.named);
     buf_free(&c.borders);
     return err;

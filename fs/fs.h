@@ -15,6 +15,7 @@
 #include "fs/defrag.h"
 #include "fs/partial.h"
 #include "fs/snapshot.h"
+#include "fs/volume.h"
 
 #define FS_ROOT_INO 1u
 #define FS_NAME_MAX 255u
@@ -84,6 +85,7 @@ struct fs_ctx {
     uint32_t uid, gid;                /* owner of what is created */
     struct fs_caller caller;
     uint64_t ino;                     /* a reserved number for the inode that is created; 0: the next free one */
+    bool overdraws;                   /* a write-back change, which has completed on its mount: no quota refuses it */
 };
 
 struct fs {

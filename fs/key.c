@@ -6,6 +6,7 @@
  *
  *   key                      value                                             what it is
  *   ----------------------------------------------------------------------------------------------------------------
+ *   Q | ino                  see fs/volume.c                                   volume
  *   T                        see fs/snapshot.c                                 totals of all snapshots
  *   T | id                   see fs/snapshot.c                                 snapshot
  *   U | key | 0 | u32 id     empty (absent); or u8 1, value                    a row as snapshots see it: fs/history.h
@@ -17,7 +18,7 @@
  *   g                        next ino, files, dirs, blocks[, reserved]         counters of the whole filesystem
  *   i | ino                  see fs/inode.c                                    inode
  *   l | ino                  bytes                                             target of a symbolic link
- *   m | session              empty                                             a mount session: it may have files open
+ *   m | session              empty, or its only volume                         a mount session: it may have files open
  *   o | ino | session        empty                                             the session owes an answer about a
  *                                                                              nameless file; 0, or one that has no row
  *                                                                              `m` any more: fs_sweep does

@@ -5,6 +5,7 @@
 #include "fs/fs.h"
 
 enum {
+    ROW_VOLUME = 'Q',
     ROW_SNAPSHOT = 'T',
     ROW_SAVED = 'U',
     ROW_SNAPSHOT_NAME = 'V',

@@ -24,10 +24,12 @@ fs_sources = files(
   'paths.c',
   'payload.c',
   'protect.c',
+  'quota.c',
   'retained.c',
   'session.c',
   'snapshot.c',
   'view.c',
+  'volume.c',
   'xattr.c',
 )
 fs_lib = static_library('qfs_fs', fs_sources, include_directories: root, dependencies: [base_dep])

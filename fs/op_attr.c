@@ -2,6 +2,7 @@
 #include "fs/acl.h"
 #include "fs/data.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 
 #define MASK_ALL                                                                                                       \
     (FS_SET_MODE | FS_SET_UID | FS_SET_GID | FS_SET_SIZE | FS_SET_ATIME | FS_SET_MTIME | FS_SET_ATIME_NOW |            \
@@ -29,7 +30,8 @@ static void set_plain(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, 
     } else if (mask & FS_SET_MTIME) {
         n->a.mtime = in->mtime;
     }
-    n->implicit = mask & FS_SET_IMPLICIT && fs__is_dir(n);  /* Any other change makes a directory permanent. */
+    /* Any other change makes a directory permanent. */
+    n->implicit = mask & FS_SET_IMPLICIT && fs__is_dir(n) && !fs__is_volume_root(n);
 }
 
 static int set_with_size(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mask,

@@ -4,6 +4,7 @@
 #include "fs/acl.h"
 #include "fs/create.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/session.h"
 
 /* A name that is to be made. "." and ".." are always there. */
@@ -76,6 +77,7 @@ int fs_mknod(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct sl
     err = fs__dirent_get(fs->map, parent, name, &e);
     if (err != -ENOENT) return err ? err : -EEXIST;
     err = fs__creation_init(&c, fs, &dir, (uint32_t)full);
+    if (!err) err = fs__quota_create(fs, ctx, &dir, name, (struct fs_amount){.files = 1});
     if (err) return err;
     fs__creation_apply(&c, fs, ctx, name, (uint32_t)full, rdev);
     if (S_ISLNK(full)) {
@@ -116,6 +118,7 @@ int fs_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct s
     if (err != -ENOENT) return err;
     mode = S_IFREG | (mode & 07777);
     err = fs__creation_init(&c, fs, &dir, mode);
+    if (!err) err = fs__quota_create(fs, ctx, &dir, name, (struct fs_amount){.files = 1});
     if (err) return err;
     fs__creation_apply(&c, fs, ctx, name, mode, 0);
     fs__creation_store(&c, fs);
@@ -132,6 +135,7 @@ int fs_tmpfile(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, uint32_
     if (!ctx->session) return -EINVAL;
     int err = fs__dir_get(fs->map, parent, &dir);
     if (!err) err = fs__creation_init(&c, fs, &dir, S_IFREG);
+    if (!err) err = fs__quota_create(fs, ctx, &dir, (struct slice){0}, (struct fs_amount){.files = 1});
     if (err) return err;
     fs__inode_init(&c.child, &c.counters, ctx, &dir, S_IFREG | (mode & 07777), 0);
     fs__acl_inherit(fs, ctx, &dir, &c.child);
@@ -155,6 +159,7 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (err) return err;
     err = fs__dirent_get(fs->map, parent, name, &e);
     if (err != -ENOENT) return err ? err : -EEXIST;
+    if (n.volume != dir.volume) return -EXDEV;
     if (fs__is_dir(&n) || fs__may_append(&dir) || fs__may_modify(&n)) return -EPERM;
     if (n.a.nlink == 0 && !n.linkable) return -ENOENT;
     if (n.a.nlink >= FS_LINK_MAX) return -EMLINK;

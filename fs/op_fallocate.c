@@ -6,6 +6,7 @@
 
 #include "fs/data.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 
 #define RESERVED_EXTENT_MAX ((uint64_t)1 << 31)
 #define RESERVE_CALL_MAX    (PIECES_MAX * RESERVED_EXTENT_MAX)
@@ -66,6 +67,7 @@ int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t
     if (!err) err = mode & (PUNCH | ZERO) ? fs__may_modify(&d.inode) : fs__may_append(&d.inode);
     if (!err) err = fs__range_check(off, len);
     if (!err) err = make_plan(&d, fs, mode, off, off + len);
+    if (!err && !(mode & PUNCH)) err = fs__quota_plan(fs, ctx, &d);
     if (!err) {
         apply(&d, fs, ctx, mode, off + len);
         fs__attr_out(&d.inode, out);

@@ -5,6 +5,7 @@
 #include "fs/create.h"
 #include "fs/dirent.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/session.h"
 
 struct move {
@@ -33,6 +34,7 @@ static int load(struct move *m, const struct omap *map, uint64_t parent, uint64_
     if (err) return err;
     m->from = &m->dirs[0];
     m->to = to_parent == parent ? m->from : &m->dirs[1];
+    if (m->from->volume != m->to->volume) return -EXDEV;
     m->exchange = flags & FS_RENAME_EXCHANGE;
     err = fs__child_get(map, parent, m->name, &m->source);
     if (err) return err;
@@ -63,7 +65,8 @@ static int check_types(const struct move *m)
     if (!m->replaces || m->exchange) return 0;
     if (!fs__is_dir(&m->source)) return fs__is_dir(&m->target) ? -EISDIR : 0;
     if (!fs__is_dir(&m->target)) return -ENOTDIR;
-    return m->target.a.size ? -ENOTEMPTY : 0;
+    if (m->target.a.size) return -ENOTEMPTY;
+    return fs__is_volume_root(&m->target) ? -EBUSY : 0;
 }
 
 static int check_protection(const struct move *m)
@@ -146,6 +149,7 @@ static int apply_whiteout(struct move *m, struct fs *fs, const struct fs_ctx *ct
     owner.uid = ctx->caller.uid;
     owner.gid = ctx->caller.gid;
     int err = fs__creation_init(&c, fs, m->from, S_IFCHR);
+    if (!err) err = fs__quota_create(fs, ctx, m->from, m->name, (struct fs_amount){.files = 1});
     if (!err) err = apply_move(m, fs, ctx, held);
     if (err) return err;
     check(fs__creation_init(&c, fs, m->from, S_IFCHR) == 0);    /* the move changed the directory and the counters */

@@ -1,6 +1,7 @@
 /* op_unlink.c - names that go: unlink and rmdir. */
 #include "fs/dirent.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/remove.h"
 
 int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struct slice name, struct inode *child,
@@ -46,5 +47,6 @@ int fs_rmdir(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct sl
     if (err) return err;
     if (!fs__is_dir(&child)) return -ENOTDIR;
     if (child.a.size != 0) return -ENOTEMPTY;
+    if (fs__is_volume_root(&child)) return -EBUSY;
     return fs__remove(fs, ctx, &dir, name, &child, false);
 }

@@ -1,6 +1,7 @@
 /* op_write.c - writing, and sharing extents between files. */
 #include "fs/data.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 
 int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
              struct fs_loc loc, struct fs_attr *out, uint64_t *at)
@@ -16,6 +17,7 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
     if (data.n) {
         uint64_t size = max_u64(d.inode.a.size, off + data.n);
         err = fs__data_plan_write(&d, fs, off, data, loc, size);
+        if (!err) err = fs__quota_plan(fs, ctx, &d);
         if (!err) {
             fs__data_apply(&d, fs, ctx, size);
             fs__data_store(&d, fs);
@@ -52,6 +54,7 @@ static int64_t copy_range(struct fs *fs, const struct fs_ctx *ctx, const struct 
         len = min_u64(end - off, to_end - to_off);
         err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, to_off, to_off + len);
         if (!err) err = fs__data_plan_copy(&d, fs, from->map, source.contents, off, to_off, len);
+        if (!err) err = fs__quota_plan(fs, ctx, &d);
         if (!err) {
             fs__data_apply(&d, fs, ctx, max_u64(d.inode.a.size, to_off + len));
             fs__data_store(&d, fs);

@@ -5,6 +5,7 @@
  *
  * A text is a u16 length followed by the bytes. */
 #include "fs/dirent.h"
+#include "fs/varint.h"
 
 /* A copy does not know the real totals. Its counters start so high that no removal can make them negative. */
 #define UNKNOWN_TOTAL ((uint64_t)1 << 60)
@@ -17,11 +18,15 @@ static struct slice row_or_empty(const struct fs *fs, struct slice key)
 
 static struct slice name_at(const struct omap_iter *it) { return fs__key_tail(omap_iter_key(it)); }
 
-void fs_export_inode(const struct fs *fs, uint64_t ino, struct buf *out)
+void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct buf *out)
 {
     struct key k;
     struct omap_iter it;
-    put_slice16(out, row_or_empty(fs, fs__key_id(&k, ROW_INODE, ino)));
+    uint8_t field[VARINT_MAX];
+    struct slice row = row_or_empty(fs, fs__key_id(&k, ROW_INODE, ino));
+    uint64_t omitted = with_volume ? 0 : fs_volume_of(fs, ino);
+    if (omitted) row.n -= (size_t)(varint_put(field, omitted) - field);
+    put_slice16(out, row);
     put_slice16(out, row_or_empty(fs, fs__key_id(&k, ROW_TARGET, ino)));
     for (bool ok = fs__seek_rows(&it, fs->map, ROW_XATTR, ino); ok; ok = fs__next_row(&it, ROW_XATTR, ino)) {
         put_slice16(out, name_at(&it));

@@ -13,8 +13,9 @@ struct fs_attr;
 
 /* ---- on the complete filesystem ---- */
 
-/* Appends the attributes, symlink target and extended attributes of an existing inode. */
-void fs_export_inode(const struct fs *fs, uint64_t ino, struct buf *out);
+/* Appends the attributes, symlink target and extended attributes of an existing inode. Release 0.2.0 cannot decode a
+ * row `with_volume`. */
+void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct buf *out);
 /* Appends all entries of a directory. */
 void fs_export_entries(const struct fs *fs, uint64_t dir, struct buf *out);
 /* Appends one entry, or the fact that it is absent. */

@@ -7,6 +7,7 @@
 #include "fs/dirent.h"
 #include "fs/payload.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/remove.h"
 
 #define FILE_MODE (S_IFREG | 0666u)
@@ -100,6 +101,13 @@ static void make_parents(struct fs *fs, const struct fs_ctx *ctx, struct spot *s
     }
 }
 
+static uint64_t missing_names(const struct spot *s)
+{
+    uint64_t count = 1;
+    for (struct slice rest = s->rest; rest.n; take_name(&rest)) count++;
+    return count;
+}
+
 /* Who puts a key is no user: it belongs to who owns the directory, and can use it. */
 static int put_new(struct fs *fs, const struct fs_ctx *by, struct spot *s, struct slice data, struct fs_loc loc,
                    struct fs_attr *out)
@@ -115,6 +123,7 @@ static int put_new(struct fs *fs, const struct fs_ctx *by, struct spot *s, struc
         owner.gid = dir.a.gid;
     }
     if (!err) err = fs__creation_init(&c, fs, &dir, s->rest.n ? DIR_MODE : FILE_MODE);
+    if (!err) err = fs__quota_create(fs, ctx, &dir, s->name, (struct fs_amount){data.n, missing_names(s)});
     /* Room for all the directories of a key. */
     if (!err && (c.counters.next_ino | c.counters.dirs) >> 61) err = -EUCLEAN;
     if (!err && data.n > FS_INLINE_MAX) err = fs__payload_check(fs->map, loc, (uint32_t)data.n, false);
@@ -162,6 +171,7 @@ int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct sli
     if (!s.exists) return put_new(fs, ctx, &s, data, loc, out);
     err = must_be_file(&s.child);
     if (!err) err = fs__may_modify(&s.child);
+    if (!err) err = fs__quota_replace(fs, ctx, &s.child, data.n);
     return err ? err : put_over(fs, ctx, &s.child, data, loc, out);
 }
 

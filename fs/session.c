@@ -13,7 +13,9 @@
  * of its debts, without being registered: fs_sweep() answers for them, too. */
 #include "fs/data.h"
 #include "fs/history.h"
+#include "fs/quota.h"
 #include "fs/session.h"
+#include "fs/varint.h"
 
 int fs__funeral_init(struct funeral *f, const struct omap *map, const struct inode *n, const struct counters *c)
 {
@@ -37,6 +39,7 @@ void fs__funeral_apply(struct funeral *f, struct fs *fs, struct inode *n, struct
     if (n->a.has_xattr) drop_xattrs(fs, n->a.ino);
     struct key k;
     if (S_ISLNK(n->a.mode)) omap_del(fs->map, fs__key_id(&k, ROW_TARGET, n->a.ino));
+    if (n->volume) fs__quota_account(fs->map, n->a.ino, NULL);
     omap_del(fs->map, fs__key_id(&k, ROW_INODE, n->a.ino));
     if (fs__is_dir(n)) {
         c->dirs--;
@@ -62,14 +65,19 @@ static bool next_mount(struct omap_iter *it, const struct omap *map, bool first,
 }
 
 /* Those who may have the file open; of the asking session we know it. */
-static bool must_ask(uint64_t session, const struct fs_ctx *ctx, bool held) { return session != ctx->session || held; }
+static bool must_ask(const struct omap_iter *mount, const struct fs_ctx *ctx, bool held, const struct inode *n)
+{
+    struct reader confined = reader_of(omap_iter_value(mount));
+    if (reader_left(&confined) && varint_get(&confined) != n->volume) return false;
+    return fs__key_get_id(omap_iter_key(mount)) != ctx->session || held;
+}
 
-static bool anyone_to_ask(const struct omap *map, const struct fs_ctx *ctx, bool held)
+static bool anyone_to_ask(const struct omap *map, const struct fs_ctx *ctx, bool held, const struct inode *n)
 {
     struct omap_iter it;
     uint64_t s;
     for (bool ok = next_mount(&it, map, true, &s); ok; ok = next_mount(&it, map, false, &s))
-        if (must_ask(s, ctx, held)) return true;
+        if (must_ask(&it, ctx, held, n)) return true;
     return false;
 }
 
@@ -90,14 +98,14 @@ bool fs__orphan_adopt(struct omap *map, uint64_t session, uint64_t ino)
     return true;
 }
 
-static void owe_all(struct omap *map, const struct fs_ctx *ctx, bool held, uint64_t ino)
+static void owe_all(struct omap *map, const struct fs_ctx *ctx, bool held, const struct inode *n)
 {
     struct omap_iter it;
     struct key k;
     uint64_t s;
     bool ok = next_mount(&it, map, true, &s);
     while (ok) {
-        if (must_ask(s, ctx, held)) owe(map, s, ino);
+        if (must_ask(&it, ctx, held, n)) owe(map, s, n->a.ino);
         /* The map has changed: find the place again. */
         ok = s < UINT64_MAX && omap_seek(&it, map, fs__key_id(&k, ROW_MOUNT, s)) && next_mount(&it, map, false, &s);
     }
@@ -135,7 +143,7 @@ int fs__unname_init(struct unname *u, const struct fs *fs, const struct fs_ctx *
     int err = fs__counters_get(fs->map, &u->counters);
     if (err) return err;
     if (!fs__is_dir(inode) && inode->a.nlink > 1) return 0;
-    u->asks = fs__is_regular(inode) && anyone_to_ask(fs->map, ctx, held);
+    u->asks = fs__is_regular(inode) && anyone_to_ask(fs->map, ctx, held, inode);
     u->nameless = u->asks || (fs__is_regular(inode) && fs__must_wait(fs, inode));
     u->dies = !u->nameless;
     return u->dies ? fs__funeral_init(&u->funeral, fs->map, inode, &u->counters) : 0;
@@ -152,7 +160,7 @@ void fs__unname_apply(struct unname *u, struct fs *fs, const struct fs_ctx *ctx,
     u->inode->a.nlink--;
     fs__touch_attr(u->inode, ctx->now);
     fs__inode_put(fs->map, u->inode);
-    if (u->asks) owe_all(fs->map, ctx, held, u->inode->a.ino);
+    if (u->asks) owe_all(fs->map, ctx, held, u->inode);
     else if (u->nameless) owe(fs->map, 0, u->inode->a.ino);
 }
 
@@ -250,6 +258,13 @@ void fs_session_add(struct fs *fs, uint64_t session)
     struct key k;
     check(session != 0);
     omap_put(fs->map, fs__key_id(&k, ROW_MOUNT, session), (struct slice){0});
+}
+
+void fs_session_confine(struct fs *fs, uint64_t session, uint64_t volume)
+{
+    struct key k;
+    uint8_t row[VARINT_MAX];
+    omap_put(fs->map, fs__key_id(&k, ROW_MOUNT, session), slice_of(row, (size_t)(varint_put(row, volume) - row)));
 }
 
 void fs_session_del(struct fs *fs, uint64_t session)

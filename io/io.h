@@ -60,6 +60,7 @@ struct io_cert_request {
     const char *ca, *name, *out;        /* the CA's directory, the subject, and the identity file to create */
     enum role role;
     int64_t lifetime;                   /* in seconds; a certificate never outlives its CA */
+    const char *volume;                 /* as in struct identity; may be NULL */
 };
 /* Neither function replaces an existing file. */
 int io_ca_init(const char *dir, int64_t lifetime, struct buf *why);

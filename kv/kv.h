@@ -12,6 +12,7 @@
 #include "kv/proto/lease.h"
 #include "kv/proto/named.h"
 #include "kv/proto/snapshot.h"
+#include "kv/proto/volume.h"
 #include "kv/lock/lock.h"
 #include "raft/raft.h"
 
@@ -109,6 +110,12 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(SNAPSHOT_LIST, 122, KV_QUERY, A_OFF, R_DATA)                   /* those whose id is above OFF */                           \
     X(SNAPSHOT_SCHEDULE, 123, KV_CHANGE, A_DATA, 0)                                                                              \
     X(SNAPSHOT_DUE, 124, KV_CHANGE, A_OFF | A_OFF2, 0)               /* leader only: at time OFF, or expires snapshot OFF2 */    \
+    /* volumes: see kv/proto/volume.h. LEN and OFF are the limits on bytes and files */                                          \
+    X(VOLUME_CREATE, 93, KV_CHANGE, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR)                                            \
+    X(VOLUME_SET, 94, KV_CHANGE, A_INO | A_LEN | A_OFF | A_FLAGS, 0) /* FLAGS: the limits to change */                           \
+    X(VOLUME_DELETE, 95, KV_CHANGE, A_INO | A_NAME, 0)                                                                           \
+    X(VOLUME_LIST, 96, KV_QUERY, A_INO | A_FLAGS, R_DATA)            /* those whose id is above INO */                           \
+    X(VOLUME_STATFS, 97, KV_QUERY, A_INO, R_DATA)                    /* STATFS for the volume of INO */                          \
     /* certificates: NAME is a serial number */                                                                                  \
     X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
     X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \
@@ -148,6 +155,7 @@ struct kv_reply {
 struct kv_statfs {
     uint64_t total, avail;              /* bytes of the leader's disk; what files can still take */
     struct fs_usage used;
+    struct fs_amount limit;             /* of a volume; otherwise zero */
 };
 
 const char *kv_code_name(enum kv_code code);                    /* NULL: no such operation */

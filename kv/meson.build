@@ -21,6 +21,7 @@ kv_sources = files(
   'proto/op.c',
   'proto/snapshot.c',
   'proto/txn.c',
+  'proto/volume.c',
   'proto/wire.c',
   'server/access.c',
   'server/admin.c',
@@ -49,6 +50,7 @@ kv_sources = files(
   'server/upgrade.c',
   'server/watch.c',
   'store/changes.c',
+  'store/confine.c',
   'store/exec.c',
   'store/footprint.c',
   'store/history.c',
@@ -71,6 +73,7 @@ kv_sources = files(
   'store/snap.c',
   'store/store.c',
   'store/txn_exec.c',
+  'store/volumes.c',
 )
 kv_lib = static_library('qfs_kv', kv_sources, include_directories: root, dependencies: [raft_dep, fs_dep])
 kv_dep = declare_dependency(link_with: kv_lib, include_directories: root, dependencies: [raft_dep, fs_dep])

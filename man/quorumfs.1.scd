@@ -257,6 +257,20 @@ majority is permanently lost, because it can lose acknowledged writes.
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
 
+## volume
+
+A volume is a directory with its own accounting. Beyond a limit, calls fail with EDQUOT. All
+subcommands but *list* need the role admin.
+
+*volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_]
+	Make a new or empty directory a volume, or change its limits. 0 means no limit.
+
+*volume list* [_PATH_] [*--json*]
+	Show the use and the limits of the volumes at or below _PATH_.
+
+*volume delete* _PATH_
+	Remove an empty volume.
+
 ## snapshot
 
 *snapshot create* [_NAME_]

@@ -152,14 +152,17 @@ void mount__reply_lseek(struct request *r, uint64_t off)
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s)
 {
     uint64_t inodes = s->used.files + s->used.dirs, room = s->avail / BLOCK;
+    uint64_t blocks = (s->used.bytes + BLOCK - 1) / BLOCK, max_blocks = (s->limit.bytes + BLOCK - 1) / BLOCK;
+    uint64_t free_blocks = max_blocks ? max_blocks - min_u64(max_blocks, blocks) : room;
+    uint64_t free_inodes = s->limit.files ? s->limit.files - min_u64(s->limit.files, inodes) : room;
     struct statvfs v = {.f_bsize = BLOCK,
                         .f_frsize = BLOCK,
-                        .f_blocks = (s->used.bytes + BLOCK - 1) / BLOCK + room,
-                        .f_bfree = room,
-                        .f_bavail = room,
-                        .f_files = inodes + room,
-                        .f_ffree = room,
-                        .f_favail = room,
+                        .f_blocks = blocks + free_blocks,
+                        .f_bfree = free_blocks,
+                        .f_bavail = min_u64(free_blocks, room),
+                        .f_files = inodes + free_inodes,
+                        .f_ffree = free_inodes,
+                        .f_favail = free_inodes,
                         .f_namemax = FS_NAME_MAX};
     fuse_reply_statfs(r->req, &v);
     mount__end(r);

@@ -119,6 +119,8 @@ int kv_explain(struct slice key, int status, bool changed)
                     longest_part(key), FS_KEY_MAX, FS_NAME_MAX);
     case -EFBIG:
         return fail(EXIT_FAILED, "%.*s is larger than 4 MiB: read it through a mount", n, k);
+    case -EDQUOT:
+        return fail(EXIT_FAILED, "%.*s: %s: delete something, or raise the limit with `quorumfs volume set`", n, k, err_text(status));
     case -ENOSPC:
         return fail(EXIT_FAILED, "%.*s: the nodes' disks are nearly full: delete files or snapshots (see `quorumfs snapshot list`), "
                                  "or give them more space", n, k);

@@ -1,8 +1,10 @@
 /* metrics.c - node status in the Prometheus text format. */
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "cli/monitor/report.h"
+#include "cli/monitor/volume_status.h"
 #include "kv/status_keys.h"
 
 #define US_PER_S        1e6
@@ -116,6 +118,42 @@ static void peer_up(FILE *to, const struct metric *m, const struct node_facts *n
     if (facts_is(n, m->key, "leader")) facts_each_line(n, write_peer, &(struct peer_writer){to, m, n, false});
 }
 
+struct volume_writer {
+    FILE *to;
+    const struct metric *metric;
+    const struct node_facts *node;
+};
+
+/* A label must be UTF-8, which a path need not be. */
+static void put_label(FILE *to, const char *text)
+{
+    json_t *utf8 = json_string(text);
+    for (const char *p = text; *p; p++) {
+        if (*p == '"' || *p == '\\') fputc('\\', to);
+        fputc(utf8 || (uint8_t)*p <= INT8_MAX ? *p : '?', to);
+    }
+    json_decref(utf8);
+}
+
+/* The name of the metric selects the number. A limit that is not set has no sample. */
+static void write_volume(void *arg, const struct fs_volume *volume, const char *path)
+{
+    const struct volume_writer *w = arg;
+    bool limit = strstr(w->metric->name, "_limit_");
+    const struct fs_amount *amount = limit ? &volume->limit : &volume->used;
+    uint64_t value = strstr(w->metric->name, "_bytes") ? amount->bytes : amount->files;
+    if (limit && !value) return;
+    begin(w->to, w->metric, "", w->node);
+    fprintf(w->to, ",id=\"%" PRIu64 "\",volume=\"", volume->id);
+    put_label(w->to, path);
+    fprintf(w->to, "\"} %" PRIu64 "\n", value);
+}
+
+static void per_volume(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    volume_status_each(n, write_volume, &(struct volume_writer){to, m, n});
+}
+
 static const struct metric metrics[] = {
     {"up", "gauge", answered, NULL, "1 if the node answered."},
     {"build_info", "gauge", version, STATUS_VERSION, "The version of the node, as a label."},
@@ -149,6 +187,10 @@ static const struct metric metrics[] = {
     {"file_bytes", "gauge", plain, STATUS_BYTES, "Bytes of file data."},
     {"files", "gauge", plain, STATUS_FILES, "Number of files."},
     {"directories", "gauge", plain, STATUS_DIRS, "Number of directories."},
+    {"volume_used_bytes", "gauge", per_volume, NULL, "Bytes of file data in the volume."},
+    {"volume_limit_bytes", "gauge", per_volume, NULL, "The volume's limit on file data."},
+    {"volume_used_files", "gauge", per_volume, NULL, "Files and directories in the volume."},
+    {"volume_limit_files", "gauge", per_volume, NULL, "The volume's limit on files and directories."},
     {"mounts", "gauge", plain, STATUS_MOUNTS, "Number of mounts with a session."},
     {"clients", "gauge", plain, STATUS_CLIENTS, "Number of connected clients."},
     {"late_changes_total", "counter", plain, STATUS_LATE_CHANGES, "Write-back changes applied after a revocation."},

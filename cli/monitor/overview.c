@@ -3,6 +3,7 @@
 
 #include "cli/monitor/health.h"
 #include "cli/monitor/report.h"
+#include "cli/monitor/volume_status.h"
 #include "kv/status_keys.h"
 
 /* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
@@ -71,16 +72,28 @@ static void add_mount(void *root, const struct mount_facts *m)
     json_array_append_new(json_object_get(root, "mount_details"), details);
 }
 
+static void add_volume(void *list, const struct fs_volume *volume, const char *path)
+{
+    json_t *entry = json_pack("{s:o}", "path", display_string(path));
+    set_number(entry, "bytes", volume->used.bytes);
+    set_number(entry, "files", volume->used.files);
+    if (volume->limit.bytes) set_number(entry, "max_bytes", volume->limit.bytes);
+    if (volume->limit.files) set_number(entry, "max_files", volume->limit.files);
+    json_array_append_new(list, entry);
+}
+
 void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
 {
     json_t *problems = health_problems(f), *members = json_array();
     json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
                              problems, "leader", "members", members, "mounts", "mount_details");
+    json_object_set_new(root, "volumes", json_array());
     set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {
         set_number(root, "leader", f->nodes[f->leader].member.id);
         facts_each_mount(&f->nodes[f->leader], add_mount, root);
+        volume_status_each(&f->nodes[f->leader], add_volume, json_object_get(root, "volumes"));
     }
     json_dumpf(root, to, JSON_COMPACT);
     json_decref(root);

@@ -184,6 +184,8 @@ function drawStatus(status) {
   byId("free").textContent = bytes(Math.min(...answering.map(m => m.disk_avail)));
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
   setTable("upkeep", status.members.map(upkeepCells));
+  byId("volumes").closest("section").hidden = status.volumes.length === 0;
+  setTable("volumes", status.volumes.map(v => [v.path, bytes(v.bytes), bytes(v.max_bytes), count(v.files), count(v.max_files)]));
   setTable("mounts", status.mount_details.map(m => [m.name, m.mode ?? UNKNOWN, date(m.tls_expires)]));
 }
 

@@ -27,6 +27,7 @@ enum kv_lease {
 
 #define KV_LEASE_WRITEBACK 1u /* LEASE_OPEN: the holder may get exclusive leases. */
 #define KV_LEASE_WANT_INOS 1u /* LEASE_ACQUIRE: replace the holder's range of inode numbers. */
+#define KV_LEASE_VOLUMES   2u /* LEASE_ACQUIRE: the holder obeys the rules of volumes. */
 #define KV_LEASE_NO_WAIT   1u /* LEASE_POLL: reply at once. */
 
 /* Every kv_lease_*_next() function returns false at the end of the input, or with in->bad set if it is malformed. */
@@ -77,6 +78,7 @@ enum kv_image_kind {
     KV_IMAGE_CREATED, /* A lease on an inode that the holder has just created. */
     KV_IMAGE_CHANGED, /* The holder's own change; `entries` has the affected names only. */
     KV_IMAGE_GONE,    /* The inode can no longer be cached. */
+    KV_IMAGE_FULL,    /* This volume is nearly full, so all exclusive leases in it are recalled. */
 };
 struct kv_lease_image {
     uint64_t ino;

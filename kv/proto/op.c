@@ -260,6 +260,9 @@ void kv__statfs_encode(const struct kv_statfs *s, struct buf *out)
     put_u64(out, s->used.files);
     put_u64(out, s->used.dirs);
     put_u64(out, s->used.bytes);
+    if (!s->limit.bytes && !s->limit.files) return;
+    put_u64(out, s->limit.bytes);
+    put_u64(out, s->limit.files);
 }
 
 int kv_statfs_decode(struct slice in, struct kv_statfs *out)
@@ -270,6 +273,12 @@ int kv_statfs_decode(struct slice in, struct kv_statfs *out)
     out->used.files = get_u64(&r);
     out->used.dirs = get_u64(&r);
     out->used.bytes = get_u64(&r);
+    out->limit = (struct fs_amount){0};
+    if (reader_left(&r)) {
+        out->limit.bytes = get_u64(&r);
+        out->limit.files = get_u64(&r);
+        if (!out->limit.bytes && !out->limit.files) return QE_FRAME;
+    }
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

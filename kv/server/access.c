@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "kv/lock/table.h"
+#include "kv/store/confine.h"
 #include "kv/store/revoked.h"
 
 #define NONCE_TAG_MASK (UINT64_MAX << 40)
@@ -87,10 +88,20 @@ static bool audit_snapshots(const struct kv__conn *c, const struct kv_op *op)
     return kv__access_audit(c, op->code == KV_SNAPSHOT_DELETE ? action : "snapshot schedule");
 }
 
+static bool audit_volume(const struct kv__conn *c, const struct kv_op *op)
+{
+    char action[TEXT_MAX];
+    snprintf(action, sizeof action, "%s %.*s in inode %llu", kv_code_name(op->code), (int)min_u64(op->name.n, ADDR_MAX),
+             op->name.n ? (const char *)op->name.p : "", (unsigned long long)op->ino);
+    return kv__access_audit(c, action);
+}
+
 int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
 {
+    if (op->code >= KV_VOLUME_CREATE && op->code <= KV_VOLUME_DELETE) return audit_volume(c, op) ? 0 : -EACCES;
     if (op->code == KV_SNAPSHOT_DELETE || op->code == KV_SNAPSHOT_SCHEDULE) return audit_snapshots(c, op) ? 0 : -EACCES;
     if (op->code == KV_CERT_REVOKE) return audit_revocation(c, op) ? 0 : -EACCES;
+    if (kv__confined(c) && !kv__confinable(op->code)) return -EACCES;
     return role_of(c) != ROLE_READ_ONLY || only_reads(op) ? 0 : -EROFS;
 }
 
@@ -129,18 +140,76 @@ static uint64_t tag_of(const struct kv__conn *c)
     return hash64(0, name, strlen(name)) & NONCE_TAG_MASK;
 }
 
-bool kv__access_tag_session(const struct kv__conn *c, struct kv_op *op)
+static bool is_restricted(const struct kv__conn *c) { return role_of(c) == ROLE_READ_ONLY || kv__confined(c); }
+static struct slice volume_of(const struct kv__conn *c) { return slice_str(c->conn->identity.volume); }
+
+void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, struct buf *out)
 {
-    if (role_of(c) != ROLE_READ_ONLY || op->code != KV_SESSION_OPEN) return false;
-    op->off2 = tag_of(c) | (op->off2 & ~NONCE_TAG_MASK);
-    return true;
+    if (!is_restricted(c) || op->code != KV_SESSION_OPEN) return;
+    struct kv_op tagged = *op;
+    struct buf name = {0};
+    tagged.off2 = tag_of(c) | (op->off2 & ~NONCE_TAG_MASK);
+    if (kv__confined(c)) {
+        put_slice16(&name, volume_of(c));
+        put_bytes(&name, slice_of(op->name.p, min_u64(op->name.n, KV_SESSION_NAME_MAX)));
+        tagged.name = buf_slice(&name);
+        tagged.flags |= KV_SESSION_CONFINED;
+    }
+    kv_op_encode(&tagged, out, NULL);
+    buf_free(&name);
 }
 
 bool kv__access_session(const struct kv__conn *c, uint64_t session)
 {
     struct kv__session stored;
-    if (role_of(c) != ROLE_READ_ONLY || !session) return true;
+    struct kv__confinement confinement = {.key = slice_str("")};
+    if (!is_restricted(c) || !session) return true;
+    kv__confinement_load(c->server->store, session, &confinement);
+    if (!slice_eq(confinement.key, volume_of(c))) return false;
     return kv__session_load(c->server->store->map, session, &stored) && (stored.nonce & NONCE_TAG_MASK) == tag_of(c);
+}
+
+/* ---- confinement ---- */
+
+int kv__access_query(const struct kv__query *q)
+{
+    const struct kv__store *store = q->server->store;
+    struct kv__confinement confinement = {0};
+    if (!kv__confined(q->conn) || kv_is_change(q->op.code)) return 0;
+    if (!kv__confinement_load(store, q->call.session, &confinement))
+        confinement.volume = fs_volume_at(&store->fs, volume_of(q->conn));
+    int err = kv__confine(store, &confinement, &q->op);
+    /* A follower may be out of date, so the client has to ask the leader. */
+    return err && kv__any_node_op(q->op.code) ? -EAGAIN : err;
+}
+
+int kv__access_watch(const struct kv__conn *c, struct slice key)
+{
+    if (!kv__confined(c)) return 0;
+    return kv__key_within(volume_of(c), key) && fs_volume_at(&c->server->store->fs, volume_of(c)) ? 0 : -EACCES;
+}
+
+/* The keys of such lines have the form KIND.NUMBER. */
+static bool is_public_line(const char *line, size_t length)
+{
+    const char *space = memchr(line, ' ', length);
+    const char *dot = space ? memchr(line, '.', (size_t)(space - line)) : NULL;
+    struct slice kind = slice_of(line, dot ? (size_t)(dot - line) : 0);
+    return !dot || slice_eq(kind, slice_str("peer")) || slice_eq(kind, slice_str("member"));
+}
+
+void kv__access_status(const struct kv__conn *c, struct buf *text)
+{
+    size_t kept = 0;
+    if (!kv__confined(c)) return;
+    for (size_t at = 0, length; at < text->n; at += length) {
+        const char *line = (const char *)text->p + at, *end = memchr(line, '\n', text->n - at);
+        length = end ? (size_t)(end - line) + 1 : text->n - at;
+        if (!is_public_line(line, length)) continue;
+        memmove(text->p + kept, line, length);
+        kept += length;
+    }
+    text->n = kept;
 }
 
 /* ---- revocation ---- */

@@ -14,9 +14,17 @@ bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask);
 bool kv__access_peer(struct kv__conn *c);
 
 /* Session ids are not secret, so a read-only client could otherwise close a writer's session or use up its sequence
- * numbers. The sessions of read-only clients therefore carry a hash of the client's name in their nonce. */
-bool kv__access_tag_session(const struct kv__conn *c, struct kv_op *op); /* true if it changed the operation */
+ * numbers. The sessions of read-only and confined clients therefore carry a hash of the client's name in their nonce,
+ * and those of confined clients their volume. If the operation has to change, this appends its encoding to `out`. */
+void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, struct buf *out);
 bool kv__access_session(const struct kv__conn *c, uint64_t session);
+
+/* What a confined identity may see (kv/store/confine.h). The first two return 0 or an error. */
+static inline bool kv__confined(const struct kv__conn *c) { return c->conn->identity.volume[0]; }
+int kv__access_query(const struct kv__query *q);
+int kv__access_watch(const struct kv__conn *c, struct slice key);
+/* Removes the lines of a status that name mounts, files or volumes. */
+void kv__access_status(const struct kv__conn *c, struct buf *text);
 
 /* Passes new revocations on to the network layer. */
 void kv__access_refresh(struct kv_server *s);

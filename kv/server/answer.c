@@ -7,6 +7,7 @@
  * file was overwritten), the query starts again. Bytes that no node has any more are EIO.
  *
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
+#include "kv/server/access.h"
 #include "kv/server/any_node.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
@@ -193,7 +194,7 @@ static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
     struct kv_statfs disk = {0};
-    if (q->op.code == KV_STATFS) {
+    if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) {
         struct node_status st;
         node_status(s->node, &st);
         disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_offered(s)};
@@ -232,12 +233,21 @@ static void wait_for_turn(struct kv__query *q)
     hold(q);
 }
 
+/* Takes over a query that the caller's identity does not permit. */
+static bool denies(struct kv__query *q, bool lease)
+{
+    int err = kv__access_query(q);
+    if (err && lease && !node_read_valid(q->server->node)) node_read(q->server->node, &q->read);
+    else if (err) kv__query_answer(q, &(struct kv_reply){.status = err, .index = q->server->store->as_of});
+    return err != 0;
+}
+
 static void may_read(struct node_read *r, int err, bool lease)
 {
     struct kv__query *q = r->arg;
     if (!q->conn->conn) kv__query_drop(q);
     else if (err) send_away(q);
-    else if (kv__blocked_take_query(q)) return;
+    else if (denies(q, lease) || kv__blocked_take_query(q)) return;
     else if (!has_turn(q)) wait_for_turn(q);
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
     else if (q->op.code == KV_TXN && q->applied) kv__txn_fill(q);

@@ -162,6 +162,7 @@ static void send_status(struct kv__conn *c)
 {
     struct buf text = {0};
     kv_server_status(c->server, &text);
+    kv__access_status(c, &text);
     struct slice v = buf_slice(&text);
     kv__send_frame(c, KV_FRAME_STATUS_RESP, &v, 1);
     buf_free(&text);
@@ -271,6 +272,7 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
 {
     int denied = kv__access_op(c, op);
     enum format_level needed = level_max(kv__op_level(op->code), op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
+    if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);
     else if (kv_is_change(op->code)) on_change(c, call, op, bytes);
@@ -303,7 +305,8 @@ static void on_call(struct kv__conn *c, struct slice payload)
         return;
     }
     struct buf tagged = {0};
-    if (kv__access_tag_session(c, &op)) kv_op_encode(&op, &tagged, NULL);
+    kv__access_tag_session(c, &op, &tagged);
+    if (tagged.n) check(kv_op_decode(buf_slice(&tagged), &op) == 0);
     dispatch(c, &call, &op, tagged.n ? buf_slice(&tagged) : bytes);
     buf_free(&tagged);
 }

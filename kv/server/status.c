@@ -160,6 +160,20 @@ static void contents(struct kv_server *s, struct buf *out)
     }
 }
 
+static void volumes(const struct fs *fs, struct buf *out)
+{
+    struct buf key = {0};
+    for (struct fs_volume v = {0}; fs_volume_next(fs, v.id, &v);) {
+        buf_clear(&key);
+        fs_volume_key(fs, v.id, &key);
+        for (size_t i = 0; i < key.n; i++)
+            if (key.p[i] < ' ') key.p[i] = '?';
+        line(out, "volume.%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " /%.*s", v.id, v.used.bytes,
+             v.limit.bytes, v.used.files, v.limit.files, (int)key.n, key.n ? (const char *)key.p : "");
+    }
+    buf_free(&key);
+}
+
 static void security(struct kv_server *s, struct buf *out)
 {
     const struct identity *self = net_identity(s->net);
@@ -188,4 +202,5 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     waiting(&st, out);
     kv__lost_status(s, out);
     contents(s, out);
+    volumes(&s->store->fs, out);
 }

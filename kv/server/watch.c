@@ -14,7 +14,7 @@
  * Bounds: watches of a connection and in all, unsent bytes of a connection, events looked at in one turn for a watch and
  * for all: the others go on in the next, each in its turn. A client
  * that takes nothing for KV_UNREAD_NS is closed (kv/serve.c). */
-#include "kv/server/server.h"
+#include "kv/server/access.h"
 
 #include <stdlib.h>
 
@@ -246,8 +246,10 @@ void kv__watch_open(struct kv__conn *c, struct slice payload)
     struct kv_server *s = c->server;
     if (kv__watch_decode(payload, &at) || find(c, at.id))
         kv__conn_refuse(c, QE_FRAME, "the client sent an invalid watch request");
-    else if (!s->leading || c->away)
+    else if (!s->leading || c->away || (kv__confined(c) && !node_formats(s->node).caught_up))
         kv__send_redirect(c, at.id);
+    else if (kv__access_watch(c, at.key))
+        send_end(c, at.id, -EACCES, 0, "permission denied: this identity may watch only the keys in its volume");
     else if (c->nwatches >= KV_CONN_WATCHES || s->nwatches >= KV_WATCHES_MAX)
         send_end(c, at.id, QE_BUSY, 0, "this node has reached its limit of watches; cancel some and try again");
     else

@@ -9,6 +9,7 @@
 #include "kv/store/named.h"
 #include "kv/proto/txn.h"
 #include "kv/store/revoked.h"
+#include "kv/store/volumes.h"
 
 #include <stdlib.h>
 
@@ -16,7 +17,7 @@ static struct fs_ctx context(const struct kv__store *st, const struct kv_op *op)
 {
     int64_t now = st->streamed ? st->streamed->time : st->wall;
     return (struct fs_ctx){.now = now, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid,
-                           .caller = op->caller, .ino = st->streamed ? st->streamed->ino : 0};
+                           .caller = op->caller, .ino = st->streamed ? st->streamed->ino : 0, .overdraws = st->streamed};
 }
 
 static struct fs_loc place(uint64_t index, const uint8_t *entry, struct slice data)
@@ -155,6 +156,9 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_SNAPSHOT_CREATE:
     case KV_SNAPSHOT_DELETE:
     case KV_SNAPSHOT_SCHEDULE: err = kv__named_exec(st, op, index, r); break;
+    case KV_VOLUME_CREATE:
+    case KV_VOLUME_SET:
+    case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;
     default: break;
@@ -197,6 +201,7 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
     case KV_PUT:
     case KV_APPEND:
     case KV_CAS:
+    case KV_VOLUME_CREATE:
     case KV_LEASE_RESUME:
         return -ENOSPC;
     case KV_CREATE:         /* opening what exists needs no space */

@@ -39,6 +39,7 @@ bool kv__interrupted_load(const struct omap *map, uint64_t stream, struct kv__in
     out->end_ino = get_u64(&in);
     out->index = get_u64(&in);
     out->fenced = get_u8(&in) != 0;
+    out->volume = reader_left(&in) ? get_u64(&in) : 0;
     return reader_done(&in);
 }
 
@@ -51,6 +52,7 @@ static void save(struct omap *map, uint64_t stream, const struct kv__interrupted
     put_u64(&row, state->end_ino);
     put_u64(&row, state->index);
     put_u8(&row, state->fenced);
+    if (state->volume) put_u64(&row, state->volume);
     write_row(map, stream, &row);
 }
 
@@ -85,12 +87,13 @@ static void forget_oldest_if_full(struct omap *map)
     if (count >= KV_INTERRUPTED_MAX) kv__interrupted_delete(map, oldest);
 }
 
-void kv__interrupted_add(struct omap *map, const struct kv__holder *holder, uint64_t index)
+void kv__interrupted_add(struct omap *map, const struct kv__holder *holder, uint64_t volume, uint64_t index)
 {
     const struct kv__interrupted state = {.session = holder->session,
                                           .chunks = holder->chunks,
                                           .next_ino = holder->next_ino,
                                           .end_ino = holder->end_ino,
+                                          .volume = volume,
                                           .index = index};
     forget_oldest_if_full(map);
     save(map, holder->resumed ? holder->resumed : holder->epoch, &state);

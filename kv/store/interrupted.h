@@ -18,10 +18,11 @@ struct kv__interrupted {
     uint64_t session, chunks, next_ino, end_ino; /* as in struct kv__holder */
     uint64_t index;                              /* of the last log entry before the interruption */
     bool fenced;                                 /* The session lost file locks, so the stream must not resume. */
+    uint64_t volume;                             /* to which the session was confined, or 0 */
 };
 
 /* Records the stream of a holder whose epoch is about to end. */
-void kv__interrupted_add(struct omap *map, const struct kv__holder *holder, uint64_t index);
+void kv__interrupted_add(struct omap *map, const struct kv__holder *holder, uint64_t volume, uint64_t index);
 bool kv__interrupted_load(const struct omap *map, uint64_t stream, struct kv__interrupted *out);
 void kv__interrupted_delete(struct omap *map, uint64_t stream);
 /* Marks all streams of the session as fenced. */

@@ -102,6 +102,15 @@ static void check_snapshot(struct search *s)
     }
 }
 
+/* A new limit applies to every later call, so no holder may go on writing under the old one. */
+static void check_volume(struct search *s, uint64_t volume)
+{
+    struct kv__holder holder = {0};
+    while (kv__holder_next(s->st->map, holder.session, &holder))
+        for (uint64_t ino = 0; (ino = kv__lease_next_exclusive(s->st->map, &holder, ino));)
+            if (fs_volume_of(&s->st->fs, ino) == volume) check_inode(s, ino, KV_ACCESS_READ);
+}
+
 bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv_op *op, kv__conflict_fn *report,
                    void *ctx)
 {
@@ -111,6 +120,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
     if (op->code == KV_SNAPSHOT_OPEN || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s);
+    if (op->code == KV_VOLUME_SET && op->ino) check_volume(&s, op->ino);
     return s.found;
 }
 

@@ -4,7 +4,9 @@
 #include <sys/stat.h>
 
 #include "kv/lock/rows.h"
+#include "kv/store/confine.h"
 #include "kv/store/interrupted.h"
+#include "kv/store/volumes.h"
 
 #define POSITION_BITS        10u /* An epoch is named after the log index and batch position of its LEASE_OPEN. */
 #define PREFETCH_ENTRIES_MAX 256u
@@ -16,6 +18,7 @@ struct run {
     uint64_t index;
     const uint8_t *entry;
     bool uncovered; /* A streamed change uses an inode without an exclusive lease. */
+    uint64_t full;  /* the last volume that the reply reports as nearly full */
 };
 
 static enum kv_lease held(const struct run *r, uint64_t ino) { return kv__lease_get(r->st->map, &r->holder, ino); }
@@ -57,12 +60,26 @@ static bool others_hold_more(const struct run *r, uint64_t ino, enum kv_lease le
     return kv__leased_above(r->st->map, ino, r->holder.session, level, NULL, NULL);
 }
 
+static bool is_foreign(const struct kv__store *st, uint64_t ino)
+{
+    struct kv__confinement c;
+    return kv__confinement_load(st, st->cur.id, &c) && (!c.volume || fs_volume_of(&st->fs, ino) != c.volume);
+}
+
+/* A change that has completed on a mount must never meet EXDEV or EDQUOT. */
+static bool volume_allows_writeback(const struct run *r, uint64_t ino)
+{
+    uint64_t volume = fs_volume_of(&r->st->fs, ino);
+    return !volume || (r->holder.volumes && !kv__volume_nearly_full(&r->st->fs, volume));
+}
+
 /* A request never recalls a lease. It gets the highest level that is free. `entries` is how many entries may be sent.
  */
 static enum kv_lease grantable(const struct run *r, const struct kv_lease_request *request, uint64_t *entries)
 {
     struct fs_attr attr;
     if (request->level < KV_LEASE_ATTR || r->holder.leases >= KV_LEASES_MAX) return KV_LEASE_NONE;
+    if (is_foreign(r->st, request->ino)) return KV_LEASE_NONE;
     if (!kv__cacheable(r->st, request->ino, &attr) || others_hold_more(r, request->ino, KV_LEASE_SHARED))
         return KV_LEASE_NONE;
     if (S_ISDIR(attr.mode) && request->cached < KV_LEASE_SHARED) {
@@ -71,6 +88,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         *entries -= attr.size;
     }
     bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback && !kv__pins_preparing(r->st);
+    exclusive = exclusive && volume_allows_writeback(r, request->ino);
     return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 
@@ -81,9 +99,11 @@ static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply
     uint64_t entries = KV_LEASE_ENTRIES_MAX;
     if (!r->holder.epoch || op->off != r->holder.epoch || r->holder.expired) return -ESTALE;
     if (op->data.n / KV_LEASE_REQUEST_BYTES > KV_LEASE_BATCH_MAX) return -E2BIG;
+    if (op->flags & KV_LEASE_VOLUMES && r->st->level >= LEVEL_0_3) r->holder.volumes = true;
     while (kv_lease_request_next(&in, &request)) {
         request.level = grantable(r, &request, &entries);
         if (request.level <= request.cached) continue;
+        if (request.level == KV_LEASE_EXCLUSIVE) kv__confinement_overdraw(r->st, r->holder.session, 0);
         if (request.level > held(r, request.ino)) kv__lease_set(r->st->map, &r->holder, request.ino, request.level);
         touch(r, KV_IMAGE_GRANTED, request);
     }
@@ -111,6 +131,15 @@ static void touch_written(struct run *r, uint64_t ino)
     if (last.lease.ino != ino) touch(r, KV_IMAGE_CHANGED, (struct kv_lease_request){.ino = ino});
 }
 
+/* Recalls the exclusive leases in a volume that is nearly full. */
+static int watch_volume(struct run *r, uint64_t volume, uint64_t bytes)
+{
+    bool full = kv__volume_nearly_full(&r->st->fs, volume);
+    if (full && r->full != volume) touch(r, KV_IMAGE_FULL, (struct kv_lease_request){.ino = volume});
+    if (full) r->full = volume;
+    return kv__confinement_overdraw(r->st, r->holder.session, full ? bytes : 0) ? 0 : -EDQUOT;
+}
+
 static int apply_change(struct run *r, const struct kv_lease_record *record)
 {
     struct kv_op op;
@@ -121,6 +150,8 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (r->uncovered) return -ENOLCK;
     /* A temporary file that went with the previous session must not stop the changes of other files. */
     if (r->holder.resumed && !record->ino && is_gone(r->st, op.ino)) return 0;
+    if (is_foreign(r->st, op.ino)) return -EACCES;
+    uint64_t volume = fs_volume_of(&r->st->fs, op.ino);
     if (r->holder.resumed) kv__writeback_count(r->st->map, (struct kv__writeback_totals){.late_changes = 1});
     r->st->streamed = record;
     kv__exec(r->st, &op, r->index, r->entry, &reply);
@@ -129,7 +160,7 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (kv_created(&op, &reply) != record->ino) return -EINVAL;
     if (record->ino) kv__lease_set(r->st->map, &r->holder, r->holder.next_ino++, KV_LEASE_EXCLUSIVE);
     if (op.code == KV_WRITE || (op.code == KV_SETATTR && op.flags & FS_SET_SIZE)) touch_written(r, op.ino);
-    return 0;
+    return volume ? watch_volume(r, volume, record->op.n) : 0;
 }
 
 static int apply_return(struct run *r, const struct kv_lease_record *record)
@@ -158,7 +189,9 @@ static int apply_chunk(struct run *r, const struct kv_op *op)
 
 static void interrupt(struct kv__store *st, const struct kv__holder *holder)
 {
-    if (st->level >= LEVEL_0_3 && holder->writeback) kv__interrupted_add(st->map, holder, st->applied);
+    struct kv__confinement c = {0};
+    kv__confinement_load(st, holder->session, &c);
+    if (st->level >= LEVEL_0_3 && holder->writeback) kv__interrupted_add(st->map, holder, c.volume, st->applied);
 }
 
 int kv__lease_position(const struct kv__store *st, uint64_t stream, uint64_t *chunks)
@@ -201,6 +234,8 @@ static int resume(struct run *r, const struct kv_op *op, uint64_t epoch)
     kv__interrupted_delete(r->st->map, op->off);
     open_epoch(r, epoch, true);
     r->holder.resumed = op->off;
+    r->holder.volumes = true;
+    kv__confinement_overdraw(r->st, r->holder.session, 0);
     r->holder.chunks = state.chunks;
     r->holder.next_ino = state.next_ino;
     r->holder.end_ino = state.end_ino;
@@ -229,7 +264,7 @@ static void lease_created(struct run *r, uint64_t dir, uint64_t ino)
 {
     enum kv_lease level = held(r, dir);
     if (level < KV_LEASE_ATTR || r->holder.expired || r->holder.leases >= KV_LEASES_MAX) return;
-    if (level == KV_LEASE_ATTR) level = KV_LEASE_SHARED;
+    if (level == KV_LEASE_ATTR || !volume_allows_writeback(r, ino)) level = KV_LEASE_SHARED;
     kv__lease_set(r->st->map, &r->holder, ino, level);
     touch(r, KV_IMAGE_CREATED, (struct kv_lease_request){.ino = ino, .level = level});
 }
@@ -281,6 +316,7 @@ bool kv__lease_exec(struct kv__store *st, const struct kv_op *op, uint64_t index
     }
     kv__holder_save(st->map, &r.holder);
     st->leases.recount |= was_writer != (r.holder.exclusive > 0);
+    st->leases.volumes = r.holder.volumes;
     if (reply->status >= 0) st->leases.op = op;
     return true;
 }

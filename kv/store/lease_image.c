@@ -40,10 +40,11 @@ void kv__lease_images(const struct kv__store *st, struct buf *out)
         struct kv_lease_image image = {.ino = touched.lease.ino, .kind = touched.kind, .level = touched.lease.level};
         buf_clear(&inode);
         buf_clear(&entries);
-        if (!kv__cacheable(st, image.ino, &attr)) {
+        bool has_rows = image.kind != KV_IMAGE_FULL;
+        if (has_rows && !kv__cacheable(st, image.ino, &attr)) {
             image.kind = KV_IMAGE_GONE;
-        } else if (touched.lease.cached < KV_LEASE_SHARED) {
-            fs_export_inode(&st->fs, image.ino, &inode);
+        } else if (has_rows && touched.lease.cached < KV_LEASE_SHARED) {
+            fs_export_inode(&st->fs, image.ino, st->leases.volumes, &inode);
             if (image.kind == KV_IMAGE_CHANGED) export_changed_names(&st->fs, st->leases.op, image.ino, &entries);
             if (image.level >= KV_LEASE_SHARED) fs_export_entries(&st->fs, image.ino, &entries);
         }

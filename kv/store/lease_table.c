@@ -58,6 +58,8 @@ bool kv__lease_rows_exist(const struct omap *map)
 
 /* ---- holders ---- */
 
+enum { HOLDER_WRITEBACK = 1, HOLDER_VOLUMES = 2 };
+
 bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder *out)
 {
     struct slice row;
@@ -70,7 +72,9 @@ bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder
     out->end_ino = get_u64(&in);
     out->leases = get_u32(&in);
     out->exclusive = get_u32(&in);
-    out->writeback = get_u8(&in) != 0;
+    uint8_t abilities = get_u8(&in);
+    out->writeback = abilities & HOLDER_WRITEBACK;
+    out->volumes = abilities & HOLDER_VOLUMES;
     out->expired = get_u8(&in) != 0;
     out->resumed = reader_left(&in) ? get_u64(&in) : 0;
     return reader_done(&in);
@@ -91,7 +95,7 @@ void kv__holder_save(struct omap *map, const struct kv__holder *holder)
     store_u64(row + 24, holder->end_ino);
     store_u32(row + 32, holder->leases);
     store_u32(row + 36, holder->exclusive);
-    row[40] = holder->writeback;
+    row[40] = (holder->writeback ? HOLDER_WRITEBACK : 0) | (holder->volumes ? HOLDER_VOLUMES : 0);
     row[41] = holder->expired;
     store_u64(row + HOLDER_BYTES, holder->resumed);
     omap_put(map, encode(KEY(ROW_HOLDER, holder->session)), slice_of(row, holder->resumed ? sizeof row : HOLDER_BYTES));

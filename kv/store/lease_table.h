@@ -21,6 +21,7 @@ struct kv__holder {
     uint64_t next_ino, end_ino; /* the unused part of its range of inode numbers */
     uint32_t leases, exclusive; /* counts */
     bool writeback;
+    bool volumes; /* It has sent KV_LEASE_VOLUMES. Other holders get no exclusive leases in a volume. */
     bool expired; /* Only its exclusive leases still count, and it gets no new ones. */
 };
 

@@ -158,6 +158,34 @@ static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *ou
     return err;
 }
 
+/* A scan that resumes climbs one directory for each name in the cursor's path. */
+static bool cursor_within(struct scan *s, struct slice cursor, uint64_t volume)
+{
+    if (resume(s, cursor) || fs_volume_of(s->fs, s->attr.ino) != volume) return false;
+    for (size_t i = 0; i < s->path.n; i++) {
+        if (s->path.p[i] == '/') s->parent = fs_child(s->fs, s->parent, slice_str(".."), NULL);
+        if ((i == 0 || s->path.p[i] == '/') && fs_volume_of(s->fs, s->parent) != volume) return false;
+    }
+    return true;
+}
+
+/* A path that is missing in the volume passes, so that the scan reports that. */
+static bool start_within(const struct fs *fs, struct slice path, uint64_t volume)
+{
+    for (size_t end = 1; end <= min_u64(path.n, FS_KEY_MAX); end++)
+        if ((end == path.n || path.p[end] == '/') && fs_volume_at(fs, slice_sub(path, 0, end)) == volume) return true;
+    return false;
+}
+
+bool kv__scan_within(const struct fs *fs, const struct kv_op *op, uint64_t volume)
+{
+    struct scan s = {.fs = fs};
+    bool within = op->data.n ? cursor_within(&s, op->data, volume) : start_within(fs, op->name, volume);
+    buf_free(&s.path);
+    buf_free(&s.xattr);
+    return within;
+}
+
 /* ---- file data ---- */
 
 static int read_ranges(const struct fs *fs, const struct kv_op *op, struct kv__result *res)

@@ -51,7 +51,9 @@ void kv__pins_live_ranges(const struct kv__store *st, uint64_t index,
 int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out);
 /* Answers SNAPSHOT_SCAN or SNAPSHOT_READ (pin_query.c). */
 int kv__pins_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
-/* The same for any tree. */
+/* Returns whether a SNAPSHOT_SCAN of the tree can reach only inodes of this volume. */
+bool kv__scan_within(const struct fs *fs, const struct kv_op *op, uint64_t volume);
+/* Like kv__pins_query(), for any tree. */
 int kv__tree_query(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct kv__result *res);
 
 #endif

@@ -4,6 +4,7 @@
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/revoked.h"
+#include "kv/store/volumes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -193,10 +194,11 @@ static int owed(const struct kv__store *st, const struct kv_op *op, struct kv__r
     return 0;
 }
 
-static int statfs_numbers(const struct kv__store *st, const struct kv_statfs *disk, struct kv__result *res)
+static int statfs_numbers(const struct kv__store *st, uint64_t ino, const struct kv_statfs *disk, struct kv__result *res)
 {
     struct kv_statfs s = *disk;
     fs_usage(&st->fs, &s.used);
+    kv__volume_statfs(&st->fs, ino, &s);
     kv__statfs_encode(&s, &res->data);
     res->reply.data = buf_slice(&res->data);
     return 0;
@@ -260,7 +262,9 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_SEEK: err = seek(st, op, res); break;
     case KV_GETXATTR: err = fs_getxattr(fs, op->ino, op->name, &r->data); break;
     case KV_LISTXATTR: err = listxattr(st, op, res); break;
-    case KV_STATFS: err = statfs_numbers(st, disk, res); break;
+    case KV_STATFS:
+    case KV_VOLUME_STATFS: err = statfs_numbers(st, op->ino, disk, res); break;
+    case KV_VOLUME_LIST: err = kv__volumes_list(st, op, res); break;
     case KV_OWED: err = owed(st, op, res); break;
     case KV_LOCK_POLL: err = kv__locks_poll(st, op, res); break;
     case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;

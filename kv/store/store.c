@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "kv/store/store.h"
+#include "kv/store/confine.h"
 #include "kv/store/joined.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
@@ -154,6 +155,7 @@ static void session_ends(struct kv__store *st)
     kv__session_drop(st->map, s);
     kv__lease_session_ends(st, s->id);
     kv__pins_session_ends(st, s->id);
+    kv__confinement_delete(st, s->id);
     st->sessions--;
     if (s->mount) {
         st->mounts--;
@@ -177,8 +179,12 @@ static int32_t session_open(struct kv__store *st, const struct kv_op *op, uint64
     uint64_t ttl = op->len ? op->len : KV_TTL_MS_DEFAULT;
     s.ttl_ms = (uint32_t)max_u64(KV_TTL_MS_MIN, min_u64(ttl, KV_TTL_MS_MAX));
     s.mount = (op->flags & 1) != 0;
-    s.name_n = (uint8_t)min_u64(op->name.n, KV_SESSION_NAME_MAX);
-    if (s.name_n) memcpy(s.name, op->name.p, s.name_n);
+    struct reader name = reader_of(op->name);
+    bool confined = op->flags & KV_SESSION_CONFINED && st->level >= LEVEL_0_3;
+    struct slice volume = confined ? get_slice16(&name) : (struct slice){0};
+    if (name.bad || volume.n > FS_KEY_MAX) return -EINVAL;
+    s.name_n = (uint8_t)min_u64(reader_left(&name), KV_SESSION_NAME_MAX);
+    if (s.name_n) memcpy(s.name, name.p, s.name_n);
     kv__session_add(st->map, &s);
     st->due = min_u64(st->due, kv__session_due(&s));
     st->sessions++;
@@ -186,6 +192,7 @@ static int32_t session_open(struct kv__store *st, const struct kv_op *op, uint64
         st->mounts++;
         fs_session_add(&st->fs, s.id);
     }
+    if (confined) kv__confinement_add(st, s.id, s.mount, volume);
     *id = s.id;
     return 0;
 }
@@ -257,6 +264,8 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
         answer(st, pos, code, &reply);
         return;
     }
+    struct kv__confinement confinement;
+    if (op && kv__confinement_load(st, s->id, &confinement) && (refusal = kv__confine(st, &confinement, op))) op = NULL;
     if (op && kv__lease_blocks(st, rec->seq, op)) {
         no_answer(st, pos, KV__BLOCKED);
         return;

@@ -95,6 +95,8 @@ static void finish_statfs(struct request *r, const struct kv_reply *reply)
 
 void mount__op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
-    struct request *r = mount__begin(req, KV_STATFS, 0, finish_statfs);
+    const struct mount *m = fuse_req_userdata(req);
+    bool volumes = kv_client_level(m->client) >= LEVEL_0_3;
+    struct request *r = mount__begin(req, volumes ? KV_VOLUME_STATFS : KV_STATFS, volumes ? ino : 0, finish_statfs);
     if (r) mount__send(r);
 }

@@ -34,7 +34,7 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(p, (struct kv_op){.code = KV_RELEASE}), 0);
 }
 
-void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)
+static void start(struct rig *rig, struct cache_config a, bool b_writes_back)
 {
     struct sim_options options;
     rig_block_allocations = 0;
@@ -43,9 +43,19 @@ void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)
     options.node.checkpoint_bytes = 4ULL * MIB;
     rig->cluster = sim_cluster_new(&options);
     sim_start_all(rig->cluster);
-    join(&rig->a, rig->cluster, 0, (struct cache_config){.bytes = cache_bytes, .writeback = writeback});
-    join(&rig->b, rig->cluster, 1, (struct cache_config){.bytes = 64ULL * MIB});
+    join(&rig->a, rig->cluster, 0, a);
+    join(&rig->b, rig->cluster, 1, (struct cache_config){.bytes = 64ULL * MIB, .writeback = b_writes_back});
     join(&rig->kv, rig->cluster, 2, (struct cache_config){0});
+}
+
+void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)
+{
+    start(rig, (struct cache_config){.bytes = cache_bytes, .writeback = writeback}, false);
+}
+
+void rig_start_writers(struct rig *rig)
+{
+    start(rig, (struct cache_config){.bytes = 64ULL * MIB, .writeback = true}, true);
 }
 
 static void leave(struct party *p)

@@ -35,6 +35,8 @@ extern unsigned rig_block_allocations;
 
 /* The options apply to mount A. Mount B uses the default mode. */
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
+/* Both mounts use write-back. */
+void rig_start_writers(struct rig *rig);
 void rig_stop(struct rig *rig);
 void rig_pause(struct party *p, bool paused);
 /* Resizes each disk so that it has this much free space. */

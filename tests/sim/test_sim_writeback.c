@@ -139,7 +139,7 @@ static void the_store_keeps_only_the_newest_interrupted_streams(void **state)
     struct omap *map = omap_new();
     struct kv__interrupted row;
     for (uint64_t i = 0; i <= KV_INTERRUPTED_MAX; i++)
-        kv__interrupted_add(map, &(struct kv__holder){.epoch = 5000 - i}, i);
+        kv__interrupted_add(map, &(struct kv__holder){.epoch = 5000 - i}, 0, i);
     assert_int_equal(omap_count(map), KV_INTERRUPTED_MAX);
     assert_false(kv__interrupted_load(map, 5000, &row));
     assert_true(kv__interrupted_load(map, 5000 - KV_INTERRUPTED_MAX, &row));

@@ -59,6 +59,7 @@ SUBFOLDERS = {
     "cli/mount": ". setup",
     "cli/mr": ". mount/mount_record.h",
     "cli/setup": ". admin/diagnose.h mount/mount_record.h",
+    "cli/volume": ". monitor/libmicrohttpd.h",
     "sim/lab": ".",
     "sim/mounts": ".",
 }

@@ -1,0 +1,180 @@
+/* volume.c - `quorumfs volume`: creates, changes, lists and deletes volumes. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+
+#include "cli/address.h"
+#include "cli/kv.h"
+#include "cli/options.h"
+#include "cli/scope.h"
+#include "cli/volume/volumes.h"
+
+#define TIMEOUT_MS 30000u /* longer than the revocation of a silent mount's leases */
+#define COLUMNS    "%10s  %10s  %10s  %10s  "
+
+static const char usage[] = "usage: quorumfs volume create PATH [--size SIZE] [--files N]\n"
+                            "       quorumfs volume set PATH [--size SIZE] [--files N]\n"
+                            "       quorumfs volume list [PATH] [--json]\n"
+                            "       quorumfs volume delete PATH\n"
+                            "\n"
+                            "A volume is a directory with its own accounting and limits.\n"
+                            "\n"
+                            "  create   make a new or empty directory a volume\n"
+                            "  set      change the limits of a volume\n"
+                            "  list     show the use and the limits of the volumes at or below PATH\n"
+                            "  delete   remove an empty volume\n";
+
+enum verb { CREATE, SET, LIST, DELETE };
+
+struct args {
+    const char *spec;
+    struct fs_amount limit;
+    uint64_t timeout_ms;
+    bool json;
+};
+
+#define FIELD(member) OPTION_FIELD(struct args, member)
+
+static const struct option_row options[] = {
+    {"--size SIZE", OPTION_SIZE, FIELD(limit.bytes), "the limit on file data, such as 10G; 0 means none",
+     .max = FS_SIZE_MAX, .verbs = "create set"},
+    {"--files N", OPTION_NUMBER, FIELD(limit.files), "the limit on files and directories; 0 means none",
+     .max = FS_SIZE_MAX, .verbs = "create set"},
+    {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},
+    OPTION_CLUSTER(FIELD(spec)),
+    OPTION_IDENTITY,
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "volume", .usage = usage, .options = options, .verbs = "create set list delete", .operands = 1};
+
+/* ---- the list ---- */
+
+static void print_row(const struct fs_volume *v, struct slice path)
+{
+    char used[SIZE_TEXT_MAX], size[SIZE_TEXT_MAX], files[24], max_files[24];
+    snprintf(files, sizeof files, "%" PRIu64, v->used.files);
+    snprintf(max_files, sizeof max_files, "%" PRIu64, v->limit.files);
+    printf(COLUMNS, size_text(v->used.bytes, used), v->limit.bytes ? size_text(v->limit.bytes, size) : "-", files,
+           v->limit.files ? max_files : "-");
+    kv_print_word(path, false);
+    putchar('\n');
+}
+
+static json_t *limit_json(uint64_t limit) { return limit ? json_integer((json_int_t)limit) : json_null(); }
+
+static json_t *row_json(const struct fs_volume *v, struct slice path)
+{
+    json_t *text = json_stringn((const char *)path.p, path.n);
+    char *coded = text ? NULL : base64_of(path);
+    json_t *row = json_pack("{so sI sI so sI so sI}", text ? "path" : "path_base64", text ? text : json_string(coded),
+                            "id", (json_int_t)v->id, "bytes", (json_int_t)v->used.bytes, "max_bytes",
+                            limit_json(v->limit.bytes), "files", (json_int_t)v->used.files, "max_files",
+                            limit_json(v->limit.files), "unlinked_bytes", (json_int_t)v->unlinked.bytes);
+    free(coded);
+    return row;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return slice_cmp(((const struct kv_volume *)a)->key, ((const struct kv_volume *)b)->key);
+}
+
+static void print_list(struct slice entries, const char *below, bool json)
+{
+    struct buf sorted = {0}, path = {0};
+    struct kv_volume entry;
+    json_t *rows = json ? json_array() : NULL;
+    size_t length = strlen(below);
+    for (struct reader in = reader_of(entries); kv_volume_next(&in, &entry);) buf_append(&sorted, &entry, sizeof entry);
+    if (sorted.n) qsort(sorted.p, sorted.n / sizeof entry, sizeof entry, by_key);
+    if (!json) printf(COLUMNS "PATH\n", "USED", "SIZE", "FILES", "MAX-FILES");
+    for (size_t at = 0; at < sorted.n; at += sizeof entry) {
+        memcpy(&entry, sorted.p + at, sizeof entry);
+        buf_clear(&path);
+        put_u8(&path, '/');
+        put_bytes(&path, entry.key);
+        if (path.n < length || memcmp(path.p, below, length) != 0 || (path.n > length && path.p[length] != '/'))
+            continue;
+        if (json)
+            json_array_append_new(rows, row_json(&entry.volume, buf_slice(&path)));
+        else
+            print_row(&entry.volume, buf_slice(&path));
+    }
+    if (json) put_json(json_pack("{so}", "volumes", rows), JSON_INDENT(2));
+    buf_free(&sorted);
+    buf_free(&path);
+}
+
+static int list(struct volumes *v, const char *path, bool json)
+{
+    struct buf entries = {0};
+    struct kv_volume one;
+    int err = path[0] ? volumes_fetch_one(v, path, &entries, &one) : -ENODEV;
+    if (err == -ENODEV) {
+        buf_clear(&entries);
+        err = volumes_fetch(v, &entries);
+    }
+    if (!err) print_list(buf_slice(&entries), path, json);
+    buf_free(&entries);
+    return err;
+}
+
+/* ---- the command ---- */
+
+static uint32_t limits_given(const struct parsed_line *parsed)
+{
+    return (options_given(parsed, "--size") ? KV_VOLUME_BYTES : 0) |
+           (options_given(parsed, "--files") ? KV_VOLUME_FILES : 0);
+}
+
+static int set(struct volumes *v, const char *path, struct fs_amount limit, uint32_t which)
+{
+    struct kv_op op = {.code = KV_VOLUME_SET, .len = limit.bytes, .off = limit.files, .flags = which};
+    int err = volumes_walk(v, slice_str(path), false, &op.ino);
+    return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
+static int run(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
+{
+    int err;
+    if (parsed->verb == LIST)
+        err = list(v, path, a->json);
+    else if (!path[0])
+        return fail(EXIT_FAILED, "the root of the cluster cannot be a volume; name a directory in it");
+    else if (parsed->verb == CREATE)
+        err = volumes_create(v, path, a->limit);
+    else if (parsed->verb == SET)
+        err = set(v, path, a->limit, limits_given(parsed));
+    else
+        err = volumes_call_at(v, path, (struct kv_op){.code = KV_VOLUME_DELETE});
+    if (!err) return kv_flush();
+    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s", parsed->verb_name,
+                path[0] ? path : "the volumes", volumes_explain(err));
+}
+
+int cmd_volume(int argc, char **argv)
+{
+    struct args a = {.timeout_ms = TIMEOUT_MS};
+    struct parsed_line parsed;
+    struct scope scope;
+    char located[PATH_MAX], path[PATH_MAX];
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    const char *given = parsed.count ? parsed.operands[0] : NULL;
+    if (given ? !given[0] : parsed.verb != LIST) return usage_error("volume", "%s needs a PATH", parsed.verb_name);
+    if (parsed.verb == SET && !limits_given(&parsed)) return usage_error("volume", "set needs --size or --files");
+    code = scope_parse(&scope, "volume", a.spec, given);
+    if (code) return code;
+    struct volumes v = {.timeout_ms = a.timeout_ms};
+    cli_client_open(&v.client, &scope.cluster, "volume");
+    code = scope_open(&scope, &v.client, a.timeout_ms);
+    if (!code) code = scope_directory(&scope, given, parsed.verb != CREATE, located);
+    if (!code && !cluster_path_normalize(located, path))
+        code = usage_error("volume", "PATH must not contain '..' or a name of more than 255 bytes");
+    if (!code) code = run(&v, &a, &parsed, path);
+    cli_client_close(&v.client);
+    return code;
+}

@@ -1,0 +1,104 @@
+/* volumes.c - see volumes.h. */
+#include "cli/volume/volumes.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PARENT_MODE (S_IFDIR | 0755)
+
+static int step(struct volumes *v, struct slice name, bool make, uint64_t *ino)
+{
+    struct kv_reply reply;
+    const struct kv_op lookup = {.code = KV_LOOKUP, .ino = *ino, .name = name};
+    const struct kv_op create = {
+        .code = KV_MKNOD, .ino = *ino, .name = name, .mode = PARENT_MODE, .uid = geteuid(), .gid = getegid()};
+    int err = cli_call(&v->client, &lookup, v->timeout_ms, &reply, NULL);
+    if (err == -ENOENT && make) {
+        /* A refused command must leave no directories behind. An empty name gets every refusal before EINVAL. */
+        err = cli_call(&v->client, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = *ino}, v->timeout_ms, NULL, NULL);
+        if (err == -EINVAL) err = cli_call(&v->client, &create, v->timeout_ms, &reply, NULL);
+        if (err == -EEXIST) err = cli_call(&v->client, &lookup, v->timeout_ms, &reply, NULL);
+    }
+    if (err >= 0) *ino = reply.attr.ino;
+    return err < 0 ? err : 0;
+}
+
+int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino)
+{
+    int err = 0;
+    *ino = FS_ROOT_INO;
+    for (size_t start = 1, end; !err && start < path.n; start = end + 1) {
+        for (end = start; end < path.n && path.p[end] != '/';) end++;
+        err = step(v, slice_sub(path, start, end - start), make, ino);
+    }
+    return err;
+}
+
+int volumes_fetch(struct volumes *v, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_VOLUME_LIST};
+    for (;;) {
+        struct kv_reply reply;
+        size_t start = entries->n;
+        int err = cli_call(&v->client, &op, v->timeout_ms, &reply, entries);
+        if (err < 0 || entries->n == start) return err;
+        struct reader in = reader_of(slice_sub(buf_slice(entries), start, entries->n - start));
+        for (struct kv_volume entry; kv_volume_next(&in, &entry);) op.ino = entry.volume.id;
+        if (in.bad) return QE_FRAME;
+    }
+}
+
+int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, struct kv_volume *out)
+{
+    struct kv_reply reply;
+    uint64_t ino;
+    int err = volumes_walk(v, slice_str(path), false, &ino);
+    if (err) return err;
+    const struct kv_op op = {.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_ONLY_ONE};
+    err = cli_call(&v->client, &op, v->timeout_ms, &reply, entry);
+    if (err < 0) return err;
+    struct reader in = reader_of(buf_slice(entry));
+    return kv_volume_next(&in, out) && out->volume.id == ino ? 0 : -ENODEV;
+}
+
+int volumes_call_at(struct volumes *v, const char *path, struct kv_op op)
+{
+    const char *slash = strrchr(path, '/');
+    int err = volumes_walk(v, slice_of(path, (size_t)(slash - path)), op.code == KV_VOLUME_CREATE, &op.ino);
+    op.name = slice_str(slash + 1);
+    return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
+int volumes_create(struct volumes *v, const char *path, struct fs_amount limit)
+{
+    const struct kv_op op = {
+        .code = KV_VOLUME_CREATE, .len = limit.bytes, .off = limit.files, .uid = geteuid(), .gid = getegid()};
+    return volumes_call_at(v, path, op);
+}
+
+const char *volumes_explain(int err)
+{
+    switch (err) {
+    case -EEXIST:
+        return "it is a volume already; `quorumfs volume set` changes its limits";
+    case -ENODEV:
+        return "it is not a volume; `quorumfs volume list` shows the volumes";
+    case -ENOENT:
+        return "there is no such volume; `quorumfs volume list` shows the volumes";
+    case -ENOTEMPTY:
+        return "the directory is not empty; move or remove its contents first";
+    case -EXDEV:
+        return "it is inside a volume, and volumes do not nest";
+    case -EMLINK:
+        return "the cluster has as many volumes as it can have; delete one first";
+    case -EACCES:
+    case -EROFS:
+        return "permission denied: this needs an identity with the role admin";
+    case -EOPNOTSUPP:
+        return "volumes need release 0.3.0; upgrade and start all nodes first";
+    case -ETIMEDOUT:
+        return "no answer from the cluster in time; check it with `quorumfs status`";
+    default:
+        return err_text(err);
+    }
+}

@@ -1,0 +1,53 @@
+/* volume.h - directories with their own accounting and limits. Included by fs.h.
+ *
+ * A volume is named by the inode number of its root directory. Every inode inherits that number and keeps it, because
+ * renames and links between volumes fail with EXDEV. Volumes do not nest, and all other inodes have the number 0. */
+#ifndef QFS_FS_VOLUME_H
+#define QFS_FS_VOLUME_H
+
+#include "base/base.h"
+
+struct fs;
+struct fs_attr;
+struct fs_ctx;
+
+#define FS_VOLUMES_MAX 4096u
+
+/* A mount saves conflicting write-back changes in such a directory, so it may exceed the limits by this much. */
+#define FS_RESCUE_NAME  "lost+found"
+#define FS_RESCUE_BYTES ((uint64_t)64 * MIB)
+#define FS_RESCUE_FILES 65536u
+
+struct fs_amount {
+    uint64_t bytes, files; /* blocks * 512; inodes of any type, without the volume's root */
+};
+
+struct fs_volume {
+    uint64_t id;
+    struct fs_amount limit;    /* 0: none */
+    struct fs_amount used;     /* by files that have a name */
+    struct fs_amount unlinked; /* by files that a mount may still have open */
+};
+
+/* Returns the volume of an inode, or 0 if it is in none or does not exist. */
+uint64_t fs_volume_of(const struct fs *fs, uint64_t ino);
+/* Both return false if there is no such volume. */
+bool fs_volume_get(const struct fs *fs, uint64_t id, struct fs_volume *out);
+bool fs_volume_next(const struct fs *fs, uint64_t after, struct fs_volume *out);
+/* Returns the volume whose root has this key, or 0. */
+uint64_t fs_volume_at(const struct fs *fs, struct slice key);
+/* Appends the key of the volume's root. Returns 0 or an error of fs_path(). */
+int fs_volume_key(const struct fs *fs, uint64_t id, struct buf *out);
+
+/* Makes a new or empty directory a volume. Fails with EEXIST if it is one, with EXDEV if `parent` is in one, with
+ * EMLINK if there are too many, and with ENOTEMPTY or ENOTDIR. */
+int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name,
+                     struct fs_amount limit, struct fs_attr *out);
+/* Both fail with ENODEV if the directory is not a volume. rmdir and rename refuse to remove one with EBUSY. */
+int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit);
+int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
+
+/* From now on, a mount session gets orphan references only to files of this volume. */
+void fs_session_confine(struct fs *fs, uint64_t session, uint64_t volume);
+
+#endif

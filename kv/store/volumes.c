@@ -1,0 +1,53 @@
+/* volumes.c - see volumes.h. */
+#include "kv/store/volumes.h"
+
+static int set_limits(struct fs *fs, const struct kv_op *op)
+{
+    struct fs_volume volume;
+    if (op->flags & ~(uint32_t)(KV_VOLUME_BYTES | KV_VOLUME_FILES)) return -EINVAL;
+    if (!fs_volume_get(fs, op->ino, &volume)) return -ENODEV;
+    if (op->flags & KV_VOLUME_BYTES) volume.limit.bytes = op->len;
+    if (op->flags & KV_VOLUME_FILES) volume.limit.files = op->off;
+    return fs_volume_set(fs, volume.id, volume.limit);
+}
+
+int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply)
+{
+    if (st->level < LEVEL_0_3) return -EOPNOTSUPP;
+    if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
+    if (op->code == KV_VOLUME_DELETE) return fs_volume_delete(&st->fs, ctx, op->ino, op->name);
+    return fs_volume_create(&st->fs, ctx, op->ino, op->name, (struct fs_amount){op->len, op->off}, &reply->attr);
+}
+
+int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct kv_volume entry = {.volume.id = op->ino};
+    struct buf key = {0};
+    while (res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
+        buf_clear(&key);
+        fs_volume_key(&st->fs, entry.volume.id, &key);
+        entry.key = buf_slice(&key);
+        kv_volume_encode(&entry, &res->data);
+        if (op->flags & KV_VOLUME_ONLY_ONE) break;
+    }
+    buf_free(&key);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numbers)
+{
+    struct fs_volume v;
+    if (!fs_volume_get(fs, fs_volume_of(fs, fs_untagged(ino)), &v)) return;
+    numbers->used = (struct fs_usage){.files = v.used.files, .bytes = v.used.bytes};
+    numbers->limit = v.limit;
+}
+
+static bool is_near(uint64_t limit, uint64_t used, uint64_t margin) { return limit && used + margin > limit; }
+
+bool kv__volume_nearly_full(const struct fs *fs, uint64_t id)
+{
+    struct fs_volume v;
+    return fs_volume_get(fs, id, &v) && (is_near(v.limit.bytes, v.used.bytes + v.unlinked.bytes, KV_LEASE_CREDIT) ||
+                                         is_near(v.limit.files, v.used.files + v.unlinked.files, KV_LEASE_INOS));
+}

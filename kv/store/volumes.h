@@ -1,0 +1,17 @@
+/* volumes.h - the operations on volumes, and the rule that keeps write-back within their limits. */
+#ifndef QFS_KV_STORE_VOLUMES_H
+#define QFS_KV_STORE_VOLUMES_H
+
+#include "kv/store/query.h"
+
+/* Executes VOLUME_CREATE, VOLUME_SET or VOLUME_DELETE. */
+int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply);
+int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
+/* Replaces the cluster's numbers by those of the inode's volume, if it is in one. */
+void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numbers);
+
+/* A streamed change is never refused, so a volume has no exclusive leases while the uncommitted changes of one holder
+ * could exceed a limit. Returns whether that is the case. */
+bool kv__volume_nearly_full(const struct fs *fs, uint64_t id);
+
+#endif
