@@ -185,10 +185,18 @@ int mount_config_finish(struct mount_config *config)
 /* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
 static bool is_fixed(const struct option_row *row)
 {
-    static const size_t others[] = {OFFSET(mount.readonly),      OFFSET(mount.noexec),      OFFSET(mount.suid),
-                                    OFFSET(mount.dev),           OFFSET(mount.nosymfollow), OFFSET(mount.sync),
-                                    OFFSET(mount.noatime),       OFFSET(remount),           OFFSET(wait_ms),
-                                    OFFSET(retry_in_background), OFFSET(allowed.suid),      OFFSET(allowed.dev),
+    static const size_t others[] = {OFFSET(mount.readonly),
+                                    OFFSET(mount.noexec),
+                                    OFFSET(mount.suid),
+                                    OFFSET(mount.dev),
+                                    OFFSET(mount.nosymfollow),
+                                    OFFSET(mount.sync),
+                                    OFFSET(mount.noatime),
+                                    OFFSET(remount),
+                                    OFFSET(wait_ms),
+                                    OFFSET(retry_in_background),
+                                    OFFSET(allowed.suid),
+                                    OFFSET(allowed.dev),
                                     OFFSET(nowait)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (row->field.offset == others[i]) return false;

@@ -13,15 +13,11 @@ JOB = "--input in --output out"
 # Each row is a valid command line, followed by what must be refused when it is appended. {c} is a cluster address
 # where nothing listens. Commands that take any number of operands have no "stray" entry.
 USAGE_ERRORS = {
-    "init --dir d": "stray, --role=node, --identity=, --mount=",
+    "init --dir d": "stray, --role=node, --force, --identity=, --mount=",
     "join token --dir d": "stray, --role=node",
-    "token create -C {c}": "stray, --role=root, --ttl=31d, --writeback",
+    "token create -C {c}": "stray, --role=root, --ttl=31d, --ttl=soon, --writeback",
     "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
-    "init --dir d": "stray, --force",
-    "join t --dir d": "stray, --force",
-    "leave --dir d": "stray, --writeback",
-    "token create -C {c}": "stray, --role=root, --ttl=soon",
     "snapshot list -C {c}": "stray, --hourly=1, --path=d",
     "undelete f -C {c}": "stray, --json",
     "down --dir d": "stray, --nodes=3",

@@ -19,10 +19,14 @@ cd /
 "$QFS" up --dir "$D"
 rm "$D/mnt/d/f"
 "$QFS" down --dir "$D"
+"$QFS" init --dir "$D/secured" --address '[::1]'
+trap '"$QFS" down --dir "$D/secured"' EXIT
+echo hello > "$D/secured/mnt/f"
+[ "$("$QFS" kv -C "$D/secured" get f)" = hello ]
 S2
 # Only root may reach WORK, and on some machines /dev/fuse: in a mount namespace of this case everybody can.
 export WORK
-unshare -m sh -euc 'mkdir "$WORK/dev"; mount -t tmpfs none "$WORK/dev"
+unshare -mn sh -euc 'ip link set lo up; mkdir "$WORK/dev"; mount -t tmpfs none "$WORK/dev"
     mknod -m 666 "$WORK/dev/fuse" c 10 229; mount --bind "$WORK/dev/fuse" /dev/fuse
     mount --bind "$WORK" /mnt; cd /
     exec setpriv --reuid 65534 --regid 65534 --clear-groups bash /mnt/day' || die "an ordinary user's day"

@@ -11,7 +11,8 @@ aged() {
 expiry() { date +%s -d "$(q cert show "$1" | sed 's/.*expires //')"; }
 is_fresh() { [ "$(expiry "$1")" -gt $(($(date +%s) + 23 * 3600)) ]; }
 reported() { q status -C a --json | grep -E "\"$1\": $(expiry "$2")\b"; }
-trap 'code=$?; for dir in client a; do q down --force --dir $dir || true; done; set +e; (exit $code); cleanup' EXIT
+stop_all() { for dir in client a; do q down --force --dir $dir || true; done; }
+trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
 
 q init --dir a --address "$(addr 1)" >/dev/null
 q join "$(q token create -C a --role admin)" --dir client
@@ -65,7 +66,9 @@ expect 1 "no unencrypted private key" q "${plain[@]}" --identity a/tls/ca.crt --
 expect 1 "needs the role node" q "${plain[@]}" --identity young.pem --validate
 q "${plain[@]}" --identity a/tls/node.pem --validate
 must_fail test -e plain
-JOURNAL_STREAM=$(touch journal && stat -c %d:%i journal) "$QFS" "${plain[@]}" --identity a/tls/node.pem 2>>journal &
+touch journal
+stream=$(stat -c %d:%i journal)
+JOURNAL_STREAM=$stream "$QFS" "${plain[@]}" --identity a/tls/node.pem 2>>journal &
 until_ok 30 q status -C "$(addr 2)" --identity young.pem
 expect 4 "no node holds the CA" q cert renew -C "$(addr 2)" young.pem
 expect 1 "needs a cluster made by" q token create -C "$(addr 2)" --identity old-admin.pem
