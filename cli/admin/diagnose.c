@@ -79,7 +79,8 @@ static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
                 "space or "
                 "keep fewer snapshots\n",
                 io_date((int64_t)expired_at, date));
-    if (retained && facts_number(leader, STATUS_DISK_FULL))
+    /* Large writes already fail before a disk counts as full. */
+    if (retained && (facts_number(leader, STATUS_DISK_FULL) || retained > facts_number(leader, STATUS_DISK_AVAIL)))
         fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
                 size_text(retained, size));
 }

@@ -52,6 +52,7 @@ static bool expire_oldest(struct kv_server *s)
     uint32_t oldest = totals.retained ? kv__named_oldest_scheduled(s->store) : 0;
     if (!oldest) explain(s, &totals, now);
     if (!oldest || !confirmed) return oldest != 0;
+    if (node_hand_over(s->node)) return true; /* Only this node's disk lacks the space. */
     trace_warn(s->trace, "the disks are full: deleting the oldest scheduled snapshot");
     e->deleting = oldest;
     e->term = s->term;

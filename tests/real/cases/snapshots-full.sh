@@ -25,5 +25,25 @@ q snapshot create precious
 must_fail put 25 2>"$WORK/err"
 grep -q "snapshot list" "$WORK/err" || die "$(cat "$WORK/err")"
 q snapshot list | grep -q '^precious ' || die "a manual snapshot was deleted"
+for i in 1 2 3; do mount -o remount,size=72m "$D/n$i"; done
+until_ok 90 put 25
+has_room() { [ "$(field "$(leader)" disk_full)" = 0 ]; }
+until_ok 30 has_room
+q status 2>&1 | grep -q "snapshots retain .* snapshot list" || die "status does not point to the snapshots on a nearly full disk"
 q snapshot delete precious
 until_ok 90 put 5
+
+say "a leader whose own disk cannot hold the reservations hands over and keeps the history"
+for i in 1 2 3; do mount -o remount,size=200m "$D/n$i"; done
+mkdir "$M"
+mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
+until_ok 30 fallocate -l 40M "$M/reserved"
+q snapshot schedule --weekly 1
+until_ok 30 sh -c "'$QFS' snapshot list | grep -q '^weekly-'"
+put 1
+short=$(leader)
+fallocate -l "$(($(df --output=avail "$D/n$short" | tail -1) - 30000))K" "$D/n$short/foreign"
+has_weekly() { q snapshot list | grep -q '^weekly-'; }
+has_reacted() { [ "$(leader)" != "$short" ] || ! has_weekly; }
+until_ok 30 has_reacted
+has_weekly || die "a snapshot was deleted although the other nodes have space"
