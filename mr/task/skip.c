@@ -4,10 +4,12 @@
  * beginning of its input, is no matter of records: the task fails as it would have without this.
  *
  * After a bad record, the search goes on from there, so its cost is linear. That would blame good records if the program
- * needs earlier ones, so the 2nd, 4th, 8th ... and last finds are checked from the start of the task. If one does not
- * hold, the search starts over and runs from the start for every record. */
+ * needs earlier ones, so finds are checked from the start of the task: the first 16, each that fails in a new way, the
+ * 32nd, 64th ... and the last. If one does not hold, the search starts over and runs from the start for every record.
+ * A run can check only one find, because it ends there, so checking them all would be quadratic. */
 #include "mr/task/skip.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -37,6 +39,9 @@ bool mr__skipped(const struct skip *s, uint64_t off)
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
 #define HEAD_BYTES     28u /* that in_child() puts before the result */
+
+#define CHECKED_FINDS  16u
+#define CHECKED_ERRORS 16u
 
 struct attempt {
     const struct skip_options *o;
@@ -99,6 +104,7 @@ struct search {
     bool from_start;       /* every run starts with the task */
     struct skip_range bad; /* the last find */
     uint64_t passed, gap;  /* for a command: the good records before it, in all and since the previous one */
+    uint32_t errors[CHECKED_ERRORS], errors_n; /* checksums of the distinct errors so far */
 };
 
 /* 1: it fails on the records from `first` up to `limit`, 0: it does not, or an error. */
@@ -229,6 +235,26 @@ static void add(struct search *s)
     if (s->lines.n > LIST_BYTES) mr__fmt(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
+/* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
+static bool is_new_error(struct search *s)
+{
+    struct slice why = buf_slice(&s->r->why);
+    uint32_t error = 0;
+    for (size_t i = 0; i < why.n; i++)
+        if (s->o->command || !isdigit(why.p[i])) error = crc32c(error, why.p + i, 1);
+    for (uint32_t i = 0; i < s->errors_n; i++)
+        if (s->errors[i] == error) return false;
+    if (s->errors_n == CHECKED_ERRORS) return false;
+    s->errors[s->errors_n++] = error;
+    return true;
+}
+
+static bool needs_check(struct search *s)
+{
+    size_t number = s->skip->n + 1;
+    return is_new_error(s) || number <= CHECKED_FINDS || __builtin_popcountll(number) == 1 || number > s->o->max;
+}
+
 enum { NONE_FOUND, TRY_AGAIN, TOO_MANY };
 
 static int start_over(struct search *s)
@@ -249,7 +275,7 @@ static int sweep(struct search *s)
         add(s);
         if (s->from_start) return TRY_AGAIN;
         if ((rc = find_next(s)) != 1) break;
-        checked = __builtin_popcountll(s->skip->n + 1) == 1 || s->skip->n == s->o->max;
+        checked = needs_check(s);
         if (checked && (rc = holds_from_start(s)) == 0) return start_over(s);
     }
     if (rc < 0 || checked) return rc < 0 ? rc : TRY_AGAIN;

@@ -232,6 +232,12 @@ class Cost(JobCase):
         mapper = "awk '/define/ { known = 1 } /BAD/ || !known { exit 1 } 1'"
         self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=9"), b"define\n" + b"use\n" * 4)
 
+    def test_a_single_record_that_needs_an_earlier_one_is_kept(self):
+        for before, status in (2, 1), (10, 1), (18, 2):
+            write("in", "define\n" + "BAD\n" * before + "use\nBAD\nBAD\n")
+            mapper = f"awk '/define/ {{ known = 1 }} /BAD/ {{ exit 1 }} !known {{ exit {status} }} 1'"
+            self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=99"), b"define\nuse\n")
+
     def test_bad_records_in_several_files_of_a_task(self):
         for n in range(64):
             write(f"in/{n:02}", f"{n}\nBAD\n" if n in (0, 1, 3) else f"{n}\n")
