@@ -8,11 +8,24 @@
 
 #define REASON_BYTES   500U
 #define FAILURES_BYTES 2048U /* The job's stderr directory has the rest. */
+#define HOSTS_BYTES    200U
+
+static void note_host(struct buf *hosts, const char *host)
+{
+    struct buf all = {0}, one = {0};
+    mr__fmt(&all, ", %.*s,", (int)hosts->n, hosts->n ? (const char *)hosts->p : "");
+    mr__fmt(&one, ", %s,", host);
+    if (hosts->n < HOSTS_BYTES && !memmem(all.p, all.n, one.p, one.n))
+        mr__fmt(hosts, "%s%s", hosts->n ? ", " : "", host);
+    buf_free(&all);
+    buf_free(&one);
+}
 
 void mr__notices_failure(struct notices *n, const struct task_result *result, const char *host)
 {
     struct slice reason = buf_slice(&result->why);
     struct buf kind = {0}, text = {0};
+    note_host(&n->hosts, host);
     if (n->failures.n >= FAILURES_BYTES) return;
     reason.n = min_u64(mr__find(reason, '\n'), REASON_BYTES);
     /* Errors that differ only in a number, such as an offset, are of one kind. */
@@ -32,7 +45,7 @@ static size_t total_bytes(const struct notices *n) { return (n->warnings ? n->wa
 static void take(struct notices *n, bool repeat, struct buf *lines)
 {
     if (n->warnings) mr__warnings_group(buf_slice(n->warnings), &n->shown, repeat, lines);
-    mr__warnings_group(buf_slice(&n->failures), &n->shown, repeat, lines);
+    if (repeat || !n->holds_failures) mr__warnings_group(buf_slice(&n->failures), &n->shown, repeat, lines);
     n->seen_bytes = total_bytes(n);
     n->due = 0;
 }
@@ -50,5 +63,6 @@ void mr__notices_rest(struct notices *n, struct buf *lines) { take(n, true, line
 void mr__notices_free(struct notices *n)
 {
     buf_free(&n->failures);
+    buf_free(&n->hosts);
     buf_free(&n->shown);
 }

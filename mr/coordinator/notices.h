@@ -1,7 +1,8 @@
 /* notices.h - decides when a running job prints its warnings and its failed attempts.
  *
  * Both are held for a few seconds, so that similar ones share a line. A kind that was printed once is not printed again
- * before the job ends. The callers pass the time, so nothing here reads a clock or writes. */
+ * before the job ends. Only JSON output has the failed attempts of a job that may still succeed. The callers pass the
+ * time, so nothing here reads a clock or writes. */
 #ifndef QFS_MR_COORDINATOR_NOTICES_H
 #define QFS_MR_COORDINATOR_NOTICES_H
 
@@ -12,6 +13,8 @@
 struct notices {
     const struct buf *warnings; /* the job's list (warning.h); borrowed, may be NULL */
     struct buf failures, shown; /* lists of the same form */
+    struct buf hosts;           /* on which attempts failed, separated by commas */
+    bool holds_failures;        /* until mr__notices_rest() */
     size_t seen_bytes;          /* of the first two lists, when lines were last taken */
     uint64_t due;               /* 0: nothing is held */
 };
@@ -19,7 +22,7 @@ struct notices {
 /* Records an attempt that failed on `host`. Attempts with the same error on the same host count as one. */
 void mr__notices_failure(struct notices *n, const struct task_result *result, const char *host);
 
-/* Drops the failed attempts that were not printed, because the job's own error is about to describe them. */
+/* Drops the failed attempts that were not printed, because the job has succeeded or its own error describes them. */
 void mr__notices_drop_failures(struct notices *n);
 
 /* Appends the lines that are due at `now`. */

@@ -124,7 +124,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .maps = (uint32_t)plan->splits_n,
                            .reduces = r->job.reducers,
                            .total = plan->bytes,
-                           .notices.warnings = &plan->warnings,
+                           .notices = {.warnings = &plan->warnings, .holds_failures = !r->o->json},
                            .began = mr__now()};
     p->printed = p->began;
     if (p->json) {
@@ -308,7 +308,9 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
 {
     struct buf b = {0};
     const uint64_t *n = c->built_in;
+    const struct buf *hosts = &p->notices.hosts;
 
+    if (!p->json) mr__notices_drop_failures(&p->notices);
     mr__progress_warnings(p);
     mr__progress_clear(p);
     p->bytes = n[MR_INPUT_BYTES];
@@ -333,6 +335,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
         if (f->failed || f->lost)
             mr__fmt(&b, "; %u attempt%s failed, %u %s lost with workers", f->failed, s_of(f->failed), f->lost,
                     f->lost == 1 ? "was" : "were");
+        if (hosts->n) mr__fmt(&b, " (failures on %.*s; --json shows the errors)", (int)hosts->n, hosts->p);
         mr__fmt(&b, "\n");
     }
     print(1, &b);

@@ -142,10 +142,10 @@ check_end(s, "resized", "a window that changes")
 print("a window that changes ... ok")
 
 # What is said meanwhile has a line of its own.
-s, code = on_terminal(slow("noted", "--map", "sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || exit 9; cat"), 80)
-assert code == 0 and any(re.match(r"warning: a map task was retried .*exited with status 9$", l) for l in s.lines), s.lines
+s, code = on_terminal(slow("noted", "--map", "sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || { kill -9 $(ps -o ppid= $PPID); exit 9; }; cat"), 80)
+assert code == 0 and any(re.match(r"warning: a worker on .* was killed by signal 9 .Killed.$", l) for l in s.lines), s.lines
 assert any(f == "" for _, f in s.frames)
-assert re.match(r"noted: .*; 1 attempt failed, 0 were lost with workers$", s.lines[-1]) and s.line == [], s.lines
+assert re.match(r"noted: .*; 0 attempts failed, 1 was lost with workers$", s.lines[-1]) and s.line == [], s.lines
 assert not [l for l in s.lines if re.search(" workers?  ", l)], s.lines
 print("a note while the bar is shown ... ok")
 

@@ -230,7 +230,10 @@ class Messages(WorkerCase):
 
     def test_a_repeated_error_is_printed_once_with_its_host(self):
         flaky = "--map=[ $MR_ATTEMPT = 2 ] || exit 9", "--reducers=0"
-        self.job(*flaky, "--attempts=3", how="--workers=2", warning=f"retried .* on {HOST} failed")
+        self.job(*flaky, "--attempts=3", how="--workers=2")
+        self.assertNotIn("status 9", self.said)
+        self.assertIn(f"(failures on {HOST};", self.said)
+        self.job(*flaky, "--attempts=3", "--json", how="--workers=2", warning=f"retried .* on {HOST} failed")
         self.assertLessEqual(self.said.count("status 9"), 1)
         self.job(*flaky, "--attempts=2", how="--workers=2", status=1)
         self.assertEqual(self.said.count("status 9"), 1)
