@@ -97,9 +97,12 @@ mr_sources = files(
   'worker/fetch.c',
   'worker/follow.c',
   'worker/gather.c',
+  'worker/held.c',
   'worker/launched.c',
+  'worker/link.c',
   'worker/runner.c',
   'worker/slots.c',
+  'worker/tasks.c',
   'worker/workdir.c',
   'worker/worker.c',
 )
