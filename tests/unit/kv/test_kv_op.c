@@ -219,7 +219,7 @@ static void entries_and_numbers(void **state)
     while (kv_dirent_next(&rd, &name, &attr)) {}
     assert_true(rd.bad);
     buf_clear(&b);
-    struct kv_statfs s = {1, 2, {3, 4, 5}}, back;
+    struct kv_statfs s = {1, 2, {3, 4, 5}, {6, 7}}, back;
     kv__statfs_encode(&s, &b);
     assert_int_equal(kv_statfs_decode(buf_slice(&b), &back), 0);
     assert_true(back.total == 1 && back.avail == 2 && back.used.files == 3 && back.used.dirs == 4 &&
@@ -252,7 +252,7 @@ static void attributes_are_small(void **state)
 static void frames_round_trip(void **state)
 {
     struct buf b = {0};
-    struct kv__hello h = {1, 2, 3}, h2;
+    struct kv__hello h = {1, 2, 3, 0}, h2;
     kv__hello_encode(&h, &b);
     assert_int_equal(kv__hello_decode(buf_slice(&b), &h2), 0);
     assert_true(h2.version == 1 && h2.cluster == 2 && h2.session == 3);
