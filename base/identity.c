@@ -28,14 +28,20 @@ bool identity_name_valid(const char *name)
     return name[0] && strlen(name) <= IDENTITY_NAME_MAX;
 }
 
+/* An empty text, "." and ".." are not names. */
+static bool starts_with_name(const char *path)
+{
+    for (unsigned dots = 0; dots < 2 && *path == '.'; dots++) path++;
+    return *path && *path != '/';
+}
+
 bool identity_confine(struct identity *id, const char *path)
 {
     if (id->role != ROLE_READ_ONLY && id->role != ROLE_READ_WRITE) return false;
     if (path[0] != '/' || strlen(path + 1) > IDENTITY_VOLUME_MAX) return false;
     for (const char *p = path; *p; p++) {
-        size_t length = strcspn(p + 1, "/");
         if ((unsigned char)*p < ' ' || *p == '\x7f') return false;
-        if (*p == '/' && length <= 2 && strspn(p + 1, ".") == length) return false;
+        if (*p == '/' && !starts_with_name(p + 1)) return false;
     }
     memcpy(id->volume, path + 1, strlen(path));
     return true;

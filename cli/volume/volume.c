@@ -134,6 +134,8 @@ static int set(struct volumes *v, const char *path, struct fs_amount limit, uint
 {
     struct kv_op op = {.code = KV_VOLUME_SET, .len = limit.bytes, .off = limit.files, .flags = which};
     int err = volumes_walk(v, slice_str(path), false, &op.ino);
+    if (!err) err = cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+    op.flags = 0; /* waits for write-back mounts */
     return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 

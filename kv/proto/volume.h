@@ -4,7 +4,8 @@
 
 #include "fs/fs.h"
 
-enum { KV_VOLUME_BYTES = 1, KV_VOLUME_FILES = 2 }; /* VOLUME_SET: the limits to change */
+/* VOLUME_SET: the limits to change. Without any, it waits until every write-back mount obeys the current limits. */
+enum { KV_VOLUME_BYTES = 1, KV_VOLUME_FILES = 2 };
 enum { KV_VOLUME_ONLY_ONE = 1 };                    /* VOLUME_LIST */
 
 /* An element of the reply to VOLUME_LIST. An empty reply ends the list. */

@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "kv/store/query.h"
+#include "kv/store/volumes.h"
 
 #define DIRENT_BYTES_MIN 24u   /* A READDIR entry takes at least this much of a page. */
 #define SNAPSHOT_RECALLS 4096u /* A snapshot recalls this many leases of a holder at a time. */
@@ -102,10 +102,11 @@ static void check_snapshot(struct search *s)
     }
 }
 
-/* A new limit applies to every later call, so no holder may go on writing under the old one. */
+/* A nearly full volume gets no new exclusive leases, so this wait ends even if a holder is busy. */
 static void check_volume(struct search *s, uint64_t volume)
 {
     struct kv__holder holder = {0};
+    if (!kv__volume_nearly_full(&s->st->fs, volume)) return;
     while (kv__holder_next(s->st->map, holder.session, &holder))
         for (uint64_t ino = 0; (ino = kv__lease_next_exclusive(s->st->map, &holder, ino));)
             if (fs_volume_of(&s->st->fs, ino) == volume) check_inode(s, ino, KV_ACCESS_READ);
@@ -120,7 +121,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
     if (op->code == KV_SNAPSHOT_OPEN || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s);
-    if (op->code == KV_VOLUME_SET && op->ino) check_volume(&s, op->ino);
+    if (op->code == KV_VOLUME_SET && !op->flags) check_volume(&s, op->ino);
     return s.found;
 }
 

@@ -130,6 +130,7 @@ static void a_lower_limit_stops_a_holder_at_once(void **state)
     assert_int_equal(r.a.took_ns, 0);
     const struct kv_op lower = {.code = KV_VOLUME_SET, .ino = volume, .len = KIB, .flags = KV_VOLUME_BYTES};
     assert_int_equal(rig_call(&r.kv, lower), 0);
+    assert_int_equal(rig_call(&r.kv, (struct kv_op){.code = KV_VOLUME_SET, .ino = volume}), 0);
     assert_int_equal(rig_call(&r.a, appending(file, 1)), -EDQUOT);
     assert_int_equal(usage_of(&r, volume).used.bytes, KIB);
     assert_int_equal(rig_call(&r.a, (struct kv_op){.code = KV_SETATTR, .ino = file, .flags = FS_SET_SIZE}), 0);
