@@ -69,6 +69,3 @@ on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; te
     test ! -e /etc/quorumfs.enabled; rmdir /mnt/quorumfs; cksum /var/lib/quorumfs/meta >meta.sum'
 on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data'; cksum /var/lib/quorumfs/meta | cmp - meta.sum"
 expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
-
-say "the generator orders that mount after quorumfs-mounts.service"
-on 3 '"$TOP/packaging/quorumfs-generator" /run/generated; grep After=quorumfs-mounts "/run/generated/mnt-my\x20data.mount.d"/*'

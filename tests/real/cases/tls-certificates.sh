@@ -48,6 +48,21 @@ q cert issue --ca middle --name below --role read-only --out below.pem
 cat own.crt >>below.pem
 expect 0 "^--identity$" q kv -C "$C" get key --identity below.pem
 
+say "a new CA may have the subject of the old one, in either order, even if the old one has expired"
+mkdir next
+(
+    cd next
+    openssl req -x509 -newkey rsa:2048 -nodes -keyout own.key -subj /CN=own -days 400 -out own.crt 2>/dev/null
+    sign admin.pem /OU=quorumfs:admin/CN=next 365
+    faketime -f -9d openssl req -x509 -newkey ed25519 -nodes -keyout old.key -subj /CN=own -days 1 -out old.crt
+)
+cat next/old.crt own.crt next/admin.pem >next.pem
+expect 1 "does not trust|TLS failed" q kv -C "$C" get key --identity next.pem
+cat next/own.crt >>node.pem
+kill -HUP "$(pid_of 1)"
+logged n1 "reloaded the identity"
+for identity in admin next; do expect 0 "^--identity$" q kv -C "$C" get key --identity $identity.pem; done
+
 say "unusable identities"
 unusable() { QUORUMFS_IDENTITY=$1 expect 1 "cannot use the identity $1: .*$2" q status -C "$C"; }
 unusable missing.pem "No such file"

@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# limit: 120
+# The package's units and generator order a mount after the node, without a cycle when the node's own disk is a network
+# device. Nothing is started.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+command -v systemd-analyze >/dev/null || skip "this case needs systemd-analyze"
+mkdir units
+for file in "$TOP"/debian/*.service; do
+    name=${file##*/}
+    sed 's|/usr/libexec/quorumfs/[a-z-]*|/bin/true|' "$file" >"units/${name/quorumfs.quorumfs/quorumfs}"
+done
+mount_unit() { printf '[Mount]\nWhat=%s\nWhere=%s\nType=%s\nOptions=_netdev\n' "${@:2}" >"units/$1"; }
+mount_unit var-lib-quorumfs.mount /dev/sdb /var/lib/quorumfs ext4
+mount_unit 'mnt-my\x20data.mount' /etc/quorumfs '/mnt/my data' quorumfs
+cat >fstab <<'F'
+/dev/sdb /var/lib/quorumfs ext4 _netdev 0 0
+/etc/quorumfs /mnt/my\040data quorumfs _netdev,nowait 0 0
+/srv/cluster /mnt/local quorumfs noauto 0 0
+F
+LIBMOUNT_FSTAB=fstab "$TOP/packaging/quorumfs-generator" units
+[ "$(grep -rlx After=quorumfs-mounts.service units)" = 'units/mnt-my\x20data.mount.d/quorumfs.conf' ] ||
+    die "the generator ordered the wrong mounts: $(ls units)"
+
+has_cycle() {
+    SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no "$PWD/units/mnt-my\x20data.mount" "$PWD/units/quorumfs.service" 2>&1 |
+        grep 'ordering cycle'
+}
+must_fail has_cycle
+
+say "the check notices a cycle"
+sed -i 's/^Before=.*/Wants=remote-fs-pre.target\nBefore=remote-fs-pre.target/' units/quorumfs-mounts.service
+has_cycle
