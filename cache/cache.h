@@ -11,7 +11,7 @@
 #define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
 #define CACHE_HOST_MAX  64u
 
-/* The hooks must not call the cache. All but `locate` are required. */
+/* The hooks must not call the cache. All but `locate` and `committed` are required. */
 struct cache_hooks {
     void *arg;
     /* Makes the kernel forget the inode's attributes. Returns false if a reply in flight could still install them. */
@@ -22,6 +22,8 @@ struct cache_hooks {
     void (*shrunk)(void *arg);
     /* For an inode whose name the cache has forgotten: stores a name and returns its directory, or returns 0. */
     uint64_t (*locate)(void *arg, uint64_t ino, char name[FS_NAME_MAX + 1]);
+    /* The changes up to this value of cache_last_change() are committed, or have been reported to lost(). */
+    void (*committed)(void *arg, uint64_t change);
 };
 
 /* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
@@ -77,6 +79,17 @@ bool cache_lend_name(struct cache *c, const struct fs_attr *attr);
 /* Counts the current size of the caller's own tables against the memory limit, up to 1/CACHE_CHARGE_SHARE of it. */
 #define CACHE_CHARGE_SHARE 4u
 void cache_charge(struct cache *c, uint64_t bytes);
+
+/* A number that covers all changes that have completed locally. It never decreases. */
+uint64_t cache_last_change(const struct cache *c);
+/* Two steps empty the cache while calls continue. Each is repeated until it returns true. The first waits until
+ * `change` is committed and the kernel's names have timed out. After the second, all calls go to the cluster. */
+bool cache_prepare_pause(struct cache *c, uint64_t change);
+bool cache_pause(struct cache *c);
+/* Undoes both steps. In a new cache, it voids the leases of the session's previous cache. */
+void cache_unpause(struct cache *c);
+void cache_save_losses(const struct cache *c, struct buf *out);
+void cache_load_losses(struct cache *c, struct reader *in);
 
 struct cache_stats {
     uint64_t hits, misses; /* queries about inodes */

@@ -5,6 +5,7 @@ cache_sources = files(
   'entry.c',
   'epoch.c',
   'forward.c',
+  'handover.c',
   'kernel.c',
   'local.c',
   'loss.c',

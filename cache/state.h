@@ -166,6 +166,7 @@ struct cache {
     uint64_t now;  /* read at the start of each call and callback */
     uint64_t root; /* the directory that the mount shows */
     bool retired, freeing;
+    bool paused; /* no epoch is opened (handover.c) */
     struct kv_replica *replica;
     struct fs *fs;
     struct entries entries;

@@ -28,6 +28,7 @@ void cache__stream_settle(struct cache *c, uint64_t number)
     struct stream *s = &c->stream;
     s->committed = max_u64(s->committed, number);
     check(s->committed <= s->sent);
+    if (c->config.hooks.committed) c->config.hooks.committed(c->config.hooks.arg, s->committed);
     list_for_each_safe(link, next, &s->chunks)
     {
         if (chunk_of(link)->number > s->committed) break;

@@ -11,6 +11,7 @@
 
 #include "cli/identity.h"
 #include "cli/mount/mount_record.h"
+#include "cli/mount/mount_succession.h"
 #include "cli/proc.h"
 #include "cli/setup/setup.h"
 #include "cli/up.h"
@@ -88,6 +89,7 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
     bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, wait_ms);
     if (!gone && (force || !writeback)) {
         if (writeback) fail(0, "killing the mount process %d; changes that it has not stored are lost", pid);
+        succession_forbid(pid);
         gone = exits_on(pid, SIGKILL, fd, NODE_STOP_MS);
     }
     close(fd);

@@ -31,6 +31,8 @@ cli_sources = cli_common + files(
   'mount/mount_options.c',
   'mount/mount_process.c',
   'mount/mount_record.c',
+  'mount/mount_succession.c',
+  'mount/mount_upgrade.c',
   'mount/mount_upkeep.c',
   'mr/mr.c',
   'mr/mr_format.c',

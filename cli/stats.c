@@ -81,6 +81,9 @@ static void print_table(const json_t *now, const json_t *before)
     printf("mode         %s, mounted for %.0f s, %.0f requests waiting\n",
            json_is_true(json_object_get(now, "writeback")) ? "write-back" : "default", number(now, "uptime_ms") / 1e3,
            number(now, "waiting_requests"));
+    if (number(now, "restarts") + number(now, "upgrades") > 0)
+        printf("process      %.0f restarts after a crash, %.0f upgrades; the other figures start at the last one\n",
+               number(now, "restarts"), number(now, "upgrades"));
     const char *reason = json_string_value(json_object_get(now, "waiting_reason"));
     if (reason) printf("WAITING      %s\n", reason);
     printf("cache        %.1f of %.0f MiB, hit rate %.1f %% of %.0f queries\n", number(now, "cache_bytes") / MIB,

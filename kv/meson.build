@@ -1,6 +1,7 @@
 kv_sources = files(
   'client/client.c',
   'client/client_conn.c',
+  'client/client_handover.c',
   'client/client_reach.c',
   'client/client_status.c',
   'client/client_waiting.c',
@@ -11,6 +12,7 @@ kv_sources = files(
   'lock/codec.c',
   'lock/deadlock.c',
   'lock/file.c',
+  'lock/handover.c',
   'lock/poll.c',
   'lock/request.c',
   'lock/rows.c',

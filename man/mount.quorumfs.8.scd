@@ -10,6 +10,8 @@ mount.quorumfs - mount a quorumfs cluster
 
 *quorumfs mount* [*-fsv*] [*-o* _OPTIONS_] _CLUSTER_[:/_PATH_] _MOUNTPOINT_
 
+*quorumfs mount --upgrade* _MOUNTPOINT_
+
 # DESCRIPTION
 
 _CLUSTER_ is a comma-separated list of _HOST_:_PORT_ addresses, or a directory made by *quorumfs
@@ -38,6 +40,10 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *--pidfile* _FILE_
 	Write the process id to _FILE_ and keep it locked until the process exits.
+
+*--upgrade*
+	Replace the process of a running mount with the program that is now installed at the path from
+	which it was started. No call fails. If that program cannot take over, the old process continues.
 
 *--trace*
 	Log every request.
@@ -94,6 +100,10 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *nowait*
 	Mount at once, and let operations wait until the cluster answers. This excludes *wait* and *bg*.
+
+*norestart*, *restart*
+	Whether a new process takes over if the background process is killed or crashes. The default
+	is *restart*.
 
 *bg*, *fg*
 	With *bg*, the command succeeds after the wait even if the cluster has not answered, and a

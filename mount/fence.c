@@ -11,34 +11,35 @@
 
 struct former_holder {
     struct list link;
-    uint64_t handle;
-    uint32_t pid;
-    bool warned; /* one of its calls has failed with EIO */
+    uint64_t slot;
 };
 
 static struct former_holder *holder_of(struct list *link) { return container_of(link, struct former_holder, link); }
 
 /* ---- former holders ---- */
 
+void mount__fence_restore_holder(struct mount *m, uint64_t slot)
+{
+    /* The handle may have been closed while its unlock was still in flight. */
+    if (!mount__slot_find(&m->ledger, mount__slot(&m->ledger, slot)->target)) return mount__slot_free(&m->ledger, slot);
+    struct former_holder *holder = xmalloc(sizeof *holder);
+    holder->slot = slot;
+    list_push_back(&m->locks.former_holders, &holder->link);
+}
+
 void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle)
 {
     struct mount *m = mount;
-    list_for_each(l, &m->handles)
-    {
-        /* The handle may have been closed while its unlock was still in flight. */
-        if ((uintptr_t)container_of(l, struct handle, link) != handle) continue;
-        struct former_holder *holder = xmalloc(sizeof *holder);
-        *holder = (struct former_holder){.handle = handle, .pid = pid};
-        list_push_back(&m->locks.former_holders, &holder->link);
-        return;
-    }
+    const struct slot slot = {.kind = SLOT_FORMER_HOLDER, .target = handle, .pid = pid};
+    mount__fence_restore_holder(m, mount__slot_new(&m->ledger, slot, NULL));
 }
 
 void mount__fence_remove_holders(struct mount *m, uint64_t handle)
 {
     list_for_each_safe(l, next, &m->locks.former_holders)
     {
-        if (holder_of(l)->handle != handle) continue;
+        if (mount__slot(&m->ledger, holder_of(l)->slot)->target != handle) continue;
+        mount__slot_free(&m->ledger, holder_of(l)->slot);
         list_remove(l);
         free(holder_of(l));
     }
@@ -58,7 +59,7 @@ static bool warn_caller(fuse_req_t req, bool again)
     bool refused = false;
     list_for_each(l, &m->locks.former_holders)
     {
-        struct former_holder *holder = holder_of(l);
+        struct slot *holder = mount__slot(&m->ledger, holder_of(l)->slot);
         if ((again || !holder->warned) && is_thread_of(fuse_req_ctx(req)->pid, holder->pid))
             refused = holder->warned = true;
     }
@@ -97,7 +98,7 @@ static bool fail(struct request *r)
 
 bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi)
 {
-    if (!fi || !mount__handle_of(fi)->fenced) return false;
+    if (!fi || !mount__slot_of(req, fi)->fenced) return false;
     warn_caller(req, false);
     mount__answer_err(req, -EIO);
     return true;
@@ -143,7 +144,7 @@ void mount__fence_session_lost(struct mount *m)
     if (kv_locks_session_lost(m->locks.client)) {
         trace_error(m->trace, "mount: this mount was unreachable and has lost its file locks; "
                               "files that are open now fail with EIO until they are reopened");
-        list_for_each(l, &m->handles) container_of(l, struct handle, link)->fenced = true;
+        list_for_each(l, &m->handles) mount__slot(&m->ledger, container_of(l, struct handle, link)->id)->fenced = true;
         list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;
         for (struct request *r; (r = next_pending_change(m));) mount__cancel(r);
     }

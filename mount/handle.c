@@ -14,20 +14,37 @@ static bool bypasses_page_cache(const struct mount *m, int flags)
     return m->kernel.direct_mmap || m->strict || access == O_WRONLY || (access == O_RDWR && flags & O_APPEND);
 }
 
-struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse_file_info *fi)
+static struct handle *add(struct mount *m, struct node *node)
 {
     struct handle *h = xcalloc(1, sizeof *h);
     h->node = node;
-    h->synchronous = fi->flags & O_DSYNC;
     list_push_back(&m->handles, &h->link);
     node->handles++;
-    fi->fh = (uint64_t)(uintptr_t)h;
+    return h;
+}
+
+struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse_file_info *fi)
+{
+    struct handle *h = add(m, node);
+    struct slot slot = {.kind = SLOT_FILE, .target = node->ino, .synchronous = fi->flags & O_DSYNC};
+    if (fi->flags & O_TRUNC) slot.change = cache_last_change(m->cache);
+    fi->fh = h->id = mount__slot_new(&m->ledger, slot, h);
     fi->direct_io = bypasses_page_cache(m, fi->flags);
     return h;
 }
 
-void mount__handle_free(struct handle *h)
+struct handle *mount__handle_restore(struct mount *m, uint64_t id)
 {
+    struct handle *h = add(m, mount__node_get(m, mount__slot(&m->ledger, id)->target));
+    h->id = id;
+    h->node->opens++;
+    mount__node_settle(m, h->node);
+    return h;
+}
+
+void mount__handle_free(struct mount *m, struct handle *h)
+{
+    mount__slot_free(&m->ledger, h->id);
     check(h->node->handles > 0);
     h->node->handles--;
     list_remove(&h->link);
@@ -36,5 +53,5 @@ void mount__handle_free(struct handle *h)
 
 void mount__handles_free(struct mount *m)
 {
-    list_for_each_safe(l, next, &m->handles) mount__handle_free(container_of(l, struct handle, link));
+    list_for_each_safe(l, next, &m->handles) mount__handle_free(m, container_of(l, struct handle, link));
 }

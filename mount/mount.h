@@ -29,6 +29,10 @@ struct mount_options {
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */
     const char *fsname;                /* what /proc/mounts shows as source, with type fuse.quorumfs */
     const struct trace *trace;
+    /* See restart.h. All of these may be zero. */
+    int ledger_fd;                     /* if the ledger names a device, its mount is taken over */
+    char *const *restart_argv;         /* the guard runs this program with these arguments after a crash */
+    const char *program;               /* describes this program in the reply to an upgrade */
 };
 
 struct mount;
@@ -45,7 +49,7 @@ dev_t mount_device(const char *point);
 /* Replaces the kernel flags of the mount at options->mountpoint. Returns 0 or a negative errno. */
 int mount_change_flags(const struct mount_options *options);
 
-/* Mounts (a dead mount of ours at the same place is unmounted first). The client is the caller's and must have been
+/* Mounts (a dead or restarted mount of ours at the same place is detached first). The client is the caller's and must have been
  * made with config.mount. 0, or a negative errno with a text in `why` that says what to do. */
 int mount_new(struct clock *clock, const struct mount_options *options, struct mount **out, struct buf *why);
 /* The client calls back into the mount: give these to its config (arg: the mount). Then hand the client over. */

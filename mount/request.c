@@ -1,6 +1,7 @@
 /* request.c - a FUSE request from its arrival to its reply. */
 #include "mount/caller/caller.h"
 #include "mount/caller/interrupt.h"
+#include "mount/kernel/caching.h"
 #include "mount/locks.h"
 
 #include <stdlib.h>
@@ -16,7 +17,10 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     reply = mount__alias_restore(r, reply, &aliased);
     if (mount__fence_reply(r, reply)) return;
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
-    if (reply->status >= 0 && kv_is_change(call->op.code)) r->must_complete = true;
+    if (reply->status >= 0 && kv_is_change(call->op.code)) {
+        r->must_complete = true;
+        mount__note_change(r);
+    }
     r->finish(r, reply);
 }
 

@@ -3,6 +3,7 @@
 #define QFS_MOUNT_STATE_H
 
 #include "mount/kernel/kernel.h"
+#include "mount/ledger.h"
 #include "mount/ops/offsets.h"
 #include "mount/request.h"
 #include "mount/session/root.h"
@@ -15,17 +16,9 @@
 
 struct handle {
     struct list link;                 /* mount.handles */
-    bool fenced;                      /* it was open when the mount lost its locks */
-    bool synchronous;                 /* O_SYNC or O_DSYNC; a COPY_FILE_RANGE request carries no open flags */
-    bool lost_changes;                /* write-back lost changes of the file, which close(2) reports */
+    uint64_t id;                      /* of its slot in the ledger, which has its flags */
     struct node *node;
 };
-
-/* Valid for regular files only: the fh of a directory is a struct dir. */
-static inline struct handle *mount__handle_of(const struct fuse_file_info *fi)
-{
-    return (struct handle *)(uintptr_t)fi->fh;
-}
 
 /* ---- files without a name (owed.c) ---- */
 
@@ -75,13 +68,33 @@ struct mount {
     struct moves moves;
     struct dir_offsets offsets;
     struct buf scratch;               /* directory replies are built here */
+    struct ledger ledger;
+    struct upgrade upgrade;
+    bool taken_over;                  /* from an earlier process */
+    char *const *restart_argv;
+    const char *program;
     pthread_t unmounter;
     bool unmounting;
 };
 
+/* The state of an open file or directory that outlives this process. */
+static inline struct slot *mount__slot_of(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    return mount__slot(&m->ledger, fi->fh);
+}
+
+/* Valid for regular files only: the object of a directory is a struct dir. */
+static inline struct handle *mount__handle_of(fuse_req_t req, const struct fuse_file_info *fi)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    return mount__slot_object(&m->ledger, fi->fh);
+}
+
 /* handle.c. mount__handle_new() sets fi->fh and fi->direct_io. */
 struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse_file_info *fi);
-void mount__handle_free(struct handle *h);
+struct handle *mount__handle_restore(struct mount *m, uint64_t id);
+void mount__handle_free(struct mount *m, struct handle *h);
 void mount__handles_free(struct mount *m);
 
 /* removed.c. For an operation that failed with ENOENT: returns true if *reply is the answer to use instead. */

@@ -87,6 +87,8 @@ static json_t *describe(const struct mount *m)
     uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
     set_count(root, "uptime_ms", uptime_ms);
+    set_count(root, "restarts", m->ledger.head->restarts);
+    set_count(root, "upgrades", m->ledger.head->upgrades);
     set_count(root, "waiting_requests", m->nactive - 1);
     json_object_set_new(root, "waiting_reason", describe_waiting(m));
     set_count(root, "cache_hits", cache.hits);

@@ -192,6 +192,7 @@ static const struct metric metrics[] = {
     {"volume_used_files", "gauge", per_volume, NULL, "Files and directories in the volume."},
     {"volume_limit_files", "gauge", per_volume, NULL, "The volume's limit on files and directories."},
     {"mounts", "gauge", plain, STATUS_MOUNTS, "Number of mounts with a session."},
+    {"mount_restarts", "gauge", plain, "mount_restarts", "Restarts after a crash, summed over the connected mounts."},
     {"clients", "gauge", plain, STATUS_CLIENTS, "Number of connected clients."},
     {"late_changes_total", "counter", plain, STATUS_LATE_CHANGES, "Write-back changes applied after a revocation."},
     {"rescued_changes_total", "counter", plain, STATUS_RESCUED_CHANGES, "Write-back changes not applied in place."},

@@ -9,6 +9,7 @@
 #include "cli/mount/mount_caller.h"
 #include "cli/mount/mount_process.h"
 #include "cli/mount/mount_record.h"
+#include "cli/mount/mount_upgrade.h"
 #include "cli/identity.h"
 #include "cli/options.h"
 #include "cli/scope.h"
@@ -16,6 +17,7 @@
 static const char usage[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
     "       mount -t quorumfs [-o OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
+    "       quorumfs mount --upgrade MOUNTPOINT\n"
     "\n"
     "Mounts a cluster and returns when the mount is ready. CLUSTER is a list HOST:PORT,HOST:PORT,...\n"
     "or a directory made by `quorumfs up`. With :/PATH, the mount shows only that directory.\n"
@@ -50,6 +52,7 @@ static const struct option_row options[] = {
     {"-t TYPE", OPTION_CHOICE, FIELD(type), .choices = "quorumfs " MOUNT_TYPE},
     {"--log FILE", OPTION_CALL, .help = "append log messages to FILE (default: syslog, or stderr in the foreground)", .call = take_log},
     {"--pidfile FILE", OPTION_TEXT, FIELD(args.pidfile), "write the process id to FILE and keep it locked until the process exits"},
+    {"--upgrade", OPTION_ON, FIELD(args.upgrade), "replace the process of a running mount with the installed program"},
     {"--trace", OPTION_ON, FIELD(args.config.mount.debug), "log every request"},
     {0},
 };
@@ -83,11 +86,16 @@ static void find_privileges(struct mount_args *a, const char *program)
         mount_config_request(&a->config, request);
 }
 
-static int parse_args(struct mount_args *a, int argc, char **argv)
+static int parse_args(struct mount_args *a, bool successor, int argc, char **argv)
 {
     struct parsed_line parsed;
     int code = parse_line(a, argc, argv, &parsed);
     if (code) return code;
+    if (a->upgrade) {
+        a->config.mount.mountpoint = parsed.count ? parsed.operands[0] : NULL;
+        bool alone = parsed.count == 1 && argc == (strcmp(argv[argc - 2], "--") == 0 ? 4 : 3);
+        return alone ? 0 : usage_error("mount", "--upgrade takes a mount point and nothing else");
+    }
     if (parsed.count < 2) return usage_error("mount", "CLUSTER and MOUNTPOINT are required");
     if (a->foreground && a->config.retry_in_background) return usage_error("mount", "-f and -o bg cannot be combined");
     if (a->config.remount && (a->foreground || a->pidfile || a->config.mount.debug))
@@ -95,6 +103,7 @@ static int parse_args(struct mount_args *a, int argc, char **argv)
     a->cluster_spec = parsed.operands[0];
     a->config.mount.mountpoint = parsed.operands[1];
     if (a->helper) find_privileges(a, argv[0]);
+    if (successor) mount_config_request(&a->config, (struct mount_privileges){0}); /* the kernel has the flags */
     return mount_config_finish(&a->config);
 }
 
@@ -113,14 +122,19 @@ static int remount(const struct mount_args *a)
     return err ? fail(EXIT_FAILED, "cannot remount %s: %s", point, err_text(err)) : EXIT_OK;
 }
 
-static int find_cluster(struct mount_args *a, struct cluster *cluster)
+static int find_role(struct mount_args *a, const struct cluster *cluster)
 {
     struct identity self = {0};
-    int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
-    if (!code) code = cluster_parse_with_path("mount", a->cluster_spec, cluster);
-    if (!code && !address_is_local(cluster->members[0].addr)) code = cli_identity(&self);
+    int code = address_is_local(cluster->members[0].addr) ? EXIT_OK : cli_identity(&self);
     if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = a->config.mount.shared_locks_only = true;
     return code;
+}
+
+static int find_cluster(struct mount_args *a, struct cluster *cluster)
+{
+    int code = a->config.identity ? cli_identity_select(a->config.identity) : EXIT_OK;
+    if (!code) code = cluster_parse_with_path("mount", a->cluster_spec, cluster);
+    return code ? code : find_role(a, cluster);
 }
 
 static int ask_location(const struct mount_args *a, const struct cluster *cluster, const char *path, char *located)
@@ -174,14 +188,23 @@ static int check_directory(const char *point)
     return fail(EXIT_FAILED, "cannot mount at %s: it is not a directory", point);
 }
 
-static int run(bool helper, int argc, char **argv)
+static int take_over(struct mount_args *a, struct succession *succession)
 {
-    struct mount_args a = {.helper = helper};
+    struct cluster cluster = {0};
+    int code = succession_resume(succession, a, &cluster);
+    if (!code) code = find_role(a, &cluster);
+    if (code) return code;
+    if (strcmp(succession->word, SUCCESSION_CHECK) != 0) return mount_process_run(a, &cluster, succession);
+    fputs(SUCCESSION_READY, stdout);
+    return EXIT_OK;
+}
+
+static int mount_cluster(struct mount_args a, struct succession *succession)
+{
     struct mount_options *o = &a.config.mount;
     struct cluster cluster = {0};
     char subdir[PATH_MAX], source[2 * PATH_MAX];
-    int code = parse_args(&a, argc, argv);
-    if (!code && !a.config.remount) code = find_cluster(&a, &cluster);
+    int code = a.config.remount ? 0 : find_cluster(&a, &cluster);
     if (code) return code;
     char *point = mount_point(o->mountpoint);
     if (!point && errno != ENOTCONN) return fail(EXIT_FAILED, "mount point %s: %s", o->mountpoint, err_text(-errno));
@@ -197,8 +220,22 @@ static int run(bool helper, int argc, char **argv)
     else if (!code && a.dry_run)
         code = check_directory(o->mountpoint);
     else if (!code)
-        code = mount_process_run(&a, &cluster);
+        code = mount_process_run(&a, &cluster, succession);
     free(point);
+    return code;
+}
+
+static int run(bool helper, int argc, char **argv)
+{
+    struct mount_args a = {.helper = helper};
+    struct succession succession;
+    succession_init(&succession, &argc, argv);
+    int code = parse_args(&a, succession.word != NULL, argc, argv);
+    if (!code && a.upgrade)
+        code = mount_upgrade_command(a.config.mount.mountpoint);
+    else if (!code)
+        code = succession.word ? take_over(&a, &succession) : mount_cluster(a, &succession);
+    succession_free(&succession);
     return code;
 }
 

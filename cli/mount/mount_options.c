@@ -56,6 +56,8 @@ static const struct option_row options[] = {
     {"nowait", OPTION_ON, FIELD(nowait), "mount at once, and let operations wait for the cluster"},
     {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
     {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
+    {"norestart", OPTION_ON, FIELD(norestart), "do not start a new mount process after a crash"},
+    {"restart", OPTION_OFF, FIELD(norestart), NULL},
     {"identity=FILE", OPTION_PATH, FIELD(identity), "connect with this TLS identity"},
     {"log=FILE", OPTION_PATH, FIELD(log), "append log messages to FILE"},
     {0},

@@ -20,12 +20,13 @@ struct mount_config {
     uint64_t read_from;         /* enum read_from */
     const char *log;
     const char *identity;
-    const char *subdir; /* as given; mount.subdir is the directory in effect */
+    const char *subdir;              /* as given; mount.subdir is the directory in effect */
     struct mount_privileges allowed; /* by allow_suid and allow_dev */
     struct mount_privileges denied;  /* by a final nosuid or nodev */
     bool soft;
     bool retry_in_background;
     bool nowait;
+    bool norestart;
     bool remount;
     bool names_user;          /* user=NAME was given */
     const char *remount_only; /* a given option that is valid only with remount */

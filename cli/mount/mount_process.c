@@ -1,6 +1,7 @@
 /* mount_process.c - the process that serves one mount. */
 #include "cli/mount/mount_process.h"
 
+#include <fcntl.h>
 #include <libgen.h>
 #include <stdarg.h>
 #include <sys/stat.h>
@@ -8,12 +9,15 @@
 
 #include "cli/mount/mount_log.h"
 #include "cli/mount/mount_record.h"
+#include "cli/mount/mount_upgrade.h"
 #include "cli/mount/mount_upkeep.h"
 #include "cli/setup/machine.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
 #define BACKGROUND_RETRY_MS 60000
+#define PIDFILE_ATTEMPTS    5
+#define PIDFILE_RETRY_MS    10
 
 struct process {
     const struct mount_args *args;
@@ -27,6 +31,10 @@ struct process {
     unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
     struct mount_log log;
     struct mount_upkeep upkeep;
+    struct succession *succession;
+    struct mount_upgrade upgrade;
+    char program[PATH_MAX + 64];
+    int pidfile_fd; /* or -1 */
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
     struct timer overdue;
@@ -90,6 +98,8 @@ static void finish(struct process *p)
 {
     if (p->closing) return;
     p->closing = true;
+    p->succession->ledger->ending = true;
+    mount_upgrade_stop(&p->upgrade);
     expect_exit(p);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
@@ -101,10 +111,24 @@ static void finish(struct process *p)
     mount_drain(p->mount, &p->drain);
 }
 
+static void fuse_readable(void *arg);
+
+static void update_watch(void *arg)
+{
+    struct process *p = arg;
+    bool wanted = !mount_paused(p->mount);
+    if (wanted == (p->watch != NULL)) return;
+    if (p->watch) io_watch_stop(p->watch);
+    p->watch = wanted ? io_watch_readable(p->loop, mount_fd(p->mount), fuse_readable, p) : NULL;
+}
+
 static void fuse_readable(void *arg)
 {
     struct process *p = arg;
-    if (!mount_ready(p->mount)) finish(p);
+    if (!mount_ready(p->mount)) return finish(p);
+    mount_upgrade_poll(&p->upgrade);
+    if (p->signalled) mount_upgrade_stop(&p->upgrade);
+    update_watch(p);
 }
 
 static void on_signal(void *arg, int signum)
@@ -117,7 +141,9 @@ static void on_signal(void *arg, int signum)
         finish(p);
     } else {
         expect_exit(p);
+        mount_upgrade_stop(&p->upgrade);
         mount_unmount(p->mount);
+        if (!p->closing) update_watch(p);
     }
     p->signalled = true;
 }
@@ -182,7 +208,7 @@ static void create_record(struct process *p, struct mount_record *record, const 
 {
     struct buf options = {0};
     mount_config_fixed(&p->args->config, &options);
-    int err = mount_record_create(record, dir, mount_device(p->args->config.mount.mountpoint), buf_slice(&options));
+    int err = mount_record_create(record, dir, p->succession->ledger->device, buf_slice(&options));
     if (err) trace_warn(&p->log.trace, "cannot register the mount in %s: %s", dir, err_text(err));
     buf_free(&options);
 }
@@ -214,16 +240,31 @@ static void start_serving(struct process *p)
     struct buf why = {0};
     struct mount_options o = p->args->config.mount;
     o.trace = &p->log.trace;
+    o.ledger_fd = p->succession->ledger_fd;
+    if (!p->args->foreground && !p->args->config.norestart)
+        o.restart_argv = succession_argv(p->succession, SUCCESSION_RESTARTED);
+    snprintf(p->program, sizeof p->program, "%s (quorumfs " QFS_VERSION ")", succession_program());
+    o.program = p->program;
     if (mount_new(io_clock(p->loop), &o, &p->mount, &why) != 0) {
         report(p, EXIT_FAILED, "cannot mount at %s: %.*s", o.mountpoint, (int)why.n, why.p);
         buf_free(&why);
         return;
     }
+    kv_client_publish_session(p->client, &p->succession->ledger->session);
     mount_start(p->mount, p->client);
-    p->watch = io_watch_readable(p->loop, mount_fd(p->mount), fuse_readable, p);
+    p->upgrade = (struct mount_upgrade){.clock = io_clock(p->loop),
+                                        .mount = p->mount,
+                                        .succession = p->succession,
+                                        .trace = o.trace,
+                                        .point = o.mountpoint,
+                                        .pidfile_fd = p->pidfile_fd,
+                                        .stepped = update_watch,
+                                        .arg = p};
+    update_watch(p);
     p->events = io_watch_readable(p->loop, mount_event_fd(p->mount), fuse_readable, p);
     create_records(p);
-    trace_info(&p->log.trace, "mounted %s (quorumfs " QFS_VERSION ")", o.fsname);
+    trace_info(&p->log.trace, "%s %s (quorumfs " QFS_VERSION ")", p->succession->word ? "took over" : "mounted",
+               o.fsname);
     daemon_ready(EXIT_OK, NULL);
     p->reported = true;
 }
@@ -295,6 +336,21 @@ static uint8_t mode_flags(const struct mount_options *o)
                      (o->subdir[0] ? KV_MOUNT_SUBDIR : 0));
 }
 
+/* The predecessor has blocked all signals, so that none is lost or fatal before its handler exists. */
+static void take_over(struct process *p)
+{
+    const struct mount_ledger *ledger = p->succession->ledger;
+    sigset_t none;
+    kv_client_report_restarts(p->client, ledger->restarts);
+    if (ledger->saved_size)
+        kv_client_continue(p->client, &ledger->position);
+    else
+        kv_client_succeed(p->client, ledger->session);
+    start_serving(p);
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
+}
+
 static void serve(struct process *p)
 {
     char name[512], host[128] = "?";
@@ -308,7 +364,7 @@ static void serve(struct process *p)
     struct kv_client_config config = {.addrs = addrs,
                                       .naddrs = p->cluster->n,
                                       .name = name,
-                                      .mount = true,
+                                      .mount = !p->succession->word,
                                       .mount_mode = mode_flags(&p->args->config.mount),
                                       .seed = io_random(),
                                       .trace = &p->log.trace,
@@ -318,13 +374,16 @@ static void serve(struct process *p)
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
     if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);
     mount_upkeep_start(&p->upkeep, p->loop, p->client, p->cluster, &p->log.trace);
+    p->upkeep.ledger = p->succession->ledger;
     io_on_signal(p->loop, SIGTERM, on_signal, p);
     io_on_signal(p->loop, SIGINT, on_signal, p);
     io_on_signal(p->loop, SIGUSR2, on_give_up, p);
     io_on_signal(p->loop, SIGHUP, on_hangup, p);
     io_on_signal(p->loop, MOUNT_FLUSH_SIGNAL, on_flush_signal, p);
     p->overdue = (struct timer){.fire = on_overdue, .arg = p};
-    if (p->args->config.nowait)
+    if (p->succession->word)
+        take_over(p);
+    else if (p->args->config.nowait)
         start_serving(p);
     else
         probe(p, p->args->config.wait_ms);
@@ -341,6 +400,12 @@ static void serve(struct process *p)
     io_loop_free(p->loop);
 }
 
+bool mount_hides(const char *point, const char *path)
+{
+    return strncmp(path, point, strlen(point)) == 0 && path[strlen(point)] == '/';
+}
+
+/* A successor that cannot open the file writes to the descriptor that it has inherited. */
 static void open_log(struct process *p)
 {
     const struct mount_config *config = &p->args->config;
@@ -350,11 +415,9 @@ static void open_log(struct process *p)
         return;
     }
     int err = mount_log_to_file(&p->log, config->log);
-    if (err) report(p, EXIT_FAILED, "cannot write the log file %s: %s", config->log, err_text(err));
-    /* Reopening a file below the mount point would make the process wait for itself. */
-    size_t length = strlen(config->mount.mountpoint);
-    if (strncmp(p->log.path, config->mount.mountpoint, length) == 0 && p->log.path[length] == '/')
-        p->log.path[0] = '\0';
+    if (err && !p->succession->word)
+        report(p, EXIT_FAILED, "cannot write the log file %s: %s", config->log, err_text(err));
+    if (mount_hides(config->mount.mountpoint, p->log.path)) p->log.path[0] = '\0';
 }
 
 /* The descriptor stays open, and so the file locked, until the process exits. */
@@ -362,20 +425,52 @@ static void lock_pidfile(struct process *p, const char *path)
 {
     pid_t holder = 0;
     int lock = pidfile_lock(path, &holder);
+    /* This mount is going to replace the restarted one, which may still have files to serve. */
+    if (lock == QE_BUSY && succession_is_restarted(holder, p->args->config.mount.mountpoint) && unlink(path) == 0)
+        lock = pidfile_lock(path, &holder);
+    if (lock >= 0) p->pidfile_fd = lock;
     if (lock == QE_BUSY)
         report(p, EXIT_FAILED, "a mount process with the pid file %s is already running (pid %d)", path, holder);
     else if (lock < 0)
         report(p, EXIT_FAILED, "cannot write the pid file %s: %s", path, err_text(lock));
 }
 
-int mount_process_run(const struct mount_args *args, const struct cluster *cluster)
+/* A command that looks at the file locks it for a moment. A new mount keeps it, and then replaces this one. */
+static void inherit_pidfile(struct process *p, const char *path)
 {
-    struct process p = {.args = args, .cluster = cluster};
+    int fd = p->succession->ledger->pidfile_fd;
+    bool reachable = !mount_hides(p->args->config.mount.mountpoint, path) && !p->succession->ledger->saved_size;
+    for (unsigned i = 0; fd < 0 && reachable && i < PIDFILE_ATTEMPTS; i++) {
+        if (i) pause_ms(PIDFILE_RETRY_MS);
+        fd = pidfile_lock(path, NULL);
+    }
+    if (fd >= 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0)
+        p->pidfile_fd = fd;
+    else
+        trace_warn(&p->log.trace, "the pid file %s does not name this process", path);
+}
+
+static int run_successor(struct process *p)
+{
+    p->reported = true;
+    open_log(p);
+    if (!p->succession->ledger->saved_size && !succession_admit_restart(p->succession, &p->log.trace))
+        return EXIT_FAILED;
+    if (p->args->pidfile) inherit_pidfile(p, p->args->pidfile);
+    serve(p);
+    return p->code;
+}
+
+int mount_process_run(const struct mount_args *args, const struct cluster *cluster, struct succession *succession)
+{
+    struct process p = {.args = args, .cluster = cluster, .succession = succession, .pidfile_fd = -1};
+    if (succession->word) return run_successor(&p);
     int err = args->foreground ? 0 : daemonize(NULL);
     if (err) return fail(EXIT_FAILED, "cannot start a background process: %s", err_text(err));
     open_log(&p);
     if (!p.code && args->pidfile) lock_pidfile(&p, args->pidfile);
     if (p.code) return p.code;
+    succession_begin(succession, args, cluster, p.log.path);
     /* A background process must not keep the filesystem of the caller's directory busy. */
     if (!args->foreground && args->config.mount.mountpoint[0] == '/' && chdir("/") != 0)
         trace_warn(&p.log.trace, "cannot change to the root directory: %s", err_text(-errno));

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "cli/mount/mount_succession.h"
 #include "cli/setup/renewal.h"
 #include "io/authority.h"
 
@@ -20,6 +21,7 @@ static void on_members(void *arg, const struct raft_member *members, uint32_t n)
     if (n == 0 || is_known(&u->cluster, members, n)) return;
     memcpy(u->cluster.members, members, n * sizeof *members);
     u->cluster.n = n;
+    if (u->ledger) succession_note_members(u->ledger, &u->cluster);
     if (!dir[0] || !machine_exists(dir) || access(machine_path(dir, "cluster").text, W_OK) != 0) return;
     int err = machine_write_members(dir, members, n);
     if (err) trace_warn(u->trace, "cannot store the new members in %s/cluster: %s", dir, err_text(err));

@@ -12,6 +12,7 @@ struct mount_upkeep {
     struct cluster cluster; /* with the members that the leader reported last */
     struct machine_path identities;
     struct renewal *renewal;
+    struct mount_ledger *ledger; /* gets the members for a successor; may be set after the start */
 };
 
 void mount_upkeep_start(struct mount_upkeep *u, struct io_loop *loop, struct kv_client *client,

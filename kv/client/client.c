@@ -248,7 +248,7 @@ static void pump_lane(struct kv_client *c, struct kv__lane *lane)
 
 static void submit(struct kv_client *c, struct kv_call *call);
 
-static void open_session(struct kv_client *c)
+void kv__client_open_session(struct kv_client *c)
 {
     c->opening = true;
     c->open_call = (struct kv_call){.done = opened, .arg = c};
@@ -262,7 +262,8 @@ static void open_session(struct kv_client *c)
 
 void kv__client_pump(struct kv_client *c)
 {
-    if (!list_empty(&c->lane.queue) && !c->session && !c->opening) open_session(c);
+    if (c->predecessor) return;
+    if (!list_empty(&c->lane.queue) && !c->session && !c->opening) kv__client_open_session(c);
     if (c->state == LINK_READY) {
         kv__watch_send(c);
         pump_lane(c, &c->free_lane);
@@ -359,7 +360,7 @@ static void session_lost(struct kv_client *c)
     clock_disarm(c->clock, &c->keep);
     answer_all(c, QE_SESSION, true);
     if (c->dead || c->closing) return;
-    if (!c->opening && c->config.mount) open_session(c);
+    if (!c->opening && c->config.mount) kv__client_open_session(c);
     if (c->config.session_lost) c->config.session_lost(c->config.arg);
 }
 
@@ -413,6 +414,7 @@ static void opened(struct kv_call *call, const struct kv_reply *reply)
         return;
     }
     c->session = reply->off;
+    if (c->published_session) *c->published_session = c->session;
     c->next_seq = 1;
     c->last_change = clock_now(c->clock);
     clock_arm(c->clock, &c->keep, c->last_change + keep_ns(c));
@@ -533,7 +535,7 @@ struct kv_client *kv_client_new(struct net *net, struct clock *clock, const stru
     c->config.addrs = NULL;     /* copied; the caller's may go */
     c->config.naddrs = 0;
     c->config.name = NULL;
-    if (c->config.mount) open_session(c);
+    if (c->config.mount) kv__client_open_session(c);
     return c;
 }
 
@@ -560,6 +562,7 @@ void kv_client_free(struct kv_client *c)
 {
     if (!c || c->dead) return;
     c->dead = true;
+    kv_client_free(c->predecessor);
     kv__link_close(c);
     kv__nearby_close(c);
     struct timer *timers[] = {&c->turn, &c->keep, &c->close_timer};

@@ -114,6 +114,9 @@ struct kv_client {
     /* the session */
     uint64_t session, next_seq;
     bool opening, keeping;
+    uint64_t *published_session;            /* may be NULL */
+    struct kv_client *predecessor;          /* closes the session of a crashed client; nothing is sent until then */
+    uint32_t restarts;                      /* of the mount process, for the cluster's status */
     struct kv_call open_call, keep_call, close_call;
     struct kv_call nobody;                  /* whose the changes are that were given up after they had been sent */
     struct timer keep;
@@ -131,6 +134,7 @@ struct kv_client {
 
 /* client.c */
 void kv__client_pump(struct kv_client *c);                  /* sends what can be sent */
+void kv__client_open_session(struct kv_client *c);
 void kv__client_unsent(struct kv_client *c);                /* the connection is gone: all in flight is unsent again */
 bool kv__client_wants(const struct kv_client *c);           /* does any call wait for an answer? */
 void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload);

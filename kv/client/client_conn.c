@@ -196,7 +196,7 @@ static bool reports_mode(const struct kv_client *c)
 
 void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version)
 {
-    struct kv__hello h = {.version = version, .cluster = c->cluster, .session = c->session};
+    struct kv__hello h = {.version = version, .cluster = c->cluster, .session = c->session, .restarts = c->restarts};
     if (conn == c->conn && reports_mode(c)) h.mount_mode = c->config.mount_mode;
     buf_clear(&c->out);
     kv__hello_encode(&h, &c->out);

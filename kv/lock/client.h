@@ -26,6 +26,7 @@ struct lock_holder {
     struct list link;
     struct kv_lock owner;
     uint64_t handle;
+    uint64_t token; /* from config.track(), or 0 */
 };
 
 enum lock_location {

@@ -59,6 +59,10 @@ struct kv_locks_config {
     void (*confirmed)(void *arg);
     /* Called by kv_locks_session_lost() for each owner and file with a lost lock. */
     void (*lost)(void *arg, uint32_t pid, uint64_t handle);
+    /* Optional. An owner holds a lock on a file from before it is told so until untrack() gets the result of track().
+     */
+    uint64_t (*track)(void *arg, uint32_t pid, uint64_t handle);
+    void (*untrack)(void *arg, uint64_t token);
     void *arg;
 };
 

@@ -28,6 +28,7 @@ struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const str
 
 void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder)
 {
+    if (holder->token) file->locks->config.untrack(file->locks->config.arg, holder->token);
     list_remove(&holder->link);
     free(holder);
     file->locks->holders--;
@@ -44,6 +45,10 @@ static void record_holder(const struct lock_request *request)
     }
     holder->owner = request->lock;
     holder->handle = request->handle;
+    const struct kv_locks_config *config = &file->locks->config;
+    uint64_t previous = holder->token;
+    if (config->track) holder->token = config->track(config->arg, holder->owner.pid, holder->handle);
+    if (previous) config->untrack(config->arg, previous);
 }
 
 /* ---- beginning and end ---- */

@@ -29,6 +29,7 @@ void kv__hello_encode(const struct kv__hello *h, struct buf *out)
     put_u64(out, h->cluster);
     put_u64(out, h->session);
     if (h->mount_mode) put_u8(out, h->mount_mode);
+    if (h->mount_mode && h->restarts) put_u32(out, h->restarts);
 }
 
 int kv__hello_decode(struct slice in, struct kv__hello *h)
@@ -39,7 +40,9 @@ int kv__hello_decode(struct slice in, struct kv__hello *h)
     h->session = get_u64(&r);
     bool has_mode = h->version >= kv_version_of(LEVEL_0_3) && reader_left(&r);
     h->mount_mode = has_mode ? get_u8(&r) : 0;
-    if (has_mode && !(h->mount_mode & KV_MOUNT)) return QE_FRAME;
+    bool has_restarts = has_mode && reader_left(&r);
+    h->restarts = has_restarts ? get_u32(&r) : 0;
+    if ((has_mode && !(h->mount_mode & KV_MOUNT)) || (has_restarts && !h->restarts)) return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

@@ -40,6 +40,7 @@ enum {
 struct kv__hello {
     uint32_t version;
     uint64_t cluster, session;
+    uint32_t restarts;  /* of the mount process; encoded after mount_mode unless one of them is 0 */
     uint8_t mount_mode; /* 0 is not encoded; any other value needs a connection that has agreed on protocol 6 */
 };
 

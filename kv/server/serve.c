@@ -205,6 +205,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
     c->greeted = true;
     c->version = h.version;
     c->mount_mode = h.mount_mode;
+    c->restarts = h.restarts;
     send_ack(c);
 }
 

@@ -124,6 +124,16 @@ static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c
          mode & KV_MOUNT_SOFT ? ", soft" : "", mode & KV_MOUNT_SUBDIR ? ", sub-directory" : "");
 }
 
+static uint64_t mount_restarts(struct kv_server *s)
+{
+    uint64_t sum = 0;
+    list_for_each(link, &s->conns) {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c->conn) sum += c->restarts;
+    }
+    return sum;
+}
+
 static void contents(struct kv_server *s, struct buf *out)
 {
     struct fs_usage used;
@@ -143,6 +153,7 @@ static void contents(struct kv_server *s, struct buf *out)
     number(out, STATUS_SNAPSHOTS_EXPIRED_AT, (uint64_t)snapshots.expired_at / NS_PER_S);
     number(out, "sessions", s->store->sessions);
     number(out, STATUS_MOUNTS, s->store->mounts);
+    number(out, "mount_restarts", mount_restarts(s));
     struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);
     number(out, STATUS_LATE_CHANGES, writeback.late_changes);
     number(out, STATUS_RESCUED_CHANGES, writeback.rescued_changes);

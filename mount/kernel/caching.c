@@ -19,14 +19,22 @@ static void fence_lost_file(void *mount, uint64_t ino)
 {
     struct mount *m = mount;
     struct node *node = mount__node_find(m, ino);
+    m->ledger.head->loss_unreported = true;
     if (!node) return;
     node->pages.version = 0;
     if (!node->handles) return;
     list_for_each(link, &m->handles)
     {
         struct handle *h = container_of(link, struct handle, link);
-        if (h->node == node) h->fenced = h->lost_changes = true;
+        struct slot *slot = mount__slot(&m->ledger, h->id);
+        if (h->node == node) slot->fenced = slot->lost_changes = true;
     }
+}
+
+static void note_committed(void *mount, uint64_t change)
+{
+    struct mount *m = mount;
+    m->ledger.head->committed = change;
 }
 
 static void return_memory(void *mount) { malloc_trim(0); }
@@ -48,7 +56,8 @@ void mount__caching_init(struct mount *m, const struct mount_options *options)
                   .invalidate = invalidate_attributes,
                   .lost = fence_lost_file,
                   .shrunk = return_memory,
-                  .locate = locate},
+                  .locate = locate,
+                  .committed = note_committed},
         .trace = options->trace,
     };
     gethostname(m->cache_config.host, CACHE_HOST_MAX);
@@ -89,9 +98,22 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
 
 /* ---- durability ---- */
 
+void mount__note_change(const struct request *r)
+{
+    struct ledger *ledger = &r->m->ledger;
+    struct slot *file = mount__slot_find(ledger, r->fi.fh);
+    ledger->head->changed = cache_last_change(r->m->cache);
+    if (file) file->change = ledger->head->changed;
+}
+
+/* The cache does not know of a loss in an earlier process. */
 static void on_committed(struct kv_call *call, const struct kv_reply *reply)
 {
+    static const struct kv_reply lost = {.status = -EIO};
     struct request *r = call->arg;
+    struct mount_ledger *ledger = r->m->ledger.head;
+    if (reply->status >= 0 && ledger->loss_unreported) reply = &lost;
+    if (reply->status == -EIO) ledger->loss_unreported = false;
     r->finish(r, reply);
 }
 
@@ -119,7 +141,7 @@ static void start_fsync(fuse_req_t req, fuse_ino_t ino, bool fenced)
 
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
 {
-    start_fsync(req, ino, mount__handle_of(fi)->fenced);
+    start_fsync(req, ino, mount__slot_of(req, fi)->fenced);
 }
 
 void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)

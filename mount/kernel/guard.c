@@ -6,7 +6,9 @@
  *
  *  - Notifier threads have their own descriptor tables and use a clone of the device. The main descriptor therefore
  *    closes when the other threads die, which fails the requests that the mount has already read.
- *  - A small child process fails the requests that the mount has not read, until the last notifier thread is gone. */
+ *  - A small child process fails the requests that the mount has not read, until the last notifier thread is gone.
+ *
+ * If the mount is to be restarted, the child starts a successor instead, which answers those requests. */
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -20,16 +22,20 @@
 
 #define REQUEST_MAX (MOUNT_IO_MAX + FUSE_MIN_READ_BUFFER)
 
-/* Gives the calling thread a private descriptor table that holds only the three given descriptors. */
-static void keep_only(int a, int b, int c)
+/* Gives the calling thread a private descriptor table that holds only the given descriptors. */
+static void keep_only(const int *fds, size_t count)
 {
-    int last = (int)max_u64((uint64_t)a, max_u64((uint64_t)b, (uint64_t)c));
+    int last = 0;
+    for (size_t i = 0; i < count; i++) last = fds[i] > last ? fds[i] : last;
     if (close_range((unsigned)last + 1, ~0U, CLOSE_RANGE_UNSHARE) != 0) { /* before Linux 5.9 */
         if (unshare(CLONE_FILES) != 0 && gettid() != getpid()) return;
         closefrom(last + 1);
     }
-    for (int fd = 0; fd < last; fd++)
-        if (fd != a && fd != b && fd != c) close(fd);
+    for (int fd = 0; fd < last; fd++) {
+        bool kept = false;
+        for (size_t i = 0; i < count; i++) kept |= fds[i] == fd;
+        if (!kept) close(fd);
+    }
 }
 
 /* Returns false once the connection has ended. */
@@ -61,49 +67,65 @@ static void rename_process(void)
     memcpy(program_invocation_name, name, sizeof name);
 }
 
-static _Noreturn void run_guard(int device, int loop_alive, int threads_alive)
+static _Noreturn void run_guard(const struct mount *m, int device, int loop_alive, int threads_alive)
 {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     setsid(); /* survives a signal to the mount's process group */
     rename_process();
-    keep_only(device, loop_alive, threads_alive);
+    keep_only((int[]){device, loop_alive, threads_alive, m->ledger.fd, m->restart_argv ? STDERR_FILENO : -1}, 5);
     if (chdir("/") != 0) _exit(1);
     struct pollfd loop = {.fd = loop_alive};
     while (poll(&loop, 1, -1) < 0 && errno == EINTR) continue;
+    if (m->ledger.head->guard != getpid() || (m->restart_argv && mount__start_successor(m, device))) _exit(0);
     struct pollfd fds[] = {{.fd = threads_alive}, {.fd = device, .events = POLLIN}};
     while (poll(fds, 2, -1) > 0 && !fds[0].revents && fail_one_request(device)) continue;
     _exit(0);
 }
 
-static int clone_device(int session_fd)
+int mount__clone_device(int device)
 {
-    uint32_t source = (uint32_t)session_fd;
+    uint32_t source = (uint32_t)device;
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || ioctl(fd, FUSE_DEV_IOC_CLONE, &source) == 0) return fd;
     close(fd);
     return -1;
 }
 
-int mount__guard_start(struct guard *g, int session_fd)
+/* After an upgrade, the previous guard is a child of this process. After a crash, it exits by itself. */
+static void replace_guard(struct mount_ledger *ledger, pid_t guard)
 {
+    pid_t previous = ledger->guard;
+    ledger->guard = guard;
+    if (ledger->guard_fd < 0) return;
+    close(ledger->guard_fd);
+    if (previous <= 0 || waitpid(previous, NULL, WNOHANG) != 0) return;
+    kill(previous, SIGKILL);
+    while (waitpid(previous, NULL, 0) < 0 && errno == EINTR) continue;
+}
+
+int mount__guard_start(struct mount *m)
+{
+    struct guard *g = &m->notifier.guard;
+    int session_fd = mount_fd(m);
     int loop[2] = {-1, -1}, threads[2] = {-1, -1};
-    g->device = clone_device(session_fd);
+    g->device = mount__clone_device(session_fd);
     g->pid = g->device >= 0 && pipe2(loop, O_CLOEXEC) == 0 && pipe2(threads, O_CLOEXEC) == 0 ? fork() : -1;
-    if (g->pid == 0) run_guard(g->device, loop[0], threads[0]);
+    if (g->pid == 0) run_guard(m, g->device, loop[0], threads[0]);
     int err = g->pid < 0 ? -errno : 0;
     if (g->device < 0) g->device = fcntl(session_fd, F_DUPFD_CLOEXEC, 0);
     close(loop[0]);
     close(threads[0]);
     g->loop_alive = loop[1];
     g->threads_alive = threads[1];
+    replace_guard(m->ledger.head, g->pid);
     return err;
 }
 
 void mount__guard_enter_thread(const struct guard *g, int keep_fd)
 {
-    if (g->pid > 0) keep_only(g->device, g->threads_alive, keep_fd);
+    if (g->pid > 0) keep_only((int[]){g->device, g->threads_alive, keep_fd}, 3);
 }
 
 void mount__guard_take_over(struct guard *g)

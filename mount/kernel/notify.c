@@ -149,7 +149,7 @@ void mount__notify_init(struct mount *m)
     list_init(&t->done);
     t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     check(t->event >= 0);
-    int err = mount__guard_start(&t->guard, fuse_session_fd(m->se));
+    int err = mount__guard_start(m);
     if (err)
         trace_warn(m->trace, "mount: cannot start the guard process (%s); after killing this mount, run umount -f",
                    err_text(err));

@@ -46,6 +46,9 @@ void mount__op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info 
 uint32_t mount__set_no_ids(const struct request *r);
 
 /* ops_dir.c */
+struct dir *mount__dir_restore(struct mount *m, uint64_t id); /* of a slot of an earlier process */
+/* Appends the directory, offset and name of each entry after which an open stream may continue. */
+void mount__dirs_save(const struct mount *m, struct buf *out);
 void mount__dirs_free(struct mount *m);
 
 #endif

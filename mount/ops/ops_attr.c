@@ -74,6 +74,7 @@ void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
     if (!r) return;
     struct kv_op *op = &r->call.op;
+    if (fi) r->fi.fh = fi->fh;
     op->flags = mask_of(to_set);
     if (!op->flags) op->flags = FS_SET_CTIME;       /* chown(-1, -1) */
     if (op->flags & FS_SET_MODE) op->mode = st->st_mode & 07777;

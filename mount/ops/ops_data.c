@@ -54,7 +54,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     if (!page_fault && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
-    r->node = mount__handle_of(fi)->node;
+    r->node = mount__handle_of(req, fi)->node;
     r->off = (uint64_t)off;
     r->size = min_u64(size, KV_DATA_MAX);
     r->direct = is_direct(fi);
@@ -128,7 +128,7 @@ void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
     struct request *r = mount__begin(req, KV_WRITE, ino, finish_write);
     if (!r) return;
     r->fi = *fi;
-    r->node = mount__handle_of(fi)->node;
+    r->node = mount__handle_of(req, fi)->node;
     r->size = min_u64(size, KV_DATA_MAX);
     r->direct = is_direct(fi);
     r->off = (uint64_t)off;
@@ -164,10 +164,11 @@ void mount__op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
     if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_FALLOCATE, ino, finish_fallocate);
     if (!r) return;
+    r->fi.fh = fi->fh;
     r->call.op.flags = (uint32_t)mode;
     r->call.op.off = (uint64_t)off;
     r->call.op.len = (uint64_t)len;
-    r->node = mount__handle_of(fi)->node;
+    r->node = mount__handle_of(req, fi)->node;
     mount__mapped_change(r, (struct byte_range){r->call.op.off, r->call.op.off + bytes_zeroed(&r->call.op)});
 }
 
@@ -205,8 +206,9 @@ void mount__op_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
     if (mount__fence_handle(req, from_fi) || mount__fence_handle(req, to_fi)) return;
     struct request *r = mount__begin(req, KV_COPY_RANGE, from, finish_copy);
     if (!r) return;
-    r->node = mount__handle_of(to_fi)->node;
-    r->fi.flags = mount__handle_of(to_fi)->synchronous ? O_DSYNC : 0;
+    r->node = mount__handle_of(req, to_fi)->node;
+    r->fi.flags = mount__slot_of(req, to_fi)->synchronous ? O_DSYNC : 0;
+    r->fi.fh = to_fi->fh;
     r->call.op.off = (uint64_t)from_off;
     r->call.op.ino2 = to;
     r->call.op.off2 = (uint64_t)to_off;

@@ -19,6 +19,7 @@
 struct dir {
     struct list link;             /* mount.dirs */
     struct mount *m;
+    uint64_t id;                  /* of its slot in the ledger */
     uint64_t ino, parent;         /* parent 0: not known yet */
     struct kv_call up;            /* asks for the parent */
     bool asking_up, busy;         /* busy: a page is under way */
@@ -36,6 +37,7 @@ static void dir_unref(struct dir *d)
     list_remove(&d->link);
     if (d->asking_up) mount__call_cancel(d->m, &d->up);
     dir__close(&d->stream);
+    mount__slot_free(&d->m->ledger, d->id);
     mount__node_unpin(d->m, mount__node_find(d->m, d->ino));
     free(d);
 }
@@ -184,7 +186,7 @@ void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, s
 {
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);
     if (!r) return;
-    r->dir = (struct dir *)(uintptr_t)fi->fh;
+    r->dir = mount__slot_object(&r->m->ledger, fi->fh);
     r->dir->refs++;
     r->size = min_u64(size, MOUNT_IO_MAX);
     r->off = (uint64_t)off;
@@ -192,10 +194,8 @@ void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, s
     step(r);
 }
 
-/* The LOOKUP before it has confirmed the directory; there is nothing to ask. */
-void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static struct dir *dir_new(struct mount *m, uint64_t ino)
 {
-    struct mount *m = fuse_req_userdata(req);
     struct dir *d = xcalloc(1, sizeof(*d));
     d->m = m;
     d->ino = ino;
@@ -205,15 +205,49 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     mount__node_pin(m, mount__node_get(m, ino));
     list_init(&d->waiters);
     list_push_back(&m->dirs, &d->link);
+    return d;
+}
+
+struct dir *mount__dir_restore(struct mount *m, uint64_t id)
+{
+    struct dir *d = dir_new(m, mount__slot(&m->ledger, id)->target);
+    d->id = id;
+    return d;
+}
+
+/* The LOOKUP before it has confirmed the directory; there is nothing to ask. */
+void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    struct mount *m = fuse_req_userdata(req);
+    struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;
-    out.fh = (uint64_t)(uintptr_t)d;
+    out.fh = d->id = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_DIRECTORY, .target = ino}, d);
     if (!mount__answer_open(req, &out)) dir_unref(d);
 }
 
 void mount__op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    dir_unref((struct dir *)(uintptr_t)fi->fh);
+    const struct mount *m = fuse_req_userdata(req);
+    dir_unref(mount__slot_object(&m->ledger, fi->fh));
     mount__answer_err(req, 0);
+}
+
+static void save_offset(const struct dir_stream *s, uint32_t offset, struct slice name, struct buf *out)
+{
+    put_u64(out, s->dir);
+    put_u32(out, offset);
+    put_slice16(out, name);
+}
+
+void mount__dirs_save(const struct mount *m, struct buf *out)
+{
+    list_for_each(l, &m->dirs)
+    {
+        const struct dir_stream *s = &container_of(l, struct dir, link)->stream;
+        if (s->after.n) save_offset(s, s->after_offset, buf_slice(&s->after), out);
+        for (size_t i = s->replied_first - (s->replied_first > 0); i < s->replied_end; i++)
+            save_offset(s, s->entries[i].offset, dir__name(s, &s->entries[i]), out);
+    }
 }
 
 /* After all requests have been answered. */

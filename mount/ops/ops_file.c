@@ -32,7 +32,7 @@ static void handle_close(struct mount *m, struct handle *h)
 {
     struct node *n = h->node;
     mount__locks_close(m, h);
-    mount__handle_free(h);
+    mount__handle_free(m, h);
     node_close(m, n);
 }
 
@@ -152,7 +152,7 @@ void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    handle_close(fuse_req_userdata(req), mount__handle_of(fi));
+    handle_close(fuse_req_userdata(req), mount__handle_of(req, fi));
     mount__answer_err(req, 0);
 }
 

@@ -15,6 +15,18 @@
 static void send_change(void *mount, struct kv_call *call) { mount__call(mount, call); }
 static void cancel_change(void *mount, struct kv_call *call) { mount__call_cancel(mount, call); }
 
+static uint64_t track_holder(void *mount, uint32_t pid, uint64_t handle)
+{
+    struct mount *m = mount;
+    return mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_HOLDER, .target = handle, .pid = pid}, NULL);
+}
+
+static void untrack_holder(void *mount, uint64_t slot)
+{
+    struct mount *m = mount;
+    mount__slot_free(&m->ledger, slot);
+}
+
 void mount__locks_start(struct mount *m)
 {
     list_init(&m->locks.reads);
@@ -25,6 +37,8 @@ void mount__locks_start(struct mount *m)
                                                              .cancel = cancel_change,
                                                              .confirmed = mount__fence_resume_reads,
                                                              .lost = mount__fence_add_holder,
+                                                             .track = track_holder,
+                                                             .untrack = untrack_holder,
                                                              .arg = m});
 }
 
@@ -32,13 +46,13 @@ void mount__locks_free(struct mount *m)
 {
     kv_locks_free(m->locks.client);
     m->locks.client = NULL;
-    list_for_each(l, &m->handles) mount__fence_remove_holders(m, (uintptr_t)container_of(l, struct handle, link));
+    list_for_each(l, &m->handles) mount__fence_remove_holders(m, container_of(l, struct handle, link)->id);
 }
 
 void mount__locks_close(struct mount *m, const struct handle *h)
 {
-    if (h->fenced) mount__fence_remove_holders(m, (uintptr_t)h);
-    kv_locks_close(m->locks.client, h->node->ino, (uintptr_t)h);
+    if (mount__slot(&m->ledger, h->id)->fenced) mount__fence_remove_holders(m, h->id);
+    kv_locks_close(m->locks.client, h->node->ino, h->id);
 }
 
 /* ---- lock requests ---- */
@@ -108,12 +122,14 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
     call.done = on_done;
     call.arg = r;
-    r->node = mount__handle_of(fi)->node;
+    r->node = mount__handle_of(req, fi)->node;
     r->phase = REQUEST_PARKED;
     r->must_complete = true; /* only the lock client knows when EINTR is true */
     r->interrupted = on_signal;
     r->lock = xmalloc(sizeof *r->lock);
     *r->lock = call;
+    if (call.wait) mount__upgrade_keep(r);
+    if (r->m->upgrade.replaying && kv_locks_reattach(r->m->locks.client, r->lock)) return;
     kv_locks_submit(r->m->locks.client, r->lock);
 }
 
@@ -163,7 +179,7 @@ void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     *call = (struct kv_lock_call){.ino = ino,
                                   .lock = {.owner = fi->lock_owner, .last = KV_LOCK_EOF},
                                   .timeout = FLUSH_TIMEOUT_NS,
-                                  .done = mount__handle_of(fi)->lost_changes ? on_flushed_after_loss : on_flushed,
+                                  .done = mount__slot_of(req, fi)->lost_changes ? on_flushed_after_loss : on_flushed,
                                   .arg = req};
     kv_locks_submit(m->locks.client, call);
 }

@@ -63,17 +63,18 @@ static void finish_get_interpreted(struct request *r, const struct kv_reply *rep
     finish_getxattr(r, reply);
 }
 
-static void get_stats(fuse_req_t req, fuse_ino_t ino, size_t size)
+static void get_virtual(fuse_req_t req, fuse_ino_t ino, size_t size, void (*handle)(struct request *r))
 {
     struct request *r = mount__begin(req, KV_GETXATTR, ino, NULL);
     if (!r) return;
     r->size = size;
-    mount__stats_reply(r);
+    handle(r);
 }
 
 void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
-    if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_stats(req, ino, size);
+    if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
+    if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
     if (!is_stored(req, name)) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
     struct request *r =
         mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);

@@ -31,8 +31,10 @@ static const unsigned capabilities = FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | F
 /* Protocol flags that are added to the reply if the kernel offers them. */
 static const uint64_t patched_flags = FUSE_PARALLEL_DIROPS | INIT_DIRECT_IO_ALLOW_MMAP;
 
-static void record_offer(struct kernel_features *kernel, const uint8_t *request, size_t size)
+static void record_offer(struct mount *m, const uint8_t *request, size_t size)
 {
+    struct kernel_features *kernel = &m->kernel;
+    struct mount_ledger *ledger = m->ledger.head;
     struct fuse_in_header header;
     struct fuse_init_in init = {0};
     if (size < sizeof header) return;
@@ -41,6 +43,9 @@ static void record_offer(struct kernel_features *kernel, const uint8_t *request,
     memcpy(&init, request + sizeof header, min_u64(size - sizeof header, sizeof init));
     kernel->offered = init.flags | (init.flags & FUSE_INIT_EXT ? (uint64_t)init.flags2 << 32 : 0);
     kernel->init_unique = header.unique;
+    size = min_u64(size, sizeof ledger->init);
+    memmove(ledger->init, request, size);
+    ledger->init_size = size;
 }
 
 static void patch_reply(struct kernel_features *kernel, const struct iovec *iov, int count)
@@ -70,7 +75,7 @@ static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
 {
     struct mount *m = mount;
     ssize_t n = read(fd, buffer, size);
-    if (n > 0 && !m->inited) record_offer(&m->kernel, buffer, (size_t)n);
+    if (n > 0 && !m->inited) record_offer(m, buffer, (size_t)n);
     if (n < (ssize_t)sizeof(struct fuse_in_header)) return n;
     relabel(&m->kernel, buffer, (size_t)n);
     mount__root_translate(&m->root, buffer, (size_t)n);
@@ -81,13 +86,23 @@ static ssize_t write_reply(int fd, struct iovec *iov, int count, void *mount)
 {
     struct mount *m = mount;
     if (m->kernel.init_unique) patch_reply(&m->kernel, iov, count);
-    return writev(fd, iov, count);
+    return m->kernel.replaying ? 0 : writev(fd, iov, count);
 }
 
-int mount__init_intercept(struct mount *m)
+int mount__init_intercept(struct mount *m, int device)
 {
     static const struct fuse_custom_io io = {.read = read_request, .writev = write_reply};
-    return fuse_session_custom_io(m->se, &io, fuse_session_fd(m->se));
+    return fuse_session_custom_io(m->se, &io, device);
+}
+
+void mount__init_replay(struct mount *m)
+{
+    const struct mount_ledger *ledger = m->ledger.head;
+    if (!ledger->init_size) return;
+    record_offer(m, ledger->init, ledger->init_size);
+    m->kernel.replaying = m->tuned = true;
+    mount__replay(m, slice_of(ledger->init, ledger->init_size));
+    m->kernel.replaying = false;
 }
 
 static void warn_about_old_kernel(const struct mount *m)

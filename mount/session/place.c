@@ -6,6 +6,7 @@
 #include "mount/state.h"
 
 #include <fcntl.h>
+#include <jansson.h>
 #include <limits.h>
 #include <mntent.h>
 #include <poll.h>
@@ -18,6 +19,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define DEVICE "/dev/fuse"
@@ -114,6 +116,18 @@ int mount_ask(const char *point, unsigned ms)
 
 static bool is_dead(int err) { return err == ENOTCONN || err == ECONNABORTED; }
 
+/* A script may kill the mount process and mount again. The restarted mount is then detached like a dead one, but it
+ * goes on serving the files that are open. */
+static bool was_restarted(const char *point)
+{
+    char text[XATTR_SIZE_MAX];
+    ssize_t n = getxattr(point, MOUNT_STATS_XATTR, text, sizeof text);
+    json_t *stats = n < 0 ? NULL : json_loadb(text, (size_t)n, 0, NULL);
+    bool restarted = json_integer_value(json_object_get(stats, "restarts")) > 0;
+    json_decref(stats);
+    return restarted;
+}
+
 /* Leaves the type of what is mounted there and lives, or "". */
 static int repair(const char *point, char *type, size_t n, struct buf *why)
 {
@@ -125,7 +139,7 @@ static int repair(const char *point, char *type, size_t n, struct buf *why)
                        geteuid() ? "fusermount3 -u -z" : "umount -f -l", point);
             return -EBUSY;
         }
-        if (!is_dead(-err)) return 0;
+        if (!is_dead(-err) && (strcmp(type, MOUNT_TYPE) != 0 || !was_restarted(point))) return 0;
         if (strcmp(type, MOUNT_TYPE) != 0) {
             mount__say(why, "a dead mount of type '%s' is in the way; to remove it, run: umount -l %s", type,
                        point);

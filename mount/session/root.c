@@ -41,7 +41,7 @@ static void descend(struct mount *m, uint64_t directory)
     const char *name = root->rest + strspn(root->rest, "/");
     size_t length = strcspn(name, "/");
     if (!length) {
-        root->ino = directory;
+        m->ledger.head->root = root->ino = directory;
         cache_set_root(m->cache, directory);
         return end_search(m, 0);
     }

@@ -53,6 +53,15 @@ static int make_args(const struct mount_options *o, struct fuse_args *args)
     return bad ? -ENOMEM : 0;
 }
 
+/* An upgrade keeps the descriptor, because requests are pending on it. After a crash, the descriptor is the guard's, so
+ * closing it would not fail the requests of this process. */
+static int inherit_device(const struct mount_ledger *ledger)
+{
+    int fd = ledger->saved_size ? ledger->device_fd : mount__clone_device(ledger->device_fd);
+    if (fd != ledger->device_fd) close(ledger->device_fd);
+    return fd >= 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? fd : -ENODEV;
+}
+
 static int open_session(struct mount *m, const struct mount_options *o, struct buf *why)
 {
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
@@ -61,15 +70,15 @@ static int open_session(struct mount *m, const struct mount_options *o, struct b
     m->se = fuse_session_new(&args, &mount__ops, sizeof mount__ops, m);
     err = -EINVAL;
     if (!m->se) goto out;
-    err = mount__attach(m->se, m->point, o);
-    if (err) {
+    err = m->taken_over ? inherit_device(m->ledger.head) : mount__attach(m->se, m->point, o);
+    if (err < 0) {
         fuse_session_destroy(m->se);
         m->se = NULL;
         goto out;
     }
-    int fd = fuse_session_fd(m->se), flags = fcntl(fd, F_GETFL);
+    int fd = m->taken_over ? err : fuse_session_fd(m->se), flags = fcntl(fd, F_GETFL);
     check(flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0);
-    check(mount__init_intercept(m) == 0);
+    check(mount__init_intercept(m, fd) == 0);
     err = 0;
 out:
     fuse_opt_free_args(&args);
@@ -80,7 +89,10 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
 {
     struct buf said = {0};
     struct mount *m = xcalloc(1, sizeof(*m));
-    int err = mount__place_prepare(o, &m->point, why);
+    mount__ledger_open(&m->ledger, o->ledger_fd);
+    m->taken_over = m->ledger.head->device != 0;
+    if (m->taken_over) m->point = strdup(o->mountpoint);
+    int err = m->taken_over ? 0 : mount__place_prepare(o, &m->point, why);
     if (err) goto out;
     fuse_says.text = &said;
     fuse_says.trace = o->trace;
@@ -92,7 +104,10 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
         mount__place_explain(o, (const char *)said.p, why);
         goto out;
     }
-    m->device = mount__place_device(m->point);
+    if (!m->taken_over) m->ledger.head->device = mount__place_device(m->point);
+    m->device = m->ledger.head->device;
+    m->restart_argv = o->restart_argv;
+    m->program = o->program;
     m->clock = clock;
     m->trace = o->trace;
     m->strict = o->strict;
@@ -109,6 +124,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
 out:
     buf_free(&said);
     if (err) {
+        mount__ledger_close(&m->ledger);
         free(m->point);
         free(m);
         m = NULL;
@@ -123,6 +139,10 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->stats.started = clock_now(m->clock);
     m->cache = cache_new(m->clock, client, &m->cache_config);
     mount__locks_start(m);
+    if (m->taken_over) {
+        mount__init_replay(m);
+        mount__take_over(m);
+    }
     mount__root_find(m);
 }
 
@@ -143,6 +163,7 @@ bool mount_ready(struct mount *m)
     check(m->client);
     for (int i = 0; i < TURN_MAX && !m->dead; i++) {
         mount__notify_collect(m);
+        if (mount_paused(m)) break;
         int n = fuse_session_receive_buf(m->se, &m->in);
         if (n == -EAGAIN || n == -EINTR) break;
         if (n < 0) trace_error(m->trace, "mount: reading requests: %s", err_text(n));
@@ -164,6 +185,7 @@ static void *unmount(void *arg)
 
 void mount_unmount(struct mount *m)
 {
+    m->ledger.head->ending = true;
     if (m->dead || m->unmounting) return;
     sigset_t all, old;
     sigfillset(&all);
@@ -181,6 +203,7 @@ static void cancel_all(struct mount *m)
 
 void mount_free(struct mount *m)
 {
+    m->ledger.head->ending = true;
     cancel_all(m);
     mount__root_free(m);
     mount__locks_free(m);
@@ -195,6 +218,7 @@ void mount_free(struct mount *m)
     mount__nodes_free(&m->nodes);
     mount__detach(m->se, m->point, m->device);
     fuse_session_destroy(m->se);
+    mount__ledger_close(&m->ledger);
     free(m->in.mem);
     buf_free(&m->scratch);
     free(m->point);

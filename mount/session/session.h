@@ -10,6 +10,7 @@
 struct kernel_features {
     uint64_t offered;     /* protocol flags of the INIT request */
     uint64_t init_unique; /* id of the INIT request until it is answered */
+    bool replaying;       /* the kernel must not see that answer */
     bool direct_mmap;     /* direct_io handles support MAP_SHARED */
     bool statx;           /* the request that is being dispatched arrived as STATX */
 };
@@ -30,6 +31,8 @@ void mount__place_readahead(const char *point, unsigned kib);
 void mount__say(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* init.c. Call it after mounting and before reading the first request. Returns 0 or a negative errno. */
-int mount__init_intercept(struct mount *m);
+int mount__init_intercept(struct mount *m, int device);
+/* Repeats the exchange of an earlier process for libfuse alone. */
+void mount__init_replay(struct mount *m);
 
 #endif

@@ -27,7 +27,7 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
     const struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
-    config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk, NULL};
+    config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk, NULL, NULL};
     config.blocks = (struct cache_allocator){block_alloc, block_free};
     p->client = kv_client_new(sim_net_door(c->net, p->proc), sim_clock(c->world, p->proc), &client);
     p->cache = cache_new(sim_clock(c->world, p->proc), p->client, &config);

@@ -1,6 +1,7 @@
 /* lock_rig.c - see lock_rig.h. */
 #include "tests/sim/lock_rig.h"
 
+#include "kv/handover.h"
 #include "kv/lock/rows.h"
 
 static void send_change(void *arg, struct kv_call *call)
@@ -21,7 +22,7 @@ static void on_session_lost(void *arg)
     mount->fences += kv_locks_session_lost(mount->locks);
 }
 
-static void start_mount(struct sim_cluster *c, struct rig_mount *mount)
+static void start_mount(struct sim_cluster *c, struct rig_mount *mount, bool successor)
 {
     const char *addrs[RIG_SERVERS];
     for (unsigned i = 0; i < RIG_SERVERS; i++) addrs[i] = c->servers[i].addr;
@@ -29,7 +30,7 @@ static void start_mount(struct sim_cluster *c, struct rig_mount *mount)
     const struct kv_client_config config = {.addrs = addrs,
                                             .naddrs = RIG_SERVERS,
                                             .name = "mount",
-                                            .mount = true,
+                                            .mount = !successor,
                                             .seed = prng_u64(&c->rng),
                                             .trace = &c->trace,
                                             .session_lost = on_session_lost,
@@ -61,7 +62,7 @@ void rig_start(struct rig *rig, uint64_t seed, const char *title)
     sim_start_all(rig->cluster);
     for (unsigned i = 0; i < RIG_MOUNTS; i++) {
         rig->mounts[i].process = SIM_CLIENT_PROC + i;
-        start_mount(rig->cluster, &rig->mounts[i]);
+        start_mount(rig->cluster, &rig->mounts[i], false);
     }
     sim_sleep(rig->cluster, 3000);
 }
@@ -72,11 +73,37 @@ void rig_stop(struct rig *rig)
     sim_cluster_free(rig->cluster);
 }
 
-void rig_crash(struct rig *rig, unsigned mount)
+static void replace_mount(struct rig *rig, unsigned mount, bool successor)
 {
     kill_mount(rig->cluster, &rig->mounts[mount]);
     sim_start(rig->cluster->world, rig->mounts[mount].process);
-    start_mount(rig->cluster, &rig->mounts[mount]);
+    start_mount(rig->cluster, &rig->mounts[mount], successor);
+}
+
+void rig_crash(struct rig *rig, unsigned mount) { replace_mount(rig, mount, false); }
+
+void rig_restart(struct rig *rig, unsigned mount)
+{
+    uint64_t session = kv_client_session(rig->mounts[mount].client);
+    replace_mount(rig, mount, true);
+    kv_client_succeed(rig->mounts[mount].client, session);
+}
+
+void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count)
+{
+    struct rig_mount *m = &rig->mounts[mount];
+    struct kv_position position;
+    struct buf saved = {0};
+    check(kv_locks_quiet(m->locks) && kv_client_position(m->client, &position));
+    kv_locks_save(m->locks, &saved);
+    replace_mount(rig, mount, true);
+    kv_client_continue(m->client, &position);
+    struct reader in = reader_of(buf_slice(&saved));
+    kv_locks_load(m->locks, &in);
+    check(reader_done(&in));
+    for (unsigned i = 0; i < count; i++) check(kv_locks_reattach(m->locks, waiting[i]));
+    kv_locks_continue(m->locks);
+    buf_free(&saved);
 }
 
 void rig_pause(struct rig *rig, unsigned mount, bool on)

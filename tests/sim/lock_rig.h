@@ -27,6 +27,10 @@ void rig_start(struct rig *rig, uint64_t seed, const char *title);
 void rig_stop(struct rig *rig);
 /* Kills the mount's process and starts a new one. */
 void rig_crash(struct rig *rig, unsigned mount);
+/* The same, but the new process ends the old session. */
+void rig_restart(struct rig *rig, unsigned mount);
+/* Replaces the process with one that continues its session and its `count` waiting calls. */
+void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count);
 void rig_pause(struct rig *rig, unsigned mount, bool on);
 void rig_cut_off(struct rig *rig, unsigned mount, bool on);
 /* Returns whether the leader's map has a lock table or an index row for one. */

@@ -65,6 +65,44 @@ static void test_uncontended_locks_cost_one_commit(void **state)
     assert_false(rig_has_lock_rows(&rig));
 }
 
+/* Freeing the old lock client ends its calls, which a real exec does not. */
+static void upgrade(unsigned mount, struct call *waiter)
+{
+    rig_upgrade(&rig, mount, (struct kv_lock_call *[]){&waiter->call}, 1);
+    waiter->status = RIG_PENDING;
+}
+
+static void test_an_upgrade_keeps_holders_and_waiters(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *local = request(A, 2, 9, EXCLUSIVE | WAIT);
+    upgrade(A, local); /* with the delegation */
+    struct call *remote = request(B, 1, 9, EXCLUSIVE | WAIT);
+    sleep_ms(2000);
+    upgrade(B, remote);
+    upgrade(A, local);
+    assert_int_equal(status_within(local, 70000), RIG_PENDING);
+    expect(0, A, 1, 9, UNLOCK);
+    assert_int_equal(status_within(local, 2000), 0);
+    rig_cut_off(&rig, B, true);
+    expect(0, A, 2, 9, UNLOCK);
+    upgrade(B, remote); /* with a grant that has not arrived */
+    rig_cut_off(&rig, B, false);
+    assert_int_equal(status_within(remote, 5000), 0);
+    assert_int_equal(rig.mounts[A].sessions_lost + rig.mounts[B].sessions_lost, 0);
+}
+
+static void test_a_restart_ends_the_old_session_first(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    rig_cut_off(&rig, A, true);
+    rig_restart(&rig, A);
+    struct call *again = request(A, 2, 9, EXCLUSIVE);
+    assert_int_equal(status_within(again, 3000), RIG_PENDING);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(again, 4000), 0);
+}
+
 static void test_locks_move_with_the_delegation(void **state)
 {
     expect(0, A, 1, 9, SHARED);
@@ -245,6 +283,8 @@ int main(void)
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     const struct CMUnitTest tests[] = {
         SCENARIO(test_uncontended_locks_cost_one_commit),
+        SCENARIO(test_an_upgrade_keeps_holders_and_waiters),
+        SCENARIO(test_a_restart_ends_the_old_session_first),
         SCENARIO(test_locks_move_with_the_delegation),
         SCENARIO(test_alternating_mounts_stop_delegating),
         SCENARIO(test_queue_survives_recall_and_leader_change),

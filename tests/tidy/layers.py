@@ -26,7 +26,7 @@ PRIVATE = {
 }
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = "base/authority.h io/authority.h io/library.h kv/enroll.h kv/status_keys.h mount/proc_status.h mr/settings.h mr/text.h mr/tls.h"
+PUBLIC = "base/authority.h io/authority.h io/library.h kv/enroll.h kv/handover.h mount/restart.h kv/status_keys.h mount/proc_status.h mr/settings.h mr/text.h mr/tls.h"
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
@@ -42,6 +42,7 @@ SUBFOLDERS = {
     "mount/caller": ".",
     "mount/kernel": ". caller ops/ops.h",
     "mount/ops": ". caller kernel",
+    "mount/restart": ". kernel ops",
     "mount/session": ". caller kernel ops",
     "mr/sched": ".",
     "mr/apps": ". job/warning.h job/context.h",

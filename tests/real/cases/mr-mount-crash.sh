@@ -11,7 +11,7 @@ up --no-mount
 
 start_mount() { mount_at --pidfile "$WORK/m.pid" --log "$D/log/m" "$D" "$WORK/m"; }
 crash_mount() {
-    kill -9 "$(cat m.pid)"
+    kill_for_good "$(cat m.pid)"
     until_ok 20 flock -n m.pid true
     must_fail mkdir m/alive 2> /dev/null
     umount -l m

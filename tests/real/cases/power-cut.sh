@@ -42,7 +42,8 @@ for r in $(seq "$(sized 8 20)"); do
     until_ok 60 made_progress $r    # The first writes wait until the killed mount's leases are revoked.
     sleep "0.$((RANDOM % 10))"
     kill -0 $w && kill -0 $p || die "a writer ended before the power cut of round $r"
-    kill -9 "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)" "$(cat "$D/mnt.pid")"
+    kill -9 "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+    kill_for_good "$(cat "$D/mnt.pid")"
     kill -9 $w $p 2>/dev/null; wait $w $p 2>/dev/null || true
     pkill -9 -f "kv -C $D" || true
     up >/dev/null

@@ -4,5 +4,5 @@
 # Signals during an outage, and SIGKILL for the mount process.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"
-mount_twice -o rw
+mount_twice -o norestart
 run_python outage killed

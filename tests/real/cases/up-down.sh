@@ -28,7 +28,7 @@ q status -C "$D" && die "status of a stopped cluster must not succeed"
 up
 [ "$(cat "$M/f")" = hello ] || die "the file is gone after down and up"
 say "a dead mount is repaired"
-kill -9 "$(cat "$D/mnt.pid")"
+kill_for_good "$(cat "$D/mnt.pid")"
 until_ok 5 sh -c "! ls $M"
 up
 [ "$(cat "$M/f")" = hello ] || die "not repaired"
@@ -51,7 +51,7 @@ hold() { flock "$1" sleep 3 & until_ok 5 sh -c "! flock -n $1 true"; }
 hold "$D/n2/lock"; hold "$D/n3/lock"
 up --wait 30s | grep -q "3 of them started now" || die "not all were started"
 [ "$(cat "$M/f")" = hello ] || die "the file is gone"
-kill -9 "$(cat "$D/mnt.pid")"
+kill_for_good "$(cat "$D/mnt.pid")"
 until_ok 5 sh -c "flock -n $D/mnt.pid true"
 hold "$D/mnt.pid"
 up

@@ -19,6 +19,12 @@ unmount_all() {
     done
 }
 
+# kill_for_good PID sends SIGKILL. If the process serves a mount, its guard does not restart it.
+kill_for_good() {
+    pkill -TERM --parent "$1" --exact qfs-guard || true
+    kill -9 "$1"
+}
+
 # Whatever happens, nothing of this case is left running.
 cleanup() {
     code=$?
@@ -27,7 +33,7 @@ cleanup() {
     cd /
     unmount_all '^fuse'         # a tmpfs stays until the end, because it may hold pid files and logs
     for p in "$D"/n*/lock "$WORK"/*/n*/lock "$WORK"/*.pid "$D"/*.pid; do
-        [ -s "$p" ] && kill -CONT "$(cat "$p")" 2>/dev/null && kill -9 "$(cat "$p")" 2>/dev/null
+        [ -s "$p" ] && kill -CONT "$(cat "$p")" 2>/dev/null && kill_for_good "$(cat "$p")" 2>/dev/null
     done
     for j in $(jobs -p); do kill -9 "$j" 2>/dev/null; done
     [ $code = 0 ] || for f in "$D"/log/*; do [ -s "$f" ] && { echo "## the end of $f"; tail -15 "$f"; }; done

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "kv/handover.h"
 #include "kv/store/query.h"
 
 #define PARTIES 8
@@ -293,6 +294,7 @@ bool kv_client_extended(const struct kv_client *c) { return true; }
 enum format_level kv_client_level(const struct kv_client *c) { return LEVEL_0_2; }
 const char *kv_client_waiting(const struct kv_client *c, char out[KV_EXPLANATION_MAX]) { return 0; }
 bool kv_client_is_local(const struct kv_client *c) { return false; }
+bool kv_client_position(const struct kv_client *c, struct kv_position *out) { return false; }
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return (struct kv_read_stats){0}; }
 
 /* Every change counts as sent. */

@@ -1,0 +1,61 @@
+/* restart.h - lets another process take over a mount, after a crash or for an upgrade.
+ *
+ * The ledger is a memory file that outlives the mount process. It has three parts: the header below, a table of what is
+ * open or locked (ledger.h), and during an upgrade the saved state (restart/saved.c). The first two are current
+ * whenever a reply reaches the kernel, so they suffice after a crash. docs/FORMATS.md has the layout. */
+#ifndef QFS_MOUNT_RESTART_H
+#define QFS_MOUNT_RESTART_H
+
+#include "kv/handover.h"
+#include "mount/mount.h"
+
+#define MOUNT_LEDGER_VERSION 1u /* of all three parts */
+#define MOUNT_RESTARTS_MAX   10u
+#define MOUNT_LEDGER_MEMBERS 9u
+
+struct mount_ledger {
+    char magic[8];
+    uint32_t version;
+    uint32_t ending; /* the mount must not be restarted */
+    int32_t guard;   /* the only process that may restart it */
+    /* Descriptors that the successor inherits, or -1. */
+    int32_t device_fd, guard_fd, pidfile_fd;
+    uint32_t slots;
+    uint32_t restarts, upgrades;
+    uint32_t loss_unreported; /* the next fsync must fail */
+    uint64_t device;
+    uint64_t root;               /* the inode of a mounted sub-directory, once it is known */
+    uint64_t session;            /* the latest one */
+    uint64_t changed, committed; /* write-back has uncommitted changes while the first number is higher */
+    uint64_t saved_size;         /* 0 unless the predecessor has saved its state */
+    struct kv_position position; /* valid with the saved state */
+    uint64_t restarted_at[MOUNT_RESTARTS_MAX];
+    uint64_t init_size;
+    uint8_t init[256];                       /* the kernel's INIT request */
+    char members[MOUNT_LEDGER_MEMBERS][256]; /* addresses; the unused ones are empty */
+};
+
+/* Returns the descriptor of an empty ledger. */
+int mount_ledger_create(void);
+/* Returns NULL if the descriptor is not a ledger that this program can read. */
+struct mount_ledger *mount_ledger_map(int fd);
+void mount_ledger_unmap(struct mount_ledger *ledger);
+
+/* ---- upgrades ---- */
+
+/* Reading this attribute of the mount point requests an upgrade and waits for the result. The value is a message that
+ * begins with '+' if the new program has sent it, and with '-' if the old one continues. */
+#define MOUNT_UPGRADE_XATTR     "system.quorumfs.upgrade"
+#define MOUNT_UPGRADE_REPLY_MAX 8192u
+
+bool mount_upgrade_requested(const struct mount *m);
+/* Call it every few milliseconds. Returns NULL if the state can be saved now, and otherwise what is in the way. */
+const char *mount_upgrade_step(struct mount *m);
+/* While this is true, mount_ready() reads no requests, so mount_fd() must not be watched. */
+bool mount_paused(const struct mount *m);
+/* Saves the state and lets the descriptors survive execve(2). Returns 0 or a negative errno. */
+int mount_upgrade_save(struct mount *m);
+/* Returns to normal service and gives the reason to whoever requested the upgrade. */
+void mount_upgrade_abandon(struct mount *m, const char *reason);
+
+#endif

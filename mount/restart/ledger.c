@@ -1,0 +1,105 @@
+/* ledger.c - the memory file that outlives the mount process. See restart.h and ledger.h. */
+#include "mount/ledger.h"
+
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MAGIC     "QFSMOUNT"
+#define SLOTS_MIN 128u
+
+_Static_assert(sizeof(struct mount_ledger) == 2768 && sizeof(struct slot) == 32, "a new layout needs a new version");
+
+static void *map(int fd, size_t bytes, off_t offset)
+{
+    void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, offset);
+    check(p != MAP_FAILED);
+    return p;
+}
+
+int mount_ledger_create(void)
+{
+    const struct mount_ledger head = {
+        .magic = MAGIC, .version = MOUNT_LEDGER_VERSION, .device_fd = -1, .guard_fd = -1, .pidfile_fd = -1};
+    int fd = memfd_create("quorumfs-ledger", MFD_CLOEXEC);
+    check(fd >= 0 && ftruncate(fd, LEDGER_HEADER_BYTES) == 0);
+    check(pwrite(fd, &head, sizeof head, 0) == sizeof head);
+    return fd;
+}
+
+struct mount_ledger *mount_ledger_map(int fd)
+{
+    struct mount_ledger head;
+    if (pread(fd, &head, sizeof head, 0) != sizeof head) return NULL;
+    if (memcmp(head.magic, MAGIC, sizeof head.magic) != 0 || head.version != MOUNT_LEDGER_VERSION) return NULL;
+    return map(fd, sizeof head, 0);
+}
+
+void mount_ledger_unmap(struct mount_ledger *ledger) { munmap(ledger, sizeof *ledger); }
+
+off_t mount__ledger_end(const struct ledger *l) { return (off_t)(LEDGER_HEADER_BYTES + l->count * sizeof *l->slots); }
+
+static void grow(struct ledger *l, uint32_t count)
+{
+    struct stat st;
+    uint32_t old = l->count;
+    if (old) munmap(l->slots, old * sizeof *l->slots);
+    l->count = count;
+    check(fstat(l->fd, &st) == 0);
+    if (st.st_size < mount__ledger_end(l)) check(ftruncate(l->fd, mount__ledger_end(l)) == 0);
+    l->slots = map(l->fd, count * sizeof *l->slots, LEDGER_HEADER_BYTES);
+    l->objects = xrealloc(l->objects, count * sizeof *l->objects);
+    l->head->slots = count;
+    for (uint32_t i = count; i-- > old;)
+        if (l->slots[i].kind == SLOT_FREE) put_u32(&l->free, i);
+}
+
+void mount__ledger_open(struct ledger *l, int fd)
+{
+    *l = (struct ledger){.fd = fd ? fd : mount_ledger_create()};
+    l->borrowed = fd != 0;
+    l->head = mount_ledger_map(l->fd);
+    check(l->head);
+    grow(l, l->head->slots ? l->head->slots : SLOTS_MIN);
+}
+
+void mount__ledger_close(struct ledger *l)
+{
+    munmap(l->slots, l->count * sizeof *l->slots);
+    mount_ledger_unmap(l->head);
+    free(l->objects);
+    buf_free(&l->free);
+    if (!l->borrowed) close(l->fd);
+}
+
+/* The kind is stored last, so that a crash leaves no half-written slot. */
+uint64_t mount__slot_new(struct ledger *l, struct slot value, void *object)
+{
+    if (l->free.n == 0) grow(l, 2 * l->count);
+    l->free.n -= sizeof(uint32_t);
+    uint32_t index = load_u32(l->free.p + l->free.n);
+    uint8_t kind = value.kind;
+    value.kind = SLOT_FREE;
+    value.generation = l->slots[index].generation % UINT32_MAX + 1; /* no id is 0 */
+    l->slots[index] = value;
+    atomic_signal_fence(memory_order_seq_cst);
+    l->slots[index].kind = kind;
+    l->objects[index] = object;
+    return mount__slot_id(l, index);
+}
+
+void mount__slot_free(struct ledger *l, uint64_t id)
+{
+    mount__slot(l, id)->kind = SLOT_FREE;
+    put_u32(&l->free, (uint32_t)id);
+}
+
+struct slot *mount__slot_find(const struct ledger *l, uint64_t id)
+{
+    uint32_t index = (uint32_t)id;
+    bool live = index < l->count && l->slots[index].kind != SLOT_FREE && mount__slot_id(l, index) == id;
+    return live ? &l->slots[index] : NULL;
+}

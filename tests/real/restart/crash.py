@@ -1,0 +1,181 @@
+"""A mount is restarted after a crash, unless somebody has ended it."""
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+
+from served import CLUSTER, QFS, WRITEBACK, Served, can_lock, frozen_nodes, is_running, wait_until
+
+
+class Restart(Served):
+    def test_open_things_keep_working(self):
+        (self.top / "dir").mkdir()
+        names = {f"name-{i:0100}" for i in range(600)}
+        for name in names:
+            (self.top / "dir" / name).touch()
+        shutil.copy("/bin/sh", self.top / "sh")
+        script = f"mount --bind {self.top}/dir /mnt && cd /mnt && echo ready && read x && echo inside >new"
+        shell = self.start("unshare", "-m", self.top / "sh", "-c", script, stdin=subprocess.PIPE,
+                           stdout=subprocess.PIPE)
+        self.assertEqual(shell.stdout.readline(), b"ready\n")
+        fd = self.open("file")
+        os.write(fd, b"before")
+        os.fsync(fd)
+        with mmap.mmap(fd, 6, prot=mmap.PROT_READ) as mapping, os.scandir(self.top / "dir") as listing:
+            listed = [next(listing).name]
+            self.assertEqual(mapping[:], b"before")
+            old = self.pid()
+            self.crash()
+            self.assertCountEqual(listed + [entry.name for entry in listing], names)
+            with open(self.other / "file", "r+b") as file:
+                file.write(b"BEFORE")
+            os.fstat(fd)
+            self.assertEqual(mapping[:], b"BEFORE")
+        self.assertTrue(self.pid() != old and is_running(self.pid()))
+        os.write(fd, b" after")
+        os.fsync(fd)
+        shell.communicate(b"\n", timeout=60)
+        self.assertEqual((self.other / "dir/new").read_text(), "inside\n")
+        os.unlink(self.top / "file")
+        self.assertEqual(os.pread(fd, 20, 0), b"BEFORE after")
+        self.assertIn("takes over (restart 1)", self.log())
+        self.assertIn("1 restarts", subprocess.check_output([QFS, "stats", self.top], text=True))
+
+    def test_lost_locks_fence(self):
+        locked, guarded = self.open("locked"), self.open("guarded")
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        fcntl.flock(locked, fcntl.LOCK_UN)
+        os.fsync(locked)
+        self.crash()
+        os.write(guarded, b"no lock was held")
+        os.fsync(guarded)
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        for _ in range(2):
+            self.crash()
+            self.assert_fails(errno.EIO, os.write, guarded, b"x")
+            self.assert_fails(errno.EIO, os.unlink, self.top / "guarded")
+        self.assertTrue(can_lock(self.other / "locked"))
+        self.assertEqual((self.top / "guarded").read_text(), "no lock was held")
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_possible_loss_is_reported(self):
+        clean, dirty = self.open("clean"), self.open("dirty")
+        for fd in clean, dirty:
+            os.write(fd, b"stored")
+            os.fsync(fd)
+        wait_until(lambda: os.write(dirty, b".") and self.stat("exclusive_leases"))
+        with frozen_nodes():
+            os.write(dirty, b"at risk")
+            self.assertGreater(self.stat("uncommitted_bytes"), 0)
+            self.crash()
+        self.assertIn("may be lost", self.log())
+        self.assert_fails(errno.EIO, os.fsync, clean)
+        self.assert_fails(errno.EIO, os.fsync, dirty)
+        self.assert_fails(errno.EIO, os.write, dirty, b"after a gap")
+        os.write(clean, b" more")
+        os.fsync(clean)
+
+    def test_appends_under_load(self):
+        """A failed append may have happened, but only once and before the next one."""
+        done, failed, stop = [], [], threading.Event()
+
+        def append():
+            while not stop.is_set():
+                number = len(done) + len(failed)
+                try:
+                    with open(self.top / "log", "ab", buffering=0) as file:
+                        file.write(b"%d\n" % number)
+                        os.fsync(file.fileno())
+                    done.append(number)
+                except OSError:
+                    failed.append(number)
+
+        writer = threading.Thread(target=append, daemon=True)
+        writer.start()
+        for _ in range(5):
+            count = len(done)
+            wait_until(lambda: len(done) > count + 10)
+            self.crash()
+        stop.set()
+        writer.join()
+        stored = [int(line) for line in (self.other / "log").read_text().split()]
+        self.assertTrue(failed, "no call was in flight during a crash")
+        self.assertEqual(stored, sorted(set(stored)))
+        self.assertLessEqual(set(done), set(stored))
+
+    def test_crash_at_each_step_of_a_restart(self):
+        for call, count in ("execve", 1), ("flock", 1), ("ioctl", 1), ("eventfd2", 2), ("ftruncate", 2), ("connect", 1):
+            self.remount("rw")
+            with self.subTest(call=call), open(self.top / "file", "w+b", buffering=0) as file:
+                file.write(call.encode())
+                os.fsync(file.fileno())
+                tracer = self.kill_at(self.guard(), call, count)
+                self.kill()
+                self.await_kill(tracer)
+                self.assertEqual(os.pread(file.fileno(), 100, 0), call.encode())
+
+    def test_metrics_count_restarts(self):
+        def reported():
+            status = subprocess.check_output([QFS, "status", "-C", CLUSTER, "--json"], text=True)
+            return '"mount_restarts": 2' in status
+
+        self.crash()
+        self.crash()
+        wait_until(reported)
+
+
+class Ending(Served):
+    def assert_ends(self, action):
+        processes = self.pid(), self.guard()
+        action()
+        wait_until(lambda: not any(map(is_running, processes)))
+        for environment in Path("/proc").glob("[0-9]*/environ"):
+            with contextlib.suppress(OSError):
+                self.assertFalse(f"QUORUMFS_MOUNT_POINT={self.top}\0".encode() in environment.read_bytes())
+
+    def test_umount(self):
+        self.crash()
+        self.assert_ends(lambda: subprocess.check_call(["umount", self.top]))
+
+    def test_kill_after_sigterm(self):
+        fd = self.open("busy")
+        os.kill(self.pid(), signal.SIGTERM)
+        wait_until(lambda: not self.top.is_mount())
+        self.assert_ends(self.kill)
+        self.assert_fails(errno.ENOTCONN, os.write, fd, b"x")
+
+    def test_kill_after_lazy_umount(self):
+        fd = self.open("busy")
+        subprocess.check_call(["umount", "-l", self.top])
+        self.assert_ends(self.kill)
+        self.assert_fails(errno.ENOTCONN, os.write, fd, b"x")
+
+    def test_norestart(self):
+        self.remount("norestart")
+        self.assert_ends(self.kill)
+        self.assert_fails(errno.ENOTCONN, os.listdir, self.top)
+
+    def test_repeated_crashes(self):
+        for _ in range(10):
+            self.crash()
+        self.assert_ends(self.kill)
+        self.assert_fails(errno.ENOTCONN, os.listdir, self.top)
+        self.assertIn("is not restarted", self.log())
+
+    def test_kill_and_mount_again(self):
+        for end in lambda: os.kill(self.pid(), signal.SIGKILL), self.kill, self.crash:
+            os.fsync(self.open("busy"))
+            end()
+            self.mount()
+            self.assertEqual(self.stat("restarts"), 0)
+            self.assertTrue(is_running(self.pid()))
+            with open("/proc/mounts") as table:
+                self.assertEqual(table.read().count(f" {self.top} "), 1)
+        self.assertTrue((self.other / "busy").exists())

@@ -1,0 +1,132 @@
+"""A mount whose process the tests kill or upgrade. It runs a private link to the program, which they can replace."""
+import contextlib
+import errno
+import fcntl
+import json
+import os
+import signal
+import subprocess
+import time
+import unittest
+from pathlib import Path
+
+QFS, WORK = os.environ["QFS"], Path(os.environ["WORK"])
+CLUSTER, OTHER = WORK / "c", WORK / "c/mnt"
+WRITEBACK = os.environ.get("MOUNT_OPTIONS") == "writeback"
+
+
+def wait_until(condition, seconds=60):
+    deadline = time.monotonic() + seconds
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition did not become true"
+        time.sleep(0.02)
+    return result
+
+
+def is_running(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def can_lock(path):
+    with open(path) as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+        fcntl.flock(file, fcntl.LOCK_UN)
+        return True
+
+
+@contextlib.contextmanager
+def frozen_nodes():
+    pids = [int(lock.read_text()) for lock in CLUSTER.glob("n*/lock")]
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+class Served(unittest.TestCase):
+    """`top` is a sub-directory mount, and `other` is the same directory on a mount that stays untouched."""
+
+    def setUp(self):
+        self.name = self._testMethodName
+        self.top, self.other, self.program = WORK / self.name, OTHER / self.name, WORK / f"{self.name}.bin/quorumfs"
+        for directory in self.top, self.other, self.program.parent:
+            directory.mkdir()
+        subprocess.check_call(["sync", self.other])
+        self.program.symlink_to(QFS)
+        self.addCleanup(subprocess.call, ["umount", "-q", "-f", "-l", self.top])
+        self.mount()
+
+    def mount(self, options="rw"):
+        """The paths are relative, because a successor has another working directory."""
+        subprocess.check_call([self.program.relative_to(WORK), "mount", "--pidfile", f"{self.name}.pid", "--log",
+                               f"c/log/{self.name}", "-o", options + (",writeback" if WRITEBACK else ""),
+                               f"c:/{self.name}", self.name], cwd=WORK)
+
+    def remount(self, options):
+        pid = self.pid()
+        subprocess.check_call(["umount", self.top])
+        wait_until(lambda: not is_running(pid))
+        self.mount(options)
+
+    def pid(self):
+        return int(wait_until((WORK / f"{self.name}.pid").read_text))
+
+    def guard(self):
+        return int(subprocess.check_output(["pgrep", "--parent", str(self.pid()), "--exact", "qfs-guard"]))
+
+    def log(self):
+        return (CLUSTER / "log" / self.name).read_text()
+
+    def stat(self, key):
+        return json.loads(os.getxattr(self.top, "system.quorumfs.stats"))[key]
+
+    def open(self, name, flags=os.O_RDWR | os.O_CREAT):
+        fd = os.open(self.top / name, flags)
+        self.addCleanup(os.closerange, fd, fd + 1)
+        return fd
+
+    def start(self, *command, **options):
+        child = subprocess.Popen(command, **options)
+        self.addCleanup(child.wait)
+        self.addCleanup(child.kill)
+        return child
+
+    def kill(self):
+        pid = self.pid()
+        os.kill(pid, signal.SIGKILL)
+        wait_until(lambda: not is_running(pid))
+
+    def crash(self):
+        restarts = self.stat("restarts")
+        self.kill()
+        self.assertEqual(self.stat("restarts"), restarts + 1)
+
+    def upgrade(self):
+        return subprocess.run([QFS, "mount", "--upgrade", self.top], capture_output=True, text=True, timeout=90)
+
+    def assert_fails(self, code, call, *arguments):
+        with self.assertRaises(OSError) as failure:
+            call(*arguments)
+        self.assertEqual(errno.errorcode[failure.exception.errno], errno.errorcode[code])
+
+    def kill_at(self, pid, call, count):
+        """Kills the process, or a child that it starts later, on entry to the `count`th use of a system call."""
+        tracer = self.start("strace", "-f", "-o", WORK / "trace", "-e", f"trace={call}", "-e",
+                            f"inject={call}:signal=KILL:when={count}", "-p", str(pid), stderr=subprocess.DEVNULL)
+        wait_until(lambda: "TracerPid:\t0\n" not in Path(f"/proc/{pid}/status").read_text())
+        return tracer
+
+    def await_kill(self, tracer):
+        wait_until(lambda: "killed by SIGKILL" in (WORK / "trace").read_text())
+        tracer.terminate()
+        tracer.wait()
+        wait_until(lambda: subprocess.call(["ls", self.top], stdout=subprocess.DEVNULL) == 0)

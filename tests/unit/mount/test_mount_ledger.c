@@ -1,0 +1,145 @@
+/* test_mount_ledger.c - the ledger's table, and a ledger that an earlier program wrote in an upgrade.
+ *
+ * The mount of the fixture had the directory "dir" and two files open. "locked" had an flock and a waiter for it, and
+ * the other file had been unlinked. */
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "io/io.h"
+#include "mount/kernel/caching.h"
+#include "mount/locks.h"
+
+static const char *fixture_path;
+
+static int copy_fixture(void)
+{
+    int in = open(fixture_path, O_RDONLY), out = memfd_create("fixture", 0);
+    assert_true(in >= 0 && sendfile(out, in, NULL, MIB) > 0);
+    close(in);
+    return out;
+}
+
+static unsigned count_slots(const struct ledger *l, enum slot_kind kind)
+{
+    unsigned count = 0;
+    for (uint32_t i = 0; i < l->count; i++) count += l->slots[i].kind == kind;
+    return count;
+}
+
+static void test_a_successor_sees_the_live_slots(void **state)
+{
+    struct ledger first, second;
+    uint64_t ids[1000];
+    int fd = mount_ledger_create();
+    mount__ledger_open(&first, fd);
+    for (unsigned i = 0; i < 1000; i++)
+        ids[i] = mount__slot_new(&first, (struct slot){.kind = SLOT_FILE, .target = i}, NULL);
+    for (unsigned i = 0; i < 1000; i += 2) mount__slot_free(&first, ids[i]);
+    mount__ledger_close(&first);
+    mount__ledger_open(&second, fd);
+    for (unsigned i = 0; i < 1000; i++) mount__slot_new(&second, (struct slot){.kind = SLOT_DIRECTORY}, NULL);
+    for (unsigned i = 0; i < 1000; i += 2) {
+        assert_null(mount__slot_find(&second, ids[i]));
+        assert_int_equal(mount__slot(&second, ids[i + 1])->target, i + 1);
+    }
+    mount__ledger_close(&second);
+    close(fd);
+}
+
+static void test_a_newer_version_is_refused(void **state)
+{
+    int fd = copy_fixture();
+    const uint32_t version = MOUNT_LEDGER_VERSION + 1;
+    assert_int_equal(pwrite(fd, &version, sizeof version, offsetof(struct mount_ledger, version)), sizeof version);
+    assert_null(mount_ledger_map(fd));
+    close(fd);
+}
+
+static const struct node *child_of_root(struct mount *m, const char *name)
+{
+    struct buf key = {0};
+    mount__dentry_key(&key, FS_ROOT_INO, name);
+    const struct node *node = mount__node_find(m, mount__dentry_get(&m->nodes.dentries, buf_slice(&key)));
+    buf_free(&key);
+    assert_non_null(node);
+    return node;
+}
+
+static void on_lock_done(struct kv_lock_call *call, int status) {}
+
+static void check_loaded(struct mount *m)
+{
+    const struct node *locked = child_of_root(m, "locked");
+    unsigned unlinked = 0, waiters = 0;
+    assert_int_equal(locked->attr.size, 5);
+    assert_true(S_ISDIR(child_of_root(m, "dir")->attr.mode));
+    for (uint32_t i = 0; i < m->ledger.count; i++) {
+        static struct kv_lock_call call;
+        uint64_t id = mount__slot_id(&m->ledger, i);
+        if (m->ledger.slots[i].kind != SLOT_FILE) continue;
+        unlinked += mount__node_find(m, m->ledger.slots[i].target)->owed;
+        const struct kv_lock lock = {
+            .kind = KV_LOCK_FLOCK, .type = KV_LOCK_EXCLUSIVE, .owner = id, .last = KV_LOCK_EOF};
+        call = (struct kv_lock_call){.ino = locked->ino, .handle = id, .lock = lock, .done = on_lock_done};
+        waiters += kv_locks_reattach(m->locks.client, &call);
+    }
+    assert_int_equal(unlinked, 1);
+    assert_int_equal(waiters, 1);
+}
+
+static void test_version_1_loads(void **state)
+{
+    struct io_loop *loop = io_loop_new();
+    struct mount m = {.clock = io_clock(loop)};
+    struct buf saved = {0};
+    int fd = copy_fixture();
+    m.client = kv_client_new(io_net(loop), m.clock, &(struct kv_client_config){0});
+    mount__ledger_open(&m.ledger, fd);
+    mount__requests_init(&m);
+    mount__nodes_init(&m.nodes, 0);
+    mount__caching_init(&m, &(struct mount_options){0});
+    m.cache = cache_new(m.clock, m.client, &m.cache_config);
+    mount__locks_start(&m);
+    assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 3);
+    assert_int_equal(count_slots(&m.ledger, SLOT_DIRECTORY), 1);
+    assert_int_equal(count_slots(&m.ledger, SLOT_HOLDER), 1);
+    assert_int_equal(m.ledger.head->position.session, m.ledger.head->session);
+
+    size_t size = m.ledger.head->saved_size;
+    assert_int_equal(pread(fd, buf_extend(&saved, size), size, mount__ledger_end(&m.ledger)), size);
+    struct reader in = reader_of(buf_slice(&saved));
+    mount__state_load(&m, &in);
+    assert_true(get_slice32(&in).n && get_slice32(&in).n && reader_done(&in)); /* the waiter and the upgrade */
+    check_loaded(&m);
+
+    mount__locks_free(&m);
+    assert_int_equal(count_slots(&m.ledger, SLOT_HOLDER), 0);
+    cache_free(m.cache);
+    mount__nodes_free(&m.nodes);
+    offsets__free(&m.offsets);
+    mount__ledger_close(&m.ledger);
+    kv_client_free(m.client);
+    io_loop_free(loop);
+    buf_free(&saved);
+    close(fd);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_successor_sees_the_live_slots),
+        cmocka_unit_test(test_a_newer_version_is_refused),
+        cmocka_unit_test(test_version_1_loads),
+    };
+    fixture_path = argv[1];
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
