@@ -3,16 +3,18 @@
 
 #include <stdio.h>
 
-#define GRANT_VERSION  1
+enum { GRANT_VERSION = 1, GRANT_CONFINED = 2 }; /* The second form ends with a volume. */
+
 #define ORIGIN_DIGITS  32
 #define CHECKED_DIGITS (ORIGIN_DIGITS + 4) /* the origin and a random part; a checksum of them follows */
 
 void token_grant_encode(const struct token_grant *grant, struct buf *out)
 {
-    put_u8(out, GRANT_VERSION);
+    put_u8(out, grant->volume[0] ? GRANT_CONFINED : GRANT_VERSION);
     buf_append(out, grant->id, sizeof grant->id);
     put_u8(out, (uint8_t)grant->role);
     put_i64(out, grant->expires);
+    if (grant->volume[0]) put_slice16(out, slice_str(grant->volume));
 }
 
 bool token_grant_decode(struct reader *r, struct token_grant *out)
@@ -21,7 +23,12 @@ bool token_grant_decode(struct reader *r, struct token_grant *out)
     struct slice id = get_bytes(r, sizeof out->id);
     uint8_t role = get_u8(r);
     out->expires = get_i64(r);
-    if (r->bad || version != GRANT_VERSION || role < ROLE_READ_ONLY || role > ROLE_NODE) return false;
+    struct slice volume = version == GRANT_CONFINED ? get_slice16(r) : slice_str("");
+    if (r->bad || version != (volume.n ? GRANT_CONFINED : GRANT_VERSION)) return false;
+    if (role < ROLE_READ_ONLY || role > ROLE_NODE) return false;
+    if (volume.n > IDENTITY_VOLUME_MAX || memchr(volume.p, 0, volume.n)) return false;
+    memcpy(out->volume, volume.p, volume.n);
+    out->volume[volume.n] = '\0';
     memcpy(out->id, id.p, id.n);
     out->role = (enum role)role;
     return true;

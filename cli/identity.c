@@ -2,9 +2,12 @@
 #include "cli/identity.h"
 
 #include <limits.h>
+#include <locale.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "cli/address.h"
 
 #define OPTION           "--identity"
 #define EXPIRY_WARNING_S (INT64_C(30) * 24 * 3600)
@@ -51,6 +54,27 @@ int cli_identity(struct identity *out)
     int code = path && current.role == ROLE_UNRESTRICTED ? adopt(path) : EXIT_OK;
     *out = current;
     return code;
+}
+
+const char *cli_identity_volume(void) { return current.volume; }
+
+static bool is_utf8(const char *text)
+{
+    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL), previous = uselocale(utf8);
+    bool valid = mbstowcs(NULL, text, 0) != (size_t)-1;
+    uselocale(previous);
+    if (utf8) freelocale(utf8);
+    return valid;
+}
+
+int cli_identity_confine(const char *command, struct identity *id, const char *volume)
+{
+    char path[PATH_MAX];
+    if (id->role != ROLE_READ_ONLY && id->role != ROLE_READ_WRITE)
+        return usage_error(command, "--volume needs the role read-only or read-write");
+    if (cluster_path_normalize(volume, path) && is_utf8(path) && identity_confine(id, path)) return EXIT_OK;
+    return usage_error(command, "--volume needs a volume's path in the cluster, such as /teams/web, of at most %d bytes",
+                       IDENTITY_VOLUME_MAX);
 }
 
 static bool never_connects(const char *command)

@@ -14,6 +14,10 @@ int cli_identity_select(const char *path);
 int cli_identity_unused(void);
 /* Describes the identity in use, after checking it. Without one, the role is ROLE_UNRESTRICTED. */
 int cli_identity(struct identity *out);
+/* Returns the key of the volume to which the identity in use is confined, or "". It checks no file. */
+const char *cli_identity_volume(void);
+/* Applies the option --volume to an identity that is about to be issued. */
+int cli_identity_confine(const char *command, struct identity *id, const char *volume);
 /* Returns true if a certificate that expires at this time should be renewed now. */
 bool cli_expires_soon(int64_t expires);
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/address.h"
+#include "cli/identity.h"
 #include "kv/status_keys.h"
 #include "mount/mount.h"
 
@@ -69,9 +70,12 @@ static int find_name(struct scope *s, uint64_t parent, uint64_t ino, struct buf 
 static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
 {
     struct buf name = {0};
-    int err = 0;
+    const char *volume = cli_identity_volume(); /* A confined identity cannot list the directories above this. */
+    char below[PATH_MAX];
+    uint64_t top;
+    int err = look_up(s, volume, &top);
     out[0] = '\0';
-    for (struct kv_reply parent; ino != FS_ROOT_INO; ino = parent.attr.ino) {
+    for (struct kv_reply parent; !err && ino != top; ino = parent.attr.ino) {
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
         if (err >= 0) err = find_name(s, parent.attr.ino, ino, &name);
         if (!err && strlen(out) + name.n + 2 > PATH_MAX) err = -ENAMETOOLONG;
@@ -82,6 +86,8 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
         memcpy(out + 1, name.p, name.n);
     }
     buf_free(&name);
+    memcpy(below, out, strlen(out) + 1);
+    if (!err && volume[0] && snprintf(out, PATH_MAX, "/%s%s", volume, below) >= PATH_MAX) err = -ENAMETOOLONG;
     return err;
 }
 
@@ -158,6 +164,7 @@ int scope_parse(struct scope *s, const char *command, const char *spec, const ch
     int code = cluster_parse_with_path(command, spec, &s->cluster);
     memcpy(s->root, s->cluster.path, PATH_MAX);
     if (cluster_variable() && s->root[0]) s->home.point[0] = '\0';
+    if (!s->root[0] && cli_identity_volume()[0]) snprintf(s->root, PATH_MAX, "/%s", cli_identity_volume());
     return code;
 }
 

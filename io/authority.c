@@ -80,7 +80,7 @@ static int sign_request(const struct io__signer *ca, const struct identity *subj
     X509 *cert = cert_for(request, lifetime);
     if (cert && subject->serial[0])
         check(BN_hex2bn(&serial, subject->serial) && BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)));
-    bool valid = cert && io__certify(cert, ca, subject->name, subject->role);
+    bool valid = cert && io__certify(cert, ca, subject->name, subject->role, subject->volume);
     if (valid) {
         io__pem_cert(cert, pem);
         io__pem_cert(ca->cert, pem);

@@ -177,12 +177,19 @@ int io_ca_init(const char *dir, int64_t lifetime, struct buf *why)
     return err;
 }
 
-bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role)
+/* The type V_ASN1_UTF8STRING avoids the limit of 64 characters, but OpenSSL then does not check the encoding. */
+static bool add_role(X509 *cert, enum role role, const char *volume)
 {
-    char unit[IDENTITY_NAME_MAX];
-    snprintf(unit, sizeof unit, IO_ROLE_PREFIX "%s", identity_role_name(role));
-    check(add_name(cert, "OU", unit));
-    if (!identity_name_valid(name) || !add_name(cert, "CN", name)) return false;
+    char unit[IDENTITY_NAME_MAX + IDENTITY_VOLUME_MAX];
+    snprintf(unit, sizeof unit, IO_ROLE_PREFIX "%s%s%s", identity_role_name(role), volume[0] ? ":/" : "", volume);
+    const unsigned char *text = (const unsigned char *)unit;
+    return ASN1_mbstring_copy(NULL, text, -1, MBSTRING_UTF8, B_ASN1_UTF8STRING) > 0 &&
+           X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "OU", V_ASN1_UTF8STRING, text, -1, -1, 0);
+}
+
+bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role, const char *volume)
+{
+    if (!add_role(cert, role, volume) || !identity_name_valid(name) || !add_name(cert, "CN", name)) return false;
     if (ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0)
         check(X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)));
     add_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");
@@ -211,7 +218,7 @@ int io_ca_issue(const struct io_cert_request *request, struct identity *out, str
 {
     struct io__signer ca = {0}, subject = signer_new(request->lifetime);
     int err = io__ca_load(request->ca, &ca, why);
-    if (!err && !io__certify(subject.cert, &ca, request->name, request->role))
+    if (!err && !io__certify(subject.cert, &ca, request->name, request->role, request->volume ? request->volume : ""))
         err = io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters",
                                 IDENTITY_NAME_MAX);
     if (!err) {

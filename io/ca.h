@@ -28,7 +28,7 @@ X509 *io__cert_new(EVP_PKEY *key, int64_t lifetime);
 /* The inverse: the lifetime that gives a validity of this length, which includes the time before the issue. */
 int64_t io__cert_lifetime(struct io_validity validity);
 /* Adds the subject and signs. Returns false if the name is not valid. */
-bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role);
+bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role, const char *volume);
 
 /* ---- identity.c ---- */
 struct io_validity io__cert_validity(const X509 *cert);

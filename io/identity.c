@@ -35,16 +35,28 @@ static bool subject_text(const X509_NAME *subject, int at, char out[IDENTITY_NAM
     return valid;
 }
 
-static bool read_role(const X509_NAME *subject, enum role *out)
+/* The volume is part of the role, as in "read-write:/a/b", so that older nodes reject it rather than ignore it. */
+static bool parse_role(char *text, struct identity *out)
+{
+    char *volume = strchr(text, ':');
+    if (volume) *volume++ = '\0';
+    return identity_role_parse(text, &out->role) && (!volume || identity_confine(out, volume));
+}
+
+static bool read_role(const X509_NAME *subject, struct identity *out)
 {
     unsigned found = 0;
-    char unit[IDENTITY_NAME_MAX + 1];
+    bool valid = true;
     for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0;) {
-        if (!subject_text(subject, at, unit) || strncmp(unit, IO_ROLE_PREFIX, strlen(IO_ROLE_PREFIX)) != 0) continue;
-        if (!identity_role_parse(unit + strlen(IO_ROLE_PREFIX), out)) return false;
-        found++;
+        char *unit = NULL;
+        int n = ASN1_STRING_to_UTF8((unsigned char **)&unit, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+        if (n > 0 && strncmp(unit, IO_ROLE_PREFIX, strlen(IO_ROLE_PREFIX)) == 0) {
+            valid = valid && strlen(unit) == (size_t)n && parse_role(unit + strlen(IO_ROLE_PREFIX), out);
+            found++;
+        }
+        OPENSSL_free(unit);
     }
-    return found == 1;
+    return valid && found == 1;
 }
 
 static bool read_serial(const X509 *cert, char out[SERIAL_SLOT])
@@ -77,7 +89,7 @@ bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
         if (expires < out->expires) out->expires = expires;
     }
     return subject_text(subject, X509_NAME_get_index_by_NID(subject, NID_commonName, -1), out->name) &&
-           read_serial(cert, out->serial) && read_role(subject, &out->role);
+           read_serial(cert, out->serial) && read_role(subject, out);
 }
 
 const char *io_date(int64_t seconds, char out[IO_DATE_MAX])

@@ -25,7 +25,7 @@ int io__tls_authorize(const struct io__conn *c)
     char origin[IDENTITY_SERIAL_MAX + 1];
     serial_origin(peer->serial, origin);
     if (is_revoked(tls, peer->serial) || is_revoked(tls, origin)) return QE_PEER_REVOKED;
-    if (tls->writers_only) return peer->role == ROLE_READ_ONLY ? QE_PEER_ROLE : 0;
+    if (tls->writers_only) return peer->role == ROLE_READ_ONLY || peer->volume[0] ? QE_PEER_ROLE : 0;
     return c->tls->accept || peer->role == ROLE_NODE ? 0 : QE_PEER_ROLE;
 }
 
@@ -156,6 +156,8 @@ static int load(struct io__tls *tls, struct buf *why)
     if (tls->identity && tls->identity->self.role != id->self.role)
         io__identity_fail(why, "its role is %s, but this process was started as %s", identity_role_name(id->self.role),
                           identity_role_name(tls->identity->self.role));
+    else if (tls->identity && strcmp(tls->identity->self.volume, id->self.volume) != 0)
+        io__identity_fail(why, "its volume differs from the one that this process was started with");
     else
         ctx = context_new(id, why);
     if (!ctx) {

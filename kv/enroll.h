@@ -22,6 +22,7 @@ struct kv_enroll_request {
     enum role role;
     int64_t seconds;
     char name[IDENTITY_NAME_MAX + 1];
+    char volume[IDENTITY_VOLUME_MAX + 2]; /* of a token: the path to which it is confined, or "" */
     uint8_t nonce[KV_ENROLL_NONCE_BYTES]; /* a secret of the joining machine, which lets it repeat the request */
     /* Of a joining node. Id 0 lets the leader choose, and ":PORT" stands for the host that the request came from. */
     struct raft_member member;

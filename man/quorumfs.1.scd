@@ -69,10 +69,11 @@ and the Debian package. It can be repeated after an interruption, and never over
 
 ## token
 
-*token create* [*--role* _ROLE_] [*--ttl* _TIME_]
+*token create* [*--role* _ROLE_] [*--volume* _PATH_] [*--ttl* _TIME_]
 	Print a token with which one machine can join, by default within 1h. The default role, node,
 	stores the data. A machine with the role read-write or read-only only mounts, and one with the role
-	admin can also administer the cluster. The command needs the role admin.
+	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
+	machine mounts only that volume, and its default role is read-write.
 
 ## leave
 
@@ -341,9 +342,9 @@ subcommands but *list* need the role admin.
 *cert init --ca* _DIR_ [*--days* _N_]
 	Create a certificate authority (CA), valid for 3650 days by default.
 
-*cert issue --ca* _DIR_ *--name* _NAME_ *--role* _ROLE_ *--out* _FILE_ [*--days* _N_]
+*cert issue --ca* _DIR_ *--name* _NAME_ *--role* _ROLE_ *--out* _FILE_ [*--volume* _PATH_] [*--days* _N_]
 	Write an identity, valid for 730 days by default. The roles are node, admin, read-write and
-	read-only.
+	read-only. The last two can be confined to a volume.
 
 *cert show* _FILE_
 	Print the name, role, serial number and expiry of a certificate.

@@ -15,7 +15,7 @@
 
 static const char usage[] =
     "usage: quorumfs cert init --ca DIR [--days N]\n"
-    "       quorumfs cert issue --ca DIR --name NAME --role ROLE --out FILE [--days N]\n"
+    "       quorumfs cert issue --ca DIR --name NAME --role ROLE --out FILE [--volume PATH] [--days N]\n"
     "       quorumfs cert show FILE\n"
     "       quorumfs cert renew [-C CLUSTER] [--if-due] [FILE]\n"
     "       quorumfs cert revoke [-C CLUSTER] (FILE | --serial HEX | [--ca DIR] --name NAME)\n"
@@ -30,7 +30,7 @@ static const char usage[] =
 
 struct args {
     struct io_cert_request request;
-    const char *file, *cluster;
+    const char *file, *volume, *cluster;
     char serial[IDENTITY_SERIAL_MAX + 1];
     uint64_t timeout_ms, days;
     bool if_due;
@@ -51,14 +51,17 @@ static int run_init(struct args *a)
 static int print_identity(const char *path, const struct identity *id)
 {
     char date[IO_DATE_MAX];
-    printf("%s: name %s, role %s, serial %s, expires %s\n", path, id->name, identity_role_name(id->role), id->serial,
-           io_date(id->expires, date));
+    printf("%s: name %s, role %s%s%s, serial %s, expires %s\n", path, id->name, identity_role_name(id->role),
+           id->volume[0] ? ", volume /" : "", id->volume, id->serial, io_date(id->expires, date));
     return EXIT_OK;
 }
 
 static int run_issue(struct args *a)
 {
-    struct identity id;
+    struct identity id, subject = {.role = a->request.role};
+    int code = a->volume ? cli_identity_confine("cert", &subject, a->volume) : EXIT_OK;
+    if (code) return code;
+    a->request.volume = subject.volume;
     if (!a->request.lifetime) a->request.lifetime = IO_CERT_LIFETIME_S;
     if (io_ca_issue(&a->request, &id, &a->why)) return fail(EXIT_FAILED, "%s", (char *)a->why.p);
     return print_identity(a->request.out, &id);
@@ -254,6 +257,7 @@ static const struct option_row options[] = {
     {"--name NAME", OPTION_TEXT, FIELD(request.name), "the name of the identity", .verbs = "issue revoke"},
     {"--role ROLE", OPTION_CALL, FIELD(request.role), "node, admin, read-write or read-only", .call = take_role,
      .verbs = "issue", .required = true},
+    {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the identity to this volume", .verbs = "issue"},
     {"--out FILE", OPTION_TEXT, FIELD(request.out), "where to write the identity", .verbs = "issue", .required = true},
     {"--days N", OPTION_NUMBER, FIELD(days), "the period of validity (default 3650 for a CA and 730 for an identity)",
      .min = 1, .max = DAYS_MAX, .verbs = "init issue"},

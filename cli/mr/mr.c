@@ -275,6 +275,16 @@ static bool is_chain(int argc, char **argv)
     return false;
 }
 
+/* Workers run whatever a coordinator sends, so the peers refuse such an identity as well. */
+static bool is_confined(const char *path)
+{
+    struct identity id;
+    struct buf why = {0};
+    bool confined = io_cert_read(path, &id, &why) == 0 && id.volume[0];
+    buf_free(&why);
+    return confined;
+}
+
 int cmd_mr(int argc, char **argv)
 {
     static const struct {
@@ -290,6 +300,8 @@ int cmd_mr(int argc, char **argv)
         options_help(&mr_command_line);
         return EXIT_OK;
     }
+    if (io_identity_path() && is_confined(io_identity_path()))
+        return fail(EXIT_FAILED, "an identity that is confined to a volume cannot take part in MapReduce");
     mr_tls_init(revocations_follow);
     if (strcmp(argv[1], "lab") == 0) return mr_lab(argc - 1, argv + 1);
     if (strcmp(argv[1], "executor") == 0 && argc == 2) return mr_executor();

@@ -23,7 +23,8 @@ int enroll_ask(struct io_loop *loop, const struct cluster *cluster, struct kv_en
 int enroll_failed(const char *action, int err, const struct enroll_result *result);
 
 /* Asks the cluster for a token, and prints it on stdout after `prefix`. Returns an exit code. */
-int token_print_new(const struct cluster *cluster, enum role role, uint64_t life_ms, const char *prefix);
+int token_print_new(const struct cluster *cluster, enum role role, const char *volume, uint64_t life_ms,
+                    const char *prefix);
 
 /* ---- token_text.c ---- */
 

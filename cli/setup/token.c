@@ -1,14 +1,13 @@
 /* token.c - `quorumfs token create`. */
 #include <stdlib.h>
 
+#include "cli/identity.h"
 #include "cli/options.h"
 #include "cli/setup/enroll.h"
 #include "cli/setup/setup.h"
 
-/* A further restriction of a token belongs in struct kv_enroll_request and in struct token_grant, from which the
- * leader derives the identities. */
 struct token_args {
-    const char *cluster;
+    const char *cluster, *volume;
     enum role role;
     uint64_t life_ms;
 };
@@ -25,6 +24,7 @@ static const struct option_row options[] = {
      "node (default) stores the data. A machine with the role read-write or read-only only mounts, and admin can also "
      "administer the cluster.",
      .call = take_role},
+    {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write"},
     {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
      .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000)},
     OPTION_CLUSTER(FIELD(cluster)),
@@ -42,17 +42,20 @@ static const struct command_line command_line = {
     .verbs = "create",
 };
 
-int token_print_new(const struct cluster *cluster, enum role role, uint64_t life_ms, const char *prefix)
+int token_print_new(const struct cluster *cluster, enum role role, const char *volume, uint64_t life_ms,
+                    const char *prefix)
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_TOKEN, .role = role, .seconds = (int64_t)(life_ms / 1000)};
     struct enroll_result result;
     struct token token;
+    if (volume[0]) snprintf(request.volume, sizeof request.volume, "/%s", volume);
     struct io_loop *loop = io_loop_new();
     int err = enroll_ask(loop, cluster, &request, ENROLL_TIMEOUT_MS, &result);
     io_loop_free(loop);
     struct reader r = reader_of(result.reply.data);
     if (!err && !token_decode(&r, &token)) err = QE_FRAME;
     buf_free(&result.bytes);
+    if (err == -ENODEV) return fail(EXIT_FAILED, "/%s is not a volume; run `quorumfs volume create` first", volume);
     if (err) return enroll_failed("create a token", err, &result);
     char *text = token_format(&token, result.reply.members, result.reply.nmembers);
     printf("%s%s\n", prefix, text);
@@ -62,9 +65,11 @@ int token_print_new(const struct cluster *cluster, enum role role, uint64_t life
 
 int cmd_token(int argc, char **argv)
 {
-    struct token_args a = {.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS};
+    struct token_args a = {.life_ms = TOKEN_LIFE_MS};
     struct cluster cluster;
     int code = options_parse(&command_line, argc, argv, &a, NULL);
+    struct identity subject = {.role = a.role ? a.role : a.volume ? ROLE_READ_WRITE : ROLE_NODE};
+    if (!code && a.volume) code = cli_identity_confine("token", &subject, a.volume);
     if (!code) code = cluster_parse("token", a.cluster, &cluster);
-    return code ? code : token_print_new(&cluster, a.role, a.life_ms, "");
+    return code ? code : token_print_new(&cluster, subject.role, subject.volume, a.life_ms, "");
 }

@@ -31,6 +31,7 @@ void kv_enroll_request_encode(const struct kv_enroll_request *request, struct bu
     buf_append(out, request->nonce, sizeof request->nonce);
     put_member(out, &request->member);
     for (unsigned i = 0; i < TOKEN_IDENTITIES_MAX; i++) put_slice16(out, request->requests[i]);
+    put_slice16(out, slice_str(request->volume));
 }
 
 int kv_enroll_request_decode(struct slice in, struct kv_enroll_request *out)
@@ -44,6 +45,7 @@ int kv_enroll_request_decode(struct slice in, struct kv_enroll_request *out)
     if (nonce) memcpy(out->nonce, nonce, sizeof out->nonce);
     get_member(&r, &out->member);
     for (unsigned i = 0; i < TOKEN_IDENTITIES_MAX; i++) out->requests[i] = get_slice16(&r);
+    get_string(&r, out->volume, sizeof out->volume);
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

@@ -33,14 +33,20 @@ static bool is_member(const struct kv_server *s)
 static int create_token(struct kv__conn *c, const struct kv_enroll_request *request, struct buf *out)
 {
     struct kv_server *s = c->server;
-    char action[64];
+    char action[64 + sizeof request->volume];
+    struct identity subject = {.role = request->role};
+    if (request->volume[0] && !identity_confine(&subject, request->volume)) return -EINVAL;
     if (request->role == ROLE_UNRESTRICTED || request->seconds <= 0 || request->seconds > (int64_t)KV_TOKEN_LIFE_MAX_S)
         return -EINVAL;
-    snprintf(action, sizeof action, "token create --role %s", identity_role_name(request->role));
+    snprintf(action, sizeof action, "token create --role %s%s%s", identity_role_name(request->role),
+             request->volume[0] ? " --volume " : "", request->volume);
     if (!kv__access_audit(c, action)) return -EACCES;
     if (!s->joins) return -ENOKEY;
     if (!is_member(s)) return -ESRCH;
     struct token token = {.grant = {.role = request->role, .expires = kv__enroll_now(s) + request->seconds}};
+    if (subject.volume[0] && !fs_volume_at(&s->store->fs, slice_str(subject.volume)))
+        return kv__enroll_leads(s) ? -ENODEV : QE_NOT_LEADER;
+    memcpy(token.grant.volume, subject.volume, sizeof subject.volume);
     s->joins->authority->mint(s->joins->authority, &token);
     token_encode(&token, out);
     return 0;

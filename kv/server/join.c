@@ -43,6 +43,7 @@ static int sign_requests(struct join *j, const char *name, struct buf certificat
         struct identity subject = {.role = roles[i]};
         memcpy(subject.name, name, sizeof subject.name);
         token_serial(j->grant.id, roles[i], subject.serial);
+        memcpy(subject.volume, j->grant.volume, sizeof subject.volume);
         struct slice request = j->request.requests[i];
         if (request.n) err = authority->issue(authority, &subject, request, &certificates[i]);
     }
