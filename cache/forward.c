@@ -95,6 +95,17 @@ static void await_recall(struct request *r)
     buf_free(&bytes);
 }
 
+/* A program can go on using a renamed file or directory without looking it up, and a rescue needs its path. */
+static void note_new_names(const struct request *r)
+{
+    const struct footprint *f = &r->pinned;
+    const struct kv_op *op = &r->op;
+    bool knows_source = f->n > 1 && f->access[1] == KV_ACCESS_MOVE;
+    bool knows_target = f->access[f->n - 1] == KV_ACCESS_MOVE;
+    if (knows_source) cache__seen_at(r->cache, f->entry[1], op->ino2, op->name2);
+    if (knows_target && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(r->cache, f->entry[f->n - 1], op->ino, op->name);
+}
+
 static void take_outcome(struct request *r, const struct kv_reply *reply)
 {
     struct cache *c = r->cache;
@@ -105,7 +116,8 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     cache__pace_committed(&c->stream.pace, r->sent, r->op.data.n, c->now);
     cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
-    cache__note_rewrite(c, &r->op);
+    cache__note_rewrite(c, &r->op, reply);
+    if (r->op.code == KV_RENAME) note_new_names(r);
 }
 
 /* Completes the reply to a LOOKUP that has overtaken the stream. The name is current if the directory is clean, and
@@ -163,25 +175,57 @@ static void release_orphans(struct cache *c, struct slice inos)
 
 /* ---- damaged files ---- */
 
+static void refuse(struct request *r, uint64_t ino, const char *reason)
+{
+    char path[LOGGED_PATH_BYTES];
+    trace_error(r->cache->config.trace, "write-back: refused a rename or link, because %s %s",
+                cache__path(r->cache, ino, path, sizeof path), reason);
+    r->failure = -EIO;
+}
+
+static void refuse_damaged(struct request *r, uint64_t ino)
+{
+    refuse(r, ino, "has lost changes; write it again or remove it");
+}
+
+static void vet_name(struct request *r, const struct kv_reply *reply)
+{
+    r->vetted++;
+    r->vetting = reply->status < 0 ? 0 : reply->attr.ino;
+    if (cache__damaged(r->cache, r->vetting)) refuse_damaged(r, r->vetting);
+    if (cache__take_incomplete(r->cache, r->vetting))
+        refuse(r, r->vetting, "or a directory in it has lost changes; check its contents and repeat the rename");
+}
+
 static void on_vetted(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
     struct cache *c = cache__enter(r->cache);
     r->in_flight = false;
-    r->vetted++;
-    if (reply->status == -EINTR || reply->status == -ETIMEDOUT) r->failure = reply->status;
-    if (reply->status >= 0 && cache__damaged(c, reply->attr.ino)) r->failure = -EIO;
+    if (reply->status == -EINTR || reply->status == -ETIMEDOUT) {
+        r->failure = reply->status;
+    } else if (call->op.code == KV_LOOKUP) {
+        vet_name(r, reply);
+    } else if (reply->status >= 0 && reply->attr.nlink) {
+        refuse_damaged(r, call->op.ino);
+    } else {
+        cache__forget_damage(c, call->op.ino);
+    }
     cache__request_proceed(r);
 }
 
-/* Looks up the next file that a RENAME would move. Returns false if there is nothing to check. */
+/* Asks for the next file that a RENAME would move. Returns false if there is nothing to check. */
 static bool vet_rename(struct request *r)
 {
+    const struct losses *losses = &r->cache->losses;
     unsigned names = r->op.flags & FS_RENAME_EXCHANGE ? 2 : 1;
-    if (r->op.code != KV_RENAME || r->vetted == names || omap_count(r->cache->losses.damaged) == 0) return false;
-    const struct kv_op lookup = {
-        .code = KV_LOOKUP, .ino = r->vetted ? r->op.ino2 : r->op.ino, .name = r->vetted ? r->op.name2 : r->op.name};
-    send_op(r, &lookup, on_vetted);
+    if (r->op.code != KV_RENAME || omap_count(losses->damaged) + omap_count(losses->below) == 0) return false;
+    struct kv_op op = {.code = KV_GETATTR, .ino = r->vetted ? cache__damaged_below(r->cache, r->vetting) : 0};
+    if (!op.ino && r->vetted == names) return false;
+    if (!op.ino)
+        op = (struct kv_op){
+            .code = KV_LOOKUP, .ino = r->vetted ? r->op.ino2 : r->op.ino, .name = r->vetted ? r->op.name2 : r->op.name};
+    send_op(r, &op, on_vetted);
     return true;
 }
 
@@ -216,7 +260,8 @@ void cache__request_proceed(struct request *r)
     } else if (r->failure) {
         cache__request_end(r, r->failure);
     } else if (r->op.code == KV_LINK && cache__damaged(c, r->op.ino)) {
-        cache__request_end(r, -EIO);
+        refuse_damaged(r, r->op.ino);
+        cache__request_end(r, r->failure);
     } else if (!vet_rename(r)) {
         send_request(r);
     }

@@ -129,16 +129,19 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
         mark_changed(c, e, chunk);
     }
     cache__data_changed(c, op, reply);
-    cache__note_rewrite(c, op);
+    cache__note_rewrite(c, op, reply);
     note_names(f, op);
     for (unsigned i = 0; i < f->n; i++) cache__limit_listing(c, f->entry[i]);
 }
 
-/* request.c decides whether a damaged file may take part in the change. */
+/* forward.c decides whether a damaged file, or a directory above one, may take part in the change. */
 static bool names_damaged_file(const struct footprint *f, const struct kv_op *op)
 {
-    for (unsigned i = 0; (op->code == KV_RENAME || op->code == KV_LINK) && i < f->n; i++)
-        if (cache__damaged(f->cache, f->entry[i]->ino)) return true;
+    for (unsigned i = 0; (op->code == KV_RENAME || op->code == KV_LINK) && i < f->n; i++) {
+        uint64_t ino = f->entry[i]->ino;
+        if (cache__damaged(f->cache, ino)) return true;
+        if (f->access[i] == KV_ACCESS_MOVE && cache__above_loss(f->cache, ino)) return true;
+    }
     return false;
 }
 

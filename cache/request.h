@@ -17,9 +17,10 @@ struct request {
     bool blind;
     int failure; /* to be reported at the next wake */
     unsigned attempts;
-    uint64_t chunk;  /* must be committed first */
-    unsigned vetted; /* how many names of a RENAME are known not to refer to damaged files */
-    bool overtakes;  /* It is a LOOKUP that does not wait for changes of the child. */
+    uint64_t chunk;   /* must be committed first */
+    unsigned vetted;  /* how many names of a RENAME are known not to refer to damaged files */
+    uint64_t vetting; /* the inode of the last of them, which may be a directory that holds some */
+    bool overtakes;   /* It is a LOOKUP that does not wait for changes of the child. */
     struct pace_mark sent;
     struct footprint pinned;
     struct timer deadline;

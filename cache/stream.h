@@ -67,6 +67,7 @@ struct losses {
     bool unreported;
     struct omap *unsynced; /* the affected inodes whose loss no sync of that inode has reported */
     struct omap *damaged;  /* the affected files that have not been written again */
+    struct omap *below;    /* for each directory, what has been affected in or below it */
     struct list rescues;   /* struct rescue */
 };
 
@@ -103,8 +104,16 @@ void cache__lose_changes(struct cache *c, const char *reason);
 bool cache__take_loss(struct cache *c, uint64_t ino);
 /* A damaged file must not be renamed or linked, because it could replace a good one. */
 bool cache__damaged(const struct cache *c, uint64_t ino);
-/* Notes a successful change of this mount, which may have rewritten a damaged file. */
-void cache__note_rewrite(struct cache *c, const struct kv_op *op);
+void cache__forget_damage(struct cache *c, uint64_t ino);
+/* Whether one of the next two functions may have a reason to refuse a rename of the directory. */
+bool cache__above_loss(const struct cache *c, uint64_t dir);
+/* Whether the directory, or one below it, has lost changes. Nothing shows when a directory is complete again, so this
+ * is reported only once. */
+bool cache__take_incomplete(struct cache *c, uint64_t dir);
+/* A damaged file that was in or below the directory, or 0. It may have been removed. Call the previous one first. */
+uint64_t cache__damaged_below(struct cache *c, uint64_t dir);
+/* Notes a successful change of this mount, which may have repaired a damaged file. */
+void cache__note_rewrite(struct cache *c, const struct kv_op *op, const struct kv_reply *reply);
 
 /* ---- rescue.c ---- */
 /* Starts to save the files of the uncommitted chunks in lost+found. It copies what it needs. */

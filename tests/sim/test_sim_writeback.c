@@ -241,6 +241,146 @@ static void a_damaged_file_keeps_its_name_until_it_is_rewritten(void **state)
     rig_stop(&s.r);
 }
 
+static struct kv_op overwriting(uint64_t ino, uint64_t off, const char *text)
+{
+    return (struct kv_op){.code = KV_WRITE, .ino = ino, .off = off, .data = slice_str(text)};
+}
+
+static void a_new_header_does_not_repair_a_damaged_file(void **state)
+{
+    struct scene s;
+    start(&s);
+    append_locally(&s.r.a, s.file, "+mine");
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 0, "ab")), 0);
+    assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 4, "ef")), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "f", "good")), -EIO);
+    assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 2, "cdef")), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "f", "good")), 0);
+    rig_stop(&s.r);
+}
+
+static void a_lost_rename_or_chmod_can_be_repeated(void **state)
+{
+    struct scene s;
+    start(&s);
+    create_locally(&s, "new", 0, "new");
+    create_locally(&s, "old", 0, "old");
+    const struct kv_op chmod = {.code = KV_SETATTR, .ino = create_locally(&s, "key", 0, "key"), .flags = FS_SET_MODE};
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    locally(&s.r.a, renaming(s.dir, "new", "old"));
+    locally(&s.r.a, chmod);
+    append_locally(&s.r.a, s.file, "+mine");
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "old", "backup")), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "new", "old")), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "key", "published")), -EIO);
+    assert_int_equal(rig_call(&s.r.a, chmod), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(s.dir, "key", "published")), 0);
+    rig_stop(&s.r);
+}
+
+static void a_directory_cannot_be_renamed_while_it_holds_a_damaged_file(void **state)
+{
+    struct scene s;
+    start(&s);
+    uint64_t inner = rig_make(&s.r.a, s.dir, "inner", S_IFDIR);
+    uint64_t deep = rig_make(&s.r.a, inner, "deep", S_IFREG);
+    rig_make(&s.r.a, FS_ROOT_INO, "live", S_IFDIR);
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    append_locally(&s.r.a, deep, "mine");
+    append_locally(&s.r.a, s.file, "+mine");
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 0, "repaired")), 0);
+    struct kv_op exchange = renaming(FS_ROOT_INO, "live", "d");
+    exchange.flags = FS_RENAME_EXCHANGE;
+    /* The first round has no leases, and the later ones have exclusive leases. */
+    for (unsigned round = 0; round < 3; round++) {
+        assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "d", "live")), -EIO);
+        assert_int_equal(rig_call(&s.r.a, exchange), -EIO);
+        sim_sleep(s.r.cluster, 3000);
+        assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "live", "other")), 0);
+        assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "other", "live")), 0);
+    }
+    assert_int_equal(rig_call(&s.r.kv, named(KV_UNLINK, inner, "deep")), 0);
+    assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "d", "live")), 0);
+    rig_stop(&s.r);
+}
+
+static void the_first_rename_of_an_incomplete_directory_fails(void **state)
+{
+    struct scene s;
+    start(&s);
+    create_locally(&s, "missing", 0, "mine");
+    rig_pause(&s.r.a, true);
+    rig_put(&s.r.kv, "d/theirs", "");
+    rig_pause(&s.r.a, false);
+    sim_sleep(s.r.cluster, 3000);
+    assert_counts(&s, 0, 1);
+    assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "d", "live")), -EIO);
+    assert_int_equal(rig_call(&s.r.a, renaming(FS_ROOT_INO, "d", "live")), 0);
+    rig_stop(&s.r);
+}
+
+/* Writes until the mount has an exclusive lease on the file, and leaves that write uncommitted. */
+static void append_until_local(struct scene *s, const char *text)
+{
+    for (unsigned attempt = 0; attempt == 0 || s->r.a.took_ns; attempt++) {
+        assert_in_range(attempt, 0, 20);
+        rig_append(&s->r.a, s->file, text);
+    }
+}
+
+static void a_file_whose_removal_was_lost_is_saved_by_the_next_rescue(void **state)
+{
+    struct scene s;
+    start(&s);
+    locally(&s.r.a, named(KV_UNLINK, s.dir, "f"));
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_counts(&s, 0, 0);
+    sim_sleep(s.r.cluster, 3000);
+    append_until_local(&s, "+mine");
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_counts(&s, 0, 1);
+    rig_stop(&s.r);
+}
+
+static void a_rescue_follows_a_synchronous_rename(void **state)
+{
+    struct scene s;
+    start(&s);
+    struct kv_op move = renaming(FS_ROOT_INO, "d", "moved");
+    move.ino2 = rig_make(&s.r.a, FS_ROOT_INO, "outer", S_IFDIR);
+    assert_int_equal(rig_call(&s.r.a, move), 0);
+    append_until_local(&s, "+mine");
+    rig_pause(&s.r.a, true);
+    rig_put(&s.r.kv, "outer/moved/f", "theirs");
+    rig_pause(&s.r.a, false);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_rescued(&s.r, "outer/moved/f", "\0\0\0\0\0\0+mine");
+    rig_stop(&s.r);
+}
+
+static void a_rescue_outlives_the_directory_that_the_mount_shows(void **state)
+{
+    struct scene s;
+    start(&s);
+    cache_set_root(s.r.a.cache, s.dir);
+    append_locally(&s.r.a, s.file, "+mine");
+    rig_pause(&s.r.a, true);
+    assert_int_equal(rig_call(&s.r.kv, named(KV_UNLINK, s.dir, "f")), 0);
+    assert_int_equal(rig_call(&s.r.kv, named(KV_RMDIR, FS_ROOT_INO, "d")), 0);
+    rig_pause(&s.r.a, false);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_rescued(&s.r, "f", "\0\0\0\0\0\0+mine");
+    rig_stop(&s.r);
+}
+
 static void a_refused_rescue_waits_and_avoids_a_taken_name(void **state)
 {
     struct scene s;
@@ -280,6 +420,13 @@ int main(void)
         cmocka_unit_test(a_change_of_attributes_is_a_conflict),
         cmocka_unit_test(a_mount_that_lost_a_lock_applies_nothing),
         cmocka_unit_test(a_damaged_file_keeps_its_name_until_it_is_rewritten),
+        cmocka_unit_test(a_new_header_does_not_repair_a_damaged_file),
+        cmocka_unit_test(a_lost_rename_or_chmod_can_be_repeated),
+        cmocka_unit_test(a_directory_cannot_be_renamed_while_it_holds_a_damaged_file),
+        cmocka_unit_test(the_first_rename_of_an_incomplete_directory_fails),
+        cmocka_unit_test(a_file_whose_removal_was_lost_is_saved_by_the_next_rescue),
+        cmocka_unit_test(a_rescue_follows_a_synchronous_rename),
+        cmocka_unit_test(a_rescue_outlives_the_directory_that_the_mount_shows),
         cmocka_unit_test(a_refused_rescue_waits_and_avoids_a_taken_name),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

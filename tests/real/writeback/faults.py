@@ -148,8 +148,12 @@ def revoked():
 
     good = changed.path.with_name("good")
     assert fails_with_eio(os.rename, changed.path, good) and fails_with_eio(os.link, changed.path, good)
+    top = changed.point / changed.name
+    assert fails_with_eio(os.rename, top, changed.point / "published")
+    assert "because /changed/deep/f has lost changes" in changed.log.read_text()
     changed.path.write_text("again")
     changed.path.rename(good)
+    top.rename(changed.point / "published")
 
     assert "write-back: 1 changes applied late; 3 changes rescued, with 3 files" in q("status", "-C", CLUSTER)
     assert "1 files saved in lost+found" in q("stats", changed.point)
