@@ -177,6 +177,10 @@ static int choose_subdir(struct mount_args *a, const struct cluster *cluster, ch
     if (cluster->path[0] && strcmp(path, cluster->path) != 0)
         return usage_error("mount", "the address and -o subdir name two different directories; omit one of them");
     a->config.mount.subdir = path;
+    if (!path[0] && cli_identity_volume()[0]) {
+        snprintf(path, PATH_MAX, "/%s", cli_identity_volume());
+        return 0;
+    }
     return option && option[0] != '/' ? 0 : locate_subdir(a, cluster, path);
 }
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/identity.h"
 #include "cli/mount/mount_log.h"
 #include "cli/mount/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
@@ -284,6 +285,9 @@ static void probe_failed(struct process *p, int err)
     } else if (err == -ENOTDIR) {
         report(p, EXIT_FAILED, "cannot mount %.*s of the cluster: it is not a directory", (int)(p->unprobed - subdir),
                subdir);
+    } else if (err == -EACCES && cli_identity_volume()[0]) {
+        report(p, EXIT_FAILED, "cannot mount %s: this identity is confined to the volume /%s, which must exist",
+               subdir[0] ? subdir : "/", cli_identity_volume());
     } else if (rejected) {
         report(p, EXIT_FAILED, "cannot connect to the cluster %s: %s", spec,
                rejected == QE_CERT_MISSING ? "a TLS certificate is required: add -o identity=FILE"

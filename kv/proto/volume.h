@@ -6,7 +6,7 @@
 
 /* VOLUME_SET: the limits to change. Without any, it waits until every write-back mount obeys the current limits. */
 enum { KV_VOLUME_BYTES = 1, KV_VOLUME_FILES = 2 };
-enum { KV_VOLUME_ONLY_ONE = 1 };                    /* VOLUME_LIST */
+enum { KV_VOLUME_ONLY_ONE = 1 }; /* VOLUME_LIST */
 
 /* An element of the reply to VOLUME_LIST. An empty reply ends the list. */
 struct kv_volume {

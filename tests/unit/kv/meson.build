@@ -1,5 +1,6 @@
 foreach name, more : {'op': [], 'lock': [], 'store': [], 'client': ['fake.c'], 'limits': ['fake.c', 'fake_node.c', 'world.c'],
     'posix': ['fake.c', 'fake_node.c', 'world.c'],
+    'confine': ['fake.c', 'fake_node.c', 'world.c'],
     'snapshot': ['fake.c', 'fake_node.c', 'world.c'],
     'group': ['fake.c', 'fake_node.c', 'world.c'], 'server': ['fake.c', 'fake_node.c', 'world.c'],
     'access': ['fake.c', 'fake_node.c', 'world.c'], 'enroll': ['fake.c', 'fake_node.c', 'world.c'],

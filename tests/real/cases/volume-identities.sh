@@ -1,0 +1,77 @@
+#!/usr/bin/env bash
+# limit: 240
+# writeback: yes
+# An identity that is confined to a volume can mount, lock, watch and back up that volume, and nothing else.
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
+as() { q "${@:2}" -C "$C" --identity "$WORK/$1.pem"; }
+q cert init --ca ca
+for n in 1 2 3; do issue "n$n" node; done
+issue admin admin
+issue writer read-write
+LONG=/teams/a-name-that-is-longer-than-an-organizational-unit-usually-is
+issue web read-write --volume /teams/web/
+issue long read-only --volume $LONG
+expect 0 "role read-only, volume $LONG," q cert show long.pem
+expect 2 'read-only or read-write' issue bad admin --volume /teams/web
+for path in / /a/../b; do expect 2 'volume' issue bad read-write --volume $path; done
+export QUORUMFS_IDENTITY=$WORK/admin.pem
+for n in 1 2 3; do node $n --identity "n$n.pem" --cluster "$C" --new; done
+
+say "without its volume, an identity has no access"
+as admin kv put teams/db/secret hidden --timeout 60s
+expect 1 'confined to the volume /teams/web' as web kv put key value
+expect 1 'role admin' as writer volume create /teams/web
+as admin volume create /teams/web --size 100M
+as admin volume create $LONG
+
+say "keys, backups and the status"
+as web kv put key value
+expect 0 '^value$' as admin kv get teams/web/key
+expect 0 '^key$' as web kv list
+expect 1 'confined to the volume' q kv get secret -C "$C:/teams/db" --identity web.pem
+expect 1 'permission denied' q kv watch '' -C "$C:/teams" --identity web.pem
+expect 1 'read-only' as long kv put key value
+expect 1 'permission denied' as web volume set / --size 0
+expect 0 '/teams/web$' as web volume list
+as web backup web.tar
+tar -tf web.tar >names
+grep -q key names
+must_fail grep -q secret names
+must_fail q backup all.tar -C "$C:/teams" --identity web.pem
+must_fail as web snapshot create mine
+as admin snapshot create before
+as web status --json >status.json
+must_fail grep -q teams status.json
+expect 1 'confined' q mr status "$WORK/job" --identity web.pem
+
+say "a mount shows the volume"
+mkdir "$M" other
+expect 1 'confined to the volume' mount_at -o identity="$WORK/web.pem" "$C:/teams/db" other
+mount_at -o identity="$WORK/web.pem" "$C" "$M"
+expect 0 '^key$' ls "$M"
+expect 0 '^key$' ls "$M/.snapshots/before"
+mkdir "$M/dir"
+head -c 1M /dev/urandom >random
+flock "$M/lock" cp random "$M/dir/file"
+mv "$M/dir/file" "$M/file"
+cmp random "$M/file"
+rm -r "$M/dir" "$M/lock"
+expect 0 '^ *100M$' df -h --output=size "$M"
+(cd "$M" && expect 0 '^value$' q kv get key --identity "$WORK/web.pem")
+umount "$M"
+
+say "a token confines a machine, and so does its renewed certificate"
+stop_all() { for dir in joined founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
+trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
+unset QUORUMFS_IDENTITY
+q init --dir founder --address "$(addr 4)" >/dev/null
+expect 1 'not a volume' q token create -C founder --volume /team
+expect 2 'read-only or read-write' q token create -C founder --volume /team --role node
+q volume create /team -C founder
+q join "$(q token create -C founder --volume /team)" --dir joined
+echo joined >joined/mnt/file
+expect 0 '^joined$' cat founder/mnt/team/file
+expect 0 '^file$' ls joined/mnt
+q cert renew -C founder joined/tls/mount.pem
+expect 0 'role read-write, volume /team,' q cert show joined/tls/mount.pem
