@@ -79,10 +79,12 @@ int identities_remove(const struct machine *m)
 }
 
 /* Discards what an interrupted attempt has left. */
-static int prepare_directory(const struct machine *m)
+static int prepare_directory(struct machine *m)
 {
     check(m->stage == STAGE_STARTED);
-    int code = identities_remove(m);
+    m->owns_tls = true;
+    int code = machine_save(m, STAGE_STARTED);
+    if (!code) code = identities_remove(m);
     return code ? code : files_make_directory(machine_path(m->dir, MACHINE_TLS).text, 0700);
 }
 

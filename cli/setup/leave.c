@@ -53,8 +53,8 @@ static int leave(struct machine *m, bool force)
 {
     int code = m->stage < STAGE_LEAVING ? withdraw(m, force) : EXIT_OK;
     if (!code) code = host_of(m)->remove(m);
-    if (!code) code = identities_remove(m);
-    if (!code) code = files_remove(machine_path(m->dir, "cluster").text);
+    if (!code && m->owns_tls) code = identities_remove(m);
+    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     m->has_left = true;
     return code ? code : machine_save(m, STAGE_LEFT);
 }

@@ -47,6 +47,7 @@ int machine_save(struct machine *m, enum machine_stage stage)
             identity_role_name(m->role), m->has_left, m->founder, m->node.id);
     fprintf(to, "address %s\nlisten %s\ndata %s\nmount %s\nwriteback %d\n", m->node.addr, m->listen, m->data, m->mount,
             m->writeback);
+    fprintf(to, "owns_tls %d\n", m->owns_tls);
     print_bytes(to, "token", m->token, sizeof m->token);
     print_bytes(to, "nonce", m->nonce, sizeof m->nonce);
     check(fclose(to) == 0);
@@ -85,7 +86,8 @@ static bool parse(struct slice text, struct machine *m)
            status_value(text, "data", m->data, sizeof m->data) &&
            status_value(text, "mount", m->mount, sizeof m->mount) && parse_flag(text, "has_left", &m->has_left) &&
            parse_flag(text, "founder", &m->founder) && parse_flag(text, "writeback", &m->writeback) &&
-           parse_hex(text, "token", m->token, sizeof m->token) && parse_hex(text, "nonce", m->nonce, sizeof m->nonce);
+           parse_flag(text, "owns_tls", &m->owns_tls) && parse_hex(text, "token", m->token, sizeof m->token) &&
+           parse_hex(text, "nonce", m->nonce, sizeof m->nonce);
 }
 
 int machine_load(const char *dir, struct machine *out)

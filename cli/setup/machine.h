@@ -35,6 +35,7 @@ struct machine {
     enum role role;
     bool has_left; /* the data of an earlier membership may be here */
     bool founder;  /* `init` made it */
+    bool owns_tls; /* tls/ and `cluster` are ours to delete; until then they can only be the administrator's */
     uint8_t token[TOKEN_ID_BYTES], nonce[KV_ENROLL_NONCE_BYTES];
     struct raft_member node;                                /* id 0: none, or none yet */
     char listen[ADDR_MAX], data[PATH_MAX], mount[PATH_MAX]; /* an empty `mount` means DIR/mnt */

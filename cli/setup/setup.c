@@ -125,15 +125,16 @@ static int begin(struct setup *s)
     memcpy(m->dir, earlier.dir, sizeof m->dir);
     m->role = s->founder ? ROLE_NODE : s->token.grant.role;
     m->writeback = s->writeback;
+    m->owns_tls = repeated && earlier.owns_tls;
     memcpy(m->token, s->token.grant.id, sizeof m->token);
     for (size_t at = 0; at < sizeof m->nonce; at += sizeof(uint64_t))
         store_u64(m->nonce + at, repeated ? load_u64(earlier.nonce + at) : io_random());
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
     int code = check_role(s);
-    if (!code && !repeated && identities_exist(m))
+    if (!code && !m->owns_tls && identities_exist(m))
         code = fail(EXIT_FAILED, "%s already holds a CA or identities, which were left unchanged; move them away first",
                     tls.text);
-    if (!code && repeated) code = files_remove(machine_path(m->dir, "cluster").text);
+    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     if (!code) code = host_of(m)->check_unused(m);
     if (!code && m->role == ROLE_NODE) code = host_choose_address(s->command, s->address, m);
     if (!code && m->role == ROLE_NODE) code = host_check_port(m);
@@ -191,8 +192,8 @@ static int resume(struct setup *s)
 static int enroll(struct setup *s)
 {
     struct machine *m = &s->machine;
-    if (m->founder) m->node.id = 1;
     int code = m->founder ? identities_create(m) : identities_request(m, &s->token, &s->members);
+    if (m->founder) m->node.id = 1;
     if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
     return code ? code : machine_save(m, STAGE_ENROLLED);
 }

@@ -68,6 +68,15 @@ done
 sleep 2
 expect 1 "token expired" join b 2 "$short"
 
+say "a CA that was put there after a failed join is never deleted"
+expect 1 "token expired" join failed 9 "$short"
+q cert init --ca failed/tls
+before=$(cksum failed/tls/*)
+expect 1 "already holds a CA" q init --dir failed --address "$(addr 9)"
+expect 1 "already holds a CA" join failed 9 "$token"
+q leave --dir failed
+[ "$before" = "$(cksum failed/tls/*)" ] || die "the CA was changed"
+
 say "the second node stays a learner"
 expect 0 "stays a learner" join b 2 "$token"
 [ "$(seats a)" = "1:voter 2:learner" ] || die "wrong members: $(seats a)"
