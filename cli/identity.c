@@ -73,7 +73,8 @@ int cli_identity_confine(const char *command, struct identity *id, const char *v
     if (id->role != ROLE_READ_ONLY && id->role != ROLE_READ_WRITE)
         return usage_error(command, "--volume needs the role read-only or read-write");
     if (cluster_path_normalize(volume, path) && is_utf8(path) && identity_confine(id, path)) return EXIT_OK;
-    return usage_error(command, "--volume needs a volume's path in the cluster, such as /teams/web, of at most %d bytes",
+    return usage_error(command,
+                       "--volume needs a volume's path in the cluster, such as /teams/web, of at most %d bytes",
                        IDENTITY_VOLUME_MAX);
 }
 

@@ -29,6 +29,7 @@ static const struct command commands[] = {
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"volume", cmd_volume, "create, change, list and delete directories with limits"},
+    {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
@@ -53,7 +54,7 @@ static void print_help(FILE *to)
     fprintf(to, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
                 "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++) {
-        if (c->run) fprintf(to, "  %-8s %s\n", c->name, c->what);
+        if (c->run) fprintf(to, "  %-13s %s\n", c->name, c->what);
         else fprintf(to, "\n%s:\n", c->name);
     }
     fprintf(to, "\nA command that connects to a cluster takes its TLS identity from --identity FILE or " IO_IDENTITY_ENV ".\n");

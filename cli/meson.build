@@ -62,6 +62,8 @@ cli_sources = cli_common + files(
   'stats.c',
   'up.c',
   'verify.c',
+  'volume/driver.c',
+  'volume/plugin.c',
   'volume/volume.c',
   'volume/volumes.c',
 )

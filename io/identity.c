@@ -49,7 +49,8 @@ static bool read_role(const X509_NAME *subject, struct identity *out)
     bool valid = true;
     for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0;) {
         char *unit = NULL;
-        int n = ASN1_STRING_to_UTF8((unsigned char **)&unit, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+        int n =
+            ASN1_STRING_to_UTF8((unsigned char **)&unit, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
         if (n > 0 && strncmp(unit, IO_ROLE_PREFIX, strlen(IO_ROLE_PREFIX)) == 0) {
             valid = valid && strlen(unit) == (size_t)n && parse_role(unit + strlen(IO_ROLE_PREFIX), out);
             found++;

@@ -272,6 +272,15 @@ subcommands but *list* need the role admin.
 *volume delete* _PATH_
 	Remove an empty volume.
 
+*--timeout* _TIME_
+	How long to wait for the cluster. The default is 30s.
+
+## volume-plugin
+
+*volume-plugin* _DIR_ [*--socket* _PATH_] [*--timeout* _TIME_]
+	Serve the volume plugin protocol of Docker, Swarm and Podman, by default at
+	/run/docker/plugins/quorumfs.sock. Each volume is a directory in _DIR_, which is inside a mount.
+
 ## snapshot
 
 *snapshot create* [_NAME_]

@@ -4,7 +4,7 @@
 # Prints the subcommands in the help text on stdin. $1 is the command so far, such as "quorumfs mr".
 _quorumfs_subcommands() {
     case $1 in
-    quorumfs) sed -nE 's/^  ([a-z]+) .*/\1/p' ;;
+    quorumfs) sed -nE 's/^  ([a-z][a-z-]*) .*/\1/p' ;;
     "quorumfs kv") sed -nE 's/^  ([a-z]+) +\[?[-A-Z].*/\1/p' ;;
     *) sed -nE "s/^(usage:)? +$1 ([a-z]+)( .*)?\$/\\2/p" ;;
     esac

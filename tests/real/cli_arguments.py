@@ -24,6 +24,9 @@ USAGE_ERRORS = {
     "status -C {c}": "stray, --learner",
     "locks -C {c}": "stray, --learner",
     "stats m": "stray, --learner",
+    "volume create v -C {c}": "stray, --json, --size=big, --files=-1",
+    "volume list -C {c}": "--size=1G",
+    "volume-plugin /d": "stray, --socket=, --size=1G",
     "scrub -C {c}": "stray, --learner, --rate=fast, --node=x, --timeout=soon",
     "verify a b": "--learner",
     "backup f -C {c}": "stray, --to=d, --verify, --path=a --path=b, --timeout=soon",
@@ -92,7 +95,7 @@ class Arguments(unittest.TestCase):
             self.assertEqual(os.listdir(scratch), [])
 
     def test_the_table_has_every_command(self):
-        commands = set(re.findall(r"^  ([a-z]+) ", run("--help").stdout, re.M)) - {"quorumfs"}
+        commands = set(re.findall(r"^  ([a-z][a-z-]*) ", run("--help").stdout, re.M)) - {"quorumfs"}
         self.assertEqual(commands, {line.split()[0] for line in USAGE_ERRORS})
 
     def test_usage_errors(self):
@@ -114,7 +117,7 @@ class Arguments(unittest.TestCase):
                 short = run(f"{command} -h")
                 self.assertEqual((short.returncode, short.stdout), (0, text))
                 self.assertRegex(run(f"{command} --bogus").stderr,
-                                 r"\Aquorumfs [a-z ]+: there is no option '--bogus'.*\nTry: .*\n\Z")
+                                 r"\Aquorumfs [a-z -]+: there is no option '--bogus'.*\nTry: .*\n\Z")
                 for option in re.findall(r"^  (--[a-z-]*timeout) TIME", text, re.M):
                     self.check_refused(f"{command} {option} x", 2, f"{option} needs a time such as 10s, not 'x'")
 

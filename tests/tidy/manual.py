@@ -60,7 +60,7 @@ def check_documented_options_exist(command, text):
 def check_commands():
     main = page("quorumfs.1")
     sections = dict(re.findall(r"^##? ([^\n]+)\n(.*?)(?=^#|\Z)", main, re.M | re.S))
-    commands = re.findall(r"^  ([a-z]+) ", output(PROGRAM, "--help"), re.M)
+    commands = re.findall(r"^  ([a-z][a-z-]*) ", output(PROGRAM, "--help"), re.M)
     require(commands, sections, "quorumfs(1)")
     require(commands, complete(""), "the completion")
     count = 0

@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# limit: 240
+# Podman creates, mounts and removes volumes through the plugin, which hands out no path without a working mount.
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
+needs podman runc curl
+isolate
+up
+SOCKET=/run/docker/plugins/quorumfs.sock
+P=$WORK/m2
+second_mount
+printf '[engine.volume_plugins]\nquorumfs = "%s"\n' "$SOCKET" >"$WORK/containers.conf"
+shadow /var/lib /etc
+mount -t tmpfs none /dev/shm
+engine() {
+    CONTAINERS_CONF=$WORK/containers.conf podman --root "$WORK/root" --runroot /run/podman --storage-driver vfs \
+        --runtime runc --cgroup-manager cgroupfs --events-backend none volume "$@"
+}
+call() { curl -s --unix-socket "$SOCKET" -d "${2:-}" "http://plugin/$1"; }
+"$QFS" volume-plugin "$P/volumes/" &
+plugin=$!
+until_ok 20 call Plugin.Activate
+expect 1 'in use' q volume-plugin "$P/volumes"
+expect 0 '^600$' stat -c %a "$SOCKET"
+
+say "podman"
+engine create --driver quorumfs --opt size=1M data
+expect 125 'size needs' engine create --driver quorumfs --opt size=big bad
+expect 125 'unknown option' engine create --driver quorumfs --opt colour=red bad
+expect 0 '^ +0 +1.0M .* /volumes/data$' q volume list -C "$D"
+engine mount data
+path=$(engine inspect data --format '{{.Mountpoint}}')
+[ "$path" = "$P/volumes/data" ] || die "the volume is at $path"
+mkdir "$WORK/container"
+expect 1 'quota exceeded' unshare -m sh -ec \
+    "mount --bind $path $WORK/container; cd $WORK/container; echo kept >file; head -c 2M /dev/zero >big"
+engine unmount data
+
+say "the calls of other hosts"
+expect 0 '"Scope":"global"' call VolumeDriver.Capabilities
+expect 0 '^\{\}$' call VolumeDriver.Create '{"Name": "data", "Opts": null}'
+expect 0 'other limits' call VolumeDriver.Create '{"Name": "data", "Opts": {"size": "2M"}}'
+expect 0 '^\{"Volumes":\[\{"Name":"data",[^}]*\}\]\}$' call VolumeDriver.List
+for body in '{"Name": "../x"}' '{"Name": 1}' '[]' 'x' ''; do expect 0 'needs a Name' call VolumeDriver.Mount "$body"; done
+expect 0 'no such volume' call VolumeDriver.Mount '{"Name": "missing"}'
+
+say "no path without a working mount"
+must_fail umount -f "$P" 9<"$P/volumes/data/file" # aborts the busy mount and leaves it in place
+until_ok 20 sh -c "! ls $P"
+expect 0 '^\{"Err":"[^"]*"\}$' call VolumeDriver.Mount '{"Name": "data"}'
+umount -l "$P" || true # the mount process may have removed it
+mkdir -p "$P/volumes/data"
+for name in Mount Path Get Create; do expect 0 'is not mounted' call "VolumeDriver.$name" '{"Name": "data"}'; done
+expect 125 'is not mounted' engine mount data
+rm -r "$P/volumes"
+second_mount
+
+say "removal keeps the data"
+engine rm data
+expect 0 '^kept$' cat "$M"/volumes/.removed/data.*/file
+expect 0 '^\{"Volumes":\[\]\}$' call VolumeDriver.List
+kill "$plugin"
+wait "$plugin"
+must_fail test -e "$SOCKET"
