@@ -81,7 +81,7 @@ says "node 2 has the most recent log"
 
 say "a mount that was interrupted while it waited does not come later, over what is in the directory by then"
 mkdir "$WORK/late"
-c=0; timeout -s INT 2 "$QFS" mount -o wait=60s "unix:$D/n5.sock" "$WORK/late" || c=$?
+c=0; timeout --foreground -s INT 2 "$QFS" mount -o wait=60s "unix:$D/n5.sock" "$WORK/late" || c=$?
 [ $c != 0 ] || die "it has mounted what is not there"
 pgrep -f "mount -o wait=60s unix:$D/n5.sock" > /dev/null || die "the process in the background is gone already: this tests nothing"
 node 5 --cluster "5=$(addr 5)" --new
