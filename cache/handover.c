@@ -28,32 +28,3 @@ void cache_unpause(struct cache *c)
     c->kernel.names_after = 0;
     if (c->config.bytes) cache__epoch_step(c);
 }
-
-static void save_inodes(const struct omap *inodes, struct buf *out)
-{
-    struct omap_iter it;
-    put_u64(out, omap_count(inodes));
-    for (omap_seek(&it, inodes, slice_str("")); it.valid; omap_next(&it)) put_bytes(out, omap_iter_key(&it));
-}
-
-static void load_inodes(struct omap *inodes, struct reader *in)
-{
-    for (uint64_t n = get_u64(in); n > 0 && !in->bad; n--) {
-        uint64_t ino = get_u64(in);
-        omap_put(inodes, slice_of(&ino, sizeof ino), (struct slice){0});
-    }
-}
-
-void cache_save_losses(const struct cache *c, struct buf *out)
-{
-    put_u8(out, c->losses.unreported);
-    save_inodes(c->losses.unsynced, out);
-    save_inodes(c->losses.damaged, out);
-}
-
-void cache_load_losses(struct cache *c, struct reader *in)
-{
-    c->losses.unreported = get_u8(in);
-    load_inodes(c->losses.unsynced, in);
-    load_inodes(c->losses.damaged, in);
-}

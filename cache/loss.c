@@ -3,9 +3,9 @@
 
 #include <sys/stat.h>
 
-/* A value of losses.damaged. */
+/* A value of losses.damaged. It has no padding, because a handover copies its bytes. */
 struct damage {
-    bool contents;      /* Otherwise the file has lost only a change of attributes. */
+    uint64_t contents;  /* 0 if the file has lost only a change of attributes */
     uint64_t rewritten; /* how many bytes at its start have been written again */
 };
 
@@ -207,4 +207,41 @@ void cache__note_rewrite(struct cache *c, const struct kv_op *op, const struct k
     } else {
         save_damage(c, ino, &damage);
     }
+}
+
+/* ---- handing over to another process on this machine ---- */
+
+static void save_rows(const struct omap *map, struct buf *out)
+{
+    struct omap_iter it;
+    put_u64(out, omap_count(map));
+    for (omap_seek(&it, map, slice_str("")); it.valid; omap_next(&it)) {
+        put_bytes(out, omap_iter_key(&it));
+        put_bytes(out, omap_iter_value(&it));
+    }
+}
+
+static void load_rows(struct omap *map, size_t key_bytes, size_t value_bytes, struct reader *in)
+{
+    for (uint64_t n = get_u64(in); n > 0 && !in->bad; n--) {
+        struct slice key = get_bytes(in, key_bytes);
+        struct slice value = get_bytes(in, value_bytes);
+        if (!in->bad) omap_put(map, key, value);
+    }
+}
+
+void cache_save_losses(const struct cache *c, struct buf *out)
+{
+    put_u8(out, c->losses.unreported);
+    save_rows(c->losses.unsynced, out);
+    save_rows(c->losses.damaged, out);
+    save_rows(c->losses.below, out);
+}
+
+void cache_load_losses(struct cache *c, struct reader *in)
+{
+    c->losses.unreported = get_u8(in);
+    load_rows(c->losses.unsynced, sizeof(uint64_t), 0, in);
+    load_rows(c->losses.damaged, sizeof(uint64_t), sizeof(struct damage), in);
+    load_rows(c->losses.below, sizeof(struct below), 0, in);
 }

@@ -105,6 +105,7 @@ static void a_sync_of_another_file_does_not_hide_a_loss(void **state)
     rig_pause(&r.a, true);
     rig_put(&r.kv, "d/f", "conflict");
     rig_pause(&r.a, false);
+    sim_sleep(r.cluster, 3000); /* A sync that is already waiting would fail in any case. */
     assert_int_equal(sync_of(&r.a, other), -EIO);
     assert_int_equal(sync_of(&r.a, other), 0);
     sim_sleep(r.cluster, 400000); /* The cache forgets idle inodes, but not their losses. */

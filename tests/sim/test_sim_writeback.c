@@ -325,6 +325,28 @@ static void the_first_rename_of_an_incomplete_directory_fails(void **state)
     rig_stop(&s.r);
 }
 
+static void a_successor_knows_what_is_damaged(void **state)
+{
+    struct scene s;
+    struct buf saved = {0};
+    start(&s);
+    append_locally(&s.r.a, s.file, "+mine");
+    conflict(&s);
+    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
+    assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 0, "abc")), 0);
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    cache_save_losses(s.r.a.cache, &saved);
+    struct reader in = reader_of(buf_slice(&saved));
+    cache_load_losses(s.r.b.cache, &in);
+    assert_true(reader_done(&in));
+    assert_int_equal(rig_call(&s.r.b, renaming(FS_ROOT_INO, "d", "live")), -EIO);
+    assert_int_equal(rig_call(&s.r.b, renaming(s.dir, "f", "good")), -EIO);
+    assert_int_equal(rig_call(&s.r.b, overwriting(s.file, 3, "def")), 0);
+    assert_int_equal(rig_call(&s.r.b, renaming(FS_ROOT_INO, "d", "live")), 0);
+    buf_free(&saved);
+    rig_stop(&s.r);
+}
+
 /* Writes until the mount has an exclusive lease on the file, and leaves that write uncommitted. */
 static void append_until_local(struct scene *s, const char *text)
 {
@@ -424,6 +446,7 @@ int main(void)
         cmocka_unit_test(a_lost_rename_or_chmod_can_be_repeated),
         cmocka_unit_test(a_directory_cannot_be_renamed_while_it_holds_a_damaged_file),
         cmocka_unit_test(the_first_rename_of_an_incomplete_directory_fails),
+        cmocka_unit_test(a_successor_knows_what_is_damaged),
         cmocka_unit_test(a_file_whose_removal_was_lost_is_saved_by_the_next_rescue),
         cmocka_unit_test(a_rescue_follows_a_synchronous_rename),
         cmocka_unit_test(a_rescue_outlives_the_directory_that_the_mount_shows),
