@@ -15,13 +15,26 @@ static bool is_serving(struct kv_server *s)
     return clock_now(s->clock) < s->serves_until && !node_installing(s->node);
 }
 
+/* Tags are reused, so a node that lags may still have a deleted snapshot with this tag. */
+static bool has_snapshot_file(const struct kv__store *store, const struct kv_op *op, struct kv__result *res)
+{
+    kv__query(store, &(struct kv_op){.code = KV_GETATTR, .ino = op->ino}, NULL, res);
+    return res->reply.status == 0 && res->reply.attr.version == op->off2;
+}
+
 /* A follower of a growing log is nearly always a version behind, but most ranges are the same in both versions. */
 static bool has_contents(const struct fs *fs, const struct kv_op *op)
 {
     struct fs_attr attr;
-    if (fs_tag_of(op->ino)) return true; /* A snapshot never changes, and the read fails if it is missing. */
     if (fs_getattr(fs, op->ino, &attr)) return false;
     return attr.version >= op->off2 || (op->ino2 && op->ino2 == kv__read_fingerprint(fs, &attr, op));
+}
+
+/* Uses `res` as scratch space. */
+static bool can_answer(const struct kv__store *store, const struct kv_op *op, struct kv__result *res)
+{
+    if (op->code == KV_SNAPSHOT_READ_AT) return store->as_of >= op->off2;
+    return fs_tag_of(op->ino) ? has_snapshot_file(store, op, res) : has_contents(&store->fs, op);
 }
 
 void kv__any_node_query(struct kv_server *s, const struct kv_op *op, struct kv__result *res)
@@ -29,10 +42,11 @@ void kv__any_node_query(struct kv_server *s, const struct kv_op *op, struct kv__
     const struct kv__store *store = s->store;
     struct kv_op read = *op;
     read.code = op->code == KV_READ_AT ? KV_READ : KV_SNAPSHOT_READ;
+    bool current = can_answer(store, op, res);
     kv__query_blank(store, res);
     if (!is_serving(s)) {
         res->reply.status = QE_NOT_LEADER;
-    } else if (read.code == KV_READ ? !has_contents(&store->fs, op) : store->as_of < op->off2) {
+    } else if (!current) {
         res->reply.status = -EAGAIN;
     } else {
         kv__query(store, &read, NULL, res);

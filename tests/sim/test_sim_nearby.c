@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "fs/history.h"
+#include "kv/server/server.h"
+
 #define BYTES (96ULL * KIB)
 
 /* Mount A and the plain client run on the machine of a follower. Mount B runs on a machine without a node. */
@@ -222,6 +225,41 @@ static void a_snapshot_is_read_only_from_a_node_that_has_it(void **state)
     buf_free(&ranges);
 }
 
+static uint64_t take_snapshot(struct party *p, const char *name)
+{
+    assert_int_equal(rig_call(p, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str(name)}), 0);
+    return fs_snapshot_tag((uint32_t)p->reply.off);
+}
+
+/* Has the effect of creating and deleting snapshots until the next one would get this tag. */
+static void skip_to_tag(struct sim_cluster *c, uint64_t tag)
+{
+    for (unsigned i = 0; i < c->opt.n; i++) {
+        struct snapshot_state state;
+        struct omap *map = c->servers[i].kv->store->map;
+        fs__snapshot_state_get(map, &state);
+        while (fs_snapshot_tag(state.totals.last_id + 1) != tag) state.totals.last_id++;
+        fs__snapshot_state_put(map, &state);
+    }
+}
+
+static void a_deleted_snapshot_does_not_answer_for_the_heir_of_its_tag(void **state)
+{
+    struct scene *s = *state;
+    struct party *p = &s->rig.kv;
+    struct kv_op op = read_op(s);
+    uint64_t tag = take_snapshot(p, "old");
+    op.ino |= tag;
+    write_at(p, s->file, 0, 'b');
+    sim_sleep(s->rig.cluster, 500);
+    assert_int_equal(read_expecting(p, op, 'a').local_bytes, BYTES);
+    skip_to_tag(s->rig.cluster, tag);
+    cut_off(s, true);
+    assert_int_equal(rig_call(p, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str("old")}), 0);
+    assert_int_equal(take_snapshot(p, "new"), tag);
+    assert_int_equal(read_expecting(p, op, 'b').fallbacks, 1);
+}
+
 int main(void)
 {
 #define SCENE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -236,6 +274,7 @@ int main(void)
         SCENE(a_read_survives_the_death_of_its_node),
         SCENE(a_hanging_disk_is_tried_less_and_less),
         SCENE(a_snapshot_is_read_only_from_a_node_that_has_it),
+        SCENE(a_deleted_snapshot_does_not_answer_for_the_heir_of_its_tag),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
