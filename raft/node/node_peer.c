@@ -294,20 +294,25 @@ static bool flows(struct flow *f, uint64_t moved, uint64_t now)
     return moved != f->whole && now < f->at + HALT_NS;
 }
 
+static void tell_if_busy(struct peer *p, uint64_t now)
+{
+    struct node *n = p->node;
+    bool in = p->in && flows(&p->in_flow, p->in->moved, now);
+    if (p->in && p->relay.in && flows(&p->piece_flow, p->relay.in->moved, now)) in = true;
+    /* Only a leader sends what is large. An answer to a leader that has vanished is on its way for ever. */
+    bool out = n->role == RAFT_LEADER && p->out && flows(&p->out_flow, conn_flow(p->out), now);
+    if (in || out) tell_core(n, p->member.id, RAFT_EV_PEER_BUSY);
+}
+
 /* Before the core judges by time who is there: a large entry on a slow link takes longer than its timeouts, and all else to
- * that peer waits behind it. */
+ * that peer waits behind it. The leader comes first, because the event for a relaying follower could start an election. */
 void node__peers_busy(struct node *n)
 {
     uint64_t now = clock_now(n->clock);
-    for (uint32_t i = 0; i < n->npeers && !n->dead; i++) {
-        struct peer *p = &n->peers[i];
-        if (!p->used) continue;
-        bool in = p->in && flows(&p->in_flow, p->in->moved, now);
-        if (p->in && p->relay.in && flows(&p->piece_flow, p->relay.in->moved, now)) in = true;
-        /* Only a leader sends what is large. An answer to a leader that has vanished is on its way for ever. */
-        bool out = n->role == RAFT_LEADER && p->out && flows(&p->out_flow, conn_flow(p->out), now);
-        if (in || out) tell_core(n, p->member.id, RAFT_EV_PEER_BUSY);
-    }
+    struct peer *leader = node__peer(n, n->leader);
+    if (leader && !n->dead) tell_if_busy(leader, now);
+    for (uint32_t i = 0; i < n->npeers && !n->dead; i++)
+        if (n->peers[i].used && &n->peers[i] != leader) tell_if_busy(&n->peers[i], now);
 }
 
 /* ---- the connection the peer dials ---- */
