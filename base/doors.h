@@ -144,6 +144,7 @@ struct net_ops {
     const struct identity *(*identity)(struct net *n);
     void (*revocations)(struct net *n, net_revoked_fn *revoked, void *arg);
     bool (*local)(struct conn *c);
+    void (*pace)(struct conn *c, uint64_t bytes_per_s);
 };
 struct net {
     const struct net_ops *ops;
@@ -197,6 +198,11 @@ static inline void conn_patient(struct conn *c)
 }
 /* Whether the other end of an established connection runs on this machine. */
 static inline bool conn_local(struct conn *c) { return c->ops->local && c->ops->local(c); }
+/* Limits how fast an established connection sends. 0 removes the limit. */
+static inline void conn_pace(struct conn *c, uint64_t bytes_per_s)
+{
+    if (c->ops->pace) c->ops->pace(c, bytes_per_s);
+}
 static inline void conn_pause(struct conn *c, bool on) { c->ops->pause(c, on); }  /* stops reading: back-pressure */
 static inline void conn_close(struct conn *c) { c->ops->close(c); }               /* closed() comes later */
 

@@ -247,6 +247,13 @@ static struct conn *op_dial(struct net *base, const char *addr, const struct con
 
 static bool op_local(struct conn *c) { return io__peer_is_local(container_of(c, struct io__conn, base)->fd); }
 
+/* The pacing rate also limits how much of the connection's data waits in the interface's queue. A failure is harmless. */
+static void op_pace(struct conn *c, uint64_t bytes_per_s)
+{
+    uint32_t rate = bytes_per_s ? (uint32_t)min_u64(bytes_per_s, UINT32_MAX) : UINT32_MAX;
+    (void)!setsockopt(container_of(c, struct io__conn, base)->fd, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof rate);
+}
+
 const struct net_ops io__net_ops = {
     .listen = op_listen,
     .dial = op_dial,
@@ -259,6 +266,7 @@ const struct net_ops io__net_ops = {
     .identity = io__tls_identity,
     .revocations = io__tls_revocations,
     .local = op_local,
+    .pace = op_pace,
 };
 
 void io__net_init(struct io__net *n, struct io_loop *l)

@@ -59,6 +59,7 @@ struct end {
     size_t under_way;   /* bytes of ours in the peer's inbox */
     uint64_t flown;     /* rises while it is busy */
     uint64_t line_free; /* when the direction from us has sent what it is sending */
+    uint64_t pace;      /* bytes per second; 0: no limit */
     struct list inbox, stragglers;
     struct sim_event work, silence, dial, flow;
     struct sim_event segment; /* the links are free for more of the inbox */
@@ -614,7 +615,8 @@ static void post_frame(struct end *e, uint8_t type, const struct slice *v, unsig
     struct sim_net *n = e->net;
     struct list *before = e->peer->inbox.prev;
     uint64_t start = max_u64(now(n), e->line_free);
-    e->line_free = start + (n->cfg.bytes_per_s ? bytes * NS_PER_S / n->cfg.bytes_per_s : 0);
+    uint64_t line_ns = n->cfg.bytes_per_s ? bytes * NS_PER_S / n->cfg.bytes_per_s : 0;
+    e->line_free = start + max_u64(line_ns, e->pace ? bytes * NS_PER_S / e->pace : 0);
     flow(e);
     struct packet *p = post(e->peer, PACKET_FRAME, e->line_free + delay(n) + n->slow[e->proc][e->to], bytes);
     p->type = type;
@@ -716,6 +718,8 @@ static uint64_t op_flow(struct conn *c)
     return e->peer && (e->line_free > now(e->net) + FLOW_NS || heap_contains(&e->peer->segment.node)) ? e->flown + 1 : 0;
 }
 
+static void op_pace(struct conn *c, uint64_t bytes_per_s) { of(c)->pace = bytes_per_s; }
+
 static bool op_local(struct conn *c)
 {
     const struct end *e = of(c);
@@ -724,7 +728,7 @@ static bool op_local(struct conn *c)
 
 static const struct net_ops ops = {
     .listen = op_listen, .dial = op_dial, .send = op_send, .queued = op_queued, .pause = op_pause, .close = op_close, .flow = op_flow,
-    .local = op_local};
+    .local = op_local, .pace = op_pace};
 
 /* ---- weather --------------------------------------------------------------------------------------------------------
  */

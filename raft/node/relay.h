@@ -64,6 +64,7 @@ struct relay_assembly {
 struct relay_peer {
     struct conn *out, *in;
     bool open;
+    uint64_t rate; /* the limit that is set on `out` */
     uint64_t redial_at;
     uint64_t round_trip; /* the shortest since the handshake */
     uint64_t done_at;    /* when it last completed a transfer */
@@ -76,10 +77,11 @@ struct relay {
     struct relay_transfer *transfers;
     uint64_t first, next;
     struct timer deadline;
-    uint64_t mib_ns;      /* the expected time for one MiB on the first link; 0 if unknown */
-    uint64_t best_mib_ns; /* the result of the last fair race, which limits mib_ns */
-    uint64_t busy_ns;     /* transfer time since that race */
-    uint64_t delay;       /* accumulated lateness of the first follower */
+    uint64_t mib_ns;       /* the expected time for one MiB on the first link; 0 if unknown */
+    uint64_t best_mib_ns;  /* the result of the last fair race, which limits mib_ns */
+    uint64_t busy_ns;      /* transfer time since that race */
+    uint64_t delay;        /* accumulated lateness of the first follower */
+    uint64_t paced_mib_ns; /* the average time for one MiB of large transfers; 0 if unknown */
     uint64_t used_at;
     uint64_t bytes, exclusions; /* see struct node_status */
 
@@ -113,6 +115,8 @@ unsigned relay__first_pending(const struct relay_transfer *t);
 
 /* ---- relay_pace.c ---- */
 uint64_t relay__expected_ns(const struct relay *r, size_t bytes);
+/* The bytes per second at which the leader sends pieces to the first follower, or 0 for no limit. */
+uint64_t relay__send_rate(const struct relay *r);
 /* Accounts for the time that a hop took. */
 void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, uint64_t now);
 /* Acts on overdue hops and sets the timer for the next one. */

@@ -16,6 +16,10 @@
 #define PAUSE_MAX_NS   (30 * NS_PER_S)
 #define PAUSE_RESET_NS (5 * NS_PER_S)
 #define AVERAGE_OVER   8u
+#define PACED_OVER     4u
+#define PACED_MARGIN   10u
+#define ANSWER_NS      (5 * NS_PER_MS)
+#define PACED_BYTES    ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
 
 static uint64_t patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
 
@@ -40,6 +44,30 @@ static void add_delay(uint64_t *delay, uint64_t took, uint64_t allowed)
     *delay -= min_u64(*delay, allowed);
 }
 
+/* A little faster than the measured time, which includes the time that the follower takes to answer. */
+static uint64_t send_mib_ns(const struct relay *r)
+{
+    uint64_t mib_ns = r->paced_mib_ns - r->paced_mib_ns / PACED_MARGIN;
+    return mib_ns - min_u64(mib_ns, ANSWER_NS);
+}
+
+/* TCP alone would fill the queue of the leader's link, and every small commit would wait in that queue twice. */
+uint64_t relay__send_rate(const struct relay *r) { return send_mib_ns(r) ? NS_PER_S * MIB / send_mib_ns(r) : 0; }
+
+/* The estimate errs on the fast side, so that a process that has stalled does not slow down later transfers. */
+static void measure_link(struct relay *r, const struct relay_transfer *t, uint64_t took)
+{
+    if (t->data.n < PACED_BYTES || t->race.started) return;
+    uint64_t sample = per_mib(t, took - min_u64(took, t->hops[0].peer->relay.round_trip));
+    uint64_t old = r->paced_mib_ns;
+    if (!old)
+        r->paced_mib_ns = sample / 2;
+    else if (sample < (old + send_mib_ns(r)) / 2) /* The rate was the limit, and not the link. */
+        r->paced_mib_ns = old - old / PACED_OVER;
+    else
+        r->paced_mib_ns = (old * (PACED_OVER - 1) + min_u64(sample, old + old / 2)) / PACED_OVER;
+}
+
 /* The race ended at `now`, or earlier if the second follower won. */
 static void calibrate(struct node *n, const struct relay_transfer *t, uint64_t now)
 {
@@ -53,6 +81,7 @@ static void calibrate(struct node *n, const struct relay_transfer *t, uint64_t n
 static void first_hop_done(struct node *n, const struct relay_transfer *t, uint64_t took, uint64_t now)
 {
     struct relay *r = &n->relay;
+    measure_link(r, t, took);
     if (t->race.fair) {
         calibrate(n, t, now);
         return;
@@ -95,6 +124,7 @@ static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop
     state->delay = 0;
     t->hops[hop ? hop - 1 : 0].peer->relay.last_until = state->excluded_until + PAUSE_MAX_NS;
     n->relay.exclusions++;
+    n->relay.paced_mib_ns = 0;
     trace_info(n->trace, "node %llu: relayed data is slow to reach member %llu; sending to it directly for %llu ms",
                (unsigned long long)n->cfg.id, (unsigned long long)p->member.id,
                (unsigned long long)(state->pause / NS_PER_MS));

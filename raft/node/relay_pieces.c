@@ -24,6 +24,7 @@ static void on_open(struct conn *c)
 {
     struct peer *p = c->arg;
     p->relay.open = true;
+    p->relay.rate = 0;
     node__send_relay_hello(p, c);
 }
 
@@ -77,6 +78,13 @@ struct conn *relay__conn(const struct peer *p)
 
 /* ---- sending ---- */
 
+static void set_rate(struct peer *p, uint64_t bytes_per_s)
+{
+    if (!p->relay.open || p->relay.rate == bytes_per_s) return;
+    p->relay.rate = bytes_per_s;
+    conn_pace(p->relay.out, bytes_per_s);
+}
+
 /* A piece that cannot be sent is lost. The leader notices that the transfer is overdue. */
 static void send_piece(struct peer *p, const struct piece *piece)
 {
@@ -100,6 +108,7 @@ static void send_piece(struct peer *p, const struct piece *piece)
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first)
 {
     struct buf route = {0};
+    set_rate(t->hops[first].peer, first ? 0 : relay__send_rate(&n->relay));
     for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED; i++)
         put_u64(&route, t->hops[i].peer->member.id);
     struct piece piece = {.term = n->term,
@@ -192,6 +201,7 @@ static void forward(struct node *n, struct piece piece)
     struct peer *next = piece.route.n ? node__peer(n, get_u64(&route)) : NULL;
     if (!next) return;
     piece.route = get_bytes(&route, reader_left(&route));
+    set_rate(next, 0); /* This node may have been the leader. */
     send_piece(next, &piece);
 }
 

@@ -225,6 +225,81 @@ static void test_write_back_keeps_its_queue_short(void **state)
     assert_in_range(write_back(4 * LINK, 80 * NS_PER_MS, &sync_ns), 90, 105);
 }
 
+static bool is_done(void *arg, uint64_t ino) { return true; }
+
+static struct party mount_on(struct run *r, unsigned host, bool writeback)
+{
+    struct sim_cluster *c = r->cluster;
+    const char *addrs[] = {c->servers[r->leader].addr};
+    const struct kv_client_config client = {.addrs = addrs, .naddrs = 1, .mount = true};
+    const struct cache_config cache = {.bytes = 256ULL * MIB, .writeback = writeback, .hooks = {.invalidate = is_done}};
+    struct party p = {.cluster = c, .proc = SIM_CLIENT_PROC};
+    sim_share_machine(c->net, p.proc, host);
+    p.client = kv_client_new(sim_net_door(c->net, p.proc), sim_clock(c->world, p.proc), &client);
+    p.cache = cache_new(sim_clock(c->world, p.proc), p.client, &cache);
+    return p;
+}
+
+/* Copies a file as dd(1) does, from the first write to the end of the sync. Returns the speed in percent of a link. */
+static uint64_t copy_file(unsigned servers, uint64_t link, bool writeback, bool on_leader)
+{
+    enum { WRITES = 32 };
+    static const uint8_t data[MIB];
+    struct run *r = begin(servers);
+    struct sim_cluster *c = r->cluster;
+    sim_net_config(c->net)->machine_bytes_per_s = link;
+    struct party p = mount_on(r, on_leader ? r->leader : r->followers[0], writeback);
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(&p, (struct kv_op){.code = KV_RELEASE}), 0);
+    uint64_t ino = rig_make(&p, FS_ROOT_INO, "large", S_IFREG);
+    uint64_t started = sim_now(c->world);
+    for (uint64_t i = 0; i < WRITES; i++) {
+        const struct kv_op op = {.code = KV_WRITE, .ino = ino, .off = i * MIB, .data = slice_of(data, sizeof data)};
+        assert_int_equal(rig_call(&p, op), 0);
+    }
+    assert_int_equal(rig_call(&p, (struct kv_op){0}), 0);
+    uint64_t percent = WRITES * NS_PER_S * MIB / link * 100 / (sim_now(c->world) - started);
+    if (getenv("QFS_FIGURES"))
+        print_message("%u servers, %u MiB/s, write-back %d, on the leader %d: %u%%\n", servers, (unsigned)(link / MIB),
+                      writeback, on_leader, (unsigned)percent);
+    assert_int_equal(leader_status(r).relay_exclusions, 0);
+    sim_kill(c->world, p.proc);
+    cache_free(p.cache);
+    kv_client_free(p.client);
+    buf_free(&p.data);
+    sim_cluster_free(c);
+    free(r);
+    return percent;
+}
+
+static void test_a_mount_copies_at_link_speed(void **state)
+{
+    assert_in_range(copy_file(5, 4 * LINK, false, true), 80, 100);
+    assert_in_range(copy_file(5, 4 * LINK, true, true), 90, 100);
+    assert_in_range(copy_file(5, 4 * LINK, true, false), 85, 100);
+}
+
+/* During the first race, the second follower receives pieces from two nodes while heartbeats wait behind them. */
+static void test_pieces_from_two_nodes_start_no_election(void **state)
+{
+    assert_in_range(copy_file(5, LINK / 2, false, true), 80, 100);
+}
+
+static void test_the_leader_sends_just_above_link_speed(void **state)
+{
+    static const uint8_t value[MIB];
+    struct run *r = begin(3);
+    const struct relay *relay = &r->cluster->servers[r->leader].node->relay;
+    const struct relay_peer *first = &node__peer(r->cluster->servers[r->leader].node, r->followers[0] + 1)->relay;
+    start_writer(r, &r->bulk, r->leader, 1, 2);
+    r->bulk.value = slice_of(value, sizeof value);
+    sim_sleep(r->cluster, 1500);
+    assert_in_range(first->rate, LINK, LINK + LINK / 3);
+    sim_net_config(r->cluster->net)->machine_bytes_per_s = 3 * LINK;
+    sim_sleep(r->cluster, 400);
+    assert_in_range(relay__send_rate(relay), 3 * LINK, 6 * LINK);
+    end(r);
+}
+
 enum fault { KILLED, POWER_CUT, FROZEN, CUT_FROM_NEXT, SLOW_IN, SLOW_OUT, FAULTS };
 
 static void inject(struct run *r, enum fault fault, unsigned position)
@@ -334,6 +409,9 @@ int main(void)
         cmocka_unit_test(test_link_speed_returns),
         cmocka_unit_test(test_older_nodes_do_not_relay),
         cmocka_unit_test(test_write_back_keeps_its_queue_short),
+        cmocka_unit_test(test_a_mount_copies_at_link_speed),
+        cmocka_unit_test(test_pieces_from_two_nodes_start_no_election),
+        cmocka_unit_test(test_the_leader_sends_just_above_link_speed),
         cmocka_unit_test(test_random_faults),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
