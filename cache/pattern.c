@@ -204,9 +204,10 @@ struct run *cache__pattern_note(struct patterns *table, struct pattern *p, uint6
     return run;
 }
 
-bool cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off)
+unsigned cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off)
 {
+    unsigned repeats = 0;
     for (const struct run *other = p->runs; other < p->runs + p->count; other++)
-        if (other != run && other->start <= off && off < other->end) return true;
-    return false;
+        repeats += other != run && other->start <= off && off < other->end;
+    return repeats;
 }
