@@ -96,26 +96,6 @@ void mount__place_unmount(const char *point, dev_t device, bool abort)
     if (errno == EPERM) run_helper(point);
 }
 
-int mount_ask(const char *point, unsigned ms)
-{
-    int status;
-    pid_t child = fork();
-    if (child < 0) return -errno;
-    if (child == 0) {
-        struct stat st;
-        _exit(stat(point, &st) == 0 ? 0 : errno);
-    }
-    for (unsigned waited = 0; waited < ms; waited += 10) {
-        if (waitpid(child, &status, WNOHANG) == child) return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
-        poll(NULL, 0, 10);
-    }
-    kill(child, SIGKILL);
-    waitpid(child, &status, 0);
-    return -ETIMEDOUT;
-}
-
-static bool is_dead(int err) { return err == ENOTCONN || err == ECONNABORTED; }
-
 /* A script may kill the mount process and mount again. The restarted mount is then detached like a dead one, but it
  * goes on serving the files that are open. */
 static bool was_restarted(const char *point)
@@ -128,18 +108,41 @@ static bool was_restarted(const char *point)
     return restarted;
 }
 
+static int ask(const char *point, unsigned ms, bool restarted_is_dead)
+{
+    int status;
+    pid_t child = fork();
+    if (child < 0) return -errno;
+    if (child == 0) {
+        struct stat st;
+        if (restarted_is_dead && was_restarted(point)) _exit(ENOTCONN);
+        _exit(stat(point, &st) == 0 ? 0 : errno);
+    }
+    for (unsigned waited = 0; waited < ms; waited += 10) {
+        if (waitpid(child, &status, WNOHANG) == child) return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+        poll(NULL, 0, 10);
+    }
+    kill(child, SIGKILL);
+    waitpid(child, &status, 0);
+    return -ETIMEDOUT;
+}
+
+int mount_ask(const char *point, unsigned ms) { return ask(point, ms, false); }
+
+static bool is_dead(int err) { return err == ENOTCONN || err == ECONNABORTED; }
+
 /* Leaves the type of what is mounted there and lives, or "". */
 static int repair(const char *point, char *type, size_t n, struct buf *why)
 {
     for (int i = 0; i < STACK_MAX; i++) {
         type_at(point, type, n);
-        int err = type[0] ? mount_ask(point, ASK_MS) : 0;
+        int err = type[0] ? ask(point, ASK_MS, strcmp(type, MOUNT_TYPE) == 0) : 0;
         if (err == -ETIMEDOUT) {
             mount__say(why, "the filesystem mounted there does not answer; to remove it, run: %s %s",
                        geteuid() ? "fusermount3 -u -z" : "umount -f -l", point);
             return -EBUSY;
         }
-        if (!is_dead(-err) && (strcmp(type, MOUNT_TYPE) != 0 || !was_restarted(point))) return 0;
+        if (!is_dead(-err)) return 0;
         if (strcmp(type, MOUNT_TYPE) != 0) {
             mount__say(why, "a dead mount of type '%s' is in the way; to remove it, run: umount -l %s", type,
                        point);

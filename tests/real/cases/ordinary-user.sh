@@ -23,6 +23,12 @@ rm "$D/mnt/d/f"
 trap '"$QFS" down --dir "$D/secured"' EXIT
 echo hello > "$D/secured/mnt/f"
 [ "$("$QFS" kv -C "$D/secured" get f)" = hello ]
+exec 3< "$D/secured/mnt/f"
+"$QFS" mount --upgrade "$D/secured/mnt"
+kill -9 "$(cat "$D/secured/mnt.pid")"
+sleep 0.2
+[ "$(cat <&3)" = hello ]
+exec 3<&-
 S2
 # Only root may reach WORK, and on some machines /dev/fuse: in a mount namespace of this case everybody can.
 export WORK

@@ -6,3 +6,7 @@
 . "$TOP/tests/real/sharing/run.sh"
 mount_twice -o norestart
 run_python outage killed
+
+say "the same kill with a restart"
+mount_at --pidfile "$MOUNT_A.pid" --log "$D/log/mount-a" "$D" "$MOUNT_A"
+RESTARTS=1 run_python killed

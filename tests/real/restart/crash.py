@@ -132,13 +132,18 @@ class Restart(Served):
 
 
 class Ending(Served):
+    def has_successor(self):
+        for environment in Path("/proc").glob("[0-9]*/environ"):
+            with contextlib.suppress(OSError):
+                if f"QUORUMFS_MOUNT_POINT={self.top}\0".encode() in environment.read_bytes():
+                    return True
+        return False
+
     def assert_ends(self, action):
         processes = self.pid(), self.guard()
         action()
         wait_until(lambda: not any(map(is_running, processes)))
-        for environment in Path("/proc").glob("[0-9]*/environ"):
-            with contextlib.suppress(OSError):
-                self.assertFalse(f"QUORUMFS_MOUNT_POINT={self.top}\0".encode() in environment.read_bytes())
+        wait_until(lambda: not self.has_successor())
 
     def test_umount(self):
         self.crash()
@@ -179,3 +184,11 @@ class Ending(Served):
             with open("/proc/mounts") as table:
                 self.assertEqual(table.read().count(f" {self.top} "), 1)
         self.assertTrue((self.other / "busy").exists())
+
+    def test_kill_during_an_outage(self):
+        with frozen_nodes():
+            self.crash()
+            self.mount("nowait")
+            self.assertEqual(self.stat("restarts"), 0)
+            self.crash()
+            self.assert_ends(lambda: subprocess.check_call(["umount", self.top], timeout=30))

@@ -106,6 +106,18 @@ class Upgrade(Served):
         result = subprocess.run([program, "mount", "--upgrade", self.top], user=65534, capture_output=True, text=True)
         self.assertIn("only root and the owner", result.stderr)
 
+    def test_package_hook(self):
+        """The script sees only this test's mount, through a bind mount whose name findmnt escapes."""
+        tools, point = self.program.parent, WORK / "with a space"
+        point.mkdir()
+        subprocess.check_call(["mount", "--bind", self.top, point])
+        self.addCleanup(subprocess.call, ["umount", point])
+        (tools / "findmnt").write_text(f'#!/bin/sh\n{shutil.which("findmnt")} "$@" | grep -F {WORK}/with\n')
+        (tools / "findmnt").chmod(0o755)
+        subprocess.check_call([Path(os.environ["TOP"], "packaging/upgrade-mounts")],
+                              env={"PATH": f"{tools}:/usr/bin:/bin"})
+        self.assertEqual(self.stat("upgrades"), 1)
+
     def test_outage(self):
         fd = self.open("file")
         with frozen_nodes():

@@ -1,4 +1,4 @@
-"""Killing a mount process that is blocked in a page notification leaves no process behind."""
+"""Killing a mount process that is blocked in a page notification leaves no process blocked."""
 import contextlib
 import mmap
 import os
@@ -43,5 +43,9 @@ class Killed(Case):
         self.wait_until(freeze_in_notification)
         os.kill(mount, signal.SIGKILL)
         self.wait_until(lambda: set(thread_states(mount) + thread_states(guard)) <= {"Z"})
+        if os.environ.get("RESTARTS"):
+            self.assertEqual(len((self.a / "f").read_bytes()), 1024 * PAGE)
+            for user in users:
+                user.kill()
         self.wait_until(lambda: not any(user.is_alive() for user in users))
         writer.kill()
