@@ -24,8 +24,8 @@ void kv_client_report_restarts(struct kv_client *c, uint32_t restarts);
 /* Continues a session whose client has stopped at `position`. */
 void kv_client_continue(struct kv_client *c, const struct kv_position *position);
 /* Ends the session of a client that has crashed, unless it is 0, and opens a new one. No call is sent before that, so
- * no reply can precede a change of the old session. */
-void kv_client_succeed(struct kv_client *c, uint64_t session);
+ * no reply can precede a change of the old session. The cluster is known to have reached `level`. */
+void kv_client_succeed(struct kv_client *c, uint64_t session, enum format_level level);
 
 /* ---- locks (lock/handover.c) ---- */
 

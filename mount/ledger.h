@@ -4,6 +4,7 @@
 #ifndef QFS_MOUNT_LEDGER_H
 #define QFS_MOUNT_LEDGER_H
 
+#include "mount/libfuse.h"
 #include "mount/restart.h"
 
 #define LEDGER_HEADER_BYTES 65536u /* a multiple of every page size */
@@ -69,6 +70,8 @@ static inline void *mount__slot_object(const struct ledger *l, uint64_t id)
 
 /* Rebuilds the state of a started mount from the ledger. */
 void mount__take_over(struct mount *m);
+/* Replies as a dead mount would, and returns true, if the request would keep a restarted mount from being unmounted. */
+bool mount__let_unmount(fuse_req_t req, uint64_t ino);
 /* Passes a request that an earlier process has read to libfuse. */
 void mount__replay(struct mount *m, struct slice request);
 

@@ -28,7 +28,7 @@ struct mount_ledger {
     uint64_t session;            /* the latest one */
     uint64_t changed, committed; /* write-back has uncommitted changes while the first number is higher */
     uint64_t saved_size;         /* 0 unless the predecessor has saved its state */
-    struct kv_position position; /* valid with the saved state */
+    struct kv_position position; /* without saved state, only its level is valid */
     uint64_t restarted_at[MOUNT_RESTARTS_MAX];
     uint64_t init_size;
     uint8_t init[256];                       /* the kernel's INIT request */

@@ -251,6 +251,7 @@ static void start_serving(struct process *p)
         buf_free(&why);
         return;
     }
+    p->succession->ledger->position.level = kv_client_level(p->client);
     kv_client_publish_session(p->client, &p->succession->ledger->session);
     mount_start(p->mount, p->client);
     p->upgrade = (struct mount_upgrade){.clock = io_clock(p->loop),
@@ -349,7 +350,7 @@ static void take_over(struct process *p)
     if (ledger->saved_size)
         kv_client_continue(p->client, &ledger->position);
     else
-        kv_client_succeed(p->client, ledger->session);
+        kv_client_succeed(p->client, ledger->session, (enum format_level)ledger->position.level);
     start_serving(p);
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);

@@ -55,8 +55,9 @@ static void close_predecessor(struct kv_client *c, uint64_t session)
     kv_client_close(c->predecessor, clock_now(c->clock) + FOREVER_NS, on_predecessor_closed, c);
 }
 
-void kv_client_succeed(struct kv_client *c, uint64_t session)
+void kv_client_succeed(struct kv_client *c, uint64_t session, enum format_level level)
 {
+    c->protocol.level = level;
     if (session) close_predecessor(c, session);
     c->config.mount = true;
     kv__client_open_session(c);

@@ -21,6 +21,7 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
 void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+    if (mount__let_unmount(req, ino)) return;
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
     if (!r) return;
     r->flag = fi != NULL;
@@ -97,6 +98,7 @@ static void finish_statfs(struct request *r, const struct kv_reply *reply)
 void mount__op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
     const struct mount *m = fuse_req_userdata(req);
+    if (mount__let_unmount(req, ino)) return;
     bool volumes = kv_client_level(m->client) >= LEVEL_0_3;
     struct request *r = mount__begin(req, volumes ? KV_VOLUME_STATFS : KV_STATFS, volumes ? ino : 0, finish_statfs);
     if (r) mount__send(r);

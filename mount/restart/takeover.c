@@ -4,6 +4,7 @@
  * the ledger before anything else is changed, so a second crash at any point has the same result. */
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
+#include "mount/proc_status.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -57,6 +58,18 @@ static void distrust_pages(struct mount *m)
         pages->fills = 1;
         pages->known = pages->oversize = true;
     }
+}
+
+/* A script may kill the nodes and the mount, and then run umount(8), which first asks the mount about its root. */
+bool mount__let_unmount(fuse_req_t req, uint64_t ino)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    struct proc_status caller;
+    if (!m->ledger.head->restarts || (ino != m->root.ino && ino != FS_ROOT_INO)) return false;
+    if (kv_client_session(m->client) || !proc_status(fuse_req_ctx(req)->pid, &caller)) return false;
+    if (strcmp(caller.name, "umount") != 0) return false;
+    mount__answer_err(req, -ENOTCONN);
+    return true;
 }
 
 /* ---- in both cases ---- */

@@ -86,7 +86,7 @@ void rig_restart(struct rig *rig, unsigned mount)
 {
     uint64_t session = kv_client_session(rig->mounts[mount].client);
     replace_mount(rig, mount, true);
-    kv_client_succeed(rig->mounts[mount].client, session);
+    kv_client_succeed(rig->mounts[mount].client, session, LEVEL_0_1);
 }
 
 void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count)
