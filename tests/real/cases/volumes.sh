@@ -75,6 +75,14 @@ sync "$WORK/old/large/moved"
 expect 0 '^old$' cat "$M/large/moved"
 umount "$WORK/old"
 
+say "restore and MapReduce work in a volume"
+q backup -q -C "$D" --path /large "$WORK/large.tar"
+volume create /copy --size 1G
+q restore -q -C "$D" --to /copy "$WORK/large.tar"
+expect 0 '^2$' listed /copy files
+(cd "$M" && q mr run --app wc --input large/note --output copy/counts)
+expect 0 '^old.1$' sh -c "cat $M/copy/counts/part-*"
+
 say "volumes survive a restart, and only an empty one is deleted"
 umount "$V"
 down

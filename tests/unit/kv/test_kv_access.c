@@ -197,7 +197,7 @@ static void assert_extended(struct kv_client *c, bool extended)
     assert_int_equal(kv_client_extended(c), extended);
     assert_int_equal(run(c, (struct kv_op){.code = KV_CERT_LIST}), extended ? 0 : -EOPNOTSUPP);
     assert_int_equal(run(c, op_put("key", "value")), 0);
-    assert_int_equal(w->c->log[result.reply.index].data->p[0], extended ? 3 : 2);
+    assert_int_equal(w->c->log[result.reply.index].data->p[0], extended ? LEVEL_NEWEST : LEVEL_0_1);
 }
 
 static void an_idle_cluster_switches_formats_for_good(void **state)

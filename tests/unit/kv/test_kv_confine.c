@@ -13,6 +13,7 @@
 struct tenant {
     const char *root, *key, *prefix;
     struct kv_client *client;
+    struct identity identity;
     uint64_t volume, file, stream;
 };
 
@@ -55,6 +56,7 @@ static void add_tenant(struct tenant *t, const char *path, uint64_t seed)
     t->root = path + 1;
     t->volume = result.reply.attr.ino;
     t->client = connect_as(ROLE_READ_WRITE, path, seed);
+    t->identity = next_peer;
     assert_int_equal(run(t->client, op_put(t->key, "secret")), 0);
     t->file = result.reply.attr.ino;
     t->stream = t->volume;
@@ -279,6 +281,19 @@ static void leases_stay_in_the_volume(void **state)
     assert_denied((struct kv_op){.code = KV_LEASE_RESUME, .off = own.stream, .data = buf_slice(&data)});
 }
 
+static void an_interrupted_stream_belongs_to_its_volume(void **state)
+{
+    uint64_t epoch;
+    assert_int_equal(acquire(own.client, own.file, KV_LEASE_VOLUMES, &epoch), KV_LEASE_EXCLUSIVE);
+    kv__propose_own(w->servers[1], &(struct kv_op){.code = KV_LOCK_EVICT, .ino = kv_client_session(own.client)});
+    fake_run(&w->f, S);
+    next_peer = own.identity;
+    run(own.client, (struct kv_op){.code = KV_RELEASE}); /* notices the end of the session */
+    assert_int_equal(run(other.client, (struct kv_op){.code = KV_LEASE_RESCUED, .off = epoch}), -EACCES);
+    assert_int_equal(run(own.client, (struct kv_op){.code = KV_LEASE_POSITION, .off = epoch}), 0);
+    assert_int_equal(run(own.client, (struct kv_op){.code = KV_LEASE_RESUME, .off = epoch}), 0);
+}
+
 static void a_holder_that_ignores_the_recall_is_stopped(void **state)
 {
     const struct kv_op limit = {
@@ -341,6 +356,7 @@ int main(void)
         TEST(only_the_path_to_the_volume_is_visible),
         TEST(a_backup_cannot_climb_out),
         TEST(leases_stay_in_the_volume),
+        TEST(an_interrupted_stream_belongs_to_its_volume),
         TEST(a_holder_that_ignores_the_recall_is_stopped),
         TEST(an_older_mount_gets_no_write_back_in_a_volume),
         TEST(sessions_and_unlinked_files_are_separate),
