@@ -101,14 +101,14 @@ static void note_escape(void *ctx, uint64_t ino, enum kv_access access)
     k->escapes |= check_inode(k, ino) == -EACCES;
 }
 
-/* The footprint adds the inodes that names lead to, which matters for "..". */
+/* The footprint adds the inodes that names lead to, which matters for "..". A missing inode must not hide a foreign
+ * one, because LEASE_WAIT goes on after any error but EACCES. */
 static int check_footprint(struct check *k, const struct kv_op *op)
 {
     int err = check_inode(k, op->ino);
     if (!err && kv__op_info(op->code)->args & A_INO2) err = check_inode(k, op->ino2);
-    if (err) return err;
     kv_footprint(k->fs, op, note_escape, k);
-    return k->escapes ? -EACCES : 0;
+    return k->escapes ? -EACCES : err;
 }
 
 /* A client reaches its volume from the root, so it may see the attributes of the directories on that path. */

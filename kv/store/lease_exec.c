@@ -146,10 +146,10 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     struct kv_reply reply = {0};
     if (kv_op_decode(record->op, &op) || !kv_streamable(&r->st->fs, &op)) return -EINVAL;
     if (record->ino && (record->ino != r->holder.next_ino || record->ino == r->holder.end_ino)) return -EINVAL;
-    kv_footprint(&r->st->fs, &op, require_exclusive, r);
-    if (r->uncovered) return -ENOLCK;
     /* A temporary file that went with the previous session must not stop the changes of other files. */
     if (r->holder.resumed && !record->ino && is_gone(r->st, op.ino)) return 0;
+    kv_footprint(&r->st->fs, &op, require_exclusive, r);
+    if (r->uncovered) return -ENOLCK;
     if (is_foreign(r->st, op.ino)) return -EACCES;
     uint64_t volume = fs_volume_of(&r->st->fs, op.ino);
     if (r->holder.resumed) kv__writeback_count(r->st->map, (struct kv__writeback_totals){.late_changes = 1});
@@ -239,8 +239,9 @@ static int resume(struct run *r, const struct kv_op *op, uint64_t epoch)
     r->holder.chunks = state.chunks;
     r->holder.next_ino = state.next_ino;
     r->holder.end_ino = state.end_ino;
+    /* The number of a missing inode may still be given to a file of another volume. */
     for (struct reader in = reader_of(op->data); kv_lease_condition_next(&in, &condition);)
-        kv__lease_set(r->st->map, &r->holder, condition.ino, KV_LEASE_EXCLUSIVE);
+        if (!is_foreign(r->st, condition.ino)) kv__lease_set(r->st->map, &r->holder, condition.ino, KV_LEASE_EXCLUSIVE);
     return 0;
 }
 

@@ -158,10 +158,13 @@ static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *ou
     return err;
 }
 
-/* A scan that resumes climbs one directory for each name in the cursor's path. */
+/* A scan that resumes climbs one directory for each name in the cursor's path. If it is at a directory, it climbs from
+ * there, so the cursor must name that directory's real parent. */
 static bool cursor_within(struct scan *s, struct slice cursor, uint64_t volume)
 {
     if (resume(s, cursor) || fs_volume_of(s->fs, s->attr.ino) != volume) return false;
+    if (s->path.n && S_ISDIR(s->attr.mode) && fs_child(s->fs, s->attr.ino, slice_str(".."), NULL) != s->parent)
+        return false;
     for (size_t i = 0; i < s->path.n; i++) {
         if (s->path.p[i] == '/') s->parent = fs_child(s->fs, s->parent, slice_str(".."), NULL);
         if ((i == 0 || s->path.p[i] == '/') && fs_volume_of(s->fs, s->parent) != volume) return false;

@@ -219,10 +219,10 @@ static void only_the_path_to_the_volume_is_visible(void **state)
     assert_int_equal(run(own.client, named(KV_GETATTR, own.file | fs_snapshot_tag(store()->fs.newest.id), "")), 0);
 }
 
-static struct kv_op scan_from(uint64_t parent, const char *path)
+static struct kv_op scan_from(uint64_t ino, uint64_t parent, const char *path)
 {
     struct kv_op op = aimed(KV_SNAPSHOT_SCAN, &own, 0);
-    put_u64(&data, own.file);
+    put_u64(&data, ino);
     put_u8(&data, KV_SCAN_RANGE);
     put_u64(&data, parent);
     put_u64(&data, 0);
@@ -234,15 +234,35 @@ static struct kv_op scan_from(uint64_t parent, const char *path)
 
 static void a_backup_cannot_climb_out(void **state)
 {
-    assert_int_equal(run(own.client, scan_from(own.volume, "f")), 0);
-    assert_denied(scan_from(own.volume, "own/f"));
-    assert_denied(scan_from(other.volume, "a"));
+    assert_int_equal(run(own.client, scan_from(own.file, own.volume, "f")), 0);
+    assert_denied(scan_from(own.file, own.volume, "own/f"));
+    assert_denied(scan_from(own.file, other.volume, "a"));
     assert_int_equal(run(own.client, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
     assert_int_equal(run(own.client, (struct kv_op){.code = KV_SNAPSHOT_OPEN}), 0);
     struct kv_op scan = {.code = KV_SNAPSHOT_SCAN, .off = kv_client_session(own.client), .len = KIB};
     assert_denied(scan);
     scan.name = slice_str(own.root);
     assert_int_equal(run(own.client, scan), 0);
+}
+
+static void a_cursor_cannot_misplace_a_directory(void **state)
+{
+    assert_int_equal(run(own.client, scan_from(own.volume, 0, "")), 0);
+    struct kv_op scan = scan_from(own.volume, own.volume, "own");
+    scan.len = 4 * KIB;
+    int status = run(own.client, scan);
+    assert_false(status == 0 && memmem(result.data.p, result.data.n, "owner/f", strlen("owner/f")));
+    assert_int_equal(status, -EACCES);
+}
+
+static void a_backup_continues_in_a_subdirectory(void **state)
+{
+    assert_int_equal(run(own.client, op_put("teams/own/d/f", "x")), 0);
+    assert_int_equal(run(admin, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(run(admin, named(KV_SNAPSHOT_CREATE, 0, "t")), 0);
+    uint64_t dir = fs_child(&store()->fs, own.volume, slice_str("d"), NULL);
+    assert_int_equal(run(own.client, scan_from(dir, own.volume, "d")), 0);
+    assert_denied(scan_from(dir, dir, "d/d"));
 }
 
 static enum kv_lease acquire(struct kv_client *c, uint64_t ino, uint32_t flags, uint64_t *epoch)
@@ -292,6 +312,30 @@ static void an_interrupted_stream_belongs_to_its_volume(void **state)
     assert_int_equal(run(other.client, (struct kv_op){.code = KV_LEASE_RESCUED, .off = epoch}), -EACCES);
     assert_int_equal(run(own.client, (struct kv_op){.code = KV_LEASE_POSITION, .off = epoch}), 0);
     assert_int_equal(run(own.client, (struct kv_op){.code = KV_LEASE_RESUME, .off = epoch}), 0);
+}
+
+/* The number may be given to a file of another volume later. */
+static void a_resumed_stream_gets_no_lease_on_a_missing_inode(void **state)
+{
+    const uint64_t missing = other.file + 1;
+    struct kv__holder holder;
+    buf_clear(&data);
+    kv_lease_condition_encode(&(struct kv_lease_condition){.ino = missing, .unlinked = true}, &data);
+    const struct kv_op resume = {.code = KV_LEASE_RESUME, .off = own.stream, .data = buf_slice(&data)};
+    assert_int_equal(run(own.client, resume), 0);
+    assert_true(kv__holder_load(store()->map, kv_client_session(own.client), &holder));
+    assert_int_equal(kv__lease_get(store()->map, &holder, missing), KV_LEASE_NONE);
+    assert_int_equal(stream_write(holder.epoch, 0, missing, 1), 0);
+}
+
+static void a_wait_recalls_no_lease_of_another_volume(void **state)
+{
+    struct kv_op rename = named(KV_RENAME, other.file + 1, "f");
+    rename.ino2 = other.volume;
+    rename.name2 = rename.name;
+    buf_clear(&data);
+    kv_op_encode(&rename, &data, NULL);
+    assert_denied((struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&data)});
 }
 
 static void a_holder_that_ignores_the_recall_is_stopped(void **state)
@@ -355,7 +399,11 @@ int main(void)
         TEST(every_operation_stays_in_the_volume),
         TEST(only_the_path_to_the_volume_is_visible),
         TEST(a_backup_cannot_climb_out),
+        TEST(a_cursor_cannot_misplace_a_directory),
+        TEST(a_backup_continues_in_a_subdirectory),
         TEST(leases_stay_in_the_volume),
+        TEST(a_resumed_stream_gets_no_lease_on_a_missing_inode),
+        TEST(a_wait_recalls_no_lease_of_another_volume),
         TEST(an_interrupted_stream_belongs_to_its_volume),
         TEST(a_holder_that_ignores_the_recall_is_stopped),
         TEST(an_older_mount_gets_no_write_back_in_a_volume),
