@@ -204,10 +204,9 @@ struct run *cache__pattern_note(struct patterns *table, struct pattern *p, uint6
     return run;
 }
 
-unsigned cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off)
+bool cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off)
 {
-    unsigned repeats = 0;
     for (const struct run *other = p->runs; other < p->runs + p->count; other++)
-        repeats += other != run && other->start <= off && off < other->end;
-    return repeats;
+        if (other != run && other->start <= off && off < other->end) return true;
+    return false;
 }

@@ -51,7 +51,7 @@ struct pattern *cache__pattern(struct patterns *table, uint64_t ino, uint64_t no
 void cache__pattern_forget(struct patterns *table, uint64_t ino);
 /* Records a read of [off, end) and returns its run, which is valid until the next call. */
 struct run *cache__pattern_note(struct patterns *table, struct pattern *p, uint64_t off, uint64_t end);
-/* Counts the runs other than `run` that have read the byte at `off`. */
-unsigned cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off);
+/* Whether a run other than `run` has read the byte at `off`. */
+bool cache__pattern_repeats(const struct pattern *p, const struct run *run, uint64_t off);
 
 #endif

@@ -1,7 +1,7 @@
 /* readahead.c - fetches the data that a reader will need next, and drops what a streaming reader has left behind.
  *
  * A long run reuses the same few blocks of memory, which is faster than filling new ones and evicts nothing. Its data
- * stays in the cache only when it is read repeatedly. */
+ * stays in the cache only when it is read for the second time. */
 #include "cache/state.h"
 
 #define WINDOW_MAX   (3 * CACHE_BLOCK)
@@ -53,13 +53,6 @@ static void follow_series(const struct reading *r)
     }
 }
 
-/* Filling new memory slows a pass from a node on this machine down, whereas a pass over the network hides the cost. */
-static unsigned passes_before_keeping(const struct cache *c)
-{
-    struct kv_read_stats stats = kv_client_read_stats(c->client);
-    return stats.local_bytes > stats.follower_bytes + stats.leader_bytes ? 2 : 1;
-}
-
 /* A file that is too large for the cache keeps its first part, which then serves every later pass. */
 static void drop_behind(const struct reading *r)
 {
@@ -69,7 +62,7 @@ static void drop_behind(const struct reading *r)
     uint64_t kept = min_u64(STREAM_START, limit / 2);
     if (length <= kept + TRAIL) return;
     uint64_t edge = run->backward ? r->end + TRAIL : r->off - TRAIL;
-    if (cache__pattern_repeats(r->pattern, run, edge) >= passes_before_keeping(r->cache)) kept = limit - limit / 4;
+    if (cache__pattern_repeats(r->pattern, run, edge)) kept = limit - limit / 4;
     if (length <= kept + TRAIL) return;
     uint64_t span = min_u64(length - kept - TRAIL, DROP_SPAN);
     uint64_t off = run->backward ? edge : edge - span;

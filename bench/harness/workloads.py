@@ -54,10 +54,8 @@ def timed(*command: object, ok: int = 0) -> float:
 def big(system: System, work: Path) -> Values:
     yield rate(system, "seq_write", work / "big", BIG_MIB)
     system.make_cold()
-    for _ in ("cold", "second"):
+    for _ in ("cold", "second", "warm"):        # A mount caches a long stream on its second pass.
         yield rate(system, "seq_read", work / "big", BIG_MIB)
-    rate(system, "seq_read", work / "big", BIG_MIB)     # A mount caches a long stream on its third pass.
-    yield rate(system, "seq_read", work / "big", BIG_MIB)
     system.make_cold()
     yield rate(system, "random_read", work / "big", 4000)
     yield rate(system, "random_write", work / "big", 1000)

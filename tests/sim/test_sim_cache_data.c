@@ -147,20 +147,6 @@ static void a_stream_is_cached_only_when_it_is_read_again(void **state)
     rig_stop(&r);
 }
 
-static void a_stream_from_this_machine_is_cached_on_its_third_pass(void **state)
-{
-    struct rig r;
-    rig_start(&r, false, ROOMY);
-    sim_share_machine(r.cluster->net, r.a.proc, ((unsigned)sim_leader(r.cluster) + 1) % 3);
-    kv_client_read_nearby(r.a.client, KV_SMALL_READ);
-    struct file f = leased_file(&r, "f", 64ULL * MIB);
-    for (unsigned pass = 0; pass < 2; pass++) scan(&f);
-    assert_in_range(cache_stats(r.a.cache).bytes, 32ULL * MIB, 40ULL * MIB);
-    scan(&f);
-    assert_in_range(cache_stats(r.a.cache).bytes, f.size, f.size + MIB);
-    rig_stop(&r);
-}
-
 static void a_scan_of_many_files_spares_the_data_in_use(void **state)
 {
     struct rig r;
@@ -239,7 +225,6 @@ int main(void)
         cmocka_unit_test(random_reads_fetch_little_more_than_they_need),
         cmocka_unit_test(many_readers_share_a_small_cache),
         cmocka_unit_test(a_stream_is_cached_only_when_it_is_read_again),
-        cmocka_unit_test(a_stream_from_this_machine_is_cached_on_its_third_pass),
         cmocka_unit_test(a_scan_of_many_files_spares_the_data_in_use),
         cmocka_unit_test(a_cancelled_change_leaves_the_cache_in_place),
         cmocka_unit_test(a_cancelled_change_is_not_repeated_after_a_recall),
