@@ -252,7 +252,7 @@ static void attributes_are_small(void **state)
 static void frames_round_trip(void **state)
 {
     struct buf b = {0};
-    struct kv__hello h = {1, 2, 3, 0}, h2;
+    struct kv__hello h = {.version = 1, .cluster = 2, .session = 3}, h2;
     kv__hello_encode(&h, &b);
     assert_int_equal(kv__hello_decode(buf_slice(&b), &h2), 0);
     assert_true(h2.version == 1 && h2.cluster == 2 && h2.session == 3);
