@@ -88,6 +88,8 @@ bool cache_prepare_pause(struct cache *c, uint64_t change);
 bool cache_pause(struct cache *c);
 /* Undoes both steps. In a new cache, it voids the leases of the session's previous cache. */
 void cache_unpause(struct cache *c);
+/* Keeps a file from being renamed or linked until it is written again, because it may have lost changes. */
+void cache_mark_damaged(struct cache *c, uint64_t ino);
 void cache_save_losses(const struct cache *c, struct buf *out);
 void cache_load_losses(struct cache *c, struct reader *in);
 

@@ -67,6 +67,8 @@ static void save_damage(struct cache *c, uint64_t ino, const struct damage *dama
     omap_put(c->losses.damaged, key_of(&ino), slice_of(damage, sizeof *damage));
 }
 
+void cache_mark_damaged(struct cache *c, uint64_t ino) { save_damage(c, ino, &(struct damage){.contents = 1}); }
+
 /* Marks the directory and those above it. Names that are out of date can form a cycle, which `seen` ends. */
 static void mark_directories(struct cache *c, struct below below, struct omap *seen)
 {

@@ -44,7 +44,7 @@ struct handle *mount__handle_restore(struct mount *m, uint64_t id)
 
 void mount__handle_free(struct mount *m, struct handle *h)
 {
-    mount__slot_free(&m->ledger, h->id);
+    mount__slot_close(&m->ledger, h->id);
     check(h->node->handles > 0);
     h->node->handles--;
     list_remove(&h->link);

@@ -9,7 +9,8 @@
 
 #define LEDGER_HEADER_BYTES 65536u /* a multiple of every page size */
 
-enum slot_kind { SLOT_FREE, SLOT_FILE, SLOT_DIRECTORY, SLOT_HOLDER, SLOT_FORMER_HOLDER };
+/* A SLOT_CLOSED is a file that was closed before its last change was committed. */
+enum slot_kind { SLOT_FREE, SLOT_FILE, SLOT_DIRECTORY, SLOT_HOLDER, SLOT_FORMER_HOLDER, SLOT_CLOSED };
 
 struct slot {
     uint64_t target; /* the node id of a file or directory; the handle of a lock holder */
@@ -31,7 +32,8 @@ struct ledger {
     struct slot *slots;
     void **objects; /* of this process, by index */
     uint32_t count;
-    struct buf free; /* u32 indexes */
+    struct buf free;   /* u32 indexes */
+    struct buf closed; /* u64 ids of the SLOT_CLOSED */
 };
 
 struct request;
@@ -44,6 +46,9 @@ void mount__ledger_close(struct ledger *l);
 /* Returns the id. Pointers to slots become invalid. */
 uint64_t mount__slot_new(struct ledger *l, struct slot value, void *object);
 void mount__slot_free(struct ledger *l, uint64_t id);
+/* Frees the slot of a file. Its uncommitted changes stay on record until mount__ledger_committed() covers them. */
+void mount__slot_close(struct ledger *l, uint64_t id);
+void mount__ledger_committed(struct ledger *l, uint64_t change);
 /* Returns NULL if the slot has been freed. */
 struct slot *mount__slot_find(const struct ledger *l, uint64_t id);
 /* The offset of the saved state in the file. */

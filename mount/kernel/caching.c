@@ -34,7 +34,7 @@ static void fence_lost_file(void *mount, uint64_t ino)
 static void note_committed(void *mount, uint64_t change)
 {
     struct mount *m = mount;
-    m->ledger.head->committed = change;
+    mount__ledger_committed(&m->ledger, change);
 }
 
 static void return_memory(void *mount) { malloc_trim(0); }

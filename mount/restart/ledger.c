@@ -72,6 +72,7 @@ void mount__ledger_close(struct ledger *l)
     mount_ledger_unmap(l->head);
     free(l->objects);
     buf_free(&l->free);
+    buf_free(&l->closed);
     if (!l->borrowed) close(l->fd);
 }
 
@@ -95,6 +96,30 @@ void mount__slot_free(struct ledger *l, uint64_t id)
 {
     mount__slot(l, id)->kind = SLOT_FREE;
     put_u32(&l->free, (uint32_t)id);
+}
+
+void mount__slot_close(struct ledger *l, uint64_t id)
+{
+    const struct slot *file = mount__slot(l, id);
+    struct slot closed = {.kind = SLOT_CLOSED, .target = file->target, .change = file->change};
+    if (closed.change > l->head->committed) put_u64(&l->closed, mount__slot_new(l, closed, NULL));
+    mount__slot_free(l, id);
+}
+
+void mount__ledger_committed(struct ledger *l, uint64_t change)
+{
+    size_t kept = 0;
+    l->head->committed = change;
+    for (size_t at = 0; at < l->closed.n; at += sizeof(uint64_t)) {
+        uint64_t id = load_u64(l->closed.p + at);
+        if (mount__slot(l, id)->change <= change) {
+            mount__slot_free(l, id);
+        } else {
+            store_u64(l->closed.p + kept, id);
+            kept += sizeof id;
+        }
+    }
+    l->closed.n = kept;
 }
 
 struct slot *mount__slot_find(const struct ledger *l, uint64_t id)

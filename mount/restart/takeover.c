@@ -42,7 +42,9 @@ static void lose_changes(struct mount *m)
         trace_error(m->trace, "write-back: the last changes before the crash may be lost; the next fsync fails");
     }
     for (struct slot *s = m->ledger.slots; s < m->ledger.slots + m->ledger.count; s++) {
-        if (s->kind != SLOT_FILE || s->change <= head->committed) continue;
+        if ((s->kind != SLOT_FILE && s->kind != SLOT_CLOSED) || s->change <= head->committed) continue;
+        cache_mark_damaged(m->cache, mount__inode_of(s->target));
+        if (s->kind == SLOT_CLOSED) continue;
         s->fenced = s->lost_changes = true;
         trace_error(m->trace, "write-back: changes to the open file with inode %llu may be lost; it must be reopened",
                     (unsigned long long)s->target);
@@ -89,6 +91,7 @@ static void restore_slots(struct mount *m)
         uint64_t id = mount__slot_id(l, i);
         if (l->slots[i].kind == SLOT_FILE) l->objects[i] = mount__handle_restore(m, id);
         if (l->slots[i].kind == SLOT_DIRECTORY) l->objects[i] = mount__dir_restore(m, id);
+        if (l->slots[i].kind == SLOT_CLOSED) mount__slot_free(l, id);
         if (l->slots[i].kind == SLOT_FORMER_HOLDER) mount__fence_restore_holder(m, id);
     }
 }

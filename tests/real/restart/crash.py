@@ -82,6 +82,24 @@ class Restart(Served):
         os.write(clean, b" more")
         os.fsync(clean)
 
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_partly_committed_file_replaces_nothing(self):
+        good, temporary = self.top / "good", self.top / "temporary"
+        good.write_bytes(b"good")
+        fd = os.open(temporary, os.O_WRONLY | os.O_CREAT)
+        os.fsync(fd)
+        wait_until(lambda: os.write(fd, b".") and self.stat("exclusive_leases"))
+        with frozen_nodes():
+            os.write(fd, b"at risk")
+            os.close(fd)
+            self.assertGreater(self.stat("uncommitted_bytes"), 0)
+            self.crash()
+        self.assert_fails(errno.EIO, os.rename, temporary, good)
+        self.assertEqual(good.read_bytes(), b"good")
+        temporary.write_bytes(b"written again")
+        temporary.rename(good)
+        self.assert_fails(errno.EIO, os.fsync, self.open("good"))
+
     def test_appends_under_load(self):
         """A failed append may have happened, but only once and before the next one."""
         done, failed, stop = [], [], threading.Event()

@@ -55,6 +55,21 @@ static void test_a_successor_sees_the_live_slots(void **state)
     close(fd);
 }
 
+static void test_a_closed_file_stays_until_its_changes_are_committed(void **state)
+{
+    struct ledger l;
+    mount__ledger_open(&l, 0);
+    mount__ledger_committed(&l, 1);
+    for (uint64_t change = 1; change <= 3; change++)
+        mount__slot_close(&l, mount__slot_new(&l, (struct slot){.kind = SLOT_FILE, .change = change}, NULL));
+    assert_int_equal(count_slots(&l, SLOT_FILE), 0);
+    for (uint64_t change = 1; change <= 3; change++) {
+        mount__ledger_committed(&l, change);
+        assert_int_equal(count_slots(&l, SLOT_CLOSED), 3 - change);
+    }
+    mount__ledger_close(&l);
+}
+
 static void test_a_newer_version_is_refused(void **state)
 {
     int fd = copy_fixture();
@@ -137,6 +152,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_successor_sees_the_live_slots),
+        cmocka_unit_test(test_a_closed_file_stays_until_its_changes_are_committed),
         cmocka_unit_test(test_a_newer_version_is_refused),
         cmocka_unit_test(test_version_1_loads),
     };
