@@ -15,7 +15,7 @@
 struct token_grant {
     uint8_t id[TOKEN_ID_BYTES];
     enum role role;
-    int64_t expires; /* in seconds since 1970 */
+    int64_t expires;                      /* in seconds since 1970 */
     char volume[IDENTITY_VOLUME_MAX + 1]; /* as in struct identity */
 };
 

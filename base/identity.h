@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define IDENTITY_NAME_MAX   64 /* bytes; X.509 allows 64 characters in a common name */
-#define IDENTITY_SERIAL_MAX 40 /* hexadecimal digits; X.509 allows 20 bytes */
+#define IDENTITY_NAME_MAX   64  /* bytes; X.509 allows 64 characters in a common name */
+#define IDENTITY_SERIAL_MAX 40  /* hexadecimal digits; X.509 allows 20 bytes */
 #define IDENTITY_VOLUME_MAX 255 /* bytes */
 
 enum role {

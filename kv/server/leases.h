@@ -14,10 +14,10 @@ struct kv__leases {
     struct list holders;
     uint64_t awake_since; /* when this node was elected, or resumed after a pause */
     uint64_t looked;      /* the last call of kv__leases_awake_since() */
-    struct timer review; /* looks at the waiting calls again */
-    uint64_t review_at;  /* UINT64_MAX: not armed */
-    uint64_t reviews;    /* how many have started */
-    uint64_t releases;   /* kv__lease_state.releases at the last review */
+    struct timer review;  /* looks at the waiting calls again */
+    uint64_t review_at;   /* UINT64_MAX: not armed */
+    uint64_t reviews;     /* how many have started */
+    uint64_t releases;    /* kv__lease_state.releases at the last review */
     size_t blocked_bytes;
     struct buf scratch;
 };
