@@ -257,6 +257,7 @@ static void shared_object(void **state)
     char *crash = mr__strf("%s", in_dir("crash.so"));
     o.map = crash;
     o.reduce = "sum";
+    o.json = true; /* A job that succeeds reports the errors of its attempts only there. */
     must_run(&o);
     /* (AddressSanitizer turns the signal into an exit.) */
     assert_true(has_text(&said, "killed by signal 11") ||
@@ -351,6 +352,7 @@ static void harm(const char *map, const char *reduce, uint32_t workers)
     o.workers = (int32_t)workers;
     o.task_timeout_s = 1;
     o.worker_timeout_s = 1;
+    o.json = true;
     must_run(&o);
     right_words("out");
     free(m);
@@ -394,6 +396,7 @@ static void all_stood_still(void **state)
     o.workers = 1;
     o.task_timeout_s = 2;
     o.worker_timeout_s = 20;
+    o.json = true;
     must_run(&o);
     if (has_text(&said, "no progress")) fail_msg("%.*s", (int)said.n, said.p);
 }
@@ -425,6 +428,7 @@ static void scratch_of_killed_attempts(void **state)
     o.workers = 1;
     o.memory_bytes = 8 * MIB;
     o.task_timeout_s = 2;
+    o.json = true;
     must_run(&o);
     assert_true(has_text(&said, "no progress for 2 s"));
     seen = read_file(in_dir("seen"));
