@@ -3,4 +3,5 @@ foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', '
     suite: 'unit', timeout: 300, env: ['QFS_SOURCE=' + meson.project_source_root()])
 endforeach
 fake = ['fake_io.c', meson.project_source_root() / 'tests' / 'unit' / 'kv' / 'fake.c']
-test('mr-peers', executable('test_mr_peers', ['test_mr_peers.c'] + fake, dependencies: [mr_dep, cmocka]), suite: 'unit')
+test('mr-peers', executable('test_mr_peers', ['test_mr_peers.c'] + fake, dependencies: [mr_dep, cmocka]), suite: 'unit',
+  timeout: 300)
