@@ -19,10 +19,10 @@ q join "$(q token create -C a --role admin)" --dir client
 
 say "a node renews its own identity and the others beside it, but only those that are due"
 aged a/tls/node.pem node 17
-aged a/tls/admin.pem admin 17
+aged old-admin.pem admin 17
+install -o nobody -m 600 old-admin.pem admin.pem
+mv admin.pem a/tls/admin.pem    # A renewal can begin at once.
 aged a/tls/young.pem read-only 15
-chown nobody a/tls/admin.pem
-cp a/tls/admin.pem old-admin.pem
 cp a/tls/young.pem young.pem
 kill -HUP "$(cat a/n1/lock)"
 until_ok 60 is_fresh a/tls/node.pem

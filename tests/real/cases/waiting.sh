@@ -48,6 +48,7 @@ timeout 200 cat m/file &
 "$QFS" kv -C "$C" get --timeout 0 file 2>kv.log &
 until_ok 60 stats_show m "^WAITING .*no leader is reachable.*$C: Connection refused"
 until_ok 30 grep -q 'no leader is reachable' kv.log
+until_ok 30 grep -q 'waiting: no leader' m.log
 
 say "another cluster at the same address"
 start second

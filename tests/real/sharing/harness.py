@@ -17,10 +17,13 @@ FORK = multiprocessing.get_context("fork")
 
 
 def thread_states(pid):
-    try:
-        return [path.read_text().split()[2] for path in Path(f"/proc/{pid}/task").glob("*/stat")]
-    except (FileNotFoundError, ProcessLookupError):
-        return []
+    """A thread that exits during the scan is left out; it does not hide the others."""
+    states = []
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                states.append(Path(f"/proc/{pid}/task/{thread}/stat").read_text().split()[2])
+    return states
 
 
 class Case(unittest.TestCase):
