@@ -36,8 +36,8 @@ class Cluster(Observed):
     def change(self, numbers: list[int]) -> None:
         """Gives each file other contents."""
         for first in range(0, len(numbers), 100):
-            script = "".join(f"put data/dir-{n // FILES_PER_DIRECTORY:06}/file-{n:08}.txt {os.urandom(50).hex()}\n"
-                             for n in numbers[first:first + 100])
+            script = "".join(f"then put data/dir-{n // FILES_PER_DIRECTORY:06}/file-{n:08}.txt "
+                             f"{os.urandom(50).hex()}\n" for n in numbers[first:first + 100])
             (self.root / "script").write_text(script)
             run("sh", "-c", 'exec "$0" kv -C "$1" txn <"$2"', self.program, self.members, self.root / "script")
 

@@ -14,6 +14,9 @@ S
 chmod +x bin/sudo
 D=$WORK/qfs
 installed=$WORK/root/usr/local/bin
+# Only the long tier spends the time to optimize.
+CFLAGS=$(sized "-O0 -g0" "")
+export CFLAGS
 env -C source HOME="$WORK" PATH="$WORK/bin:$installed:$PATH" bash -euo pipefail ../examples.sh > output ||
     die "an example failed: $(cat output)"
 grep -q '^to be or not to be' output || die "cat did not print the value: $(cat output)"
