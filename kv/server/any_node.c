@@ -1,12 +1,17 @@
 /* any_node.c - see any_node.h. */
 #include "kv/server/any_node.h"
 
-/* A node without a leader does not learn of revoked certificates. It keeps serving only long enough for an election. */
-#define LEADERLESS_NS (3 * NS_PER_S)
+/* A node that has no leader, or cannot keep up with it, does not learn of revoked certificates. It keeps serving only
+ * long enough for an election. */
+#define STALE_NS (3 * NS_PER_S)
 
 void kv__any_node_tick(struct kv_server *s)
 {
-    if (s->leader) s->serves_until = clock_now(s->clock) + LEADERLESS_NS;
+    if (!s->leader || s->store->as_of < s->awaited) return;
+    uint64_t reached_since = s->awaited_since;
+    s->awaited = node_known_commit(s->node);
+    s->awaited_since = clock_now(s->clock);
+    s->serves_until = (s->store->as_of < s->awaited ? reached_since : s->awaited_since) + STALE_NS;
 }
 
 static bool is_serving(struct kv_server *s)

@@ -161,6 +161,7 @@ struct kv_server {
     bool leading;
     uint64_t term, leader;
     uint64_t serves_until;                  /* any_node.c: reads are declined after this time */
+    uint64_t awaited, awaited_since;        /* any_node.c: a committed index, and when this node learned of it */
     struct timer turn, tick;
     struct timer unpin;                     /* the next kv__pins_release_step() */
 

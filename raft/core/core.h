@@ -261,6 +261,8 @@ struct raft_status {
 };
 /* A leader lacked what is committed here: the others' entries are of another history, also where index and term are the same. */
 bool raft_forsaken(const struct raft *r);
+/* The highest index that is known to be committed. It can lie beyond a follower's own log. */
+uint64_t raft_known_commit(const struct raft *r);
 void raft_status(const struct raft *r, struct raft_status *out);
 const struct raft_members *raft_members_now(const struct raft *r);      /* in effect */
 /* True while a read of state applied up to the commit index is linearizable without asking anyone (leader lease,

@@ -124,6 +124,7 @@ struct raft {
 
     /* follower */
     uint64_t matched; /* entries up to it are the leader's of this term */
+    uint64_t announced; /* the highest commit index that a leader has sent */
     uint64_t acked, ack_round;
     uint64_t installed_in; /* the term in which a snapshot was installed last */
     bool forsaken;         /* a leader lacked what is committed here */

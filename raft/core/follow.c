@@ -138,6 +138,7 @@ void raft__on_append(struct raft *r, const struct raft_msg *m)
         return;
     }
     if (!raft__follow(r, m)) return;
+    r->announced = max_u64(r->announced, m->commit);
     if (m->reject) raft__standing_forgot(r);
     if (lacks_committed(r, m)) return;
     r->ack_round = max_u64(r->ack_round, m->round);

@@ -693,6 +693,8 @@ void node_transfer(struct node *n, uint64_t to)
 
 uint64_t node_cluster(const struct node *n) { return n->cluster_id; }
 
+uint64_t node_known_commit(const struct node *n) { return raft_known_commit(n->core); }
+
 void node_status(struct node *n, struct node_status *out)
 {
     *out = (struct node_status){.cluster_id = n->cluster_id,

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/history.h"
-#include "kv/server/server.h"
+#include "kv/server/any_node.h"
 
 #define BYTES (96ULL * KIB)
 
@@ -146,6 +146,28 @@ static void expect_return_to_local_reads(struct scene *s)
     assert_int_equal(read_expecting(&s->rig.kv, read_op(s), 'a').local_bytes, BYTES);
 }
 
+/* Such a node would not learn of a revoked certificate. */
+static void a_node_that_cannot_follow_its_leader_stops_serving(void **state)
+{
+    struct scene *s = *state;
+    struct rig *r = &s->rig;
+    const struct sim_server *follower = &r->cluster->servers[s->follower];
+    const struct kv_server *leader = r->cluster->servers[s->leader].kv;
+    uint64_t other = rig_make(&r->kv, FS_ROOT_INO, "g", S_IFREG);
+    sim_disk_hang(follower->disk, true);
+    for (unsigned i = 0; i < 1000 && leader->store->as_of < follower->kv->store->as_of + 10; i++)
+        write_at(&r->kv, other, 0, 'b');
+    sim_sleep(r->cluster, 4000);
+    assert_true(follower->kv->leader && follower->kv->store->as_of < leader->store->as_of);
+    struct kv__result result = {0};
+    struct kv_op op = {KV_READ_AT, .ino = s->file, .len = BYTES, .off2 = 1};
+    kv__any_node_query(follower->kv, &op, &result);
+    assert_int_equal(result.reply.status, QE_NOT_LEADER);
+    kv__result_free(&result);
+    sim_disk_hang(follower->disk, false);
+    expect_return_to_local_reads(s);
+}
+
 static void a_frozen_node_delays_one_read(void **state)
 {
     struct scene *s = *state;
@@ -270,6 +292,7 @@ int main(void)
         SCENE(a_lagging_node_serves_only_unchanged_ranges),
         SCENE(a_read_recalls_uncommitted_changes),
         SCENE(a_node_without_a_leader_stops_serving),
+        SCENE(a_node_that_cannot_follow_its_leader_stops_serving),
         SCENE(a_frozen_node_delays_one_read),
         SCENE(a_read_survives_the_death_of_its_node),
         SCENE(a_hanging_disk_is_tried_less_and_less),
