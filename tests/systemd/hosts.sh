@@ -29,7 +29,7 @@ nspawn=()
 init_of() { pgrep -P "${nspawn[$1]}" -x systemd; }
 # on N SCRIPT
 on() {
-    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=/root PATH=/usr/sbin:/usr/bin bash -ec "cd; $2"
+    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/sbin:/usr/bin bash -ec "cd /srv; $2"
 }
 
 # Gives host N a fresh copy of the root directory.
@@ -45,7 +45,7 @@ create() {
     printf '[Match]\nName=host0\n[Network]\nAddress=10.78.0.%d/24\nLinkLocalAddressing=no\n' "$1" \
         >"$root/etc/systemd/network/10-host0.network"
     systemctl --quiet --root "$root" enable systemd-networkd.service
-    cp "$CACHE"/{old,new}.deb "$root/root"
+    cp "$CACHE"/{old,new}.deb "$root/srv"
 }
 
 start_container() {
