@@ -7,7 +7,7 @@
 #define WINDOW_MAX   (3 * CACHE_BLOCK)
 #define RECORDS_MAX  64u /* runs of a strided series that are read ahead */
 #define ACTIVE_NS    (1 * NS_PER_S)
-#define STREAM_START ((uint64_t)32 * MIB)            /* A run is a stream beyond this length. */
+#define LARGE_FILE   ((uint64_t)32 * MIB)            /* A run in a larger file is a stream beyond its first block. */
 #define TRAIL        CACHE_BLOCK                     /* stays behind a stream, for reads that arrive out of order */
 #define DROP_SPAN    (KV_DATA_MAX + 2 * CACHE_BLOCK) /* more than one read and one range together */
 
@@ -59,7 +59,7 @@ static void drop_behind(const struct reading *r)
     const struct run *run = r->run;
     uint64_t limit = r->cache->config.bytes;
     uint64_t length = run->backward ? run->end - r->end : r->off - run->start;
-    uint64_t kept = min_u64(STREAM_START, limit / 2);
+    uint64_t kept = min_u64(r->size > LARGE_FILE ? CACHE_BLOCK : LARGE_FILE, limit / 2);
     if (length <= kept + TRAIL) return;
     uint64_t edge = run->backward ? r->end + TRAIL : r->off - TRAIL;
     if (cache__pattern_repeats(r->pattern, run, edge)) kept = limit - limit / 4;

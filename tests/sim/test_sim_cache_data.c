@@ -138,12 +138,22 @@ static void a_stream_is_cached_only_when_it_is_read_again(void **state)
     rig_start(&r, false, ROOMY);
     struct file f = leased_file(&r, "f", 128ULL * MIB);
     assert_in_range(scan(&f), 1, 3);
-    assert_in_range(cache_stats(r.a.cache).bytes, 32ULL * MIB, 40ULL * MIB);
-    assert_in_range(rig_block_allocations, 1, 20);
+    assert_in_range(cache_stats(r.a.cache).bytes, 2ULL * MIB, 10ULL * MIB);
+    assert_in_range(rig_block_allocations, 1, 8);
     scan(&f);
     assert_in_range(cache_stats(r.a.cache).bytes, f.size, f.size + MIB);
     for (unsigned i = 0; i < r.cluster->opt.n; i++) sim_pause(r.cluster->world, i, true);
     assert_false(waits(&f, 100ULL * MIB, MIB));
+    rig_stop(&r);
+}
+
+static void a_file_of_moderate_size_is_cached_at_once(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", 32ULL * MIB);
+    scan(&f);
+    assert_in_range(cache_stats(r.a.cache).bytes, f.size, f.size + MIB);
     rig_stop(&r);
 }
 
@@ -225,6 +235,7 @@ int main(void)
         cmocka_unit_test(random_reads_fetch_little_more_than_they_need),
         cmocka_unit_test(many_readers_share_a_small_cache),
         cmocka_unit_test(a_stream_is_cached_only_when_it_is_read_again),
+        cmocka_unit_test(a_file_of_moderate_size_is_cached_at_once),
         cmocka_unit_test(a_scan_of_many_files_spares_the_data_in_use),
         cmocka_unit_test(a_cancelled_change_leaves_the_cache_in_place),
         cmocka_unit_test(a_cancelled_change_is_not_repeated_after_a_recall),
