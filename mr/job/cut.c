@@ -112,6 +112,13 @@ static int cut_by_scanning(struct cutter *c, uint32_t file, struct split_reader 
     return add_split(c, file, start, size - start);
 }
 
+static int refuse_count(struct cutter *c, const char *path, const struct split_reader *reader)
+{
+    mr__fmt(c->why, "--task-records cannot divide %s, because it is %s first, or omit --task-records", path,
+            mr__split_is_compressed(reader) ? "compressed; decompress it" : "not in UTF-8; convert it with iconv");
+    return -EINVAL;
+}
+
 /* Ends a split after every --task-records records. */
 static int count_records(struct cutter *c, uint32_t file, struct split_reader *reader)
 {
@@ -123,11 +130,7 @@ static int count_records(struct cutter *c, uint32_t file, struct split_reader *r
         c->scanned += chunk.n;
         for (struct format_record record; mr__format_record(c->format, &chunk, &record); at += record.raw.n) {
             if (records++ < c->format->task_records) continue;
-            if (!mr__split_seekable(reader)) {
-                mr__fmt(c->why, "--task-records cannot divide %s; decompress it and convert it to UTF-8 first",
-                        f->path);
-                return -EINVAL;
-            }
+            if (!mr__split_seekable(reader)) return refuse_count(c, f->path, reader);
             rc = add_split(c, file, start, at - start);
             if (rc < 0) return rc;
             start = at;

@@ -432,6 +432,7 @@ void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; 
 uint64_t mr__split_taken(const struct split_reader *r) { return r->taken; }
 
 bool mr__split_seekable(const struct split_reader *r) { return mr__source_seekable(&r->source); }
+bool mr__split_is_compressed(const struct split_reader *r) { return r->source.packed.codec != NULL; }
 bool mr__split_is_text(const struct split_reader *r) { return r->source.text; }
 struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
 struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }

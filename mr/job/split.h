@@ -77,6 +77,7 @@ void mr__split_limit(struct split_reader *r, uint64_t bytes);
 uint64_t mr__split_taken(const struct split_reader *r);
 /* Returns true if the file can be read from any offset, and so can have several splits. */
 bool mr__split_seekable(const struct split_reader *r);
+bool mr__split_is_compressed(const struct split_reader *r);
 /* Returns true if chunks are text, which needs mr__format_clean() before a program sees its line ends. */
 bool mr__split_is_text(const struct split_reader *r);
 /* With --header, returns the first record of the file. It is never part of a chunk. */

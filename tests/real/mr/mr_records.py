@@ -203,7 +203,9 @@ class Records(JobCase):
         write("in/a", (struct.pack("<II", 1, 1) + b"kv") * 5)
         self.assertEqual(self.tasks("--task-records=2", "--input-format=pairs"), [2, 2, 1])
         write("in/a", gzip.compress(b"a\nb\n"))
-        self.refused("decompress it", *CAT, "--task-records=1")
+        self.refused("in/a, because it is compressed; decompress it first, or omit", *CAT, "--task-records=1")
+        write("in/a", "a\nb\n".encode("utf-16"))
+        self.refused("in/a, because it is not in UTF-8; convert it with iconv first, or omit", *CAT, "--task-records=1")
 
     def test_a_line_above_64_mib_is_sorted(self):
         write("in", b"b" * (65 << 20) + b"\na\n")
