@@ -67,6 +67,7 @@ static bool admit(struct skip *s, uint64_t off, uint64_t len)
     if (mr__skip_is_full(s) || mr__skipped(s, off)) return false;
     s->records++;
     s->last = (struct skip_range){off, len, s->file};
+    if (s->stop.len && s->stop.off == off && s->stop.file == s->file) s->limit = s->records;
     return s->records > s->first;
 }
 

@@ -3,13 +3,13 @@
  * Each run of the map task is a child process (guard.h). One that fails by itself at no record, or on an empty
  * beginning of its input, is no matter of records: the task fails as it would have without this.
  *
- * After a bad record, the search goes on from there, so its cost is linear. That would blame good records if the program
- * needs earlier ones, so finds are checked from the start of the task: the first 16, each that fails in a new way, the
- * 32nd, 64th ... and the last. If one does not hold, the search starts over and runs from the start for every record.
- * A run can check only one find, because it ends there, so checking them all would be quadratic. */
+ * A record is bad if the program fails on it after all earlier records that are kept. For a stateless program, the search
+ * goes on after each bad record, so its cost is linear. Any other program may need any earlier record, and a run can
+ * show only one failure, so each bad record costs a run from the start. An application marks the record in that run. For
+ * a command, the linear search supplies a guess, and that run confirms it. The final run shows that the records before
+ * the guesses work. If a guess is wrong, the search starts over and halves from the start for every record. */
 #include "mr/task/skip.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -39,9 +39,6 @@ bool mr__skipped(const struct skip *s, uint64_t off)
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
 #define HEAD_BYTES     28u /* that in_child() puts before the result */
-
-#define CHECKED_FINDS  16u
-#define CHECKED_ERRORS 16u
 
 struct attempt {
     const struct skip_options *o;
@@ -102,9 +99,9 @@ struct search {
     struct skip *skip;
     struct buf lines;
     bool from_start;       /* every run starts with the task */
+    bool guessed;          /* the records before some finds have not yet worked in a run from the start */
     struct skip_range bad; /* the last find */
     uint64_t passed, gap;  /* for a command: the good records before it, in all and since the previous one */
-    uint32_t errors[CHECKED_ERRORS], errors_n; /* checksums of the distinct errors so far */
 };
 
 /* 1: it fails on the records from `first` up to `limit`, 0: it does not, or an error. */
@@ -142,7 +139,8 @@ static int find_by_halving(struct search *s, struct bounds b)
     struct bounds guess = b;
     int rc = 0;
     if (b.fails <= b.good) return 0;
-    while (rc == 0 && guess.fails - guess.good > 1) rc = narrow(s, &guess, guess.good, middle(guess));
+    while (rc == 0 && !s->from_start && guess.fails - guess.good > 1)
+        rc = narrow(s, &guess, guess.good, middle(guess));
     if (rc == 0) rc = narrow(s, &b, 0, guess.good);
     if (rc == 0) rc = narrow(s, &b, 0, guess.fails);
     while (rc == 0 && b.fails - b.good > 1) rc = narrow(s, &b, 0, middle(b));
@@ -200,17 +198,14 @@ static int find_next(struct search *s)
     }
 }
 
-/* 1: the last find, which must not be listed, is also the first bad record of a run from the start of the task. */
-static int holds_from_start(struct search *s)
+/* 1: a command fails on the last find also after the earlier records of its file. It starts anew for each file. */
+static int confirm(struct search *s)
 {
     struct skip_start start = s->skip->start;
-    const struct skip_mark *mark = s->skip->mark;
-    s->skip->start = (struct skip_start){0};
-    int rc = fails_on(s, 0, s->o->command ? s->passed : UINT64_MAX);
-    if (rc >= 0 && s->o->command)
-        rc = rc ? 0 : fails_on(s, 0, s->passed + 1);
-    else if (rc == 1)
-        rc = mark->within && mark->at.file == s->bad.file && mark->at.off == s->bad.off;
+    s->skip->start = (struct skip_start){.file = s->bad.file};
+    s->skip->stop = s->bad;
+    int rc = fails_on(s, 0, UINT64_MAX);
+    s->skip->stop = (struct skip_range){0};
     s->skip->start = start;
     return rc;
 }
@@ -235,24 +230,10 @@ static void add(struct search *s)
     if (s->lines.n > LIST_BYTES) mr__fmt(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
-/* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
-static bool is_new_error(struct search *s)
+static void rewind_runs(struct search *s)
 {
-    struct slice why = buf_slice(&s->r->why);
-    uint32_t error = 0;
-    for (size_t i = 0; i < why.n; i++)
-        if (s->o->command || !isdigit(why.p[i])) error = crc32c(error, why.p + i, 1);
-    for (uint32_t i = 0; i < s->errors_n; i++)
-        if (s->errors[i] == error) return false;
-    if (s->errors_n == CHECKED_ERRORS) return false;
-    s->errors[s->errors_n++] = error;
-    return true;
-}
-
-static bool needs_check(struct search *s)
-{
-    size_t number = s->skip->n + 1;
-    return is_new_error(s) || number <= CHECKED_FINDS || __builtin_popcountll(number) == 1 || number > s->o->max;
+    mr__split_close(s->skip->start.reader);
+    s->skip->start = (struct skip_start){0};
 }
 
 enum { NONE_FOUND, TRY_AGAIN, TOO_MANY };
@@ -261,28 +242,42 @@ static int start_over(struct search *s)
 {
     s->skip->n = 0;
     buf_clear(&s->lines);
+    s->guessed = false;
+    s->from_start = true;
     return TRY_AGAIN;
+}
+
+/* The last find is one too many, unless the guesses are wrong. No final run will show that, so this one does. */
+static int check_excess(struct search *s)
+{
+    if (!s->guessed) return TOO_MANY;
+    rewind_runs(s);
+    int rc = fails_on(s, 0, s->passed);
+    if (rc == 1) return start_over(s);
+    if (rc == 0) rc = confirm(s);
+    return rc == 1 ? TOO_MANY : rc < 0 ? rc : start_over(s);
+}
+
+/* A command that reads several lines at a time fails on most parts of its input. The whole task therefore gets another
+ * try after the first find, and after each line of a title. */
+static bool may_guess(const struct search *s)
+{
+    return !s->from_start && (s->o->stateless || (s->skip->n > 1 && s->passed > 0));
 }
 
 /* Lists bad records after a run of the whole task has failed. Returns a value from above, or an error. */
 static int sweep(struct search *s)
 {
-    bool checked = true;
     int rc = find_first(s);
     if (rc <= 0) return rc;
     while (rc == 1) {
-        if (s->skip->n == s->o->max) return TOO_MANY;
+        if (s->skip->n == s->o->max) return check_excess(s);
         add(s);
-        if (s->from_start) return TRY_AGAIN;
-        if ((rc = find_next(s)) != 1) break;
-        checked = needs_check(s);
-        if (checked && (rc = holds_from_start(s)) == 0) return start_over(s);
+        if (!may_guess(s) || (rc = find_next(s)) != 1) break;
+        s->guessed = !s->o->stateless;
+        if (s->guessed && (rc = confirm(s)) == 0) return start_over(s);
     }
-    if (rc < 0 || checked) return rc < 0 ? rc : TRY_AGAIN;
-    s->skip->n--;
-    rc = holds_from_start(s);
-    s->skip->n++;
-    return rc < 0 ? rc : rc ? TRY_AGAIN : start_over(s);
+    return rc < 0 ? rc : TRY_AGAIN;
 }
 
 static int search(struct search *s)
@@ -299,10 +294,8 @@ static int search(struct search *s)
         }
         buf_clear(&first_why);
         put_bytes(&first_why, buf_slice(why));
-        found = sweep(s);
-        mr__split_close(s->skip->start.reader);
-        s->skip->start = (struct skip_start){0};
-        s->from_start = true;
+        found = s->guessed ? start_over(s) : sweep(s);
+        rewind_runs(s);
     }
     if (found == TOO_MANY) {
         buf_clear(&first_why);
@@ -319,7 +312,8 @@ static int search(struct search *s)
 
 int mr__skip_run(const struct skip_options *o, struct task_result *r)
 {
-    struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = o->format->input == MR_IN_FILES};
+    bool from_start = o->format->input == MR_IN_FILES || (!o->command && !o->stateless);
+    struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = from_start};
     size_t size = sizeof *o->skip->mark;
 
     o->skip->limit = UINT64_MAX;

@@ -16,10 +16,11 @@ struct skip {
     struct skip_range *v;              /* to leave out, in input order */
     size_t n;
     struct skip_start {
-        struct split_reader *reader;   /* a run continues its own copy of it; NULL: the run starts with the task */
+        struct split_reader *reader;   /* a run continues its own copy of it; NULL: the run starts with the file */
         uint32_t file;
     } start;
     uint64_t first, limit;             /* of the other records from there, only this range is handed out */
+    struct skip_range stop;            /* unless it is empty, a run ends with this record */
     bool one_by_one;                   /* an application gets single records, also where it would take many */
     /* What the map side tells: */
     uint32_t file;                     /* the file being read */
@@ -41,6 +42,7 @@ struct task_result;
 struct skip_options {
     struct skip *skip;
     bool command;
+    bool stateless;                    /* whether the program fails on a record does not depend on other records */
     uint32_t max;
     const struct task *task;
     const struct format *format;

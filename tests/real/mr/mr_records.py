@@ -20,7 +20,13 @@ PICKY = """#include <stdio.h>
 #include <stdlib.h>
 #include "mr.h"
 static int begin(struct mr_ctx *c) { c->user = fopen("fed", "a"); setbuf(c->user, NULL); return 0; }
-static int map(struct mr_ctx *c, const struct mr_record *r) { fputs("1\\n", c->user); return r->text.p[0] == 'B'; }
+static int map(struct mr_ctx *c, const struct mr_record *r)
+{
+    static int known;
+    fputs("1\\n", c->user);
+    known |= r->text.p[0] == 'd';
+    return r->text.p[0] == 'B' || (r->text.p[0] == 'u' && !known);
+}
 const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_LINE, .begin = begin, .map = map};
 """
 
@@ -214,31 +220,40 @@ class Records(JobCase):
 
 
 class Cost(JobCase):
-    def fed(self, mapper, records):
+    def fed(self, mapper, records, *options):
         lines = [b"BAD\n" if n % 50 == 49 else b"%d\n" % n for n in range(records)]
         write("in", gzip.compress(b"".join(lines)))
         write("fed", "")
-        out = self.job("--map", mapper, "--reducers=0", "--skip-bad=100")
+        out = self.job("--map", mapper, "--reducers=0", "--skip-bad=100", *options)
         self.assertEqual(counters()["skipped_records"], records // 50)
         self.assertIn(out, (b"", b"".join(line for line in lines if line != b"BAD\n")))
         return sum(map(int, Path("fed").read_text().split()))
 
-    def test_skipping_is_linear(self):
+    def picky(self):
         write("picky.c", PICKY)
         tool("cc", "-shared", "-fPIC", "-I", os.environ["TOP"] + "/mr", "-o", "picky.so", "picky.c")
-        for mapper in "./picky.so", "awk '/BAD/ { bad = 1 } 1; END { print NR >> \"fed\"; exit bad }'":
-            self.assertLess(self.fed(mapper, 2000), 20 * self.fed(mapper, 200))
+        return "./picky.so"
 
-    def test_a_mapper_that_needs_earlier_records_loses_no_good_one(self):
-        write("in", "define\nuse\nBAD\nuse\nuse\nBAD\nuse\n")
-        mapper = "awk '/define/ { known = 1 } /BAD/ || !known { exit 1 } 1'"
-        self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=9"), b"define\n" + b"use\n" * 4)
+    def test_a_bad_record_costs_one_run_from_the_start(self):
+        for mapper in self.picky(), "awk '/BAD/ { bad = 1 } 1; END { print NR >> \"fed\"; exit bad }'":
+            self.assertLess(self.fed(mapper, 1000), (20 / 2 + 12) * 1000)
 
-    def test_a_single_record_that_needs_an_earlier_one_is_kept(self):
-        for before, status in (2, 1), (10, 1), (18, 2):
-            write("in", "define\n" + "BAD\n" * before + "use\nBAD\nBAD\n")
-            mapper = f"awk '/define/ {{ known = 1 }} /BAD/ {{ exit 1 }} !known {{ exit {status} }} 1'"
-            self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=99"), b"define\nuse\n")
+    def test_a_record_that_needs_an_earlier_one_is_kept(self):
+        write("in", "BAD\n" * 9 + "plain\ndefine\n" + "BAD\n" * 9 + "use\nBAD\nBAD\n")
+        for mapper in self.picky(), "awk '/define/ { known = 1 } /BAD/ || /use/ && !known { exit 1 }'":
+            self.job("--map", mapper, "--reducers=0", "--skip-bad=99")
+            self.assertEqual(counters()["skipped_records"], 20)
+
+    def test_a_record_that_is_bad_only_after_an_earlier_one_is_skipped_alone(self):
+        write("in", "a\ndefine\nBAD\nb\nBAD\na\nuse\nc\n")
+        mapper = "awk '/define/ { known = 1 } /BAD/ || seen[$0]++ || /use/ && !known { exit 1 } 1'"
+        self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=3"), b"a\ndefine\nb\nuse\nc\n")
+        self.refused("another at byte 19 ", "--map", mapper, "--reducers=0", "--skip-bad=2")
+
+    def test_a_mapper_that_reads_two_lines_at_a_time_loses_only_the_title(self):
+        write("in", "BAD\nBAD\n" + "name\nvalue\n" * 4)
+        mapper = "awk '/BAD/ { bad = 1 } 1; END { exit bad || NR % 2 }'"
+        self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=99"), b"name\nvalue\n" * 4)
 
     def test_bad_records_in_several_files_of_a_task(self):
         for n in range(64):
