@@ -100,6 +100,7 @@ mr_sources = files(
   'worker/held.c',
   'worker/launched.c',
   'worker/link.c',
+  'worker/locate.c',
   'worker/runner.c',
   'worker/slots.c',
   'worker/tasks.c',

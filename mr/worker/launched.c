@@ -4,7 +4,6 @@
  * It reports a problem and still exits with status 0, because a scheduler may end all tasks when one fails. */
 #include "mr/job/launched.h"
 
-#include <mntent.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,37 +14,10 @@
 #include "mr/job/jobdir.h"
 #include "mr/job/jobfile.h"
 #include "mr/util.h"
+#include "mr/worker/locate.h"
 #include "mr/worker/session.h"
 
 #define ENVIRONMENT_MAX (16U * MIB)
-
-/* Returns `mount` joined with the longest end of `path` that exists there, or NULL. */
-static char *find_below(const char *mount, const char *path)
-{
-    for (const char *end = path; end; end = strchr(end + 1, '/')) {
-        char *candidate = mr__strf("%s%s", mount, end);
-        if (access(candidate, F_OK) == 0) return candidate;
-        free(candidate);
-    }
-    return NULL;
-}
-
-/* This machine may have mounted the cluster elsewhere. The random ID in the directory's name rules out a false match.
- */
-static char *find_job(const char *path)
-{
-    if (access(path, F_OK) == 0) return mr__strf("%s", path);
-    int err = -errno;
-    char *found = NULL;
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
-    for (const struct mntent *m; mounts && !found && (m = getmntent(mounts));)
-        if (strcmp(m->mnt_type, "fuse.quorumfs") == 0) found = find_below(m->mnt_dir, path);
-    if (mounts) endmntent(mounts);
-    if (!found)
-        mr__worker_report("cannot open the job's directory %s: %s; is the filesystem mounted there?", path,
-                          err_text(err));
-    return found;
-}
 
 static bool is_live(const char *directory)
 {
@@ -134,7 +106,7 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
         .launched = true,
         .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
     };
-    char *directory = find_job(arguments[LAUNCHED_JOB]);
+    char *directory = mr__locate_job(arguments[LAUNCHED_JOB]);
     if (directory && may_write(directory) && has_input(arguments, directory) &&
         choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount)) {
         mr__worker_report(MR_REPORT_READY);
