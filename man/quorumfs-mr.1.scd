@@ -135,6 +135,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--skip-bad* _N_
 	Skip up to _N_ records on which the mapper fails.
 
+*--stateless*
+	The mapper needs no earlier records, so *--skip-bad* takes linear time.
+
 # DATA OPTIONS
 
 *--input-format lines*|*csv*|*files*|*pairs*

@@ -84,6 +84,8 @@ static const struct option_row options[] = {
      .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
     {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
      .max = 1000000, .verbs = TASKS, .tag = DEFINES},
+    {"--stateless", OPTION_ON, FIELD(s.stateless), "the mapper needs no earlier records, which makes --skip-bad faster",
+     .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Input (gzip, zstd, bzip2, xz and deflate text is decompressed):"),
     {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS,

@@ -234,9 +234,10 @@ class Cost(JobCase):
         tool("cc", "-shared", "-fPIC", "-I", os.environ["TOP"] + "/mr", "-o", "picky.so", "picky.c")
         return "./picky.so"
 
-    def test_a_bad_record_costs_one_run_from_the_start(self):
+    def test_a_bad_record_costs_one_run_from_the_start_unless_the_mapper_is_stateless(self):
         for mapper in self.picky(), "awk '/BAD/ { bad = 1 } 1; END { print NR >> \"fed\"; exit bad }'":
             self.assertLess(self.fed(mapper, 1000), (20 / 2 + 12) * 1000)
+            self.assertLess(self.fed(mapper, 1500, "--stateless"), 12 * 1500)
 
     def test_a_record_that_needs_an_earlier_one_is_kept(self):
         write("in", "BAD\n" * 9 + "plain\ndefine\n" + "BAD\n" * 9 + "use\nBAD\nBAD\n")
