@@ -165,6 +165,8 @@ static int add_pattern(struct planner *pl, const char *pattern)
         found++;
     }
     globfree(&g);
+    if (strstr(pattern, "**/"))
+        mr__warn(&pl->plan->warnings, "** in %s matches one level, like *; name a directory to read all below it", pattern);
     if (found) return rc;
     mr__fmt(pl->why, "no input matches %s", pattern);
     return -ENOENT;

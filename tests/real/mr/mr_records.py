@@ -150,6 +150,11 @@ class Files(JobCase):
         for pattern in "_table/_*/0/*", "_t*/_temporary/*", "_table/{_temporary/0,x}/part":
             self.assertEqual(self.read(pattern), ["_temporary"])
 
+    def test_a_double_star_warns(self):
+        write("logs/a/x", "a\n")
+        write("logs/a/b/x", "b\n")
+        self.assertRegex(self.mr("run", "--local", *CAT, "--input=logs/**/x", "--output=out"), "warning: .* one level")
+
     def test_deflate(self):
         data = b"".join(b"%03d\n" % n for n in range(1000))
         for name in "in/part", "in/part.deflate":
