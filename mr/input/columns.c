@@ -58,6 +58,7 @@ static int add_column(struct selection *s, struct slice name, struct slice heade
         return -EINVAL;
     }
     s->by_name &= column != 0;
+    if (column) s->width = mr__fields_count(s->dialect, header);
     if (column || (mr__number(name, &column) && column > 0 && column <= INT32_MAX)) {
         s->columns[s->count++] = (uint32_t)column;
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);

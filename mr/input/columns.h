@@ -17,6 +17,7 @@ struct selection {
     uint32_t *columns; /* from 1 */
     size_t count;
     uint32_t highest;
+    size_t width; /* the fields of the header, if a name refers to it; otherwise 0 */
     bool by_name; /* the list has no numbers, so the order of a file's columns does not matter */
     bool unquote; /* the caller may set this to get the fields without their CSV quoting */
     struct buf fields, out, space;

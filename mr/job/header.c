@@ -1,6 +1,7 @@
 /* header.c - see header.h. */
 #include "mr/job/header.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
@@ -183,6 +184,13 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
 
 #define DIFFERENT_HEADERS "the header of %s, '%s', differs from that of %s, '%s'"
 
+static bool sorts_by_name(const struct format *f)
+{
+    for (uint32_t i = 0; i < f->order.keys_n; i++)
+        if (f->table.key_texts[i] && !isdigit((unsigned char)*f->table.key_texts[i])) return true;
+    return false;
+}
+
 int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
                      struct selection *selection, struct buf *why)
 {
@@ -192,6 +200,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     struct slice header, first = buf_slice(&t->header);
     if (!header_of(f, in, &header) && f->text.header) return 0;
     int rc = t->columns ? mr__selection_open(selection, dialect, t->columns, header, c->path, why) : 0;
+    if (sorts_by_name(f)) selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
     if (rc < 0 || !t->source || selection->by_name || mr__headers_equal(dialect, header, first)) return rc;

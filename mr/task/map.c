@@ -40,6 +40,7 @@ static struct slice summand(struct slice key, struct slice value)
 struct mapping {
     struct context x;
     struct selection *selection; /* NULL: the application gets all columns */
+    size_t width;                /* as in struct selection */
 };
 
 /* What a mapper emits takes no way around: a word is counted in some 25 ns, all in all. */
@@ -80,10 +81,25 @@ static struct slice record_text(const struct format *f, const struct format_reco
     return text;
 }
 
+/* A separator that should have been quoted moves the later fields away from their names. */
+static bool fits_header(struct mapping *m, const struct mr_record *r)
+{
+    struct slice text = slice_of(r->text.p, r->text.n);
+    size_t fields = m->width ? mr__fields_count(mr__input_dialect(m->x.c->format), text) : 0;
+    if (fields <= m->width) return true;
+    m->x.pub.fail(&m->x.pub,
+                  "the record at byte %llu of %s has %zu fields, but the header has %zu: '%s'; correct it, give column "
+                  "numbers instead of names, or use --skip-bad",
+                  (unsigned long long)r->offset, r->path, fields, m->width, text_show(text).text);
+    return false;
+}
+
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
-    struct selection *selection = container_of(x, struct mapping, x)->selection;
+    struct mapping *m = container_of(x, struct mapping, x);
+    struct selection *selection = m->selection;
     struct slice text = slice_of(r->text.p, r->text.n);
+    if (!fits_header(m, r)) return 1;
     if (selection && !mr__selection_apply(selection, &text)) {
         if (text_trim(text).n == 0) return 0; /* a blank line */
         x->pub.fail(&x->pub, "the record at byte %llu of %s has no column %u: '%s'; correct it, or use --skip-bad",
@@ -149,7 +165,7 @@ static int map_lines(const struct mr_app *app, struct context *x, struct mr_reco
 static int map_chunk(const struct mr_app *app, struct context *x, struct mr_record *r, struct slice chunk)
 {
     const struct format *f = x->c->format;
-    bool lines = mr__reads_lines(f) && !f->table.columns;
+    bool lines = mr__reads_lines(f) && !f->table.columns && !container_of(x, struct mapping, x)->width;
     bool block = app->unit == MR_BLOCK && (lines || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
@@ -164,7 +180,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
                    struct selection *selection, struct collect *out, struct buf *why)
 {
     const struct format *f = c->format;
-    struct mapping m = {.selection = selection->count ? selection : NULL};
+    struct mapping m = {.selection = selection->count ? selection : NULL, .width = selection->width};
     struct mr_record r = {.document = mr__document_name(c->path, c->name_depth), .path = c->path};
     struct buf cleaned = {0};
     struct slice chunk;

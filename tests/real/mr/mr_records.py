@@ -88,6 +88,15 @@ class Headers(JobCase):
         self.refused("has no column 3", *SUM, "--columns=1,3")
         self.assertEqual(self.job(*SUM, "--columns=1,3", "--skip-bad=1"), b"a\t2\n")
 
+    def test_a_name_does_not_select_from_a_shifted_record(self):
+        write("in", SALES + "Bodo, N,5,7\n")
+        for job in (*SUM, "--columns=town,units"), ("--app=sort", "--sort-key=units:n"):
+            self.refused("4 fields, but the header has 3: 'Bodo, N,5,7'", *job, *CSV)
+            self.assertNotIn(b"Bodo", self.job(*job, *CSV, "--skip-bad=1"))
+        self.assertIn(b"Bodo\t5\n", self.job(*SUM, *CSV, "--columns=1,3"))
+        write("in", "a\tb\n1\t2\t3\n")
+        self.refused("3 fields, but the header has 2", "--app=sort", "--header", "--sort-key=b")
+
     def test_sort_keys_by_name(self):
         write("in", SALES)
         for key in "unit price:nr", "unit price,unit pricenr", "2,2nr":
