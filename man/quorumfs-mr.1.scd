@@ -135,8 +135,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--skip-bad* _N_
 	Skip up to _N_ records on which the mapper fails.
 
-*--stateless*
-	The mapper needs no earlier records, so *--skip-bad* takes linear time.
+*--stateful*
+	The mapper may need any earlier record. *--skip-bad* then checks every bad
+	record with a run from the start of its split, which takes quadratic time.
 
 # DATA OPTIONS
 

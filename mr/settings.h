@@ -19,7 +19,7 @@ struct mr_settings {
     const char *output_header; /* the first line of each part; empty: the header of the input */
     uint32_t record_lines, task_records;
     char csv_escape;
-    bool stateless;           /* the mapper accepts or fails on each record by itself */
+    bool stateful;            /* the mapper may need any earlier record to accept a later one */
     const char *const *files; /* for the directory of each task */
     size_t files_n;
 

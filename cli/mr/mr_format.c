@@ -89,7 +89,7 @@ void mr_settings_words(const struct mr_settings *s, void (*add)(struct buf *b, c
     if (s->csv_escape) add_option(add, b, "--csv-escape", (char[]){s->csv_escape, 0});
     add_number(add, b, "--record-lines", s->record_lines);
     add_number(add, b, "--task-records", s->task_records);
-    if (s->stateless) add(b, "--stateless");
+    if (s->stateful) add(b, "--stateful");
     if (s->output_header) {
         char *word;
         check(asprintf(&word, "--output-header%s%s", *s->output_header ? "=" : "", s->output_header) > 0);

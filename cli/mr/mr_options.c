@@ -84,7 +84,7 @@ static const struct option_row options[] = {
      .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
     {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
      .max = 1000000, .verbs = TASKS, .tag = DEFINES},
-    {"--stateless", OPTION_ON, FIELD(s.stateless), "the mapper needs no earlier records, which makes --skip-bad faster",
+    {"--stateful", OPTION_ON, FIELD(s.stateful), "--skip-bad checks every record after all earlier ones",
      .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Input (gzip, zstd, bzip2, xz and deflate text is decompressed):"),

@@ -55,7 +55,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
 {
     struct format *f = &j->format;
     f->sums = sums_values(j);
-    f->stateless = s->stateless;
+    f->stateful = s->stateful;
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
@@ -95,7 +95,7 @@ enum tag {
     TAG_RECORDS = 2,
     TAG_TABLE = 3,
     TAG_FILES = 4,
-    TAG_STATELESS = 5,
+    TAG_STATEFUL = 5,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -138,8 +138,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_TABLE, &value);
     mr__shipped_encode(&value, &j->files);
     put_field(b, TAG_FILES, &value);
-    if (j->format.stateless) put_u8(&value, 1);
-    put_field(b, TAG_STATELESS, &value);
+    if (j->format.stateful) put_u8(&value, 1);
+    put_field(b, TAG_STATEFUL, &value);
     buf_free(&value);
 }
 
@@ -202,8 +202,8 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
     case TAG_FILES:
         mr__shipped_decode(value, &j->files);
         break;
-    case TAG_STATELESS:
-        j->format.stateless = get_at_most(value, 1);
+    case TAG_STATEFUL:
+        j->format.stateful = get_at_most(value, 1);
         break;
     default:
         value->bad = true;

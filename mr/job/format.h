@@ -65,7 +65,7 @@ struct format {
     /* A job that release 0.2.0 or earlier started has none of the following, and keeps the rules of its release. */
     bool tagged;
     bool sums;                         /* the mapper's values go to the application sum */
-    bool stateless;                    /* --stateless */
+    bool stateful;                     /* --stateful */
     uint32_t record_lines;             /* 0, or at least 2 */
     uint32_t task_records;             /* 0: tasks are cut by size */
     struct table_format table;

@@ -3,13 +3,15 @@
  * Each run of the map task is a child process (guard.h). One that fails by itself at no record, or on an empty
  * beginning of its input, is no matter of records: the task fails as it would have without this.
  *
- * A record is bad if the program fails on it after all earlier records that are kept. For a stateless program, the search
- * goes on after each bad record, so its cost is linear. Any other program may need any earlier record, and a run can
- * show only one failure, so each bad record costs a run from the start. An application marks the record in that run. For
- * a command, the linear search supplies a guess, and that run confirms it. The final run shows that the records before
- * the guesses work. If a guess is wrong, the search starts over and halves from the start for every record. */
+ * A record is bad if the program fails on it after all earlier records that are kept. The search goes on after each bad
+ * record, so its cost is linear, but its finds are only guesses if the program needs earlier records. A run from the
+ * start confirms a guess, and the final run shows that the records before the guesses work. A run can show only one
+ * failure, so confirming all guesses is quadratic and needs --stateful. Otherwise the first 16 are confirmed, each that
+ * fails in a new way, and the 32nd, 64th and so on. If a guess is wrong, the search starts over and runs from the start
+ * for every record. */
 #include "mr/task/skip.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -39,6 +41,9 @@ bool mr__skipped(const struct skip *s, uint64_t off)
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
 #define HEAD_BYTES     28u /* that in_child() puts before the result */
+
+#define CHECKED_FINDS  16u
+#define CHECKED_ERRORS 16u
 
 struct attempt {
     const struct skip_options *o;
@@ -102,6 +107,7 @@ struct search {
     bool guessed;          /* the records before some finds have not yet worked in a run from the start */
     struct skip_range bad; /* the last find */
     uint64_t passed, gap;  /* for a command: the good records before it, in all and since the previous one */
+    uint32_t errors[CHECKED_ERRORS], errors_n; /* checksums of the distinct errors so far */
 };
 
 /* 1: it fails on the records from `first` up to `limit`, 0: it does not, or an error. */
@@ -198,13 +204,15 @@ static int find_next(struct search *s)
     }
 }
 
-/* 1: a command fails on the last find also after the earlier records of its file. It starts anew for each file. */
+/* 1: the program fails on the last find also after the earlier records. A command starts anew for each file. */
 static int confirm(struct search *s)
 {
+    const struct skip_mark *mark = s->skip->mark;
     struct skip_start start = s->skip->start;
-    s->skip->start = (struct skip_start){.file = s->bad.file};
+    s->skip->start = (struct skip_start){.file = s->o->command ? s->bad.file : 0};
     s->skip->stop = s->bad;
     int rc = fails_on(s, 0, UINT64_MAX);
+    if (rc == 1 && !s->o->command) rc = mark->within && mark->at.file == s->bad.file && mark->at.off == s->bad.off;
     s->skip->stop = (struct skip_range){0};
     s->skip->start = start;
     return rc;
@@ -230,6 +238,26 @@ static void add(struct search *s)
     if (s->lines.n > LIST_BYTES) mr__fmt(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
+/* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
+static bool is_new_error(struct search *s)
+{
+    struct slice why = buf_slice(&s->r->why);
+    uint32_t error = 0;
+    for (size_t i = 0; i < why.n; i++)
+        if (s->o->command || !isdigit(why.p[i])) error = crc32c(error, why.p + i, 1);
+    for (uint32_t i = 0; i < s->errors_n; i++)
+        if (s->errors[i] == error) return false;
+    if (s->errors_n == CHECKED_ERRORS) return false;
+    s->errors[s->errors_n++] = error;
+    return true;
+}
+
+static bool needs_check(struct search *s)
+{
+    size_t number = s->skip->n + 1;
+    return is_new_error(s) || number <= CHECKED_FINDS || __builtin_popcountll(number) == 1 || s->o->format->stateful;
+}
+
 static void rewind_runs(struct search *s)
 {
     mr__split_close(s->skip->start.reader);
@@ -252,7 +280,7 @@ static int check_excess(struct search *s)
 {
     if (!s->guessed) return TOO_MANY;
     rewind_runs(s);
-    int rc = fails_on(s, 0, s->passed);
+    int rc = s->o->command ? fails_on(s, 0, s->passed) : 0;
     if (rc == 1) return start_over(s);
     if (rc == 0) rc = confirm(s);
     return rc == 1 ? TOO_MANY : rc < 0 ? rc : start_over(s);
@@ -262,7 +290,7 @@ static int check_excess(struct search *s)
  * try after the first find, and after each line of a title. */
 static bool may_guess(const struct search *s)
 {
-    return !s->from_start && (s->o->stateless || (s->skip->n > 1 && s->passed > 0));
+    return !s->from_start && (!s->o->command || (s->skip->n > 1 && s->passed > 0));
 }
 
 /* Lists bad records after a run of the whole task has failed. Returns a value from above, or an error. */
@@ -275,7 +303,7 @@ static int sweep(struct search *s)
         add(s);
         if (!may_guess(s) || (rc = find_next(s)) != 1) break;
         s->guessed = !s->o->stateless;
-        if (s->guessed && (rc = confirm(s)) == 0) return start_over(s);
+        if (s->guessed && needs_check(s) && (rc = confirm(s)) == 0) return start_over(s);
     }
     return rc < 0 ? rc : TRY_AGAIN;
 }
@@ -312,8 +340,7 @@ static int search(struct search *s)
 
 int mr__skip_run(const struct skip_options *o, struct task_result *r)
 {
-    bool from_start = o->format->input == MR_IN_FILES || (!o->command && !o->stateless);
-    struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = from_start};
+    struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = o->format->input == MR_IN_FILES};
     size_t size = sizeof *o->skip->mark;
 
     o->skip->limit = UINT64_MAX;

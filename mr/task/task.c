@@ -197,7 +197,7 @@ static int run_map(struct running *r)
     struct skipping s = {.r = r};
     struct skip_options o = {.skip = &s.skip,
                              .command = r->programs->map.command != NULL,
-                             .stateless = r->job->format.stateless || mr__program_is_built_in(r->job->map),
+                             .stateless = mr__program_is_built_in(r->job->map),
                              .max = r->job->format.skip_bad,
                              .task = r->task,
                              .format = &r->job->format,

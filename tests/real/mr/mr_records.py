@@ -234,11 +234,11 @@ class Records(JobCase):
 
 
 class Cost(JobCase):
-    def fed(self, mapper, records, *options):
+    def fed(self, mapper, records):
         lines = [b"BAD\n" if n % 50 == 49 else b"%d\n" % n for n in range(records)]
         write("in", gzip.compress(b"".join(lines)))
         write("fed", "")
-        out = self.job("--map", mapper, "--reducers=0", "--skip-bad=100", *options)
+        out = self.job("--map", mapper, "--reducers=0", "--skip-bad=100")
         self.assertEqual(counters()["skipped_records"], records // 50)
         self.assertIn(out, (b"", b"".join(line for line in lines if line != b"BAD\n")))
         return sum(map(int, Path("fed").read_text().split()))
@@ -248,16 +248,21 @@ class Cost(JobCase):
         tool("cc", "-shared", "-fPIC", "-I", os.environ["TOP"] + "/mr", "-o", "picky.so", "picky.c")
         return "./picky.so"
 
-    def test_a_bad_record_costs_one_run_from_the_start_unless_the_mapper_is_stateless(self):
+    def test_skipping_is_linear(self):
         for mapper in self.picky(), "awk '/BAD/ { bad = 1 } 1; END { print NR >> \"fed\"; exit bad }'":
-            self.assertLess(self.fed(mapper, 1000), (20 / 2 + 12) * 1000)
-            self.assertLess(self.fed(mapper, 1500, "--stateless"), 12 * 1500)
+            self.assertLess(self.fed(mapper, 2000), 20 * self.fed(mapper, 200))
 
     def test_a_record_that_needs_an_earlier_one_is_kept(self):
-        write("in", "BAD\n" * 9 + "plain\ndefine\n" + "BAD\n" * 9 + "use\nBAD\nBAD\n")
         for mapper in self.picky(), "awk '/define/ { known = 1 } /BAD/ || /use/ && !known { exit 1 }'":
-            self.job("--map", mapper, "--reducers=0", "--skip-bad=99")
-            self.assertEqual(counters()["skipped_records"], 20)
+            for bad, options in (5, ()), (9, ("--stateful",)):
+                write("in", "BAD\n" * bad + "plain\ndefine\n" + "BAD\n" * bad + "use\nBAD\nBAD\n")
+                self.job("--map", mapper, "--reducers=0", "--skip-bad=99", *options)
+                self.assertEqual(counters()["skipped_records"], 2 * bad + 2)
+
+    def test_a_new_kind_of_error_is_checked_after_many_bad_records(self):
+        write("in", "define\n" + "BAD\n" * 18 + "use\nBAD\nBAD\n")
+        mapper = "awk '/define/ { known = 1 } /BAD/ { exit 1 } !known { exit 2 } 1'"
+        self.assertEqual(self.job("--map", mapper, "--reducers=0", "--skip-bad=99"), b"define\nuse\n")
 
     def test_a_record_that_is_bad_only_after_an_earlier_one_is_skipped_alone(self):
         write("in", "a\ndefine\nBAD\nb\nBAD\na\nuse\nc\n")
