@@ -21,7 +21,7 @@ struct saved_row {
     bool present; /* false: the row did not exist */
 };
 
-/* The row `T`. It is absent until the first snapshot. */
+/* The row `T`. It is absent until the first snapshot and after fs_snapshots_retire(). */
 struct snapshot_state {
     struct fs_snapshot_totals totals;
     bool sweep_again; /* a snapshot was deleted during the current pass */

@@ -130,7 +130,8 @@ int fs__counters_get(const struct omap *map, struct counters *out)
     c.files = varint_get(&r);
     c.dirs = varint_get(&r);
     c.blocks = varint_get(&r);
-    if (reader_left(&r) && (c.reserved = varint_get(&r)) == 0) return -EUCLEAN;
+    if (reader_left(&r) && (c.reserved = varint_get(&r)) == 0 && !reader_left(&r)) return -EUCLEAN;
+    if (reader_left(&r) && (c.last_snapshot = get_u32(&r)) == 0) return -EUCLEAN;
     /* Far from the end of the numbers: nothing that is counted up has to look for an overflow. */
     bool sane = c.next_ino > FS_ROOT_INO && c.dirs > 0 && (c.next_ino | c.files | c.dirs | c.blocks) >> 62 == 0;
     if (!reader_done(&r) || !sane) return -EUCLEAN;
@@ -140,12 +141,16 @@ int fs__counters_get(const struct omap *map, struct counters *out)
 
 void fs__counters_put(struct omap *map, const struct counters *c)
 {
-    uint8_t row[5 * VARINT_MAX];
+    uint8_t row[5 * VARINT_MAX + sizeof c->last_snapshot];
     uint8_t *p = varint_put(row, c->next_ino);
     p = varint_put(p, c->files);
     p = varint_put(p, c->dirs);
     p = varint_put(p, c->blocks);
-    if (c->reserved) p = varint_put(p, c->reserved);
+    if (c->reserved || c->last_snapshot) p = varint_put(p, c->reserved);
+    if (c->last_snapshot) {
+        store_u32(p, c->last_snapshot);
+        p += sizeof c->last_snapshot;
+    }
     struct key k;
     omap_put(map, fs__key_counters(&k), slice_of(row, (size_t)(p - row)));
 }

@@ -28,6 +28,7 @@ struct inode {
 struct counters {
     uint64_t next_ino, files, dirs, blocks;
     uint64_t reserved;       /* bytes in reserved extents */
+    uint32_t last_snapshot;  /* the highest snapshot id at the last fs_snapshots_retire() */
 };
 
 /* 0, -ENOENT or -EUCLEAN. */

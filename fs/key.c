@@ -16,6 +16,7 @@
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry
  *   g                        next ino, files, dirs, blocks[, reserved]         counters of the whole filesystem
+ *                            or all five, u32 last snapshot id
  *   i | ino                  see fs/inode.c                                    inode
  *   l | ino                  bytes                                             target of a symbolic link
  *   m | session              empty, or its only volume                         a mount session: it may have files open

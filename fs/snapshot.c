@@ -16,6 +16,7 @@ static const uint8_t STATE_KEY[] = {ROW_SNAPSHOT};
 void fs__snapshot_state_get(const struct omap *map, struct snapshot_state *out)
 {
     struct slice row = {0};
+    struct counters counters;
     if (!omap_get(map, slice_of(STATE_KEY, sizeof STATE_KEY), &row)) row = (struct slice){0};
     struct reader in = reader_of(row);
     out->totals.count = get_u32(&in);
@@ -26,6 +27,7 @@ void fs__snapshot_state_get(const struct omap *map, struct snapshot_state *out)
     out->sweep_again = flags & STATE_SWEEP_AGAIN;
     out->cursor_bytes = in.bad ? 0 : min_u64(reader_left(&in), sizeof out->cursor.p);
     if (out->cursor_bytes) memcpy(out->cursor.p, in.p, out->cursor_bytes);
+    if (row.n == 0 && fs__counters_get(map, &counters) == 0) out->totals.last_id = counters.last_snapshot;
 }
 
 void fs__snapshot_state_put(struct omap *map, const struct snapshot_state *state)
@@ -53,6 +55,23 @@ void fs__retained_add(struct omap *map, int64_t bytes)
     fs__snapshot_state_get(map, &state);
     state.totals.retained += (uint64_t)bytes;
     fs__snapshot_state_put(map, &state);
+}
+
+bool fs_snapshots_retirable(const struct fs *fs)
+{
+    struct slice row;
+    if (!omap_get(fs->map, slice_of(STATE_KEY, sizeof STATE_KEY), &row)) return false;
+    struct fs_snapshot_totals totals = fs_snapshot_totals(fs);
+    return totals.count == 0 && !totals.sweeping && totals.retained == 0;
+}
+
+void fs_snapshots_retire(struct fs *fs)
+{
+    struct counters counters;
+    if (!fs_snapshots_retirable(fs) || fs__counters_get(fs->map, &counters)) return;
+    counters.last_snapshot = fs_snapshot_totals(fs).last_id;
+    fs__counters_put(fs->map, &counters);
+    omap_del(fs->map, slice_of(STATE_KEY, sizeof STATE_KEY));
 }
 
 /* ---- finding snapshots ---- */

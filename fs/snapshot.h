@@ -58,6 +58,10 @@ struct fs_snapshot_totals {
     bool sweeping;     /* deleted snapshots may still hold rows and data */
 };
 struct fs_snapshot_totals fs_snapshot_totals(const struct fs *fs);
+/* Once all snapshots are deleted and swept, this removes the row of their totals, and otherwise it does nothing. The
+ * last id joins the filesystem's counters, so that ids and tags continue as inode numbers do. */
+void fs_snapshots_retire(struct fs *fs);
+bool fs_snapshots_retirable(const struct fs *fs);
 
 /* A read-only filesystem with the contents of a snapshot. Its inode numbers carry no tag.
  *

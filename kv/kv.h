@@ -110,6 +110,7 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(SNAPSHOT_LIST, 122, KV_QUERY, A_OFF, R_DATA)                   /* those whose id is above OFF */                           \
     X(SNAPSHOT_SCHEDULE, 123, KV_CHANGE, A_DATA, 0)                                                                              \
     X(SNAPSHOT_DUE, 124, KV_CHANGE, A_OFF | A_OFF2, 0)               /* leader only: at time OFF, or expires snapshot OFF2 */    \
+    X(SNAPSHOT_RETIRE, 125, KV_CHANGE, 0, 0)                         /* leader only: fs_snapshots_retire */                      \
     /* volumes: see kv/proto/volume.h. LEN and OFF are the limits on bytes and files */                                          \
     X(VOLUME_CREATE, 93, KV_CHANGE, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR)                                            \
     X(VOLUME_SET, 94, KV_CHANGE, A_INO | A_LEN | A_OFF | A_FLAGS, 0) /* FLAGS: the limits to change */                           \

@@ -88,19 +88,44 @@ void sim__snapshots_follow(struct witness *w)
         buf_append(&w->snapshots, &(struct oracle){snapshot.id, omap_snapshot(w->store->map)}, sizeof *oracles);
 }
 
+/* Snapshots have rows of their own, and they count in the references and the counters, which fs_check() verifies. */
+static bool is_unaffected(struct slice key)
+{
+    static const char kinds[] = {ROW_SNAPSHOT, ROW_SAVED, ROW_SNAPSHOT_NAME, ROW_PAYLOAD, ROW_COUNTERS};
+    return !memchr(kinds, key.p[0], sizeof kinds);
+}
+
+/* Returns whether `map` is `before` without its snapshots. */
+static bool is_without_snapshots(const struct omap *map, const struct omap *before)
+{
+    struct omap_iter seen, expected;
+    omap_seek(&seen, map, slice_of("", 1));
+    for (omap_seek(&expected, before, slice_of("", 1)); expected.valid; omap_next(&expected)) {
+        if (!is_unaffected(omap_iter_key(&expected))) continue;
+        while (seen.valid && (omap_iter_key(&seen).p[0] == ROW_PAYLOAD || omap_iter_key(&seen).p[0] == ROW_COUNTERS))
+            omap_next(&seen);
+        if (!same_row(&seen, &expected)) return false;
+        omap_next(&seen);
+    }
+    while (seen.valid && omap_iter_key(&seen).p[0] == ROW_PAYLOAD) omap_next(&seen);
+    return !seen.valid;
+}
+
 void sim__snapshots_finish(struct witness *w)
 {
     struct fs *fs = &w->store->fs;
-    struct omap_iter it;
-    if (fs_snapshot_totals(fs).last_id == 0) return;
+    uint32_t last_id = fs_snapshot_totals(fs).last_id;
+    if (last_id == 0) return;
+    while (fs_unswept(fs)) fs_sweep(fs);
+    struct omap *before = omap_snapshot(fs->map);
     for (size_t count; (count = compare_all(w)) > 0;) {
         fs_snapshot_delete(fs, ((const struct oracle *)w->snapshots.p)[prng_below(&w->cluster->rng, count)].id);
         while (fs_unswept(fs)) fs_sweep(fs);
     }
-    while (fs_unswept(fs)) fs_sweep(fs);
-    bool rows_left =
-        omap_seek(&it, fs->map, slice_of(&(uint8_t){ROW_SAVED}, 1)) && omap_iter_key(&it).p[0] == ROW_SAVED;
-    if (rows_left || fs_check(fs, NULL))
+    fs_snapshots_retire(fs);
+    if (!is_without_snapshots(fs->map, before) || fs_check(fs, NULL))
         sim_fail(w->cluster, "deleting all snapshots leaves rows or references behind");
+    if (fs_snapshot_totals(fs).last_id != last_id) sim_fail(w->cluster, "deleting all snapshots frees their ids");
+    omap_free(before);
     buf_free(&w->snapshots);
 }

@@ -250,7 +250,7 @@ static bool forbidden(const struct kv_op *op)
     struct kv_txn t;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
     if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE || op->code == KV_JOIN) return true;
-    if (op->code == KV_SNAPSHOT_DUE) return true;
+    if (op->code == KV_SNAPSHOT_DUE || op->code == KV_SNAPSHOT_RETIRE) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }

@@ -75,6 +75,7 @@ void kv__snapshots_tick(struct kv_server *s)
     int64_t wall = clock_wall(s->clock);
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     if (s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node)) expire_oldest(s);
+    if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
     if (wall > 0 && kv__named_due(s->store, (uint64_t)wall / NS_PER_S))
         kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off = (uint64_t)wall / NS_PER_S});
 }

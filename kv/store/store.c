@@ -317,6 +317,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         kv__named_exec(st, &op, index, &reply);
         no_answer(st, pos, KV__SILENT);
         return 0;
+    case KV_SNAPSHOT_RETIRE:
+        fs_snapshots_retire(&st->fs);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
     case KV_JOIN:
         kv__join_exec(st, &op);
         no_answer(st, pos, KV__SILENT);

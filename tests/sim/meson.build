@@ -37,5 +37,8 @@ foreach name : ['writeback', 'writeback_timing']
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: 'unit', timeout: 600)
 endforeach
+test('sim-snapshots',
+  executable('test_sim_snapshots', 'test_sim_snapshots.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
