@@ -48,7 +48,7 @@ struct backup_input {
 };
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir);
 
-/* Reports the differences from job->since to job->snapshot. The paths are relative to `dir`. */
+/* Reports the differences from job->since to job->snapshot. The paths are relative to `dir`, of any type. */
 enum backup_difference { BACKUP_ADDED, BACKUP_CHANGED, BACKUP_REMOVED };
 typedef void backup_diff_fn(void *ctx, enum backup_difference kind, struct slice path, const struct fs_attr *attr);
 int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx);

@@ -34,6 +34,7 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
     int err = backup__path_argument(job, dir, &path);
     if (!err) err = backup__tree_open(job, job->since, &trees[0]);
     if (!err) err = backup__tree_open(job, job->snapshot, &trees[1]);
+    if (!err && !job->snapshot) trees[1].handle |= KV_SCAN_ANY_TYPE;
     trees[0].optional = trees[1].optional = true;
     if (err)
         backup__read_failed(job, err, &path);

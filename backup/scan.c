@@ -55,7 +55,7 @@ static void take_page(struct backup__scan *s)
     if (!err) put_bytes(&s->page, s->request.reply.data);
     struct reader in = s->unread = reader_of(buf_slice(&s->page));
     while (record.kind != KV_SCAN_CURSOR && kv_scan_record_next(&in, &record)) continue;
-    if (err == -ENOENT && s->tree.optional && s->pages == 1) return;
+    if ((err == -ENOENT || err == -ENOTDIR) && s->tree.optional && s->pages == 1) return;
     if (err || !reader_done(&in))
         backup__read_failed(s->job, err ? err : QE_FRAME, s->path);
     else if (record.kind == KV_SCAN_CURSOR)
@@ -134,7 +134,9 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
     backup__scan_open(&older, job, trees[0], path);
     backup__scan_open(&newer, job, trees[1], path);
     bool has_older = backup__scan_next(&older), has_newer = backup__scan_next(&newer);
-    if (!has_older && !has_newer) backup__read_failed(job, -ENOENT, path);
+    if (!has_older && !has_newer)
+        backup_fail(job, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
+                    backup__text(path));
     while ((has_older || has_newer) && !job->err) {
         int order = !has_older ? 1 : !has_newer ? -1 : compare_paths(&older.member.path, &newer.member.path);
         visit(ctx, order <= 0 ? &older.member : NULL, order >= 0 ? &newer.member : NULL);

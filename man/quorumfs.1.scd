@@ -296,7 +296,7 @@ subcommands but *list* need the role admin.
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
 	options, show the schedule.
 
-*snapshot diff* _OLDER_ [_NEWER_] [*--path* _DIR_] [*--json*]
+*snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--json*]
 	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
 
 *--timeout* _TIME_

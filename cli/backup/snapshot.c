@@ -16,7 +16,7 @@ static const char usage[] =
     "       quorumfs snapshot list [--json]\n"
     "       quorumfs snapshot delete NAME...\n"
     "       quorumfs snapshot schedule [--hourly N] [--daily N] [--weekly N] [--every TIME --keep N] [--off]\n"
-    "       quorumfs snapshot diff OLDER [NEWER] [--path DIR] [--json]\n"
+    "       quorumfs snapshot diff OLDER [NEWER] [--path PATH] [--json]\n"
     "\n"
     "A snapshot keeps the whole tree as it is at one moment. Every mount shows it in .snapshots/NAME.\n"
     "`create` prints the name. `schedule` replaces the whole schedule, or shows it without options.\n"
@@ -48,7 +48,7 @@ static const struct option_row options[] = {
      .max = (uint64_t)366 * 24 * 3600 * MS_PER_S, .verbs = "schedule", .tag = 1},
     {"--keep N", KEEP(KV_SNAPSHOT_EVERY), .min = 1, .help = "how many snapshots of --every to keep"},
     {"--off", OPTION_ON, FIELD(off), "take no more snapshots; the existing ones stay", .verbs = "schedule"},
-    {"--path DIR", OPTION_PATH, FIELD(dir), "compare only this directory", .verbs = "diff"},
+    {"--path PATH", OPTION_PATH, FIELD(dir), "compare only this file or directory", .verbs = "diff"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each reply of the cluster (default 30s)"},
     {0},
 };

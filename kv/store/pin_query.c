@@ -138,19 +138,20 @@ static int resume(struct scan *s, struct slice cursor)
     return reader_done(&in) && s->xattr.n <= FS_XATTR_NAME_MAX ? fs_getattr(s->fs, ino, &s->attr) : -EINVAL;
 }
 
-/* In a named snapshot, a scan may also start at a file. */
-static int start_at(struct scan *s, struct slice dir, bool named)
+/* A backup of 0.2.0 relies on the refusal to start at a file. */
+static int start_at(struct scan *s, struct slice dir, bool any_type)
 {
     int err = dir.n ? fs_walk(s->fs, dir, &s->attr) : fs_getattr(s->fs, FS_ROOT_INO, &s->attr);
     if (err) return err;
     s->next = KV_SCAN_OBJECT;
-    return named || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
+    return any_type || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
 }
 
 static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *out)
 {
     struct scan s = {.fs = fs, .out = out, .extents_left = FS_SEEK_MAX};
-    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name, op->off & KV_SNAPSHOT_NAMED);
+    bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
+    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name, any_type);
     while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents_left) err = emit_next(&s);
     if (!err && !s.finished) emit_cursor(&s);
     buf_free(&s.path);

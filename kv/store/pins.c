@@ -160,8 +160,9 @@ void kv__pins_batch_ends(struct kv__store *st, uint64_t index)
     }
 }
 
-int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out)
+int kv__pins_find(const struct kv__store *st, uint64_t handle, struct fs *out)
 {
+    uint64_t session = handle & ~KV_SCAN_ANY_TYPE;
     unsigned at = position_of(&st->pins, session);
     if (at == KV_SNAPSHOTS_MAX) return -EUSERS;
     if (!session || at == st->pins.n || !st->pins.v[at].map) return -ESTALE;

@@ -47,8 +47,8 @@ bool kv__pins_defer(struct kv__store *st, uint64_t index, uint64_t bytes);
 void kv__pins_live_ranges(const struct kv__store *st, uint64_t index,
                           void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
 
-/* Finds the tree that a session has pinned. Returns 0, -ESTALE or -EUSERS. */
-int kv__pins_find(const struct kv__store *st, uint64_t session, struct fs *out);
+/* Finds the tree that the OFF of a scan or read names. Returns 0, -ESTALE or -EUSERS. */
+int kv__pins_find(const struct kv__store *st, uint64_t handle, struct fs *out);
 /* Answers SNAPSHOT_SCAN or SNAPSHOT_READ (pin_query.c). */
 int kv__pins_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 /* Returns whether a SNAPSHOT_SCAN of the tree can reach only inodes of this volume. */

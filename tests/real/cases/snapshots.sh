@@ -82,7 +82,19 @@ echo three >"$M/t/sub/a"
 
 [ "$(q snapshot diff s1 --path /t/moved | xargs)" = "D ./ D second" ] || die "a removed directory is not compared"
 [ "$(q snapshot diff s1 s2 --path /t/renamed | xargs)" = "A ./ A second" ] || die "a new directory is not compared"
-fails_with "no such directory" q snapshot diff s1 --path /t/never
+differs() { [ "$(q snapshot diff "$1" --path "$2" | xargs)" = "$3" ] || die "$2 since $1 is not '$3'"; }
+differs s2 /t/sub/a "M ."
+differs s1 /t/same ""
+differs s1 /t/renamed/second "A ."
+differs s1 /t/moved/second "D ."
+differs s1 "$M/t/link" "M ./"
+differs s1 /t/old "M . D c"
+differs s1 /t/old/c "D ."
+ln -s sub "$M/t/pointer"
+differs s2 "$M/t/pointer" "A ."
+for path in never same/never pointer/a; do fails_with "neither tree has" q snapshot diff s1 --path /t/$path; done
+rm "$M/t/pointer"
+fails_with "ot a directory" q backup --path /t/same "$WORK/x.tar"
 
 say "incremental backups"
 chattr +i "$M/t/same"
