@@ -99,6 +99,7 @@ struct fs {
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
+    uint64_t swept_bytes;             /* that deleted snapshots have released so far; not replicated */
     bool first_rules;                 /* of the first version: few bytes that are written are an extent of their own, in the
                                        * log, and a key that is put belongs to ctx->uid */
     bool extended;                    /* the rules of batch 3 are in force; replicated, and never cleared once it is set */

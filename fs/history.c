@@ -156,6 +156,8 @@ void fs__history_sweep(struct fs *fs)
         state.sweep_again = false;
         state.cursor_bytes = 0;
     }
-    state.totals.retained = fs_snapshot_totals(fs).retained;
+    uint64_t retained = fs_snapshot_totals(fs).retained;
+    fs->swept_bytes += state.totals.retained - retained;
+    state.totals.retained = retained;
     fs__snapshot_state_put(fs->map, &state);
 }

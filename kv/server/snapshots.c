@@ -16,20 +16,27 @@ static bool is_confirmed(struct kv__expiry *e, uint64_t now)
     return now - e->short_since >= CONFIRM_NS;
 }
 
-/* Returns true until the last deletion has had its effect. Less than a segment frees nothing and is not awaited. */
+static uint64_t unawaited_bytes(const struct kv_server *s) { return s->store->fs.swept_bytes - s->expiry.awaited; }
+
+/* Starts the wait for the space of a finished sweep. Less than a segment frees nothing, unless it was all there is. */
+static void note_sweep(struct kv_server *s)
+{
+    uint64_t bytes = unawaited_bytes(s);
+    if (bytes == 0) return;
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    if (totals.sweeping || (bytes < node_room_step(s->node) && totals.retained)) return;
+    s->expiry.awaited += bytes;
+    s->expiry.reclaim_until = clock_now(s->clock) + RECLAIM_NS;
+}
+
+/* Returns true until all deletions have had their effect, whoever asked for them. */
 static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
 {
     struct kv__expiry *e = &s->expiry;
     struct fs_snapshot snapshot;
-    if (e->deleting && e->term == s->term) {
-        if (fs_snapshot_get(&s->store->fs, e->deleting, &snapshot) || totals->sweeping) return true;
-        if (e->retained_before >= totals->retained + node_room_step(s->node) || totals->retained == 0) {
-            e->reclaim_until = now + RECLAIM_NS;
-            e->retained_before = 0;
-        }
-    }
+    if (e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot)) return true;
     e->deleting = 0;
-    return now < e->reclaim_until;
+    return (totals->sweeping && (totals->retained || unawaited_bytes(s))) || now < e->reclaim_until;
 }
 
 static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
@@ -56,16 +63,15 @@ static bool expire_oldest(struct kv_server *s)
     trace_warn(s->trace, "the disks are full: deleting the oldest scheduled snapshot");
     e->deleting = oldest;
     e->term = s->term;
-    e->retained_before = max_u64(e->retained_before, totals.retained);
     kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off2 = oldest});
     return true;
 }
 
 bool kv__snapshots_make_space(struct kv_server *s, const struct kv_op *op)
 {
+    note_sweep(s);
     /* A reservation that cannot fit in any case must not cost the history. */
-    uint64_t most =
-        kv__space_available(s) + max_u64(fs_snapshot_totals(&s->store->fs).retained, s->expiry.retained_before);
+    uint64_t most = kv__space_available(s) + fs_snapshot_totals(&s->store->fs).retained + unawaited_bytes(s);
     bool hopeless = op->code == KV_FALLOCATE && op->len > most && clock_now(s->clock) >= s->expiry.reclaim_until;
     return !hopeless && expire_oldest(s);
 }
@@ -73,6 +79,7 @@ bool kv__snapshots_make_space(struct kv_server *s, const struct kv_op *op)
 void kv__snapshots_tick(struct kv_server *s)
 {
     int64_t wall = clock_wall(s->clock);
+    note_sweep(s); /* A follower may lead before the space is back. */
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     if (s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node)) expire_oldest(s);
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});

@@ -31,7 +31,7 @@ has_room() { [ "$(field "$(leader)" disk_full)" = 0 ]; }
 until_ok 30 has_room
 q status 2>&1 | grep -q "snapshots retain .* snapshot list" || die "status does not point to the snapshots on a nearly full disk"
 q snapshot delete precious
-until_ok 90 put 5
+put 5
 
 say "a leader whose own disk cannot hold the reservations hands over and keeps the history"
 for i in 1 2 3; do mount -o remount,size=200m "$D/n$i"; done
