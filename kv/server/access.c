@@ -171,13 +171,17 @@ bool kv__access_session(const struct kv__conn *c, uint64_t session)
 
 /* ---- confinement ---- */
 
+uint64_t kv__access_volume(const struct kv__conn *c)
+{
+    return kv__confined(c) ? fs_volume_at(&c->server->store->fs, volume_of(c)) : 0;
+}
+
 int kv__access_query(const struct kv__query *q)
 {
     const struct kv__store *store = q->server->store;
     struct kv__confinement confinement = {0};
     if (!kv__confined(q->conn) || kv_is_change(q->op.code)) return 0;
-    if (!kv__confinement_load(store, q->call.session, &confinement))
-        confinement.volume = fs_volume_at(&store->fs, volume_of(q->conn));
+    if (!kv__confinement_load(store, q->call.session, &confinement)) confinement.volume = kv__access_volume(q->conn);
     int err = kv__confine(store, &confinement, &q->op);
     /* A follower may be out of date, so the client has to ask the leader. */
     return err && kv__any_node_op(q->op.code) ? -EAGAIN : err;
@@ -186,7 +190,7 @@ int kv__access_query(const struct kv__query *q)
 int kv__access_watch(const struct kv__conn *c, struct slice key)
 {
     if (!kv__confined(c)) return 0;
-    return kv__key_within(volume_of(c), key) && fs_volume_at(&c->server->store->fs, volume_of(c)) ? 0 : -EACCES;
+    return kv__key_within(volume_of(c), key) && kv__access_volume(c) ? 0 : -EACCES;
 }
 
 /* The keys of such lines have the form KIND.NUMBER. */

@@ -23,6 +23,8 @@ bool kv__access_session(const struct kv__conn *c, uint64_t session);
 static inline bool kv__confined(const struct kv__conn *c) { return c->conn->identity.volume[0]; }
 int kv__access_query(const struct kv__query *q);
 int kv__access_watch(const struct kv__conn *c, struct slice key);
+/* Returns the volume that now has the path of a confined identity, or 0. */
+uint64_t kv__access_volume(const struct kv__conn *c);
 /* Removes the lines of a status that name mounts, files or volumes. */
 void kv__access_status(const struct kv__conn *c, struct buf *text);
 

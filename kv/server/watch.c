@@ -11,6 +11,9 @@
  * watch "from now on" begins behind all that this node has applied, so every change that is asked for later is told;
  * some that were asked for shortly before may be, too.
  *
+ * Events name keys, not volumes. A confined identity therefore gets only those of the revisions in which its volume has
+ * had its present path, and its watch ends when the volume leaves that path.
+ *
  * Bounds: watches of a connection and in all, unsent bytes of a connection, events looked at in one turn for a watch and
  * for all: the others go on in the next, each in its turn. A client
  * that takes nothing for KV_UNREAD_NS is closed (kv/serve.c). */
@@ -30,6 +33,7 @@ struct kv__watch {
     struct list link;                       /* conn.watches */
     struct kv__watching at;                 /* its key is the bytes below */
     uint64_t told;                          /* revision named by the last frame */
+    uint64_t volume, placed;                /* of a confined identity, and its kv__history_placed(); otherwise 0 */
     struct kv__cursor cursor;
     uint8_t key[];
 };
@@ -70,7 +74,8 @@ static void send_end(struct kv__conn *c, uint64_t id, int err, uint64_t revision
 
 static void send_gone(struct kv__conn *c, uint64_t id)
 {
-    send_end(c, id, QE_GONE, c->server->store->history.begin + 1,
+    const struct kv__history *h = &c->server->store->history;
+    send_end(c, id, QE_GONE, max_u64(h->begin, kv__history_placed(h, kv__access_volume(c))) + 1,
              "events of that revision are no longer kept: list the keys again and watch from this revision");
 }
 
@@ -126,11 +131,23 @@ static int gather(const struct kv__history *h, struct kv__watch *w, struct buf *
     return 1;
 }
 
+static bool has_lost_volume(const struct kv__conn *c, const struct kv__watch *w)
+{
+    if (!w->volume) return false;
+    return kv__access_volume(c) != w->volume || kv__history_placed(&c->server->store->history, w->volume) != w->placed;
+}
+
 static enum pumped pump(struct kv__conn *c, struct kv__watch *w)
 {
     struct kv_server *s = c->server;
     unsigned looks = 0;
     s->watch_looks++;
+    if (has_lost_volume(c, w)) {
+        uint64_t id = w->at.id;
+        drop(c, w);
+        send_end(c, id, -EACCES, 0, "the volume of this identity has been moved or deleted");
+        return ENDED;
+    }
     while (looks < TURN_EVENTS) {
         if (conn_queued(c->conn) > KV_WATCH_SEND_HIGH) return NO_ROOM;
         buf_clear(&s->events);
@@ -224,11 +241,13 @@ static void begin(struct kv__conn *c, const struct kv__watching *at)
 {
     struct kv_server *s = c->server;
     struct kv__watch *w = xmalloc(sizeof *w + at->key.n);
-    *w = (struct kv__watch){.at = *at};
+    *w = (struct kv__watch){.at = *at, .volume = kv__access_volume(c)};
+    w->placed = kv__history_placed(&s->store->history, w->volume);
     if (at->key.n) memcpy(w->key, at->key.p, at->key.n);
     w->at.key = slice_of(w->key, at->key.n);
     if (at->revision == 0) seen(w, s->store->history.end + 1, 0);
-    if (kv__history_seek(&s->store->history, w->at.revision, w->at.position, &w->cursor)) {
+    bool too_early = w->at.revision <= w->placed;
+    if (too_early || kv__history_seek(&s->store->history, w->at.revision, w->at.position, &w->cursor)) {
         free(w);
         send_gone(c, at->id);
         return;

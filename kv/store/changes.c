@@ -62,6 +62,27 @@ void kv__changes_key(struct kv__store *st, enum kv_event_type type, struct slice
     else kv__history_add(&st->history, type, key, attr);
 }
 
+/* ---- the paths of volumes ---- */
+
+static bool is_at_or_below(const struct fs *fs, uint64_t dir, uint64_t top)
+{
+    while (dir && dir != top && dir != FS_ROOT_INO) dir = fs_child(fs, dir, slice_str(".."), NULL);
+    return dir == top;
+}
+
+/* Notes the volumes that have moved with this entry. A directory with two links has no subdirectory. */
+static void volumes_appear(struct kv__store *st, uint64_t dir, struct slice name)
+{
+    struct fs_attr moved;
+    struct fs_volume v;
+    if (!fs_volume_next(&st->fs, 0, &v) || fs_lookup(&st->fs, dir, name, &moved) || !S_ISDIR(moved.mode)) return;
+    uint64_t volume = fs_volume_of(&st->fs, moved.ino);
+    if (volume == moved.ino) kv__history_place(&st->history, volume);
+    if (volume || moved.nlink == 2) return;
+    for (v.id = 0; fs_volume_next(&st->fs, v.id, &v);)
+        if (is_at_or_below(&st->fs, v.id, moved.ino)) kv__history_place(&st->history, v.id);
+}
+
 /* ---- renames: all keys at a place ---- */
 
 /* Calls emit for the key there, or for all keys below. */
@@ -121,6 +142,8 @@ static void after_rename(struct kv__store *st, const struct kv_op *op, const str
     struct reader r = reader_of(buf_slice(&b->keys));
     struct putting p = {.st = st, .left = 2 * KV_CHANGES_MAX};
     if (b->same) return;
+    volumes_appear(st, op->ino2, op->name2);
+    if (op->flags & FS_RENAME_EXCHANGE) volumes_appear(st, op->ino, op->name);
     if (b->too_many) {
         kv__history_cut(&st->history);
         return;
@@ -146,6 +169,7 @@ void kv__changes_before(const struct kv__store *st, const struct kv_op *op, stru
     case KV_RENAME: before_rename(st, op, b); break;
     case KV_APPEND: b->file = op->data.n == 0 && fs_walk(&st->fs, op->name, &attr) == 0; break;
     case KV_FALLOCATE: fs_getattr(&st->fs, op->ino, &attr); break;
+    case KV_VOLUME_DELETE: b->volume = fs_child(&st->fs, op->ino, op->name, NULL); break;
     default: break;
     }
     b->version = attr.version;
@@ -186,6 +210,8 @@ void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struc
         if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);
         break;
     case KV_DELETE: kv__changes_key(st, KV_EVENT_DELETE, op->name, NULL); break;
+    case KV_VOLUME_CREATE: kv__history_place(&st->history, attr->ino); break;
+    case KV_VOLUME_DELETE: kv__history_unplace(&st->history, b->volume); break;
     default: break;
     }
 }

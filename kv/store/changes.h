@@ -11,6 +11,7 @@
 struct kv__before {
     bool file;                  /* UNLINK, APPEND: there was one */
     uint64_t version;           /* FALLOCATE, APPEND: of the contents */
+    uint64_t volume;            /* VOLUME_DELETE */
     bool same;                  /* RENAME: both names are one file's */
     bool too_many;
     uint32_t n;

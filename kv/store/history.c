@@ -39,6 +39,25 @@ void kv__history_add(struct kv__history *h, enum kv_event_type type, struct slic
     put_u64(b, attr->size);
 }
 
+/* ---- the paths of volumes ---- */
+
+void kv__history_place(struct kv__history *h, uint64_t volume)
+{
+    if (!h->placed) h->placed = omap_new();
+    omap_put(h->placed, slice_of(&volume, sizeof volume), slice_of(&h->open, sizeof h->open));
+}
+
+void kv__history_unplace(struct kv__history *h, uint64_t volume)
+{
+    if (h->placed) omap_del(h->placed, slice_of(&volume, sizeof volume));
+}
+
+uint64_t kv__history_placed(const struct kv__history *h, uint64_t volume)
+{
+    struct slice revision;
+    return h->placed && omap_get(h->placed, slice_of(&volume, sizeof volume), &revision) ? load_u64(revision.p) : 0;
+}
+
 /* ---- life ---- */
 
 void kv__history_init(struct kv__history *h) { *h = (struct kv__history){.chunks_max = KV_CHUNKS_MAX}; }
@@ -62,6 +81,8 @@ void kv__history_free(struct kv__history *h)
 {
     kv__history_restart(h, 0);
     buf_free(&h->entry);
+    omap_free(h->placed);
+    h->placed = NULL;
 }
 
 /* ---- an entry ---- */

@@ -28,6 +28,7 @@ struct kv__history {
     struct buf entry;                       /* its events so far */
     uint32_t nentry;
     bool cut;                               /* it did more than can be told */
+    struct omap *placed;                    /* volume to the revision in which it got its path, if that is known */
 };
 
 void kv__history_init(struct kv__history *h);
@@ -47,6 +48,12 @@ struct kv__history_mark {
 };
 struct kv__history_mark kv__history_mark(const struct kv__history *h);
 void kv__history_undo(struct kv__history *h, struct kv__history_mark mark);
+
+/* The open entry has given a volume its path, or has deleted it. Earlier events below that path are not the volume's. */
+void kv__history_place(struct kv__history *h, uint64_t volume);
+void kv__history_unplace(struct kv__history *h, uint64_t volume);
+/* Returns the revision in which the volume got its path, or 0 if that was before all events. */
+uint64_t kv__history_placed(const struct kv__history *h, uint64_t volume);
 
 /* A place between two events. */
 struct kv__cursor {

@@ -392,6 +392,89 @@ static void watches_stay_in_the_volume(void **state)
     assert_int_equal(watch_outcome("", other.key), -EACCES);
 }
 
+struct watcher {
+    struct kv_watch watch;
+    unsigned events;
+    int err;
+};
+
+static void count_event(struct kv_watch *watch, const struct kv_event *event)
+{
+    container_of(watch, struct watcher, watch)->events++;
+}
+
+static void note_end(struct kv_watch *watch, int err, uint64_t from, struct slice why)
+{
+    container_of(watch, struct watcher, watch)->err = err;
+    watch->revision = from;
+}
+
+static void watch_from(struct watcher *watcher, uint64_t revision)
+{
+    *watcher = (struct watcher){.watch = {.key = slice_str(own.prefix), .prefix = true, .revision = revision}};
+    watcher->watch.event = count_event;
+    watcher->watch.ended = note_end;
+    kv_watch(own.client, &watcher->watch);
+    fake_run(&w->f, S);
+}
+
+static void move(uint64_t dir, const char *from, const char *to, uint32_t flags)
+{
+    struct kv_op op = named(KV_RENAME, dir, from);
+    op.ino2 = dir;
+    op.name2 = slice_str(to);
+    op.flags = flags;
+    assert_int_equal(run(admin, op), 0);
+}
+
+static void assert_ended_without_events(struct watcher *watcher)
+{
+    assert_int_equal(run(admin, op_put("teams/own/foreign", "x")), 0);
+    fake_run(&w->f, S);
+    assert_int_equal(watcher->events, 0);
+    assert_int_equal(watcher->err, -EACCES);
+}
+
+static void a_watch_ends_when_its_volume_leaves_the_path(void **state)
+{
+    static struct watcher watcher;
+    watch_from(&watcher, 0);
+    move(teams, "owner", "other", 0);
+    assert_int_equal(watcher.err, 0);
+    move(teams, "other", "own", FS_RENAME_EXCHANGE);
+    assert_ended_without_events(&watcher);
+    watch_from(&watcher, 0);
+    assert_int_equal(watcher.err, 0);
+    move(FS_ROOT_INO, "teams", "former", 0);
+    assert_ended_without_events(&watcher);
+}
+
+static void a_watch_ends_when_its_volume_is_deleted(void **state)
+{
+    static struct watcher watcher;
+    assert_int_equal(run(admin, named(KV_UNLINK, own.volume, "f")), 0);
+    watch_from(&watcher, 0);
+    assert_int_equal(run(admin, named(KV_VOLUME_DELETE, teams, "own")), 0);
+    assert_ended_without_events(&watcher);
+}
+
+static void a_watch_cannot_start_before_its_volume_had_the_path(void **state)
+{
+    static struct watcher watcher;
+    move(teams, "own", "former", 0);
+    assert_int_equal(run(admin, op_put("teams/own/foreign", "x")), 0);
+    uint64_t revision = result.reply.index;
+    assert_int_equal(run(admin, named(KV_DELETE, 0, "teams/own/foreign")), 0);
+    assert_int_equal(run(admin, named(KV_VOLUME_CREATE, teams, "own")), 0);
+    assert_int_equal(run(admin, op_put(own.key, "x")), 0);
+    watch_from(&watcher, revision);
+    assert_int_equal(watcher.events, 0);
+    assert_int_equal(watcher.err, QE_GONE);
+    watch_from(&watcher, watcher.watch.revision);
+    assert_int_equal(watcher.events, 1);
+    kv_watch_cancel(own.client, &watcher.watch);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -410,6 +493,9 @@ int main(void)
         TEST(an_older_mount_gets_no_write_back_in_a_volume),
         TEST(sessions_and_unlinked_files_are_separate),
         TEST(watches_stay_in_the_volume),
+        TEST(a_watch_ends_when_its_volume_leaves_the_path),
+        TEST(a_watch_ends_when_its_volume_is_deleted),
+        TEST(a_watch_cannot_start_before_its_volume_had_the_path),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
