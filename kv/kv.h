@@ -104,6 +104,8 @@ enum kv_kind { KV_QUERY, KV_CHANGE };
     X(SNAPSHOT_OPEN, 103, KV_CHANGE, 0, 0)                                                                                       \
     X(SNAPSHOT_SCAN, 104, KV_QUERY, A_OFF | A_LEN | A_NAME | A_DATA, R_DATA) /* directory NAME, cursor DATA, about LEN bytes */  \
     X(SNAPSHOT_READ, 105, KV_QUERY, A_OFF | A_LEN | A_DATA, R_DATA)  /* DATA: file ranges, LEN bytes in total */                 \
+    X(VOLUME_PREPARE, 98, KV_CHANGE, 0, 0)                           /* leader only: a confined SNAPSHOT_PREPARE */              \
+    X(VOLUME_PIN, 99, KV_CHANGE, 0, 0)                               /* leader only: a confined SNAPSHOT_OPEN */                 \
     /* named snapshots: see kv/proto/named.h */                                                                                  \
     X(SNAPSHOT_CREATE, 120, KV_CHANGE, A_NAME, R_OFF)                /* NAME may be empty; reply OFF: the id */                  \
     X(SNAPSHOT_DELETE, 121, KV_CHANGE, A_NAME, 0)                                                                                \

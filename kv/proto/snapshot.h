@@ -2,7 +2,10 @@
  *
  * SNAPSHOT_PREPARE stops the granting of exclusive leases. SNAPSHOT_OPEN waits until none is left, allows them again,
  * and pins the tree until the session ends. SNAPSHOT_SCAN and SNAPSHOT_READ query the pinned tree. They fail with
- * -ESTALE if the leader does not have it, or with -EUSERS if it also has KV_SNAPSHOTS_MAX others. */
+ * -ESTALE if the leader does not have it, or with -EUSERS if it also has KV_SNAPSHOTS_MAX others.
+ *
+ * For a confined identity, the leader logs VOLUME_PREPARE and VOLUME_PIN in place of the first two. They concern only
+ * the leases in the session's volume. */
 #ifndef QFS_KV_SNAPSHOT_H
 #define QFS_KV_SNAPSHOT_H
 

@@ -43,6 +43,8 @@ static bool only_reads(const struct kv_op *op)
     case KV_LOCK_RECALL:
     case KV_SNAPSHOT_PREPARE:
     case KV_SNAPSHOT_OPEN:
+    case KV_VOLUME_PREPARE:
+    case KV_VOLUME_PIN:
         return true;
     case KV_LEASE_OPEN:
         return !(op->flags & KV_LEASE_WRITEBACK);
@@ -145,6 +147,10 @@ static struct slice volume_of(const struct kv__conn *c) { return slice_str(c->co
 
 void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, struct buf *out)
 {
+    if (kv__confined(c) && (op->code == KV_SNAPSHOT_PREPARE || op->code == KV_SNAPSHOT_OPEN)) {
+        enum kv_code code = op->code == KV_SNAPSHOT_OPEN ? KV_VOLUME_PIN : KV_VOLUME_PREPARE;
+        kv_op_encode(&(struct kv_op){.code = code}, out, NULL);
+    }
     if (!is_restricted(c) || op->code != KV_SESSION_OPEN) return;
     struct kv_op tagged = *op;
     struct buf name = {0};
@@ -157,6 +163,11 @@ void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, st
     }
     kv_op_encode(&tagged, out, NULL);
     buf_free(&name);
+}
+
+enum kv_code kv__access_untagged(enum kv_code code)
+{
+    return code == KV_VOLUME_PREPARE ? KV_SNAPSHOT_PREPARE : code == KV_VOLUME_PIN ? KV_SNAPSHOT_OPEN : code;
 }
 
 bool kv__access_session(const struct kv__conn *c, uint64_t session)

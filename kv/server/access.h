@@ -15,8 +15,11 @@ bool kv__access_peer(struct kv__conn *c);
 
 /* Session ids are not secret, so a read-only client could otherwise close a writer's session or use up its sequence
  * numbers. The sessions of read-only and confined clients therefore carry a hash of the client's name in their nonce,
- * and those of confined clients their volume. If the operation has to change, this appends its encoding to `out`. */
+ * and those of confined clients their volume, which also limits their backups. If the operation has to change, this
+ * appends its encoding to `out`. */
 void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, struct buf *out);
+/* Returns the code that the client has sent, which its reply must carry. */
+enum kv_code kv__access_untagged(enum kv_code code);
 bool kv__access_session(const struct kv__conn *c, uint64_t session);
 
 /* What a confined identity may see (kv/store/confine.h). The first two return 0 or an error. */

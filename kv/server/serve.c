@@ -105,7 +105,7 @@ void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const st
     struct buf *out = kv__out(c);
     if (reply->update.n) put_slice32(out, reply->update);
     put_u64(out, id);
-    put_u8(out, (uint8_t)code);
+    put_u8(out, (uint8_t)kv__access_untagged(code));
     struct kv_reply head = *reply;
     if (c->version == KV_VERSION_LEGACY) head.attr.flags = 0;
     kv__reply_encode_head(code, &head, out);
@@ -251,6 +251,7 @@ static bool forbidden(const struct kv_op *op)
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
     if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE || op->code == KV_JOIN) return true;
     if (op->code == KV_SNAPSHOT_DUE || op->code == KV_SNAPSHOT_RETIRE) return true;
+    if (op->code == KV_VOLUME_PREPARE || op->code == KV_VOLUME_PIN) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
 }

@@ -175,6 +175,7 @@ static int check_wait(const struct check *k, const struct kv_op *op)
 {
     struct kv_op awaited;
     if (kv_op_decode(op->data, &awaited) || !kv_is_change(awaited.code)) return -EACCES;
+    if (awaited.code == KV_SNAPSHOT_OPEN) return -EACCES; /* It would concern all volumes. */
     return kv__confine(k->st, k->c, &awaited) == -EACCES ? -EACCES : 0;
 }
 
@@ -231,7 +232,7 @@ static enum rule rule_of(enum kv_code code)
         [KV_SESSION_OPEN] = SESSION, [KV_SESSION_KEEP] = SESSION, [KV_SESSION_CLOSE] = SESSION, [KV_RELEASE] = SESSION,
         [KV_LEASE_OPEN] = SESSION, [KV_LEASE_ACQUIRE] = SESSION, [KV_LEASE_STREAM] = SESSION, [KV_LEASE_POLL] = SESSION,
         [KV_STATFS] = ALLOWED, [KV_SNAPSHOT_PREPARE] = ALLOWED, [KV_SNAPSHOT_OPEN] = ALLOWED,
-        [KV_SNAPSHOT_LIST] = ALLOWED,
+        [KV_VOLUME_PREPARE] = ALLOWED, [KV_VOLUME_PIN] = ALLOWED, [KV_SNAPSHOT_LIST] = ALLOWED,
         [KV_OWED] = OWN, [KV_LOCK_POLL] = OWN,
         [KV_READLINK] = INODE, [KV_READDIR] = INODE, [KV_READ] = INODE, [KV_READ_AT] = INODE, [KV_READ_PROBE] = INODE,
         [KV_SEEK] = INODE, [KV_GETXATTR] = INODE, [KV_LISTXATTR] = INODE, [KV_VOLUME_STATFS] = INODE,

@@ -91,14 +91,17 @@ static void check_list(struct search *s, const struct kv_op *op)
     }
 }
 
-/* A snapshot reads every inode. */
-static void check_snapshot(struct search *s)
+/* A snapshot reads every inode, or those of one volume. */
+static void check_snapshot(struct search *s, uint64_t volume)
 {
     struct kv__holder holder = {0};
     while (kv__holder_next(s->st->map, holder.session, &holder)) {
         uint64_t ino = 0;
-        for (unsigned n = 0; n < SNAPSHOT_RECALLS && (ino = kv__lease_next_exclusive(s->st->map, &holder, ino)); n++)
+        for (unsigned n = 0; n < SNAPSHOT_RECALLS && (ino = kv__lease_next_exclusive(s->st->map, &holder, ino));) {
+            if (volume && fs_volume_of(&s->st->fs, ino) != volume) continue;
             check_inode(s, ino, KV_ACCESS_READ);
+            n++;
+        }
     }
 }
 
@@ -120,7 +123,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     kv_footprint(&st->fs, op, check_inode, &s);
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
-    if (op->code == KV_SNAPSHOT_OPEN || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s);
+    if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s, kv__pins_volume(st, session, op));
     if (op->code == KV_VOLUME_SET && !op->flags) check_volume(&s, op->ino);
     return s.found;
 }

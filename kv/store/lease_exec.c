@@ -87,8 +87,8 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         if (unwanted || attr.size > *entries) return KV_LEASE_ATTR;
         *entries -= attr.size;
     }
-    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback && !kv__pins_preparing(r->st);
-    exclusive = exclusive && volume_allows_writeback(r, request->ino);
+    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback;
+    exclusive = exclusive && !kv__pins_preparing(r->st, request->ino) && volume_allows_writeback(r, request->ino);
     return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "kv/store/confine.h"
+
 enum { ROW_PREPARING = 'S', PREPARING_KEY_MAX = 1 + ORDERED_MAX };
 enum { STEP_ENTRIES = 1024, STEP_PAGES = 1024 };
 
@@ -12,11 +14,25 @@ static struct slice preparing_key(uint8_t key[PREPARING_KEY_MAX], uint64_t sessi
     return slice_of(key, 1 + store_ordered(key + 1, session));
 }
 
-bool kv__pins_preparing(const struct kv__store *st)
+bool kv__pins_preparing(const struct kv__store *st, uint64_t ino)
 {
     uint8_t key[PREPARING_KEY_MAX];
     struct omap_iter it;
-    return omap_seek(&it, st->map, preparing_key(key, 0)) && omap_iter_key(&it).p[0] == ROW_PREPARING;
+    omap_seek(&it, st->map, preparing_key(key, 0));
+    for (; it.valid && omap_iter_key(&it).p[0] == ROW_PREPARING; omap_next(&it)) {
+        struct slice volume = omap_iter_value(&it);
+        if (volume.n != sizeof(uint64_t) || load_u64(volume.p) == fs_volume_of(&st->fs, ino)) return true;
+    }
+    return false;
+}
+
+bool kv__pins_opens(const struct kv_op *op) { return op->code == KV_SNAPSHOT_OPEN || op->code == KV_VOLUME_PIN; }
+
+uint64_t kv__pins_volume(const struct kv__store *st, uint64_t session, const struct kv_op *op)
+{
+    struct kv__confinement c;
+    bool confined = op->code == KV_VOLUME_PREPARE || op->code == KV_VOLUME_PIN;
+    return confined && kv__confinement_load(st, session, &c) ? c.volume : 0;
 }
 
 /* ---- payload ---- */
@@ -139,12 +155,14 @@ void kv__pins_clear(struct kv__store *st)
 
 int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
 {
-    uint8_t key[PREPARING_KEY_MAX];
+    uint8_t key[PREPARING_KEY_MAX], row[sizeof(uint64_t)];
     if (!st->fs.extended) return -EOPNOTSUPP;
+    uint64_t volume = kv__pins_volume(st, st->cur.id, op);
+    store_u64(row, volume);
     kv__pins_session_ends(st, st->cur.id);
     if (st->pins.n == KV_SNAPSHOTS_MAX) release_entries(st, SIZE_MAX); /* An ended pin must not cause a refusal. */
-    if (op->code == KV_SNAPSHOT_PREPARE)
-        omap_put(st->map, preparing_key(key, st->cur.id), slice_str(""));
+    if (!kv__pins_opens(op))
+        omap_put(st->map, preparing_key(key, st->cur.id), slice_of(row, volume ? sizeof row : 0));
     else if (st->pins.n < KV_SNAPSHOTS_MAX)
         st->pins.v[st->pins.n++] = (struct kv__pin){.session = st->cur.id, .deferred = omap_new()};
     return 0;

@@ -6,7 +6,7 @@
  * the order of the log. For each entry, it is either fully in force or gone.
  *
  *   key            value
- *   S | session    empty; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */
+ *   S | session    empty, or its u64 volume; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */
 #ifndef QFS_KV_PINS_H
 #define QFS_KV_PINS_H
 
@@ -29,10 +29,14 @@ struct kv__pins {
     struct buf retired; /* the maps of removed pins: see omap_retire() */
 };
 
-/* Executes SNAPSHOT_PREPARE or SNAPSHOT_OPEN. A session's new pin replaces its old one. */
+/* Returns whether the operation pins the tree. */
+bool kv__pins_opens(const struct kv_op *op);
+/* Returns the only volume whose leases the session's operation concerns, or 0 if it concerns all leases. */
+uint64_t kv__pins_volume(const struct kv__store *st, uint64_t session, const struct kv_op *op);
+/* Executes SNAPSHOT_PREPARE, SNAPSHOT_OPEN or their confined forms. A session's new pin replaces its old one. */
 int kv__pins_exec(struct kv__store *st, const struct kv_op *op);
-/* Whether some session is waiting for all exclusive leases to end. */
-bool kv__pins_preparing(const struct kv__store *st);
+/* Whether some session is waiting for the exclusive leases of this inode to end. */
+bool kv__pins_preparing(const struct kv__store *st, uint64_t ino);
 void kv__pins_batch_ends(struct kv__store *st, uint64_t index);
 void kv__pins_session_ends(struct kv__store *st, uint64_t session);
 /* Whether ended pins still hold payload or memory. Each kv__pins_release_step() frees a bounded amount of it. */

@@ -116,7 +116,8 @@ static const enum aim aims[CODES] = {
     [KV_SESSION_OPEN] = NO_OBJECT, [KV_SESSION_KEEP] = NO_OBJECT, [KV_SESSION_CLOSE] = NO_OBJECT,
     [KV_RELEASE] = NO_OBJECT, [KV_STATFS] = NO_OBJECT, [KV_LEASE_OPEN] = NO_OBJECT, [KV_LEASE_POLL] = NO_OBJECT,
     [KV_LEASE_ACQUIRE] = NO_OBJECT, [KV_LEASE_STREAM] = NO_OBJECT, [KV_SNAPSHOT_PREPARE] = NO_OBJECT,
-    [KV_SNAPSHOT_OPEN] = NO_OBJECT, [KV_SNAPSHOT_LIST] = NO_OBJECT,
+    [KV_SNAPSHOT_OPEN] = NO_OBJECT, [KV_SNAPSHOT_LIST] = NO_OBJECT, [KV_VOLUME_PREPARE] = NO_OBJECT,
+    [KV_VOLUME_PIN] = NO_OBJECT,
     [KV_GETATTR] = AT_FILE, [KV_READLINK] = AT_FILE, [KV_READ] = AT_FILE, [KV_READ_AT] = AT_FILE,
     [KV_READ_PROBE] = AT_FILE, [KV_SEEK] = AT_FILE, [KV_GETXATTR] = AT_FILE, [KV_LISTXATTR] = AT_FILE,
     [KV_SETATTR] = AT_FILE, [KV_WRITE] = AT_FILE, [KV_FALLOCATE] = AT_FILE, [KV_COPY_RANGE] = AT_FILE,
@@ -337,6 +338,9 @@ static void a_wait_recalls_no_lease_of_another_volume(void **state)
     buf_clear(&data);
     kv_op_encode(&rename, &data, NULL);
     assert_denied((struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&data)});
+    buf_clear(&data);
+    kv_op_encode(&(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &data, NULL);
+    assert_denied((struct kv_op){.code = KV_LEASE_WAIT, .data = buf_slice(&data)});
 }
 
 static void a_holder_that_ignores_the_recall_is_stopped(void **state)
@@ -356,6 +360,26 @@ static void an_older_mount_gets_no_write_back_in_a_volume(void **state)
     uint64_t epoch;
     assert_int_equal(acquire(admin, own.file, 0, &epoch), KV_LEASE_SHARED);
     assert_int_equal(acquire(admin, teams, 0, &epoch), KV_LEASE_EXCLUSIVE);
+}
+
+static void a_backup_recalls_write_back_only_in_its_volume(void **state)
+{
+    struct sync opening = {0};
+    uint64_t epoch;
+    assert_int_equal(acquire(admin, own.file, KV_LEASE_VOLUMES, &epoch), KV_LEASE_EXCLUSIVE);
+    assert_int_equal(run(own.client, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(acquire(other.client, other.file, KV_LEASE_VOLUMES, &epoch), KV_LEASE_EXCLUSIVE);
+    start(own.client, &opening, (struct kv_op){.code = KV_SNAPSHOT_OPEN});
+    assert_false(fake_until(&w->f, sync_is_done, &opening, S));
+    /* The new epoch ends the lease, and the pin follows although the other volume's lease stays. */
+    assert_int_equal(run(admin, (struct kv_op){.code = KV_LEASE_OPEN}), 0);
+    assert_true(fake_until(&w->f, sync_is_done, &opening, S));
+    assert_int_equal(opening.reply.status, 0);
+    assert_int_equal(store()->leases.writers, 1);
+    assert_int_equal(acquire(admin, own.volume, KV_LEASE_VOLUMES, &epoch), KV_LEASE_EXCLUSIVE);
+    assert_int_equal(run(own.client, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(acquire(admin, own.file, KV_LEASE_VOLUMES, &epoch), KV_LEASE_SHARED);
+    buf_free(&opening.data);
 }
 
 static void sessions_and_unlinked_files_are_separate(void **state)
@@ -491,6 +515,7 @@ int main(void)
         TEST(an_interrupted_stream_belongs_to_its_volume),
         TEST(a_holder_that_ignores_the_recall_is_stopped),
         TEST(an_older_mount_gets_no_write_back_in_a_volume),
+        TEST(a_backup_recalls_write_back_only_in_its_volume),
         TEST(sessions_and_unlinked_files_are_separate),
         TEST(watches_stay_in_the_volume),
         TEST(a_watch_ends_when_its_volume_leaves_the_path),

@@ -227,6 +227,7 @@ static void damaged_frames(void **state)
                                 {.code = KV_REWRITE, .ino = 1},
                                 {.code = KV_JOIN},
                                 {.code = KV_SNAPSHOT_RETIRE},
+                                {.code = KV_VOLUME_PIN},
                                 {.code = KV_CAS, .name = slice_str("k"), .flags = 2}};
     for (unsigned i = 0; i < sizeof forbidden / sizeof *forbidden; i++) {
         raw_client(w, &r, "n1");
