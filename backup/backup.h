@@ -24,6 +24,8 @@ struct backup_job {
     uint64_t stall_ms;                  /* for output that accepts nothing; 0: no limit */
     const struct fs_snapshot *snapshot; /* the tree to read; NULL: the current one */
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
+    /* A restore reports each volume that it cannot recreate as it was. */
+    void (*warn)(struct backup_job *job, const char *text);
 
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */

@@ -37,10 +37,25 @@ static void add_removal(struct backup__increment *plan, const struct backup__mem
     add_with_parents(plan, parent);
 }
 
+/* Only an empty directory can become a volume or cease to be one, so such a change replaces all directories there. */
+static bool keeps_directory(struct backup__increment *plan, const struct backup__member *older,
+                            const struct backup__member *newer)
+{
+    if (!older || !newer || !S_ISDIR(older->attr.mode) || !S_ISDIR(newer->attr.mode)) return false;
+    struct slice path = buf_slice(&newer->path);
+    if (path.n && plan->replacing && backup__path_contains(buf_slice(&plan->replaced), path)) return false;
+    plan->replacing = backup__member_is_volume(older) != backup__member_is_volume(newer);
+    buf_clear(&plan->replaced);
+    if (plan->replacing) put_bytes(&plan->replaced, path);
+    return !plan->replacing || path.n == 0;
+}
+
 static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
 {
     struct backup__increment *plan = ctx;
-    bool directories = older && newer && S_ISDIR(older->attr.mode) && S_ISDIR(newer->attr.mode);
+    bool directories = keeps_directory(plan, older, newer);
+    /* A new limit does not change the volume's directory. */
+    if (newer && backup__member_is_volume(newer)) add_with_parents(plan, buf_slice(&newer->path));
     if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
         return;
     if (older && !directories) add_removal(plan, older);
@@ -79,6 +94,7 @@ int backup__increment_plan(struct backup__increment *plan, struct backup_job *jo
 void backup__increment_free(struct backup__increment *plan)
 {
     buf_free(&plan->removed);
+    buf_free(&plan->replaced);
     omap_free(plan->paths);
     omap_free(plan->linked);
 }

@@ -1,7 +1,7 @@
 /* increment.h - decides what an incremental backup contains. See "Backups" in docs/FORMATS.md.
  *
  * An increment starts with a list of the paths to remove, which includes the old versions of changed files. It then has
- * each new or changed object, the directories above them, and all names of each file that it has. */
+ * each new or changed object, each volume, the directories above them, and all names of each file that it has. */
 #ifndef QFS_BACKUP_INCREMENT_H
 #define QFS_BACKUP_INCREMENT_H
 
@@ -16,6 +16,8 @@ struct backup__increment {
     struct omap *paths;  /* hashes of the paths to archive */
     struct omap *linked; /* inodes that did not change but have a new path, because a directory was renamed */
     uint64_t bytes;      /* of the files to archive */
+    struct buf replaced; /* if `replacing`, the directory being compared that is a volume in only one of the trees */
+    bool replacing;
 };
 
 /* Compares the older and the newer tree. Returns job->err. */

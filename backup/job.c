@@ -5,6 +5,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+static void replace_controls(char *text)
+{
+    for (char *p = text; *p; p++)
+        if (iscntrl((unsigned char)*p)) *p = '?';
+}
+
 int backup_fail(struct backup_job *job, int err, const char *format, ...)
 {
     va_list args;
@@ -12,11 +18,21 @@ int backup_fail(struct backup_job *job, int err, const char *format, ...)
     va_start(args, format);
     vsnprintf(job->message, sizeof job->message, format, args);
     va_end(args);
-    for (char *p = job->message; *p; p++)
-        if (iscntrl((unsigned char)*p)) *p = '?';
+    replace_controls(job->message);
     io_loop_stop(job->loop);
     job->err = err;
     return err;
+}
+
+void backup__warn(struct backup_job *job, const char *format, ...)
+{
+    char text[BACKUP_MESSAGE_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    replace_controls(text);
+    job->warn(job, text);
 }
 
 /* ---- requests ---- */
@@ -97,6 +113,12 @@ struct slice backup__path_last(struct slice *path)
     struct slice name = slice_sub(*path, start, path->n - start);
     path->n = start ? start - 1 : 0;
     return name;
+}
+
+bool backup__path_contains(struct slice dir, struct slice path)
+{
+    if (dir.n == 0) return true;
+    return path.n >= dir.n && memcmp(dir.p, path.p, dir.n) == 0 && (path.n == dir.n || path.p[dir.n] == '/');
 }
 
 bool backup__path_normalize(const char *path, struct buf *out)

@@ -15,6 +15,9 @@ struct backup__request {
     bool pending;
 };
 
+/* Passes a message to job->warn, with its control characters replaced. */
+__attribute__((format(printf, 2, 3))) void backup__warn(struct backup_job *job, const char *format, ...);
+
 /* Sends a call with the job's timeout. */
 void backup__send(struct backup_job *job, struct kv_call *call);
 void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op);
@@ -31,6 +34,8 @@ const char *backup__text(struct buf *text);
 struct slice backup__path_next(struct slice *path);
 /* Removes the last component from a normalized path and returns it. */
 struct slice backup__path_last(struct slice *path);
+/* Returns whether `path` is `dir` or lies below it. */
+bool backup__path_contains(struct slice dir, struct slice path);
 /* Stores the path without empty and "." components. Returns false if it has a ".." component. */
 bool backup__path_normalize(const char *path, struct buf *out);
 /* Normalizes the directory that the user named. Returns job->err. */

@@ -29,11 +29,24 @@ void backup__member_add_xattr(struct backup__member *member, struct slice name, 
     put_slice32(&member->xattrs, value);
 }
 
+bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
+        bool found = slice_eq(get_slice32(&in), slice_str(name));
+        *value = get_slice32(&in);
+        if (found) return true;
+    }
+    return false;
+}
+
 bool backup__member_has_xattr(const struct backup__member *member, const char *name)
 {
-    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); get_slice32(&in))
-        if (slice_eq(get_slice32(&in), slice_str(name))) return true;
-    return false;
+    return backup__member_get_xattr(member, name, &(struct slice){0});
+}
+
+bool backup__member_is_volume(const struct backup__member *member)
+{
+    return S_ISDIR(member->attr.mode) && backup__member_has_xattr(member, KV_SNAPSHOT_VOLUME_XATTR);
 }
 
 /* ---- to libarchive ---- */

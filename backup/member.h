@@ -20,6 +20,8 @@ struct backup__member {
 void backup__member_free(struct backup__member *member);
 void backup__member_add_xattr(struct backup__member *member, struct slice name, struct slice value);
 bool backup__member_has_xattr(const struct backup__member *member, const char *name);
+bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value);
+bool backup__member_is_volume(const struct backup__member *member);
 /* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
 /* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */

@@ -17,6 +17,7 @@ backup_sources = files(
   'sink.c',
   'source.c',
   'undelete.c',
+  'volumes.c',
   'writer.c',
 )
 libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)

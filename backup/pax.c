@@ -26,8 +26,7 @@ size_t backup__pax_length(const uint8_t *block)
     return strtoull(digits, NULL, 8);
 }
 
-/* Returns the number of digits at the start of `text`. Their value saturates. */
-static size_t read_decimal(struct slice text, uint64_t *value)
+size_t backup__decimal(struct slice text, uint64_t *value)
 {
     size_t n = 0;
     for (*value = 0; n < text.n && isdigit(text.p[n]); n++)
@@ -38,7 +37,7 @@ static size_t read_decimal(struct slice text, uint64_t *value)
 static bool parse_record(struct slice text, struct record *out)
 {
     uint64_t length;
-    size_t digits = read_decimal(text, &length);
+    size_t digits = backup__decimal(text, &length);
     if (length > text.n || length < digits + 2 || text.p[digits] != ' ' || text.p[length - 1] != '\n') return false;
     const uint8_t *key = text.p + digits + 1, *end = text.p + length - 1;
     const uint8_t *equals = memchr(key, '=', (size_t)(end - key));
@@ -79,9 +78,9 @@ static bool take_record(struct backup__pax *pax, const struct record *record, bo
         buf_clear(text);
         put_bytes(text, record->value);
     } else if (slice_eq(record->key, slice_str("SCHILY.devmajor"))) {
-        read_decimal(record->value, &pax->major);
+        backup__decimal(record->value, &pax->major);
     } else if (slice_eq(record->key, slice_str("SCHILY.devminor"))) {
-        read_decimal(record->value, &pax->minor);
+        backup__decimal(record->value, &pax->minor);
     } else {
         return has_xattrs && has_prefix(record->key, "LIBARCHIVE.xattr."); /* bsdtar writes each attribute twice. */
     }
@@ -95,7 +94,7 @@ static void take_size(struct backup__pax *pax, const struct record *record, uint
     if (!slice_eq(record->key, slice_str("GNU.sparse.realsize")) &&
         !slice_eq(record->key, slice_str("GNU.sparse.size")))
         return;
-    if (read_decimal(record->value, &size) != record->value.n || size <= LIBARCHIVE_SIZE_MAX) return;
+    if (backup__decimal(record->value, &size) != record->value.n || size <= LIBARCHIVE_SIZE_MAX) return;
     pax->size = size;
     memset(value, '0', record->value.n - 1);
     value[record->value.n - 1] = '1';

@@ -18,6 +18,8 @@ struct backup__pax {
     uint64_t size;         /* 0: libarchive has the size */
 };
 
+/* Returns the number of digits at the start of `text`. Their value saturates. */
+size_t backup__decimal(struct slice text, uint64_t *value);
 /* Returns the length of the records that follow `block`, or 0 if it does not start an extended header. */
 size_t backup__pax_length(const uint8_t *block);
 /* Moves records into `pax`, and leaves harmless ones of the same length. Returns false if a record is malformed. */

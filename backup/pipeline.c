@@ -218,7 +218,9 @@ void backup__inode_restore_xattrs(struct backup__inode *inode, const struct back
     for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
         struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
         op.data = get_slice32(&in);
-        if (S_ISDIR(member->attr.mode) && slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT))) continue;
+        bool is_mark = slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT)) ||
+                       slice_eq(op.name, slice_str(KV_SNAPSHOT_VOLUME_XATTR));
+        if (is_mark && S_ISDIR(member->attr.mode)) continue;
         backup__inode_change(inode, &op);
     }
 }

@@ -5,6 +5,7 @@
 #include "backup/increment.h"
 #include "backup/pipeline.h"
 #include "backup/reader.h"
+#include "backup/volumes.h"
 
 #include <unistd.h>
 
@@ -23,6 +24,7 @@ struct restore {
     struct backup_job *job;
     struct backup__reader reader;
     struct backup__pipeline pipeline;
+    struct backup__volumes volumes;
     struct fs_attr target;
     struct buf stack;  /* the struct directory from the target down to the current one */
     struct buf path;   /* of the current directory */
@@ -100,16 +102,10 @@ static void close_directory(struct restore *r)
     if (r->stack.n) r->path.n = current(r)->path_length;
 }
 
-static bool contains(struct slice dir, struct slice path)
-{
-    if (dir.n == 0) return true;
-    return path.n >= dir.n && memcmp(dir.p, path.p, dir.n) == 0 && (path.n == dir.n || path.p[dir.n] == '/');
-}
-
 /* Makes `path` the current directory. In a backup it is already open, but other archives can have any order. */
 static int enter(struct restore *r, struct slice path)
 {
-    while (!contains(buf_slice(&r->path), path)) close_directory(r);
+    while (!backup__path_contains(buf_slice(&r->path), path)) close_directory(r);
     if (r->path.n == path.n || backup__pipeline_drain(&r->pipeline)) return r->job->err;
     struct fs_attr at = r->target;
     for (struct slice rest = path; rest.n;) {
@@ -154,6 +150,8 @@ static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
 static void restore_inode(struct restore *r, struct backup__inode *inode)
 {
     const struct fs_attr *attr = &r->reader.member.attr;
+    if (r->job->index && backup__member_is_volume(&r->reader.member) && backup__pipeline_drain(&r->pipeline) == 0)
+        backup__volumes_restore(&r->volumes, &r->reader.member, backup__inode_number(inode));
     backup__inode_restore(inode, &r->reader.member, S_ISREG(attr->mode) && restore_data(r, inode) != attr->size);
 }
 
@@ -210,6 +208,7 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
         return backup__source_damaged(r->reader.source, "its list of removed files is invalid");
     struct slice parent = buf_slice(path);
     struct kv_op op = {.code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR, .name = backup__path_last(&parent)};
+    if (op.code == KV_RMDIR && backup__volumes_forget(&r->volumes, buf_slice(path))) op.code = KV_VOLUME_DELETE;
     if (enter(r, parent) == 0) backup__inode_change(current(r)->inode, &op);
 }
 
@@ -259,6 +258,8 @@ static void restore_member(struct restore *r, struct backup__member *member)
         current(r)->mtime = member->attr.mtime;
         current(r)->implicit = path.n && r->job->base_id && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         if (r->job->base_id) forget_attributes(r);
+        if (!backup__member_is_volume(member) && backup__volumes_forget(&r->volumes, path))
+            backup__warn(r->job, "the target stays a volume without limits, although the newest backup has none there");
         backup__inode_reset(current(r)->inode);
         restore_inode(r, current(r)->inode);
     }
@@ -317,8 +318,8 @@ static int verify_inputs(struct backup_job *job, const struct backup_input *inpu
 
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir)
 {
-    struct restore r = {.job = job, .seen = omap_new()};
     struct buf target = {0};
+    struct restore r = {.job = job, .volumes = {job, &target, omap_new()}, .seen = omap_new()};
     if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target) && !find_target(&r, &target, false))
         verify_inputs(job, inputs, count);
     backup__pipeline_init(&r.pipeline, job);
@@ -329,7 +330,9 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
             extract(&r);
         backup__reader_close(&r.reader);
     }
+    backup__volumes_set_limits(&r.volumes);
     backup__pipeline_finish(&r.pipeline);
+    omap_free(r.volumes.found);
     omap_free(r.seen);
     buf_free(&target);
     buf_free(&r.stack);

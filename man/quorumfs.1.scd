@@ -334,7 +334,7 @@ subcommands but *list* need the role admin.
 	How long to wait for each reply of the cluster. The default is 30s, and 0 means no limit.
 
 *-q*, *--quiet*
-	Print only errors.
+	Print only errors and warnings.
 
 ## restore
 

@@ -72,7 +72,7 @@ static const struct option_row restore_options[] = {
     {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
      .once = true},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
-    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors"},
+    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings"},
     {0},
 };
 
@@ -125,10 +125,17 @@ static int connect_and_locate(struct command *c, bool exists)
     return code;
 }
 
+static void print_warning(struct backup_job *job, const char *text)
+{
+    backup_meter_erase(&container_of(job, struct command, job)->meter);
+    fail(0, "warning: %s", text);
+}
+
 static void start_job(struct command *c, const char *verb)
 {
     c->job.loop = c->verify ? io_loop_new() : c->client.loop;
     c->job.kv = c->client.kv;
+    c->job.warn = print_warning;
     catalog_job_interruptible(&c->job);
     if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
 }

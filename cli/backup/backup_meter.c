@@ -43,11 +43,16 @@ void backup_meter_start(struct backup_meter *m, const struct backup_job *job, co
     schedule(m);
 }
 
+void backup_meter_erase(const struct backup_meter *m)
+{
+    if (m->terminal) fputs(ERASE_LINE, stderr);
+}
+
 void backup_meter_stop(struct backup_meter *m)
 {
     if (!m->job) return;
     clock_disarm(io_clock(m->job->loop), &m->timer);
-    if (m->terminal) fputs(ERASE_LINE, stderr);
+    backup_meter_erase(m);
     if (m->job->err) return;
     print_counts(m);
     if (m->job->index)

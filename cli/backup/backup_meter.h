@@ -16,5 +16,7 @@ struct backup_meter {
 void backup_meter_start(struct backup_meter *meter, const struct backup_job *job, const char *verb);
 /* Prints a summary if the job has succeeded. Does nothing with a zeroed meter. */
 void backup_meter_stop(struct backup_meter *meter);
+/* Clears the line of a terminal for another message. */
+void backup_meter_erase(const struct backup_meter *meter);
 
 #endif

@@ -17,6 +17,10 @@
 #define KV_SCAN_ANY_TYPE (UINT64_C(1) << 62)
 /* A scan reports this empty attribute for a subdirectory that only puts have created (FS_SET_IMPLICIT). */
 #define KV_SNAPSHOT_IMPLICIT "trusted.quorumfs.implicit"
+/* It reports this one for the root of a volume, and never a stored one of that name. The value is the limits on bytes
+ * and files as two decimal numbers and a space. Named snapshots do not keep limits, so they report the current ones, or
+ * an empty value if the volume has been deleted. */
+#define KV_SNAPSHOT_VOLUME_XATTR "trusted.quorumfs.volume"
 
 /* A scan visits a directory before its entries, and those in byte order. Each object is one OBJECT record, its XATTR
  * and RANGE records, and an END record. A page can end anywhere in that sequence. */

@@ -2,10 +2,13 @@
  */
 #include "kv/store/query.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 struct scan {
     const struct fs *fs;
+    const struct fs *limits; /* has the rows of the volumes */
     struct buf *out;
     uint32_t extents_left; /* The page ends when it has visited FS_SEEK_MAX extents. */
     bool finished;
@@ -58,12 +61,24 @@ static int next_object(struct scan *s)
 
 /* ---- records ---- */
 
+static void emit_volume(struct scan *s)
+{
+    char text[2 * sizeof "18446744073709551615"] = "";
+    struct fs_volume v;
+    if (fs_volume_get(s->limits, s->attr.ino, &v))
+        snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, v.limit.bytes, v.limit.files);
+    const struct kv_scan_record record = {
+        .kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_VOLUME_XATTR), .value = slice_str(text)};
+    kv_scan_record_encode(&record, s->out);
+}
+
 static int emit_object(struct scan *s)
 {
     struct kv_scan_record record = {.kind = KV_SCAN_OBJECT, .name = buf_slice(&s->path), .attr = s->attr};
     int err = S_ISLNK(s->attr.mode) ? fs_readlink(s->fs, s->attr.ino, &record.value) : 0;
     if (err) return err;
     kv_scan_record_encode(&record, s->out);
+    if (S_ISDIR(s->attr.mode) && fs_volume_of(s->fs, s->attr.ino) == s->attr.ino) emit_volume(s);
     if (s->path.n && S_ISDIR(s->attr.mode) && fs_prunable(s->fs, s->attr.ino, UINT64_MAX)) {
         record = (struct kv_scan_record){.kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_IMPLICIT)};
         kv_scan_record_encode(&record, s->out);
@@ -81,7 +96,8 @@ static int emit_xattr(struct scan *s)
         s->next = KV_SCAN_RANGE;
         return 0;
     }
-    kv_scan_record_encode(&record, s->out);
+    if (!S_ISDIR(s->attr.mode) || !slice_eq(record.name, slice_str(KV_SNAPSHOT_VOLUME_XATTR)))
+        kv_scan_record_encode(&record, s->out);
     buf_clear(&s->xattr);
     put_bytes(&s->xattr, record.name);
     return 0;
@@ -147,9 +163,10 @@ static int start_at(struct scan *s, struct slice dir, bool any_type)
     return any_type || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
 }
 
-static int scan_page(const struct fs *fs, const struct kv_op *op, struct buf *out)
+static int scan_page(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct buf *out)
 {
-    struct scan s = {.fs = fs, .out = out, .extents_left = FS_SEEK_MAX};
+    const struct fs *limits = op->off & KV_SNAPSHOT_NAMED ? &st->fs : fs;
+    struct scan s = {.fs = fs, .limits = limits, .out = out, .extents_left = FS_SEEK_MAX};
     bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
     int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name, any_type);
     while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents_left) err = emit_next(&s);
@@ -209,7 +226,7 @@ static int read_ranges(const struct fs *fs, const struct kv_op *op, struct kv__r
 
 int kv__tree_query(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct kv__result *res)
 {
-    int err = op->code == KV_SNAPSHOT_SCAN ? scan_page(fs, op, &res->data) : read_ranges(fs, op, res);
+    int err = op->code == KV_SNAPSHOT_SCAN ? scan_page(st, fs, op, &res->data) : read_ranges(fs, op, res);
     if (err) kv__query_blank(st, res);
     res->reply.data = buf_slice(&res->data);
     return err;

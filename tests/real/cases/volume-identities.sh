@@ -39,6 +39,8 @@ tar -tf web.tar >names
 grep -q key names
 must_fail grep -q secret names
 must_fail q backup all.tar -C "$C:/teams" --identity web.pem
+expect 0 "warning: '/copy' .*role admin" as writer restore web.tar --to /copy
+expect 0 '^value$' as writer kv get copy/key
 must_fail as web snapshot create mine
 as admin snapshot create before
 as web status --json >status.json

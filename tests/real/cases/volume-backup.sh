@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# limit: 240
+# A restore recreates volumes and their limits, also from increments. Where it cannot, it restores the files and warns.
+. "$TOP/tests/real/lib/lib.sh"
+. "$TOP/tests/real/lib/admin.sh"
+OLD=$("$TOP/tests/real/old/build.sh" 0.2.0)
+up >/dev/null
+export QUORUMFS_CLUSTER=$D
+cd "$WORK"
+# Prints the path below DIR and the limits of each volume there.
+volumes() {
+    q volume list "$1" --json | python3 -c 'import json, sys
+for v in json.load(sys.stdin)["volumes"]: print("." + v["path"][len(sys.argv[1]):], v["max_bytes"], v["max_files"])' "$1" | xargs
+}
+has_volumes() { [ "$(volumes "$1")" = "$2" ] || die "the volumes in $1 are '$(volumes "$1")', not '$2'"; }
+silent() { q "$@" 2>err || die "$(cat err)"; [ ! -s err ] || die "$*: $(cat err)"; }
+same() { diff <(listing "$1") <(listing "$2") || die "$1 and $2 differ"; }
+
+for name in web gone moved plain; do q volume create /t/$name --size 1M; done
+mkdir "$M/t/later"
+for name in web gone moved plain later; do mkdir "$M/t/$name/dir" && echo $name >"$M/t/$name/dir/file"; done
+q volume set /t/web --files 1
+FIRST="./gone 1048576 None ./moved 1048576 None ./plain 1048576 None ./web 1048576 1"
+
+say "a full backup, with a volume that is over its limit"
+q snapshot create s1 >/dev/null
+q backup -q --path /t --snapshot s1 b1.tar
+silent restore -q --to /r1 b1.tar
+has_volumes /r1 "$FIRST"
+same "$M/t" "$M/r1"
+[ -z "$(getfattr -R -d -m - "$M/r1")" ] || die "the record became an attribute"
+
+say "the backup of one volume"
+q backup -q --path /t/web web.tar
+silent restore -q --to /one/web web.tar
+has_volumes /one "./web 1048576 1"
+q volume create /larger --size 2M
+expect 0 'warning: .*/larger.* keeps its limits' q restore -q --to /larger web.tar
+has_volumes /larger ". 2097152 None"
+
+say "an increment removes, renames, converts and resizes volumes"
+rm -r "$M"/t/{gone,plain,later}/dir
+for name in gone plain; do q volume delete /t/$name; done
+q volume create /t/later --files 7
+mkdir -p "$M"/t/{plain,later}/dir
+echo new | tee "$M"/t/{plain,later}/dir/file >/dev/null
+mv "$M/t/moved" "$M/t/renamed"
+q volume set /t/web --size 3M --files 0
+q snapshot create s2 >/dev/null
+q backup -q --path /t --snapshot s2 --since s1 b2.tar
+silent restore -q --to /r2 b1.tar b2.tar
+has_volumes /r2 "./later None 7 ./renamed 1048576 None ./web 3145728 None"
+same "$M/t" "$M/r2"
+
+say "a snapshot does not keep the limits of a deleted volume"
+q backup -q --path /t/gone --snapshot s1 gone.tar
+expect 0 'warning: .*/back.* without limits' q restore -q --to /back gone.tar
+has_volumes /back ". None None"
+
+say "volumes do not nest"
+q volume create /outer
+expect 0 "warning: '/outer/web' .*do not nest" q restore -q --to /outer b1.tar b2.tar
+same "$M/t" "$M/outer"
+
+say "tar, the restore of 0.2.0 and a cluster of 0.2.0 get the files"
+[ "$(tar -xOf b1.tar web/dir/file 2>&1)" = web ] || die "tar complains or does not extract the file"
+q backup -q --path /t now.tar
+"$OLD" restore -q --to /old now.tar
+same "$M/t" "$M/old"
+"$OLD" up --dir old --nodes 1 --no-mount >/dev/null
+expect 0 "warning: '/web' .*0.3.0" q restore -q -C old b1.tar b2.tar
+expect 0 '^new$' q kv get -C old later/dir/file
+"$OLD" down --dir old >/dev/null
+down >/dev/null
