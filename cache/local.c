@@ -112,7 +112,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     check(cache__valid_at(c, c->now));
     unsigned nbases = find_bases(f, bases);
     /* The store applies the change with exactly this time, so programs never see a timestamp change afterwards. */
-    int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock));
+    int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock), kv_client_leader_time(c->client));
     kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
     if (reply->status < 0) return;
     uint64_t created = kv_created(op, reply);

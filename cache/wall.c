@@ -28,9 +28,10 @@ void cache__wall_observe(struct wall *wall, int64_t time, uint64_t sent, uint64_
     if (known.high < wall->high) wall->high = known.high;
 }
 
-int64_t cache__wall_next(struct wall *wall, uint64_t now, int64_t own)
+int64_t cache__wall_next(struct wall *wall, uint64_t now, int64_t own, int64_t heard)
 {
     struct wall bounds = advanced(*wall, now);
-    wall->last = fs_time_after(wall->last, own >= bounds.low && own <= bounds.high ? own : bounds.low);
+    int64_t estimate = own >= bounds.low && own <= bounds.high ? own : bounds.low;
+    wall->last = fs_time_after(wall->last, estimate > heard ? estimate : later(heard, 1));
     return wall->last;
 }

@@ -3,7 +3,10 @@
  * The leader reads its clock between a request and the reply, so each renewal bounds that clock from both sides. The
  * estimate intersects these intervals, so a reply that was delayed does not set it back. It uses the machine's own
  * clock while that lies within the bounds, because mounts with synchronized clocks then agree exactly. Otherwise it
- * uses the lower bound, which no later change at the leader can precede. */
+ * uses the lower bound, which no later change at the leader can precede.
+ *
+ * Causal order does not depend on the estimate. The leader's time passes that of every change that it commits, each
+ * reply carries it, and a local change is later than the last reply. */
 #ifndef QFS_CACHE_WALL_H
 #define QFS_CACHE_WALL_H
 
@@ -17,7 +20,7 @@ struct wall {
 
 /* The leader's clock showed `time` at some moment between `sent` and `now`. */
 void cache__wall_observe(struct wall *wall, int64_t time, uint64_t sent, uint64_t now);
-/* Returns the time for a local change. `own` is the machine's wall clock. */
-int64_t cache__wall_next(struct wall *wall, uint64_t now, int64_t own);
+/* Returns the time for a local change. `own` is the machine's wall clock, and `heard` the time in the last reply. */
+int64_t cache__wall_next(struct wall *wall, uint64_t now, int64_t own, int64_t heard);
 
 #endif

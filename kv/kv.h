@@ -152,7 +152,8 @@ struct kv_reply {
     uint64_t off;
     struct slice data;
     uint64_t index;                     /* log index at which a change took effect, or a query was answered */
-    struct slice update;                /* for a lease holder: kv_lease_renewal and images. Absent from a repeated reply */
+    struct slice update;                /* for a lease holder: kv_lease_renewal and images. Absent from a repeated reply.
+                                         * A query of a write-back mount gets a renewal that holds only the time */
 };
 
 struct kv_statfs {
@@ -308,6 +309,8 @@ void kv_client_free(struct kv_client *c);
 /* Answers what is under way, closes the session and calls done; gives up at the deadline (ns of the clock). */
 void kv_client_close(struct kv_client *c, uint64_t deadline, void (*done)(void *arg), void *arg);
 uint64_t kv_client_session(const struct kv_client *c);          /* 0: none open */
+/* The time in the last kv_reply.update, or 0. With KV_MOUNT_WRITEBACK, no change that a reply has shown is later. */
+int64_t kv_client_leader_time(const struct kv_client *c);
 /* Returns true once a leader has reported that the cluster uses the extended formats. Until the cluster does, operations
  * that 0.1.0 does not have fail with -EOPNOTSUPP. The value is known when the first reply arrives and never reverts. */
 bool kv_client_extended(const struct kv_client *c);

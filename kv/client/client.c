@@ -398,6 +398,7 @@ void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
     c->tries = c->waits = c->hops = 0;
     c->unreached[0] = c->refusal[0] = 0;
     reply.update = update;
+    if (update.n) c->leader_time = kv_lease_update_time(update);
     if (!kv__nearby_leader_replied(c, q, &reply)) answered(c, q, &reply);
     if (!c->dead && c->reach.waiting.reported) kv__waiting_report(c);
 }
@@ -452,6 +453,8 @@ static void kept(struct kv_call *call, const struct kv_reply *reply)
 }
 
 uint64_t kv_client_session(const struct kv_client *c) { return c->session; }
+
+int64_t kv_client_leader_time(const struct kv_client *c) { return c->leader_time; }
 const char *kv_client_refusal(const struct kv_client *c) { return c->refusal; }
 
 /* ---- the end ---- */

@@ -114,6 +114,7 @@ struct kv_client {
     /* the session */
     uint64_t session, next_seq;
     bool opening, keeping;
+    int64_t leader_time;
     uint64_t *published_session;            /* may be NULL */
     struct kv_client *predecessor;          /* closes the session of a crashed client; nothing is sent until then */
     uint32_t restarts;                      /* of the mount process, for the cluster's status */

@@ -86,6 +86,12 @@ struct kv_lease_renewal kv_lease_renewal_decode(struct reader *in)
     return in->bad ? (struct kv_lease_renewal){0} : renewal;
 }
 
+int64_t kv_lease_update_time(struct slice update)
+{
+    struct reader in = reader_of(update);
+    return kv_lease_renewal_decode(&in).wall;
+}
+
 void kv_lease_image_encode(const struct kv_lease_image *image, struct buf *out)
 {
     put_u64(out, image->ino);

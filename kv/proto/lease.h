@@ -67,11 +67,12 @@ bool kv_lease_condition_next(struct reader *in, struct kv_lease_condition *out);
 /* Starts the data of a LEASE_POLL reply, where recalls follow, and kv_reply.update, where images follow. */
 struct kv_lease_renewal {
     uint64_t epoch; /* 0: the leases are not renewed, and the holder must start a new epoch. */
-    int64_t wall;   /* the leader's clock */
+    int64_t wall;   /* the leader's time, which is later than that of any committed change */
     bool credit;    /* The disks have room for KV_LEASE_CREDIT more bytes. */
 };
 void kv_lease_renewal_encode(const struct kv_lease_renewal *renewal, struct buf *out);
 struct kv_lease_renewal kv_lease_renewal_decode(struct reader *in);
+int64_t kv_lease_update_time(struct slice update);
 
 enum kv_image_kind {
     KV_IMAGE_GRANTED, /* A requested lease. The rows are omitted if the holder has them. */

@@ -101,8 +101,21 @@ void kv__query_drop(struct kv__query *q)
     kv__conn_unref(c);
 }
 
+/* A write-back mount gives its changes their times. They must be later than those of the changes that it has seen. */
+static bool needs_time(const struct kv__query *q)
+{
+    enum kv_code code = q->op.code;
+    return q->conn->mount_mode & KV_MOUNT_WRITEBACK && !kv_is_change(code) && !kv__any_node_op(code) && code != KV_LEASE_POLL;
+}
+
 void kv__query_answer(struct kv__query *q, const struct kv_reply *reply)
 {
+    struct kv_reply timed;
+    if (needs_time(q)) {
+        timed = *reply;
+        timed.update = kv__leases_time(q->server);
+        reply = &timed;
+    }
     kv__send_reply(q->conn, q->call.id, q->op.code, reply);
     kv__query_drop(q);
 }

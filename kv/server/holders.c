@@ -121,9 +121,8 @@ static bool has_room_for_credit(struct kv_server *s)
 
 static struct buf *start_renewal(struct kv_server *s, const struct holder *h)
 {
-    int64_t wall = clock_wall(s->clock);
     const struct kv_lease_renewal renewal = {
-        .epoch = h ? h->epoch : 0, .wall = wall > s->wall ? wall : s->wall, .credit = has_room_for_credit(s)};
+        .epoch = h ? h->epoch : 0, .wall = kv__wall_now(s), .credit = has_room_for_credit(s)};
     buf_clear(&s->leases.scratch);
     kv_lease_renewal_encode(&renewal, &s->leases.scratch);
     return &s->leases.scratch;
@@ -161,6 +160,13 @@ struct slice kv__leases_update(struct kv_server *s)
     struct buf *out = start_renewal(s, h);
     kv__lease_images(s->store, out);
     return buf_slice(out);
+}
+
+struct slice kv__leases_time(struct kv_server *s)
+{
+    buf_clear(&s->leases.scratch);
+    kv_lease_renewal_encode(&(struct kv_lease_renewal){.wall = kv__wall_now(s)}, &s->leases.scratch);
+    return buf_slice(&s->leases.scratch);
 }
 
 /* ---- recalls and revocations ---- */

@@ -47,6 +47,8 @@ bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
 bool kv__leases_poll(struct kv__query *q);
 /* The kv_reply.update of the change whose outcome is being reported; empty unless its session holds leases. */
 struct slice kv__leases_update(struct kv_server *s);
+/* The kv_reply.update of a query. It renews nothing. */
+struct slice kv__leases_time(struct kv_server *s);
 /* Whether the session cannot be using a lease. If so, it gets no more renewals, and its end may be proposed. */
 bool kv__leases_fence(struct kv_server *s, uint64_t session);
 /* Disk space that is promised to write-back holders. */

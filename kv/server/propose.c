@@ -24,6 +24,7 @@
 #define UNDECIDED_MAX        3u               /* comparisons in vain before others wait */
 #define ALONE_NS             (500 * NS_PER_MS)
 #define BEHIND_NS            (5 * 60 * NS_PER_S)
+#define BATCH_SPAN_NS        10000 /* Each change of an inode raises its time by 1 ns or 2, also within one batch. */
 
 /* ---- time ---- */
 
@@ -39,9 +40,35 @@ uint64_t kv__cluster_now(struct kv_server *s)
     return s->cluster;
 }
 
+/* No change in the log has a later time. */
+static int64_t latest(const struct kv_server *s)
+{
+    int64_t last = s->wall > s->store->wall ? s->wall : s->store->wall;
+    return last < INT64_MAX - 2 * BATCH_SPAN_NS ? last + BATCH_SPAN_NS : last;
+}
+
+int64_t kv__wall_now(const struct kv_server *s)
+{
+    int64_t last = latest(s), now = clock_wall(s->clock);
+    return now > last ? now : last;
+}
+
+static bool is_far_ahead(int64_t time, int64_t of) { return time > of && (uint64_t)time - (uint64_t)of > FS_AHEAD_MAX; }
+
+/* A mount's estimate of the time can be ahead, so a batch gets a later time than the changes that it streams. The limit counts
+ * from the clock, or chunks could move the time ever further, unless the clock is too far behind for chunks to be the cause. */
+static void follow_stream(struct kv_server *s, struct slice records)
+{
+    struct kv_lease_record record;
+    int64_t now = clock_wall(s->clock), last = latest(s);
+    int64_t base = is_far_ahead(last, now + (int64_t)NS_PER_S) ? last : now;
+    for (struct reader in = reader_of(records); kv_lease_record_next(&in, &record);)
+        if (record.op.n && record.time > s->wall && !is_far_ahead(record.time, base)) s->wall = record.time;
+}
+
 static void stamp(struct kv_server *s, struct kv__pending *p)
 {
-    int64_t last = s->wall > s->store->wall ? s->wall : s->store->wall, now = clock_wall(s->clock);
+    int64_t last = latest(s), now = clock_wall(s->clock);
     uint64_t mono = clock_now(s->clock);
     if (now > last) s->behind = 0;
     else if (!s->behind) s->behind = mono;
@@ -160,6 +187,7 @@ static bool is_alone(const struct kv_server *s, const struct kv__waiter *w) { re
 static void enqueue(struct kv_server *s, const struct kv__record *rec, const struct kv_op *op, int err, const struct kv__waiter *w)
 {
     uint32_t work = op ? work_of(s, op) : 1;
+    if (op && op->code == KV_LEASE_STREAM) follow_stream(s, op->data);
     struct kv__pending *p = is_alone(s, w) ? before_all(s) : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, work);
     size_t before = p->batch.blob ? p->batch.blob->n : 0;
     if (op) kv__batch_add(&p->batch, rec);

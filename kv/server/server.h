@@ -188,7 +188,7 @@ struct kv_server {
     uint64_t refusal_said;                  /* when a refusal was logged last; */
     uint32_t refusals_unsaid;               /* how many were not, since */
     char full_text[128];                    /* for clients that there is no room for */
-    int64_t wall;                           /* stamped last */
+    int64_t wall;                           /* stamped or streamed last */
     uint64_t behind;                        /* since when the clock is behind that; 0: it is not */
     uint64_t cluster, mono;                 /* cluster time as of the local time mono; only while leading */
     uint64_t counted;                       /* what was applied then */
@@ -280,6 +280,8 @@ void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv
 void kv__propose_orphan(struct kv_server *s);           /* leadership was lost: all who wait are sent away */
 void kv__propose_free(struct kv_server *s);
 uint64_t kv__cluster_now(struct kv_server *s);
+/* The leader's clock, or if that is behind, a time after those of all changes in the log. */
+int64_t kv__wall_now(const struct kv_server *s);
 /* answer.c */
 struct kv__query *kv__query_new(struct kv__conn *c, const struct kv__call *call, struct slice op);
 void kv__query_start(struct kv__query *q);              /* as soon as there is room for its answer */

@@ -166,8 +166,9 @@ void sim__actor_start(struct actor *a)
     struct sim_cluster *c = w->cluster;
     const char *addrs[SIM_SERVERS_MAX];
     for (unsigned i = 0; i < c->opt.n; i++) addrs[i] = c->servers[i].addr;
-    const struct kv_client_config config = {
+    struct kv_client_config config = {
         .addrs = addrs, .naddrs = c->opt.n, .name = "mount", .ttl_ms = w->ttl_ms, .seed = prng_u64(&w->rng)};
+    if (a->config.writeback) config.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
     a->ending = false;

@@ -25,7 +25,8 @@ static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
 static void join(struct party *p, struct sim_cluster *c, unsigned number, struct cache_config config)
 {
     const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
-    const struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
+    struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
+    if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk, NULL, NULL};
     config.blocks = (struct cache_allocator){block_alloc, block_free};

@@ -305,6 +305,7 @@ bool kv_withdraw(struct kv_client *c, struct kv_call *call)
     return true;
 }
 
+int64_t kv_client_leader_time(const struct kv_client *c) { return 0; }
 uint64_t kv_client_session(const struct kv_client *c) { return c->session; }
 
 /* ---- the loop ---- */
