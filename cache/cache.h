@@ -11,7 +11,19 @@
 #define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
 #define CACHE_HOST_MAX  64u
 
-/* The hooks must not call the cache. All but `locate` and `committed` are required. */
+/* One consequence of a loss of changes. The ledger stores these numbers. */
+enum cache_mark_kind {
+    CACHE_MARK_UNSYNCED,   /* The next sync of the inode fails; with inode 0, the next of all. */
+    CACHE_MARK_CONTENTS,   /* The file cannot be renamed or linked. `detail` bytes at its start have been rewritten. */
+    CACHE_MARK_ATTRIBUTES, /* The same, but setting its attributes also repairs it. */
+    CACHE_MARK_BELOW, /* The damaged file `detail` is below this directory; with 0, a directory has lost changes. */
+};
+struct cache_mark {
+    enum cache_mark_kind kind;
+    uint64_t ino, detail;
+};
+
+/* The hooks must not call the cache. The first three are required. */
 struct cache_hooks {
     void *arg;
     /* Makes the kernel forget the inode's attributes. Returns false if a reply in flight could still install them. */
@@ -24,6 +36,9 @@ struct cache_hooks {
     uint64_t (*locate)(void *arg, uint64_t ino, char name[FS_NAME_MAX + 1]);
     /* The changes up to this value of cache_last_change() are committed, or have been reported to lost(). */
     void (*committed)(void *arg, uint64_t change);
+    /* Keep a copy of each mark for a successor. marked() returns the id that unmarked() will get, which is not 0. */
+    uint64_t (*marked)(void *arg, const struct cache_mark *mark);
+    void (*unmarked)(void *arg, uint64_t id);
 };
 
 /* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
@@ -88,10 +103,8 @@ bool cache_prepare_pause(struct cache *c, uint64_t change);
 bool cache_pause(struct cache *c);
 /* Undoes both steps. In a new cache, it voids the leases of the session's previous cache. */
 void cache_unpause(struct cache *c);
-/* Keeps a file from being renamed or linked until it is written again, because it may have lost changes. */
-void cache_mark_damaged(struct cache *c, uint64_t ino);
-void cache_save_losses(const struct cache *c, struct buf *out);
-void cache_load_losses(struct cache *c, struct reader *in);
+/* Adds or replaces a mark. `id` is that of a predecessor's copy, or 0 if there is none yet. */
+void cache_mark(struct cache *c, struct cache_mark mark, uint64_t id);
 
 struct cache_stats {
     uint64_t hits, misses; /* queries about inodes */

@@ -257,7 +257,7 @@ void cache__request_proceed(struct request *r)
         if (r->chunk > c->stream.sent) cache__stream_flush(c);
         cache__request_wait(r, &c->requests.draining);
     } else if (r->op.code == 0) {
-        bool lost = r->op.flags & CACHE_SYNC_PEEK ? c->losses.unreported : cache__take_loss(c, r->op.ino);
+        bool lost = r->op.flags & CACHE_SYNC_PEEK ? cache__loss_unreported(c) : cache__take_loss(c, r->op.ino);
         cache__request_end(r, lost || r->failure ? -EIO : 0);
     } else if (r->failure) {
         cache__request_end(r, r->failure);

@@ -1,4 +1,4 @@
-/* handover.c - empties the cache so that another process can continue its session. Only the record of losses is passed
+/* handover.c - empties the cache so that another process can continue its session. Only the marks of losses are passed
  * on. The successor's first epoch voids the leases that the cluster still lists. */
 #include "cache/state.h"
 

@@ -129,18 +129,18 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
         mark_changed(c, e, chunk);
     }
     cache__data_changed(c, op, reply);
-    cache__note_rewrite(c, op, reply);
     note_names(f, op);
     for (unsigned i = 0; i < f->n; i++) cache__limit_listing(c, f->entry[i]);
 }
 
-/* forward.c decides whether a damaged file, or a directory above one, may take part in the change. */
-static bool names_damaged_file(const struct footprint *f, const struct kv_op *op)
+/* forward.c decides whether a damaged file, or a directory above one, may be renamed or linked. A repair goes there
+ * too, because a crash could undo a local one after it has removed the mark. */
+static bool uses_damaged_file(const struct footprint *f, const struct kv_op *op)
 {
-    for (unsigned i = 0; (op->code == KV_RENAME || op->code == KV_LINK) && i < f->n; i++) {
+    for (unsigned i = 0; op->code != KV_UNLINK && i < f->n; i++) {
         uint64_t ino = f->entry[i]->ino;
         if (cache__damaged(f->cache, ino)) return true;
-        if (f->access[i] == KV_ACCESS_MOVE && cache__above_loss(f->cache, ino)) return true;
+        if (op->code == KV_RENAME && f->access[i] == KV_ACCESS_MOVE && cache__above_loss(f->cache, ino)) return true;
     }
     return false;
 }
@@ -150,7 +150,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
     if (cache__stream_too_slow(c, op->data.n)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
-    if (names_damaged_file(&f, op)) return VERDICT_FORWARD;
+    if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {

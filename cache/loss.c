@@ -3,16 +3,18 @@
 
 #include <sys/stat.h>
 
-/* A value of losses.damaged. It has no padding, because a handover copies its bytes. */
-struct damage {
-    uint64_t contents;  /* 0 if the file has lost only a change of attributes */
-    uint64_t rewritten; /* how many bytes at its start have been written again */
+/* A value in the maps of struct losses. */
+struct kept {
+    struct cache_mark mark;
+    uint64_t id; /* of the copy that outlives the process, or 0 */
 };
 
 /* A key of losses.below. File 0 stands for lost changes of the directory itself or of one below it. */
 struct below {
     uint64_t dir, file;
 };
+
+static const uint64_t any_inode = 0;
 
 static struct slice key_of(const uint64_t *ino) { return slice_of(ino, sizeof *ino); }
 static struct slice below_key(const struct below *below) { return slice_of(below, sizeof *below); }
@@ -52,22 +54,41 @@ uint64_t cache_log_uncommitted(const struct cache *c, const char *prefix)
     return count + cache__rescue_log(c, prefix);
 }
 
-/* ---- what a loss has damaged ---- */
+/* ---- marks ---- */
 
-static bool load_damage(const struct cache *c, uint64_t ino, struct damage *out)
+static bool load(const struct omap *map, struct slice key, struct kept *out)
 {
     struct slice value;
-    if (!omap_get(c->losses.damaged, key_of(&ino), &value)) return false;
+    if (!omap_get(map, key, &value)) return false;
     memcpy(out, value.p, sizeof *out);
     return true;
 }
 
-static void save_damage(struct cache *c, uint64_t ino, const struct damage *damage)
+static bool unmark(struct cache *c, struct omap *map, struct slice key)
 {
-    omap_put(c->losses.damaged, key_of(&ino), slice_of(damage, sizeof *damage));
+    struct kept old;
+    if (!load(map, key, &old)) return false;
+    if (old.id) c->config.hooks.unmarked(c->config.hooks.arg, old.id);
+    return omap_del(map, key);
 }
 
-void cache_mark_damaged(struct cache *c, uint64_t ino) { save_damage(c, ino, &(struct damage){.contents = 1}); }
+/* The new copy is made before the old one is dropped, so a crash leaves at least one. */
+void cache_mark(struct cache *c, struct cache_mark mark, uint64_t id)
+{
+    const struct cache_hooks *hooks = &c->config.hooks;
+    const struct below below = {mark.ino, mark.detail};
+    const struct kept kept = {mark, id || !hooks->marked ? id : hooks->marked(hooks->arg, &mark)};
+    struct omap *map = mark.kind == CACHE_MARK_UNSYNCED ? c->losses.unsynced : c->losses.damaged;
+    struct slice key = key_of(&mark.ino);
+    if (mark.kind == CACHE_MARK_BELOW) {
+        map = c->losses.below;
+        key = below_key(&below);
+    }
+    unmark(c, map, key);
+    omap_put(map, key, slice_of(&kept, sizeof kept));
+}
+
+/* ---- what a loss has damaged ---- */
 
 /* Marks the directory and those above it. Names that are out of date can form a cycle, which `seen` ends. */
 static void mark_directories(struct cache *c, struct below below, struct omap *seen)
@@ -77,7 +98,7 @@ static void mark_directories(struct cache *c, struct below below, struct omap *s
     while (below.dir && !omap_get(seen, below_key(&below), &unused)) {
         omap_put(seen, below_key(&below), (struct slice){0});
         if (below.dir == c->root) break;
-        omap_put(c->losses.below, below_key(&below), (struct slice){0});
+        cache_mark(c, (struct cache_mark){CACHE_MARK_BELOW, below.dir, below.file}, 0);
         below.dir = cache__locate(c, below.dir, name);
     }
 }
@@ -95,13 +116,13 @@ static void mark_change(struct cache *c, const struct kv_lease_record *record, s
     char name[FS_NAME_MAX + 1];
     struct kv_op op;
     struct slice unused;
-    struct damage earlier;
     check(kv_op_decode(record->op, &op) == 0);
     uint64_t ino = record->ino ? record->ino : op.ino;
     bool is_directory = omap_get(seen, below_key(&(struct below){.dir = ino}), &unused);
     bool contents = record->ino || op.code == KV_WRITE || sets_size(&op);
     if (is_directory || !(contents || changes_attributes(&op))) return;
-    if (contents || !load_damage(c, ino, &earlier)) save_damage(c, ino, &(struct damage){.contents = contents});
+    const struct cache_mark mark = {contents ? CACHE_MARK_CONTENTS : CACHE_MARK_ATTRIBUTES, ino, 0};
+    if (contents || !cache__damaged(c, ino)) cache_mark(c, mark, 0);
     mark_directories(c, (struct below){cache__locate(c, ino, name), ino}, seen);
 }
 
@@ -132,7 +153,7 @@ void cache__lose_changes(struct cache *c, const char *reason)
                 "is being saved in lost+found. The affected files cannot be renamed until they are written again",
                 (unsigned long long)count, reason);
     c->stats.losses++;
-    c->losses.unreported = true;
+    cache_mark(c, (struct cache_mark){CACHE_MARK_UNSYNCED, any_inode, 0}, 0);
     mark_damage(c);
     cache__rescue_start(c);
     list_for_each(link, &c->entries.lru)
@@ -140,28 +161,33 @@ void cache__lose_changes(struct cache *c, const char *reason)
         struct entry *e = container_of(link, struct entry, lru);
         if (!cache__dirty(c, e)) continue;
         e->unlinked = false; /* The removal was not applied either. */
-        omap_put(c->losses.unsynced, key_of(&e->ino), (struct slice){0});
+        cache_mark(c, (struct cache_mark){CACHE_MARK_UNSYNCED, e->ino, 0}, 0);
         c->config.hooks.lost(c->config.hooks.arg, e->ino);
     }
     cache__fail_dependents(c);
 }
 
+bool cache__loss_unreported(const struct cache *c)
+{
+    struct kept unused;
+    return load(c->losses.unsynced, key_of(&any_inode), &unused);
+}
+
 bool cache__take_loss(struct cache *c, uint64_t ino)
 {
-    bool lost = omap_del(c->losses.unsynced, key_of(&ino)) || c->losses.unreported;
-    c->losses.unreported = false;
-    return lost;
+    bool lost = unmark(c, c->losses.unsynced, key_of(&ino));
+    return unmark(c, c->losses.unsynced, key_of(&any_inode)) || lost;
 }
 
 /* ---- renames and links ---- */
 
 bool cache__damaged(const struct cache *c, uint64_t ino)
 {
-    struct damage unused;
-    return load_damage(c, ino, &unused);
+    struct kept unused;
+    return load(c->losses.damaged, key_of(&ino), &unused);
 }
 
-void cache__forget_damage(struct cache *c, uint64_t ino) { omap_del(c->losses.damaged, key_of(&ino)); }
+void cache__forget_damage(struct cache *c, uint64_t ino) { unmark(c, c->losses.damaged, key_of(&ino)); }
 
 static bool first_below(const struct cache *c, uint64_t dir, struct below *out)
 {
@@ -179,7 +205,7 @@ bool cache__above_loss(const struct cache *c, uint64_t dir)
 
 bool cache__take_incomplete(struct cache *c, uint64_t dir)
 {
-    return omap_del(c->losses.below, below_key(&(struct below){.dir = dir}));
+    return unmark(c, c->losses.below, below_key(&(struct below){.dir = dir}));
 }
 
 uint64_t cache__damaged_below(struct cache *c, uint64_t dir)
@@ -187,7 +213,7 @@ uint64_t cache__damaged_below(struct cache *c, uint64_t dir)
     struct below below;
     while (first_below(c, dir, &below)) {
         if (cache__damaged(c, below.file)) return below.file;
-        omap_del(c->losses.below, below_key(&below));
+        unmark(c, c->losses.below, below_key(&below));
     }
     return 0;
 }
@@ -199,51 +225,15 @@ void cache__note_rewrite(struct cache *c, const struct kv_op *op, const struct k
     uint64_t ino = copies ? op->ino2 : op->ino;
     uint64_t off = copies ? op->off2 : op->off;
     uint64_t length = copies ? reply->off : op->data.n;
-    struct damage damage;
-    if (!load_damage(c, ino, &damage)) return;
-    bool continues = (copies || (op->code == KV_WRITE && op->flags == 0)) && length && off <= damage.rewritten;
-    if (continues) damage.rewritten = max_u64(damage.rewritten, off + length);
-    bool whole = (continues || sets_size(op)) && damage.rewritten >= reply->attr.size;
-    if (whole || (!damage.contents && changes_attributes(op))) {
+    struct kept kept;
+    if (!load(c->losses.damaged, key_of(&ino), &kept)) return;
+    uint64_t *rewritten = &kept.mark.detail;
+    bool continues = (copies || (op->code == KV_WRITE && op->flags == 0)) && length && off <= *rewritten;
+    if (continues) *rewritten = max_u64(*rewritten, off + length);
+    bool whole = (continues || sets_size(op)) && *rewritten >= reply->attr.size;
+    if (whole || (kept.mark.kind == CACHE_MARK_ATTRIBUTES && changes_attributes(op))) {
         cache__forget_damage(c, ino);
-    } else {
-        save_damage(c, ino, &damage);
+    } else if (continues) {
+        cache_mark(c, kept.mark, 0);
     }
-}
-
-/* ---- handing over to another process on this machine ---- */
-
-static void save_rows(const struct omap *map, struct buf *out)
-{
-    struct omap_iter it;
-    put_u64(out, omap_count(map));
-    for (omap_seek(&it, map, slice_str("")); it.valid; omap_next(&it)) {
-        put_bytes(out, omap_iter_key(&it));
-        put_bytes(out, omap_iter_value(&it));
-    }
-}
-
-static void load_rows(struct omap *map, size_t key_bytes, size_t value_bytes, struct reader *in)
-{
-    for (uint64_t n = get_u64(in); n > 0 && !in->bad; n--) {
-        struct slice key = get_bytes(in, key_bytes);
-        struct slice value = get_bytes(in, value_bytes);
-        if (!in->bad) omap_put(map, key, value);
-    }
-}
-
-void cache_save_losses(const struct cache *c, struct buf *out)
-{
-    put_u8(out, c->losses.unreported);
-    save_rows(c->losses.unsynced, out);
-    save_rows(c->losses.damaged, out);
-    save_rows(c->losses.below, out);
-}
-
-void cache_load_losses(struct cache *c, struct reader *in)
-{
-    c->losses.unreported = get_u8(in);
-    load_rows(c->losses.unsynced, sizeof(uint64_t), 0, in);
-    load_rows(c->losses.damaged, sizeof(uint64_t), sizeof(struct damage), in);
-    load_rows(c->losses.below, sizeof(struct below), 0, in);
 }

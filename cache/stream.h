@@ -64,8 +64,7 @@ struct stream {
 
 /* What remains of changes that were not applied. */
 struct losses {
-    bool unreported;
-    struct omap *unsynced; /* the affected inodes whose loss no sync of that inode has reported */
+    struct omap *unsynced; /* the affected inodes whose loss no sync of that inode has reported, and 0 for any sync */
     struct omap *damaged;  /* the affected files that have not been written again */
     struct omap *below;    /* for each directory, what has been affected in or below it */
     struct list rescues;   /* struct rescue */
@@ -100,6 +99,8 @@ void cache__losses_init(struct cache *c);
 void cache__losses_free(struct cache *c);
 /* Reports that the uncommitted changes will not be applied, and starts their rescue. */
 void cache__lose_changes(struct cache *c, const char *reason);
+/* Whether the next sync of any inode has a loss to report. */
+bool cache__loss_unreported(const struct cache *c);
 /* Whether a sync of the inode has a loss to report. The loss then counts as reported. */
 bool cache__take_loss(struct cache *c, uint64_t ino);
 /* A damaged file must not be renamed or linked, because it could replace a good one. */
@@ -112,7 +113,7 @@ bool cache__above_loss(const struct cache *c, uint64_t dir);
 bool cache__take_incomplete(struct cache *c, uint64_t dir);
 /* A damaged file that was in or below the directory, or 0. It may have been removed. Call the previous one first. */
 uint64_t cache__damaged_below(struct cache *c, uint64_t dir);
-/* Notes a successful change of this mount, which may have repaired a damaged file. */
+/* Notes a committed change of this mount, which may have repaired a damaged file. */
 void cache__note_rewrite(struct cache *c, const struct kv_op *op, const struct kv_reply *reply);
 
 /* ---- rescue.c ---- */

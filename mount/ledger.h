@@ -9,12 +9,15 @@
 
 #define LEDGER_HEADER_BYTES 65536u /* a multiple of every page size */
 
-/* A SLOT_CLOSED is a file that was closed before its last change was committed. */
-enum slot_kind { SLOT_FREE, SLOT_FILE, SLOT_DIRECTORY, SLOT_HOLDER, SLOT_FORMER_HOLDER, SLOT_CLOSED };
+/* A SLOT_CLOSED is a file with an uncommitted change that no open handle records. A SLOT_MARK is a cache_mark. */
+enum slot_kind { SLOT_FREE, SLOT_FILE, SLOT_DIRECTORY, SLOT_HOLDER, SLOT_FORMER_HOLDER, SLOT_CLOSED, SLOT_MARK };
 
 struct slot {
-    uint64_t target; /* the node id of a file or directory; the handle of a lock holder */
-    uint64_t change; /* of a file: the write-back number of the last change through this handle */
+    uint64_t target; /* the node id of a file or directory; the handle of a lock holder; the inode of a mark */
+    union {
+        uint64_t change; /* of a file: the write-back number of the last change through this handle */
+        uint64_t detail; /* of a mark */
+    };
     uint32_t generation;
     uint32_t pid; /* of a holder */
     uint8_t kind;
@@ -22,7 +25,8 @@ struct slot {
     bool fenced;       /* the file was open when the mount lost its locks or its changes */
     bool lost_changes; /* close(2) reports that */
     bool warned;       /* a call of the former holder has failed with EIO */
-    uint8_t unused[3];
+    uint8_t mark;      /* enum cache_mark_kind */
+    uint8_t unused[2];
 };
 
 struct ledger {
@@ -46,7 +50,9 @@ void mount__ledger_close(struct ledger *l);
 /* Returns the id. Pointers to slots become invalid. */
 uint64_t mount__slot_new(struct ledger *l, struct slot value, void *object);
 void mount__slot_free(struct ledger *l, uint64_t id);
-/* Frees the slot of a file. Its uncommitted changes stay on record until mount__ledger_committed() covers them. */
+/* Keeps a change of a file on record until mount__ledger_committed() covers it. */
+void mount__ledger_changed(struct ledger *l, uint64_t target, uint64_t change);
+/* Frees the slot of a file, but keeps its last change on record. */
 void mount__slot_close(struct ledger *l, uint64_t id);
 void mount__ledger_committed(struct ledger *l, uint64_t change);
 /* Returns NULL if the slot has been freed. */
@@ -83,7 +89,7 @@ void mount__replay(struct mount *m, struct slice request);
 /* ---- restart/saved.c. Loading sets in->bad if the input is malformed. ---- */
 
 void mount__state_save(struct mount *m, struct buf *out);
-void mount__state_load(struct mount *m, struct reader *in);
+void mount__state_load(struct mount *m, uint32_t version, struct reader *in);
 
 /* ---- restart/upgrade.c ---- */
 

@@ -1,7 +1,7 @@
 /* restart.h - lets another process take over a mount, after a crash or for an upgrade.
  *
  * The ledger is a memory file that outlives the mount process. It has three parts: the header below, a table of what is
- * open or locked (ledger.h), and during an upgrade the saved state (restart/saved.c). The first two are current
+ * open, locked or damaged (ledger.h), and in an upgrade the saved state (restart/saved.c). The first two are current
  * whenever a reply reaches the kernel, so they suffice after a crash. docs/FORMATS.md has the layout. */
 #ifndef QFS_MOUNT_RESTART_H
 #define QFS_MOUNT_RESTART_H
@@ -9,7 +9,7 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION 1u /* of all three parts */
+#define MOUNT_LEDGER_VERSION 2u /* of all three parts */
 #define MOUNT_RESTARTS_MAX   10u
 #define MOUNT_LEDGER_MEMBERS 9u
 
@@ -22,7 +22,7 @@ struct mount_ledger {
     int32_t device_fd, guard_fd, pidfile_fd;
     uint32_t slots;
     uint32_t restarts, upgrades;
-    uint32_t loss_unreported; /* the next fsync must fail */
+    uint32_t loss_unreported; /* the next fsync must fail because of a crash */
     uint64_t device;
     uint64_t root;               /* the inode of a mounted sub-directory, once it is known */
     uint64_t session;            /* the latest one */

@@ -19,7 +19,6 @@ static void fence_lost_file(void *mount, uint64_t ino)
 {
     struct mount *m = mount;
     struct node *node = mount__node_find(m, ino);
-    m->ledger.head->loss_unreported = true;
     if (!node) return;
     node->pages.version = 0;
     if (!node->handles) return;
@@ -35,6 +34,19 @@ static void note_committed(void *mount, uint64_t change)
 {
     struct mount *m = mount;
     mount__ledger_committed(&m->ledger, change);
+}
+
+static uint64_t keep_mark(void *mount, const struct cache_mark *mark)
+{
+    struct mount *m = mount;
+    struct slot slot = {.kind = SLOT_MARK, .mark = (uint8_t)mark->kind, .target = mark->ino, .detail = mark->detail};
+    return mount__slot_new(&m->ledger, slot, NULL);
+}
+
+static void drop_mark(void *mount, uint64_t id)
+{
+    struct mount *m = mount;
+    mount__slot_free(&m->ledger, id);
 }
 
 static void return_memory(void *mount) { malloc_trim(0); }
@@ -57,7 +69,9 @@ void mount__caching_init(struct mount *m, const struct mount_options *options)
                   .lost = fence_lost_file,
                   .shrunk = return_memory,
                   .locate = locate,
-                  .committed = note_committed},
+                  .committed = note_committed,
+                  .marked = keep_mark,
+                  .unmarked = drop_mark},
         .trace = options->trace,
     };
     gethostname(m->cache_config.host, CACHE_HOST_MAX);
@@ -100,13 +114,17 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
 
 void mount__note_change(const struct request *r)
 {
+    const struct kv_op *op = &r->call.op;
     struct ledger *ledger = &r->m->ledger;
     struct slot *file = mount__slot_find(ledger, r->fi.fh);
     ledger->head->changed = cache_last_change(r->m->cache);
-    if (file) file->change = ledger->head->changed;
+    if (file)
+        file->change = ledger->head->changed;
+    else if (op->code == KV_SETATTR && op->flags & FS_SET_SIZE)
+        mount__ledger_changed(ledger, op->ino, ledger->head->changed);
 }
 
-/* The cache does not know of a loss in an earlier process. */
+/* The cache does not know what a crash may have lost. */
 static void on_committed(struct kv_call *call, const struct kv_reply *reply)
 {
     static const struct kv_reply lost = {.status = -EIO};

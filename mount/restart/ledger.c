@@ -34,7 +34,8 @@ struct mount_ledger *mount_ledger_map(int fd)
 {
     struct mount_ledger head;
     if (pread(fd, &head, sizeof head, 0) != sizeof head) return NULL;
-    if (memcmp(head.magic, MAGIC, sizeof head.magic) != 0 || head.version != MOUNT_LEDGER_VERSION) return NULL;
+    if (memcmp(head.magic, MAGIC, sizeof head.magic) != 0) return NULL;
+    if (head.version < 1 || head.version > MOUNT_LEDGER_VERSION) return NULL;
     return map(fd, sizeof head, 0);
 }
 
@@ -98,11 +99,16 @@ void mount__slot_free(struct ledger *l, uint64_t id)
     put_u32(&l->free, (uint32_t)id);
 }
 
+void mount__ledger_changed(struct ledger *l, uint64_t target, uint64_t change)
+{
+    const struct slot closed = {.kind = SLOT_CLOSED, .target = target, .change = change};
+    if (change > l->head->committed) put_u64(&l->closed, mount__slot_new(l, closed, NULL));
+}
+
 void mount__slot_close(struct ledger *l, uint64_t id)
 {
     const struct slot *file = mount__slot(l, id);
-    struct slot closed = {.kind = SLOT_CLOSED, .target = file->target, .change = file->change};
-    if (closed.change > l->head->committed) put_u64(&l->closed, mount__slot_new(l, closed, NULL));
+    mount__ledger_changed(l, file->target, file->change);
     mount__slot_free(l, id);
 }
 

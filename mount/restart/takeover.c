@@ -1,6 +1,6 @@
 /* takeover.c - rebuilds a mount's state from the ledger of its predecessor.
  *
- * After a crash, the session is lost and only the open files and directories are known. The consequences are written to
+ * After a crash, the session is lost and only what is open or marked is known. The consequences are written to
  * the ledger before anything else is changed, so a second crash at any point has the same result. */
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -41,13 +41,18 @@ static void lose_changes(struct mount *m)
         head->loss_unreported = true;
         trace_error(m->trace, "write-back: the last changes before the crash may be lost; the next fsync fails");
     }
-    for (struct slot *s = m->ledger.slots; s < m->ledger.slots + m->ledger.count; s++) {
+    for (uint32_t i = 0; i < m->ledger.count; i++) {
+        struct slot *s = &m->ledger.slots[i];
         if ((s->kind != SLOT_FILE && s->kind != SLOT_CLOSED) || s->change <= head->committed) continue;
-        cache_mark_damaged(m->cache, mount__inode_of(s->target));
-        if (s->kind == SLOT_CLOSED) continue;
-        s->fenced = s->lost_changes = true;
-        trace_error(m->trace, "write-back: changes to the open file with inode %llu may be lost; it must be reopened",
-                    (unsigned long long)s->target);
+        uint64_t ino = mount__inode_of(s->target);
+        if (s->kind == SLOT_FILE) {
+            s->fenced = s->lost_changes = true;
+            trace_error(m->trace,
+                        "write-back: changes to the open file with inode %llu may be lost; it must be reopened",
+                        (unsigned long long)ino);
+        }
+        cache_mark(m->cache, (struct cache_mark){CACHE_MARK_CONTENTS, ino, 0}, 0);
+        cache_mark(m->cache, (struct cache_mark){CACHE_MARK_UNSYNCED, ino, 0}, 0);
     }
 }
 
@@ -76,10 +81,20 @@ bool mount__let_unmount(fuse_req_t req, uint64_t ino)
 
 /* ---- in both cases ---- */
 
+static void restore_marks(struct mount *m)
+{
+    for (uint32_t i = 0; i < m->ledger.count; i++) {
+        const struct slot *s = &m->ledger.slots[i];
+        if (s->kind != SLOT_MARK) continue;
+        cache_mark(m->cache, (struct cache_mark){s->mark, s->target, s->detail}, mount__slot_id(&m->ledger, i));
+    }
+}
+
 /* The new cache numbers its changes from the start. */
 static void reset_change_numbers(struct ledger *l)
 {
-    for (uint32_t i = 0; i < l->count; i++) l->slots[i].change = 0;
+    for (uint32_t i = 0; i < l->count; i++)
+        if (l->slots[i].kind != SLOT_MARK) l->slots[i].change = 0;
     l->head->changed = 0;
     l->head->committed = 0;
 }
@@ -98,7 +113,7 @@ static void restore_slots(struct mount *m)
 
 /* ---- after an upgrade ---- */
 
-static void load_saved_state(struct mount *m)
+static void load_saved_state(struct mount *m, uint32_t version)
 {
     struct ledger *l = &m->ledger;
     struct buf saved = {0};
@@ -108,7 +123,7 @@ static void load_saved_state(struct mount *m)
     l->head->saved_size = 0;
     l->head->upgrades++;
     struct reader in = reader_of(buf_slice(&saved));
-    mount__state_load(m, &in);
+    mount__state_load(m, version, &in);
     m->upgrade.replaying = true;
     while (reader_left(&in) && !in.bad) mount__replay(m, get_slice32(&in));
     m->upgrade.replaying = false;
@@ -123,10 +138,13 @@ void mount__take_over(struct mount *m)
 {
     struct mount_ledger *head = m->ledger.head;
     bool crashed = head->saved_size == 0;
+    uint32_t version = head->version;
+    head->version = MOUNT_LEDGER_VERSION; /* The guard is of this program by now. */
     if (head->root) {
         m->root.ino = head->root;
         cache_set_root(m->cache, head->root);
     }
+    restore_marks(m);
     if (crashed) {
         check(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0);
         lose_locks(m);
@@ -137,5 +155,5 @@ void mount__take_over(struct mount *m)
     if (crashed)
         distrust_pages(m);
     else
-        load_saved_state(m);
+        load_saved_state(m, version);
 }

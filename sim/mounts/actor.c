@@ -176,7 +176,7 @@ void sim__actor_start(struct actor *a)
     memset(a->loans, 0, sizeof a->loans);
     memset(a->dirs, 0, sizeof a->dirs);
     memset(a->files, 0, sizeof a->files);
-    a->config.hooks = (struct cache_hooks){a, on_invalidate, on_lost, on_shrunk, NULL, NULL};
+    a->config.hooks = (struct cache_hooks){.arg = a, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
     a->config.trace = &c->trace;
     a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
     if (prng_chance(&w->rng, 85)) kv_client_read_nearby(a->client, prng_chance(&w->rng, 70) ? 0 : SMALL_READ);

@@ -22,13 +22,36 @@ static bool on_invalidate(void *arg, uint64_t ino) { return true; }
 static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
 static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
 
+static uint64_t on_marked(void *arg, const struct cache_mark *mark)
+{
+    struct party *p = arg;
+    buf_append(&p->marks, mark, sizeof *mark);
+    return p->marks.n / sizeof *mark;
+}
+
+static void on_unmarked(void *arg, uint64_t id)
+{
+    struct cache_mark *mark = (struct cache_mark *)((struct party *)arg)->marks.p + id - 1;
+    assert_int_not_equal(mark->ino, UINT64_MAX);
+    mark->ino = UINT64_MAX;
+}
+
+void rig_pass_marks(const struct party *from, struct party *to)
+{
+    const struct cache_mark *marks = (const struct cache_mark *)from->marks.p;
+    for (size_t i = 0; i < from->marks.n / sizeof *marks; i++)
+        if (marks[i].ino != UINT64_MAX) cache_mark(to->cache, marks[i], 0);
+}
+
 static void join(struct party *p, struct sim_cluster *c, unsigned number, struct cache_config config)
 {
     const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
     struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
     if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
-    config.hooks = (struct cache_hooks){p, on_invalidate, on_lost, on_shrunk, NULL, NULL};
+    config.hooks = (struct cache_hooks){.arg = p, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
+    config.hooks.marked = on_marked;
+    config.hooks.unmarked = on_unmarked;
     config.blocks = (struct cache_allocator){block_alloc, block_free};
     p->client = kv_client_new(sim_net_door(c->net, p->proc), sim_clock(c->world, p->proc), &client);
     p->cache = cache_new(sim_clock(c->world, p->proc), p->client, &config);
@@ -65,6 +88,7 @@ static void leave(struct party *p)
     cache_free(p->cache);
     kv_client_free(p->client);
     buf_free(&p->data);
+    buf_free(&p->marks);
 }
 
 void rig_stop(struct rig *rig)

@@ -23,6 +23,7 @@ struct party {
     uint64_t started, took_ns;
     bool borrows_names, name_lent;
     unsigned lost_inodes, shrinks;
+    struct buf marks; /* struct cache_mark; inode UINT64_MAX if it has been dropped */
 };
 
 struct rig {
@@ -39,6 +40,8 @@ void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
 void rig_start_writers(struct rig *rig);
 void rig_stop(struct rig *rig);
 void rig_pause(struct party *p, bool paused);
+/* Gives a mount the marks that a successor of the other one would find. */
+void rig_pass_marks(const struct party *from, struct party *to);
 /* Resizes each disk so that it has this much free space. */
 void rig_leave_free(struct rig *rig, uint64_t bytes);
 

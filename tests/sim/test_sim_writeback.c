@@ -328,22 +328,47 @@ static void the_first_rename_of_an_incomplete_directory_fails(void **state)
 static void a_successor_knows_what_is_damaged(void **state)
 {
     struct scene s;
-    struct buf saved = {0};
     start(&s);
     append_locally(&s.r.a, s.file, "+mine");
     conflict(&s);
     assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
     assert_int_equal(rig_call(&s.r.a, overwriting(s.file, 0, "abc")), 0);
     assert_int_equal(rig_call(&s.r.a, SYNC), 0);
-    cache_save_losses(s.r.a.cache, &saved);
-    struct reader in = reader_of(buf_slice(&saved));
-    cache_load_losses(s.r.b.cache, &in);
-    assert_true(reader_done(&in));
+    rig_pass_marks(&s.r.a, &s.r.b);
+    assert_int_equal(rig_call(&s.r.b, (struct kv_op){.ino = s.file}), -EIO);
+    assert_int_equal(rig_call(&s.r.b, (struct kv_op){.ino = s.file}), 0);
     assert_int_equal(rig_call(&s.r.b, renaming(FS_ROOT_INO, "d", "live")), -EIO);
     assert_int_equal(rig_call(&s.r.b, renaming(s.dir, "f", "good")), -EIO);
     assert_int_equal(rig_call(&s.r.b, overwriting(s.file, 3, "def")), 0);
     assert_int_equal(rig_call(&s.r.b, renaming(FS_ROOT_INO, "d", "live")), 0);
-    buf_free(&saved);
+    rig_stop(&s.r);
+}
+
+static void a_successor_reports_a_loss_that_no_sync_has_reported(void **state)
+{
+    struct scene s;
+    start(&s);
+    append_locally(&s.r.a, s.file, "+mine");
+    conflict(&s);
+    sim_sleep(s.r.cluster, 3000);
+    assert_counts(&s, 0, 1);
+    rig_pass_marks(&s.r.a, &s.r.b);
+    assert_int_equal(rig_call(&s.r.b, SYNC), -EIO);
+    assert_int_equal(rig_call(&s.r.b, SYNC), 0);
+    rig_stop(&s.r);
+}
+
+/* A crash could undo a repair that is only in memory, and the mark would be gone. */
+static void a_repair_is_committed_before_it_removes_the_mark(void **state)
+{
+    struct scene s;
+    start(&s);
+    append_locally(&s.r.a, s.file, "x");
+    cache_mark(s.r.a.cache, (struct cache_mark){CACHE_MARK_CONTENTS, s.file, 0}, 0);
+    assert_int_equal(rig_call(&s.r.a, (struct kv_op){.code = KV_SETATTR, .ino = s.file, .flags = FS_SET_SIZE}), 0);
+    assert_int_equal(cache_stats(s.r.a.cache).uncommitted_bytes, 0);
+    rig_pass_marks(&s.r.a, &s.r.b);
+    assert_int_equal(rig_call(&s.r.b, renaming(s.dir, "f", "good")), 0);
     rig_stop(&s.r);
 }
 
@@ -447,6 +472,8 @@ int main(void)
         cmocka_unit_test(a_directory_cannot_be_renamed_while_it_holds_a_damaged_file),
         cmocka_unit_test(the_first_rename_of_an_incomplete_directory_fails),
         cmocka_unit_test(a_successor_knows_what_is_damaged),
+        cmocka_unit_test(a_successor_reports_a_loss_that_no_sync_has_reported),
+        cmocka_unit_test(a_repair_is_committed_before_it_removes_the_mark),
         cmocka_unit_test(a_file_whose_removal_was_lost_is_saved_by_the_next_rescue),
         cmocka_unit_test(a_rescue_follows_a_synchronous_rename),
         cmocka_unit_test(a_rescue_outlives_the_directory_that_the_mount_shows),

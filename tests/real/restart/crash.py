@@ -94,11 +94,29 @@ class Restart(Served):
             os.close(fd)
             self.assertGreater(self.stat("uncommitted_bytes"), 0)
             self.crash()
-        self.assert_fails(errno.EIO, os.rename, temporary, good)
+        for event in lambda: None, self.crash, lambda: self.upgrade().check_returncode(), self.crash:
+            event()
+            self.assert_fails(errno.EIO, os.rename, temporary, good)
+            self.assert_fails(errno.EIO, os.link, temporary, self.top / "link")
         self.assertEqual(good.read_bytes(), b"good")
-        temporary.write_bytes(b"written again")
-        temporary.rename(good)
         self.assert_fails(errno.EIO, os.fsync, self.open("good"))
+        os.fsync(self.open("good"))
+        self.assert_fails(errno.EIO, os.fsync, self.open("temporary"))
+        temporary.write_bytes(b"written again")
+        os.fsync(self.open("temporary"))
+        self.crash()
+        temporary.rename(good)
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_file_that_was_cut_by_name_replaces_nothing(self):
+        fd = self.open("temporary")
+        wait_until(lambda: os.write(fd, b".") and self.stat("exclusive_leases"))
+        os.fsync(fd)
+        with frozen_nodes():
+            os.truncate(self.top / "temporary", 0)
+            self.assertGreater(self.stat("uncommitted_bytes"), 0)
+            self.crash()
+        self.assert_fails(errno.EIO, os.rename, self.top / "temporary", self.top / "good")
 
     def test_appends_under_load(self):
         """A failed append may have happened, but only once and before the next one."""
@@ -117,10 +135,12 @@ class Restart(Served):
 
         writer = threading.Thread(target=append, daemon=True)
         writer.start()
-        for _ in range(5):
+        for last in False, False, False, False, True:
             count = len(done)
             wait_until(lambda: len(done) > count + 10)
-            self.crash()
+            with frozen_nodes() if last else contextlib.nullcontext():
+                wait_until(lambda: not last or self.stat("waiting_requests"))
+                self.crash()
         stop.set()
         writer.join()
         stored = [int(line) for line in (self.other / "log").read_text().split()]

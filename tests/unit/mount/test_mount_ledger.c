@@ -1,7 +1,7 @@
-/* test_mount_ledger.c - the ledger's table, and a ledger that an earlier program wrote in an upgrade.
+/* test_mount_ledger.c - the ledger's table, and the ledgers that programs of each version wrote in an upgrade.
  *
- * The mount of the fixture had the directory "dir" and two files open. "locked" had an flock and a waiter for it, and
- * the other file had been unlinked. */
+ * The mount of each fixture had the directory "dir" and two files open. "locked" had an flock and a waiter for it, and
+ * the other file had been unlinked. A write to "dir/damaged" had been rescued, and no fsync had reported that. */
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,11 +18,11 @@
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 
-static const char *fixture_path;
+static char **fixture_paths; /* by version */
 
-static int copy_fixture(void)
+static int copy_fixture(uint32_t version)
 {
-    int in = open(fixture_path, O_RDONLY), out = memfd_create("fixture", 0);
+    int in = open(fixture_paths[version], O_RDONLY), out = memfd_create("fixture", 0);
     assert_true(in >= 0 && sendfile(out, in, NULL, MIB) > 0);
     close(in);
     return out;
@@ -72,7 +72,7 @@ static void test_a_closed_file_stays_until_its_changes_are_committed(void **stat
 
 static void test_a_newer_version_is_refused(void **state)
 {
-    int fd = copy_fixture();
+    int fd = copy_fixture(1);
     const uint32_t version = MOUNT_LEDGER_VERSION + 1;
     assert_int_equal(pwrite(fd, &version, sizeof version, offsetof(struct mount_ledger, version)), sizeof version);
     assert_null(mount_ledger_map(fd));
@@ -111,12 +111,23 @@ static void check_loaded(struct mount *m)
     assert_int_equal(waiters, 1);
 }
 
-static void test_version_1_loads(void **state)
+static void check_marks(struct mount *m)
+{
+    uint64_t dir = child_of_root(m, "dir")->ino, file_of[CACHE_MARK_BELOW + 1] = {0};
+    for (const struct slot *s = m->ledger.slots; s < m->ledger.slots + m->ledger.count; s++)
+        if (s->kind == SLOT_MARK && s->target) file_of[s->mark] = s->target == dir ? s->detail : s->target;
+    assert_int_equal(count_slots(&m->ledger, SLOT_MARK), 4); /* with the one for any fsync */
+    assert_int_not_equal(file_of[CACHE_MARK_CONTENTS], 0);
+    assert_int_equal(file_of[CACHE_MARK_UNSYNCED], file_of[CACHE_MARK_CONTENTS]);
+    assert_int_equal(file_of[CACHE_MARK_BELOW], file_of[CACHE_MARK_CONTENTS]);
+}
+
+static void load_fixture(uint32_t version)
 {
     struct io_loop *loop = io_loop_new();
     struct mount m = {.clock = io_clock(loop)};
     struct buf saved = {0};
-    int fd = copy_fixture();
+    int fd = copy_fixture(version);
     m.client = kv_client_new(io_net(loop), m.clock, &(struct kv_client_config){0});
     mount__ledger_open(&m.ledger, fd);
     mount__requests_init(&m);
@@ -124,6 +135,7 @@ static void test_version_1_loads(void **state)
     mount__caching_init(&m, &(struct mount_options){0});
     m.cache = cache_new(m.clock, m.client, &m.cache_config);
     mount__locks_start(&m);
+    assert_int_equal(m.ledger.head->version, version);
     assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 3);
     assert_int_equal(count_slots(&m.ledger, SLOT_DIRECTORY), 1);
     assert_int_equal(count_slots(&m.ledger, SLOT_HOLDER), 1);
@@ -132,9 +144,10 @@ static void test_version_1_loads(void **state)
     size_t size = m.ledger.head->saved_size;
     assert_int_equal(pread(fd, buf_extend(&saved, size), size, mount__ledger_end(&m.ledger)), size);
     struct reader in = reader_of(buf_slice(&saved));
-    mount__state_load(&m, &in);
+    mount__state_load(&m, version, &in);
     assert_true(get_slice32(&in).n && get_slice32(&in).n && reader_done(&in)); /* the waiter and the upgrade */
     check_loaded(&m);
+    check_marks(&m);
 
     mount__locks_free(&m);
     assert_int_equal(count_slots(&m.ledger, SLOT_HOLDER), 0);
@@ -148,14 +161,20 @@ static void test_version_1_loads(void **state)
     close(fd);
 }
 
+static void test_every_version_loads(void **state)
+{
+    for (uint32_t version = 1; version <= MOUNT_LEDGER_VERSION; version++) load_fixture(version);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_successor_sees_the_live_slots),
         cmocka_unit_test(test_a_closed_file_stays_until_its_changes_are_committed),
         cmocka_unit_test(test_a_newer_version_is_refused),
-        cmocka_unit_test(test_version_1_loads),
+        cmocka_unit_test(test_every_version_loads),
     };
-    fixture_path = argv[1];
+    check(argc == MOUNT_LEDGER_VERSION + 1);
+    fixture_paths = argv;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
