@@ -119,9 +119,12 @@ class Upgrade(Served):
         self.assertEqual(self.stat("upgrades"), 1)
 
     def test_outage(self):
-        fd = self.open("file")
+        """Only the writer has the file open, because on Linux 6.1 a close waits for a write in progress."""
+        with open(self.top / "file", "w") as file:
+            writer = self.start("dd", "conv=fsync", "status=none", stdin=subprocess.PIPE, stdout=file)
         with frozen_nodes():
-            writer = self.start("dd", "if=/dev/zero", "count=1", "conv=fsync", "status=none", stdout=fd)
+            writer.stdin.write(b"data")
+            writer.stdin.close()
             wait_until(lambda: self.stat("waiting_requests"))
             self.assert_refused("waiting")
         self.assertEqual(writer.wait(60), 0)
