@@ -1,11 +1,15 @@
 /* private.c - see private.h.
  *
  * A worker fetches each shipped file once, into a cache in its directory. A task gets its own copy of a small file and
- * a hard link to a large one. If a task changes a linked file, the next task fetches it again. */
+ * a hard link to a large one. If a task changes a linked file, the next task fetches it again.
+ *
+ * Most tasks leave their TMPDIR empty. It is then renamed for the next task, which costs much less than a new one. */
 #include "mr/task/private.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -81,7 +85,8 @@ int mr__private_enter(struct private_dirs *p, const struct job *j, const char *d
     *p = (struct private_dirs){.job = *j, .previous_directory = -1};
     if (!mr__job_has_user_code(j)) return 0;
     p->tmp = mr__strf("%s/%s-tmp", dir, name);
-    int rc = make_directory(p->tmp, why);
+    p->spare = mr__strf("%s/spare-tmp", dir);
+    int rc = rename(p->spare, p->tmp) == 0 ? 0 : make_directory(p->tmp, why);
     if (rc < 0) return rc;
     set_variable(p, "TMPDIR", p->tmp);
     if (j->files.count == 0) return 0;
@@ -105,6 +110,17 @@ static void remove_directory(char *path)
     free(path);
 }
 
+static bool is_as_new(const char *path)
+{
+    struct stat st;
+    DIR *dir = lstat(path, &st) == 0 && st.st_mode == (S_IFDIR | S_IRWXU) ? opendir(path) : NULL;
+    if (!dir) return false;
+    unsigned names = 0;
+    while (names <= 2 && readdir(dir)) names++;
+    closedir(dir);
+    return names == 2;
+}
+
 void mr__private_leave(struct private_dirs *p)
 {
     while (p->variables_n) {
@@ -120,6 +136,10 @@ void mr__private_leave(struct private_dirs *p)
         (void)!fchdir(p->previous_directory);
         close(p->previous_directory);
     }
-    remove_directory(p->tmp);
+    if (p->tmp && is_as_new(p->tmp) && rename(p->tmp, p->spare) == 0)
+        free(p->tmp);
+    else
+        remove_directory(p->tmp);
+    free(p->spare);
     remove_directory(p->work);
 }

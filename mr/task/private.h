@@ -10,6 +10,7 @@
 struct private_dirs {
     struct job job;   /* a shallow copy, whose `cwd` is the task's */
     char *tmp, *work; /* NULL: not made */
+    char *spare;      /* where an unused `tmp` waits for the next task */
     int previous_directory;
     struct private_variable {
         const char *name;

@@ -170,6 +170,11 @@ class Directories(WorkerCase):
             self.assertEqual(len(directories), 5, directories)
             self.assertFalse(any(map(os.path.exists, directories)))
 
+    def test_a_tmpdir_is_reused_only_if_it_is_unchanged(self):
+        for change in ":", 'chmod 755 "$TMPDIR"', 'touch "$TMPDIR/.x"':
+            self.job("--map", f'stat -c %a "$TMPDIR"; ls -A "$TMPDIR"; {change}', "--reducers=0", how="--local")
+            self.assertEqual(lines(), {"700"})
+
     def test_tasks_do_not_share_shipped_files(self):
         write("lib/map", "#!/bin/sh\nls; cat small; wc -c <large; echo x | tee scratch >>small; echo x >>large\n")
         write("small", "original\n")
