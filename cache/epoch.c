@@ -8,8 +8,8 @@
 #include "cache/state.h"
 
 #define REOPEN_NS (1 * NS_PER_S) /* after the store has refused to open an epoch */
-#define TIMING_NS                                                                                                      \
-    (KV_LEASE_POLL_NS / 2) /* between a writer's immediate polls, which bound the leader's clock tightly */
+/* The time between a writer's immediate polls, which bound the leader's clock tightly. */
+#define TIMING_NS (KV_LEASE_POLL_NS / 2)
 
 void cache__epoch_close(struct cache *c)
 {
