@@ -65,6 +65,11 @@ static void copy_object(struct undelete *u, struct backup__member *member, struc
         u->job->progress.bytes += attr->size;
     }
     if (!member->hard_link) backup__inode_restore(inode, member, false);
+    if (backup__member_is_volume(member))
+        backup__warn(u->job,
+                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get a volume, create one and "
+                                 "name it with --to",
+                     backup__text(&u->shown));
     if (S_ISDIR(attr->mode)) return open_directory(u, inode, member, false);
     if (!member->hard_link && attr->nlink > 1 && backup__pipeline_drain(&u->pipeline) == 0) {
         uint64_t ino = backup__inode_number(inode);

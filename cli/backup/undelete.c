@@ -118,9 +118,11 @@ static int restore(struct command *c)
     return 0;
 }
 
+static void print_warning(struct backup_job *job, const char *text) { fail(0, "warning: %s", text); }
+
 int cmd_undelete(int argc, char **argv)
 {
-    struct command c = {.job.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct command c = {.job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = print_warning}};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
     if (code) return code;
