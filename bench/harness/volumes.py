@@ -10,8 +10,6 @@ from .report import markdown
 from .system import Settings, run
 from .workloads import timed
 
-MODES = ("default", "writeback")
-
 
 def untar(root: Path, settings: Settings, mode: str, in_volume: bool, whole: bool) -> float:
     system = Quorumfs(mode, root / "cluster", settings)
@@ -21,6 +19,8 @@ def untar(root: Path, settings: Settings, mode: str, in_volume: bool, whole: boo
         target.mkdir()
         if in_volume:
             run(system.program, "volume", "create", target, "--size", "100G", "--files", 10_000_000)
+        system.unmount(system.point)        # Creating the volume has recalled leases, which a plain directory keeps.
+        system.mount(system.point)
         if not whole:
             target = root / "subdir"
             target.mkdir(exist_ok=True)
@@ -35,7 +35,7 @@ def untar(root: Path, settings: Settings, mode: str, in_volume: bool, whole: boo
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     rows = [["Mode", "Mount", "Directory, s", "Volume, s", "Speed in the volume"]]
-    for mode in MODES:
+    for mode in args.systems:
         for label, whole in (("the whole cluster", True), ("the directory", False)):
             samples: Samples = collections.defaultdict(list)
             for name in ["plain", "volume"] * (args.rounds or 5):
