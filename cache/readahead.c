@@ -4,12 +4,12 @@
  * stays in the cache only when it is read for the second time. */
 #include "cache/state.h"
 
-#define WINDOW_MAX   (3 * CACHE_BLOCK)
-#define RECORDS_MAX  64u /* runs of a strided series that are read ahead */
-#define ACTIVE_NS    (1 * NS_PER_S)
-#define LARGE_FILE   ((uint64_t)32 * MIB)            /* A run in a larger file is a stream beyond its first block. */
-#define TRAIL        CACHE_BLOCK                     /* stays behind a stream, for reads that arrive out of order */
-#define DROP_SPAN    (KV_DATA_MAX + 2 * CACHE_BLOCK) /* more than one read and one range together */
+#define WINDOW_MAX  (3 * CACHE_BLOCK)
+#define RECORDS_MAX 64u /* runs of a strided series that are read ahead */
+#define ACTIVE_NS   (1 * NS_PER_S)
+#define LARGE_FILE  ((uint64_t)32 * MIB)            /* A run in a larger file is a stream beyond its first block. */
+#define TRAIL       CACHE_BLOCK                     /* stays behind a stream, for reads that arrive out of order */
+#define DROP_SPAN   (KV_DATA_MAX + 2 * CACHE_BLOCK) /* more than one read and one range together */
 
 struct reading {
     struct cache *cache;
