@@ -4,22 +4,23 @@
 
 uint64_t cache_last_change(const struct cache *c) { return c->stream.last_change; }
 
-static bool is_settled(const struct cache *c, uint64_t change)
+static bool is_settled(const struct cache *c, uint64_t change, uint64_t loans_end)
 {
-    return c->stream.committed >= change && list_empty(&c->losses.rescues) && c->now >= c->kernel.clear_at;
+    return c->stream.committed >= change && list_empty(&c->losses.rescues) && c->now >= loans_end;
 }
 
+/* Attributes are still lent during this step, so their loans might never all end. */
 bool cache_prepare_pause(struct cache *c, uint64_t change)
 {
     cache__enter(c)->kernel.names_after = UINT64_MAX;
-    return is_settled(c, change);
+    return is_settled(c, change, c->kernel.names_until);
 }
 
 bool cache_pause(struct cache *c)
 {
     cache__enter(c)->paused = true;
     cache__epoch_close(c);
-    return c->epoch.state == EPOCH_NONE && is_settled(c, c->stream.last_change);
+    return c->epoch.state == EPOCH_NONE && is_settled(c, c->stream.last_change, c->kernel.clear_at);
 }
 
 void cache_unpause(struct cache *c)

@@ -36,7 +36,7 @@ bool cache_lend_name(struct cache *c, const struct fs_attr *attr)
     if (!e) return false;
     bool still_busy = c->now + LOAN_NS < e->loan.name_until + CACHE_KERNEL_NS + RENEW_NS;
     if (!still_busy && cache__burst(&e->loan.lookups, c->now, CACHE_KERNEL_NS) < BUSY_LOOKUPS) return false;
-    c->kernel.clear_at = e->loan.name_until = c->now + LOAN_NS;
+    c->kernel.clear_at = c->kernel.names_until = e->loan.name_until = c->now + LOAN_NS;
     return true;
 }
 

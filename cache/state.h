@@ -154,6 +154,7 @@ struct requests {
 struct kernel {
     struct list lent;     /* entries, oldest loan first */
     uint64_t clear_at;    /* when every loan that cannot be invalidated has run out */
+    uint64_t names_until; /* when every loan of a name has run out */
     uint64_t names_after; /* No names are lent for a while after another client had to wait for one. */
     uint64_t lendable;    /* the inode in the local reply that is being delivered */
     bool lending;

@@ -18,7 +18,7 @@ static void block_free(void *block, size_t bytes)
     free(block);
 }
 
-static bool on_invalidate(void *arg, uint64_t ino) { return true; }
+static bool on_invalidate(void *arg, uint64_t ino) { return !((struct party *)arg)->keeps_attributes; }
 static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
 static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
 
@@ -116,6 +116,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     p->busy = false;
     p->took_ns = sim_now(p->cluster->world) - p->started;
     p->reply = *reply;
+    p->attributes_lent = p->keeps_attributes && cache_lend_attr(p->cache, &reply->attr);
     p->name_lent = p->borrows_names && cache_lend_name(p->cache, &reply->attr);
     buf_clear(&p->data);
     put_bytes(&p->data, reply->data);

@@ -22,6 +22,9 @@ struct party {
     struct buf data;
     uint64_t started, took_ns;
     bool borrows_names, name_lent;
+
+    /* The kernel borrows attributes, and no notification takes them back. */
+    bool keeps_attributes, attributes_lent;
     unsigned lost_inodes, shrinks;
     struct buf marks; /* struct cache_mark; inode UINT64_MAX if it has been dropped */
 };

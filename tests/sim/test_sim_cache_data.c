@@ -228,6 +228,25 @@ static void recalls_in_a_directory_release_only_its_children(void **state)
     rig_stop(&r);
 }
 
+static void a_busy_program_does_not_delay_a_pause_for_ever(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", MIB);
+    r.a.keeps_attributes = true;
+    for (unsigned i = 0; i < 30; i++) {
+        assert_int_equal(rig_call(&r.a, (struct kv_op){.code = KV_GETATTR, .ino = f.ino}), 0);
+        assert_true(r.a.attributes_lent);
+        assert_int_equal(rig_call(&r.a, (struct kv_op){.code = KV_WRITE, .ino = f.ino, .data = slice_str("x")}), 0);
+        sim_sleep(r.cluster, 100);
+    }
+    assert_true(cache_prepare_pause(r.a.cache, cache_last_change(r.a.cache)));
+    assert_false(cache_pause(r.a.cache));
+    sim_sleep(r.cluster, 1500);
+    assert_true(cache_pause(r.a.cache));
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +259,7 @@ int main(void)
         cmocka_unit_test(a_cancelled_change_leaves_the_cache_in_place),
         cmocka_unit_test(a_cancelled_change_is_not_repeated_after_a_recall),
         cmocka_unit_test(recalls_in_a_directory_release_only_its_children),
+        cmocka_unit_test(a_busy_program_does_not_delay_a_pause_for_ever),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
