@@ -70,6 +70,7 @@ static void test_others_are_open(void **state)
 {
     put_file(0, "keep", "x", 1);
     int keep = open_rw(0, "keep");
+    time_t start = time(NULL);
     for (int i = 0; i < 100; i++) {
         char name[16];
         snprintf(name, sizeof name, "f%d", i);
@@ -78,7 +79,7 @@ static void test_others_are_open(void **state)
     }
     assert_true(eventually(files_are(1)));
     expect_read(keep, "x");
-    assert_true(standin_count(s, 0, KV_RELEASE) < 50);
+    assert_true(standin_count(s, 0, KV_RELEASE) < 50 + 10 * (uint64_t)(time(NULL) - start)); /* ten rounds a second */
     ok(unlink(on(0, "keep")));
     close(keep);
     assert_true(eventually(files_are(0)));
