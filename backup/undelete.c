@@ -18,7 +18,7 @@ struct undelete {
     uint64_t tag;
     struct buf from, to;
     struct buf stack;    /* struct directory, from the root down to the current one */
-    struct buf skipped;  /* a directory of the snapshot whose name now belongs to something else, and a slash */
+    struct buf skipped;  /* a directory of the snapshot whose name now belongs to something else */
     struct buf shown;    /* the path in the current tree of the object being restored */
     struct omap *copies; /* from an inode with several names to the number of its copy */
 };
@@ -89,14 +89,13 @@ static void keep_existing(struct undelete *u, const struct backup__member *membe
     u->job->kept++;
     buf_clear(&u->skipped);
     put_bytes(&u->skipped, buf_slice(&member->path));
-    put_u8(&u->skipped, '/');
 }
 
 static void restore_object(struct undelete *u, struct backup__member *member)
 {
     struct fs_attr existing = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
     struct slice parent = buf_slice(&member->path);
-    if (u->skipped.n && parent.n > u->skipped.n && memcmp(parent.p, u->skipped.p, u->skipped.n) == 0) return;
+    if (u->skipped.n && backup__path_contains(buf_slice(&u->skipped), parent)) return;
     if (parent.n) backup__path_last(&parent);
     while (current(u)->path_length > parent.n) close_directory(u);
     buf_clear(&u->shown);
