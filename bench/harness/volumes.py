@@ -24,8 +24,7 @@ def untar(root: Path, settings: Settings, mode: str, in_volume: bool, whole: boo
         if not whole:
             target = root / "subdir"
             target.mkdir(exist_ok=True)
-            options = ["-o", "writeback"] if mode == "writeback" else []
-            run(system.program, "mount", *options, f"{system.members}:/target", target)
+            run(system.program, "mount", *system.options, f"{system.members}:/target", target)
         try:
             return timed("sh", "-ec", 'tar xf "$0" -C "$1"; sync "$1"', settings.tree, target)
         finally:
