@@ -38,6 +38,7 @@ raft_sources = files(
   'node/node_health.c',
   'node/node_members.c',
   'node/node_peer.c',
+  'node/node_report.c',
   'node/node_scrub.c',
   'node/node_scrub_repair.c',
   'node/node_snap.c',

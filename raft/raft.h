@@ -21,6 +21,7 @@ enum {
     RAFT_FRAME_ADVANCE,                 /* u64 index: asks the leader to append an entry if its log ends there */
     RAFT_FRAME_PIECE,                   /* part of a large entry that is being relayed (raft/node/relay.h) */
     RAFT_FRAME_PIECES_ACK,              /* u64 term, u64 transfer: the sender has all of its pieces */
+    RAFT_FRAME_REPORT,                  /* struct node_report, as u64 fields */
 };
 
 /* Payload, by its place in the log. */
@@ -174,6 +175,14 @@ bool node_change_done(const struct node *n, int64_t index);
 uint64_t node_members_index(const struct node *n);
 /* The configuration in effect, with the addresses in use. */
 uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MAX]);
+
+/* What each member sends to the others once a second, from node_check_space(). A new field is also listed in node_report.c. */
+struct node_report {
+    uint64_t missing_bytes;             /* live data that the member lacks */
+};
+struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
+/* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
+const struct node_report *node_member_report(struct node *n, uint64_t id);
 
 /* What this node knows about the format levels in the cluster. */
 struct node_formats {

@@ -20,7 +20,7 @@
 #define RAFT_PEERS_MAX 9            /* members, learners included */
 #define ADDR_MAX 256
 #define RAFT_MSGS_MAX 64            /* messages in one update */
-#define RAFT_ROOM_MAX (1ull << 30)  /* on a disk; more is told as that, and counts as endless */
+#define RAFT_ROOM_MAX (1ull << 30)  /* the most free space that releases up to 0.3.0 report; see room.c */
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 enum raft_kind { RAFT_NOOP = 1, RAFT_COMMAND = 2, RAFT_CONFIG = 3 };
@@ -271,6 +271,8 @@ bool raft_lease_valid(const struct raft *r, uint64_t now);
 /* Leader: so many bytes of new entries fit on enough of the others' disks for a majority with this node. UINT64_MAX where
  * there is none anyway, and until they have told. */
 uint64_t raft_room(const struct raft *r);
+/* Returns the `commit` field of an APPEND_RESP whose sender has this much free space. */
+uint64_t raft_room_encode(uint64_t bytes);
 /* Leader: if a majority without this node has more than `bytes` free, returns the voter that has most; otherwise 0. */
 uint64_t raft_heir_with_room(const struct raft *r, uint64_t bytes);
 const char *raft_role_name(enum raft_role role);

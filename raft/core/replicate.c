@@ -100,7 +100,7 @@ void raft__on_append_resp(struct raft *r, const struct raft_msg *m)
     }
     if (m->round < p->since) return;
     p->heard_at = r->now;
-    p->room = m->commit;
+    p->room = raft__room_decode(m->commit);
     p->applies = m->transfer;
     if (m->deserted && p->match >= r->terms.base) r->deserted_at = r->now; /* who needs a snapshot helps no other either */
     p->acked_round = max_u64(p->acked_round, m->round);
@@ -132,9 +132,9 @@ static uint64_t room_of(const struct raft *r, const struct raft_peer *p)
     uint64_t lacks = r->terms.last - p->match, bytes = 0;
     if (raft__is_self(r, p)) return UINT64_MAX;
     if (p->fenced || p->down || p->state == RAFT__SNAPSHOT || r->now >= p->heard_at + r->config.election_ns) return 0;
-    if (p->room == 0 || p->room > RAFT_ROOM_MAX) return UINT64_MAX;
+    if (p->room == 0 || p->room == UINT64_MAX) return UINT64_MAX;
     /* It helps when it has caught up. (And to add up what it lacks would take long.) */
-    if (p->match < r->terms.base || lacks > RAFT__ENTRIES_MAX) return 0;
+    if (p->match < r->terms.base || lacks > RAFT__ENTRIES_MAX) return p->room > RAFT_ROOM_MAX ? p->room : 0;
     if (lacks && r->config.span(r->config.span_arg, p->match + 1, r->terms.last, p->room, &bytes) < lacks) return 1;
     return p->room - min_u64(bytes, p->room - 1);
 }

@@ -1,5 +1,26 @@
-/* room.c - finds a successor for a leader whose disk is full. */
+/* room.c - the free space that followers report, and a successor for a leader whose disk is full.
+ *
+ * An acknowledgement carries one plus the free bytes. Releases up to 0.3.0 send at most FIELD_MUCH, read anything from
+ * there on as unlimited, and drop a message with a field above RAFT__NUMBER_MAX. Space beyond RAFT_ROOM_MAX is therefore
+ * counted in larger units, starting after FIELD_MUCH. */
 #include "raft/core/core_priv.h"
+
+#define FIELD_MUCH (RAFT_ROOM_MAX + 1)
+#define UNIT_BYTES 4096u
+
+uint64_t raft_room_encode(uint64_t bytes)
+{
+    if (bytes < RAFT_ROOM_MAX) return 1 + bytes;
+    return min_u64(FIELD_MUCH + 1 + (bytes - RAFT_ROOM_MAX) / UNIT_BYTES, RAFT__NUMBER_MAX);
+}
+
+uint64_t raft__room_decode(uint64_t field)
+{
+    check(field <= RAFT__NUMBER_MAX);
+    if (field < FIELD_MUCH) return field;
+    if (field == FIELD_MUCH) return UINT64_MAX;
+    return 1 + RAFT_ROOM_MAX + (field - FIELD_MUCH - 1) * UNIT_BYTES;
+}
 
 /* Returns the free space of a follower that can help to commit now, and 0 for any other member. */
 static uint64_t follower_room(const struct raft *r, const struct raft_peer *p)

@@ -116,7 +116,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
     if (up->flags & RAFT_UP_HARD) log_set_hard(n->log, &up->hard);
     for (uint32_t i = 0; i < up->nmsgs; i++) {
         struct raft_msg *m = &up->msgs[i];
-        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = 1 + min_u64(log_room(n->log), RAFT_ROOM_MAX);
+        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(log_room(n->log));
         node__send(n, m);
     }
     if (up->flags & RAFT_UP_COMMIT) {

@@ -31,6 +31,7 @@ void node_check_space(struct node *n)
     bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
     n->health.durable = log_durable(n->log);
+    node__report_send(n);
     if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
 }
 

@@ -357,6 +357,9 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_PIECES_ACK:
         node__relay_acked(p, payload);
         break;
+    case RAFT_FRAME_REPORT:
+        node__report_received(p, payload);
+        break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);
         break;
@@ -452,6 +455,7 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
     p->in = c;
     p->in_flow = (struct flow){.whole = c->moved};
     p->in_cluster = h.cluster;
+    p->report_until = 0; /* it may have lost its disk since */
     says_where(p, h.addr);
     c->cb = &in_cb;
     c->arg = p;

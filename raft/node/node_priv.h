@@ -83,6 +83,8 @@ struct peer {
         uint64_t whole, seen, at;       /* while nothing is under way in parts; as looked at last; and since when */
     } in_flow, out_flow, piece_flow;    /* of in->moved, of conn_flow(out), of relay.in->moved */
     struct node_digest told;            /* its state's, the latest it told */
+    struct node_report report;
+    uint64_t report_until;              /* when `report` is out of date */
 };
 
 /* Payload asked from a peer: for a repair, or while a snapshot is installed. */
@@ -198,6 +200,7 @@ struct node {
         unsigned blocked_checks;                /* consecutive ones without progress */
     } health;
 
+    struct node_report report;
     struct scrub scrub;
     struct relay relay;
     struct snap_in in;
@@ -283,6 +286,10 @@ uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
 
 /* node_health.c */
 void node__health_status(struct node *n, struct node_status *out);
+
+/* node_report.c */
+void node__report_send(struct node *n);
+void node__report_received(struct peer *p, struct slice payload);
 
 /* node_formats.c */
 enum format_level node__own_level(const struct node *n);

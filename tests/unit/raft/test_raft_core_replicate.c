@@ -95,6 +95,22 @@ static void test_room(void **state)
     rig_free(g);
 }
 
+static void test_room_of_large_disks(void **state)
+{
+    static const uint64_t sizes[] = {RAFT_ROOM_MAX - 1, RAFT_ROOM_MAX, 4ull << 30, 500ull << 40};
+    struct rig *g = settled(3);
+    (void)state;
+    tell_room(g, 2, 6, 0);
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        tell_room(g, 3, 6, raft_room_encode(sizes[i]) - 1);
+        assert_int_equal(raft_room(g->r), sizes[i]);
+    }
+    assert_true(rig_propose(g, 2, 100));
+    assert_int_equal(raft_room(g->r), (500ull << 40) - 200);
+    assert_in_range(raft_room_encode(UINT64_MAX), RAFT_ROOM_MAX + 1, 1ull << 45);   /* as 0.3.0 accepts it */
+    rig_free(g);
+}
+
 /* Of who is far behind nobody knows whether it will have room: writes wait for it, they are not refused. */
 static void test_room_of_who_lags(void **state)
 {
@@ -649,6 +665,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_leader_counts_itself_when_durable),
         cmocka_unit_test(test_room),
+        cmocka_unit_test(test_room_of_large_disks),
         cmocka_unit_test(test_room_of_who_lags),
         cmocka_unit_test(test_old_terms_are_not_counted),
         cmocka_unit_test(test_bad_acknowledgements),

@@ -1,0 +1,47 @@
+/* node_report.c - the status that members send each other once a second.
+ *
+ * Every member sends it to all others, so a new leader already has the reports. A report is a sequence of u64 fields.
+ * The receiver ignores fields that it does not know and reads absent ones as 0, so a field can be appended without a
+ * new format level. Releases up to 0.3.0 close the connection on an unknown frame, and are sent no reports. */
+#include "raft/node/node_priv.h"
+
+#define REPORT_VALID_NS (5 * NS_PER_S)
+
+/* The order on the wire. */
+static const size_t fields[] = {
+    offsetof(struct node_report, missing_bytes),
+};
+#define NFIELDS (sizeof fields / sizeof *fields)
+
+struct node_report *node_own_report(struct node *n) { return &n->report; }
+
+void node__report_send(struct node *n)
+{
+    uint8_t payload[NFIELDS * sizeof(uint64_t)];
+    if (n->dead || node__own_level(n) <= LEVEL_0_3) return;
+    for (size_t i = 0; i < NFIELDS; i++) {
+        uint64_t value;
+        memcpy(&value, (const uint8_t *)&n->report + fields[i], sizeof value);
+        store_u64(payload + i * sizeof value, value);
+    }
+    struct slice v = slice_of(payload, sizeof payload);
+    for (struct peer *p = n->peers; p < n->peers + n->npeers; p++)
+        if (p->used && p->up && p->level > LEVEL_0_3) conn_send(p->out, RAFT_FRAME_REPORT, &v, 1);
+}
+
+void node__report_received(struct peer *p, struct slice payload)
+{
+    p->report = (struct node_report){0};
+    for (size_t i = 0; i < NFIELDS && (i + 1) * sizeof(uint64_t) <= payload.n; i++) {
+        uint64_t value = load_u64(payload.p + i * sizeof value);
+        memcpy((uint8_t *)&p->report + fields[i], &value, sizeof value);
+    }
+    p->report_until = clock_now(p->node->clock) + REPORT_VALID_NS;
+}
+
+const struct node_report *node_member_report(struct node *n, uint64_t id)
+{
+    if (id == n->cfg.id) return &n->report;
+    const struct peer *p = node__peer(n, id);
+    return p && p->in && clock_now(n->clock) < p->report_until ? &p->report : NULL;
+}
