@@ -5,6 +5,7 @@ base_sources = files(
   'crc.c',
   'cursor.c',
   'err.c',
+  'format.c',
   'frame.c',
   'hash.c',
   'heap.c',

@@ -1,5 +1,5 @@
-executable('kvload', 'kvload.c', cli_common, dependencies: [libmount, mr_dep, kv_dep, io_dep], include_directories: root)
+executable('kvload', 'kvload.c', dependencies: cluster_dep, include_directories: root)
 executable('bench_store', 'bench_store.c', dependencies: kv_dep, include_directories: root)
 executable('fsops', 'fsops.c', dependencies: base_dep, include_directories: root)
 executable('delay', 'delay.c', include_directories: root)
-executable('populate', 'populate.c', cli_common, dependencies: [libmount, mr_dep, kv_dep, io_dep], include_directories: root)
+executable('populate', 'populate.c', dependencies: cluster_dep, include_directories: root)

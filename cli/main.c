@@ -1,8 +1,7 @@
 /* main.c - the one program: picks the subcommand. Started as mount.quorumfs (by mount(8) and fstab) it is `quorumfs
  * mount`. */
 #include "cli/cli.h"
-#include "cli/identity.h"
-#include "cli/setup/setup.h"
+#include "cluster/identity.h"
 
 #include <fcntl.h>
 #include <stdio.h>

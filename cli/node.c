@@ -1,7 +1,7 @@
 /* node.c - the options of `quorumfs node`. */
 #include "cli/node.h"
-#include "cli/identity.h"
-#include "cli/monitor/monitor.h"
+#include "cluster/identity.h"
+#include "monitor/monitor.h"
 #include "cli/options.h"
 #include "io/authority.h"
 

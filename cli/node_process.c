@@ -2,10 +2,10 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "cli/identity.h"
-#include "cli/monitor/monitor.h"
+#include "cluster/identity.h"
+#include "monitor/monitor.h"
 #include "cli/node.h"
-#include "cli/setup/renewal.h"
+#include "cluster/renewal.h"
 #include "io/authority.h"
 #include "kv/enroll.h"
 

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/address.h"
-#include "cli/identity.h"
+#include "cluster/address.h"
+#include "cluster/identity.h"
 #include "kv/status_keys.h"
 #include "mount/mount.h"
 

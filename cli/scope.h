@@ -8,7 +8,7 @@
 #define QFS_CLI_SCOPE_H
 
 #include "cli/cli.h"
-#include "cli/mount_table.h"
+#include "cluster/mount_table.h"
 
 #define SCOPE_ELSEWHERE (-1)
 

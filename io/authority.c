@@ -4,6 +4,7 @@
 #include <openssl/rand.h>
 
 #include "io/ca.h"
+#include "util/file.h"
 
 static struct io__authority *of(struct authority *base) { return container_of(base, struct io__authority, base); }
 
@@ -153,7 +154,7 @@ static int install_part(const char *dir, const char *name, struct slice pem, mod
 {
     char path[PATH_MAX + NAME_MAX];
     snprintf(path, sizeof path, "%s/%s", dir, name);
-    int err = io_file_replace(path, pem, mode);
+    int err = file_replace(path, pem, mode);
     return err ? io__identity_fail(why, "cannot write %s: %s", path, err_text(err)) : 0;
 }
 

@@ -40,8 +40,4 @@ struct io_validity {
 bool io_identity_validity(const char *path, struct io_validity *out);
 bool io_tls_validity(struct io_loop *l, struct io_validity *out);
 
-/* Replaces or creates a file atomically and durably. An existing file keeps its owner and mode, and a symbolic link is
- * followed. Returns 0 or a negative errno. */
-int io_file_replace(const char *path, struct slice contents, mode_t mode);
-
 #endif

@@ -1,5 +1,6 @@
 /* identity_key.c - creates a key on the machine that will use it, and writes its identity file. */
 #include "io/ca.h"
+#include "util/file.h"
 
 struct io_key {
     EVP_PKEY *key;
@@ -60,7 +61,7 @@ int io_identity_install(const char *path, const struct io_key *key, struct slice
     put_bytes(&text, pem);
     inherit(path, &text);
     int err = io__identity_parse(buf_slice(&text), &id, why);
-    int failure = err ? 0 : io_file_replace(path, buf_slice(&text), 0600);
+    int failure = err ? 0 : file_replace(path, buf_slice(&text), 0600);
     if (failure) err = io__identity_fail(why, "cannot write %s: %s", path, err_text(failure));
     io__identity_free(id);
     OPENSSL_cleanse(text.p, text.n);

@@ -7,7 +7,6 @@ io_sources = files(
   'cow.c',
   'disk.c',
   'disk_files.c',
-  'file.c',
   'grant.c',
   'huge.c',
   'identity.c',
@@ -31,6 +30,6 @@ io_sources = files(
   'watch.c',
   'work.c',
 )
-io_lib = static_library('qfs_io', io_sources, include_directories: root, dependencies: [base_dep, libuv, openssl, threads])
-io_dep = declare_dependency(link_with: io_lib, include_directories: root, dependencies: [base_dep, libuv, openssl, threads])
+io_lib = static_library('qfs_io', io_sources, include_directories: root, dependencies: [util_dep, libuv, openssl, threads])
+io_dep = declare_dependency(link_with: io_lib, include_directories: root, dependencies: [util_dep, libuv, openssl, threads])
 executable('bench_io', '../bench/bench_io.c', dependencies: io_dep, build_by_default: false)

@@ -90,7 +90,6 @@ mr_sources = files(
   'task/stream.c',
   'task/task.c',
   'task/taskmsg.c',
-  'text.c',
   'util.c',
   'worker/estate.c',
   'worker/executor.c',
@@ -107,7 +106,7 @@ mr_sources = files(
   'worker/workdir.c',
   'worker/worker.c',
 )
-mr_deps = [io_dep, jansson, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
+mr_deps = [util_dep, io_dep, jansson, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
   dependency('libutf8proc'), dependency('re2'), dependency('gmp')]
 mr_lib = static_library('qfs_mr', mr_sources, include_directories: root, dependencies: mr_deps)
 mr_dep = declare_dependency(link_with: mr_lib, include_directories: root, dependencies: mr_deps)

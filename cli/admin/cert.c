@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cli/identity.h"
+#include "cluster/identity.h"
 #include "cli/options.h"
-#include "cli/setup/enroll.h"
-#include "cli/setup/renewal.h"
+#include "cluster/enroll.h"
+#include "cluster/renewal.h"
 #include "io/authority.h"
 
 #define CA_DAYS    3650

@@ -7,7 +7,7 @@
  * The former members refuse to talk to it: they know another cluster. The other copies are not touched; their nodes
  * come back with empty directories (quorumfs member add). A crash in between leaves the copy as it was, or with the new
  * id and without the new configuration: it cannot lead then, and the command is repeated. */
-#include "cli/address.h"
+#include "cluster/address.h"
 #include "cli/options.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#include "cli/admin/diagnose.h"
+#include "cluster/diagnose.h"
 #include "cli/options.h"
 #include "kv/status_keys.h"
 

@@ -5,12 +5,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/address.h"
+#include "cluster/address.h"
 #include "cli/mount/mount_caller.h"
 #include "cli/mount/mount_process.h"
-#include "cli/mount/mount_record.h"
+#include "cluster/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
-#include "cli/identity.h"
+#include "cluster/identity.h"
 #include "cli/options.h"
 #include "cli/scope.h"
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/proc.h"
+#include "cluster/proc.h"
 
 enum { OPT_OPERAND = 1, OPT_MERGING = 256 };
 

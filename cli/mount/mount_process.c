@@ -7,12 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/identity.h"
+#include "cluster/identity.h"
 #include "cli/mount/mount_log.h"
-#include "cli/mount/mount_record.h"
+#include "cluster/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
 #include "cli/mount/mount_upkeep.h"
-#include "cli/setup/machine.h"
+#include "cluster/machine.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */

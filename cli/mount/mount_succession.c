@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/mount_table.h"
+#include "cluster/mount_table.h"
 
 #define VARIABLE(name) "QUORUMFS_MOUNT_" name
 #define CRASH_WINDOW_S 60u
@@ -159,15 +159,4 @@ bool succession_is_restarted(pid_t pid, const char *point)
     char assignment[PATH_MAX + sizeof VARIABLE("POINT=")];
     snprintf(assignment, sizeof assignment, VARIABLE("POINT=%s"), point);
     return lists(pid, "cmdline", SUCCESSION_RESTARTED) && lists(pid, "environ", assignment);
-}
-
-void succession_forbid(pid_t pid)
-{
-    char path[64], children[256] = "";
-    snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, pid);
-    FILE *file = fopen(path, "re");
-    if (!file) return;
-    char *at = fgets(children, sizeof children, file);
-    for (long child; at && (child = strtol(at, &at, 10)) > 0;) kill((pid_t)child, SIGTERM);
-    fclose(file);
 }

@@ -38,7 +38,5 @@ const char *succession_program(void);
 
 /* Whether the process took over the mount at `point` after a crash. */
 bool succession_is_restarted(pid_t pid, const char *point);
-/* Keeps the guard of a mount process from restarting it. */
-void succession_forbid(pid_t pid);
 
 #endif

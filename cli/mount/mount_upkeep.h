@@ -4,7 +4,7 @@
 #ifndef QFS_CLI_MOUNT_UPKEEP_H
 #define QFS_CLI_MOUNT_UPKEEP_H
 
-#include "cli/setup/machine.h"
+#include "cluster/machine.h"
 
 struct mount_upkeep {
     struct io_loop *loop;

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/identity.h"
-#include "cli/mount/mount_record.h"
+#include "cluster/identity.h"
+#include "cluster/mount_record.h"
 
 #define HOSTS_MAX      1000U
 #define NAME_BYTES     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@"

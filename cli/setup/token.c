@@ -1,10 +1,7 @@
 /* token.c - `quorumfs token create`. */
-#include <stdlib.h>
-
-#include "cli/identity.h"
+#include "cluster/identity.h"
 #include "cli/options.h"
-#include "cli/setup/enroll.h"
-#include "cli/setup/setup.h"
+#include "cluster/enroll.h"
 
 struct token_args {
     const char *cluster, *volume;
@@ -41,27 +38,6 @@ static const struct command_line command_line = {
     .options = options,
     .verbs = "create",
 };
-
-int token_print_new(const struct cluster *cluster, enum role role, const char *volume, uint64_t life_ms,
-                    const char *prefix)
-{
-    struct kv_enroll_request request = {.kind = KV_ENROLL_TOKEN, .role = role, .seconds = (int64_t)(life_ms / 1000)};
-    struct enroll_result result;
-    struct token token;
-    if (volume[0]) snprintf(request.volume, sizeof request.volume, "/%s", volume);
-    struct io_loop *loop = io_loop_new();
-    int err = enroll_ask(loop, cluster, &request, ENROLL_TIMEOUT_MS, &result);
-    io_loop_free(loop);
-    struct reader r = reader_of(result.reply.data);
-    if (!err && !token_decode(&r, &token)) err = QE_FRAME;
-    buf_free(&result.bytes);
-    if (err == -ENODEV) return fail(EXIT_FAILED, "/%s is not a volume; run `quorumfs volume create` first", volume);
-    if (err) return enroll_failed("create a token", err, &result);
-    char *text = token_format(&token, result.reply.members, result.reply.nmembers);
-    printf("%s%s\n", prefix, text);
-    free(text);
-    return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the token: %s", err_text(-errno)) : EXIT_OK;
-}
 
 int cmd_token(int argc, char **argv)
 {

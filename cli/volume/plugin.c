@@ -7,8 +7,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/identity.h"
-#include "cli/monitor/libmicrohttpd.h"
+#include "cluster/identity.h"
+#include "monitor/libmicrohttpd.h"
 #include "cli/options.h"
 #include "cli/volume/driver.h"
 

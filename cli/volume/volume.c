@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "cli/address.h"
+#include "cluster/address.h"
 #include "cli/kv.h"
 #include "cli/options.h"
 #include "cli/scope.h"

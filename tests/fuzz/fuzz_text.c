@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/address.h"
+#include "cluster/address.h"
 #include "cli/kv.h"
 #include "io/io_priv.h"
 #include "kv/proto/wire.h"

@@ -16,7 +16,7 @@ fuzz_targets = {
   'worker': [[kv_unit / 'fake.c', mr_unit / 'fake_io.c'], mr_dep],
   'lab': [[kv_unit / 'fake.c', mr_unit / 'fake_io.c'], mr_dep],
   'data': [[], mr_dep],
-  'text': [cli_common + [cli / 'kv/kv_txn.c', cli / 'kv/kv_print.c'], [mr_dep, kv_dep, io_dep, jansson, libmount]],
+  'text': [[cli / 'kv/kv_txn.c', cli / 'kv/kv_print.c'], [mr_dep, cluster_dep]],
 }
 wrapped = {'text': ['-Wl,--wrap=cli_call']} # the target answers itself
 foreach name, what : fuzz_targets

@@ -7,13 +7,17 @@ FOLDERS = {
     "fs": "base",
     "kv": "base raft fs",
     "cache": "base raft fs kv",
-    "io": "base",
-    "mount": "base raft fs kv cache",
-    "mr": "base io",
+    "util": "base",
+    "io": "base util",
+    "mount": "base raft fs kv cache util",
+    "mr": "base util io",
     "sim": "base raft fs kv cache",
-    "verify": "base io",
-    "backup": "base fs kv io",
-    "cli": "base raft fs kv cache io mount mr sim verify backup",
+    "verify": "base util io",
+    "backup": "base fs kv util io",
+    "cluster": "base raft fs kv util io mount",
+    "monitor": "base raft fs kv util io cluster",
+    "setup": "base raft fs kv util io mount cluster monitor",
+    "cli": "base raft fs kv cache util io mount mr sim verify backup cluster monitor setup",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
@@ -25,8 +29,11 @@ PRIVATE = {
     "cli": "sim",
 }
 
+# These folders are collections of modules, each with a public header of its own.
+MODULES = "util cluster monitor setup"
+
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("base/authority.h io/authority.h io/library.h kv/enroll.h kv/handover.h kv/status_keys.h "
+PUBLIC = ("base/authority.h base/format.h io/authority.h io/library.h kv/enroll.h kv/handover.h kv/status_keys.h "
           "mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
@@ -54,14 +61,13 @@ SUBFOLDERS = {
     "mr/worker": ". job shuffle task coordinator/chain.h",
     "mr/coordinator": ". job sched shuffle task worker",
     "mr/lab": ". job shuffle task worker",
-    "cli/admin": ". monitor mount setup",
+    "cli/admin": ".",
     "cli/backup": ".",
     "cli/kv": ".",
-    "cli/monitor": ". admin",
-    "cli/mount": ". setup",
-    "cli/mr": ". mount/mount_record.h",
-    "cli/setup": ". admin/diagnose.h mount/mount_record.h",
-    "cli/volume": ". monitor/libmicrohttpd.h",
+    "cli/mount": ".",
+    "cli/mr": ".",
+    "cli/setup": ".",
+    "cli/volume": ".",
     "sim/lab": ".",
     "sim/mounts": ".",
 }

@@ -41,7 +41,7 @@ def check_file(top, path):
             slip(path, i, "a line of more than 160 columns")
         if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", line):
             slip(path, i, "unfinished by its own words")
-        if top == "cli" and re.search(r'\bfacts_(number|is|value)\([^,]+, "', line):
+        if top in ("cli", "cluster", "monitor", "setup") and re.search(r'\bfacts_(number|is|value)\([^,]+, "', line):
             slip(path, i, "declare this status key in kv/status_keys.h")
         if "\t" in line:
             slip(path, i, "a tab")
@@ -61,7 +61,7 @@ def check_include(top, path, i, kind, target):
         return
     elif folder not in layers.FOLDERS[top].split():
         slip(path, i, f"{top}/ may not include {folder}/ (tests/tidy/layers.py)")
-    elif target in layers.PUBLIC.split():
+    elif target in layers.PUBLIC.split() or folder in layers.MODULES.split():
         return
     elif name != f"{folder}.h" and folder not in layers.PRIVATE.get(top, "").split():
         slip(path, i, f"{target} is private; include {folder}/{folder}.h")

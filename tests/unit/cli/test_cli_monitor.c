@@ -8,8 +8,8 @@
 #include <cmocka.h>
 #undef fail /* cli.h declares a function of this name. */
 
-#include "cli/monitor/health.h"
-#include "cli/monitor/report.h"
+#include "monitor/health.h"
+#include "monitor/report.h"
 #include "kv/server/traffic.h"
 
 /* Lines that override the healthy status of the leader (node 1) and of node 2. */

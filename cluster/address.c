@@ -1,0 +1,65 @@
+/* address.c - see address.h. */
+#include "cluster/address.h"
+
+#include <arpa/inet.h>
+
+#include "cluster/cluster.h"
+
+#define DIGITS     "0123456789"
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS ".-_"
+
+static const char *host_fault(char *host, bool wildcard)
+{
+    size_t length = strlen(host);
+    struct in6_addr v6;
+    struct in_addr v4;
+    if (!length || strcmp(host, "*") == 0) return wildcard ? NULL : "it names no host";
+    if (host[0] == '[' && host[length - 1] == ']') {
+        host[--length] = '\0';
+        if (!strchr(++host, ':')) return host_fault(host, wildcard);
+        host[strcspn(host, "%")] = '\0';
+        return inet_pton(AF_INET6, host, &v6) == 1 ? NULL : "the brackets do not hold an IPv6 address";
+    }
+    if (strchr(host, ':')) return "it has more than one colon; write HOST:PORT or [IPV6]:PORT, separated by commas";
+    if (strspn(host, NAME_CHARS) != length) return "a host name has only letters, digits, '.', '-' and '_'";
+    if (strspn(host, DIGITS ".") == length && !inet_aton(host, &v4)) return "the host is not an IPv4 address";
+    return NULL;
+}
+
+const char *address_fault(const char *addr, bool wildcard)
+{
+    char host[ADDR_MAX];
+    uint64_t port;
+    const char *colon = strrchr(addr, ':');
+    if (strlen(addr) >= ADDR_MAX) return "it is too long";
+    if (address_is_local(addr)) return addr[strlen("unix:")] ? NULL : "it names no socket";
+    if (!colon || strlen(colon + 1) > 5 || !parse_u64(colon + 1, &port) || port == 0 || port > UINT16_MAX)
+        return "it does not end with a port from 1 to 65535";
+    snprintf(host, sizeof host, "%.*s", (int)(colon - addr), addr);
+    return host_fault(host, wildcard);
+}
+
+const char *address_path_suffix(const char *spec)
+{
+    const size_t prefix = strlen("unix");
+    for (const char *at = strstr(spec, ":/"); at; at = strstr(at + 1, ":/")) {
+        const char *word = at;
+        while (word > spec && word[-1] != ',' && word[-1] != '=') word--;
+        if ((size_t)(at - word) != prefix || strncmp(word, "unix", prefix) != 0) return at;
+    }
+    return NULL;
+}
+
+bool cluster_path_normalize(const char *path, char out[PATH_MAX])
+{
+    size_t used = 0;
+    out[0] = '\0';
+    for (size_t length; *(path += strspn(path, "/")); path += length) {
+        length = strcspn(path, "/");
+        if (length == 1 && path[0] == '.') continue;
+        if (length > NAME_MAX || used + length + 2 > PATH_MAX || (length == 2 && memcmp(path, "..", 2) == 0))
+            return false;
+        used += (size_t)snprintf(out + used, PATH_MAX - used, "/%.*s", (int)length, path);
+    }
+    return true;
+}

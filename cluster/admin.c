@@ -1,0 +1,287 @@
+/* admin.c - see admin.h.
+ *
+ * Every command finds the leader and asks it; the leader's node decides (raft/member.c), waits where waiting helps, and
+ * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
+ * interruption and goes on where things stand. */
+#include "cluster/admin.h"
+#include "cluster/diagnose.h"
+#include "kv/status_keys.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static uint64_t now(struct admin *j) { return clock_now(io_clock(j->loop)); }
+
+void admin_open(struct admin *j, const struct cluster *cluster, uint64_t timeout_ms)
+{
+    *j = (struct admin){.loop = io_loop_new(), .cluster = *cluster, .f.leader = -1};
+    j->deadline = now(j) + timeout_ms * NS_PER_MS;
+}
+
+void admin_close(struct admin *j)
+{
+    facts_free(&j->f);
+    io_loop_free(j->loop);
+}
+
+/* ---- the leader ---- */
+
+static void refresh(struct admin *j)
+{
+    facts_free(&j->f);
+    facts_ask(j->loop, &j->cluster, &j->f);
+}
+
+static int no_leader(const struct admin *j)
+{
+    diagnose_unreachable(stderr, &j->f);
+    if (diagnose_partial_view(stderr, "quorumfs: ", &j->f)) return EXIT_UNREACHABLE;
+    if (j->f.voters == 0)
+        return fail(EXIT_UNREACHABLE, "no member of the cluster answers at %s%s", j->cluster.members[0].addr,
+                    j->cluster.n > 1 ? " and the other addresses" : "");
+    char *missing = facts_missing(&j->f);
+    fail(EXIT_UNREACHABLE, "there is no leader: %s%s", missing,
+         j->f.empty ? "" : ". Start the missing nodes; if they are permanently lost, see quorumfs recover --help");
+    free(missing);
+    facts_strangers(stderr, &j->f);
+    return EXIT_UNREACHABLE;
+}
+
+/* An election ends a leader's term within seconds. If followers keep naming a leader, it is running but unreachable. */
+#define UNREACHABLE_LEADER_NS (5 * NS_PER_S)
+
+static bool all_have_a_leader(const struct cluster_facts *f)
+{
+    for (unsigned i = 0; i < f->n; i++)
+        if (f->nodes[i].answered && f->nodes[i].votes && !facts_number(&f->nodes[i], STATUS_LEADER)) return false;
+    return true;
+}
+
+/* An election may be under way. */
+int admin_find_leader(struct admin *j)
+{
+    for (uint64_t leaderless = now(j);;) {
+        refresh(j);
+        if (j->f.leader >= 0) return EXIT_OK;
+        bool soon = j->f.sound > j->f.voters / 2 || (j->f.empty && j->f.empty + j->f.sound == j->f.voters);
+        if (!all_have_a_leader(&j->f)) leaderless = now(j);
+        if (!soon || now(j) - leaderless > UNREACHABLE_LEADER_NS || now(j) >= j->deadline) return no_leader(j);
+        pause_ms(100);
+    }
+}
+
+struct pending {
+    struct io_loop *loop;
+    struct buf text;
+    int err;
+    bool done;
+};
+
+static void answered(struct kv_admin_call *call, int err, struct slice text)
+{
+    struct pending *p = call->arg;
+    p->err = err;
+    p->done = true;
+    buf_clear(&p->text);
+    if (text.n) buf_append(&p->text, text.p, text.n);
+    io_loop_stop(p->loop);
+}
+
+/* Asks the leader, whoever that is by now. 0, or a negative error with a text in *why. */
+static int ask_leader(struct admin *j, enum kv_admin_what what, uint64_t id, const char *addr, struct buf *why)
+{
+    struct pending p = {.loop = j->loop};
+    bool moved;
+    char to[ADDR_MAX];
+    memcpy(to, j->f.nodes[j->f.leader].member.addr, sizeof to);
+    for (;;) {
+        uint64_t left = j->deadline > now(j) ? (j->deadline - now(j)) / NS_PER_MS : 0;
+        struct kv_admin_call call = {.what = what, .id = id, .wait_ms = (uint32_t)left, .done = answered, .arg = &p};
+        memcpy(call.addr, to, sizeof to);
+        if (addr) memcpy(call.member_addr, addr, strlen(addr) + 1);
+        call.deadline = j->deadline + 2 * NS_PER_S;
+        p.done = false;
+        kv_admin(io_net(j->loop), io_clock(j->loop), &call);
+        while (!p.done) io_loop_run(j->loop);
+        /* Who answers gives a text; without one the connection broke, or there was none. */
+        moved = p.err == QE_NOT_LEADER || (p.err && p.err != QE_FRAME && !p.text.n);
+        if (!moved || now(j) >= j->deadline) break;
+        pause_ms(50);
+        if (call.leader && call.leader_addr[0]) {
+            memcpy(to, call.leader_addr, sizeof to);
+        } else {
+            int code = admin_find_leader(j);
+            if (code) break;
+            memcpy(to, j->f.nodes[j->f.leader].member.addr, sizeof to);
+        }
+    }
+    buf_clear(why);
+    if (p.text.n)
+        buf_append(why, p.text.p, p.text.n);
+    else
+        buf_append(why, err_text(p.err), strlen(err_text(p.err)));
+    buf_free(&p.text);
+    return moved ? -ETIMEDOUT : p.err; /* then nobody knows what has become of it */
+}
+
+/* What has been done, or is so already. */
+static void say(const struct admin *j, uint64_t id, struct slice what)
+{
+    if (j->json) {
+        put_json(json_pack("{s:I, s:s%}", "id", (json_int_t)id, "result", (const char *)what.p, what.n),
+                 JSON_PRESERVE_ORDER);
+    } else {
+        printf("node %llu: %.*s\n", (unsigned long long)id, (int)what.n, (const char *)what.p);
+    }
+    fflush(stdout);
+}
+
+static bool is_member(struct admin *j, uint64_t id)
+{
+    const struct node_facts *n = facts_find(&j->f, id);
+    return n && n->is_member;
+}
+
+/* Prints what came of it. */
+static int ask(struct admin *j, enum kv_admin_what what, uint64_t id, const char *addr, const char *done)
+{
+    static const char *const verbs[] = {"", "add", "promote", "remove", "hand over to"};
+    struct buf why = {0};
+    bool removes = what == KV_ADMIN_REMOVE && is_member(j, id);
+    int err = ask_leader(j, what, id, addr, &why);
+    int code = EXIT_OK;
+    if (removes && err == -ENOENT) err = 0; /* it was there: a leader that has ended since had begun it */
+    if (err == 0 || err == -EALREADY) {
+        say(j, id, err ? buf_slice(&why) : slice_str(done));
+    } else {
+        bool late = err == -EAGAIN || err == -ETIMEDOUT || err == QE_BUSY || err == QE_NOT_LEADER;
+        code = fail(late ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s node %llu: %.*s", verbs[what],
+                    (unsigned long long)id, (int)why.n, (const char *)why.p);
+    }
+    buf_free(&why);
+    return code;
+}
+
+/* ---- the commands ---- */
+
+static bool is_voter(struct admin *j, uint64_t id)
+{
+    const struct node_facts *n = facts_find(&j->f, id);
+    return n && n->is_member && (strcmp(n->seat, "voter") == 0 || strcmp(n->seat, "joining") == 0);
+}
+
+/* Is the node that is to be added there, and is it the one that is meant? */
+static int check_candidate(struct admin *j, uint64_t id, const char *addr)
+{
+    struct buf text = {0};
+    char v[64], ours[64];
+    uint64_t got;
+    int code = EXIT_OK;
+    int err = cli_node_status(j->loop, addr, 3000, &text);
+    if (identity_error(err) || err == QE_HOST) {
+        code = fail(EXIT_UNREACHABLE, "cannot connect to node %llu at %s: %s", (unsigned long long)id, addr,
+                    err_text(err));
+    } else if (err) {
+        code = fail(EXIT_UNREACHABLE,
+                    "node %llu does not answer at %s (%s). Start it first:\n"
+                    "  quorumfs node --id %llu --data DIR --listen %s --join %s",
+                    (unsigned long long)id, addr, err_text(err), (unsigned long long)id, addr,
+                    j->f.nodes[j->f.leader].member.addr);
+    } else if (!status_value(buf_slice(&text), STATUS_ID, v, sizeof v) || !parse_u64(v, &got) || got != id) {
+        code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, v, (unsigned long long)id);
+    } else if (status_value(buf_slice(&text), STATUS_CLUSTER, v, sizeof v) && strspn(v, "0") != strlen(v) &&
+               strcmp(v, facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, ours, sizeof ours)) != 0) {
+        code = fail(EXIT_FAILED,
+                    "the node at %s belongs to another cluster (%s, this one is %s): start it with an empty data "
+                    "directory",
+                    addr, v, ours);
+    } else if (strverscmp(diagnose_supported(buf_slice(&text)), diagnose_level(&j->f.nodes[j->f.leader], ours)) < 0) {
+        code = fail(EXIT_FAILED,
+                    "the node at %s runs quorumfs %s, which cannot read the formats that this cluster "
+                    "uses; upgrade it first",
+                    addr, diagnose_supported(buf_slice(&text)));
+    }
+    buf_free(&text);
+    return code;
+}
+
+int admin_promote(struct admin *j, uint64_t id)
+{
+    return ask(j, KV_ADMIN_PROMOTE, id, NULL, "has caught up and votes");
+}
+
+int admin_add(struct admin *j, uint64_t id, const char *addr)
+{
+    int code = is_member(j, id) ? EXIT_OK : check_candidate(j, id, addr);
+    if (!code) code = ask(j, KV_ADMIN_ADD, id, addr, "added as a learner");
+    if (code || j->learner || is_voter(j, id)) return code;
+    return admin_promote(j, id);
+}
+
+int admin_remove(struct admin *j, uint64_t id)
+{
+    unsigned voters = 0, running = 0;
+    for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
+        if (!n->votes || n->member.id == id) continue;
+        voters++;
+        running += !n->stranger && facts_is(n, STATUS_STANDING, "voter");
+    }
+    bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
+    int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
+    if (!code && fragile)
+        fprintf(stderr,
+                "quorumfs: warning: the cluster will not survive a failure: %u of %u voters are running and it needs "
+                "%u. %s\n",
+                running, voters, voters / 2 + 1,
+                running < voters ? "Start the other voters." : "Add a voter with `quorumfs member add`.");
+    return code;
+}
+
+int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
+{
+    if (j->learner && is_voter(j, old))
+        return fail(EXIT_USAGE, "node %llu is a voter; --learner applies only when replacing a learner",
+                    (unsigned long long)old);
+    const struct node_facts *f =
+        facts_find(&j->f, is_member(j, old) ? old : id); /* a repetition may find only the new one */
+    if (f && f->is_member && strcmp(f->seat, "learner") == 0) j->learner = true;
+    if (old == id)
+        return fail(EXIT_FAILED,
+                    "the new member needs another number than %llu. A node that lost its disk needs no "
+                    "replacement: start it again and it is rebuilt",
+                    (unsigned long long)old);
+    if (!is_member(j, old) && !is_member(j, id))
+        return fail(EXIT_FAILED, "there is no node %llu in the cluster", (unsigned long long)old);
+    int code = admin_add(j, id, addr);
+    if (code) return code;
+    if (!is_member(j, old)) {
+        say(j, old, slice_str("is no longer a member"));
+        if (j->learner && !is_voter(j, id))
+            say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
+        return EXIT_OK;
+    }
+    return ask(j, KV_ADMIN_REMOVE, old, NULL, "removed");
+}
+
+int admin_transfer(struct admin *j, uint64_t id)
+{
+    struct buf why = {0};
+    int err = ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, &why);
+    int code = EXIT_OK;
+    if (err == -EALREADY)
+        say(j, id, slice_str("leads already"));
+    else if (err)
+        code = fail(err == -ETIMEDOUT || err == QE_NOT_LEADER ? EXIT_UNREACHABLE : EXIT_FAILED,
+                    "leadership was not transferred: %.*s", (int)why.n, (const char *)why.p);
+    else if (!(code = admin_find_leader(j))) {
+        uint64_t leads = j->f.nodes[j->f.leader].member.id;
+        if (id && leads != id)
+            code = fail(EXIT_FAILED, "leadership was not transferred to node %llu: node %llu was elected",
+                        (unsigned long long)id, (unsigned long long)leads);
+        else
+            say(j, leads, slice_str("leads"));
+    }
+    buf_free(&why);
+    return code;
+}

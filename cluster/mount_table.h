@@ -1,0 +1,23 @@
+/* mount_table.h - finds quorumfs mounts in the kernel's table. Nothing here calls into a mount, which could block for
+ * as long as its cluster is unavailable. */
+#ifndef QFS_CLUSTER_MOUNT_TABLE_H
+#define QFS_CLUSTER_MOUNT_TABLE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+struct mount_entry {
+    char source[PATH_MAX], point[PATH_MAX];
+    char bound[PATH_MAX]; /* of a bind mount: its directory within the original mount; otherwise "" */
+};
+
+/* Finds the innermost quorumfs mount that contains `path`, which is absolute and has no symbolic links. */
+bool mount_table_find(const char *path, struct mount_entry *out);
+/* Returns true if a path of this machine, which need not exist, leads into a quorumfs mount. `rest` gets the part below
+ * the mount point, as "/a/b" or "". Symbolic links are followed only outside quorumfs. */
+bool mount_table_locate(const char *path, struct mount_entry *out, char rest[PATH_MAX]);
+/* Returns 1 if the device is mounted in the mount namespace of a process, 0 if not, and -1 if that is unknown. */
+int mount_table_has_device(pid_t pid, dev_t device);
+
+#endif

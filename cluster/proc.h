@@ -1,0 +1,16 @@
+/* proc.h - reads facts about other processes from /proc. */
+#ifndef QFS_CLUSTER_PROC_H
+#define QFS_CLUSTER_PROC_H
+
+#include <sys/types.h>
+
+#include "base/base.h"
+#include "mount/proc_status.h"
+
+/* Returns the NULL-terminated command line, or NULL if the process cannot be inspected. */
+char **proc_arguments(pid_t pid, int *count);
+void proc_arguments_free(char **arguments);
+/* Sends SIGTERM to the children of a process. */
+void proc_terminate_children(pid_t pid);
+
+#endif

@@ -1,0 +1,16 @@
+monitor_sources = files(
+  'health.c',
+  'http.c',
+  'libmicrohttpd.c',
+  'metrics.c',
+  'monitor.c',
+  'overview.c',
+  'survey.c',
+  'table.c',
+  'volume_status.c',
+)
+monitor_sources += custom_target('status-page', input: ['page.html', 'page.css', 'page.js'], output: 'page.c',
+  command: [find_program('embed.py'), '@INPUT@'], capture: true)
+monitor_deps = [cluster_dep, microhttpd_headers]
+monitor_lib = static_library('qfs_monitor', monitor_sources, include_directories: root, dependencies: monitor_deps)
+monitor_dep = declare_dependency(link_with: monitor_lib, include_directories: root, dependencies: monitor_deps)

@@ -1,0 +1,100 @@
+/* overview.c - the JSON document that the status page shows. */
+#include <stdlib.h>
+
+#include "monitor/health.h"
+#include "monitor/report.h"
+#include "monitor/volume_status.h"
+#include "kv/status_keys.h"
+
+/* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
+static json_t *display_string(const char *text)
+{
+    json_t *string = json_string(text);
+    if (string) return string;
+    struct buf ascii = {0};
+    for (const uint8_t *p = (const uint8_t *)text; *p; p++) put_u8(&ascii, *p <= INT8_MAX ? *p : '?');
+    string = json_stringn((const char *)ascii.p, ascii.n);
+    buf_free(&ascii);
+    return string;
+}
+
+static void set_number(json_t *object, const char *key, uint64_t value)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
+{
+    static const char *const texts[] = {STATUS_ROLE, STATUS_STANDING,   STATUS_VERSION, STATUS_COMMIT_US_BUCKETS,
+                                        STATUS_TLS,  STATUS_SCRUB_STATE};
+    static const char *const numbers[] = {STATUS_TERM,
+                                          STATUS_APPLIED,
+                                          STATUS_DISK_TOTAL,
+                                          STATUS_DISK_AVAIL,
+                                          STATUS_LOG_DISK_BYTES,
+                                          STATUS_SYNC_US_P99,
+                                          STATUS_BYTES,
+                                          STATUS_FILES,
+                                          STATUS_DIRS,
+                                          STATUS_SNAPSHOTS,
+                                          STATUS_SNAPSHOT_BYTES,
+                                          STATUS_READS,
+                                          STATUS_WRITES,
+                                          STATUS_READ_BYTES,
+                                          STATUS_WRITE_BYTES,
+                                          STATUS_COMMITS,
+                                          STATUS_COMMIT_US_SUM,
+                                          STATUS_TLS_EXPIRES,
+                                          STATUS_SCRUB_PERCENT,
+                                          STATUS_SCRUB_DUE,
+                                          STATUS_SCRUB_LAST_FINISHED,
+                                          STATUS_SCRUB_LAST_REPAIRED,
+                                          STATUS_SCRUB_LAST_UNREPAIRED};
+    char value[1024];
+    bool answered = n->answered && !n->stranger;
+    json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",
+                               display_string(n->seat), "answered", answered);
+    set_number(member, "id", n->member.id);
+    if (f->leader >= 0 && n->is_member) set_number(member, "lag", health_lag(f, n));
+    if (!answered) return member;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        json_object_set_new(member, texts[i], display_string(facts_value(n, texts[i], value, sizeof value)));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        set_number(member, numbers[i], facts_number(n, numbers[i]));
+    return member;
+}
+
+static void add_mount(void *root, const struct mount_facts *m)
+{
+    json_t *details = json_pack("{s:o, s:o, s:I}", "name", display_string(m->name), "mode",
+                                m->mode ? display_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
+    json_array_append_new(json_object_get(root, "mounts"), display_string(m->name));
+    json_array_append_new(json_object_get(root, "mount_details"), details);
+}
+
+static void add_volume(void *list, const struct fs_volume *volume, const char *path)
+{
+    json_t *entry = json_pack("{s:o}", "path", display_string(path));
+    set_number(entry, "bytes", volume->used.bytes);
+    set_number(entry, "files", volume->used.files);
+    if (volume->limit.bytes) set_number(entry, "max_bytes", volume->limit.bytes);
+    if (volume->limit.files) set_number(entry, "max_files", volume->limit.files);
+    json_array_append_new(list, entry);
+}
+
+void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
+{
+    json_t *problems = health_problems(f), *members = json_array();
+    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
+                             problems, "leader", "members", members, "mounts", "mount_details");
+    json_object_set_new(root, "volumes", json_array());
+    set_number(root, "sampled_ms", sampled_ms);
+    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
+    if (f->leader >= 0) {
+        set_number(root, "leader", f->nodes[f->leader].member.id);
+        facts_each_mount(&f->nodes[f->leader], add_mount, root);
+        volume_status_each(&f->nodes[f->leader], add_volume, json_object_get(root, "volumes"));
+    }
+    json_dumpf(root, to, JSON_COMPACT);
+    json_decref(root);
+}

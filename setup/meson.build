@@ -1,0 +1,14 @@
+setup_sources = files(
+  'down.c',
+  'host.c',
+  'host_directory.c',
+  'host_system.c',
+  'identities.c',
+  'leave.c',
+  'membership.c',
+  'setup.c',
+  'up.c',
+)
+setup_deps = [monitor_dep, mount_dep]
+setup_lib = static_library('qfs_setup', setup_sources, include_directories: root, dependencies: setup_deps)
+setup_dep = declare_dependency(link_with: setup_lib, include_directories: root, dependencies: setup_deps)

@@ -1,0 +1,7 @@
+util_sources = files(
+  'file.c',
+  'text.c',
+)
+util_deps = [base_dep, dependency('libutf8proc')]
+util_lib = static_library('qfs_util', util_sources, include_directories: root, dependencies: util_deps)
+util_dep = declare_dependency(link_with: util_lib, include_directories: root, dependencies: util_deps)

@@ -1,0 +1,130 @@
+/* text.c - UTF-8 validation, and escaping of text for messages and shells. */
+#include "util/text.h"
+
+#include <stdio.h>
+#include <utf8proc.h>
+
+#include "base/format.h"
+
+#define HIGH_BITS 0x8080808080808080ULL
+#define STRIDE    32U
+
+size_t text_ascii_prefix(struct slice text)
+{
+    size_t at = 0;
+    for (; at + STRIDE <= text.n; at += STRIDE) {
+        const uint8_t *p = text.p + at;
+        if ((load_u64(p) | load_u64(p + 8) | load_u64(p + 16) | load_u64(p + 24)) & HIGH_BITS) break;
+    }
+    while (at < text.n && text.p[at] < 0x80) at++;
+    return at;
+}
+
+size_t text_valid_prefix(struct slice text)
+{
+    size_t at = 0;
+    while (at < text.n) {
+        int32_t ch;
+        if (text.p[at] < 0x80) {
+            at += text_ascii_prefix(slice_after(text, at));
+            continue;
+        }
+        ssize_t n = utf8proc_iterate(text.p + at, (ssize_t)(text.n - at), &ch);
+        if (n <= 0) break;
+        at += (size_t)n;
+    }
+    return at;
+}
+
+static bool is_space(uint8_t ch) { return ch == ' ' || (ch >= '\t' && ch <= '\r'); }
+
+struct slice text_trim(struct slice text)
+{
+    while (text.n && is_space(text.p[0])) text = slice_after(text, 1);
+    while (text.n && is_space(text.p[text.n - 1])) text.n--;
+    return text;
+}
+
+static bool is_invisible(int32_t ch)
+{
+    switch (utf8proc_category(ch)) {
+    case UTF8PROC_CATEGORY_CC:
+    case UTF8PROC_CATEGORY_CF:
+    case UTF8PROC_CATEGORY_ZL:
+    case UTF8PROC_CATEGORY_ZP:
+    case UTF8PROC_CATEGORY_ZS:
+        return ch != ' ';
+    default:
+        return false;
+    }
+}
+
+static void put_escape(struct buf *out, uint32_t ch)
+{
+    if (ch == '\t')
+        buf_printf(out, "\\t");
+    else if (ch == '\n')
+        buf_printf(out, "\\n");
+    else if (ch == '\r')
+        buf_printf(out, "\\r");
+    else if (ch < 0x80)
+        buf_printf(out, "\\x%02x", ch);
+    else
+        buf_printf(out, ch <= UINT16_MAX ? "\\u%04x" : "\\U%08x", ch);
+}
+
+void text_escape(struct buf *out, struct slice text, const char *keep)
+{
+    while (text.n) {
+        int32_t ch;
+        ssize_t n = utf8proc_iterate(text.p, (ssize_t)text.n, &ch);
+        if (n <= 0)
+            buf_printf(out, "\\x%02x", text.p[0]);
+        else if (is_invisible(ch) && (ch == 0 || !strchr(keep, text.p[0])))
+            put_escape(out, (uint32_t)ch);
+        else
+            buf_append(out, text.p, (size_t)n);
+        text = slice_after(text, n > 0 ? (size_t)n : 1);
+    }
+}
+
+struct text_shown text_show(struct slice value)
+{
+    struct text_shown shown;
+    struct buf escaped = {0};
+    text_escape(&escaped, slice_of(value.p, min_u64(value.n, TEXT_SHOWN_BYTES)), "");
+    put_u8(&escaped, 0);
+    snprintf(shown.text, sizeof shown.text, "%s%s", (const char *)escaped.p, value.n > TEXT_SHOWN_BYTES ? "..." : "");
+    buf_free(&escaped);
+    return shown;
+}
+
+/* Messages escape invisible characters, so a command that the user should paste spells them with printf. */
+static void put_printf(struct buf *out, struct slice bytes)
+{
+    buf_printf(out, "'\"$(printf '");
+    for (size_t i = 0; i < bytes.n; i++) buf_printf(out, "\\%03o", bytes.p[i]);
+    buf_printf(out, "')\"'");
+}
+
+void text_shell_quote(struct buf *out, const char *word)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=./:,%@";
+    struct slice rest = slice_str(word);
+    if (rest.n && strspn(word, plain) == rest.n) {
+        put_bytes(out, rest);
+        return;
+    }
+    put_u8(out, '\'');
+    while (rest.n) {
+        int32_t ch;
+        ssize_t n = utf8proc_iterate(rest.p, (ssize_t)rest.n, &ch);
+        struct slice bytes = slice_of(rest.p, n > 0 ? (size_t)n : 1);
+        if (n <= 0 || (is_invisible(ch) && ch != '\n' && ch != '\t'))
+            put_printf(out, bytes);
+        else
+            put_bytes(out, ch == '\'' ? slice_str("'\\''") : bytes);
+        rest = slice_after(rest, bytes.n);
+    }
+    put_u8(out, '\'');
+}
