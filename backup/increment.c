@@ -21,8 +21,7 @@ bool backup__increment_has(const struct backup__increment *plan, struct slice pa
 
 static void add_with_parents(struct backup__increment *plan, struct slice path)
 {
-    for (; path.n && !backup__increment_has(plan, path); backup__path_last(&path))
-        add_number(plan->paths, hash_path(path));
+    for (; path.n && !backup__increment_has(plan, path); kv_path_last(&path)) add_number(plan->paths, hash_path(path));
 }
 
 /* Archives have no sockets, so there is none to remove. */
@@ -33,7 +32,7 @@ static void add_removal(struct backup__increment *plan, const struct backup__mem
     put_u8(&plan->removed, S_ISDIR(member->attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE);
     put_bytes(&plan->removed, parent);
     put_u8(&plan->removed, 0);
-    backup__path_last(&parent);
+    kv_path_last(&parent);
     add_with_parents(plan, parent);
 }
 
@@ -43,7 +42,7 @@ static bool keeps_directory(struct backup__increment *plan, const struct backup_
 {
     if (!older || !newer || !S_ISDIR(older->attr.mode) || !S_ISDIR(newer->attr.mode)) return false;
     struct slice path = buf_slice(&newer->path);
-    if (path.n && plan->replacing && backup__path_contains(buf_slice(&plan->replaced), path)) return false;
+    if (path.n && plan->replacing && kv_path_contains(buf_slice(&plan->replaced), path)) return false;
     plan->replacing = backup__member_is_volume(older) != backup__member_is_volume(newer);
     buf_clear(&plan->replaced);
     if (plan->replacing) put_bytes(&plan->replaced, path);

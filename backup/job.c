@@ -97,45 +97,18 @@ const char *backup__text(struct buf *text)
     return (const char *)text->p;
 }
 
-struct slice backup__path_next(struct slice *path)
+static int call_for_walk(void *job, const struct kv_op *op, struct kv_reply *reply)
 {
-    const uint8_t *slash = memchr(path->p, '/', path->n);
-    struct slice name = slice_of(path->p, slash ? (size_t)(slash - path->p) : path->n);
-    size_t used = name.n + (slash != NULL);
-    *path = slice_sub(*path, used, path->n - used);
-    return name;
+    return backup__call(job, op, reply);
 }
 
-struct slice backup__path_last(struct slice *path)
+int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at)
 {
-    const uint8_t *slash = memrchr(path->p, '/', path->n);
-    size_t start = slash ? (size_t)(slash - path->p) + 1 : 0;
-    struct slice name = slice_sub(*path, start, path->n - start);
-    path->n = start ? start - 1 : 0;
-    return name;
-}
-
-bool backup__path_contains(struct slice dir, struct slice path)
-{
-    if (dir.n == 0) return true;
-    return path.n >= dir.n && memcmp(dir.p, path.p, dir.n) == 0 && (path.n == dir.n || path.p[dir.n] == '/');
-}
-
-bool backup__path_normalize(const char *path, struct buf *out)
-{
-    buf_clear(out);
-    for (struct slice rest = slice_str(path); rest.n;) {
-        struct slice name = backup__path_next(&rest);
-        if (slice_eq(name, slice_str(".."))) return false;
-        if (name.n == 0 || slice_eq(name, slice_str("."))) continue;
-        if (out->n) put_u8(out, '/');
-        put_bytes(out, name);
-    }
-    return true;
+    return kv_path_walk(call_for_walk, job, path, mode, at);
 }
 
 int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out)
 {
-    if (backup__path_normalize(dir, out)) return job->err;
+    if (kv_path_normalize(dir, out)) return job->err;
     return backup_fail(job, -EINVAL, PATH_FORMAT " contains '..'; give the path from the root of the cluster", dir);
 }

@@ -3,6 +3,7 @@
 #define QFS_BACKUP_JOB_H
 
 #include "backup/backup.h"
+#include "kv/path.h"
 
 /* Formats a path in a message. The limit leaves room for the cause. */
 #define PATH_FORMAT "'%.400s'"
@@ -30,14 +31,8 @@ void backup__run_for(struct backup_job *job, uint64_t ns);
 
 /* Returns the contents as a string. The terminator does not count towards text->n. */
 const char *backup__text(struct buf *text);
-/* Removes the first component from a path and returns it. */
-struct slice backup__path_next(struct slice *path);
-/* Removes the last component from a normalized path and returns it. */
-struct slice backup__path_last(struct slice *path);
-/* Returns whether `path` is `dir` or lies below it. */
-bool backup__path_contains(struct slice dir, struct slice path);
-/* Stores the path without empty and "." components. Returns false if it has a ".." component. */
-bool backup__path_normalize(const char *path, struct buf *out);
+/* See kv_path_walk(). */
+int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at);
 /* Normalizes the directory that the user named. Returns job->err. */
 int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out);
 

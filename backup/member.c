@@ -130,10 +130,7 @@ static struct fs_attr get_attr(struct archive_entry *entry, bool own)
     return attr;
 }
 
-static bool stays_inside(const char *path, struct buf *out)
-{
-    return path[0] != '/' && backup__path_normalize(path, out);
-}
+static bool stays_inside(const char *path, struct buf *out) { return path[0] != '/' && kv_path_normalize(path, out); }
 
 const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry,
                                       struct backup__pax *pax, bool own)

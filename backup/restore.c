@@ -9,8 +9,7 @@
 
 #include <unistd.h>
 
-#define WRITE_BYTES  ((size_t)MIB)
-#define IMPLIED_MODE (S_IFDIR | 0755) /* for a directory that the archive does not list */
+#define WRITE_BYTES ((size_t)MIB)
 
 /* An open directory. Its times are set when it is closed, because creating an entry changes them. */
 struct directory {
@@ -34,33 +33,13 @@ struct restore {
 
 /* ---- lookups ---- */
 
-/* Follows a path from the directory *at and stores the result there. With `create`, it makes missing directories. */
-static int walk(struct backup_job *job, struct slice path, bool create, struct fs_attr *at)
-{
-    while (path.n) {
-        struct kv_reply reply;
-        struct kv_op op = {.code = KV_LOOKUP,
-                           .ino = at->ino,
-                           .name = backup__path_next(&path),
-                           .mode = IMPLIED_MODE,
-                           .uid = at->uid,
-                           .gid = at->gid};
-        int err = backup__call(job, &op, &reply);
-        op.code = KV_MKNOD;
-        if (err == -ENOENT && create) err = backup__call(job, &op, &reply);
-        if (err) return err;
-        *at = reply.attr;
-    }
-    return 0;
-}
-
-static int find_target(struct restore *r, struct buf *dir, bool create)
+static int find_target(struct restore *r, struct buf *dir, enum kv_path_mode mode)
 {
     struct kv_reply root;
     int err = backup__call(r->job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
     r->target = root.attr;
-    if (!err) err = walk(r->job, buf_slice(dir), create, &r->target);
-    if (err == -ENOENT && !create) return 0;
+    if (!err) err = backup__walk(r->job, buf_slice(dir), mode, &r->target);
+    if (err == -ENOENT && mode == KV_PATH_FIND) return 0;
     if (err && err != -ENOTDIR) return backup__restore_failed(r->job, err, backup__text(dir));
     if (!err && S_ISDIR(r->target.mode) && r->target.size == 0) return 0;
     return backup_fail(r->job, -EEXIST,
@@ -72,10 +51,10 @@ static int find_target(struct restore *r, struct buf *dir, bool create)
 static uint64_t find_restored(struct restore *r, struct buf *path)
 {
     struct fs_attr at = r->target;
-    int err = walk(r->job, buf_slice(path), false, &at);
+    int err = backup__walk(r->job, buf_slice(path), KV_PATH_FIND, &at);
     if (err == -ENOENT && backup__pipeline_drain(&r->pipeline) == 0) {
         at = r->target;
-        err = walk(r->job, buf_slice(path), false, &at);
+        err = backup__walk(r->job, buf_slice(path), KV_PATH_FIND, &at);
     }
     if (err) backup__restore_failed(r->job, err, backup__text(path));
     return err ? 0 : at.ino;
@@ -105,12 +84,12 @@ static void close_directory(struct restore *r)
 /* Makes `path` the current directory. In a backup it is already open, but other archives can have any order. */
 static int enter(struct restore *r, struct slice path)
 {
-    while (!backup__path_contains(buf_slice(&r->path), path)) close_directory(r);
+    while (!kv_path_contains(buf_slice(&r->path), path)) close_directory(r);
     if (r->path.n == path.n || backup__pipeline_drain(&r->pipeline)) return r->job->err;
     struct fs_attr at = r->target;
     for (struct slice rest = path; rest.n;) {
-        struct slice name = backup__path_next(&rest), prefix = slice_of(path.p, (size_t)(name.p - path.p) + name.n);
-        int err = walk(r->job, name, true, &at);
+        struct slice name = kv_path_next(&rest), prefix = slice_of(path.p, (size_t)(name.p - path.p) + name.n);
+        int err = backup__walk(r->job, name, KV_PATH_CREATE, &at);
         if (!err && !S_ISDIR(at.mode)) err = -ENOTDIR;
         if (err) return backup__restore_failed(r->job, err, backup__text(&r->reader.member.path));
         r->job->changed = true;
@@ -168,13 +147,13 @@ static bool seen_before(struct restore *r, struct slice path)
 /* As in tar, a member replaces an earlier one of the same name, unless both are directories. */
 static void remove_earlier(struct restore *r, struct backup__member *member)
 {
-    struct slice parent = buf_slice(&member->path), name = backup__path_last(&parent);
+    struct slice parent = buf_slice(&member->path), name = kv_path_last(&parent);
     struct fs_attr dir = r->target;
     struct kv_reply reply;
     if (enter(r, parent) || backup__pipeline_drain(&r->pipeline)) return;
-    int err = walk(r->job, parent, false, &dir);
+    int err = backup__walk(r->job, parent, KV_PATH_FIND, &dir);
     struct fs_attr old = dir;
-    if (!err) err = walk(r->job, name, false, &old);
+    if (!err) err = backup__walk(r->job, name, KV_PATH_FIND, &old);
     if (err == -ENOENT || (!err && S_ISDIR(old.mode) && S_ISDIR(member->attr.mode))) return;
     struct kv_op op = {.code = S_ISDIR(old.mode) ? KV_RMDIR : KV_UNLINK, .ino = dir.ino, .name = name};
     if (!err) err = backup__call(r->job, &op, &reply);
@@ -187,7 +166,7 @@ static void create_member(struct restore *r, struct backup__member *member)
     const struct fs_attr *attr = &member->attr;
     struct slice path = buf_slice(&member->path), parent = path;
     struct kv_op op =
-        backup__creation(member, backup__path_last(&parent), member->hard_link ? find_restored(r, &member->link) : 0);
+        backup__creation(member, kv_path_last(&parent), member->hard_link ? find_restored(r, &member->link) : 0);
     if (enter(r, parent)) return;
     struct backup__inode *inode = backup__inode_create(current(r)->inode, &op, path);
     if (!member->hard_link) restore_inode(r, inode);
@@ -204,10 +183,10 @@ static void create_member(struct restore *r, struct backup__member *member)
 static void remove_listed(struct restore *r, const char *entry, struct buf *path)
 {
     bool known = entry[0] == REMOVED_FILE || entry[0] == REMOVED_DIRECTORY;
-    if (!known || !backup__path_normalize(entry + 1, path) || path->n == 0)
+    if (!known || !kv_path_normalize(entry + 1, path) || path->n == 0)
         return backup__source_damaged(r->reader.source, "its list of removed files is invalid");
     struct slice parent = buf_slice(path);
-    struct kv_op op = {.code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR, .name = backup__path_last(&parent)};
+    struct kv_op op = {.code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR, .name = kv_path_last(&parent)};
     if (op.code == KV_RMDIR && backup__volumes_forget(&r->volumes, buf_slice(path))) op.code = KV_VOLUME_DELETE;
     if (enter(r, parent) == 0) backup__inode_change(current(r)->inode, &op);
 }
@@ -320,13 +299,14 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
 {
     struct buf target = {0};
     struct restore r = {.job = job, .volumes = {job, &target, omap_new()}, .seen = omap_new()};
-    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target) && !find_target(&r, &target, false))
+    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target) &&
+        !find_target(&r, &target, KV_PATH_FIND))
         verify_inputs(job, inputs, count);
     backup__pipeline_init(&r.pipeline, job);
     for (size_t at = 0; at < count && !job->err; at++) {
         uint64_t previous_id = job->id;
         backup__reader_open(&r.reader, job, inputs[at].fd);
-        if (check_order(job, inputs, at, previous_id) == 0 && (at > 0 || find_target(&r, &target, true) == 0))
+        if (check_order(job, inputs, at, previous_id) == 0 && (at > 0 || find_target(&r, &target, KV_PATH_CREATE) == 0))
             extract(&r);
         backup__reader_close(&r.reader);
     }

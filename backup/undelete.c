@@ -95,15 +95,15 @@ static void restore_object(struct undelete *u, struct backup__member *member)
 {
     struct fs_attr existing = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
     struct slice parent = buf_slice(&member->path);
-    if (u->skipped.n && backup__path_contains(buf_slice(&u->skipped), parent)) return;
-    if (parent.n) backup__path_last(&parent);
+    if (u->skipped.n && kv_path_contains(buf_slice(&u->skipped), parent)) return;
+    if (parent.n) kv_path_last(&parent);
     while (current(u)->path_length > parent.n) close_directory(u);
     buf_clear(&u->shown);
     put_u8(&u->shown, '/');
     put_bytes(&u->shown, buf_slice(&u->to));
     if (u->to.n && member->path.n) put_u8(&u->shown, '/');
     put_bytes(&u->shown, buf_slice(&member->path));
-    struct slice path = buf_slice(&u->shown), name = backup__path_last(&path);
+    struct slice path = buf_slice(&u->shown), name = kv_path_last(&path);
     int err = current(u)->existed ? 0 : -ENOENT;
     if (!err && name.n) err = look_up(u, backup__inode_number(current(u)->inode), name, &existing);
     if (err == -ENOENT)
@@ -129,11 +129,11 @@ static int open_parents(struct undelete *u, struct backup__tree tree)
 {
     const struct backup__member top = {0};
     struct slice path = buf_slice(&u->to);
-    if (path.n) backup__path_last(&path);
+    if (path.n) kv_path_last(&path);
     open_directory(u, backup__inode_existing(&u->pipeline, FS_ROOT_INO, slice_str("/")), &top, true);
     while (path.n && !u->job->err) {
         struct fs_attr attr;
-        struct slice name = backup__path_next(&path);
+        struct slice name = kv_path_next(&path);
         if (u->shown.n) put_u8(&u->shown, '/');
         put_bytes(&u->shown, name);
         int err = current(u)->existed ? look_up(u, backup__inode_number(current(u)->inode), name, &attr) : -ENOENT;

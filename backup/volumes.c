@@ -78,7 +78,7 @@ static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struc
         return false;
     }
     int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &reply);
-    const struct kv_op op = {.code = KV_VOLUME_CREATE, .ino = reply.attr.ino, .name = backup__path_last(&parent)};
+    const struct kv_op op = {.code = KV_VOLUME_CREATE, .ino = reply.attr.ino, .name = kv_path_last(&parent)};
     if (!err) err = ino == FS_ROOT_INO ? -EINVAL : backup__call(job, &op, &reply);
     if (explain(err))
         backup__warn(job, PATH_FORMAT " is restored as a plain directory without its limits, not as a volume: %s",

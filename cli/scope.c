@@ -11,6 +11,7 @@
 
 #include "cluster/address.h"
 #include "cluster/identity.h"
+#include "kv/path.h"
 #include "kv/status_keys.h"
 #include "mount/mount.h"
 
@@ -31,17 +32,17 @@ static int call(struct scope *s, struct kv_op op, struct kv_reply *reply, struct
     return cli_call(s->client, &op, s->timeout_ms, reply, data);
 }
 
+static int call_for_walk(void *scope, const struct kv_op *op, struct kv_reply *reply)
+{
+    return call(scope, *op, reply, NULL);
+}
+
 static int look_up(struct scope *s, const char *path, uint64_t *ino)
 {
-    *ino = FS_ROOT_INO;
-    for (size_t length; *(path += strspn(path, "/")); path += length) {
-        struct kv_reply reply;
-        length = strcspn(path, "/");
-        int err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = *ino, .name = slice_of(path, length)}, &reply, NULL);
-        if (err < 0) return err;
-        *ino = reply.attr.ino;
-    }
-    return 0;
+    struct fs_attr at = {.ino = FS_ROOT_INO};
+    int err = kv_path_walk(call_for_walk, s, slice_str(path), KV_PATH_FIND, &at);
+    *ino = at.ino;
+    return err;
 }
 
 static int find_name(struct scope *s, uint64_t parent, uint64_t ino, struct buf *name)

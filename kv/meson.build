@@ -8,6 +8,7 @@ kv_sources = files(
   'client/client_watch.c',
   'client/nearby.c',
   'client/nearby_read.c',
+  'client/path.c',
   'lock/client.c',
   'lock/codec.c',
   'lock/deadlock.c',

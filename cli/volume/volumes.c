@@ -4,33 +4,33 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PARENT_MODE (S_IFDIR | 0755)
+#include "kv/path.h"
 
-static int step(struct volumes *v, struct slice name, bool make, uint64_t *ino)
+#define PARENT_UMASK 022
+
+/* A directory above a volume is created as by mkdir(1), so a default ACL takes the place of the umask. */
+static int call_for_walk(void *ctx, const struct kv_op *given, struct kv_reply *reply)
 {
-    struct kv_reply reply;
-    const struct kv_op lookup = {.code = KV_LOOKUP, .ino = *ino, .name = name};
-    const struct kv_op create = {
-        .code = KV_MKNOD, .ino = *ino, .name = name, .mode = PARENT_MODE, .uid = geteuid(), .gid = getegid()};
-    int err = cli_call(&v->client, &lookup, v->timeout_ms, &reply, NULL);
-    if (err == -ENOENT && make) {
+    struct volumes *v = ctx;
+    struct kv_op op = *given;
+    if (op.code == KV_MKNOD) {
         /* A refused command must leave no directories behind. An empty name gets every refusal before EINVAL. */
-        err = cli_call(&v->client, &(struct kv_op){.code = KV_VOLUME_CREATE, .ino = *ino}, v->timeout_ms, NULL, NULL);
-        if (err == -EINVAL) err = cli_call(&v->client, &create, v->timeout_ms, &reply, NULL);
-        if (err == -EEXIST) err = cli_call(&v->client, &lookup, v->timeout_ms, &reply, NULL);
+        const struct kv_op trial = {.code = KV_VOLUME_CREATE, .ino = op.ino};
+        int err = cli_call(&v->client, &trial, v->timeout_ms, NULL, NULL);
+        if (err != -EINVAL) return err < 0 ? err : QE_FRAME;
+        op.mode = S_IFDIR | ACCESSPERMS;
+        op.uid = geteuid();
+        op.gid = getegid();
+        op.caller = (struct fs_caller){.known = true, .umask = PARENT_UMASK, .uid = op.uid, .gid = op.gid};
     }
-    if (err >= 0) *ino = reply.attr.ino;
-    return err < 0 ? err : 0;
+    return cli_call(&v->client, &op, v->timeout_ms, reply, NULL);
 }
 
 int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino)
 {
-    int err = 0;
-    *ino = FS_ROOT_INO;
-    for (size_t start = 1, end; !err && start < path.n; start = end + 1) {
-        for (end = start; end < path.n && path.p[end] != '/';) end++;
-        err = step(v, slice_sub(path, start, end - start), make, ino);
-    }
+    struct fs_attr at = {.ino = FS_ROOT_INO};
+    int err = kv_path_walk(call_for_walk, v, path, make ? KV_PATH_CREATE : KV_PATH_FIND, &at);
+    *ino = at.ino;
     return err;
 }
 
