@@ -131,6 +131,8 @@ void log_try_read_many(struct log *log, struct log_read *reads, size_t n);
 typedef void log_read_fn(void *arg, struct log_read *r);
 void log_read_many(struct log *log, struct log_read *reads, size_t n, log_read_fn *single, void *arg);
 bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n);
+/* Returns the first index from `from` on that has stored or referenced payload, or UINT64_MAX. */
+uint64_t log_next_payload(const struct log *log, uint64_t from);
 /* Of a read's n > 0 bytes from off on: so many at the beginning are all here (*here), or all not. At least 1; there may be
  * more. */
 uint32_t log_run(const struct log *log, const struct log_read *r, uint32_t off, uint32_t n, bool *here);
@@ -169,6 +171,8 @@ void log_ckpt_on_room(struct log_ckpt *ck, void (*room)(void *arg), void *arg);
 void log_ckpt_state(struct log *log, uint64_t bytes);
 /* Followers will need entries behind `index`, which is smaller than the checkpoint's: some stay, though the disk be tight. */
 void log_ckpt_trail(struct log_ckpt *ck, uint64_t index);
+/* Keeps all entries from `first` on for a follower that is catching up, unless the disk is tight. 0 keeps only the trail. */
+void log_ckpt_keep(struct log_ckpt *ck, uint64_t first);
 /* done(0): durable, it is the newest checkpoint now. The struct is gone after done() or abort. */
 void log_ckpt_commit(struct log_ckpt *ck, bool keep_suffix, void (*done)(void *arg, int err), void *arg);
 void log_ckpt_abort(struct log_ckpt *ck);

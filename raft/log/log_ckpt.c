@@ -30,6 +30,7 @@ struct log_ckpt {
     struct list ios;
     uint32_t nios, unwritten;
     uint64_t trail_to, trim_to;         /* see log_ckpt_trail(); 0: nobody asked */
+    uint64_t keep_from;                 /* see log_ckpt_keep() */
     uint64_t at_index;                  /* local section: how far it is */
     uint32_t at_off;
     struct disk_io io;
@@ -328,6 +329,8 @@ static uint64_t padding_per_entry(const struct log *log)
 
 void log_ckpt_trail(struct log_ckpt *ck, uint64_t index) { ck->trail_to = index; }
 
+void log_ckpt_keep(struct log_ckpt *ck, uint64_t first) { ck->keep_from = first; }
+
 /* Where the trail behind this checkpoint is to begin. A tight disk has no space for one: a follower that lags gets a
  * snapshot. One that has just been sent would need the next at once, so for those there is a trail, though a short one where
  * the disk is full. */
@@ -344,6 +347,7 @@ static uint64_t trail_first(const struct log_ckpt *ck)
         if (bytes > most) break;
         first--;
     }
+    if (ck->keep_from && !log_tight(log)) first = min_u64(first, max_u64(ck->keep_from, log->first));
     return first;
 }
 

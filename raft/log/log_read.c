@@ -165,6 +165,12 @@ bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n)
     return raft__place_covers(&log->places, index, off, n);
 }
 
+uint64_t log_next_payload(const struct log *log, uint64_t from)
+{
+    struct place_at it;
+    return raft__place_seek(&log->places, from, 0, &it) ? raft__place_get(&log->places, &it)->index : UINT64_MAX;
+}
+
 static const struct places *places_of(const struct log *log, const struct log_read *r)
 {
     return r->staged ? &log->staged : &log->places;

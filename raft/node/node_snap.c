@@ -14,6 +14,8 @@
 #include <stdio.h>
 
 #define BLOCKS_A_TURN 4
+#define KEEP_INTERVALS 4u  /* the log that is kept for a follower, in checkpoint intervals */
+#define KEEP_SNAPSHOTS 64u /* and in sizes of the snapshot */
 #define CKPT_PAUSE_NS (2 * NS_PER_MS)
 #define CKPT_FULL_NS (30 * NS_PER_S)
 #define CKPT_RETRY_NS (10 * NS_PER_S) /* after one that could not be written */
@@ -90,6 +92,32 @@ static uint64_t oldest_sent(const struct node *n)
     return oldest;
 }
 
+/* The last entry that a connected follower has, or will have once it has installed its snapshot; 0: none. */
+static uint64_t resumes_after(struct node *n, const struct raft_peer_status *follower)
+{
+    const struct peer *p = node__peer(n, follower->id);
+    if (!p || !p->up) return 0;
+    return p->snap.active ? p->snap.index : follower->recent ? follower->match : 0;
+}
+
+/* The first entry that a follower needs to catch up without another snapshot; 0: none. A snapshot may be many times its own size
+ * behind the log when it has arrived, so the limit grows with that size. Each entry may have cost a page of padding. */
+static uint64_t first_needed(struct node *n)
+{
+    uint64_t limit = n->cfg.log.trail_bytes + KEEP_INTERVALS * n->cfg.checkpoint_bytes + KEEP_SNAPSHOTS * n->ckpt_size;
+    uint64_t first = 0, last = log_last(n->log);
+    struct raft_status st;
+    if (n->role != RAFT_LEADER) return 0;
+    raft_status(n->core, &st);
+    for (uint32_t i = 0; i < st.npeers; i++) {
+        uint64_t has = resumes_after(n, &st.peers[i]), bytes;
+        if (!has || has >= last || has + 1 < log_first(n->log)) continue;
+        if (log_span(n->log, has + 1, last, limit, &bytes) < last - has || bytes + (last - has) * DISK_BLOCK > limit) continue;
+        if (!first || has + 1 < first) first = has + 1;
+    }
+    return first;
+}
+
 static void ckpt_fired(struct timer *t)
 {
     struct node *n = t->arg;
@@ -106,6 +134,7 @@ static void ckpt_fired(struct timer *t)
                 ckpt_end(n);
                 n->ckpt = ck; /* being committed: no second one meanwhile */
                 log_ckpt_trail(ck, oldest_sent(n));
+                log_ckpt_keep(ck, first_needed(n));
                 log_ckpt_commit(ck, true, ckpt_done, n);
                 return;
             }
