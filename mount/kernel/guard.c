@@ -105,10 +105,9 @@ static void replace_guard(struct mount_ledger *ledger, pid_t guard)
     while (waitpid(previous, NULL, 0) < 0 && errno == EINTR) continue;
 }
 
-int mount__guard_start(struct mount *m)
+int mount__guard_start(struct mount *m, int session_fd)
 {
     struct guard *g = &m->notifier.guard;
-    int session_fd = mount_fd(m);
     int loop[2] = {-1, -1}, threads[2] = {-1, -1};
     g->device = mount__clone_device(session_fd);
     g->pid = g->device >= 0 && pipe2(loop, O_CLOEXEC) == 0 && pipe2(threads, O_CLOEXEC) == 0 ? fork() : -1;

@@ -150,14 +150,14 @@ void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struc
 void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r));
 
 /* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
-int mount__guard_start(struct mount *m);
+int mount__guard_start(struct mount *m, int session_fd);
 int mount__clone_device(int device);                                /* returns -1 if that fails */
 void mount__guard_enter_thread(const struct guard *g, int keep_fd); /* closes the thread's other descriptors */
 void mount__guard_take_over(struct guard *g);                       /* the loop reads no more requests */
 void mount__guard_stop(struct guard *g);
 
 /* notify.c */
-void mount__notify_init(struct mount *m);
+void mount__notify_init(struct mount *m, int session_fd);
 void mount__notify_free(struct mount *m);
 void mount__notify(struct mount *m, const struct notice *notice); /* copies it; done() runs later, on the loop */
 void mount__notify_abandon(struct request *r);                    /* replies EINTR; the notice continues */

@@ -140,7 +140,7 @@ void mount__notify_collect(struct mount *m)
 
 int mount_event_fd(const struct mount *m) { return m->notifier.event; }
 
-void mount__notify_init(struct mount *m)
+void mount__notify_init(struct mount *m, int session_fd)
 {
     struct notifier *t = &m->notifier;
     pthread_mutex_init(&t->lock, NULL);
@@ -149,7 +149,7 @@ void mount__notify_init(struct mount *m)
     list_init(&t->done);
     t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     check(t->event >= 0);
-    int err = mount__guard_start(m);
+    int err = mount__guard_start(m, session_fd);
     if (err)
         trace_warn(m->trace, "mount: cannot start the guard process (%s); after killing this mount, run umount -f",
                    err_text(err));

@@ -120,7 +120,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__root_init(m, o->subdir);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
-    mount__notify_init(m);
+    mount__notify_init(m, mount_fd(m));
 out:
     buf_free(&said);
     if (err) {
