@@ -9,7 +9,7 @@
 static bool take(struct slice *text, uint8_t byte)
 {
     if (text->n == 0 || text->p[0] != byte) return false;
-    *text = mr__after(*text, 1);
+    *text = slice_after(*text, 1);
     return true;
 }
 
@@ -17,7 +17,7 @@ static struct slice take_digits(struct slice *text)
 {
     struct slice digits = {text->p, 0};
     while (digits.n < text->n && text->p[digits.n] >= '0' && text->p[digits.n] <= '9') digits.n++;
-    *text = mr__after(*text, digits.n);
+    *text = slice_after(*text, digits.n);
     return digits;
 }
 
@@ -53,17 +53,19 @@ void mr__decimal_print(struct buf *out, struct slice units, size_t scale)
     put_bytes(out, whole ? slice_of(units.p, whole) : slice_str("0"));
     if (scale) put_u8(out, '.');
     for (size_t i = units.n; i < scale; i++) put_u8(out, '0');
-    put_bytes(out, mr__after(units, whole));
+    put_bytes(out, slice_after(units, whole));
 }
 
 void mr__decimal_complain(struct buf *why, struct slice key, struct slice value)
 {
-    mr__fmt(why, "the key '%s' has a value that cannot be summed: '%s'; ", text_show(key).text, text_show(value).text);
+    buf_printf(why, "the key '%s' has a value that cannot be summed: '%s'; ", text_show(key).text,
+               text_show(value).text);
     if (value.n == 0)
-        mr__fmt(why, "the mapper must print a key, a TAB and a number");
+        buf_printf(why, "the mapper must print a key, a TAB and a number");
     else
-        mr__fmt(why, "expected a number such as 12, -0.5 or 1e6, of at most %d digits (--header skips a header line)",
-                MR_DECIMAL_DIGITS_MAX);
+        buf_printf(why,
+                   "expected a number such as 12, -0.5 or 1e6, of at most %d digits (--header skips a header line)",
+                   MR_DECIMAL_DIGITS_MAX);
 }
 
 void mr__sum_init(struct decimal_sum *s)

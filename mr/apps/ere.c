@@ -73,7 +73,7 @@ static bool take_character(struct translation *t)
     int32_t ch;
     if (*t->at == 0) return false;
     t->at += utf8proc_iterate((const uint8_t *)t->at, -1, &ch);
-    mr__fmt(t->out, "\\x{%x}", (unsigned)ch);
+    buf_printf(t->out, "\\x{%x}", (unsigned)ch);
     return true;
 }
 
@@ -136,13 +136,13 @@ static size_t take_count(struct translation *t, size_t absent)
 /* Replaces the operand x with copies: x{2,4} becomes xx(x(x)?)?. */
 static bool unroll(struct translation *t, size_t least, size_t most)
 {
-    struct slice operand = mr__after(buf_slice(t->out), t->operand);
+    struct slice operand = slice_after(buf_slice(t->out), t->operand);
     size_t optional = most == UNBOUNDED ? 1 : most - least;
     if (t->operand + (uint64_t)operand.n * (least + optional) > UNROLLED_BYTES_MAX) return false;
     char *copy = mr__str(operand);
     t->out->n = t->operand;
-    for (size_t i = 0; i < least + optional; i++) mr__fmt(t->out, i < least ? "%s" : "(%s", copy);
-    for (size_t i = 0; i < optional; i++) mr__fmt(t->out, most == UNBOUNDED ? ")*" : ")?");
+    for (size_t i = 0; i < least + optional; i++) buf_printf(t->out, i < least ? "%s" : "(%s", copy);
+    for (size_t i = 0; i < optional; i++) buf_printf(t->out, most == UNBOUNDED ? ")*" : ")?");
     free(copy);
     return true;
 }
@@ -160,9 +160,9 @@ static bool take_interval(struct translation *t)
     t->at++;
     if (t->options.unrolled) return unroll(t, least, most);
     if (most == UNBOUNDED)
-        mr__fmt(t->out, "{%zu,}", least);
+        buf_printf(t->out, "{%zu,}", least);
     else
-        mr__fmt(t->out, "{%zu,%zu}", least, most);
+        buf_printf(t->out, "{%zu,%zu}", least, most);
     return true;
 }
 
@@ -195,12 +195,12 @@ static bool take_token(struct translation *t)
         t->operand = t->out->n;
         t->notes->approximate = true;
         t->at += 2;
-        mr__fmt(t->out, ".*");
+        buf_printf(t->out, ".*");
     } else if (!take_spelling(t, operators)) {
         t->operand = t->out->n;
-        if (t->options.framed) mr__fmt(t->out, "\\C");
+        if (t->options.framed) buf_printf(t->out, "\\C");
         if (!take_atom(t)) return false;
-        if (t->options.framed) mr__fmt(t->out, "\\C");
+        if (t->options.framed) buf_printf(t->out, "\\C");
     }
     return true;
 }
@@ -210,7 +210,7 @@ bool mr__ere_translate(const char *pattern, struct ere_options options, struct b
     struct translation t = {.at = pattern, .out = out, .options = options, .notes = notes, .operand = NO_OPERAND};
     bool ok = true;
     *notes = (struct ere_notes){0};
-    mr__fmt(out, options.framed ? "^(\\C.\\C)*?(" : "("); /* A match must start between two frames. */
+    buf_printf(out, options.framed ? "^(\\C.\\C)*?(" : "("); /* A match must start between two frames. */
     while (ok && *t.at) ok = take_token(&t);
     put_u8(out, ')');
     ok = ok && t.groups.n == 0;
@@ -233,6 +233,6 @@ void mr__ere_frame(struct slice text, struct buf *out)
         uint8_t *frame = buf_extend(out, n + 2);
         frame[0] = frame[n + 1] = word ? 'w' : '\n';
         memcpy(frame + 1, text.p, n);
-        text = mr__after(text, n);
+        text = slice_after(text, n);
     }
 }

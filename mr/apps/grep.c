@@ -70,7 +70,7 @@ static struct mr_bytes result_line(struct grep *g, struct slice path, uint64_t o
 /* A record of several lines matches if one of them does. */
 static bool matches(struct grep *g, struct slice record)
 {
-    for (size_t n; g->format->record_lines && (n = mr__find(record, '\n')) < record.n; record = mr__after(record, n + 1))
+    for (size_t n; g->format->record_lines && (n = mr__find(record, '\n')) < record.n; record = slice_after(record, n + 1))
         if (mr__pattern_matches(g->pattern, slice_of(record.p, n))) return true;
     return mr__pattern_matches(g->pattern, record);
 }
@@ -103,12 +103,12 @@ static int grep_map(struct mr_ctx *c, const struct mr_record *r)
         if (hit == rest.n) break;
         if (hit) { /* on to the line that has it */
             const uint8_t *before = memrchr(rest.p, '\n', hit);
-            if (before) rest = mr__after(rest, (size_t)(before - rest.p) + 1);
+            if (before) rest = slice_after(rest, (size_t)(before - rest.p) + 1);
         }
         size_t n = mr__find(rest, '\n');
         bool crlf = n && rest.p[n - 1] == '\r' && !g->format->text.untouched;
         test_line(c, r->path, r->offset + r->text.n - rest.n, slice_of(rest.p, n - crlf));
-        rest = mr__after(rest, min_u64(n + 1, rest.n));
+        rest = slice_after(rest, min_u64(n + 1, rest.n));
     }
     return 0;
 }

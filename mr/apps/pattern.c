@@ -42,7 +42,7 @@ static struct slice prepare(struct pattern *p, struct slice text)
         buf_append(&p->prepared, valid.p, valid.n);
         free(composed);
         if (n < text.n) utf8proc_encode_char(RAW_BYTE_BASE + text.p[n++], buf_extend(&p->prepared, 4));
-        text = mr__after(text, n);
+        text = slice_after(text, n);
     }
     return buf_slice(&p->prepared);
 }
@@ -57,7 +57,8 @@ static bool compile_fallback(struct pattern *p, const char *text, struct buf *wh
     p->fallback.compiled = rc == 0;
     if (rc == 0) return true;
     regerror(rc, &p->fallback.regex, cause, sizeof cause);
-    mr__fmt(why, "the pattern '%s' is not a valid regular expression: %s", text_show(slice_str(p->text)).text, cause);
+    buf_printf(why, "the pattern '%s' is not a valid regular expression: %s", text_show(slice_str(p->text)).text,
+               cause);
     return false;
 }
 
@@ -99,7 +100,7 @@ struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, 
     if (last.text && strcmp(last.text, text) == 0 && last.ignore_case == ignore_case && last.bytes == bytes)
         return &last;
     clear(&last);
-    last = (struct pattern){.text = mr__strf("%s", text), .ignore_case = ignore_case, .bytes = bytes};
+    last = (struct pattern){.text = str_printf("%s", text), .ignore_case = ignore_case, .bytes = bytes};
     if (compile(&last, why)) return &last;
     clear(&last);
     return NULL;

@@ -100,7 +100,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         if (i) put_u8(&key, '\t');
         put_bytes(&key, field);
         more = n < rest.n;
-        rest = mr__after(rest, n + more);
+        rest = slice_after(rest, n + more);
     }
     if (mr__fields_count(d, rest) == 1) rest = mr__fields_unquote(d, rest, &space);
     ok = ok && !lacks_summand(c, buf_slice(&key), more);
@@ -125,7 +125,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         return map_csv_fields(c, f, line);
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
-        struct slice value = mr__after(line, min_u64(key.n + 1, line.n));
+        struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
         if (lacks_summand(c, key, key.n < line.n)) return 1;
         if (value.n) check_padding(mr__context_task(c), key);
         key = mr__fields_unquote(d, key, &key_space);

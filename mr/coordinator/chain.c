@@ -15,18 +15,14 @@
  * beyond the last stage that is there.
  *
  * Failure modes: those of jobs. */
-#include "mr/coordinator/chain.h"
+#include "mr/job/chain.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/coordinator/chainfile.h"
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/resume.h"
 #include "mr/util.h"
-
-#define JOBFILE_MAX (1024u * MIB)
 
 struct chain {
     const struct mr_options *how; /* it is run: workers, addresses, --local, --json */
@@ -39,8 +35,6 @@ struct chain {
     int asked; /* to end, by this signal, while a job's output appeared */
     struct buf why;
 };
-
-static char *stage_path(const char *dir, size_t i) { return mr__strf("%s/stage-%zu", dir, i + 1); }
 
 static void chain_free(struct chain *c)
 {
@@ -57,45 +51,18 @@ static int failed(struct chain *c)
 
 /* ---- one job of it ---- */
 
-/* The stages whose output is there, or was. */
-static uint32_t stages_done(const char *dir, uint32_t n)
-{
-    bool there = false;
-    for (; n > 0 && !there; n -= !there) {
-        char *path = stage_path(dir, n - 1);
-        there = access(path, F_OK) == 0;
-        free(path);
-    }
-    return n;
-}
-
-/* The job that an earlier coordinator has begun, if it lives. */
-static char *living_job(const char *output)
-{
-    struct buf why = {0};
-    struct job_look look = {0};
-    char *path = mr__jobdir_find(output, &why);
-    if (path && (mr__jobdir_look(path, &look) < 0 || look.state != JOB_LIVE)) {
-        free(path);
-        path = NULL;
-    }
-    mr__look_free(&look);
-    buf_free(&why);
-    return path;
-}
-
 static int run_stage(struct chain *c, uint32_t i)
 {
     struct stage *s = &c->file.v[i];
-    char *in = i ? stage_path(c->place.path, i - 1) : NULL, *out = stage_path(c->place.path, i);
-    char *begun = living_job(out);
+    char *in = i ? mr__chain_output(c->place.path, i - 1) : NULL, *out = mr__chain_output(c->place.path, i);
+    char *begun = mr__chain_live_job(out);
     struct buf rerun = {0};
     struct mr_options o = *c->how;
     struct in_chain chain = {begun ? NULL : &s->job, &c->place, i + 1, c->file.n, &c->asked, c->launch};
 
-    mr__fmt(&rerun, "%s", s->rerun ? s->rerun : "");
+    buf_printf(&rerun, "%s", s->rerun ? s->rerun : "");
     if (in) {
-        mr__fmt(&rerun, " --input ");
+        buf_printf(&rerun, " --input ");
         text_shell_quote(&rerun, in);
     }
     put_u8(&rerun, 0);
@@ -125,14 +92,14 @@ static void say_published(const struct chain *c)
 {
     struct buf b = {0};
     if (c->how->json) {
-        mr__fmt(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u, \"output\": ",
-                (double)(mr__now() - c->began) / (double)NS_PER_S, c->file.n);
+        buf_printf(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u, \"output\": ",
+                   (double)(mr__now() - c->began) / (double)NS_PER_S, c->file.n);
         mr__json_str(&b, slice_str(c->place.output));
-        mr__fmt(&b, "}\n");
+        buf_printf(&b, "}\n");
     } else {
-        mr__fmt(&b, "%s: made by %u jobs\n", c->place.output, c->file.n);
+        buf_printf(&b, "%s: made by %u jobs\n", c->place.output, c->file.n);
     }
-    (void)!mr__write_all(1, b.p, b.n);
+    (void)!file_write_all(1, b.p, b.n);
     buf_free(&b);
 }
 
@@ -143,11 +110,11 @@ static int check_replace(struct chain *c, const char *output)
 
 static int publish(struct chain *c)
 {
-    char *last = stage_path(c->place.path, c->file.n - 1);
+    char *last = mr__chain_output(c->place.path, c->file.n - 1);
     int rc = check_replace(c, c->place.output);
     if (rc == 0) rc = mr__output_publish_all(&c->place, c->file.replace, last, &c->why);
     free(last);
-    if (rc == -ESTALE) mr__fmt(&c->why, "another coordinator has taken this job over, or it was cancelled");
+    if (rc == -ESTALE) buf_printf(&c->why, "another coordinator has taken this job over, or it was cancelled");
     if (rc < 0) return failed(c);
     mr__output_clean(c->place.path);
     say_published(c);
@@ -166,7 +133,7 @@ static int stopped(struct chain *c)
 /* Workers that wait for the next job leave when they see this file. A job that has begun writes it itself. */
 static void note_failure(const struct chain *c, uint32_t stage)
 {
-    char *path = mr__strf("%s/failed", c->place.own), *text = mr__strf("job %u of the chain failed", stage + 1);
+    char *path = str_printf("%s/failed", c->place.own), *text = str_printf("job %u of the chain failed", stage + 1);
     if (access(path, F_OK) < 0 && mr__jobdir_mine(&c->place) == 0) mr__write_file(c->place.own, "failed", slice_str(text));
     free(path);
     free(text);
@@ -175,13 +142,13 @@ static void note_failure(const struct chain *c, uint32_t stage)
 static int run_each_stage(struct chain *c)
 {
     int code = MR_EXIT_OK;
-    for (uint32_t i = stages_done(c->place.path, c->file.n); i < c->file.n && code == MR_EXIT_OK; i++) {
+    for (uint32_t i = mr__chain_done(c->place.path, c->file.n); i < c->file.n && code == MR_EXIT_OK; i++) {
         int rc = mr__jobdir_beat(&c->place);
         if (rc < 0) {
-            mr__fmt(&c->why,
-                    rc == -ESTALE ? "another coordinator has taken this job over, or it was cancelled: %s"
-                                  : "cannot write to the chain's directory %s",
-                    c->place.path);
+            buf_printf(&c->why,
+                       rc == -ESTALE ? "another coordinator has taken this job over, or it was cancelled: %s"
+                                     : "cannot write to the chain's directory %s",
+                       c->place.path);
             return failed(c);
         }
         if (c->asked) return stopped(c);
@@ -204,14 +171,14 @@ static int run_stages(struct chain *c)
 static int make_stage(const struct mr_options *o, const struct mr_settings *x, bool first, struct stage *s, struct buf *why)
 {
     if (first && o->inputs_n == 0) {
-        mr__fmt(why, "a job needs --input");
+        buf_printf(why, "a job needs --input");
         return -EINVAL;
     }
     s->split_bytes = o->split_bytes;
     s->attempts = o->attempts;
-    s->rerun = o->rerun ? mr__strf("%s", o->rerun) : NULL;
+    s->rerun = o->rerun ? str_printf("%s", o->rerun) : NULL;
     s->inputs = xcalloc(o->inputs_n + 1, sizeof *s->inputs);
-    for (size_t i = 0; first && i < o->inputs_n; i++) s->inputs[s->inputs_n++] = mr__absolute(o->inputs[i]);
+    for (size_t i = 0; first && i < o->inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o->inputs[i]);
     return mr__job_make(o, x, &s->job, why);
 }
 
@@ -240,10 +207,10 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
             mr__progress_plan(&c->file.v[i].job, &at, NULL, i + 1 == n ? v[i].output : NULL);
             continue;
         }
-        mr__fmt(&b, "then:\nmap:      %s\n", v[i].map);
-        if (v[i].combine) mr__fmt(&b, "combine:  %s\n", v[i].combine);
-        mr__fmt(&b, "reduce:   %s, %u reduce tasks\n", v[i].reduce, v[i].reducers ? v[i].reducers : 1);
-        if (mr__write_all(1, b.p, b.n) < 0) code = MR_EXIT_FAILED;
+        buf_printf(&b, "then:\nmap:      %s\n", v[i].map);
+        if (v[i].combine) buf_printf(&b, "combine:  %s\n", v[i].combine);
+        buf_printf(&b, "reduce:   %s, %u reduce tasks\n", v[i].reduce, v[i].reducers ? v[i].reducers : 1);
+        if (file_write_all(1, b.p, b.n) < 0) code = MR_EXIT_FAILED;
         buf_free(&b);
     }
     return code;
@@ -253,13 +220,13 @@ static int begin(struct chain *c, const struct mr_options *v, size_t n)
 {
     struct buf text = {0};
     const struct mr_options *last = &v[n - 1];
-    char *id = mr__job_id(), *output = mr__absolute(last->output), *path = mr__jobdir_path(last->output, id, &c->why);
+    char *id = mr__job_id(), *output = file_absolute(last->output), *path = mr__jobdir_path(last->output, id, &c->why);
     int rc = path ? 0 : -EINVAL;
 
     for (size_t i = strlen(output); i > 1 && output[i - 1] == '/';) output[--i] = 0;
     if (rc == 0) rc = make_stages(c, v, n);
     if (rc == 0) {
-        for (size_t i = 0; i < n; i++) c->file.v[i].job.attempts = mr__strf("%s/attempts", path);
+        for (size_t i = 0; i < n; i++) c->file.v[i].job.attempts = str_printf("%s/attempts", path);
         mr__chainfile_encode(&text, &c->file);
         rc = mr__jobdir_create(path, output, buf_slice(&text), last->workdir, &c->place, &c->why);
     }
@@ -274,7 +241,7 @@ static int begin(struct chain *c, const struct mr_options *v, size_t n)
 static void drop_if_unbegun(const struct chain *c)
 {
     struct buf why = {0};
-    char *out = stage_path(c->place.path, 0), *job = mr__jobdir_find(out, &why);
+    char *out = mr__chain_output(c->place.path, 0), *job = mr__jobdir_find(out, &why);
     if (!job) mr__jobdir_abolish(c->place.path, c->place.epoch);
     buf_free(&why);
     free(job);
@@ -338,13 +305,13 @@ static void clean_job(void *arg, const char *path)
 static int check_finished(struct chain *c, uint32_t i)
 {
     struct buf unused = {0};
-    char *output = stage_path(c->place.path, i), *path = mr__jobdir_find(output, &unused);
+    char *output = mr__chain_output(c->place.path, i), *path = mr__jobdir_find(output, &unused);
     uint32_t epochs = path ? mr__jobdir_last_epoch(path) + 1 : 0;
     bool changed = path && mr__fingerprint_compare(&c->file.v[i].job, path, epochs).reduce == epochs;
 
     if (changed)
-        mr__fmt(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
-                         "--force to keep the old program's result", i + 1);
+        buf_printf(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
+                            "--force to keep the old program's result", i + 1);
     buf_free(&unused);
     free(output);
     free(path);
@@ -353,7 +320,7 @@ static int check_finished(struct chain *c, uint32_t i)
 
 static int check_resumed(struct chain *c)
 {
-    uint32_t done = stages_done(c->place.path, c->file.n);
+    uint32_t done = mr__chain_done(c->place.path, c->file.n);
     int rc = 0;
     for (uint32_t i = 0; i < done && rc == 0 && !c->force; i++) rc = check_finished(c, i);
     for (uint32_t i = done; i < c->file.n && rc == 0; i++) rc = mr__job_set_limits(&c->file.v[i].job, c->how, &c->why);
@@ -371,19 +338,8 @@ static int take_and_run(struct chain *c, const char *path)
     c->force |= c->file.v[c->file.n - 1].job.force;
     mr__jobdir_each(path, clean_job, NULL);
     mr__say("resuming the chain %s in epoch %u: %u of %u jobs are done", mr__jobdir_id(path), c->place.epoch,
-            stages_done(path, c->file.n), c->file.n);
+            mr__chain_done(path, c->file.n), c->file.n);
     return run_stages(c);
-}
-
-/* False also where it cannot be read: what is wrong is said as of a job's. */
-static bool read_description(const char *path, struct chainfile *f)
-{
-    char *name = mr__strf("%s/job", path);
-    struct buf b = {0};
-    bool is = mr__read_file(name, JOBFILE_MAX, &b) == 0 && mr__chainfile_decode(buf_slice(&b), f) == 0;
-    buf_free(&b);
-    free(name);
-    return is;
 }
 
 /* Returns false if o->resume names no chain. */
@@ -392,7 +348,7 @@ static bool resume(const struct mr_options *o, const struct mr_settings *setting
     struct chain c = {.how = o, .settings = settings, .force = settings->extras.force,
                       .place = {.journal = -1, .beat = -1}, .began = mr__now()};
     char *path = mr__jobdir_find(o->resume, &c.why);
-    bool is = path && read_description(path, &c.file);
+    bool is = path && mr__chain_read(path, &c.file);
     if (is) *code = take_and_run(&c, path);
     chain_free(&c);
     free(path);
@@ -404,28 +360,4 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
     int code;
     if (n != 1) return run_new(options, settings, n);
     return options->resume && resume(options, settings, &code) ? code : mr__run(options, settings, NULL);
-}
-
-bool mr__chain_is(const char *path)
-{
-    char *name = mr__strf("%s/job", path);
-    uint8_t start[16];
-    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    int64_t n = fd < 0 ? 0 : mr__read_at(fd, start, sizeof start, 0);
-    if (fd >= 0) close(fd);
-    free(name);
-    return n > 0 && mr__chainfile_is(slice_of(start, (size_t)n));
-}
-
-char *mr__chain_job(const char *path)
-{
-    struct chainfile f = {0};
-    char *job = NULL;
-    if (read_description(path, &f)) {
-        char *output = stage_path(path, stages_done(path, f.n));
-        job = living_job(output);
-        free(output);
-    }
-    mr__chainfile_free(&f);
-    return job;
 }

@@ -41,7 +41,7 @@ static void on_child_exited(void *arg, int64_t status, int signum)
     mr__progress_new_warnings(&c->run->progress);
     if (c->state == PUBLISHING) return;
     if (++c->deaths > DEATHS_MAX * (1 + c->wanted)) {
-        mr__fmt(&c->run->why, "workers keep dying: %u in a row, and no task was finished meanwhile", c->deaths);
+        buf_printf(&c->run->why, "workers keep dying: %u in a row, and no task was finished meanwhile", c->deaths);
         mr__coord_leave(c, MR_EXIT_FAILED);
         return;
     }
@@ -53,7 +53,7 @@ static int spawn_one(struct coord *c)
 {
     /* Detached: Ctrl-C on a terminal is for us alone, we end them. They survive our death, for a coordinator that takes
      * over; if none does they end by themselves. */
-    char *base = mr__strf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
+    char *base = str_printf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
     char *argv[] = {"/proc/self/exe", "mr", "worker", "--coordinator", c->addr, "--workdir", base,
                     "--single-job",   NULL};
     struct child *ch = xcalloc(1, sizeof *ch);
@@ -100,7 +100,7 @@ void mr__children_spawn(struct timer *t)
         int rc = spawn_one(c);
         if (rc == 0) continue;
         if (c->children_n) return; /* the others will have to do */
-        mr__fmt(&c->run->why, "cannot start a worker process: %s", err_text(rc));
+        buf_printf(&c->run->why, "cannot start a worker process: %s", err_text(rc));
         mr__coord_leave(c, MR_EXIT_FAILED);
     }
 }
@@ -131,8 +131,9 @@ static void poll_launch(struct timer *t)
         arm(c, t, now(c) + LAUNCH_POLL_NS);
         return;
     }
-    mr__fmt(&c->run->why, "no host has a worker for this job; correct the problems above and resume it with --hosts or "
-                          "--launcher");
+    buf_printf(&c->run->why,
+               "no host has a worker for this job; correct the problems above and resume it with --hosts or "
+               "--launcher");
     mr__coord_leave(c, MR_EXIT_FAILED);
 }
 

@@ -87,8 +87,8 @@ static void on_goodbye_over(struct timer *t)
     list_for_each(it, &c->children) io_child_kill(container_of(it, struct child, link)->process, SIGKILL);
     if (c->state != PUBLISHING && !c->writes) return;
     if (c->state == PUBLISHING)
-        mr__fmt(&c->run->why,
-                "stopped while publishing the output; mr status shows whether it was published");
+        buf_printf(&c->run->why,
+                   "stopped while publishing the output; mr status shows whether it was published");
     mr__run_leave(c->run);
 }
 
@@ -206,11 +206,11 @@ static void give_up(struct coord *c, const struct sched_effect *e)
     if (r && r->outcome == TASK_FAILED)
         mr__report(why, c->run->o, &c->run->job, &c->run->plan, r, attempts, c->result_from);
     else if (r && r->outcome != TASK_DONE)
-        mr__fmt(why, "%s task %u repeatedly failed to get its input: %.*s", map ? "map" : "reduce", e->task,
-                (int)r->why.n, r->why.p);
+        buf_printf(why, "%s task %u repeatedly failed to get its input: %.*s", map ? "map" : "reduce", e->task,
+                   (int)r->why.n, r->why.p);
     else
-        mr__fmt(why, "%s task %u was lost with its worker too often; program: %s", map ? "map" : "reduce", e->task,
-                map ? c->run->job.map : c->run->job.reduce);
+        buf_printf(why, "%s task %u was lost with its worker too often; program: %s", map ? "map" : "reduce", e->task,
+                   map ? c->run->job.map : c->run->job.reduce);
     mr__coord_leave(c, MR_EXIT_FAILED);
 }
 
@@ -286,7 +286,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
         c->held_attempt[e->task] = e->attempt;
     }
     struct buf b = {0};
-    char *holder = mr__strf("%s %d", by->host, (int)by->pid);
+    char *holder = str_printf("%s %d", by->host, (int)by->pid);
     mr__run_journal(&b, e->phase, e->task, e->attempt, e->phase == SCHED_MAP ? holder : "", c->result);
     mr__scribe_journal(c->scribe, buf_slice(&b));
     free(holder);

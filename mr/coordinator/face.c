@@ -9,19 +9,19 @@
 static void put_task(struct buf *b, const struct run *r, enum sched_phase phase, uint32_t no,
                      const struct sched_task_facts *f)
 {
-    mr__fmt(b, "%s %u %s", phase == SCHED_MAP ? "map" : "reduce", no, f->state);
+    buf_printf(b, "%s %u %s", phase == SCHED_MAP ? "map" : "reduce", no, f->state);
     if (strcmp(f->state, "running") == 0)
-        mr__fmt(b, " attempt=%u worker=%u seconds=%.1f", f->attempt, f->worker, (double)f->ran_ns / (double)NS_PER_S);
-    if (strcmp(f->state, "done") == 0) mr__fmt(b, " attempt=%u", f->attempt);
-    if (f->failures) mr__fmt(b, " failures=%u", f->failures);
-    if (f->losses) mr__fmt(b, " losses=%u", f->losses);
+        buf_printf(b, " attempt=%u worker=%u seconds=%.1f", f->attempt, f->worker, (double)f->ran_ns / (double)NS_PER_S);
+    if (strcmp(f->state, "done") == 0) buf_printf(b, " attempt=%u", f->attempt);
+    if (f->failures) buf_printf(b, " failures=%u", f->failures);
+    if (f->losses) buf_printf(b, " losses=%u", f->losses);
     if (phase == SCHED_MAP) {
         const struct split *s = &r->plan.splits[no];
-        if (s->more) mr__fmt(b, " files=%u", s->more + 1);
-        mr__fmt(b, " bytes=%llu offset=%llu file=%s", (unsigned long long)mr__plan_task_bytes(&r->plan, s),
-                (unsigned long long)s->off, r->plan.files[s->file].path);
+        if (s->more) buf_printf(b, " files=%u", s->more + 1);
+        buf_printf(b, " bytes=%llu offset=%llu file=%s", (unsigned long long)mr__plan_task_bytes(&r->plan, s),
+                   (unsigned long long)s->off, r->plan.files[s->file].path);
     }
-    mr__fmt(b, "\n");
+    buf_printf(b, "\n");
 }
 
 static void put_phase(struct buf *b, const struct run *r, const struct sched *s, enum sched_phase phase, uint32_t n)
@@ -39,8 +39,8 @@ static void put_phase(struct buf *b, const struct run *r, const struct sched *s,
         awaited += strcmp(f.state, "awaited") == 0;
     }
     if (n > TASKS_MAX)
-        mr__fmt(b, "%s others idle=%u done=%u awaited=%u\n", phase == SCHED_MAP ? "map" : "reduce", idle, done,
-                awaited);
+        buf_printf(b, "%s others idle=%u done=%u awaited=%u\n", phase == SCHED_MAP ? "map" : "reduce", idle, done,
+                   awaited);
 }
 
 void mr__face_tasks(const struct run *r, const struct sched *s, struct buf *b)

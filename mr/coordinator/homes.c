@@ -17,7 +17,7 @@ struct home *mr__home_of(struct coord *c, struct peer *p, char *dir)
         return h;
     }
     struct home *h = xcalloc(1, sizeof *h);
-    *h = (struct home){.host = mr__strf("%s", p->host), .dir = dir, .keeper = p};
+    *h = (struct home){.host = str_printf("%s", p->host), .dir = dir, .keeper = p};
     list_push_back(&c->homes, &h->link);
     return h;
 }

@@ -108,7 +108,7 @@ static void start(struct process *p, const struct mr_host *host, char **argv)
     if (!host) close_fd(&p->input);
     if (p->input >= 0) fcntl(p->input, F_SETFL, O_NONBLOCK);
     if (p->output >= 0) fcntl(p->output, F_SETFL, O_NONBLOCK);
-    if (pid < 0) p->last_line = mr__strf("cannot start a process: %s", err_text(pid));
+    if (pid < 0) p->last_line = str_printf("cannot start a process: %s", err_text(pid));
     mr__command_free(argv);
 }
 
@@ -137,7 +137,7 @@ static void report(struct launch *l, char *text)
     bool known = l->reported.n >= REPORTED_BYTES;
     for (struct slice line; !known && mr__warnings_next(&rest, &line);) known = slice_eq(line, slice_str(text));
     if (!known && l->warn) {
-        mr__fmt(&l->reported, "%s\n", text);
+        buf_printf(&l->reported, "%s\n", text);
         l->warn(l->arg, text);
     }
     free(text);
@@ -152,13 +152,13 @@ static void take_line(struct launch *l, struct process *p, const char *line)
         p->ready = true;
     } else if (colon) {
         p->complained = true;
-        report(l, p->host ? mr__strf("host %s%s", p->host->name, colon) : mr__strf("host %s", host));
+        report(l, p->host ? str_printf("host %s%s", p->host->name, colon) : str_printf("host %s", host));
     } else if (*line && !p->host && p->foreign_lines++ < FOREIGN_MAX) {
-        report(l, mr__strf("the launcher says: %s", line));
+        report(l, str_printf("the launcher says: %s", line));
     } else if (*line) {
         /* Login scripts print all kinds of things, which matter only if the process fails. */
         free(p->last_line);
-        p->last_line = mr__strf("%s", line);
+        p->last_line = str_printf("%s", line);
     }
 }
 
@@ -192,14 +192,14 @@ static void report_end(struct launch *l, struct process *p, int status)
 {
     p->submitted = !p->host && status == 0 && !p->ready && !p->complained;
     if (p->complained || p->submitted || (status == 0 && p->ready)) return;
-    char *how = p->last_line          ? mr__strf("%s", p->last_line)
-                : WIFSIGNALED(status) ? mr__strf("it was killed by signal %d", WTERMSIG(status))
-                                      : mr__strf("it exited with status %d", WEXITSTATUS(status));
+    char *how = p->last_line          ? str_printf("%s", p->last_line)
+                : WIFSIGNALED(status) ? str_printf("it was killed by signal %d", WTERMSIG(status))
+                                      : str_printf("it exited with status %d", WEXITSTATUS(status));
     if (p->host)
-        report(l, mr__strf("host %s: %s: %s", p->host->name,
-                           p->ready ? "its workers were lost" : "cannot start workers", how));
+        report(l, str_printf("host %s: %s: %s", p->host->name,
+                             p->ready ? "its workers were lost" : "cannot start workers", how));
     else
-        report(l, mr__strf("the launcher failed: %s", how));
+        report(l, str_printf("the launcher failed: %s", how));
     free(how);
 }
 
@@ -214,7 +214,7 @@ static void poll_process(struct launch *l, struct process *p)
     read_output(l, p);
     if (!ended && p->pid && p->host && !p->ready && !p->complained && mr__now() > l->started + REPLY_NS) {
         p->complained = true;
-        report(l, mr__strf("host %s: no reply yet; check its login and its mount", p->host->name));
+        report(l, str_printf("host %s: no reply yet; check its login and its mount", p->host->name));
     }
     if (!ended) return;
     p->pid = 0;

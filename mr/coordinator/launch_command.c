@@ -18,21 +18,21 @@ static void put_word(struct buf *b, const char *word)
 static char *worker_script(const struct launch_job *job, uint32_t slots, bool uses_stdin)
 {
     struct buf b = {0};
-    char *program = realpath("/proc/self/exe", NULL), *slots_text = mr__strf("%u", slots);
-    char *workdir = job->workdir ? mr__absolute(job->workdir) : NULL;
+    char *program = realpath("/proc/self/exe", NULL), *slots_text = str_printf("%u", slots);
+    char *workdir = job->workdir ? file_absolute(job->workdir) : NULL;
     const char *arguments[LAUNCHED_ARGUMENTS] = {
         [LAUNCHED_JOB] = job->directory,     [LAUNCHED_SLOTS] = slots_text, [LAUNCHED_WORKDIR] = workdir,
         [LAUNCHED_IDENTITY] = job->identity, [LAUNCHED_INPUT] = job->input, [LAUNCHED_STDIN] = uses_stdin ? "1" : NULL,
     };
 
-    mr__fmt(&b, ":; problem='quorumfs is not installed'; for program in");
+    buf_printf(&b, ":; problem='quorumfs is not installed'; for program in");
     put_word(&b, program ? program : "quorumfs");
-    mr__fmt(&b, " quorumfs; do command -v \"$program\" >/dev/null || continue; "
-                "if [ \"$(\"$program\" mr launched 2>/dev/null </dev/null)\" = '" MR_RELEASE "' ]; then "
-                "exec \"$program\" mr launched");
+    buf_printf(&b, " quorumfs; do command -v \"$program\" >/dev/null || continue; "
+                   "if [ \"$(\"$program\" mr launched 2>/dev/null </dev/null)\" = '" MR_RELEASE "' ]; then "
+                   "exec \"$program\" mr launched");
     for (unsigned i = 0; i < LAUNCHED_ARGUMENTS; i++) put_word(&b, arguments[i]);
-    mr__fmt(&b, "; fi; problem=\"$program is another release ($(\"$program\" --version 2>&1 </dev/null))\"; done; "
-                "echo \"" MR_REPORT_PREFIX "$(uname -n): $problem; install quorumfs " QFS_VERSION " there\" >&2");
+    buf_printf(&b, "; fi; problem=\"$program is another release ($(\"$program\" --version 2>&1 </dev/null))\"; done; "
+                   "echo \"" MR_REPORT_PREFIX "$(uname -n): $problem; install quorumfs " QFS_VERSION " there\" >&2");
     free(program);
     free(slots_text);
     free(workdir);
@@ -44,7 +44,7 @@ static char **copy_words(const char *const *words)
     size_t n = 0;
     while (words[n]) n++;
     char **argv = xcalloc(n + 1, sizeof *argv);
-    while (n--) argv[n] = mr__strf("%s", words[n]);
+    while (n--) argv[n] = str_printf("%s", words[n]);
     return argv;
 }
 
@@ -52,7 +52,7 @@ char **mr__command_for_host(const struct mr_host *host, const struct launch_job 
 {
     struct buf remote = {0};
     char *script = worker_script(job, host->slots, true);
-    mr__fmt(&remote, "exec sh -c");
+    buf_printf(&remote, "exec sh -c");
     put_word(&remote, script);
     put_u8(&remote, 0);
     /* ssh has no terminal to ask for a password, and a terminal on the other side would alter the environment block. */
@@ -76,7 +76,7 @@ char **mr__command_for_host(const struct mr_host *host, const struct launch_job 
 char **mr__command_for_launcher(const char *launcher, const struct launch_job *job)
 {
     /* If the coordinator dies, only this shell gets SIGTERM. It passes the signal on to its process group. */
-    char *wrapper = mr__strf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
+    char *wrapper = str_printf("trap 'trap - TERM; kill 0' TERM; { %s \"$@\"\n} & wait $!", launcher);
     char *script = worker_script(job, 1, false);
     char **argv = copy_words((const char *[]){"/bin/sh", "-c", wrapper, "sh", "/bin/sh", "-c", script, NULL});
     free(wrapper);

@@ -21,8 +21,8 @@ static bool launches_elsewhere(const struct run *r)
 
 static char *choose_address(const struct run *r, bool any_port)
 {
-    if (any_port) return mr__strf("*:%u", PORT_FIRST + (unsigned)(io_random() % PORT_COUNT));
-    return r->o->listen ? mr__strf("%s", r->o->listen) : mr__strf("unix:%s/coordinator", r->dir);
+    if (any_port) return str_printf("*:%u", PORT_FIRST + (unsigned)(io_random() % PORT_COUNT));
+    return r->o->listen ? str_printf("%s", r->o->listen) : str_printf("unix:%s/coordinator", r->dir);
 }
 
 static void signal_children(void *arg, int signum)
@@ -68,7 +68,7 @@ int mr__coord_listen(struct coord *c)
         rc = net_listen(io_net(c->loop), listen, mr__peers_accept, c);
     }
     if (rc < 0) {
-        mr__fmt(&r->why, "cannot listen on %s: %s", listen, err_text(rc));
+        buf_printf(&r->why, "cannot listen on %s: %s", listen, err_text(rc));
     } else {
         c->addr = mr__address_local(listen);
         announce(c, listen);

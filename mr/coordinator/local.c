@@ -219,7 +219,7 @@ int mr__run_local(struct run *r)
         sigaction(SIGTERM, &stop, &old_term);
         l.held_attempt = xcalloc(r->plan.splits_n + 1, sizeof *l.held_attempt);
         char *host = mr__this_host();
-        l.self = mr__strf("%s %d", host, (int)getpid());
+        l.self = str_printf("%s %d", host, (int)getpid());
         free(host);
         l.sched = mr__run_sched(r, mr__now());
         step(&l, (struct sched_event){.kind = SCHED_JOINED, .worker = 1});

@@ -13,10 +13,10 @@
 static void note_host(struct buf *hosts, const char *host)
 {
     struct buf all = {0}, one = {0};
-    mr__fmt(&all, ", %.*s,", (int)hosts->n, hosts->n ? (const char *)hosts->p : "");
-    mr__fmt(&one, ", %s,", host);
+    buf_printf(&all, ", %.*s,", (int)hosts->n, hosts->n ? (const char *)hosts->p : "");
+    buf_printf(&one, ", %s,", host);
     if (hosts->n < HOSTS_BYTES && !memmem(all.p, all.n, one.p, one.n))
-        mr__fmt(hosts, "%s%s", hosts->n ? ", " : "", host);
+        buf_printf(hosts, "%s%s", hosts->n ? ", " : "", host);
     buf_free(&all);
     buf_free(&one);
 }
@@ -31,8 +31,8 @@ void mr__notices_failure(struct notices *n, const struct task_result *result, co
     /* Errors that differ only in a number, such as an offset, are of one kind. */
     for (size_t i = 0; i < reason.n; i++)
         if (!isdigit(reason.p[i])) put_u8(&kind, reason.p[i]);
-    mr__fmt(&text, "a %s task was retried after an attempt on %s failed: %.*s",
-            result->phase == SCHED_MAP ? "map" : "reduce", host, (int)reason.n, reason.p);
+    buf_printf(&text, "a %s task was retried after an attempt on %s failed: %.*s",
+               result->phase == SCHED_MAP ? "map" : "reduce", host, (int)reason.n, reason.p);
     mr__warn_as(&n->failures, buf_slice(&kind), buf_slice(&text));
     buf_free(&kind);
     buf_free(&text);

@@ -37,7 +37,7 @@
 
 static int check_parent(const char *path)
 {
-    char *full = mr__absolute(path);
+    char *full = file_absolute(path);
     struct stat st;
     for (size_t n = strlen(full); n > 1 && full[n - 1] == '/';) full[--n] = 0;
     strrchr(full, '/')[1] = 0;
@@ -52,16 +52,16 @@ int mr__output_check(const char *path, bool replace, struct buf *why)
     if (lstat(path, &st) < 0) {
         int rc = errno == ENOENT ? check_parent(path) : -errno;
         if (rc < 0)
-            mr__fmt(why, "cannot make the output %s: %s", path,
-                    rc == -ENOENT ? "its directory does not exist" : err_text(rc));
+            buf_printf(why, "cannot make the output %s: %s", path,
+                       rc == -ENOENT ? "its directory does not exist" : err_text(rc));
         return rc;
     }
     if (!replace) {
-        mr__fmt(why, "the output %s exists; choose another name, remove it, or add --replace", path);
+        buf_printf(why, "the output %s exists; choose another name, remove it, or add --replace", path);
         return -EEXIST;
     }
     if (S_ISDIR(st.st_mode)) return 0;
-    mr__fmt(why, "the output %s exists and is not a directory", path);
+    buf_printf(why, "the output %s exists and is not a directory", path);
     return -ENOTDIR;
 }
 
@@ -79,7 +79,7 @@ static char *foreign_entry(DIR *d)
     for (struct dirent *e; errno = 0, (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
         if (!marked || fnmatch(written, e->d_name, FNM_EXTMATCH) != 0 || !is_file_in(d, e->d_name))
-            return mr__strf("%s", e->d_name);
+            return str_printf("%s", e->d_name);
     }
     return NULL;
 }
@@ -91,10 +91,10 @@ int mr__output_replaceable(const char *path, struct buf *why)
     int rc = foreign ? -ENOTEMPTY : errno == ENOENT ? 0 : -errno;
 
     if (foreign)
-        mr__fmt(why, "will not replace %s: it contains '%s', which is not part of a job's output; choose another "
-                     "--output, or add --force to delete everything in it", path, foreign);
+        buf_printf(why, "will not replace %s: it contains '%s', which is not part of a job's output; choose another "
+                        "--output, or add --force to delete everything in it", path, foreign);
     else if (rc < 0)
-        mr__fmt(why, "cannot list the output %s before replacing it: %s", path, err_text(rc));
+        buf_printf(why, "cannot list the output %s before replacing it: %s", path, err_text(rc));
     if (d) closedir(d);
     free(foreign);
     return rc;
@@ -109,7 +109,7 @@ static int collect_parts(const struct jobdir *d, const char *to, const uint32_t 
     int rc = 0;
     for (uint32_t r = 0; r < parts && rc == 0; r++) {
         char *from = mr__reduce_output(d->attempts, r, attempts[r]);
-        char *part = mr__strf("%s/part-%05u%s", to, r, d->suffix ? d->suffix : "");
+        char *part = str_printf("%s/part-%05u%s", to, r, d->suffix ? d->suffix : "");
         if (link(from, part) < 0) rc = -errno;
         if (rc < 0 && no_links(-rc)) rc = rename(from, part) < 0 ? -errno : 0;
         free(from);
@@ -131,7 +131,7 @@ static int make_parts(const struct jobdir *d, const char *dir, const uint32_t *a
     if (rc == 0) rc = mr__write_new(dir, "_counters", buf_slice(&text));
     if (rc == 0 && counters->skipped.n) rc = mr__write_new(dir, "_skipped", buf_slice(&counters->skipped));
     if (rc == 0) rc = mr__write_new(dir, "_SUCCESS", (struct slice){0});
-    if (rc == 0) rc = mr__sync_dir(dir);
+    if (rc == 0) rc = file_sync_directory(dir);
     mr__step_point("coordinator");
     buf_free(&text);
     return rc;
@@ -181,13 +181,13 @@ static int token_to_output(const struct jobdir *d, const char *token, uint64_t i
         if (rc == -ENOENT) return mr__jobdir_mine(d) == -ESTALE ? -ESTALE : -ENOENT;
         if (rc != -EEXIST && rc != -EINVAL) return rc;
         if (!replace) {
-            mr__fmt(why, "the output %s was created by something else while the job ran", d->output);
+            buf_printf(why, "the output %s was created by something else while the job ran", d->output);
             return -EEXIST;
         }
         rc = rename_parts(token, d->output, RENAME_EXCHANGE, inode);
         if (rc == -EINVAL || rc == -ENOSYS) {
-            mr__fmt(why, "the filesystem of %s cannot exchange directories: remove the output first, without --replace",
-                    d->output);
+            buf_printf(why, "the filesystem of %s cannot exchange directories: remove the output first, without --replace",
+                       d->output);
             return -EINVAL;
         }
         if (rc != -ENOENT) return rc;
@@ -196,7 +196,7 @@ static int token_to_output(const struct jobdir *d, const char *token, uint64_t i
     return -EBUSY;
 }
 
-static char *parts_path(const struct jobdir *d) { return mr__strf("%s/parts-%u", d->path, d->epoch); }
+static char *parts_path(const struct jobdir *d) { return str_printf("%s/parts-%u", d->path, d->epoch); }
 
 static int check_gone(const char *path, uint64_t inode)
 {
@@ -209,8 +209,8 @@ static int check_gone(const char *path, uint64_t inode)
  * reaches the mount that took them. That mount may have reported the loss to another process, hence the last checks. */
 static int sync_output(const struct jobdir *d, const char *parts, const char *token, uint64_t inode)
 {
-    int rc = mr__sync_parent(d->output);
-    if (rc == 0) rc = mr__sync(d->journal);
+    int rc = file_sync_parent(d->output);
+    if (rc == 0) rc = file_sync(d->journal);
     if (rc == 0) rc = check_gone(parts, inode);
     return rc == 0 ? check_gone(token, inode) : rc;
 }
@@ -218,7 +218,7 @@ static int sync_output(const struct jobdir *d, const char *parts, const char *to
 /* `rc`: of making parts-E. */
 static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
 {
-    char *dir = parts_path(d), *token = mr__strf("%s/out-%u", d->path, d->epoch);
+    char *dir = parts_path(d), *token = str_printf("%s/out-%u", d->path, d->epoch);
     uint64_t inode = 0;
 
     if (rc == 0) rc = say_inode(d, dir, &inode);
@@ -230,10 +230,10 @@ static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
     if (rc < 0 && why->n == 0 && mr__jobdir_mine(d) == -ESTALE)
         rc = -ESTALE;
     else if (rc == 0 && (rc = sync_output(d, dir, token, inode)) < 0)
-        mr__fmt(why, "cannot make the output %s durable: %s; --resume confirms or repeats this step", d->output,
-                err_text(rc));
+        buf_printf(why, "cannot make the output %s durable: %s; --resume confirms or repeats this step", d->output,
+                   err_text(rc));
     if (rc < 0 && why->n == 0 && rc != -ESTALE)
-        mr__fmt(why, "cannot publish the output %s: %s", d->output, err_text(rc));
+        buf_printf(why, "cannot publish the output %s: %s", d->output, err_text(rc));
     free(dir);
     free(token);
     return rc;
@@ -268,7 +268,7 @@ static int link_all(const char *from, const char *to)
     int rc = d ? 0 : -errno;
     for (struct dirent *e; rc == 0 && (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
-        char *a = mr__strf("%s/%s", from, e->d_name), *b = mr__strf("%s/%s", to, e->d_name);
+        char *a = str_printf("%s/%s", from, e->d_name), *b = str_printf("%s/%s", to, e->d_name);
         if (link(a, b) < 0) rc = no_links(errno) ? copy(a, b) : -errno;
         free(a);
         free(b);
@@ -284,7 +284,7 @@ int mr__output_publish_all(struct jobdir *d, bool replace, const char *from, str
     mr__step_point("coordinator");
     if (rc == 0) rc = link_all(from, dir);
     mr__step_point("coordinator");
-    if (rc == 0) rc = mr__sync_dir(dir);
+    if (rc == 0) rc = file_sync_directory(dir);
     free(dir);
     return show_parts(d, rc, replace, why);
 }
@@ -305,7 +305,7 @@ void mr__output_clean(const char *job)
     DIR *d = opendir(job);
     for (struct dirent *e; d && (e = readdir(d));) {
         if (!is_needless(e->d_name)) continue;
-        char *path = mr__strf("%s/%s", job, e->d_name);
+        char *path = str_printf("%s/%s", job, e->d_name);
         mr__rmtree(path);
         free(path);
     }

@@ -31,7 +31,7 @@ static char *complete_addr(const struct conn *conn, char *addr)
     const char *colon = strrchr(conn->peer, ':');
     if (addr[0] != ':' || !colon || strncmp(conn->peer, "127.", 4) == 0 || strncmp(conn->peer, "[::1]", 5) == 0)
         return addr;
-    char *full = mr__strf("%.*s%s", (int)(colon - conn->peer), conn->peer, addr);
+    char *full = str_printf("%.*s%s", (int)(colon - conn->peer), conn->peer, addr);
     free(addr);
     return full;
 }
@@ -39,7 +39,7 @@ static char *complete_addr(const struct conn *conn, char *addr)
 static void refuse(struct peer *p, uint8_t type, const char *why)
 {
     struct buf b = {0};
-    mr__fmt(&b, "%s", why);
+    buf_printf(&b, "%s", why);
     mr__coord_send(p, type, &b);
     buf_free(&b);
     p->dismissed = true;
@@ -114,7 +114,7 @@ static int take_hello(struct peer *p, struct slice payload)
     p->addr = complete_addr(p->conn, get_text(&r));
     struct slice job = get_slice16(&r);
     bool ours = job.n == 0 || slice_eq(job, slice_str(c->run->job.id));
-    p->name = reader_left(&r) ? get_text(&r) : mr__strf("%s", p->conn->peer);
+    p->name = reader_left(&r) ? get_text(&r) : str_printf("%s", p->conn->peer);
     int rc = reader_done(&r) ? 0 : -EBADMSG;
     /* A new worker that is merely late is welcomed, so that it leaves quietly or finds the next job of the chain. */
     if (rc < 0 || (c->state != WORKING && (job.n || c->given_away)) || !ours) {
@@ -147,7 +147,7 @@ static void keep_stderr(struct coord *c, const struct sched_event *e, const stru
     char name[64];
     if (r->err.n == 0 || c->state != WORKING || !sched_runs(c->sched, e)) return;
     snprintf(name, sizeof name, "%s-%u-%u", r->phase == SCHED_MAP ? "map" : "reduce", r->no, r->attempt);
-    char *dir = mr__strf("%s/stderr", c->run->place.path);
+    char *dir = str_printf("%s/stderr", c->run->place.path);
     mr__scribe_file(c->scribe, dir, name, buf_slice(&r->err));
     free(dir);
 }
@@ -205,8 +205,8 @@ static void on_looked(void *arg)
     if (!l->there) {
         l->r.outcome = TASK_FAILED;
         buf_clear(&l->r.why);
-        mr__fmt(&l->r.why, "the worker reported success, but its output of %llu bytes is not there",
-                (unsigned long long)l->r.counters.built_in[MR_OUTPUT_BYTES]);
+        buf_printf(&l->r.why, "the worker reported success, but its output of %llu bytes is not there",
+                   (unsigned long long)l->r.counters.built_in[MR_OUTPUT_BYTES]);
     }
     if (p && l->c->state == WORKING) conclude(p, &l->r);
     mr__result_free(&l->r);

@@ -45,20 +45,20 @@ struct size_text mr__size_text(double bytes)
 
 static void put_event(struct buf *b, const struct progress *p, const char *event)
 {
-    mr__fmt(b, "{\"event\": \"%s\", \"seconds\": %.3f", event, seconds(p));
-    if (p->stages) mr__fmt(b, ", \"stage\": %u, \"stages\": %u", p->stage, p->stages);
+    buf_printf(b, "{\"event\": \"%s\", \"seconds\": %.3f", event, seconds(p));
+    if (p->stages) buf_printf(b, ", \"stage\": %u, \"stages\": %u", p->stage, p->stages);
 }
 
 static void print(int fd, struct buf *b)
 {
-    (void)!mr__write_all(fd, b->p, b->n);
+    (void)!file_write_all(fd, b->p, b->n);
     buf_free(b);
 }
 
 /* "job 2 of 3", in a chain. */
 static void put_stage(struct buf *b, const struct progress *p, const char *behind)
 {
-    if (p->stages) mr__fmt(b, "job %u of %u%s", p->stage, p->stages, behind);
+    if (p->stages) buf_printf(b, "job %u of %u%s", p->stage, p->stages, behind);
 }
 
 /* It cannot clear a line. */
@@ -82,9 +82,9 @@ void mr__progress_planned(void *progress, size_t files, uint64_t scanned_bytes)
     if (mr__now() < (p->shown ? mr__progress_next(p) : p->began + PLANNING_NS)) return;
     p->printed = mr__now();
     p->shown = true;
-    mr__fmt(&b, "%splanning: %zu file%s found", p->terminal ? "\r" : "", files, s_of(files));
-    if (scanned_bytes) mr__fmt(&b, ", %s of CSV scanned", mr__size_text((double)scanned_bytes).text);
-    mr__fmt(&b, p->terminal ? "\033[K" : "\n");
+    buf_printf(&b, "%splanning: %zu file%s found", p->terminal ? "\r" : "", files, s_of(files));
+    if (scanned_bytes) buf_printf(&b, ", %s of CSV scanned", mr__size_text((double)scanned_bytes).text);
+    buf_printf(&b, p->terminal ? "\033[K" : "\n");
     print(2, &b);
 }
 
@@ -129,17 +129,17 @@ void mr__progress_begin(struct progress *p, const struct run *r)
     p->printed = p->began;
     if (p->json) {
         put_event(&b, p, "start");
-        mr__fmt(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
-                r->job.id, plan->files_n, (unsigned long long)plan->bytes, p->maps, p->reduces);
-        mr__fmt(&b, ", \"directory\": ");
+        buf_printf(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
+                   r->job.id, plan->files_n, (unsigned long long)plan->bytes, p->maps, p->reduces);
+        buf_printf(&b, ", \"directory\": ");
         mr__json_str(&b, slice_str(p->directory));
-        mr__fmt(&b, "}\n");
+        buf_printf(&b, "}\n");
         print(1, &b);
     } else {
         put_stage(&b, p, ", ");
-        mr__fmt(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", r->job.id, plan->files_n,
-                s_of(plan->files_n), mr__size_text((double)plan->bytes).text, p->maps, p->reduces,
-                s_of(p->reduces), p->directory);
+        buf_printf(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", r->job.id, plan->files_n,
+                   s_of(plan->files_n), mr__size_text((double)plan->bytes).text, p->maps, p->reduces,
+                   s_of(p->reduces), p->directory);
         print(2, &b);
     }
 }
@@ -189,7 +189,7 @@ static void put_left(struct buf *b, const struct progress *p, const struct sched
 {
     double left = seconds_left(p, f);
     if (left < 0) return;
-    mr__fmt(b, left < 90 ? ", %.0f s left of %s" : ", %.0f min left of %s", left < 90 ? left : left / 60, p->phase);
+    buf_printf(b, left < 90 ? ", %.0f s left of %s" : ", %.0f min left of %s", left < 90 ? left : left / 60, p->phase);
 }
 
 void mr__progress_text(struct progress *p, const struct sched_facts *f, bool json, struct buf *b)
@@ -197,24 +197,24 @@ void mr__progress_text(struct progress *p, const struct sched_facts *f, bool jso
     look_at_phase(p, f);
     if (!json) {
         put_stage(b, p, ", ");
-        mr__fmt(b, "%s: map %u/%u, reduce %u/%u, %u worker%s, %s/s, %.1f s", p->phase, f->maps_done, p->maps,
-                f->reduces_done, p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text, seconds(p));
+        buf_printf(b, "%s: map %u/%u, reduce %u/%u, %u worker%s, %s/s, %.1f s", p->phase, f->maps_done, p->maps,
+                   f->reduces_done, p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text, seconds(p));
         put_left(b, p, f);
-        mr__fmt(b, "\n");
+        buf_printf(b, "\n");
         return;
     }
     put_event(b, p, "progress");
-    mr__fmt(b,
-            ", \"phase\": \"%s\", \"maps_done\": %u, \"map_tasks\": %u, \"reduces_done\": %u, \"reduce_tasks\": %u, "
-            "\"workers\": %u, \"running\": %u, \"bytes\": %llu, \"total_bytes\": %llu, \"bytes_per_second\": %.0f, "
-            "\"failed_attempts\": %u, \"lost_attempts\": %u, \"backup_attempts\": %u, \"seconds_left\": ",
-            p->phase, f->maps_done, p->maps, f->reduces_done, p->reduces, f->workers, f->busy,
-            (unsigned long long)p->bytes, (unsigned long long)p->total, rate(p), f->failed, f->lost, f->backups);
+    buf_printf(b,
+               ", \"phase\": \"%s\", \"maps_done\": %u, \"map_tasks\": %u, \"reduces_done\": %u, \"reduce_tasks\": %u, "
+               "\"workers\": %u, \"running\": %u, \"bytes\": %llu, \"total_bytes\": %llu, \"bytes_per_second\": %.0f, "
+               "\"failed_attempts\": %u, \"lost_attempts\": %u, \"backup_attempts\": %u, \"seconds_left\": ",
+               p->phase, f->maps_done, p->maps, f->reduces_done, p->reduces, f->workers, f->busy,
+               (unsigned long long)p->bytes, (unsigned long long)p->total, rate(p), f->failed, f->lost, f->backups);
     double left = seconds_left(p, f);
     if (left < 0)
-        mr__fmt(b, "null}\n");
+        buf_printf(b, "null}\n");
     else
-        mr__fmt(b, "%.1f}\n", left);
+        buf_printf(b, "%.1f}\n", left);
 }
 
 /* Asked each time: windows change. */
@@ -239,19 +239,19 @@ static void put_bar(struct buf *b, const struct progress *p, const struct sched_
 {
     struct buf words = {0};
     put_stage(&words, p, "  ");
-    mr__fmt(&words, "map %u/%u  reduce %u/%u  %u worker%s  %s/s", f->maps_done, p->maps, f->reduces_done,
-            p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text);
+    buf_printf(&words, "map %u/%u  reduce %u/%u  %u worker%s  %s/s", f->maps_done, p->maps, f->reduces_done,
+               p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text);
     put_left(&words, p, f);
 
     uint32_t room = columns() - 1, n = (uint32_t)min_u64(words.n, room);
     uint32_t bar = room >= n + 3 + BAR_MIN ? (uint32_t)min_u64(BAR, room - n - 3) : 0;
     uint32_t filled = (uint32_t)(tasks_done(p, f) * bar);
-    mr__fmt(b, "\r");
+    buf_printf(b, "\r");
     if (bar) put_u8(b, '[');
     for (uint32_t i = 0; i < bar; i++) put_u8(b, i < filled ? '#' : '.');
-    if (bar) mr__fmt(b, "] ");
+    if (bar) buf_printf(b, "] ");
     put_bytes(b, slice_of(words.p, n));
-    mr__fmt(b, "\033[K");
+    buf_printf(b, "\033[K");
     buf_free(&words);
 }
 
@@ -278,7 +278,7 @@ void mr__progress_show(struct progress *p, const struct sched_facts *f)
 
 void mr__progress_clear(struct progress *p)
 {
-    if (p->terminal && p->shown) (void)!mr__write_all(2, "\r\033[K", 4);
+    if (p->terminal && p->shown) (void)!file_write_all(2, "\r\033[K", 4);
 }
 
 void mr__progress_note(struct progress *p, const char *format, ...)
@@ -292,9 +292,9 @@ void mr__progress_note(struct progress *p, const char *format, ...)
     va_end(args);
     if (p->json) {
         put_event(&b, p, "note");
-        mr__fmt(&b, ", \"text\": ");
+        buf_printf(&b, ", \"text\": ");
         mr__json_str(&b, slice_str(line));
-        mr__fmt(&b, "}\n");
+        buf_printf(&b, "}\n");
         print(1, &b);
     } else {
         mr__progress_clear(p);
@@ -316,27 +316,27 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {
         put_event(&b, p, p->stages ? "stage_done" : "done");
-        mr__fmt(&b, ", \"output\": ");
+        buf_printf(&b, ", \"output\": ");
         mr__json_str(&b, slice_str(p->output));
-        mr__fmt(&b,
-                ", \"parts\": %u, \"lines\": %llu, \"bytes\": %llu, \"skipped_records\": %llu, \"failed_attempts\": "
-                "%u, \"lost_attempts\": %u}\n",
-                p->reduces, (unsigned long long)n[MR_OUTPUT_LINES], (unsigned long long)n[MR_OUTPUT_BYTES],
-                (unsigned long long)n[MR_SKIPPED], f->failed, f->lost);
+        buf_printf(&b,
+                   ", \"parts\": %u, \"lines\": %llu, \"bytes\": %llu, \"skipped_records\": %llu, \"failed_attempts\": "
+                   "%u, \"lost_attempts\": %u}\n",
+                   p->reduces, (unsigned long long)n[MR_OUTPUT_LINES], (unsigned long long)n[MR_OUTPUT_BYTES],
+                   (unsigned long long)n[MR_SKIPPED], f->failed, f->lost);
     } else {
         put_stage(&b, p, "");
-        mr__fmt(&b, "%s: %u part%s, %llu line%s, %s; %s read in %.2f s (%s/s)",
-                p->stages ? "" : p->output, p->reduces, s_of(p->reduces), (unsigned long long)n[MR_OUTPUT_LINES],
-                s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
-                mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
+        buf_printf(&b, "%s: %u part%s, %llu line%s, %s; %s read in %.2f s (%s/s)",
+                   p->stages ? "" : p->output, p->reduces, s_of(p->reduces), (unsigned long long)n[MR_OUTPUT_LINES],
+                   s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
+                   mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
         if (n[MR_SKIPPED]) /* of a chain only the last job's list stays */
-            mr__fmt(&b, "; %llu bad record%s left out%s", (unsigned long long)n[MR_SKIPPED], s_of(n[MR_SKIPPED]),
-                    p->stage == p->stages ? ", see _skipped" : "");
+            buf_printf(&b, "; %llu bad record%s left out%s", (unsigned long long)n[MR_SKIPPED], s_of(n[MR_SKIPPED]),
+                       p->stage == p->stages ? ", see _skipped" : "");
         if (f->failed || f->lost)
-            mr__fmt(&b, "; %u attempt%s failed, %u %s lost with workers", f->failed, s_of(f->failed), f->lost,
-                    f->lost == 1 ? "was" : "were");
-        if (hosts->n) mr__fmt(&b, " (failures on %.*s; --json shows the errors)", (int)hosts->n, hosts->p);
-        mr__fmt(&b, "\n");
+            buf_printf(&b, "; %u attempt%s failed, %u %s lost with workers", f->failed, s_of(f->failed), f->lost,
+                       f->lost == 1 ? "was" : "were");
+        if (hosts->n) buf_printf(&b, " (failures on %.*s; --json shows the errors)", (int)hosts->n, hosts->p);
+        buf_printf(&b, "\n");
     }
     print(1, &b);
 }
@@ -348,11 +348,11 @@ void mr__progress_failed(struct progress *p, struct slice why)
     mr__progress_clear(p);
     if (p->json) {
         put_event(&b, p, "failed");
-        mr__fmt(&b, ", \"why\": ");
+        buf_printf(&b, ", \"why\": ");
         mr__json_str(&b, why);
-        mr__fmt(&b, ", \"directory\": ");
+        buf_printf(&b, ", \"directory\": ");
         mr__json_str(&b, slice_str(p->directory));
-        mr__fmt(&b, "}\n");
+        buf_printf(&b, "}\n");
         print(1, &b);
     }
     mr__say("%.*s", (int)why.n, why.p);
@@ -361,7 +361,7 @@ void mr__progress_failed(struct progress *p, struct slice why)
 static void put_member(struct buf *b, const char *name, const char *value)
 {
     if (!value) return;
-    mr__fmt(b, ", \"%s\": ", name);
+    buf_printf(b, ", \"%s\": ", name);
     mr__json_str(b, slice_str(value));
 }
 
@@ -375,20 +375,20 @@ void mr__progress_plan(const struct job *j, const struct in_chain *chain, const 
     put_member(&b, "combine", j->combine);
     put_member(&b, "reduce", j->reduce);
     put_member(&b, "output", output);
-    mr__fmt(&b, ", \"reduce_tasks\": %u, \"memory\": %llu", j->reducers, (unsigned long long)j->memory);
+    buf_printf(&b, ", \"reduce_tasks\": %u, \"memory\": %llu", j->reducers, (unsigned long long)j->memory);
     if (plan)
-        mr__fmt(&b, ", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %zu, \"splits\": [", plan->files_n,
-                (unsigned long long)plan->bytes, plan->splits_n);
+        buf_printf(&b, ", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %zu, \"splits\": [", plan->files_n,
+                   (unsigned long long)plan->bytes, plan->splits_n);
     for (size_t i = 0; plan && i < plan->splits_n; i++) {
         const struct split *s = &plan->splits[i];
-        mr__fmt(&b, "%s{\"file\": ", i ? ", " : "");
+        buf_printf(&b, "%s{\"file\": ", i ? ", " : "");
         mr__json_str(&b, slice_str(plan->files[s->file].path));
-        mr__fmt(&b, ", \"offset\": %llu, \"bytes\": %llu", (unsigned long long)s->off,
-                (unsigned long long)mr__plan_task_bytes(plan, s));
-        if (s->more) mr__fmt(&b, ", \"files\": %u", s->more + 1);
+        buf_printf(&b, ", \"offset\": %llu, \"bytes\": %llu", (unsigned long long)s->off,
+                   (unsigned long long)mr__plan_task_bytes(plan, s));
+        if (s->more) buf_printf(&b, ", \"files\": %u", s->more + 1);
         put_u8(&b, '}');
     }
-    mr__fmt(&b, "%s}\n", plan ? "]" : "");
+    buf_printf(&b, "%s}\n", plan ? "]" : "");
     print(1, &b);
 }
 
@@ -396,9 +396,9 @@ void mr__progress_refused(bool json, struct slice why)
 {
     struct buf b = {0};
     if (json) {
-        mr__fmt(&b, "{\"event\": \"failed\", \"seconds\": 0.000, \"why\": ");
+        buf_printf(&b, "{\"event\": \"failed\", \"seconds\": 0.000, \"why\": ");
         mr__json_str(&b, why);
-        mr__fmt(&b, "}\n");
+        buf_printf(&b, "}\n");
         print(1, &b);
     }
     mr__say("%.*s", (int)why.n, why.p);
@@ -410,14 +410,14 @@ static void put_stderr(struct buf *b, struct slice err)
 {
     if (err.n > STDERR_SHOWN) err = slice_sub(err, err.n - STDERR_SHOWN, STDERR_SHOWN);
     if (err.n == 0) {
-        mr__fmt(b, "\n  it wrote nothing to stderr");
+        buf_printf(b, "\n  it wrote nothing to stderr");
         return;
     }
-    mr__fmt(b, "\n  its stderr ends with:");
+    buf_printf(b, "\n  its stderr ends with:");
     while (err.n) {
         const uint8_t *lf = memchr(err.p, '\n', err.n);
         size_t n = lf ? (size_t)(lf - err.p) : err.n;
-        mr__fmt(b, "\n    | ");
+        buf_printf(b, "\n    | ");
         put_bytes(b, slice_sub(err, 0, n));
         n += lf != NULL;
         err = slice_sub(err, n, err.n - n);
@@ -429,9 +429,9 @@ static void put_way(struct buf *b, const char *cwd)
 {
     char *here = getcwd(NULL, 0);
     if (cwd && (!here || strcmp(here, cwd) != 0)) {
-        mr__fmt(b, "cd ");
+        buf_printf(b, "cd ");
         text_shell_quote(b, cwd);
-        mr__fmt(b, " && ");
+        buf_printf(b, " && ");
     }
     free(here);
 }
@@ -440,21 +440,21 @@ void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, 
                 const struct task_result *r, uint32_t attempts, const char *host)
 {
     bool map = r->phase == SCHED_MAP;
-    mr__fmt(b, "%s task %u failed", map ? "map" : "reduce", r->no);
-    if (attempts > 1) mr__fmt(b, " %u times; last error", attempts);
-    mr__fmt(b, ": %.*s", (int)r->why.n, r->why.p);
-    mr__fmt(b, "\n  program: %s", map ? j->map : j->reduce);
-    if (host) mr__fmt(b, "\n  host:    %s", host);
+    buf_printf(b, "%s task %u failed", map ? "map" : "reduce", r->no);
+    if (attempts > 1) buf_printf(b, " %u times; last error", attempts);
+    buf_printf(b, ": %.*s", (int)r->why.n, r->why.p);
+    buf_printf(b, "\n  program: %s", map ? j->map : j->reduce);
+    if (host) buf_printf(b, "\n  host:    %s", host);
     if (map && r->no < plan->splits_n) {
-        mr__fmt(b, "\n  input:   ");
+        buf_printf(b, "\n  input:   ");
         mr__plan_describe(b, plan, &plan->splits[r->no]);
     } else {
-        mr__fmt(b, "\n  input:   partition %u of %u of the map output", r->no, j->reducers);
+        buf_printf(b, "\n  input:   partition %u of %u of the map output", r->no, j->reducers);
     }
     if (!o->local) put_stderr(b, buf_slice(&r->err));
     if (!o->rerun) return;
-    mr__fmt(b, "\n  to run just this task:\n    ");
+    buf_printf(b, "\n  to run just this task:\n    ");
     put_way(b, j->cwd);
     text_shell_quote(b, program_invocation_name);
-    mr__fmt(b, " mr task --only %s:%u %s", map ? "map" : "reduce", r->no, o->rerun);
+    buf_printf(b, " mr task --only %s:%u %s", map ? "map" : "reduce", r->no, o->rerun);
 }

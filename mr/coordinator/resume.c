@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mr/coordinator/chainfile.h"
+#include "mr/job/chainfile.h"
 #include "mr/worker/estate.h"
 #include "mr/job/journal.h"
 #include "mr/coordinator/standby.h"
@@ -28,11 +28,11 @@
 
 static int read_description(struct run *r, const char *path, struct jobfile *f)
 {
-    char *name = mr__strf("%s/job", path);
+    char *name = str_printf("%s/job", path);
     struct chainfile chain = {0};
     struct job_look look;
     struct buf b = {0};
-    int rc = mr__read_file(name, JOBFILE_MAX, &b);
+    int rc = file_read(name, JOBFILE_MAX, &b);
 
     if (rc == 0 && mr__chainfile_is(buf_slice(&b)))
         rc = mr__chainfile_decode(buf_slice(&b), &chain); /* it was none that could be read */
@@ -43,9 +43,9 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
         mr__look_free(&look);
     }
     if (rc == -ENOENT)
-        mr__fmt(&r->why, "the job %s never began; start it again", path);
+        buf_printf(&r->why, "the job %s never began; start it again", path);
     else if (rc < 0)
-        mr__fmt(&r->why, "cannot read the job's description %s: %s", name, err_text(rc));
+        buf_printf(&r->why, "cannot read the job's description %s: %s", name, err_text(rc));
     mr__chainfile_free(&chain);
     buf_free(&b);
     free(name);
@@ -106,10 +106,10 @@ static int take_of_chain(struct run *r, const char *path)
 /* The coordinator that published the output may have died before it synced. */
 int mr__resume_say_done(const char *path, struct buf *why)
 {
-    int rc = mr__sync_dir(path);
-    if (rc == 0) rc = mr__sync_parent(path);
+    int rc = file_sync_directory(path);
+    if (rc == 0) rc = file_sync_parent(path);
     if (rc < 0) {
-        mr__fmt(why, "cannot make the output of the job %s durable: %s", path, err_text(rc));
+        buf_printf(why, "cannot make the output of the job %s durable: %s", path, err_text(rc));
         return rc;
     }
     char *output = mr__jobdir_output(path);
@@ -223,7 +223,7 @@ int mr__resume_replay(struct run *r)
 {
     struct replay p = {.run = r, .lies_here = xcalloc(r->plan.splits_n + 1, sizeof *p.lies_here)};
     uint32_t epochs, maps = 0, reduces = 0;
-    char *base = mr__strf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
+    char *base = str_printf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
 
     compare_programs(r);
     mr__workdir_each(base, note_outputs, &p);
@@ -233,7 +233,7 @@ int mr__resume_replay(struct run *r)
     int rc = mr__journal_read(r->place.path, replay, &p, &epochs);
     free(p.lies_here);
     if (rc < 0) {
-        mr__fmt(&r->why, "cannot read the journals in %s: %s", r->place.path, err_text(rc));
+        buf_printf(&r->why, "cannot read the journals in %s: %s", r->place.path, err_text(rc));
         return rc;
     }
     for (uint32_t i = 0; i < r->job.reducers; i++) {

@@ -106,7 +106,7 @@ static int prepare(struct run *r, const struct mr_options *o, const struct mr_se
         rc = mr__job_make(o, s, &r->job, &r->why);
     }
     if (rc == 0 && o->inputs_n == 0) {
-        mr__fmt(&r->why, "a job needs --input");
+        buf_printf(&r->why, "a job needs --input");
         rc = -EINVAL;
     }
     return rc < 0 ? rc : make_plan(r);
@@ -144,7 +144,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
     *out = (struct task){.phase = SCHED_MAP,
                          .no = no,
                          .attempt = attempt,
-                         .path = mr__strf("%s", f->path),
+                         .path = str_printf("%s", f->path),
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
                          .off = s->off,
@@ -154,7 +154,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .more_n = s->more};
     for (uint32_t i = 0; i < s->more; i++) {
         out->more[i] = f[i + 1];
-        out->more[i].path = mr__strf("%s", f[i + 1].path);
+        out->more[i].path = str_printf("%s", f[i + 1].path);
     }
 }
 
@@ -235,8 +235,8 @@ static int check_skipped(const struct run *r, const struct counters *all, struct
 {
     uint64_t n = all->built_in[MR_SKIPPED];
     if (n <= r->job.format.skip_bad) return 0;
-    mr__fmt(why, "%llu bad records were left out, and --skip-bad allows %u; they are (file, offset, bytes, why):\n%.*s",
-            (unsigned long long)n, r->job.format.skip_bad, (int)min_u64(all->skipped.n, 2000), all->skipped.p);
+    buf_printf(why, "%llu bad records were left out, and --skip-bad allows %u; they are (file, offset, bytes, why):\n%.*s",
+               (unsigned long long)n, r->job.format.skip_bad, (int)min_u64(all->skipped.n, 2000), all->skipped.p);
     return -ECANCELED;
 }
 
@@ -262,27 +262,27 @@ bool mr__run_lost(struct run *r, int err)
     bool over = false;
 
     if (err != -ESTALE) {
-        mr__fmt(&r->why, "cannot write to the job's directory %s: %s", r->place.path, err_text(err));
+        buf_printf(&r->why, "cannot write to the job's directory %s: %s", r->place.path, err_text(err));
         return false;
     }
     int rc = mr__jobdir_look(d->path, &look);
     if (rc == -ENOENT && !mr__jobdir_at(d->path, &d->site)) {
-        mr__fmt(&r->why, "the job's directory %s and its parent have disappeared; is it mounted?",
-                d->path);
+        buf_printf(&r->why, "the job's directory %s and its parent have disappeared; is it mounted?",
+                   d->path);
         return false;
     }
     r->ours = false;
     /* One that was born and looks unborn is being removed: its marks may go before the rest. */
     if (rc == -ENOENT || (rc == 0 && (look.state == JOB_CANCELLED || look.state == JOB_UNBORN))) {
-        mr__fmt(&r->why, "the job was cancelled");
+        buf_printf(&r->why, "the job was cancelled");
         r->cancelled = d->path;
         over = true;
     } else if (rc == 0 && look.state == JOB_DONE) {
-        mr__fmt(&r->why, "another coordinator has taken this job over, and finished it");
+        buf_printf(&r->why, "another coordinator has taken this job over, and finished it");
         over = true;
     } else {
-        mr__fmt(&r->why, "another coordinator has taken this job over (epoch %u; this one had %u)", look.epoch,
-                d->epoch);
+        buf_printf(&r->why, "another coordinator has taken this job over (epoch %u; this one had %u)", look.epoch,
+                   d->epoch);
     }
     mr__look_free(&look);
     return over;
@@ -292,7 +292,7 @@ bool mr__run_lost(struct run *r, int err)
 static int begin(struct run *r, const struct mr_options *o)
 {
     struct buf text = {0};
-    char *output = mr__absolute(o->output), *path = mr__jobdir_path(o->output, r->job.id, &r->why);
+    char *output = file_absolute(o->output), *path = mr__jobdir_path(o->output, r->job.id, &r->why);
     int rc = path ? 0 : -EINVAL;
 
     for (size_t n = strlen(output); n > 1 && output[n - 1] == '/';) output[--n] = 0;
@@ -301,7 +301,7 @@ static int begin(struct run *r, const struct mr_options *o)
     if (rc == 0) rc = mr__sample_cuts(&r->job, &r->plan, r->dir, &r->why);
     if (rc == 0) {
         free(r->job.attempts);
-        r->job.attempts = mr__strf("%s/attempts", path);
+        r->job.attempts = str_printf("%s/attempts", path);
         struct jobfile f = {.job = r->job,
                             .plan = r->plan,
                             .rerun = (char *)o->rerun,
@@ -326,39 +326,39 @@ static int dry_run(const struct run *r)
         mr__progress_plan(&r->job, r->chain, p, r->o->output);
         return MR_EXIT_OK;
     }
-    mr__fmt(&b, "map:      %s\n", r->job.map);
-    if (r->job.combine) mr__fmt(&b, "combine:  %s\n", r->job.combine);
-    mr__fmt(&b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
+    buf_printf(&b, "map:      %s\n", r->job.map);
+    if (r->job.combine) buf_printf(&b, "combine:  %s\n", r->job.combine);
+    buf_printf(&b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
     for (size_t i = 0; i < p->splits_n; i++) {
-        mr__fmt(&b, "map %zu:    ", i);
+        buf_printf(&b, "map %zu:    ", i);
         mr__plan_describe(&b, p, &p->splits[i]);
         put_u8(&b, '\n');
     }
-    mr__fmt(&b, "%zu map tasks, %u reduce tasks; %llu MiB of memory per task; output: %s\n", p->splits_n, r->job.reducers,
-            (unsigned long long)(r->job.memory / MIB), r->o->output);
-    int rc = mr__write_all(1, b.p, b.n);
+    buf_printf(&b, "%zu map tasks, %u reduce tasks; %llu MiB of memory per task; output: %s\n", p->splits_n, r->job.reducers,
+               (unsigned long long)(r->job.memory / MIB), r->o->output);
+    int rc = file_write_all(1, b.p, b.n);
     buf_free(&b);
     return rc < 0 ? MR_EXIT_FAILED : MR_EXIT_OK;
 }
 
 void mr__stopped_by(struct buf *why, int signum)
 {
-    mr__fmt(why, "stopped by %s", signum == SIGINT ? "Ctrl-C" : "SIGTERM");
+    buf_printf(why, "stopped by %s", signum == SIGINT ? "Ctrl-C" : "SIGTERM");
 }
 
 void mr__say_how_to_go_on(const char *path, const char *workdir)
 {
     struct buf b = {0};
-    mr__fmt(&b, "the finished work is kept in %s\n  to resume: ", path);
+    buf_printf(&b, "the finished work is kept in %s\n  to resume: ", path);
     text_shell_quote(&b, program_invocation_name);
-    mr__fmt(&b, " mr run --resume ");
+    buf_printf(&b, " mr run --resume ");
     text_shell_quote(&b, path);
-    mr__fmt(&b, "\n  to cancel: ");
+    buf_printf(&b, "\n  to cancel: ");
     text_shell_quote(&b, program_invocation_name);
-    mr__fmt(&b, " mr cancel ");
+    buf_printf(&b, " mr cancel ");
     text_shell_quote(&b, path);
     if (workdir) {
-        mr__fmt(&b, " --workdir ");
+        buf_printf(&b, " --workdir ");
         text_shell_quote(&b, workdir);
     }
     mr__say("%.*s", (int)b.n, b.p);
@@ -403,7 +403,7 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     int code, rc = prepare(&r, o, s, chain);
 
     if (rc == 0 && !o->output && !o->resume) {
-        mr__fmt(&r.why, "a job needs --output");
+        buf_printf(&r.why, "a job needs --output");
         rc = -EINVAL;
     }
     if (rc == 0 && o->dry_run) {
@@ -467,12 +467,12 @@ static int parse_only(const struct run *r, const char *only, enum sched_phase *p
     bool map = colon && strncmp(only, "map:", 4) == 0, reduce = colon && strncmp(only, "reduce:", 7) == 0;
 
     if ((!map && !reduce) || !mr__number(slice_str(colon + 1), &n) || n < 0) {
-        mr__fmt(why, "--only requires map:N or reduce:N, not '%s'", only ? only : "");
+        buf_printf(why, "--only requires map:N or reduce:N, not '%s'", only ? only : "");
         return -EINVAL;
     }
     size_t tasks = map ? r->plan.splits_n : r->job.reducers;
     if ((uint64_t)n >= tasks) {
-        mr__fmt(why, "this job has %zu %s tasks, so there is no '%s'", tasks, map ? "map" : "reduce", only);
+        buf_printf(why, "this job has %zu %s tasks, so there is no '%s'", tasks, map ? "map" : "reduce", only);
         return -EINVAL;
     }
     *phase = map ? SCHED_MAP : SCHED_REDUCE;
@@ -510,7 +510,7 @@ static void write_pair(struct buf *b, struct slice key, struct slice value)
     put_bytes(b, value);
     put_u8(b, '\n');
     if (b->n < MIB) return;
-    (void)!mr__write_all(1, b->p, b->n);
+    (void)!file_write_all(1, b->p, b->n);
     buf_clear(b);
 }
 
@@ -535,9 +535,9 @@ static int print_pairs(struct run *r, uint32_t no)
         mr__merge_close(m);
     }
     if (rc == 0)
-        rc = mr__write_all(1, b.p, b.n);
+        rc = file_write_all(1, b.p, b.n);
     else
-        mr__fmt(&r->why, "cannot read the map output: %s", err_text(rc));
+        buf_printf(&r->why, "cannot read the map output: %s", err_text(rc));
     buf_free(&b);
     free(path);
     return rc;

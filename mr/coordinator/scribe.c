@@ -187,8 +187,8 @@ void mr__scribe_file(struct scribe *s, const char *dir, const char *name, struct
     struct file *f = xcalloc(1, sizeof *f);
     list_init(&f->link);
     f->scribe = s;
-    f->dir = mr__strf("%s", dir);
-    f->name = mr__strf("%s", name);
+    f->dir = str_printf("%s", dir);
+    f->name = str_printf("%s", name);
     put_bytes(&f->content, content);
     list_push_back(&s->waiting, &f->link);
     start_files(s);

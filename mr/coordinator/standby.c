@@ -19,7 +19,7 @@ static bool same(const char *a, const char *b) { return a == b || (a && b && str
 
 static int nobody_there(const char *path, enum job_state state, struct buf *why)
 {
-    mr__fmt(why, state == JOB_CANCELLED ? "the job %s was cancelled" : "the job %s never began; start it again", path);
+    buf_printf(why, state == JOB_CANCELLED ? "the job %s was cancelled" : "the job %s never began; start it again", path);
     return -ENOENT;
 }
 
@@ -41,7 +41,7 @@ int mr__await_turn(const char *path, bool wait, uint64_t beat_ns, uint32_t *epoc
     for (bool first = true; rc == -EAGAIN; first = false) {
         if (!first) pause_ns(beat_ns);
         if ((rc = mr__jobdir_look(path, &look)) < 0) {
-            mr__fmt(why, "cannot read the job %s, which may have been cancelled: %s", path, err_text(rc));
+            buf_printf(why, "cannot read the job %s, which may have been cancelled: %s", path, err_text(rc));
             break;
         }
         rc = judge(path, wait, &look, why);
@@ -49,8 +49,8 @@ int mr__await_turn(const char *path, bool wait, uint64_t beat_ns, uint32_t *epoc
         quiet = moved ? 0 : quiet + 1;
         if (rc == -EAGAIN && look.state == JOB_LIVE && (mr__owner_dead(look.owner) || quiet >= LOOKS)) rc = TURN_TAKE;
         if (rc == -EAGAIN && moved && !first && !wait) {
-            mr__fmt(why, "the job %s has a running coordinator (boot ID, process, start time: %s); use --standby to wait",
-                    path, look.owner ? look.owner : "unknown");
+            buf_printf(why, "the job %s has a running coordinator (boot ID, process, start time: %s); use --standby to wait",
+                       path, look.owner ? look.owner : "unknown");
             rc = -EBUSY;
         }
         *epoch = look.epoch;

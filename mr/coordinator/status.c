@@ -21,9 +21,9 @@ struct report {
 
 static char *own_file(const char *path, uint32_t epoch, const char *name)
 {
-    char *file = mr__strf("%s/epoch-%u/%s", path, epoch, name);
+    char *file = str_printf("%s/epoch-%u/%s", path, epoch, name);
     struct buf b = {0};
-    int rc = mr__read_file(file, FILE_MAX, &b);
+    int rc = file_read(file, FILE_MAX, &b);
     while (b.n && b.p[b.n - 1] == '\n') b.n--;
     put_u8(&b, 0);
     free(file);
@@ -35,7 +35,7 @@ static char *own_file(const char *path, uint32_t epoch, const char *name)
 static bool is_silent(const char *path, uint32_t epoch)
 {
     struct stat st;
-    char *file = mr__strf("%s/epoch-%u/beat", path, epoch);
+    char *file = str_printf("%s/epoch-%u/beat", path, epoch);
     bool silent = stat(file, &st) == 0 && st.st_mtim.tv_sec + SILENT_S < time(NULL);
     free(file);
     return silent;
@@ -60,7 +60,7 @@ static const char *state_word(const char *path, const struct job_look *l, const 
 
 static void put_member(struct buf *b, const char *name, const char *value)
 {
-    mr__fmt(b, ", \"%s\": ", name);
+    buf_printf(b, ", \"%s\": ", name);
     mr__json_str(b, slice_str(value ? value : ""));
 }
 
@@ -78,19 +78,19 @@ static void report_one(void *arg, const char *path)
 
     if (l.address) l.address[strcspn(l.address, "\t")] = 0; /* what is behind it is for workers */
     if (r->json) {
-        mr__fmt(b, "{\"job\": \"%s\", \"state\": \"%s\", \"epoch\": %u", mr__jobdir_id(path), state, epoch);
+        buf_printf(b, "{\"job\": \"%s\", \"state\": \"%s\", \"epoch\": %u", mr__jobdir_id(path), state, epoch);
         put_member(b, "output", output);
         put_member(b, "directory", path);
         put_member(b, "coordinator", l.address);
         put_member(b, "why", failed);
-        mr__fmt(b, ", \"progress\": %s}\n", progress ? progress : "null");
+        buf_printf(b, ", \"progress\": %s}\n", progress ? progress : "null");
     } else {
         char *lf = progress ? strchr(progress, '\n') : NULL;
         if (lf) *lf = 0;
         for (char *p = output; p && *p; p++)
             if ((unsigned char)*p < ' ') *p = '?'; /* a line a job */
-        mr__fmt(b, "%-12s %-11s %s  %s\n", mr__jobdir_id(path), state, output ? output : "?", progress ? progress : "");
-        if (failed) mr__fmt(b, "             %.*s\n", (int)strcspn(failed, "\n"), failed);
+        buf_printf(b, "%-12s %-11s %s  %s\n", mr__jobdir_id(path), state, output ? output : "?", progress ? progress : "");
+        if (failed) buf_printf(b, "             %.*s\n", (int)strcspn(failed, "\n"), failed);
     }
     r->jobs++;
     free(output);
@@ -105,7 +105,7 @@ static int report_all(struct report *r, const char *const *dirs, size_t n)
     int code = MR_EXIT_OK;
     if (n == 0) dirs = here, n = 1;
     for (size_t i = 0; i < n; i++) {
-        char *dir = mr__absolute(dirs[i]);
+        char *dir = file_absolute(dirs[i]);
         if (strcmp(dirs[i], ".") == 0) dir[strlen(dir) - 2] = 0;
         int rc = mr__jobdir_each(*dir ? dir : "/", report_one, r);
         if (rc < 0) mr__say("cannot look for jobs in %s: %s", dir, err_text(rc));
@@ -132,9 +132,9 @@ int mr_status(const char *const *jobs, size_t n, bool all, bool json)
     if (all && !json && r.jobs == 0 && code == MR_EXIT_OK) mr__say("there are no jobs");
     if (!json && r.jobs) {
         static const char head[] = "JOB          STATE       OUTPUT  PROGRESS\n";
-        (void)!mr__write_all(1, head, sizeof head - 1);
+        (void)!file_write_all(1, head, sizeof head - 1);
     }
-    (void)!mr__write_all(1, r.text.p, r.text.n);
+    (void)!file_write_all(1, r.text.p, r.text.n);
     buf_free(&r.text);
     buf_free(&why);
     return code;

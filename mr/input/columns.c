@@ -18,7 +18,7 @@ static bool next_field(struct cursor *c, struct slice *field)
     if (c->done) return false;
     *field = slice_of(c->rest.p, mr__fields_length(c->dialect, c->rest, 1));
     c->done = field->n == c->rest.n;
-    c->rest = mr__after(c->rest, field->n + !c->done);
+    c->rest = slice_after(c->rest, field->n + !c->done);
     return true;
 }
 
@@ -54,7 +54,8 @@ static int add_column(struct selection *s, struct slice name, struct slice heade
 {
     int64_t column = mr__column_named(s->dialect, header, name);
     if (column < 0) {
-        mr__fmt(why, "the header of %s has several columns '%s'; give --columns a number", path, text_show(name).text);
+        buf_printf(why, "the header of %s has several columns '%s'; give --columns a number", path,
+                   text_show(name).text);
         return -EINVAL;
     }
     s->by_name &= column != 0;
@@ -65,10 +66,10 @@ static int add_column(struct selection *s, struct slice name, struct slice heade
         return 0;
     }
     if (header.n)
-        mr__fmt(why, "--columns names '%s', but the header of %s is '%s'; check the name and --field-separator",
-                text_show(name).text, path, text_show(header).text);
+        buf_printf(why, "--columns names '%s', but the header of %s is '%s'; check the name and --field-separator",
+                   text_show(name).text, path, text_show(header).text);
     else
-        mr__fmt(why, "--columns needs numbers from 1, or names and --header, not '%s'", text_show(name).text);
+        buf_printf(why, "--columns needs numbers from 1, or names and --header, not '%s'", text_show(name).text);
     return -EINVAL;
 }
 

@@ -27,7 +27,7 @@ int mr__decoder_open(struct decoder *d, struct slice head, const char *encoding,
     if (!name) return 0;
     if (*name) d->iconv = iconv_open("UTF-8", name);
     if (!*name || (intptr_t)d->iconv == -1) {
-        mr__fmt(why, "unknown encoding '%s'; 'iconv --list' prints the names that --encoding accepts", name);
+        buf_printf(why, "unknown encoding '%s'; 'iconv --list' prints the names that --encoding accepts", name);
         return -EINVAL;
     }
     d->encoding = name;
@@ -64,14 +64,14 @@ int mr__decoder_run(struct decoder *d, struct buf *in, bool last, struct buf *ou
     if (left) memmove(in->p, from, left);
     in->n = left;
     if (err == 0 || (err == EINVAL && !last)) return 0;
-    mr__fmt(why, "the text is not valid %s at byte %llu; check the file and --encoding", d->encoding,
-            (unsigned long long)d->consumed);
+    buf_printf(why, "the text is not valid %s at byte %llu; check the file and --encoding", d->encoding,
+               (unsigned long long)d->consumed);
     return -EILSEQ;
 }
 
 void mr__replace_lone_cr(struct buf *text, size_t from)
 {
-    for (size_t at = from; (at += mr__find(mr__after(buf_slice(text), at), '\r')) < text->n; at++)
+    for (size_t at = from; (at += mr__find(slice_after(buf_slice(text), at), '\r')) < text->n; at++)
         if (at + 1 == text->n || text->p[at + 1] != '\n') text->p[at] = '\n';
 }
 
@@ -83,7 +83,7 @@ struct slice mr__clean_lines(struct slice lines, struct buf *space)
     while (lines.n) {
         size_t n = mr__find(lines, '\r');
         buf_append(space, lines.p, n);
-        lines = mr__after(lines, min_u64(n + 1, lines.n));
+        lines = slice_after(lines, min_u64(n + 1, lines.n));
     }
     if (!terminated) put_u8(space, '\n');
     return buf_slice(space);
@@ -99,7 +99,7 @@ int text_decode(struct slice in, const char *encoding, struct buf *out, struct b
     if (decoder.encoding) rc = mr__decoder_run(&decoder, &space, true, &text, why);
     if (rc == 0) {
         mr__replace_lone_cr(&text, 0);
-        put_bytes(out, mr__clean_lines(mr__after(buf_slice(&text), mr__bom_length(buf_slice(&text))), &space));
+        put_bytes(out, mr__clean_lines(slice_after(buf_slice(&text), mr__bom_length(buf_slice(&text))), &space));
     }
     mr__decoder_close(&decoder);
     buf_free(&text);

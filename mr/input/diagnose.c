@@ -41,7 +41,7 @@ static bool has_padded_quote(struct dialect dialect, struct slice record)
     while (record.n) {
         size_t n = mr__fields_length(dialect, record, 1);
         if (record.p[0] == ' ' && mr__starts_with(text_trim(slice_of(record.p, n)), slice_str("\""))) return true;
-        record = mr__after(record, min_u64(n + 1, record.n));
+        record = slice_after(record, min_u64(n + 1, record.n));
     }
     return false;
 }
@@ -54,7 +54,7 @@ static bool has_escaped_quote(struct dialect dialect, struct slice record)
         bool quoted = field.n && field.p[0] == '"';
         if (suspect && !quoted && mr__find(field, '"') < field.n) return true;
         suspect |= quoted && field.n > 2 && field.p[field.n - 2] == '\\';
-        record = mr__after(record, min_u64(field.n + 1, record.n));
+        record = slice_after(record, min_u64(field.n + 1, record.n));
     }
     return false;
 }
@@ -95,8 +95,8 @@ void mr__diagnose_start(const struct format *f, const char *path, struct slice r
 
 static bool has_line_with_bom(struct slice text)
 {
-    for (size_t at = 0; (at += mr__find(mr__after(text, at), BOM_FIRST_BYTE)) < text.n; at++)
-        if ((at == 0 || text.p[at - 1] == '\n') && mr__bom_length(mr__after(text, at))) return true;
+    for (size_t at = 0; (at += mr__find(slice_after(text, at), BOM_FIRST_BYTE)) < text.n; at++)
+        if ((at == 0 || text.p[at - 1] == '\n') && mr__bom_length(slice_after(text, at))) return true;
     return false;
 }
 
@@ -125,12 +125,12 @@ void mr__diagnose_split(const struct format *f, const char *path, struct buf *wa
 
 void mr__explain_text_after_quote(const struct source *s, const struct csv_scan *scan, uint64_t offset, struct buf *why)
 {
-    struct slice rest = mr__after(slice_of(scan->text, scan->length), scan->closed);
+    struct slice rest = slice_after(slice_of(scan->text, scan->length), scan->closed);
     unsigned long long opened = mr__source_line(s, offset + scan->opened);
     unsigned long long closed = mr__source_line(s, offset + scan->closed);
-    mr__fmt(why, "%s, line %llu: text follows a closing quote: '%s'; ", s->path, closed,
-            text_show(slice_of(rest.p, mr__find(rest, '\n'))).text);
-    if (opened != closed) mr__fmt(why, "the quote was opened on line %llu and may be a stray one; ", opened);
-    mr__fmt(why, "write a quote inside quotes as \"\", and check --field-separator");
-    if (!scan->dialect.escape) mr__fmt(why, "; if the file writes \\\", use --csv-escape '\\'");
+    buf_printf(why, "%s, line %llu: text follows a closing quote: '%s'; ", s->path, closed,
+               text_show(slice_of(rest.p, mr__find(rest, '\n'))).text);
+    if (opened != closed) buf_printf(why, "the quote was opened on line %llu and may be a stray one; ", opened);
+    buf_printf(why, "write a quote inside quotes as \"\", and check --field-separator");
+    if (!scan->dialect.escape) buf_printf(why, "; if the file writes \\\", use --csv-escape '\\'");
 }

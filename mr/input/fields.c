@@ -3,7 +3,10 @@
 
 #include "mr/util.h"
 
-static size_t find_from(struct slice text, size_t at, uint8_t byte) { return at + mr__find(mr__after(text, at), byte); }
+static size_t find_from(struct slice text, size_t at, uint8_t byte)
+{
+    return at + mr__find(slice_after(text, at), byte);
+}
 
 static bool is_escaped(struct dialect d, struct slice text, size_t open, size_t quote)
 {

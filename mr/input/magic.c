@@ -47,7 +47,8 @@ struct file_type mr__file_type(struct slice head)
 {
     for (size_t i = 0; i < sizeof signatures / sizeof *signatures; i++) {
         const struct signature *s = &signatures[i];
-        if (head.n < s->offset || !mr__starts_with(mr__after(head, s->offset), slice_of(s->bytes, s->length))) continue;
+        if (head.n < s->offset || !mr__starts_with(slice_after(head, s->offset), slice_of(s->bytes, s->length)))
+            continue;
         if (s->type.packing != PACKING_BZIP2 || mr__starts_with(head, slice_str("BZh"))) return s->type;
     }
     /* A cpio header is all digits; only the NUL after the first member's name tells it from text. */

@@ -11,9 +11,9 @@
 int mr__input_error(struct buf *why, int err, const char *path)
 {
     if (err == -ESTALE)
-        mr__fmt(why, "the input %s changed while the job ran", path);
+        buf_printf(why, "the input %s changed while the job ran", path);
     else
-        mr__fmt(why, "cannot read the input %s: %s", path, err_text(err));
+        buf_printf(why, "cannot read the input %s: %s", path, err_text(err));
     return err;
 }
 
@@ -21,8 +21,8 @@ int mr__input_error(struct buf *why, int err, const char *path)
 static int report(const struct source *s, int rc, struct buf *cause, struct buf *why)
 {
     if (cause->n)
-        mr__fmt(why, rc == -EBADMSG ? "the compressed input %s is damaged: %.*s" : "cannot read the input %s: %.*s",
-                s->path, (int)cause->n, cause->p);
+        buf_printf(why, rc == -EBADMSG ? "the compressed input %s is damaged: %.*s" : "cannot read the input %s: %.*s",
+                   s->path, (int)cause->n, cause->p);
     buf_free(cause);
     return rc;
 }
@@ -30,7 +30,7 @@ static int report(const struct source *s, int rc, struct buf *cause, struct buf 
 static int read_file(struct source *s, size_t want, struct buf *out, struct buf *why)
 {
     want = min_u64(want, s->size - s->offset);
-    int64_t got = mr__read_at(s->fd, buf_extend(out, want), want, s->offset);
+    int64_t got = file_read_at(s->fd, buf_extend(out, want), want, s->offset);
     s->offset += want;
     if (got == (int64_t)want) return 0;
     out->n -= want;
@@ -43,7 +43,7 @@ static int read_packed(struct source *s, size_t want, struct buf *out, struct bu
     size_t goal = out->n + want;
     int rc = 0;
     while (rc == 0 && !s->drained) {
-        struct slice in = mr__after(buf_slice(&s->packed.bytes), s->packed.used);
+        struct slice in = slice_after(buf_slice(&s->packed.bytes), s->packed.used);
         rc = mr__unpack(s->packed.codec, &in, out, goal - out->n, &cause);
         s->packed.used = s->packed.bytes.n - in.n;
         if (rc < 0 || out->n == goal) break;
@@ -147,9 +147,9 @@ static int start_decoding(struct source *s, struct buf *why)
         return 0;
     }
     if (type) {
-        mr__fmt(why,
-                "the input %s %s %s, not text; extract it first, or pass it to a command with --input-format files",
-                s->path, s->packed.codec ? "decompresses to" : "is", type);
+        buf_printf(why,
+                   "the input %s %s %s, not text; extract it first, or pass it to a command with --input-format files",
+                   s->path, s->packed.codec ? "decompresses to" : "is", type);
         return -EMEDIUMTYPE;
     }
     return mr__decoder_open(&s->decoder, head_of(s), s->format->text.encoding, why);

@@ -78,10 +78,10 @@ static int gunzip(struct unpack *u, struct slice *in, uint8_t *to, size_t *to_n,
     u->z.avail_out = (uInt)*to_n;
     size_t given = u->z.avail_in;
     int rc = inflate(&u->z, Z_NO_FLUSH);
-    *in = mr__after(*in, given - u->z.avail_in);
+    *in = slice_after(*in, given - u->z.avail_in);
     *to_n -= u->z.avail_out;
     if (rc == Z_STREAM_END || rc == Z_OK || rc == Z_BUF_ERROR) return rc == Z_STREAM_END;
-    mr__fmt(why, "%s", u->z.msg ? u->z.msg : "invalid deflate data");
+    buf_printf(why, "%s", u->z.msg ? u->z.msg : "invalid deflate data");
     return -EBADMSG;
 }
 
@@ -90,15 +90,15 @@ static int unzstd(struct unpack *u, struct slice *in, uint8_t *to, size_t *to_n,
     ZSTD_inBuffer from = {in->p, in->n, 0};
     ZSTD_outBuffer out = {to, *to_n, 0};
     size_t rc = ZSTD_decompressStream(u->zstd, &out, &from);
-    *in = mr__after(*in, from.pos);
+    *in = slice_after(*in, from.pos);
     *to_n = out.pos;
     if (!ZSTD_isError(rc)) return rc == 0;
     if (ZSTD_getErrorCode(rc) == ZSTD_error_frameParameter_windowTooLarge) {
-        mr__fmt(why, "its zstd window is larger than --memory allows (%llu MiB); raise --memory",
-                (1ull << (63 - __builtin_clzll(u->memory))) / MIB);
+        buf_printf(why, "its zstd window is larger than --memory allows (%llu MiB); raise --memory",
+                   (1ull << (63 - __builtin_clzll(u->memory))) / MIB);
         return -ENOMEM;
     }
-    mr__fmt(why, "%s", ZSTD_getErrorName(rc));
+    buf_printf(why, "%s", ZSTD_getErrorName(rc));
     return -EBADMSG;
 }
 
@@ -111,11 +111,11 @@ static int bunzip2(struct unpack *u, struct slice *in, uint8_t *to, size_t *to_n
     u->bz.avail_out = (unsigned)*to_n;
     size_t given = u->bz.avail_in;
     int rc = BZ2_bzDecompress(&u->bz);
-    *in = mr__after(*in, given - u->bz.avail_in);
+    *in = slice_after(*in, given - u->bz.avail_in);
     *to_n -= u->bz.avail_out;
     if (rc == BZ_STREAM_END) BZ2_bzDecompressEnd(&u->bz);
     if (rc == BZ_STREAM_END || rc == BZ_OK) return rc == BZ_STREAM_END;
-    mr__fmt(why, "invalid bzip2 data");
+    buf_printf(why, "invalid bzip2 data");
     return -EBADMSG;
 }
 
@@ -127,15 +127,15 @@ static int unxz(struct unpack *u, struct slice *in, uint8_t *to, size_t *to_n, s
     u->xz.next_out = to;
     u->xz.avail_out = *to_n;
     lzma_ret rc = lzma_code(&u->xz, LZMA_RUN);
-    *in = mr__after(*in, in->n - u->xz.avail_in);
+    *in = slice_after(*in, in->n - u->xz.avail_in);
     *to_n -= u->xz.avail_out;
     if (rc == LZMA_STREAM_END || rc == LZMA_OK || rc == LZMA_BUF_ERROR) return rc == LZMA_STREAM_END;
     if (rc == LZMA_MEMLIMIT_ERROR) {
-        mr__fmt(why, "its xz dictionary of %llu MiB is larger than --memory allows; raise --memory",
-                (unsigned long long)lzma_memusage(&u->xz) / MIB);
+        buf_printf(why, "its xz dictionary of %llu MiB is larger than --memory allows; raise --memory",
+                   (unsigned long long)lzma_memusage(&u->xz) / MIB);
         return -ENOMEM;
     }
-    mr__fmt(why, "invalid xz data");
+    buf_printf(why, "invalid xz data");
     return -EBADMSG;
 }
 
@@ -144,12 +144,12 @@ static void skip_between_streams(struct unpack *u, struct slice *in)
 {
     const char *magic = u->kind == PACKING_GZIP ? "\x1f\x8b" : u->kind == PACKING_BZIP2 ? "BZh" : "";
     if (!u->within) u->magic_seen = 0;
-    while (!u->within && u->kind != PACKING_ZSTD && in->n && in->p[0] == 0) *in = mr__after(*in, 1);
+    while (!u->within && u->kind != PACKING_ZSTD && in->n && in->p[0] == 0) *in = slice_after(*in, 1);
     for (size_t i = 0; i < in->n && magic[u->magic_seen]; i++)
         if (in->p[i] != (uint8_t)magic[u->magic_seen++]) u->trailing = true;
     if (!u->trailing) return;
     u->within = false;
-    *in = mr__after(*in, in->n);
+    *in = slice_after(*in, in->n);
 }
 
 int mr__unpack(struct unpack *u, struct slice *in, struct buf *out, size_t want, struct buf *why)
@@ -177,6 +177,6 @@ int mr__unpack(struct unpack *u, struct slice *in, struct buf *out, size_t want,
 int mr__unpack_end(const struct unpack *u, struct buf *why)
 {
     if (!u->within) return 0;
-    mr__fmt(why, "it ends in the middle of its compressed data");
+    buf_printf(why, "it ends in the middle of its compressed data");
     return -EBADMSG;
 }

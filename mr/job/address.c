@@ -71,16 +71,16 @@ bool mr__names_this_machine(const char *name)
 
 char *mr__address_local(const char *listen)
 {
-    if (is_any_ipv4(listen)) return mr__strf("127.0.0.1%s", strrchr(listen, ':'));
-    if (is_any_ipv6(listen)) return mr__strf("[::1]%s", strrchr(listen, ':'));
-    return mr__strf("%s", listen);
+    if (is_any_ipv4(listen)) return str_printf("127.0.0.1%s", strrchr(listen, ':'));
+    if (is_any_ipv6(listen)) return str_printf("[::1]%s", strrchr(listen, ':'));
+    return str_printf("%s", listen);
 }
 
 static void put_interfaces(struct buf *line, const char *port, int family)
 {
     struct addresses own = interface_addresses(family);
     for (unsigned i = 0; i < own.count; i++)
-        mr__fmt(line, family == AF_INET6 ? "\t[%s]%s" : "\t%s%s", own.items[i], port);
+        buf_printf(line, family == AF_INET6 ? "\t[%s]%s" : "\t%s%s", own.items[i], port);
     mr__addresses_free(&own);
 }
 
@@ -88,7 +88,7 @@ static void put_interfaces(struct buf *line, const char *port, int family)
 static void put_all_interfaces(struct buf *line, const char *listen)
 {
     const char *port = strrchr(listen, ':');
-    mr__fmt(line, "%s%s", mr__machine_name(), port);
+    buf_printf(line, "%s%s", mr__machine_name(), port);
     if (is_any_ipv4(listen)) put_interfaces(line, port, AF_INET);
     if (is_any_ipv6(listen) || *listen == '*') put_interfaces(line, port, AF_INET6);
 }
@@ -96,11 +96,11 @@ static void put_all_interfaces(struct buf *line, const char *listen)
 void mr__address_line(struct buf *line, const char *listen, bool advertised, const char *host)
 {
     char *local = mr__address_local(listen);
-    mr__fmt(line, "%s\t%s\t", local, host);
+    buf_printf(line, "%s\t%s\t", local, host);
     if (is_any_ipv4(listen) || is_any_ipv6(listen))
         put_all_interfaces(line, listen);
     else if (advertised)
-        mr__fmt(line, "%s", listen);
+        buf_printf(line, "%s", listen);
     put_u8(line, '\n');
     free(local);
 }
@@ -108,7 +108,7 @@ void mr__address_line(struct buf *line, const char *listen, bool advertised, con
 static struct slice take_field(struct slice *rest)
 {
     struct slice field = slice_of(rest->p, mr__find(*rest, '\t'));
-    *rest = mr__after(*rest, min_u64(field.n + 1, rest->n));
+    *rest = slice_after(*rest, min_u64(field.n + 1, rest->n));
     return field;
 }
 

@@ -70,7 +70,7 @@ struct slice mr__collator_select(struct collator *c, const struct sort_key *key,
         warn_field(c, key->from.field, line);
         return slice_str("");
     }
-    struct slice text = mr__after(line, start);
+    struct slice text = slice_after(line, start);
     uint32_t fields = key->to.field ? key->to.field - key->from.field + 1 : 0;
     size_t last_field = 0;
     if (key->to.character) {
@@ -81,8 +81,8 @@ struct slice mr__collator_select(struct collator *c, const struct sort_key *key,
     }
     text = mr__fields_unquote(c->dialect, text, &c->unquoted);
     if (key->to.character) text.n = advance(text, last_field, key->flags & SORT_END_BLANKS, key->to.character);
-    return mr__after(text,
-                     advance(text, 0, key->flags & SORT_BLANKS, key->from.character ? key->from.character - 1 : 0));
+    return slice_after(text,
+                       advance(text, 0, key->flags & SORT_BLANKS, key->from.character ? key->from.character - 1 : 0));
 }
 
 static void invert(struct buf *b, size_t from)
@@ -98,7 +98,7 @@ static size_t put_decimal(struct buf *out, struct slice text)
     bool negative = at < text.n && text.p[at] == '-';
     for (at += negative; at < text.n && text.p[at] == '0';) at++;
     size_t end = skip_digits(text, at);
-    struct slice whole = mr__after(slice_of(text.p, end), at);
+    struct slice whole = slice_after(slice_of(text.p, end), at);
     struct slice fraction = {0};
     if (end < text.n && text.p[end] == '.') {
         at = end + 1;
@@ -153,7 +153,7 @@ static void put_month(struct buf *out, struct slice text)
 {
     static const char months[][4] = {"jan", "feb", "mar", "apr", "may", "jun",
                                      "jul", "aug", "sep", "oct", "nov", "dec"};
-    text = mr__after(text, skip_blanks(text, 0));
+    text = slice_after(text, skip_blanks(text, 0));
     for (size_t i = 0; i < sizeof months / sizeof *months && text.n >= 3; i++)
         if (strncasecmp((const char *)text.p, months[i], 3) == 0) put_u8(out, (uint8_t)(i + 1));
 }
@@ -195,7 +195,7 @@ static void put_shuffled(struct buf *out, struct slice text)
 
 static void check_number(struct collator *c, struct slice text, size_t used)
 {
-    if (!c->warnings || c->warned_number || text_trim(mr__after(text, used)).n == 0) return;
+    if (!c->warnings || c->warned_number || text_trim(slice_after(text, used)).n == 0) return;
     /* Further fields may follow the number. In CSV the separator may instead be a quoted decimal comma. */
     if (used && text.p[used] == c->dialect.separator && text.p != c->unquoted.p) return;
     c->warned_number = true;

@@ -50,7 +50,7 @@ static void fail(struct mr_ctx *c, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (!x->failed) mr__fmt(x->why, "%s", text);
+    if (!x->failed) buf_printf(x->why, "%s", text);
     x->failed = true;
 }
 
@@ -92,6 +92,6 @@ int mr__context_result(struct context *x, int result, const char *function)
 {
     if (x->failed) return -ECANCELED;
     if (result == 0) return 0;
-    mr__fmt(x->why, "%s() returned %d", function, result);
+    buf_printf(x->why, "%s() returned %d", function, result);
     return -ECANCELED;
 }

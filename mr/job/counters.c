@@ -123,9 +123,9 @@ static char *alias_of(const char *name)
 
 static void put_member(struct buf *b, const char *name, int64_t n)
 {
-    mr__fmt(b, ",\n  ");
+    buf_printf(b, ",\n  ");
     mr__json_str(b, slice_str(name));
-    mr__fmt(b, ": %lld", (long long)n);
+    buf_printf(b, ": %lld", (long long)n);
 }
 
 static void put_aliases(struct buf *b, const struct counters *c)
@@ -149,8 +149,8 @@ void mr__counters_json(struct buf *b, const struct counters *c)
 #undef X
     };
     for (int i = 0; i < MR_COUNTERS_BUILT_IN; i++)
-        mr__fmt(b, "%s\"%s\": %llu", i ? ",\n  " : "{\n  ", names[i], (unsigned long long)c->built_in[i]);
+        buf_printf(b, "%s\"%s\": %llu", i ? ",\n  " : "{\n  ", names[i], (unsigned long long)c->built_in[i]);
     for (size_t i = 0; i < c->user_n; i++) put_member(b, c->user[i].name, c->user[i].n);
     put_aliases(b, c);
-    mr__fmt(b, "\n}\n");
+    buf_printf(b, "\n}\n");
 }

@@ -26,8 +26,8 @@ static int add_split(struct cutter *c, uint32_t file, uint64_t off, uint64_t len
 {
     struct plan *p = c->plan;
     if (p->splits_n == TASKS_MAX) {
-        mr__fmt(c->why, "the input needs more than %u map tasks; set a larger %s", TASKS_MAX,
-                c->format->task_records ? "--task-records" : "--split-size");
+        buf_printf(c->why, "the input needs more than %u map tasks; set a larger %s", TASKS_MAX,
+                   c->format->task_records ? "--task-records" : "--split-size");
         return -E2BIG;
     }
     if (p->splits_n == c->capacity) {
@@ -44,17 +44,17 @@ static int check_size(const struct format *f, const struct input_file *file, str
     bool packed = mr__packing_by_name(f, file->path) != PACKING_NONE;
 
     if (packed && file->size == 0) {
-        mr__fmt(why, "the compressed input %s is damaged: it is empty", file->path);
+        buf_printf(why, "the compressed input %s is damaged: it is empty", file->path);
         return -EBADMSG;
     }
     if (f->input == MR_IN_FILES && file->size > MR_RECORD_MAX) {
-        mr__fmt(why, "a file that is read whole may have at most %u MiB, but %s has %llu bytes", MR_RECORD_MAX / MIB,
-                file->path, (unsigned long long)file->size);
+        buf_printf(why, "a file that is read whole may have at most %u MiB, but %s has %llu bytes", MR_RECORD_MAX / MIB,
+                   file->path, (unsigned long long)file->size);
         return -EFBIG;
     }
     if (f->input == MR_IN_RECORDS && !packed && file->size % f->record_bytes) {
-        mr__fmt(why, "the input %s has %llu bytes, which is not a multiple of the record size %u", file->path,
-                (unsigned long long)file->size, f->record_bytes);
+        buf_printf(why, "the input %s has %llu bytes, which is not a multiple of the record size %u", file->path,
+                   (unsigned long long)file->size, f->record_bytes);
         return -EINVAL;
     }
     return 0;
@@ -114,8 +114,8 @@ static int cut_by_scanning(struct cutter *c, uint32_t file, struct split_reader 
 
 static int refuse_count(struct cutter *c, const char *path, const struct split_reader *reader)
 {
-    mr__fmt(c->why, "--task-records cannot divide %s, because it is %s first, or omit --task-records", path,
-            mr__split_is_compressed(reader) ? "compressed; decompress it" : "not in UTF-8; convert it with iconv");
+    buf_printf(c->why, "--task-records cannot divide %s, because it is %s first, or omit --task-records", path,
+               mr__split_is_compressed(reader) ? "compressed; decompress it" : "not in UTF-8; convert it with iconv");
     return -EINVAL;
 }
 
@@ -220,7 +220,8 @@ void mr__plan_describe(struct buf *out, const struct plan *p, const struct split
     const char *path = p->files[s->file].path;
     unsigned long long bytes = mr__plan_task_bytes(p, s);
     if (s->more)
-        mr__fmt(out, "%u files from %s to %s, %llu bytes", s->more + 1, path, p->files[s->file + s->more].path, bytes);
+        buf_printf(out, "%u files from %s to %s, %llu bytes", s->more + 1, path, p->files[s->file + s->more].path,
+                   bytes);
     else
-        mr__fmt(out, "%s, %llu bytes from byte %llu", path, bytes, (unsigned long long)s->off);
+        buf_printf(out, "%s, %llu bytes from byte %llu", path, bytes, (unsigned long long)s->off);
 }

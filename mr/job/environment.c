@@ -77,7 +77,7 @@ bool mr__job_runs_commands(const struct job *j)
 static void add_file(void *source, const char *path)
 {
     struct buf content = {0};
-    if (mr__read_file(path, SEARCHED_BYTES, &content) == 0) put_bytes(source, buf_slice(&content));
+    if (file_read(path, SEARCHED_BYTES, &content) == 0) put_bytes(source, buf_slice(&content));
     put_u8(source, '\n');
     buf_free(&content);
 }
@@ -85,7 +85,7 @@ static void add_file(void *source, const char *path)
 static void add_program(struct buf *source, const char *program, const struct job *j)
 {
     if (!is_user_code(program)) return;
-    mr__fmt(source, "%s\n", program);
+    buf_printf(source, "%s\n", program);
     mr__script_files(program, mr__shipped_search_root(j), add_file, source);
 }
 

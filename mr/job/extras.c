@@ -24,12 +24,12 @@ static int parse_key(struct format *f, const char *text, bool may_name, struct b
     int rc = mr__sort_key_parse(text, key, why);
     if (!may_name || !*text) {
         if (rc < 0 && !isdigit((unsigned char)*text))
-            mr__fmt(why, "; a column name needs --header and the mapper sort or identity");
+            buf_printf(why, "; a column name needs --header and the mapper sort or identity");
         return rc;
     }
     if (rc < 0) *key = (struct sort_key){.from.field = 1, .to.field = 1};
     why->n = said;
-    f->table.key_texts[f->order.keys_n] = mr__strf("%s", text);
+    f->table.key_texts[f->order.keys_n] = str_printf("%s", text);
     return 0;
 }
 
@@ -38,7 +38,7 @@ static int parse_keys(struct format *f, const struct mr_extras *x, const struct 
     bool may_name = x->header && (map == &mr__app_sort || map == &mr__app_identity);
     int rc = 0;
     if (x->sort_keys_n > MR_SORT_KEYS_MAX) {
-        mr__fmt(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
+        buf_printf(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
         return -EINVAL;
     }
     for (; rc == 0 && f->order.keys_n < x->sort_keys_n; f->order.keys_n++)
@@ -59,7 +59,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
-    f->table.columns = s->columns ? mr__strf("%s", s->columns) : NULL;
+    f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
     f->table.copies_header = s->output_header && !*s->output_header;
     if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
 }
@@ -76,7 +76,7 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
         .normalize = reads_text(f, x, p->map.app),
         .untouched = x->raw_input,
         .header = x->header,
-        .encoding = x->encoding ? mr__strf("%s", x->encoding) : NULL,
+        .encoding = x->encoding ? str_printf("%s", x->encoding) : NULL,
     };
     f->order.by_mapper = p->map.app == &mr__app_sort;
     f->order.map_only = strcmp(j->reduce, "none") == 0;

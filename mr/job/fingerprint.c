@@ -27,7 +27,7 @@ static void add_file(void *arg, const char *path)
     struct buf bytes = {0};
     struct stat st;
     if (stat(path, &st) < 0) return;
-    if ((size_t)st.st_size > HASHED_BYTES || mr__read_file(path, HASHED_BYTES, &bytes) < 0) {
+    if ((size_t)st.st_size > HASHED_BYTES || file_read(path, HASHED_BYTES, &bytes) < 0) {
         put_i64(&bytes, st.st_size);
         put_i64(&bytes, mr__mtime(&st));
     }
@@ -65,13 +65,13 @@ static struct fingerprints fingerprints_of(const struct job *j)
 /* Release 0.1.0 recorded no hashes, so the start time of the epoch stands in for them. */
 static void compare_epoch(const struct fingerprints *now, const char *path, uint32_t epoch, struct valid_epochs *valid)
 {
-    char *programs = mr__strf("%s/epoch-%u/programs", path, epoch);
-    char *owner = mr__strf("%s/epoch-%u/owner", path, epoch);
+    char *programs = str_printf("%s/epoch-%u/programs", path, epoch);
+    char *owner = str_printf("%s/epoch-%u/owner", path, epoch);
     struct buf record = {0};
     struct stat st;
     bool map = false;
     bool reduce = false;
-    if (mr__read_file(programs, RECORD_BYTES, &record) == 0 && record.n == RECORD_BYTES) {
+    if (file_read(programs, RECORD_BYTES, &record) == 0 && record.n == RECORD_BYTES) {
         map = load_u64(record.p) != now->map.hash;
         reduce = load_u64(record.p + sizeof(uint64_t)) != now->reduce.hash;
     } else if (stat(owner, &st) == 0) {
@@ -100,6 +100,6 @@ int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct b
     store_u64(record, now.map.hash);
     store_u64(record + sizeof(uint64_t), now.reduce.hash);
     int rc = mr__write_new(d->own, "programs", slice_of(record, sizeof record));
-    if (rc < 0) mr__fmt(why, "cannot write to the job's directory %s: %s", d->path, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot write to the job's directory %s: %s", d->path, err_text(rc));
     return rc;
 }

@@ -21,12 +21,12 @@ static bool good_param(const char *s)
 static int check_params(const struct mr_options *o, struct buf *why)
 {
     if (o->params_n > MR_PARAMS_MAX) {
-        mr__fmt(why, "a job has at most %u parameters (--set)", MR_PARAMS_MAX);
+        buf_printf(why, "a job has at most %u parameters (--set)", MR_PARAMS_MAX);
         return -EINVAL;
     }
     for (size_t i = 0; i < o->params_n; i++) {
         if (good_param(o->params[i])) continue;
-        mr__fmt(why, "--set requires NAME=VALUE (a name of letters, digits and _-.), not '%s'", o->params[i]);
+        buf_printf(why, "--set requires NAME=VALUE (a name of letters, digits and _-.), not '%s'", o->params[i]);
         return -EINVAL;
     }
     return 0;
@@ -36,11 +36,11 @@ int mr__format_make(const struct mr_options *o, struct format *out, struct buf *
 {
     *out = mr__format_default;
     if (o->key_fields > MR_FIELDS_MAX || o->partition_fields > MR_FIELDS_MAX) {
-        mr__fmt(why, "a key has at most %u fields", MR_FIELDS_MAX);
+        buf_printf(why, "a key has at most %u fields", MR_FIELDS_MAX);
         return -EINVAL;
     }
     if ((o->input_format == MR_IN_RECORDS) != (o->record_bytes != 0) || o->record_bytes > 256u * MIB) {
-        mr__fmt(why, "fixed-size records require a --record-size of at most 256 MiB");
+        buf_printf(why, "fixed-size records require a --record-size of at most 256 MiB");
         return -EINVAL;
     }
     int rc = check_params(o, why);
@@ -59,7 +59,7 @@ int mr__format_make(const struct mr_options *o, struct format *out, struct buf *
     out->skip_bad = o->skip_bad;
     out->params = xcalloc(o->params_n + 1, sizeof *out->params);
     for (; out->params_n < o->params_n; out->params_n++)
-        out->params[out->params_n] = mr__strf("%s", o->params[out->params_n]);
+        out->params[out->params_n] = str_printf("%s", o->params[out->params_n]);
     return 0;
 }
 
@@ -215,8 +215,8 @@ int mr__format_put_line(const struct format *f, struct buf *b, struct slice key,
 {
     bool bad_key = key.n && (has_tab(f, key) || memchr(key.p, '\n', key.n));
     if (bad_key || (value.n && memchr(value.p, '\n', value.n))) {
-        mr__fmt(why, "the %s of '%s' contains a %s, which %s cannot carry; use --pipe pairs or --output-format pairs",
-                bad_key ? "key" : "value", text_show(key).text, bad_key ? "TAB or newline" : "newline", where);
+        buf_printf(why, "the %s of '%s' contains a %s, which %s cannot carry; use --pipe pairs or --output-format pairs",
+                   bad_key ? "key" : "value", text_show(key).text, bad_key ? "TAB or newline" : "newline", where);
         return -EBADMSG;
     }
     put_bytes(b, key);
@@ -248,7 +248,7 @@ int64_t mr__format_get_pair(struct slice in, struct slice *key, struct slice *va
 static size_t line_end(const struct format *f, struct slice in, struct slice *text)
 {
     size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(mr__input_dialect(f), in), in.n) : mr__find(in, '\n');
-    for (uint32_t i = 1; i < f->record_lines && n + 1 < in.n; i++) n += 1 + mr__find(mr__after(in, n + 1), '\n');
+    for (uint32_t i = 1; i < f->record_lines && n + 1 < in.n; i++) n += 1 + mr__find(slice_after(in, n + 1), '\n');
     *text = slice_sub(in, 0, n && in.p[n - 1] == '\r' && !f->text.untouched ? n - 1 : n);
     return n + (n < in.n);
 }

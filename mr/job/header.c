@@ -32,7 +32,7 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
         if (rc < 0) return rc;
         if (header_of(f, in, &text)) {
             put_bytes(&f->table.header, slice_of(text.p, min_u64(text.n, HEADER_BYTES_MAX)));
-            f->table.source = mr__strf("%s", file->path);
+            f->table.source = str_printf("%s", file->path);
         }
         mr__split_close(in);
     }
@@ -59,9 +59,9 @@ static bool are_options(struct slice text)
 static bool match_names(struct named_key *k, struct slice text)
 {
     k->from = k->to = mr__column_named(k->dialect, k->header, text);
-    for (size_t at = 0; !(k->from && k->to) && (at += mr__find(mr__after(text, at), ',')) < text.n; at++) {
+    for (size_t at = 0; !(k->from && k->to) && (at += mr__find(slice_after(text, at), ',')) < text.n; at++) {
         k->from = mr__column_named(k->dialect, k->header, slice_of(text.p, at));
-        k->to = mr__column_named(k->dialect, k->header, mr__after(text, at + 1));
+        k->to = mr__column_named(k->dialect, k->header, slice_after(text, at + 1));
     }
     return k->from && k->to;
 }
@@ -70,7 +70,7 @@ static bool match_names(struct named_key *k, struct slice text)
  * the same name twice, needs none. */
 static bool match_key(struct named_key *k, struct slice text)
 {
-    for (size_t end = text.n; end > 0 && are_options(k->options = mr__after(text, end)); end--) {
+    for (size_t end = text.n; end > 0 && are_options(k->options = slice_after(text, end)); end--) {
         struct slice names = slice_of(text.p, end);
         bool twice = end % 2 && text.p[end / 2] == ',' && memcmp(text.p, text.p + end / 2 + 1, end / 2) == 0;
         if ((end == text.n || twice) && match_names(k, names)) return true;
@@ -100,16 +100,17 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     if (numbered && (!named || f->order.keys[i].from.field <= columns)) {
         rc = 0;
     } else if (!named) {
-        mr__fmt(why,
-                "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with names from "
-                "the header '%s' and OPTS from " SORT_OPTIONS,
-                text, text_show(header).text);
+        buf_printf(
+            why,
+            "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with names from "
+            "the header '%s' and OPTS from " SORT_OPTIONS,
+            text, text_show(header).text);
     } else if (k.from < 0 || k.to < 0) {
-        mr__fmt(why, "invalid --sort-key '%s': the header has that name several times; use a field number", text);
+        buf_printf(why, "invalid --sort-key '%s': the header has that name several times; use a field number", text);
     } else if (!is_reachable(f, (size_t)k.to, columns)) {
-        mr__fmt(why, "invalid --sort-key '%s': the column is not part of the key; raise --key-fields", text);
+        buf_printf(why, "invalid --sort-key '%s': the column is not part of the key; raise --key-fields", text);
     } else {
-        mr__fmt(&numeric, "%d,%d%.*s", k.from, k.to, (int)k.options.n, k.options.p);
+        buf_printf(&numeric, "%d,%d%.*s", k.from, k.to, (int)k.options.n, k.options.p);
         rc = mr__sort_key_parse((const char *)numeric.p, &f->order.keys[i], why);
     }
     buf_free(&numeric);
@@ -125,7 +126,7 @@ static int resolve_keys(struct job *j, struct slice header, struct buf *why)
     bool groups =
         mr__program_is_built_in(j->reduce) && strcmp(j->reduce, "sort") != 0 && strcmp(j->reduce, "identity") != 0;
     if (rc < 0 || !groups || !mr__order_separates_keys(f)) return rc;
-    mr__fmt(why, "the first --sort-key lies outside the key; sort the result with --then --app sort");
+    buf_printf(why, "the first --sort-key lies outside the key; sort the result with --then --app sort");
     return -EINVAL;
 }
 
@@ -170,8 +171,8 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
     if (f->table.columns)
         rc = mr__selection_open(&selection, mr__input_dialect(f), f->table.columns, header, f->table.source, why);
     if (rc == 0 && f->table.columns && !mr__selection_apply(&selection, &header)) {
-        mr__fmt(why, "--columns selects column %u, but the header of %s is '%s'; check --field-separator",
-                selection.highest, f->table.source, text_show(header).text);
+        buf_printf(why, "--columns selects column %u, but the header of %s is '%s'; check --field-separator",
+                   selection.highest, f->table.source, text_show(header).text);
         rc = -EINVAL;
     }
     if (rc == 0) rc = resolve_keys(j, header, why);
@@ -210,7 +211,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
                  text_show(first).text);
         return 0;
     }
-    mr__fmt(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with --columns", c->path,
-            text_show(header).text, t->source, text_show(first).text);
+    buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with --columns", c->path,
+               text_show(header).text, t->source, text_show(first).text);
     return -EINVAL;
 }

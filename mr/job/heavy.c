@@ -106,8 +106,8 @@ void mr__heavy_text(struct buf *b, const struct heavy *h)
     if (sorted.n) qsort(sorted.top, sorted.n, sizeof *sorted.top, heavier);
     for (uint32_t i = 0; i < sorted.n; i++) {
         const struct heavy_key *k = &sorted.top[i];
-        mr__fmt(b, "%llu values, %llu bytes: ", (unsigned long long)k->values, (unsigned long long)k->bytes);
+        buf_printf(b, "%llu values, %llu bytes: ", (unsigned long long)k->values, (unsigned long long)k->bytes);
         mr__json_str(b, slice_of(k->key, k->n));
-        mr__fmt(b, k->whole > k->n ? "...\n" : "\n");
+        buf_printf(b, k->whole > k->n ? "...\n" : "\n");
     }
 }

@@ -38,11 +38,11 @@ char *mr__job_id(void)
 static int check_options(const struct mr_options *o, struct buf *why)
 {
     if (!o->map || !o->reduce) {
-        mr__fmt(why, "a job needs --map and --reduce (or --app)");
+        buf_printf(why, "a job needs --map and --reduce (or --app)");
         return -EINVAL;
     }
     if (o->reducers > MR_REDUCERS_MAX) {
-        mr__fmt(why, "--reducers must be at most %u", MR_REDUCERS_MAX);
+        buf_printf(why, "--reducers must be at most %u", MR_REDUCERS_MAX);
         return -EINVAL;
     }
     return 0;
@@ -51,7 +51,7 @@ static int check_options(const struct mr_options *o, struct buf *why)
 int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *why)
 {
     if (o->memory_bytes && o->memory_bytes < MEMORY_MIN) {
-        mr__fmt(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
+        buf_printf(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
         return -EINVAL;
     }
     if (o->memory_bytes) j->memory = o->memory_bytes;
@@ -81,10 +81,10 @@ static bool is_word_of(const char *words, struct slice word)
 
 static void put_params(struct buf *b, const char *program, const char *params)
 {
-    if (*params) mr__fmt(b, "; %s has ", program);
+    if (*params) buf_printf(b, "; %s has ", program);
     for (; *params; params++)
         if (*params == ' ')
-            mr__fmt(b, ", ");
+            buf_printf(b, ", ");
         else
             put_u8(b, (uint8_t)*params);
 }
@@ -98,7 +98,7 @@ static int check_params(const struct job *j, const struct programs *p, struct bu
         const char *param = j->format.params[i];
         struct slice name = slice_of(param, strcspn(param, "="));
         if (is_word_of(map, name) || is_word_of(reduce, name)) continue;
-        mr__fmt(why, "no program of this job has a parameter '%.*s' (--set)", (int)name.n, name.p);
+        buf_printf(why, "no program of this job has a parameter '%.*s' (--set)", (int)name.n, name.p);
         put_params(why, j->map, map);
         if (strcmp(j->map, j->reduce) != 0) put_params(why, j->reduce, reduce);
         return -EINVAL;

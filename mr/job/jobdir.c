@@ -34,13 +34,13 @@
 
 char *mr__jobdir_path(const char *output, const char *id, struct buf *why)
 {
-    char *path = mr__absolute(output);
+    char *path = file_absolute(output);
     for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
     char *slash = strrchr(path, '/'), *name = slash + 1, *r = NULL;
     if (!*output || !*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-        mr__fmt(why, "the output '%s' is not a valid name for a new directory", output);
+        buf_printf(why, "the output '%s' is not a valid name for a new directory", output);
     else
-        *slash = 0, r = mr__strf("%s/.%s.mr-%s", path, name, id);
+        *slash = 0, r = str_printf("%s/.%s.mr-%s", path, name, id);
     free(path);
     return r;
 }
@@ -92,7 +92,7 @@ const char *mr__jobdir_id(const char *path)
 uint64_t mr__jobdir_inode(const char *dir, const char *name)
 {
     struct stat st;
-    char *path = mr__strf("%s/%s", dir, name);
+    char *path = str_printf("%s/%s", dir, name);
     uint64_t ino = lstat(path, &st) == 0 ? st.st_ino : 0;
     free(path);
     return ino;
@@ -100,7 +100,7 @@ uint64_t mr__jobdir_inode(const char *dir, const char *name)
 
 static int rename_in(const char *dir, const char *from, const char *to)
 {
-    char *a = mr__strf("%s/%s", dir, from), *b = mr__strf("%s/%s", dir, to);
+    char *a = str_printf("%s/%s", dir, from), *b = str_printf("%s/%s", dir, to);
     int rc = rename(a, b) < 0 ? -errno : 0;
     free(a);
     free(b);
@@ -109,7 +109,7 @@ static int rename_in(const char *dir, const char *from, const char *to)
 
 static int mkdir_in(const char *dir, const char *name)
 {
-    char *path = mr__strf("%s/%s", dir, name);
+    char *path = str_printf("%s/%s", dir, name);
     int rc = mkdir(path, 0777) < 0 ? -errno : 0;
     free(path);
     return rc;
@@ -165,7 +165,7 @@ static enum job_state state_of(const char *path, const struct names *n)
     uint32_t epochs;
     if (n->result) return JOB_DONE;
     if (n->over) return JOB_CANCELLED;
-    char *token = mr__strf("out-%u", n->epoch);
+    char *token = str_printf("out-%u", n->epoch);
     uint64_t ino = n->token ? mr__jobdir_inode(path, token) : 0;
     bool published = mr__journal_read(path, learn, &k, &epochs) == 0 && k.any;
     if (n->token) published = published && ino && !is_token(&k, ino) && mr__jobdir_inode(path, token) == ino;
@@ -175,7 +175,7 @@ static enum job_state state_of(const char *path, const struct names *n)
 
 static char *line_of(const char *path, uint32_t epoch, const char *name)
 {
-    char *file = mr__strf("%s/epoch-%u/%s", path, epoch, name), *line = mr__first_line(file);
+    char *file = str_printf("%s/epoch-%u/%s", path, epoch, name), *line = file_first_line(file);
     free(file);
     return line;
 }
@@ -213,7 +213,7 @@ int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), 
     if (!d) return -errno;
     for (struct dirent *e; (e = readdir(d));) {
         if (!is_jobdir_name(e->d_name)) continue;
-        char *path = mr__strf("%s%s%s", dir, dir[0] && dir[strlen(dir) - 1] == '/' ? "" : "/", e->d_name);
+        char *path = str_printf("%s%s%s", dir, dir[0] && dir[strlen(dir) - 1] == '/' ? "" : "/", e->d_name);
         each(arg, path);
         free(path);
     }
@@ -223,7 +223,7 @@ int mr__jobdir_each(const char *dir, void (*each)(void *arg, const char *path), 
 
 uint32_t mr__jobdir_last_epoch(const char *path)
 {
-    char *link = mr__strf("%s/now", path), target[64] = "";
+    char *link = str_printf("%s/now", path), target[64] = "";
     uint32_t epoch = 0;
     if (readlink(link, target, sizeof target - 1) > 0) sscanf(target, "epoch-%u", &epoch);
     free(link);
@@ -232,9 +232,9 @@ uint32_t mr__jobdir_last_epoch(const char *path)
 
 char *mr__jobdir_output(const char *path)
 {
-    char *file = mr__strf("%s/output", path), *output = NULL;
+    char *file = str_printf("%s/output", path), *output = NULL;
     struct buf b = {0};
-    if (mr__read_file(file, OUTPUT_MAX, &b) == 0 && b.n) output = mr__str(buf_slice(&b));
+    if (file_read(file, OUTPUT_MAX, &b) == 0 && b.n) output = mr__str(buf_slice(&b));
     buf_free(&b);
     free(file);
     return output;
@@ -263,7 +263,7 @@ static void consider(void *arg, const char *path)
     mr__look_free(&look);
     if (s->best && (s->lives > lives || (s->lives == lives && s->mtime > st.st_mtim.tv_sec))) return;
     free(s->best);
-    s->best = mr__strf("%s", path);
+    s->best = str_printf("%s", path);
     s->lives = lives;
     s->mtime = st.st_mtim.tv_sec;
 }
@@ -271,7 +271,7 @@ static void consider(void *arg, const char *path)
 char *mr__jobdir_find(const char *job, struct buf *why)
 {
     struct buf no_name = {0};
-    char *path = mr__absolute(job);
+    char *path = file_absolute(job);
     struct search s = {0};
 
     for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
@@ -288,15 +288,15 @@ char *mr__jobdir_find(const char *job, struct buf *why)
         s.id = job;
         mr__jobdir_each(".", consider, &s);
         if (s.best) {
-            char *full = mr__absolute(s.best);
+            char *full = file_absolute(s.best);
             free(s.best);
             s.best = full;
         }
     }
     if (!s.best)
-        mr__fmt(why,
-                "there is no job '%s'; give its output, its directory (.NAME.mr-ID), or its ID from the output's parent directory",
-                job);
+        buf_printf(why,
+                   "there is no job '%s'; give its output, its directory (.NAME.mr-ID), or its ID from the output's parent directory",
+                   job);
     buf_free(&no_name);
     free(any);
     free(path);
@@ -319,7 +319,7 @@ static int remove_tree(const char *path)
 
 int mr__jobdir_abolish(const char *path, uint32_t epoch)
 {
-    char *from = mr__strf("out-%u", epoch), *to = mr__strf("over-%u", epoch);
+    char *from = str_printf("out-%u", epoch), *to = str_printf("over-%u", epoch);
     struct known k = {0};
     uint32_t epochs;
     int rc = rename_in(path, from, to);
@@ -330,7 +330,7 @@ int mr__jobdir_abolish(const char *path, uint32_t epoch)
     free(to);
     if (rc < 0 && rc != -EALREADY) return rc;
     int removed = remove_tree(path);
-    if (removed == 0) removed = mr__sync_parent(path);
+    if (removed == 0) removed = file_sync_parent(path);
     return rc ? rc : removed;
 }
 
@@ -349,7 +349,7 @@ static void drop_outputs(void *workdir, const char *path) { mr__workdir_sweep(wo
 
 void mr__jobdir_drop_outputs(const char *path, const char *workdir)
 {
-    char *base = workdir ? mr__strf("%s", workdir) : NULL;
+    char *base = workdir ? str_printf("%s", workdir) : NULL;
     mr__jobdir_each(path, drop_outputs, base);
     drop_outputs(base, path);
     free(base);
@@ -395,7 +395,7 @@ static void sweep(const char *path, const char *workdir)
 static int open_own(struct jobdir *d, uint64_t token)
 {
     struct journal_entry first = {.kind = JOURNAL_EPOCH, .inode = token};
-    char *journal = mr__strf("%s/journal", d->own), *beat = mr__strf("%s/beat", d->own), *owner = mr__owner_text();
+    char *journal = str_printf("%s/journal", d->own), *beat = str_printf("%s/beat", d->own), *owner = mr__owner_text();
     struct buf b = {0};
     int rc = mkdir(d->own, 0777) < 0 ? -errno : 0;
 
@@ -404,7 +404,7 @@ static int open_own(struct jobdir *d, uint64_t token)
     if (rc == 0 && (d->journal = open(journal, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)) < 0) rc = -errno;
     mr__journal_put(&b, &first);
     if (rc == 0) rc = mr__jobdir_append(d, buf_slice(&b));
-    if (rc == 0) rc = mr__sync_dir(d->own);
+    if (rc == 0) rc = file_sync_directory(d->own);
     buf_free(&b);
     free(journal);
     free(beat);
@@ -415,7 +415,7 @@ static int open_own(struct jobdir *d, uint64_t token)
 /* "now" is for people, it points to the last one that took the job. */
 static void point_now(const struct jobdir *d)
 {
-    char *temp = mr__strf("%s/now-%u", d->path, d->epoch), *now = mr__strf("%s/now", d->path);
+    char *temp = str_printf("%s/now-%u", d->path, d->epoch), *now = str_printf("%s/now", d->path);
     bool first = d->epoch == 0 && symlink(base_name(d->own), now) == 0;
     if (!first && symlink(base_name(d->own), temp) == 0 && rename(temp, now) < 0) unlink(temp);
     free(temp);
@@ -424,11 +424,11 @@ static void point_now(const struct jobdir *d)
 
 static struct jobdir jobdir_of(const char *path, const char *output, uint32_t epoch)
 {
-    return (struct jobdir){.path = mr__strf("%s", path),
+    return (struct jobdir){.path = str_printf("%s", path),
                            .site = mr__jobdir_site(path),
-                           .output = mr__strf("%s", output),
-                           .attempts = mr__strf("%s/attempts", path),
-                           .own = mr__strf("%s/epoch-%u", path, epoch),
+                           .output = str_printf("%s", output),
+                           .attempts = str_printf("%s/attempts", path),
+                           .own = str_printf("%s/epoch-%u", path, epoch),
                            .epoch = epoch,
                            .journal = -1,
                            .beat = -1};
@@ -462,16 +462,16 @@ int mr__jobdir_create(const char *path, const char *output, struct slice descrip
     if (rc == 0) rc = mr__write_new(path, "output", slice_str(output));
     mr__step_point("coordinator");
     if (rc == 0) rc = open_own(out, mr__jobdir_inode(path, "unborn"));
-    if (rc == 0) rc = mr__sync_dir(path);
+    if (rc == 0) rc = file_sync_directory(path);
     mr__step_point("coordinator");
     if (rc == 0) rc = rename_in(path, "unborn", "out-0");
-    if (rc == 0) rc = mr__sync_dir(path);
+    if (rc == 0) rc = file_sync_directory(path);
     mr__step_point("coordinator");
     if (rc == 0) {
         point_now(out);
         return 0;
     }
-    mr__fmt(why, "cannot make the job's directory %s: %s", path, err_text(rc));
+    buf_printf(why, "cannot make the job's directory %s: %s", path, err_text(rc));
     if (made) mr__rmtree(path);
     mr__jobdir_close(out);
     return rc;
@@ -479,7 +479,7 @@ int mr__jobdir_create(const char *path, const char *output, struct slice descrip
 
 int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct buf *why)
 {
-    char *from = mr__strf("out-%u", epoch), *to = mr__strf("out-%u", epoch + 1);
+    char *from = str_printf("out-%u", epoch), *to = str_printf("out-%u", epoch + 1);
     char *name = mr__jobdir_output(path);
     int rc = epoch + 1 >= MR_EPOCHS_MAX ? -EOVERFLOW : name ? 0 : QE_CORRUPT;
 
@@ -494,12 +494,12 @@ int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct
         *out = jobdir_of(path, name, epoch + 1);
         rc = ino ? open_own(out, ino) : -ESTALE; /* we stood still, and it was taken from us: no journal may name no token */
     }
-    if (rc == 0) rc = mr__sync_dir(path);
+    if (rc == 0) rc = file_sync_directory(path);
     mr__step_point("coordinator");
     if (rc == 0)
         point_now(out);
     else if (rc != -EALREADY)
-        mr__fmt(why, "cannot take over the job %s: %s", path, rc == -ESTALE ? "another coordinator took it first" : err_text(rc));
+        buf_printf(why, "cannot take over the job %s: %s", path, rc == -ESTALE ? "another coordinator took it first" : err_text(rc));
     if (rc < 0) mr__jobdir_close(out);
     free(from);
     free(to);
@@ -512,7 +512,7 @@ int mr__jobdir_take(const char *path, uint32_t epoch, struct jobdir *out, struct
 int mr__jobdir_append(struct jobdir *d, struct slice records)
 {
     mr__step_point("coordinator");
-    int rc = mr__write_all(d->journal, records.p, records.n);
+    int rc = file_write_all(d->journal, records.p, records.n);
     mr__step_point("coordinator");
     if (rc == 0 && fsync(d->journal) < 0 && errno != EINVAL) rc = -errno;
     mr__step_point("coordinator");
@@ -524,7 +524,7 @@ int mr__jobdir_mine(const struct jobdir *d)
     struct stat st;
     int rc = d->above ? mr__jobdir_mine(d->above) : 0;
     if (rc < 0) return rc;
-    char *token = mr__strf("%s/out-%u", d->path, d->epoch);
+    char *token = str_printf("%s/out-%u", d->path, d->epoch);
     if (lstat(token, &st) < 0) rc = -errno;
     free(token);
     return rc == -ENOENT || rc == -ENOTDIR ? -ESTALE : rc;

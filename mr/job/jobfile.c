@@ -116,13 +116,13 @@ void mr__jobfile_free(struct jobfile *f)
 
 char *mr__job_home(const struct job *j)
 {
-    return mr__strf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
+    return str_printf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
 }
 
 /* Bytes of `path` that name its mount point, if that is known. */
 static size_t mount_point(const char *path, bool *known)
 {
-    char *name = mr__strf("%s", path);
+    char *name = str_printf("%s", path);
     size_t n = strlen(name);
     struct statx st;
 
@@ -149,8 +149,8 @@ struct moved mr__moved(const char *from, const char *to)
 char *mr__repath(const char *path, const struct moved *m)
 {
     if (strncmp(path, m->from, m->from_n) != 0 || (path[m->from_n] && path[m->from_n] != '/'))
-        return mr__strf("%s", path);
-    return mr__strf("%.*s%s", (int)m->to_n, m->to, path + m->from_n);
+        return str_printf("%s", path);
+    return str_printf("%.*s%s", (int)m->to_n, m->to, path + m->from_n);
 }
 
 void mr__repath_in(char **path, const struct moved *m)

@@ -92,9 +92,9 @@ int mr__journal_read(const char *job, void (*each)(void *arg, const struct journ
 
     *epochs = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        char *path = mr__strf("%s/epoch-%u/journal", job, v[i]);
+        char *path = str_printf("%s/epoch-%u/journal", job, v[i]);
         struct buf b = {0};
-        rc = mr__read_file(path, JOURNAL_MAX, &b);
+        rc = file_read(path, JOURNAL_MAX, &b);
         if (rc == 0) ++*epochs;
         if (rc == -ENOENT) rc = 0; /* its coordinator died before it wrote a word */
         if (rc == 0) read_records(buf_slice(&b), each, arg);

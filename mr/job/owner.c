@@ -11,7 +11,7 @@
 /* When the process began, in ticks since the boot; 0: there is no such process. */
 static unsigned long long start_of(pid_t pid)
 {
-    char *path = mr__strf("/proc/%d/stat", (int)pid), *line = mr__first_line(path);
+    char *path = str_printf("/proc/%d/stat", (int)pid), *line = file_first_line(path);
     const char *p = line ? strrchr(line, ')') : NULL;
     unsigned long long start = 0;
     bool zombie = p && p[1] == ' ' && (p[2] == 'Z' || p[2] == 'X');
@@ -26,17 +26,17 @@ static unsigned long long start_of(pid_t pid)
 /* "BOOT-NAMESPACE": among these processes a pid is one process. */
 static char *this_place(void)
 {
-    char *boot = mr__first_line("/proc/sys/kernel/random/boot_id");
+    char *boot = file_first_line("/proc/sys/kernel/random/boot_id");
     struct stat st = {0};
     (void)!stat("/proc/self/ns/pid", &st);
-    char *place = mr__strf("%s-%llu", boot ? boot : "unknown", (unsigned long long)st.st_ino);
+    char *place = str_printf("%s-%llu", boot ? boot : "unknown", (unsigned long long)st.st_ino);
     free(boot);
     return place;
 }
 
 char *mr__owner_text(void)
 {
-    char *place = this_place(), *text = mr__strf("%s %d %llu", place, (int)getpid(), start_of(getpid()));
+    char *place = this_place(), *text = str_printf("%s %d %llu", place, (int)getpid(), start_of(getpid()));
     free(place);
     return text;
 }

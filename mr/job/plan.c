@@ -31,7 +31,7 @@ int64_t mr__mtime(const struct stat *st) { return st->st_mtim.tv_sec * (int64_t)
 
 static int fail(struct buf *why, int err, const char *what, const char *path)
 {
-    mr__fmt(why, "%s %s: %s", what, path, err_text(err));
+    buf_printf(why, "%s %s: %s", what, path, err_text(err));
     return err;
 }
 
@@ -58,7 +58,7 @@ static int add_directory(struct planner *pl, const char *path)
     if (n < 0) return fail(pl->why, -errno, "cannot list the input directory", path);
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
-            char *p = mr__strf("%s/%s", path, names[i]->d_name);
+            char *p = str_printf("%s/%s", path, names[i]->d_name);
             if (explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p)) rc = add_path(pl, p, true);
             free(p);
         }
@@ -81,7 +81,7 @@ static int add_path(struct planner *pl, const char *path, bool below)
         return add_directory(pl, path);
     }
     if (!S_ISREG(st.st_mode)) {
-        mr__fmt(pl->why, "the input %s is neither a file nor a directory", path);
+        buf_printf(pl->why, "the input %s is neither a file nor a directory", path);
         return -EINVAL;
     }
     if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n + 1, 0);
@@ -93,7 +93,7 @@ static int add_path(struct planner *pl, const char *path, bool below)
     }
     mr__identities_add(&pl->identities, &st);
     pl->plan->files[pl->plan->files_n++] =
-        (struct input_file){.path = mr__absolute(path), .size = (uint64_t)st.st_size, .mtime_ns = mr__mtime(&st)};
+        (struct input_file){.path = file_absolute(path), .size = (uint64_t)st.st_size, .mtime_ns = mr__mtime(&st)};
     return 0;
 }
 
@@ -144,7 +144,7 @@ static bool names_output(const struct planner *pl, const char *pattern)
 {
     size_t n = strcspn(pattern, "*?[{");
     while (n && pattern[n - 1] != '/') n--;
-    char *dir = mr__strf("%.*s.", (int)n, pattern);
+    char *dir = str_printf("%.*s.", (int)n, pattern);
     bool inside = is_in_output(pl, dir);
     free(dir);
     return inside;
@@ -168,7 +168,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
     if (strstr(pattern, "**/"))
         mr__warn(&pl->plan->warnings, "** in %s matches one level, like *; name a directory to read all below it", pattern);
     if (found) return rc;
-    mr__fmt(pl->why, "no input matches %s", pattern);
+    buf_printf(pl->why, "no input matches %s", pattern);
     return -ENOENT;
 }
 

@@ -44,7 +44,7 @@ bool mr__program_is_shared_object(const char *text)
 
 char *mr__program_absolute(const char *text)
 {
-    return mr__program_is_shared_object(text) ? mr__absolute(text) : mr__strf("%s", text);
+    return mr__program_is_shared_object(text) ? file_absolute(text) : str_printf("%s", text);
 }
 
 /* Does the application have what the role needs? */
@@ -55,7 +55,7 @@ static int take_app(const struct mr_app *app, enum program_role role, const char
                : role == PROGRAM_REDUCE ? app->reduce != NULL
                                         : app->combine != NULL || app->fold != MR_FOLD_NONE;
     if (!has) {
-        mr__fmt(why, "the application %s has no %s function", text, mr__role_names[role]);
+        buf_printf(why, "the application %s has no %s function", text, mr__role_names[role]);
         return -EINVAL;
     }
     out->app = app;
@@ -65,28 +65,28 @@ static int take_app(const struct mr_app *app, enum program_role role, const char
 
 static int open_shared(const char *text, enum program_role role, struct program *out, struct buf *why)
 {
-    char *path = mr__absolute(text);
+    char *path = file_absolute(text);
     const struct mr_app *app = NULL;
     int rc = -EINVAL;
 
     if (access(path, R_OK) < 0) {
         rc = -errno;
-        mr__fmt(why, "cannot read the shared object %s: %s", text, err_text(rc));
+        buf_printf(why, "cannot read the shared object %s: %s", text, err_text(rc));
         goto out;
     }
     out->shared = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (!out->shared) {
-        mr__fmt(why, "cannot load the shared object %s: %s", text, dlerror());
+        buf_printf(why, "cannot load the shared object %s: %s", text, dlerror());
         goto out;
     }
     app = dlsym(out->shared, "mr_application");
     if (!app) {
-        mr__fmt(why, "%s exports no mr_application (see mr.h)", text);
+        buf_printf(why, "%s exports no mr_application (see mr.h)", text);
     } else if (app->abi != MR_ABI) {
-        mr__fmt(why, "%s was built for version %u of mr.h, but this program has version %u", text, app->abi, MR_ABI);
+        buf_printf(why, "%s was built for version %u of mr.h, but this program has version %u", text, app->abi, MR_ABI);
     } else if (app->unit > MR_FILE || app->fold > MR_FOLD_DISTINCT ||
                app->partition > MR_PARTITION_FIELD) {
-        mr__fmt(why, "mr_application of %s has a unit, fold or partition that does not exist", text);
+        buf_printf(why, "mr_application of %s has a unit, fold or partition that does not exist", text);
     } else {
         rc = take_app(app, role, text, out, why);
     }
@@ -102,7 +102,7 @@ static bool in_path(const char *name)
     bool found = false;
     for (const char *p = path ? path : "/usr/bin:/bin"; !found && *p;) {
         size_t n = strcspn(p, ":");
-        char *full = mr__strf("%.*s/%s", (int)n, p, name);
+        char *full = str_printf("%.*s/%s", (int)n, p, name);
         found = access(full, X_OK) == 0;
         free(full);
         p += n + (p[n] == ':');
@@ -131,7 +131,7 @@ static int check_command(const char *text, enum program_role role, struct buf *w
     int rc = 0;
 
     if (text[skip] == 0) {
-        mr__fmt(why, "the %s program is empty", mr__role_names[role]);
+        buf_printf(why, "the %s program is empty", mr__role_names[role]);
         return -EINVAL;
     }
     if (n == 0 || (text[skip + n] && !strchr(" \t\n;|&<>", text[skip + n]))) return 0;
@@ -145,13 +145,13 @@ static int check_command(const char *text, enum program_role role, struct buf *w
         rc = -ENOENT;
     }
     if (rc == -ENOENT && stat(word, &st) == 0 && S_ISREG(st.st_mode))
-        mr__fmt(why, "'%s' (for --%s) is in the current directory, which is not in PATH; write ./%s", word,
-                mr__role_names[role], word);
+        buf_printf(why, "'%s' (for --%s) is in the current directory, which is not in PATH; write ./%s", word,
+                   mr__role_names[role], word);
     else if (rc == -ENOENT)
-        mr__fmt(why, "there is no program '%s' (for --%s)", word, mr__role_names[role]);
+        buf_printf(why, "there is no program '%s' (for --%s)", word, mr__role_names[role]);
     else if (rc < 0)
-        mr__fmt(why, "the program '%s' (for --%s) cannot be run: %s%s", word, mr__role_names[role], err_text(rc),
-                rc == -EACCES ? "; make it executable with chmod +x" : "");
+        buf_printf(why, "the program '%s' (for --%s) cannot be run: %s%s", word, mr__role_names[role], err_text(rc),
+                   rc == -EACCES ? "; make it executable with chmod +x" : "");
     else if (strchr(word, '/'))
         rc = mr__script_check(word, why);
     free(word);

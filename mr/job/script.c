@@ -17,7 +17,7 @@ static int check_first_line(const char *path, char *line, struct buf *why)
     size_t bom = mr__bom_length(slice_str(line));
     if (strncmp(line + bom, "#!", 2) != 0) return 0;
     if (bom) {
-        mr__fmt(why, "the script %s has a byte order mark (BOM) before its #! line; save it without one", path);
+        buf_printf(why, "the script %s has a byte order mark (BOM) before its #! line; save it without one", path);
         return -ENOEXEC;
     }
     char *interpreter = line + 2 + strspn(line + 2, " \t");
@@ -25,9 +25,9 @@ static int check_first_line(const char *path, char *line, struct buf *why)
     interpreter[strcspn(interpreter, " \t")] = 0;
     bool missing = *interpreter && access(interpreter, X_OK) < 0;
     if (crlf && (missing || strcmp(basename(interpreter), "env") == 0))
-        mr__fmt(why, "the script %s has CRLF line ends, so its #! line ends in \\r; convert it with dos2unix", path);
+        buf_printf(why, "the script %s has CRLF line ends, so its #! line ends in \\r; convert it with dos2unix", path);
     else if (missing)
-        mr__fmt(why, "the script %s needs the interpreter '%s', which is not installed", path, interpreter);
+        buf_printf(why, "the script %s needs the interpreter '%s', which is not installed", path, interpreter);
     else
         return 0;
     return -ENOEXEC;
@@ -35,7 +35,7 @@ static int check_first_line(const char *path, char *line, struct buf *why)
 
 int mr__script_check(const char *path, struct buf *why)
 {
-    char *line = mr__first_line(path);
+    char *line = file_first_line(path);
     int rc = line ? check_first_line(path, line, why) : 0;
     free(line);
     return rc;
@@ -61,9 +61,9 @@ static void search_path(const struct search *s, const char *word)
     bool found = false;
     for (const char *dirs = getenv("PATH"); dirs && *dirs && !found;) {
         size_t n = strcspn(dirs, ":");
-        char *path = mr__strf("%.*s/%s", (int)n, dirs, word);
+        char *path = str_printf("%.*s/%s", (int)n, dirs, word);
         found = has_content(path);
-        char *line = found ? mr__first_line(path) : NULL;
+        char *line = found ? file_first_line(path) : NULL;
         if (line && strncmp(line, "#!", 2) == 0) s->each(s->arg, path);
         free(line);
         free(path);
@@ -84,7 +84,7 @@ static char *resolve(const char *cwd, const char *word)
     }
     const char *head = value ? value : word;
     const char *tail = value ? word + n : "";
-    return *head == '/' ? mr__strf("%s%s", head, tail) : mr__strf("%s/%s%s", cwd, head, tail);
+    return *head == '/' ? str_printf("%s%s", head, tail) : str_printf("%s/%s%s", cwd, head, tail);
 }
 
 /* A cd may have been confined to a subshell, so the job's directory is searched as well. */
@@ -114,7 +114,7 @@ static void visit_argument(struct search *s, struct slice previous, const char *
         free(s->entered);
         s->entered = target;
     } else if (slice_eq(previous, slice_str("-m"))) {
-        char *file = mr__strf("%s.py", word);
+        char *file = str_printf("%s.py", word);
         for (size_t i = 0; word[i]; i++)
             if (file[i] == '.') file[i] = '/';
         visit_word(s, file);
@@ -164,7 +164,7 @@ static void visit_command(struct search *s, const char *command, struct buf *nes
         visit_word(s, text);
         visit_argument(s, previous, text);
         previous = slice_of(start, (size_t)(command - start));
-        if (strpbrk(text, BREAKS)) mr__fmt(nested, "%s\n", text);
+        if (strpbrk(text, BREAKS)) buf_printf(nested, "%s\n", text);
     }
     buf_free(&word);
 }
@@ -172,7 +172,7 @@ static void visit_command(struct search *s, const char *command, struct buf *nes
 void mr__script_files(const char *command, const char *cwd, void (*each)(void *arg, const char *path), void *arg)
 {
     struct search s = {.cwd = cwd ? cwd : "", .each = each, .arg = arg};
-    char *text = mr__strf("%s", command);
+    char *text = str_printf("%s", command);
     for (unsigned level = 0; level <= NESTING_MAX; level++) {
         struct buf nested = {0};
         visit_command(&s, text, &nested);
@@ -188,7 +188,7 @@ void mr__script_files(const char *command, const char *cwd, void (*each)(void *a
 static void warn_crlf(void *warnings, const char *path)
 {
     const char *suffix = strrchr(path, '.');
-    char *line = suffix && strcmp(suffix, ".sh") == 0 ? mr__first_line(path) : NULL;
+    char *line = suffix && strcmp(suffix, ".sh") == 0 ? file_first_line(path) : NULL;
     if (line && strchr(line, '\r'))
         mr__warn(warnings, "the script %s has CRLF line ends, which a shell misreads; convert it with dos2unix", path);
     free(line);

@@ -32,11 +32,11 @@ static int check_file(const struct shipped *earlier, const char *path, struct bu
     struct stat st;
     uint32_t twin = find(earlier, base_name(path));
     if (stat(path, &st) < 0 || access(path, R_OK) < 0)
-        mr__fmt(why, "cannot read --file %s: %s", path, err_text(-errno));
+        buf_printf(why, "cannot read --file %s: %s", path, err_text(-errno));
     else if (!S_ISREG(st.st_mode))
-        mr__fmt(why, "--file %s is not a regular file; give each file of a directory its own --file", path);
+        buf_printf(why, "--file %s is not a regular file; give each file of a directory its own --file", path);
     else if (twin < earlier->count)
-        mr__fmt(why, "--file %s has the same name as %s; rename one of them", path, earlier->paths[twin]);
+        buf_printf(why, "--file %s has the same name as %s; rename one of them", path, earlier->paths[twin]);
     else
         return 0;
     return -EINVAL;
@@ -47,12 +47,12 @@ int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct bu
     *out = (struct shipped){0};
     if (!s || s->files_n == 0) return 0;
     if (s->files_n > MR_SHIPPED_MAX) {
-        mr__fmt(why, "--file may be given at most %u times", MR_SHIPPED_MAX);
+        buf_printf(why, "--file may be given at most %u times", MR_SHIPPED_MAX);
         return -EINVAL;
     }
     out->paths = xcalloc(s->files_n, sizeof *out->paths);
     for (size_t i = 0; i < s->files_n; i++) {
-        char *path = mr__absolute(s->files[i]);
+        char *path = file_absolute(s->files[i]);
         uint32_t twin = find(out, base_name(path));
         bool repeated = twin < out->count && strcmp(out->paths[twin], path) == 0;
         int rc = repeated ? 0 : check_file(out, s->files[i], why);
@@ -102,8 +102,8 @@ static int copy_content(int from, int to)
     int64_t n = 1;
     int rc = 0;
     for (uint64_t offset = 0; rc == 0 && n > 0; offset += (uint64_t)n) {
-        n = mr__read_at(from, bytes, COPY_BYTES, offset);
-        rc = n < 0 ? (int)n : mr__write_all(to, bytes, (size_t)n);
+        n = file_read_at(from, bytes, COPY_BYTES, offset);
+        rc = n < 0 ? (int)n : file_write_all(to, bytes, (size_t)n);
     }
     free(bytes);
     return rc;
@@ -119,7 +119,7 @@ int mr__copy_file(const char *from, const char *to, bool durable)
         rc = -errno;
     if (rc == 0) rc = copy_content(in, out);
     if (rc == 0 && futimens(out, (struct timespec[]){st.st_atim, st.st_mtim}) < 0) rc = -errno;
-    if (rc == 0 && durable) rc = mr__sync(out);
+    if (rc == 0 && durable) rc = file_sync(out);
     if (out >= 0 && close(out) < 0 && rc == 0) rc = -errno;
     close(in);
     return rc;
@@ -129,8 +129,8 @@ const char *mr__shipped_name(const struct job *j, uint32_t index) { return base_
 
 static char *path_in(const struct job *j, uint32_t copy, uint32_t index)
 {
-    if (copy == 0) return mr__strf("%s", j->files.paths[index]);
-    char *home = mr__job_home(j), *path = mr__strf("%s/files-%u/%s", home, copy - 1, mr__shipped_name(j, index));
+    if (copy == 0) return str_printf("%s", j->files.paths[index]);
+    char *home = mr__job_home(j), *path = str_printf("%s/files-%u/%s", home, copy - 1, mr__shipped_name(j, index));
     free(home);
     return path;
 }
@@ -139,13 +139,13 @@ char *mr__shipped_path(const struct job *j, uint32_t index) { return path_in(j, 
 
 static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const char *directory, struct buf *why)
 {
-    char *from = path_in(j, 0, index), *to = mr__strf("%s/%s", directory, mr__shipped_name(j, index));
+    char *from = path_in(j, 0, index), *to = str_printf("%s/%s", directory, mr__shipped_name(j, index));
     for (uint32_t copy = epoch; copy > 0 && access(from, F_OK) < 0; copy--) {
         free(from);
         from = path_in(j, copy, index);
     }
     int rc = mr__copy_file(from, to, true);
-    if (rc < 0) mr__fmt(why, "cannot copy --file %s to %s: %s", j->files.paths[index], directory, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot copy --file %s to %s: %s", j->files.paths[index], directory, err_text(rc));
     free(from);
     free(to);
     return rc;
@@ -154,13 +154,13 @@ static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const
 int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
 {
     if (j->files.count == 0) return 0;
-    char *home = mr__job_home(j), *directory = mr__strf("%s/files-%u", home, epoch);
-    char *incomplete = mr__strf("%s.new", directory);
-    int rc = mr__mkdirs(incomplete);
+    char *home = mr__job_home(j), *directory = str_printf("%s/files-%u", home, epoch);
+    char *incomplete = str_printf("%s.new", directory);
+    int rc = file_make_directories(incomplete, 0777, 0777);
     for (uint32_t i = 0; i < j->files.count && rc == 0; i++) rc = store_file(j, epoch, i, incomplete, why);
-    if (rc == 0) rc = mr__sync_dir(incomplete);
+    if (rc == 0) rc = file_sync_directory(incomplete);
     if (rc == 0 && rename(incomplete, directory) < 0) rc = -errno;
-    if (rc < 0 && why->n == 0) mr__fmt(why, "cannot write to the job's directory %s: %s", home, err_text(rc));
+    if (rc < 0 && why->n == 0) buf_printf(why, "cannot write to the job's directory %s: %s", home, err_text(rc));
     if (rc == 0) j->files.copy = epoch + 1;
     free(incomplete);
     free(directory);
@@ -189,8 +189,8 @@ int mr__shipped_open_program(const struct job *j, const char *text, enum program
         out->command = text;
         rc = mr__script_check(path, why);
     } else if (*word != '/' && strchr(word, '/') && !strpbrk(word, "$~=`'\"(")) {
-        mr__fmt(why, "with --file, a task's directory holds only those files; add --file %s and write --%s ./%s", word,
-                mr__role_names[role], base_name(word));
+        buf_printf(why, "with --file, a task's directory holds only those files; add --file %s and write --%s ./%s",
+                   word, mr__role_names[role], base_name(word));
     } else {
         rc = mr__program_open(text, role, out, why);
     }

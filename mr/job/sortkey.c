@@ -57,7 +57,7 @@ int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why)
             ? key_problem(out)
             : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from bdfghiMnRrV, such as 2,2nr";
     if (!problem) return 0;
-    mr__fmt(why, "invalid --sort-key '%s': %s", text, problem);
+    buf_printf(why, "invalid --sort-key '%s': %s", text, problem);
     return -EINVAL;
 }
 

@@ -231,13 +231,13 @@ static size_t whole_line_groups(struct split_reader *r, const struct window *w, 
 {
     size_t n = 0, at = 0;
     for (uint64_t lines = 1; at < w->bytes.n && r->at + n < r->end; lines++) {
-        at += mr__find(mr__after(w->bytes, at), '\n');
+        at += mr__find(slice_after(w->bytes, at), '\n');
         if (at == w->bytes.n && !w->at_end) break;
         at += at < w->bytes.n;
         if (lines % r->format->record_lines == 0) n = at;
     }
     if (!w->at_end || r->at + n >= r->end) return n;
-    *bad = text_trim(mr__after(w->bytes, n)).n > 0;
+    *bad = text_trim(slice_after(w->bytes, n)).n > 0;
     r->end = r->at + n; /* Blank lines at the end are no record. */
     return n;
 }
@@ -248,7 +248,7 @@ static size_t whole_pairs(const struct split_reader *r, const struct window *w, 
     struct slice key, value;
     size_t n = 0;
     for (int64_t length; r->at + n < r->end; n += (size_t)length) {
-        if ((length = mr__format_get_pair(mr__after(w->bytes, n), &key, &value)) > 0) continue;
+        if ((length = mr__format_get_pair(slice_after(w->bytes, n), &key, &value)) > 0) continue;
         *bad = length < 0 || (w->at_end && n < w->bytes.n);
         break;
     }
@@ -273,7 +273,7 @@ static size_t whole_csv(const struct split_reader *r, const struct window *w, bo
 {
     size_t n = 0;
     while (n < w->bytes.n && r->at + n < r->end) {
-        struct slice rest = mr__after(w->bytes, n);
+        struct slice rest = slice_after(w->bytes, n);
         size_t end = mr__csv_record_end(mr__input_dialect(r->format), rest);
         *bad = end == MR_CSV_UNCLOSED && w->at_end;
         if (end >= rest.n) return w->at_end && !*bad ? w->bytes.n : n;
@@ -314,8 +314,8 @@ static int too_large(const struct split_reader *r, struct buf *why)
     static const char *const names[] = {
         [MR_IN_LINES] = "a line", [MR_IN_RECORDS] = "a record", [MR_IN_FILES] = "a record", [MR_IN_PAIRS] = "a pair",
         [MR_IN_CSV] = "an unclosed quote or a record"};
-    mr__fmt(why, "%s has %s of more than %zu MiB at byte %llu", r->file.path, names[r->format->input],
-            record_max(r->format) / MIB, (unsigned long long)r->at);
+    buf_printf(why, "%s has %s of more than %zu MiB at byte %llu", r->file.path, names[r->format->input],
+               record_max(r->format) / MIB, (unsigned long long)r->at);
     return -EMSGSIZE;
 }
 
@@ -339,15 +339,15 @@ static int cut_off(const struct split_reader *r, struct buf *why)
     if (r->csv.fault == CSV_TEXT_AFTER_QUOTE)
         mr__explain_text_after_quote(&r->source, &r->csv, r->at, why);
     else if (r->format->record_lines)
-        mr__fmt(why, "%s, line %llu: the last record has fewer than %u lines; check the file and --record-lines",
-                r->file.path, line_at(r, r->given), r->format->record_lines);
+        buf_printf(why, "%s, line %llu: the last record has fewer than %u lines; check the file and --record-lines",
+                   r->file.path, line_at(r, r->given), r->format->record_lines);
     else if (r->format->input == MR_IN_CSV)
-        mr__fmt(why, "%s, line %llu: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path,
-                line_at(r, r->given), at,
-                text_show(mr__after(rest_of(r), r->given)).text);
+        buf_printf(why, "%s, line %llu: the CSV record at byte %llu has a quote that is never closed: '%s'", r->file.path,
+                   line_at(r, r->given), at,
+                   text_show(slice_after(rest_of(r), r->given)).text);
     else
-        mr__fmt(why, "%s: the %s at byte %llu is invalid or cut off", r->file.path,
-                r->format->input == MR_IN_PAIRS ? "key/value pair" : "record", at);
+        buf_printf(why, "%s: the %s at byte %llu is invalid or cut off", r->file.path,
+                   r->format->input == MR_IN_PAIRS ? "key/value pair" : "record", at);
     return -EBADMSG;
 }
 

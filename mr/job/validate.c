@@ -111,7 +111,7 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_fields(f, o, p);
     if (!problem) return 0;
-    mr__fmt(why, "%s", problem);
+    buf_printf(why, "%s", problem);
     return -EINVAL;
 }
 

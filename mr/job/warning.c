@@ -20,10 +20,10 @@ static bool next_entry(struct slice *rest, struct entry *e)
 {
     if (rest->n == 0) return false;
     e->line = e->kind = e->text = slice_of(rest->p, mr__find(*rest, '\n'));
-    *rest = mr__after(*rest, min_u64(e->line.n + 1, rest->n));
+    *rest = slice_after(*rest, min_u64(e->line.n + 1, rest->n));
     if (e->line.n > KIND_BYTES && e->line.p[0] == KIND_MARK) {
         e->kind.n = KIND_BYTES;
-        e->text = mr__after(e->line, KIND_BYTES);
+        e->text = slice_after(e->line, KIND_BYTES);
     }
     return true;
 }
@@ -68,7 +68,7 @@ void mr__warnings_merge(struct buf *list, struct slice other)
 void mr__warn_as(struct buf *list, struct slice kind, struct slice text)
 {
     struct buf line = {0};
-    mr__fmt(&line, "%c%08x", KIND_MARK, crc32c(0, kind.p, kind.n));
+    buf_printf(&line, "%c%08x", KIND_MARK, crc32c(0, kind.p, kind.n));
     text_escape(&line, text, "");
     mr__warnings_merge(list, buf_slice(&line));
     buf_free(&line);
@@ -79,7 +79,7 @@ void mr__warn(struct buf *list, const char *format, ...)
     struct buf text = {0};
     va_list args;
     va_start(args, format);
-    mr__vfmt(&text, format, args);
+    buf_vprintf(&text, format, args);
     va_end(args);
     mr__warn_as(list, slice_str(format), buf_slice(&text));
     buf_free(&text);
@@ -105,11 +105,11 @@ static void put_group(struct buf *lines, const struct entry *first, struct slice
     for (struct entry e; next_entry(&rest, &e);) {
         if (!slice_eq(e.kind, first->kind) || !add(shown, &e) || ++others > EXAMPLES) continue;
         struct slice name = subject(e.text, first->text);
-        mr__fmt(lines, "%s%.*s", others == 1 ? " (also " : ", ", (int)name.n, name.p);
+        buf_printf(lines, "%s%.*s", others == 1 ? " (also " : ", ", (int)name.n, name.p);
     }
     bool full = count_kind(buf_slice(shown), first, &found) == PER_KIND_MAX;
-    if (others > EXAMPLES) mr__fmt(lines, " and %s%u more", full ? "at least " : "", others - EXAMPLES);
-    mr__fmt(lines, "%s\n", others ? ")" : "");
+    if (others > EXAMPLES) buf_printf(lines, " and %s%u more", full ? "at least " : "", others - EXAMPLES);
+    buf_printf(lines, "%s\n", others ? ")" : "");
 }
 
 void mr__warnings_group(struct slice list, struct buf *shown, bool repeat, struct buf *lines)

@@ -81,8 +81,8 @@ static void take_result(struct lab_peer *p, const struct task_result *r)
                             .attempt = r->attempt};
     if (r->outcome != TASK_DONE) {
         buf_clear(&m->lab->why);
-        mr__fmt(&m->lab->why, "%s task %u failed: %.*s\n%.*s", r->phase == SCHED_MAP ? "map" : "reduce", r->no,
-                (int)r->why.n, r->why.p, (int)r->err.n, r->err.p);
+        buf_printf(&m->lab->why, "%s task %u failed: %.*s\n%.*s", r->phase == SCHED_MAP ? "map" : "reduce", r->no,
+                   (int)r->why.n, r->why.p, (int)r->err.n, r->err.p);
     }
     step(m, e);
 }
@@ -256,7 +256,7 @@ static int run(struct master *m)
     m->sched = sched_new(&config, clock_now(io_clock(m->loop)));
     int rc = net_listen(io_net(m->loop), o->address, on_accept, m);
     if (rc < 0) {
-        mr__fmt(&m->lab->why, "cannot listen on %s: %s", o->address, err_text(rc));
+        buf_printf(&m->lab->why, "cannot listen on %s: %s", o->address, err_text(rc));
         return rc;
     }
     io_on_signal(m->loop, SIGINT, on_signal, m);

@@ -16,7 +16,7 @@
 static int check_name(const char *job, struct buf *why)
 {
     if (job && *job && !strchr(job, '/')) return 0;
-    mr__fmt(why, "a lab job requires a name without '/' (--job)");
+    buf_printf(why, "a lab job requires a name without '/' (--job)");
     return -EINVAL;
 }
 
@@ -24,7 +24,7 @@ static int check_directory(const char *dir, struct buf *why)
 {
     struct stat st;
     int rc = stat(dir, &st) < 0 ? -errno : S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
-    if (rc < 0) mr__fmt(why, "cannot use the directory %s: %s", dir, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot use the directory %s: %s", dir, err_text(rc));
     return rc;
 }
 
@@ -33,9 +33,9 @@ static int name_job(const struct mr_lab_options *o, struct job *j, struct buf *w
 {
     int rc = check_name(o->job, why);
     if (rc < 0) return rc;
-    j->lab = mr__strf("%s", o->job);
+    j->lab = str_printf("%s", o->job);
     j->lab_maps = (uint32_t)o->inputs_n;
-    j->attempts = mr__absolute(o->dir ? o->dir : ".");
+    j->attempts = file_absolute(o->dir ? o->dir : ".");
     j->reducers = o->reducers ? o->reducers : REDUCERS;
     return check_directory(j->attempts, why);
 }
@@ -51,7 +51,7 @@ int mr__lab_begin(const struct mr_lab_options *o, struct lab *l)
     int rc = mr__job_make(&job, NULL, &l->job, &l->why);
     if (rc == 0) rc = name_job(o, &l->job, &l->why);
     if (rc == 0 && o->inputs_n == 0) {
-        mr__fmt(&l->why, "a lab job requires input files");
+        buf_printf(&l->why, "a lab job requires input files");
         rc = -EINVAL;
     }
     if (rc == 0) rc = mr__workdir_make(o->workdir, &l->dir, &l->lock, &l->why);
@@ -62,10 +62,10 @@ int mr__lab_begin(const struct mr_lab_options *o, struct lab *l)
 static uint32_t name_depth(const struct mr_lab_options *o, uint32_t m)
 {
     struct plan p = {.files = xcalloc(o->inputs_n, sizeof *p.files)};
-    p.files[p.files_n++].path = mr__absolute(o->inputs[m]);
+    p.files[p.files_n++].path = file_absolute(o->inputs[m]);
     for (size_t i = 0; i < o->inputs_n; i++)
         if (strcmp(o->inputs[i], o->inputs[m]) != 0 && strcmp(basename(o->inputs[i]), basename(o->inputs[m])) == 0)
-            p.files[p.files_n++].path = mr__absolute(o->inputs[i]);
+            p.files[p.files_n++].path = file_absolute(o->inputs[i]);
     mr__name_documents(p.files, p.files_n);
     uint32_t depth = p.files[0].name_depth;
     mr__plan_free(&p);
@@ -75,7 +75,7 @@ static uint32_t name_depth(const struct mr_lab_options *o, uint32_t m)
 void mr__lab_map_task(const struct lab *l, uint32_t m, struct task *out)
 {
     struct stat st = {0};
-    *out = (struct task){.phase = SCHED_MAP, .no = m, .path = mr__absolute(l->o->inputs[m])};
+    *out = (struct task){.phase = SCHED_MAP, .no = m, .path = file_absolute(l->o->inputs[m])};
     if (strcmp(l->job.map, "ii") == 0) out->name_depth = name_depth(l->o, m);
     if (stat(out->path, &st) < 0) return; /* reading it will say so */
     out->size = out->len = (uint64_t)st.st_size;
@@ -106,8 +106,8 @@ static int run_task(struct lab *l, const struct programs *p, struct task *t)
     mr__task_run(&l->job, p, t, &at, &result);
     int rc = result.outcome == TASK_DONE ? 0 : -ECANCELED;
     if (rc < 0)
-        mr__fmt(&l->why, "%s task %u failed: %.*s", t->phase == SCHED_MAP ? "map" : "reduce", t->no,
-                (int)result.why.n, result.why.p);
+        buf_printf(&l->why, "%s task %u failed: %.*s", t->phase == SCHED_MAP ? "map" : "reduce", t->no,
+                   (int)result.why.n, result.why.p);
     mr__result_free(&result);
     mr__task_free(t);
     return rc;
@@ -141,7 +141,7 @@ int mr_lab_sequential(const struct mr_lab_options *o)
 static int drop(char *path, struct buf *why)
 {
     int rc = unlink(path) < 0 ? -errno : 0;
-    if (rc < 0) mr__fmt(why, "cannot remove %s: %s", path, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot remove %s: %s", path, err_text(rc));
     free(path);
     return rc;
 }
@@ -155,6 +155,6 @@ int mr_lab_clean(const struct mr_lab_options *o)
         for (uint32_t r = 0; rc == 0 && r < l.job.reducers; r++) rc = drop(mr__lab_map_file(&l.job, m, r), &l.why);
     for (uint32_t r = 0; rc == 0 && r < l.job.reducers; r++) rc = drop(mr__lab_result_file(&l.job, r), &l.why);
     if (rc == 0) rc = drop(mr__lab_merged_file(&l.job), &l.why);
-    for (size_t i = 0; rc == 0 && i < o->inputs_n; i++) rc = drop(mr__strf("%s", o->inputs[i]), &l.why);
+    for (size_t i = 0; rc == 0 && i < o->inputs_n; i++) rc = drop(str_printf("%s", o->inputs[i]), &l.why);
     return mr__lab_end(&l, rc);
 }

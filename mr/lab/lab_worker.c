@@ -84,7 +84,7 @@ static int take_task(struct lab_worker *w, struct conn *c, struct slice payload)
 
     if (w->runner && mr__runner_busy(w->runner)) {
         struct buf why = {0};
-        mr__fmt(&why, "the worker at %s was given a second task while one was running", w->o->address);
+        buf_printf(&why, "the worker at %s was given a second task while one was running", w->o->address);
         mr__say("%.*s", (int)why.n, why.p);
         answer(c, MR_REFUSED, &why);
         buf_free(&why);

@@ -90,8 +90,8 @@ static bool too_large(struct collect *c, struct slice key, size_t value_n, bool 
     if (c->err) return true;
     if (key.n <= MR_KEY_MAX + MR_RECORD_SLACK && value_n <= MR_PAIR_MAX - key.n) return false;
     if (encoded && key.n <= MR_STORED_MAX && value_n <= MR_STORED_MAX - key.n) return false;
-    mr__fmt(&c->what, "a pair with a key of %zu and a value of %zu bytes is too large (key: %u MiB, both: %u MiB)",
-            key.n, value_n, MR_KEY_MAX / MIB, MR_PAIR_MAX / MIB);
+    buf_printf(&c->what, "a pair with a key of %zu and a value of %zu bytes is too large (key: %u MiB, both: %u MiB)",
+               key.n, value_n, MR_KEY_MAX / MIB, MR_PAIR_MAX / MIB);
     c->err = -EMSGSIZE;
     return true;
 }
@@ -157,7 +157,7 @@ static int settle(struct collect *c)
     mr__table_settle(c->table);
     if (c->table->overflowed.tag && c->err == 0) {
         struct slice key = mr__table_key(&c->table->overflowed, space);
-        mr__fmt(&c->what, "the sum for the key '%.*s' does not fit into 64 bits", (int)min_u64(key.n, 100), key.p);
+        buf_printf(&c->what, "the sum for the key '%.*s' does not fit into 64 bits", (int)min_u64(key.n, 100), key.p);
         c->err = -EOVERFLOW;
     }
     return c->err;
@@ -321,7 +321,7 @@ static int write_combined(struct collect *c, const char *path, uint64_t *digest,
 {
     struct collect_options o = c->o;
     struct entries_stream in = {.sorted.next = entries_next, .c = c};
-    char *name = mr__strf("%s-combined-%zu", c->o.name, c->spills_n);
+    char *name = str_printf("%s-combined-%zu", c->o.name, c->spills_n);
     struct slice what;
 
     o.combine = NULL;
@@ -360,7 +360,7 @@ static int write_entries(struct collect *c, const char *path, uint64_t *digest, 
 
 static void spill(struct collect *c)
 {
-    char *path = mr__strf("%s/%s-spill-%zu", c->o.dir, c->o.name, c->spills_n);
+    char *path = str_printf("%s/%s-spill-%zu", c->o.dir, c->o.name, c->spills_n);
     int rc = write_entries(c, path, NULL, NULL);
 
     c->spills = xrealloc(c->spills, (c->spills_n + 1) * sizeof *c->spills);

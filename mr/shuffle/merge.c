@@ -74,7 +74,7 @@ static int next_block(struct cursor *c)
     int64_t got;
 
     if (c->end - c->at < sizeof head) return QE_CORRUPT;
-    if ((got = mr__read_at(c->fd, head, sizeof head, c->at)) < 0) return (int)got;
+    if ((got = file_read_at(c->fd, head, sizeof head, c->at)) < 0) return (int)got;
     uint32_t n = load_u32(head);
     if (got != sizeof head || n == 0 || n > BLOCK_MAX || n > c->end - c->at - sizeof head) return QE_CORRUPT;
     if (c->block.n > c->share)
@@ -82,7 +82,7 @@ static int next_block(struct cursor *c)
     else
         buf_clear(&c->block);
     c->pos = 0;
-    if ((got = mr__read_at(c->fd, buf_extend(&c->block, n), n, c->at + sizeof head)) < 0) return (int)got;
+    if ((got = file_read_at(c->fd, buf_extend(&c->block, n), n, c->at + sizeof head)) < 0) return (int)got;
     if (got != n || crc32c(0, c->block.p, n) != load_u32(head + 4)) return QE_CORRUPT;
     c->at += sizeof head + n;
     return 0;
@@ -258,7 +258,7 @@ static int merge_into_file(struct merge *m, const struct input *in, uint32_t n, 
 
     if (rc < 0) return rc;
     m->temps = xrealloc(m->temps, (m->temps_n + 1) * sizeof *m->temps);
-    char *path = m->temps[m->temps_n] = mr__strf("%s/%s-merge-%zu", o->dir, o->name, m->temps_n);
+    char *path = m->temps[m->temps_n] = str_printf("%s/%s-merge-%zu", o->dir, o->name, m->temps_n);
     m->temps_n++;
     rc = mr__run_create(path, 1, &w);
     while (rc == 0 && merge_next(&m->sorted, &key, &value)) {

@@ -34,7 +34,7 @@ int mr__run_create(const char *path, uint32_t parts, struct run_writer **out)
     if (fd < 0) return -errno;
     struct run_writer *w = xcalloc(1, sizeof *w);
     w->fd = fd;
-    w->path = mr__strf("%s", path);
+    w->path = str_printf("%s", path);
     w->parts = parts;
     w->index = xcalloc(parts, sizeof *w->index);
     w->index[0].off = w->off = HEADER_BYTES;
@@ -47,7 +47,7 @@ int mr__run_create(const char *path, uint32_t parts, struct run_writer **out)
 
 static void flush(struct run_writer *w)
 {
-    if (w->err == 0 && w->out.n) w->err = mr__write_all(w->fd, w->out.p, w->out.n);
+    if (w->err == 0 && w->out.n) w->err = file_write_all(w->fd, w->out.p, w->out.n);
     buf_clear(&w->out);
 }
 
@@ -163,16 +163,16 @@ static int read_index(int fd, uint32_t parts, struct buf *index, uint64_t *index
 
     if (size < 0) return -errno;
     if ((uint64_t)size < HEADER_BYTES + TRAILER_BYTES) return QE_CORRUPT;
-    if ((n = mr__read_at(fd, head, sizeof head, 0)) < 0) return (int)n;
+    if ((n = file_read_at(fd, head, sizeof head, 0)) < 0) return (int)n;
     if (n != sizeof head || memcmp(head, magic, 8) != 0) return QE_CORRUPT;
     if (load_u32(head + 8) != 1) return QE_VERSION;
     if (load_u32(head + 12) != parts) return -EINVAL;
     if ((uint64_t)size < HEADER_BYTES + want + TRAILER_BYTES) return QE_CORRUPT;
-    if ((n = mr__read_at(fd, tail, sizeof tail, (uint64_t)size - TRAILER_BYTES)) < 0) return (int)n;
+    if ((n = file_read_at(fd, tail, sizeof tail, (uint64_t)size - TRAILER_BYTES)) < 0) return (int)n;
     *index_off = load_u64(tail);
     if (n != sizeof tail || memcmp(tail + 12, end_magic, 8) != 0) return QE_CORRUPT;
     if (*index_off != (uint64_t)size - TRAILER_BYTES - want) return QE_CORRUPT;
-    if ((n = mr__read_at(fd, buf_extend(index, want), want, *index_off)) < 0) return (int)n;
+    if ((n = file_read_at(fd, buf_extend(index, want), want, *index_off)) < 0) return (int)n;
     if ((uint64_t)n != want) return QE_CORRUPT;
     return crc32c(crc32c(0, head, sizeof head), index->p, want) == load_u32(tail + 8) ? 0 : QE_CORRUPT;
 }

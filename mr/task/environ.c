@@ -14,7 +14,7 @@ void mr__environment_add(struct environment *e, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    mr__vfmt(&text, format, args);
+    buf_vprintf(&text, format, args);
     va_end(args);
     e->v = xrealloc(e->v, (e->n + 2) * sizeof *e->v);
     e->v[e->n++] = (char *)text.p;
@@ -53,8 +53,8 @@ static void add_number(struct environment *e, const char *names, uint64_t value)
 static void add_identifiers(const struct program_context *c, struct environment *e)
 {
     char phase = c->path ? 'm' : 'r';
-    char *job = mr__strf("job_%s_0001", c->job), *task = mr__strf("task_%s_0001_%c_%06u", c->job, phase, c->task);
-    char *attempt = mr__strf("attempt_%s_0001_%c_%06u_%u", c->job, phase, c->task, c->epoch << 16 | c->attempt);
+    char *job = str_printf("job_%s_0001", c->job), *task = str_printf("task_%s_0001_%c_%06u", c->job, phase, c->task);
+    char *attempt = str_printf("attempt_%s_0001_%c_%06u_%u", c->job, phase, c->task, c->epoch << 16 | c->attempt);
     add_text(e, "mapreduce_job_id mapred_job_id", job);
     add_text(e, "mapreduce_task_id mapred_tip_id", task);
     add_text(e, "mapreduce_task_attempt_id mapred_task_id", attempt);

@@ -17,7 +17,7 @@ static __attribute__((noreturn)) void run(int (*fn)(void *arg, struct buf *answe
     if (getppid() != parent) _exit(125);
     put_u32(&message, (uint32_t)fn(arg, &answer));
     put_bytes(&message, buf_slice(&answer));
-    _exit(mr__write_all(to, message.p, message.n) < 0 ? 125 : 0);
+    _exit(file_write_all(to, message.p, message.n) < 0 ? 125 : 0);
 }
 
 static int read_answer(int from, struct buf *to)
@@ -56,9 +56,9 @@ int mr__guard(int (*fn)(void *arg, struct buf *answer), void *arg, struct buf *a
         *crashed = !WIFSIGNALED(status) || (WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM);
         rc = *crashed ? -ECHILD : -EINTR;
         if (WIFSIGNALED(status))
-            mr__fmt(answer, "it was killed by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
+            buf_printf(answer, "it was killed by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
         else
-            mr__fmt(answer, "it ended the process with status %d", WEXITSTATUS(status));
+            buf_printf(answer, "it ended the process with status %d", WEXITSTATUS(status));
     } else if (rc == 0) {
         rc = (int)load_u32(message.p);
         put_bytes(answer, slice_sub(buf_slice(&message), 4, message.n - 4));

@@ -25,7 +25,7 @@ static int collect_result(const struct collect *out, struct buf *why)
     if (what.n)
         put_bytes(why, what);
     else
-        mr__fmt(why, "cannot write the map output: %s", err_text(rc));
+        buf_printf(why, "cannot write the map output: %s", err_text(rc));
     return rc;
 }
 

@@ -15,13 +15,13 @@ static void keep_error(struct part *p, int rc)
 {
     if (rc == 0 || p->sink.err) return;
     p->sink.err = rc;
-    if (p->why->n == 0) mr__fmt(p->why, "cannot write the output: %s", err_text(rc));
+    if (p->why->n == 0) buf_printf(p->why, "cannot write the output: %s", err_text(rc));
 }
 
 static void flush(struct part *p, bool last)
 {
     struct slice bytes = mr__compress(p->compressor, buf_slice(&p->pending), last);
-    if (p->sink.err == 0) keep_error(p, mr__write_all(p->fd, bytes.p, bytes.n));
+    if (p->sink.err == 0) keep_error(p, file_write_all(p->fd, bytes.p, bytes.n));
     p->bytes += bytes.n;
     buf_clear(&p->pending);
 }
@@ -61,7 +61,7 @@ static void write_pair(struct sink *s, struct slice key, struct slice value)
 static void write_bytes(struct sink *s, struct slice bytes)
 {
     uint64_t lines = 0;
-    for (size_t at = 0; (at += mr__find(mr__after(bytes, at), '\n')) < bytes.n; at++) lines++;
+    for (size_t at = 0; (at += mr__find(slice_after(bytes, at), '\n')) < bytes.n; at++) lines++;
     put_bytes(&part_of(s)->pending, bytes);
     count_records(part_of(s), lines);
 }
@@ -74,7 +74,7 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
     p->fd = path ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666) : STDOUT_FILENO;
     if (p->fd < 0) {
         int rc = -errno;
-        mr__fmt(why, "cannot create the output %s: %s", path, err_text(rc));
+        buf_printf(why, "cannot create the output %s: %s", path, err_text(rc));
         return rc;
     }
     p->compressor = mr__compressor_new(f->compression);
@@ -86,7 +86,7 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
 int mr__part_close(struct part *p, int rc, struct counters *counters)
 {
     if (rc == 0) flush(p, true);
-    if (rc == 0 && !p->to_stdout) keep_error(p, mr__sync(p->fd));
+    if (rc == 0 && !p->to_stdout) keep_error(p, file_sync(p->fd));
     if (!p->to_stdout && close(p->fd) < 0) keep_error(p, -errno);
     mr__compressor_free(p->compressor);
     buf_free(&p->pending);

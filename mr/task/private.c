@@ -27,7 +27,8 @@ static void set_variable(struct private_dirs *p, const char *name, const char *v
 {
     const char *previous = getenv(name);
     struct private_variable *v = &p->variables[p->variables_n++];
-    *v = (struct private_variable){name, mr__strf("%s=%s", name, value), previous ? mr__strf("%s", previous) : NULL};
+    *v =
+        (struct private_variable){name, str_printf("%s=%s", name, value), previous ? str_printf("%s", previous) : NULL};
     putenv(v->entry);
 }
 
@@ -44,12 +45,12 @@ static int refresh_cache(const char *source, const char *cached, off_t *size)
 static int provide_file(const struct private_dirs *p, const char *dir, uint32_t index, struct buf *why)
 {
     const char *name = mr__shipped_name(&p->job, index);
-    char *source = mr__shipped_path(&p->job, index), *target = mr__strf("%s/%s", p->work, name);
-    char *cached = mr__strf("%s/file-%u-%u", dir, p->job.files.copy, index);
+    char *source = mr__shipped_path(&p->job, index), *target = str_printf("%s/%s", p->work, name);
+    char *cached = str_printf("%s/file-%u-%u", dir, p->job.files.copy, index);
     off_t size = 0;
     int rc = refresh_cache(source, cached, &size);
     if (rc == 0 && (size <= COPIED_BYTES || link(cached, target) < 0)) rc = mr__copy_file(cached, target, false);
-    if (rc < 0) mr__fmt(why, "cannot copy %s to %s: %s", source, dir, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot copy %s to %s: %s", source, dir, err_text(rc));
     free(source);
     free(target);
     free(cached);
@@ -59,7 +60,7 @@ static int provide_file(const struct private_dirs *p, const char *dir, uint32_t 
 static int make_directory(const char *path, struct buf *why)
 {
     int rc = mkdir(path, S_IRWXU) < 0 && errno != EEXIST ? -errno : 0;
-    if (rc < 0) mr__fmt(why, "cannot make the task's directory %s: %s", path, err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot make the task's directory %s: %s", path, err_text(rc));
     return rc;
 }
 
@@ -72,7 +73,7 @@ static int enter_work(struct private_dirs *p, const char *dir, struct buf *why)
     p->previous_directory = open(".", O_PATH | O_CLOEXEC);
     if (chdir(p->work) < 0) return -errno;
     const char *inherited = getenv("PATH");
-    char *path = mr__strf("%s:%s", p->work, inherited ? inherited : "/usr/bin:/bin");
+    char *path = str_printf("%s:%s", p->work, inherited ? inherited : "/usr/bin:/bin");
     set_variable(p, "PATH", path);
     set_variable(p, "PWD", p->work);
     p->job.cwd = p->work;
@@ -84,13 +85,13 @@ int mr__private_enter(struct private_dirs *p, const struct job *j, const char *d
 {
     *p = (struct private_dirs){.job = *j, .previous_directory = -1};
     if (!mr__job_has_user_code(j)) return 0;
-    p->tmp = mr__strf("%s/%s-tmp", dir, name);
-    p->spare = mr__strf("%s/spare-tmp", dir);
+    p->tmp = str_printf("%s/%s-tmp", dir, name);
+    p->spare = str_printf("%s/spare-tmp", dir);
     int rc = rename(p->spare, p->tmp) == 0 ? 0 : make_directory(p->tmp, why);
     if (rc < 0) return rc;
     set_variable(p, "TMPDIR", p->tmp);
     if (j->files.count == 0) return 0;
-    p->work = mr__strf("%s/%s-work", dir, name);
+    p->work = str_printf("%s/%s-work", dir, name);
     return enter_work(p, dir, why);
 }
 

@@ -26,7 +26,7 @@ static void put_name(const struct format *f, struct buf *b, struct slice s, cons
     bool valid = text_valid_prefix(s) == s.n;
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] == 0 || (!valid && s.p[i] >= 0x80)) {
-            mr__fmt(b, "\\x%02x", s.p[i]);
+            buf_printf(b, "\\x%02x", s.p[i]);
             continue;
         }
         if (strchr(special, s.p[i])) put_u8(b, '\\');
@@ -41,13 +41,13 @@ static bool take_counter(struct reporter *r, struct slice s)
     struct buf name = {0};
     int64_t n;
 
-    if (!first || last == first || !mr__number(text_trim(mr__after(s, (size_t)(last - s.p) + 1)), &n)) return false;
+    if (!first || last == first || !mr__number(text_trim(slice_after(s, (size_t)(last - s.p) + 1)), &n)) return false;
     put_name(r->c->format, &name, slice_of(s.p, (size_t)(first - s.p)), ":\\");
     put_u8(&name, ':');
     put_name(r->c->format, &name, slice_of(first + 1, (size_t)(last - first) - 1), "");
     if (!mr__counters_add(r->c->counters, buf_slice(&name), n) && r->why.n == 0)
-        mr__fmt(&r->why, "the counter '%.*s' cannot be kept: a name has at most %u bytes, and a job at most %u counters",
-                (int)min_u64(name.n, 100), name.p, MR_COUNTER_NAME_MAX, MR_COUNTERS_MAX);
+        buf_printf(&r->why, "the counter '%.*s' cannot be kept: a name has at most %u bytes, and a job at most %u counters",
+                   (int)min_u64(name.n, 100), name.p, MR_COUNTER_NAME_MAX, MR_COUNTERS_MAX);
     buf_free(&name);
     return true;
 }
@@ -80,7 +80,7 @@ int mr__reporter_end(struct reporter *r, int rc, struct buf *why)
         put_bytes(why, buf_slice(&r->why));
         rc = -ENOBUFS;
     } else if (rc < 0 && r->status.n) {
-        mr__fmt(why, "; its last status: %.*s", (int)r->status.n, r->status.p);
+        buf_printf(why, "; its last status: %.*s", (int)r->status.n, r->status.p);
     }
     buf_free(&r->status);
     buf_free(&r->why);

@@ -88,7 +88,7 @@ static int run_piece(void *arg, struct buf *why)
     if (rc == 0) rc = map_privately(*p, &map, out, &counters, why);
     if (rc == 0) rc = mr__collect_finish(out, p->path, NULL, NULL);
     if (rc < 0 && why->n == 0 && mr__collect_error(out, &what) < 0) put_bytes(why, what);
-    if (rc < 0 && why->n == 0) mr__fmt(why, "%s", err_text(rc));
+    if (rc < 0 && why->n == 0) buf_printf(why, "%s", err_text(rc));
     mr__collect_free(out);
     mr__counters_free(&counters);
     return rc;
@@ -138,17 +138,17 @@ static int run_pieces(const struct job *j, const struct plan *plan, const char *
         if (p.split.file == last_file && p.split.off < last_end) continue; /* a file in one piece */
         last_file = p.split.file;
         last_end = p.split.off + p.split.len;
-        p.name = mr__strf("sample-%zu", *n);
-        p.path = mr__strf("%s/%s", dir, p.name);
+        p.name = str_printf("sample-%zu", *n);
+        p.path = str_printf("%s/%s", dir, p.name);
         rc = mr__guard(run_piece, &p, &answer, &crashed);
         if (rc == 0) {
-            v[(*n)++] = (struct run_source){.path = mr__strf("%s", p.path), .parts = 1};
+            v[(*n)++] = (struct run_source){.path = str_printf("%s", p.path), .parts = 1};
         } else if (j->format.skip_bad && (crashed || rc == -ECHILD || rc == -ECANCELED)) {
             rc = 0;
         } else {
-            mr__fmt(why, "'%s' failed on a sample of the input (%s, %llu bytes from byte %llu): %.*s", j->map,
-                    plan->files[p.split.file].path, (unsigned long long)p.split.len, (unsigned long long)p.split.off,
-                    (int)answer.n, answer.p);
+            buf_printf(why, "'%s' failed on a sample of the input (%s, %llu bytes from byte %llu): %.*s", j->map,
+                       plan->files[p.split.file].path, (unsigned long long)p.split.len, (unsigned long long)p.split.off,
+                       (int)answer.n, answer.p);
         }
         buf_free(&answer);
         free(p.name);
@@ -210,7 +210,7 @@ int mr__sample_cuts(struct job *j, const struct plan *plan, const char *dir, str
     if (j->format.partition != MR_PARTITION_RANGE || j->reducers == 1 || plan->splits_n == 0) return 0;
     int rc = run_pieces(j, plan, dir, v, &n, why);
     if (rc == 0 && (rc = merge_pieces(j, v, n, dir)) < 0)
-        mr__fmt(why, "cannot sample the keys of the job in %s: %s", dir, err_text(rc));
+        buf_printf(why, "cannot sample the keys of the job in %s: %s", dir, err_text(rc));
     for (size_t i = 0; i < n; i++) {
         unlink(v[i].path);
         free(v[i].path);

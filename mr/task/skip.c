@@ -79,7 +79,7 @@ static int run_once(const struct skip_options *o, struct task_result *r, bool ke
     buf_clear(&r->why);
     if (*crashed || answer.n < HEAD_BYTES) {
         put_bytes(&r->why, buf_slice(&answer));
-    } else if (mr__result_decode(mr__after(buf_slice(&answer), HEAD_BYTES), &got) == 0) {
+    } else if (mr__result_decode(slice_after(buf_slice(&answer), HEAD_BYTES), &got) == 0) {
         o->skip->records = load_u64(answer.p);
         o->skip->last = (struct skip_range){load_u64(answer.p + 8), load_u64(answer.p + 16), load_u32(answer.p + 24)};
         put_bytes(&r->why, buf_slice(&got.why));
@@ -233,9 +233,9 @@ static void add(struct search *s)
     memmove(skip->v + at + 1, skip->v + at, (skip->n++ - at) * sizeof *skip->v);
     skip->v[at] = s->bad;
     if (s->lines.n > LIST_BYTES) return;
-    mr__fmt(&s->lines, "%s\t%llu\t%llu\t%.*s\n", path, (unsigned long long)s->bad.off, (unsigned long long)s->bad.len,
-            (int)min_u64(mr__find(why, '\n'), 300), why.p);
-    if (s->lines.n > LIST_BYTES) mr__fmt(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
+    buf_printf(&s->lines, "%s\t%llu\t%llu\t%.*s\n", path, (unsigned long long)s->bad.off, (unsigned long long)s->bad.len,
+               (int)min_u64(mr__find(why, '\n'), 300), why.p);
+    if (s->lines.n > LIST_BYTES) buf_printf(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
 /* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
@@ -327,8 +327,8 @@ static int search(struct search *s)
     }
     if (found == TOO_MANY) {
         buf_clear(&first_why);
-        mr__fmt(&first_why, "%u bad records were left out, and there is another at byte %llu of %s: %.*s", s->o->max,
-                (unsigned long long)s->bad.off, path_of(s->o, s->bad), (int)why->n, why->p);
+        buf_printf(&first_why, "%u bad records were left out, and there is another at byte %llu of %s: %.*s", s->o->max,
+                   (unsigned long long)s->bad.off, path_of(s->o, s->bad), (int)why->n, why->p);
     }
     if (found == TOO_MANY || found == NONE_FOUND) {
         buf_clear(why);

@@ -55,7 +55,7 @@ static char **plain_words(const char *command, char **words)
     size_t n = 0;
 
     if (command[strspn(command, plain)] || !command[strspn(command, " \t")]) return NULL;
-    *words = mr__strf("%s", command);
+    *words = str_printf("%s", command);
     char **argv = xcalloc(strlen(command) + 1, sizeof *argv);
     for (char *w = strtok_r(*words, " \t", &rest); w; w = strtok_r(NULL, " \t", &rest)) argv[n++] = w;
     return argv;
@@ -140,12 +140,12 @@ int mr__stream_open(const struct stream_options *o, struct stream **out, struct 
         close_fd(&in[1]);
         close_fd(&back[0]);
         close_fd(&err[0]);
-        mr__fmt(why, "cannot start a process: %s", err_text(rc));
+        buf_printf(why, "cannot start a process: %s", err_text(rc));
         return rc;
     }
     struct stream *s = xcalloc(1, sizeof *s);
     *s = (struct stream){
-        .o = *o, .command = mr__strf("%s", o->command), .pid = pid, .in = in[1], .out = back[0], .err = err[0]};
+        .o = *o, .command = str_printf("%s", o->command), .pid = pid, .in = in[1], .out = back[0], .err = err[0]};
     fcntl(s->in, F_SETFL, O_NONBLOCK);
     fcntl(s->out, F_SETFL, O_NONBLOCK);
     if (s->err >= 0) fcntl(s->err, F_SETFL, O_NONBLOCK);
@@ -167,7 +167,7 @@ static int take_lines(struct stream *s, const uint8_t *p, size_t n, struct buf *
         const uint8_t *lf = memchr(p, '\n', n);
         size_t len = lf ? (size_t)(lf - p) : n;
         if (s->partial.n + len > MR_RECORD_MAX + MR_RECORD_SLACK) {
-            mr__fmt(why, "'%s' printed a line of more than %u MiB", s->command, MR_RECORD_MAX / MIB);
+            buf_printf(why, "'%s' printed a line of more than %u MiB", s->command, MR_RECORD_MAX / MIB);
             return -EMSGSIZE;
         }
         if (lf && s->partial.n == 0) {
@@ -195,8 +195,8 @@ static int take_pairs(struct stream *s, const uint8_t *p, size_t n, struct buf *
         rest = slice_sub(rest, (size_t)used, rest.n - (size_t)used);
     }
     if (used < 0) {
-        mr__fmt(why, "'%s' printed an invalid key/value pair (u32 key length, u32 value length, key, value)",
-                s->command);
+        buf_printf(why, "'%s' printed an invalid key/value pair (u32 key length, u32 value length, key, value)",
+                   s->command);
         return -EBADMSG;
     }
     if (rest.n) memmove(s->partial.p, rest.p, rest.n);
@@ -208,7 +208,7 @@ static int end_output(struct stream *s, struct buf *why)
 {
     close_fd(&s->out);
     if (s->partial.n && s->o.pair) {
-        mr__fmt(why, "'%s' ended within a key/value pair", s->command);
+        buf_printf(why, "'%s' ended within a key/value pair", s->command);
         return -EBADMSG;
     }
     if (s->partial.n) s->o.line(s->o.arg, buf_slice(&s->partial));
@@ -228,7 +228,7 @@ static int take_output(struct stream *s, struct buf *why)
     if (n > 0) return take_lines(s, s->space, (size_t)n, why);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return 0;
     if (n < 0) {
-        mr__fmt(why, "cannot read the output of '%s': %s", s->command, err_text(-errno));
+        buf_printf(why, "cannot read the output of '%s': %s", s->command, err_text(-errno));
         return -errno;
     }
     return end_output(s, why);
@@ -250,8 +250,8 @@ static int look(struct stream *s, struct buf *why)
     s->looked = now;
     if (s->o.idle) s->o.idle(s->o.idle_arg);
     if (!s->o.limit_ns || now < s->active + s->o.limit_ns) return 0;
-    mr__fmt(why, "'%s' made no progress for %g s and was killed (--task-timeout)", s->command,
-            (double)s->o.limit_ns / (double)NS_PER_S);
+    buf_printf(why, "'%s' made no progress for %g s and was killed (--task-timeout)", s->command,
+               (double)s->o.limit_ns / (double)NS_PER_S);
     return -ETIME;
 }
 
@@ -267,7 +267,7 @@ static void take_err_lines(struct stream *s, bool over)
         size_t n = lf ? (size_t)(lf - rest.p) : rest.n;
         if (!lf && !over && rest.n < ERR_LINE_MAX) break;
         if (!s->o.err_line(s->o.err_arg, slice_sub(rest, 0, n)))
-            (void)!mr__write_all(2, rest.p, n + (lf != NULL));
+            (void)!file_write_all(2, rest.p, n + (lf != NULL));
         n += lf != NULL;
         rest = slice_sub(rest, n, rest.n - n);
     }
@@ -369,17 +369,17 @@ static void stream_free(struct stream *s)
 void mr__wait_text(struct buf *b, const char *command, int status)
 {
     if (WIFSIGNALED(status)) {
-        mr__fmt(b, "'%s' was killed by signal %d (%s)", command, WTERMSIG(status), strsignal(WTERMSIG(status)));
+        buf_printf(b, "'%s' was killed by signal %d (%s)", command, WTERMSIG(status), strsignal(WTERMSIG(status)));
         return;
     }
-    mr__fmt(b, "'%s' exited with status %d", command, WEXITSTATUS(status));
+    buf_printf(b, "'%s' exited with status %d", command, WEXITSTATUS(status));
     if (WEXITSTATUS(status) == 127)
-        mr__fmt(b, " (no such program)");
+        buf_printf(b, " (no such program)");
     else if (WEXITSTATUS(status) == 126)
-        mr__fmt(b, " (not executable)");
+        buf_printf(b, " (not executable)");
     else if (WEXITSTATUS(status) > 128 && WEXITSTATUS(status) < 128 + 65)
-        mr__fmt(b, " (a shell reports this for a command killed by signal %d, %s)", WEXITSTATUS(status) - 128,
-                strsignal(WEXITSTATUS(status) - 128));
+        buf_printf(b, " (a shell reports this for a command killed by signal %d, %s)", WEXITSTATUS(status) - 128,
+                   strsignal(WEXITSTATUS(status) - 128));
 }
 
 int mr__stream_close(struct stream *s, struct buf *why)

@@ -15,7 +15,7 @@
 
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
-#include "mr/lab/lab.h"
+#include "mr/task/lab_files.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
 #include "mr/task/private.h"
@@ -27,12 +27,12 @@
 
 char *mr__map_output(const char *dir, uint32_t no, uint32_t attempt)
 {
-    return mr__strf("%s/map-%u-%u", dir, no, attempt);
+    return str_printf("%s/map-%u-%u", dir, no, attempt);
 }
 
 char *mr__reduce_output(const char *attempts, uint32_t no, uint32_t attempt)
 {
-    return mr__strf("%s/reduce-%u-%u", attempts, no, attempt);
+    return str_printf("%s/reduce-%u-%u", attempts, no, attempt);
 }
 
 void mr__task_sweep(const char *dir, enum sched_phase phase, uint32_t no, uint32_t attempt)
@@ -103,7 +103,7 @@ static int map_file(struct running *r, struct program_context *c, const struct i
     int rc = in ? 0 : mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
     rc = mr__program_map(&r->programs->map, c, in, out, why);
-    if (rc < 0 && r->task->more_n) mr__fmt(why, " (while reading %s)", f->path);
+    if (rc < 0 && r->task->more_n) buf_printf(why, " (while reading %s)", f->path);
     mr__split_close(in);
     return rc;
 }
@@ -132,7 +132,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
 {
     const struct task *t = r->task;
     const struct program *comb = &r->programs->combine;
-    char *path = mr__map_output(r->at->dir, t->no, t->attempt), *name = mr__strf("map-%u-%u", t->no, t->attempt);
+    char *path = mr__map_output(r->at->dir, t->no, t->attempt), *name = str_printf("map-%u-%u", t->no, t->attempt);
     struct collect_options o = {.parts = r->job->reducers,
                                 .format = &r->job->format,
                                 .memory = r->job->memory,
@@ -154,7 +154,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
         mr__collect_error(out, &what);
         if (rc < 0 && r->result->why.n == 0) put_bytes(&r->result->why, what);
         if (rc < 0 && r->result->why.n == 0)
-            mr__fmt(&r->result->why, "cannot write the map output in %s: %s", r->at->dir, err_text(rc));
+            buf_printf(&r->result->why, "cannot write the map output in %s: %s", r->at->dir, err_text(rc));
     }
     r->result->counters.built_in[MR_MAP_PAIRS] = mr__collect_pairs(out);
     r->result->counters.built_in[MR_SPILLED_PAIRS] = pairs;
@@ -247,13 +247,13 @@ static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *o
 static int merge_error(struct running *r, int rc, size_t failed)
 {
     if (failed == SIZE_MAX) {
-        mr__fmt(&r->result->why, "cannot merge the map outputs in %s: %s", r->at->dir, err_text(rc));
+        buf_printf(&r->result->why, "cannot merge the map outputs in %s: %s", r->at->dir, err_text(rc));
         return rc;
     }
     const struct run_source *s = &r->task->sources[failed];
     buf_clear(&r->result->why);
-    mr__fmt(&r->result->why, "cannot read the output of map task %u (%s): %s", (uint32_t)(s->tag >> 32), s->path,
-            err_text(rc));
+    buf_printf(&r->result->why, "cannot read the output of map task %u (%s): %s", (uint32_t)(s->tag >> 32), s->path,
+               err_text(rc));
     r->result->outcome = TASK_STARVED;
     mr__result_lose(r->result, s->tag);
     return rc;
@@ -266,7 +266,7 @@ static int run_reduce(struct running *r)
     if (r->job->lab)
         return mr__lab_reduce(r->job, &r->programs->reduce, &c, t->no, r->at->dir, &r->result->why);
     char *path = mr__reduce_output(r->job->attempts ? r->job->attempts : "", t->no, t->attempt),
-         *name = mr__strf("reduce-%u-%u", t->no, t->attempt);
+         *name = str_printf("reduce-%u-%u", t->no, t->attempt);
     struct merge_options o = {.dir = r->at->dir,
                               .name = name,
                               .memory = r->job->memory,
@@ -302,7 +302,7 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
 {
     struct private_dirs dirs;
     struct running r = {&dirs.job, p, t, at, out};
-    char *name = mr__strf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
+    char *name = str_printf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
     *out = (struct task_result){.phase = t->phase, .no = t->no, .attempt = t->attempt};
     int rc = mr__private_enter(&dirs, j, at->dir, name, &out->why);
     if (rc == 0) rc = t->phase == SCHED_MAP ? run_map(&r) : run_reduce(&r);
@@ -310,11 +310,11 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
     free(name);
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
-    if (out->why.n == 0) mr__fmt(&out->why, "%s", err_text(rc));
+    if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));
     struct buf shown = {0}, lines = {0}; /* Warnings often explain the failure. */
     mr__warnings_group(buf_slice(&out->counters.warnings), &shown, false, &lines);
     struct slice warnings = buf_slice(&lines);
-    for (struct slice w; mr__warnings_next(&warnings, &w);) mr__fmt(&out->why, "\n  warning: %.*s", (int)w.n, w.p);
+    for (struct slice w; mr__warnings_next(&warnings, &w);) buf_printf(&out->why, "\n  warning: %.*s", (int)w.n, w.p);
     buf_free(&shown);
     buf_free(&lines);
     mr__counters_free(&out->counters);

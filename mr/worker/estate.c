@@ -19,14 +19,14 @@ static int add_record(int fd, struct slice body)
     put_u32(&b, (uint32_t)body.n);
     put_u32(&b, crc32c(0, body.p, body.n));
     put_bytes(&b, body);
-    int rc = mr__write_all(fd, b.p, b.n);
+    int rc = file_write_all(fd, b.p, b.n);
     buf_free(&b);
     return rc;
 }
 
 int mr__estate_begin(const char *dir, const char *job)
 {
-    char *path = mr__strf("%s/" MR_ESTATE_NAME, dir);
+    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int rc = fd < 0 ? -errno : add_record(fd, slice_str(job));
     free(path);
@@ -55,7 +55,7 @@ static bool take_head(struct slice *in, const char *job)
 /* A descriptor, or -errno. The directory may be a stranger's, and what is there a link or a FIFO. */
 static int open_list(const char *dir)
 {
-    char *path = mr__strf("%s/" MR_ESTATE_NAME, dir);
+    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC), err = errno;
     free(path);
     return fd < 0 ? -err : fd;
@@ -66,7 +66,7 @@ bool mr__estate_is_of(const char *dir, const char *job)
     int fd = open_list(dir);
     struct buf b = {0};
     size_t n = HEAD + strlen(job);
-    int64_t got = fd < 0 ? fd : mr__read_at(fd, buf_extend(&b, n), n, 0);
+    int64_t got = fd < 0 ? fd : file_read_at(fd, buf_extend(&b, n), n, 0);
     struct slice in = slice_of(b.p, got < 0 ? 0 : (size_t)got);
     bool is = take_head(&in, job);
     if (fd >= 0) close(fd);
@@ -79,7 +79,7 @@ bool mr__estate_is_empty(const char *dir)
     int fd = open_list(dir);
     uint8_t head[4];
     struct stat st;
-    bool empty = fd < 0 || mr__read_at(fd, head, sizeof head, 0) != sizeof head || fstat(fd, &st) < 0 ||
+    bool empty = fd < 0 || file_read_at(fd, head, sizeof head, 0) != sizeof head || fstat(fd, &st) < 0 ||
                  (uint64_t)st.st_size <= HEAD + load_u32(head);
     if (fd >= 0) close(fd);
     return empty;
@@ -105,10 +105,10 @@ struct estate {
 
 struct estate *mr__estate_open(const char *dir, const char *job, uint32_t parts)
 {
-    char *path = mr__strf("%s/" MR_ESTATE_NAME, dir);
+    char *path = str_printf("%s/" MR_ESTATE_NAME, dir);
     struct estate *e = xcalloc(1, sizeof *e);
-    *e = (struct estate){.dir = mr__strf("%s", dir), .parts = parts};
-    if (mr__read_file(path, LIST_MAX, &e->list) == 0) e->rest = buf_slice(&e->list);
+    *e = (struct estate){.dir = str_printf("%s", dir), .parts = parts};
+    if (file_read(path, LIST_MAX, &e->list) == 0) e->rest = buf_slice(&e->list);
     if (!take_head(&e->rest, job)) e->rest = (struct slice){0};
     free(path);
     return e;

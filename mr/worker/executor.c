@@ -39,7 +39,7 @@ int mr__exec_send(int fd, uint8_t type, struct slice payload)
     head[4] = type;
     put_bytes(&b, slice_of(head, sizeof head));
     put_bytes(&b, payload);
-    int rc = mr__write_all(fd, b.p, b.n);
+    int rc = file_write_all(fd, b.p, b.n);
     buf_free(&b);
     return rc;
 }
@@ -118,13 +118,13 @@ static int take_task(struct executor *x, struct slice in)
 static int take_one(struct executor *x, struct buf *payload)
 {
     uint8_t head[5];
-    int rc = mr__read_all(x->in, head, sizeof head);
+    int rc = file_read_all(x->in, head, sizeof head);
     uint32_t n = load_u32(head);
 
     if (rc < 0) return rc;
     if (n > MR_EXEC_TASK_MAX) return -EBADMSG;
     buf_clear(payload);
-    if ((rc = mr__read_all(x->in, buf_extend(payload, n), n)) < 0) return rc;
+    if ((rc = file_read_all(x->in, buf_extend(payload, n), n)) < 0) return rc;
     if (head[4] == MR_EXEC_JOB) return take_job(x, buf_slice(payload));
     if (head[4] == MR_EXEC_TASK) return take_task(x, buf_slice(payload));
     return -EBADMSG;

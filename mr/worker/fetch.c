@@ -50,7 +50,7 @@ static void finish(struct conn *c, struct serving *s, int err)
 static void send_piece(struct conn *c, struct serving *s)
 {
     size_t n = min_u64(PIECE, s->end - s->at);
-    int64_t got = mr__read_at(s->fd, s->space, n, s->at);
+    int64_t got = file_read_at(s->fd, s->space, n, s->at);
     if (got != (int64_t)n) {
         finish(c, s, got < 0 ? (int)got : QE_CORRUPT);
         return;
@@ -239,7 +239,7 @@ struct fetch *mr__fetch_start(struct io_loop *l, const struct fetch_options *o)
     static const struct conn_cb cb = {.open = on_open, .frame = on_answer, .closed = on_closed};
     struct fetch *f = xcalloc(1, sizeof *f);
 
-    *f = (struct fetch){.o = *o, .loop = l, .timer = {.fire = on_timeout, .arg = f}, .job = mr__strf("%s", o->job)};
+    *f = (struct fetch){.o = *o, .loop = l, .timer = {.fire = on_timeout, .arg = f}, .job = str_printf("%s", o->job)};
     f->conn = net_dial(io_net(l), o->addr, &cb, f);
     conn_patient(f->conn);
     arm(f);

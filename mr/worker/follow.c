@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/coordinator/chain.h"
+#include "mr/job/chain.h"
 #include "mr/job/jobdir.h"
 #include "mr/util.h"
 #include "mr/worker/session.h"
@@ -57,7 +57,7 @@ static char *await_job(const char *name)
 
 static bool has_failed(const char *chain)
 {
-    char *path = mr__strf("%s/now/failed", chain);
+    char *path = str_printf("%s/now/failed", chain);
     bool failed = access(path, F_OK) == 0;
     free(path);
     return failed;
@@ -82,9 +82,9 @@ static char *await_stage(const char *chain, bool has_worked, int *code)
 /* Returns the chain that the job in `place` belongs to, or NULL. */
 static char *chain_of(const char *place)
 {
-    char *copy = mr__strf("%s", place);
+    char *copy = str_printf("%s", place);
     const char *parent = dirname(copy);
-    char *chain = mr__chain_is(parent) ? mr__strf("%s", parent) : NULL;
+    char *chain = mr__chain_is(parent) ? str_printf("%s", parent) : NULL;
     free(copy);
     return chain;
 }
@@ -93,7 +93,7 @@ static char *chain_of(const char *place)
 static int work_on(const struct worker_setup *setup, const char *path, bool *discarded)
 {
     int code = MR_EXIT_OK;
-    char *place = !path ? NULL : mr__chain_is(path) ? await_stage(path, false, &code) : mr__strf("%s", path);
+    char *place = !path ? NULL : mr__chain_is(path) ? await_stage(path, false, &code) : str_printf("%s", path);
     for (bool more = place || !path; more; more = place != NULL) {
         code = mr__worker_session(setup, &place);
         /* A job that is still live has failed or was stopped, and so has its chain. */

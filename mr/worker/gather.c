@@ -66,7 +66,7 @@ static char *get_addr(struct reader *r, const char *coordinator)
     char *addr = get_text(r);
     const char *colon = strrchr(coordinator, ':');
     if (addr[0] != ':' || !colon) return addr;
-    char *full = mr__strf("%.*s%s", (int)(colon - coordinator), coordinator, addr);
+    char *full = str_printf("%.*s%s", (int)(colon - coordinator), coordinator, addr);
     free(addr);
     return full;
 }
@@ -127,7 +127,7 @@ static struct task *make_task(struct gather *g)
         struct holder *h = &g->holders[g->by[map]];
         struct run_source *s = &t->sources[map];
         *s = (struct run_source){.parts = g->o.parts, .part = g->no, .tag = mr__output_tag(map, g->attempts[map])};
-        s->path = h->path ? mr__strf("%s", h->path) : mr__map_output(h->dir, map, g->attempts[map]);
+        s->path = h->path ? str_printf("%s", h->path) : mr__map_output(h->dir, map, g->attempts[map]);
         if (!h->path) continue;
         s->parts = h->n;
         s->part = next[g->by[map]]++;
@@ -168,13 +168,13 @@ static void fail(struct gather *g, const struct holder *h, int err, enum fetch_f
     cancel_all(g);
     if (fault == FETCH_OWN) {
         r.outcome = TASK_FAILED;
-        mr__fmt(&r.why, "cannot write the fetched map outputs in %s: %s", g->o.dir, err_text(err));
+        buf_printf(&r.why, "cannot write the fetched map outputs in %s: %s", g->o.dir, err_text(err));
     } else {
         uint32_t end = fault == FETCH_OUTPUT ? at + 1 : h->n;
         if (fault == FETCH_PEER) r.outcome = TASK_UNREACHED;
         for (uint32_t i = at; i < end; i++) mr__result_lose(&r, mr__output_tag(h->v[i].map, h->v[i].attempt));
-        mr__fmt(&r.why, "cannot fetch the output of map task %u from %s: %s", at < h->n ? h->v[at].map : 0, h->addr,
-                err_text(err));
+        buf_printf(&r.why, "cannot fetch the output of map task %u from %s: %s", at < h->n ? h->v[at].map : 0, h->addr,
+                   err_text(err));
     }
     finish(g, &r);
 }
@@ -197,7 +197,7 @@ static void start_fetch(struct gather *g, uint32_t i)
     struct holder *h = &g->holders[i];
 
     if (strcmp(h->host, g->o.host) == 0 || h->n == 0) return;
-    h->path = mr__strf("%s/fetch-%u-%u-%u", g->o.dir, g->no, g->attempt, i);
+    h->path = str_printf("%s/fetch-%u-%u-%u", g->o.dir, g->no, g->attempt, i);
     h->where = xcalloc(h->n, sizeof *h->where);
     struct fetch_options o = {.addr = h->addr,
                               .job = g->o.job,
@@ -245,7 +245,7 @@ void mr__gather_cancel(struct gather *g)
 
 void mr__gather_clean(const char *dir, const struct task *t)
 {
-    char *prefix = mr__strf("%s/fetch-", dir);
+    char *prefix = str_printf("%s/fetch-", dir);
     for (size_t i = 0; i < t->sources_n; i++)
         if (strncmp(t->sources[i].path, prefix, strlen(prefix)) == 0) unlink(t->sources[i].path);
     free(prefix);

@@ -60,7 +60,7 @@ static int take_over(struct worker *w, struct adoption *a)
         return -ENOENT;
     }
     a->at = w->dirs_n;
-    mr__worker_add_dir(w, mr__strf("%s", a->dir), lock);
+    mr__worker_add_dir(w, str_printf("%s", a->dir), lock);
     mr__estate_tidy(a->dir);
     a->rest = mr__estate_open(a->dir, w->job.id, w->job.reducers);
     return 0;
@@ -96,11 +96,11 @@ static struct adoption *adopt(struct worker *w, char *dir, uint64_t until)
     return a;
 }
 
-static void adopt_if_dead(void *arg, const char *path) { adopt(arg, mr__strf("%s", path), 0); }
+static void adopt_if_dead(void *arg, const char *path) { adopt(arg, str_printf("%s", path), 0); }
 
 void mr__worker_adopt_all(struct worker *w)
 {
-    char *base = mr__strf("%.*s", (int)(strrchr(w->dir, '/') - w->dir), w->dir);
+    char *base = str_printf("%.*s", (int)(strrchr(w->dir, '/') - w->dir), w->dir);
     mr__workdir_each(base, adopt_if_dead, w);
     free(base);
     worker_arm(w, &w->adopt, 0);

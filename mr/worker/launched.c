@@ -76,8 +76,8 @@ static bool receive_environment(void)
     uint8_t length[sizeof(uint32_t)];
     struct buf block = {0};
     char **entries = NULL;
-    if (mr__read_all(0, length, sizeof length) < 0 || load_u32(length) > ENVIRONMENT_MAX) return false;
-    if (mr__read_all(0, buf_extend(&block, load_u32(length)), load_u32(length)) == 0)
+    if (file_read_all(0, length, sizeof length) < 0 || load_u32(length) > ENVIRONMENT_MAX) return false;
+    if (file_read_all(0, buf_extend(&block, load_u32(length)), load_u32(length)) == 0)
         entries = mr__environment_import(buf_slice(&block));
     buf_free(&block);
     if (entries) environ = entries;

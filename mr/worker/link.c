@@ -52,7 +52,7 @@ static void take_job(struct worker *w, struct job *j)
 {
     w->job = *j;
     w->known = true;
-    set_text(&w->job.attempts, mr__strf("%s/attempts", w->place));
+    set_text(&w->job.attempts, str_printf("%s/attempts", w->place));
     mr__repath_in(&w->job.cwd, &w->moved);
     w->site = mr__jobdir_site(w->place);
     w->server.job = w->job.id;
@@ -108,8 +108,8 @@ static int take_welcome(struct worker *w, struct slice payload)
         mr__job_free(&j);
         return -EBADMSG;
     }
-    set_text(&w->theirs, mr__strf("%.*s", (int)(n - tail), j.attempts));
-    if (!w->place) w->place = mr__strf("%s", w->theirs);
+    set_text(&w->theirs, str_printf("%.*s", (int)(n - tail), j.attempts));
+    if (!w->place) w->place = str_printf("%s", w->theirs);
     if (strcmp(basename(w->place), basename(w->theirs)) != 0) { /* Another job has this address now. */
         mr__job_free(&j);
         conn_close(w->conn);
@@ -298,7 +298,7 @@ void mr__worker_seek(struct timer *t)
         explain_giving_up(w, &list, look.address != NULL);
         mr__worker_stop(w, MR_EXIT_FAILED);
     } else if (list.count) {
-        set_text(&w->coordinator, mr__strf("%s", list.items[w->misses % list.count]));
+        set_text(&w->coordinator, str_printf("%s", list.items[w->misses % list.count]));
         mr__worker_dial(w);
     } else {
         worker_arm(w, t, worker_now(w) + SEEK_NS);

@@ -58,7 +58,7 @@ static __attribute__((noreturn)) void run_probe(const char *mount, const char *p
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         if (fd != to) close(fd);
     struct answer a = look_below(mount, path);
-    _exit(mr__write_all(to, &a, sizeof a) < 0);
+    _exit(file_write_all(to, &a, sizeof a) < 0);
 }
 
 static void start_probe(struct search *s, const char *mount)
@@ -67,7 +67,7 @@ static void start_probe(struct search *s, const char *mount)
     pid_t pid = pipe2(ends, O_CLOEXEC) < 0 ? -1 : fork();
     if (pid == 0) run_probe(mount, s->path, ends[1]);
     struct probe probe = {.pid = pid < 0 ? 0 : pid, .err = pid < 0 ? -errno : -ETIMEDOUT};
-    probe.place = mr__strf("%s", *mount ? mount : s->path);
+    probe.place = str_printf("%s", *mount ? mount : s->path);
     if (ends[1] >= 0) close(ends[1]);
     if (pid < 0 && ends[0] >= 0) close(ends[0]);
     s->probes = xrealloc(s->probes, (s->n + 1) * sizeof *s->probes);
@@ -88,8 +88,8 @@ static void end_probe(struct search *s, size_t i, bool answered)
 static void take_answer(struct search *s, size_t i)
 {
     struct answer a;
-    s->probes[i].err = mr__read_all(s->pipes[i].fd, &a, sizeof a) < 0 ? -EINTR : a.err;
-    if (s->probes[i].err == 0) s->found = mr__strf("%s", a.path);
+    s->probes[i].err = file_read_all(s->pipes[i].fd, &a, sizeof a) < 0 ? -EINTR : a.err;
+    if (s->probes[i].err == 0) s->found = str_printf("%s", a.path);
     end_probe(s, i, true);
 }
 

@@ -154,7 +154,7 @@ static void tell(struct runner *x, struct task_result *r)
 static void tell_failed(struct runner *x, const char *why)
 {
     struct task_result r = {.phase = x->phase, .no = x->no, .attempt = x->attempt, .outcome = TASK_FAILED};
-    mr__fmt(&r.why, "%s", why);
+    buf_printf(&r.why, "%s", why);
     take_tail(x, &r);
     give_up(x);
     tell(x, &r);
@@ -228,9 +228,9 @@ static void on_exited(void *arg, int64_t status, int signum)
 
     on_out(p); /* it may have told its result before it ended */
     if (signum)
-        why = mr__strf("the process that ran the task was killed by signal %d (%s)", signum, strsignal(signum));
+        why = str_printf("the process that ran the task was killed by signal %d (%s)", signum, strsignal(signum));
     else
-        why = mr__strf("the process that ran the task exited with status %lld", (long long)status);
+        why = str_printf("the process that ran the task exited with status %lld", (long long)status);
     p->child = NULL;
     if (x->busy)
         tell_failed(x, why);
@@ -296,8 +296,8 @@ static void on_timeout(struct timer *t)
         look_again(x);
         return;
     }
-    char *why = mr__strf("it made no progress for %llu s and was killed (--task-timeout)",
-                         (unsigned long long)(x->o.job->task_timeout_ns / NS_PER_S));
+    char *why = str_printf("it made no progress for %llu s and was killed (--task-timeout)",
+                           (unsigned long long)(x->o.job->task_timeout_ns / NS_PER_S));
     tell_failed(x, why);
     free(why);
 }
@@ -322,7 +322,7 @@ void mr__runner_start(struct runner *x, const struct task *t)
         buf_free(&b);
     }
     if (rc == 0 || rc == -EPIPE) return; /* EPIPE: it has just died, on_exited() tells how */
-    char *why = mr__strf("cannot start a process for the task: %s", err_text(rc));
+    char *why = str_printf("cannot start a process for the task: %s", err_text(rc));
     tell_failed(x, why);
     free(why);
 }

@@ -43,7 +43,7 @@ void mr__worker_report(const char *format, ...)
     struct buf text = {0};
     va_list args;
     va_start(args, format);
-    mr__vfmt(&text, format, args);
+    buf_vprintf(&text, format, args);
     va_end(args);
     mr__say("%s%s: %s", &MR_REPORT_PREFIX[strlen(OWN_PREFIX)], mr__machine_name(), (const char *)text.p);
     buf_free(&text);
@@ -53,8 +53,8 @@ void mr__worker_report(const char *format, ...)
 static char *listen_address(const char *listen, uint32_t slot)
 {
     const char *colon = strrchr(listen, ':');
-    if (!colon || strncmp(listen, "unix:", strlen("unix:")) == 0) return mr__strf("%s.%u", listen, slot);
-    return mr__strf("%.*s:%lu", (int)(colon - listen), listen, strtoul(colon + 1, NULL, 10) + slot);
+    if (!colon || strncmp(listen, "unix:", strlen("unix:")) == 0) return str_printf("%s.%u", listen, slot);
+    return str_printf("%.*s:%lu", (int)(colon - listen), listen, strtoul(colon + 1, NULL, 10) + slot);
 }
 
 static __attribute__((noreturn)) void run_slot(const struct supervisor *s, uint32_t slot, pid_t parent)
@@ -76,7 +76,7 @@ static void print_once(struct supervisor *s, const char *line)
     for (struct slice known; mr__warnings_next(&rest, &known);)
         if (slice_eq(known, slice_str(line))) return;
     if (s->printed.n >= PRINTED_BYTES) buf_clear(&s->printed);
-    mr__fmt(&s->printed, "%s\n", line);
+    buf_printf(&s->printed, "%s\n", line);
     if (s->setup->launched)
         mr__worker_report("%s", line);
     else
@@ -136,7 +136,7 @@ static void reap(struct supervisor *s)
         s->pids[slot] = 0;
         s->running--;
         if (is_crash(status) && !s->signal_at && s->restarts++ < RESTARTS_PER_SLOT * s->setup->settings.slots) {
-            char *text = mr__strf("a worker was killed by signal %d and was replaced", WTERMSIG(status));
+            char *text = str_printf("a worker was killed by signal %d and was replaced", WTERMSIG(status));
             print_once(s, text);
             free(text);
             start_slot(s, slot);

@@ -81,7 +81,7 @@ static void empty(const char *path)
     for (struct dirent *e; (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || strcmp(e->d_name, "lock") == 0) continue;
         if (unlinkat(dirfd(d), e->d_name, 0) == 0) continue;
-        char *below = mr__strf("%s/%s", path, e->d_name);
+        char *below = str_printf("%s/%s", path, e->d_name);
         mr__rmtree(below);
         free(below);
     }
@@ -111,7 +111,7 @@ void mr__workdir_each(const char *base, void (*each)(void *arg, const char *path
         if (!is_ours(e->d_name)) continue;
         if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0) continue;
         if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid()) continue; /* nothing in it is to be trusted */
-        char *path = mr__strf("%s/%s", base, e->d_name);
+        char *path = str_printf("%s/%s", base, e->d_name);
         each(arg, path);
         free(path);
     }
@@ -144,12 +144,12 @@ int mr__workdir_take(const char *path, int *lock)
 static int make_one(const char *base, char **path, int *lock)
 {
     struct stat st;
-    char *dir = mr__strf("%s/" PREFIX "XXXXXX", base);
+    char *dir = str_printf("%s/" PREFIX "XXXXXX", base);
     int rc = 0;
 
     *lock = -1;
     if (!mkdtemp(dir)) rc = -errno;
-    char *file = mr__strf("%s/lock", dir);
+    char *file = str_printf("%s/lock", dir);
     if (rc == 0 && (*lock = open(file, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0) rc = -errno;
     if (rc == 0 && (flock(*lock, LOCK_EX) < 0 || fstat(*lock, &st) < 0)) rc = -errno;
     if (rc == 0 && st.st_nlink == 0) rc = -EAGAIN;
@@ -166,12 +166,12 @@ static int make_one(const char *base, char **path, int *lock)
 static char *base_of(const char *base)
 {
     if (!base) base = getenv("TMPDIR");
-    return mr__absolute(base && *base ? base : "/var/tmp");
+    return file_absolute(base && *base ? base : "/var/tmp");
 }
 
 void mr__workdir_sweep(const char *base, const char *job)
 {
-    char *dir = base_of(base), *of = job ? mr__strf("%s", job) : NULL;
+    char *dir = base_of(base), *of = job ? str_printf("%s", job) : NULL;
     mr__workdir_each(dir, sweep_one, of);
     free(dir);
     free(of);
@@ -188,8 +188,8 @@ int mr__workdir_make(const char *base, char **path, int *lock, struct buf *why)
         if (rc == -ENOENT && access(dir, F_OK) < 0) break;
     }
     if (rc < 0)
-        mr__fmt(why, "cannot make a directory for intermediate data in %s: %s (choose another with --workdir)", dir,
-                err_text(rc));
+        buf_printf(why, "cannot make a directory for intermediate data in %s: %s (choose another with --workdir)", dir,
+                   err_text(rc));
     free(dir);
     return rc;
 }

@@ -29,10 +29,10 @@
 /* The same files under the same names: this boot, this user, this mount namespace. */
 char *mr__this_host(void)
 {
-    char *boot = mr__first_line("/proc/sys/kernel/random/boot_id");
+    char *boot = file_first_line("/proc/sys/kernel/random/boot_id");
     struct stat st = {0};
     (void)!stat("/proc/self/ns/mnt", &st);
-    char *host = mr__strf("%s-%u-%llx", boot ? boot : "unknown", (unsigned)geteuid(), (unsigned long long)st.st_ino);
+    char *host = str_printf("%s-%u-%llx", boot ? boot : "unknown", (unsigned)geteuid(), (unsigned long long)st.st_ino);
     free(boot);
     return host;
 }
@@ -45,23 +45,23 @@ static int listen_for_fetches(struct worker *w, struct buf *why)
     int rc = -EADDRINUSE;
 
     if (w->o->listen) {
-        w->addr = mr__strf("%s", w->o->listen);
+        w->addr = str_printf("%s", w->o->listen);
         rc = net_listen(n, w->addr, mr__fetch_accept, &w->server);
-        if (rc < 0) mr__fmt(why, "cannot listen on %s: %s", w->addr, err_text(rc));
+        if (rc < 0) buf_printf(why, "cannot listen on %s: %s", w->addr, err_text(rc));
         return rc;
     }
     if (local) {
-        w->addr = mr__strf("unix:%s/fetch", w->dir);
+        w->addr = str_printf("unix:%s/fetch", w->dir);
         return net_listen(n, w->addr, mr__fetch_accept, &w->server);
     }
     for (int i = 0; i < PORT_TRIES && rc == -EADDRINUSE; i++) {
         unsigned port = 20000 + (unsigned)(io_random() % 40000);
-        char *any = mr__strf("*:%u", port);
+        char *any = str_printf("*:%u", port);
         rc = net_listen(n, any, mr__fetch_accept, &w->server);
         free(any);
-        if (rc == 0) w->addr = mr__strf(":%u", port);
+        if (rc == 0) w->addr = str_printf(":%u", port);
     }
-    if (rc < 0) mr__fmt(why, "cannot listen on any port: %s", err_text(rc));
+    if (rc < 0) buf_printf(why, "cannot listen on any port: %s", err_text(rc));
     return rc;
 }
 
@@ -128,10 +128,10 @@ static void find_coordinator(struct worker *w)
 {
     struct job_look look;
     if (!w->place) {
-        w->coordinator = mr__strf("%s", w->o->coordinator);
+        w->coordinator = str_printf("%s", w->o->coordinator);
     } else if (mr__jobdir_look(w->place, &look) == 0) {
         struct addresses list = mr__worker_addresses(w, &look);
-        if (list.count) w->coordinator = mr__strf("%s", list.items[0]);
+        if (list.count) w->coordinator = str_printf("%s", list.items[0]);
         mr__addresses_free(&list);
         mr__look_free(&look);
     }
@@ -159,7 +159,7 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
     w.seek = (struct timer){.fire = mr__worker_seek, .arg = &w};
     w.silence = (struct timer){.fire = mr__worker_silent, .arg = &w};
     w.adopt = (struct timer){.fire = mr__worker_adopt_some, .arg = &w};
-    w.host = o->host ? mr__strf("%s", o->host) : mr__this_host();
+    w.host = o->host ? str_printf("%s", o->host) : mr__this_host();
     find_coordinator(&w);
     prepare_tls(&w);
     int rc = mr__workdir_make(o->workdir, &w.dir, &lock, &why);

@@ -51,7 +51,7 @@ static void take_welcome(struct slice payload)
     check(mr__job_decode(payload, &j) == 0 && j.reducers == REDUCES && strlen(j.id) < sizeof y.id);
     memcpy(y.id, j.id, strlen(j.id) + 1);
     free(y.attempts);
-    y.attempts = mr__strf("%s", j.attempts);
+    y.attempts = str_printf("%s", j.attempts);
     mr__job_free(&j);
 }
 
@@ -122,7 +122,7 @@ static void dial(struct far *p)
 
 static void put_host(struct buf *b, bool here)
 {
-    char *host = here ? mr__this_host() : mr__strf("elsewhere");
+    char *host = here ? mr__this_host() : str_printf("elsewhere");
     put_slice16(b, slice_str(host));
     free(host);
 }
@@ -212,7 +212,7 @@ static void send_beat(struct far *p)
 
 /* ---- what else happens ---- */
 
-static char *job_path(void) { return mr__strf("%s/.out.mr-%s", y.top, y.id); }
+static char *job_path(void) { return str_printf("%s/.out.mr-%s", y.top, y.id); }
 
 static void take_over(void)
 {
@@ -299,7 +299,7 @@ static void play(struct io_loop *l)
 
 static bool there(const char *dir, const char *name)
 {
-    char *path = mr__strf("%s/%s", dir, name);
+    char *path = str_printf("%s/%s", dir, name);
     bool yes = access(path, F_OK) == 0;
     free(path);
     return yes;
@@ -316,10 +316,10 @@ static void check_output(const char *output, int code)
 static void bury_owner(void)
 {
     char *job = job_path(), *text = mr__owner_text();
-    char *dead = mr__strf("%.*s 999999999 1", (int)(strchr(text, ' ') - text), text);
+    char *dead = str_printf("%.*s 999999999 1", (int)(strchr(text, ' ') - text), text);
     bool more = true;
     for (unsigned e = 0; more; e++) {
-        char *own = mr__strf("%s/epoch-%u", job, e);
+        char *own = str_printf("%s/epoch-%u", job, e);
         more = there(own, "owner");
         if (more) mr__write_file(own, "owner", slice_str(dead));
         free(own);
@@ -332,7 +332,7 @@ static void bury_owner(void)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const char *dir = fuzz_dir();
-    char *top = mr__strf("%s/x", dir), *in = mr__strf("%s/in", dir), *out = mr__strf("%s/out", top);
+    char *top = str_printf("%s/x", dir), *in = str_printf("%s/in", dir), *out = str_printf("%s/out", top);
     const char *inputs[] = {in};
     struct mr_options o = {.inputs = inputs,
                            .inputs_n = 1,

@@ -122,7 +122,7 @@ static inline void fuzz_executor(struct io_loop *l, struct reader *r, const stru
     }
     put_bytes(&message, buf_slice(&b));
     int to = !child ? -1 : type == 255 ? child->err : child->out;
-    if (to >= 0) (void)!mr__write_all(to, message.p, message.n);
+    if (to >= 0) (void)!file_write_all(to, message.p, message.n);
     buf_free(&b);
     buf_free(&message);
 }

@@ -104,7 +104,7 @@ static void sign_up(void)
 /* The result of a reduce task is there. */
 static void make_result(const struct task_result *r)
 {
-    char *name = mr__strf("mrtmp.lab-res-%u", r->no);
+    char *name = str_printf("mrtmp.lab-res-%u", r->no);
     if (y.dir && r->phase == SCHED_REDUCE && r->no < REDUCES)
         mr__write_file(y.dir, name, slice_str("{\"Key\":\"a\",\"Value\":\"1\"}\n"));
     free(name);
@@ -203,7 +203,7 @@ static void begin(struct io_loop *l)
 
 static void run_master(void)
 {
-    char *a = mr__strf("%s/a", y.dir), *b = mr__strf("%s/b", y.dir), *merged = mr__strf("%s/mrtmp.lab", y.dir);
+    char *a = str_printf("%s/a", y.dir), *b = str_printf("%s/b", y.dir), *merged = str_printf("%s/mrtmp.lab", y.dir);
     const char *const inputs[INPUTS] = {a, b};
     struct mr_lab_options o = {.job = "lab",
                                .app = "wc",
@@ -229,7 +229,7 @@ static void run_worker(void)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    y = (struct play){.r = reader_of(slice_of(data, size)), .dir = mr__strf("%s/lab", fuzz_dir())};
+    y = (struct play){.r = reader_of(slice_of(data, size)), .dir = str_printf("%s/lab", fuzz_dir())};
     y.master = get_u8(&y.r) & 1;
     check(mkdir(y.dir, 0700) == 0);
     fake_io_begin = begin;

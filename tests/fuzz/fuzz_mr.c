@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/coordinator/chainfile.h"
+#include "mr/job/chainfile.h"
 #include "mr/job/job.h"
 #include "mr/job/jobfile.h"
 #include "mr/job/journal.h"
@@ -110,7 +110,7 @@ static void read_run(const char *path, int fd, uint32_t parts)
     struct merge_options o = {.dir = "/nonexistent", .name = "fuzz", .memory = 64 * MIB};
     for (uint32_t part = 0; part < parts; part++) {
         struct run_range range;
-        char *copy = mr__strf("%s", path);
+        char *copy = str_printf("%s", path);
         struct run_source src = {.path = copy, .parts = parts, .part = part};
         struct merge *m;
         size_t failed;
@@ -191,9 +191,9 @@ static const char *job_dir(const char *file)
 {
     static char *dir;
     if (dir) return dir;
-    dir = mr__strf("%s/job", fuzz_dir());
-    char *epoch = mr__strf("%s/epoch-0", dir), *journal = mr__strf("%s/journal", epoch);
-    check(mr__mkdirs(epoch) == 0 && symlink(file, journal) == 0);
+    dir = str_printf("%s/job", fuzz_dir());
+    char *epoch = str_printf("%s/epoch-0", dir), *journal = str_printf("%s/journal", epoch);
+    check(file_make_directories(epoch, 0777, 0777) == 0 && symlink(file, journal) == 0);
     free(epoch);
     free(journal);
     return dir;
@@ -245,7 +245,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 static void seed_run(void (*emit)(struct slice seed), struct buf *b)
 {
-    char *path = mr__strf("%s/run", fuzz_dir());
+    char *path = str_printf("%s/run", fuzz_dir());
     struct run_writer *w;
     check(mr__run_create(path, 3, &w) == 0);
     for (uint32_t part = 0; part < 3; part += 2)
@@ -253,7 +253,7 @@ static void seed_run(void (*emit)(struct slice seed), struct buf *b)
     check(mr__run_finish(w, NULL, NULL) == 0);
     put_u8(b, 2);
     put_u8(b, 1);
-    check(mr__read_file(path, 4096, b) == 0);
+    check(file_read(path, 4096, b) == 0);
     free(path);
     fuzz_emit_buf(emit, RUN, b);
 }

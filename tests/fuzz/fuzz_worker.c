@@ -129,7 +129,7 @@ static void on_accept(void *arg, struct conn *c)
 
 static void make_job(void)
 {
-    char *epoch = mr__strf("%s/epoch-0", y.job), *token = mr__strf("%s/out-0", y.job);
+    char *epoch = str_printf("%s/epoch-0", y.job), *token = str_printf("%s/out-0", y.job);
     if (mkdir(y.job, 0700) == 0) {
         mkdir(epoch, 0700);
         mkdir(token, 0700);
@@ -142,7 +142,7 @@ static void make_job(void)
 static void send_welcome(void)
 {
     uint8_t how = get_u8(&y.r);
-    char id[] = "abc0", map[] = "cat", *attempts = mr__strf("%s/attempts", how & 1 ? "/nonexistent/.o.mr-abc0" : y.job);
+    char id[] = "abc0", map[] = "cat", *attempts = str_printf("%s/attempts", how & 1 ? "/nonexistent/.o.mr-abc0" : y.job);
     struct buf b = {0};
     struct job j = fuzz_job(id, map, attempts);
     check(j.reducers == PARTS);
@@ -270,7 +270,7 @@ static void make_estate(void)
 {
     uint8_t how = get_u8(&y.r);
     struct task_result r = {.phase = SCHED_MAP, .no = how % 4, .attempt = 9, .outcome = fuzz_outcome(how)};
-    char *lock = mr__strf("%s/lock", y.dead);
+    char *lock = str_printf("%s/lock", y.dead);
     struct buf b = {0};
     FILE *f = mkdir(y.dead, 0700) == 0 ? fopen(lock, "we") : NULL;
     if (f) {
@@ -298,7 +298,7 @@ static void send_adopt(void)
 
 static void change_job(uint8_t how)
 {
-    char *epoch = mr__strf("%s/epoch-0", y.job);
+    char *epoch = str_printf("%s/epoch-0", y.job);
     static const char *const lines[] = {"c:1\tnobody\tc:1\n", "c:1\tnobody\t\n", "nonsense\n", "w:2\tx\tnowhere:1\n"};
     if (how == 5)
         make_estate();
@@ -384,8 +384,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *dir = fuzz_dir();
     struct mr_worker_options o = {.coordinator = "c:1", .workdir = dir, .listen = "me:1", .host = "here"};
 
-    y = (struct play){.r = reader_of(slice_of(data, size)), .job = mr__strf("%s/.out.mr-abc0", dir)};
-    y.dead = mr__strf("%s/quorumfs-mr-dead", dir);
+    y = (struct play){.r = reader_of(slice_of(data, size)), .job = str_printf("%s/.out.mr-abc0", dir)};
+    y.dead = str_printf("%s/quorumfs-mr-dead", dir);
     fake_io_begin = begin;
     fake_io_play = play;
     mr_worker(&o);

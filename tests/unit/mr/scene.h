@@ -23,7 +23,7 @@ static inline unsigned stride(void) { return getenv("QFS_SLOW") ? 3 : 1; }
 
 static inline void shell_in(const char *dir, const char *command)
 {
-    char *cmd = mr__strf("cd '%s' && export LC_ALL=C && { %s\n}", dir, command);
+    char *cmd = str_printf("cd '%s' && export LC_ALL=C && { %s\n}", dir, command);
     int rc = system(cmd);
     if (rc) fprintf(stderr, "failed in %s: %s\n", dir, command);
     assert_int_equal(rc, 0);
@@ -38,7 +38,7 @@ static inline const char *arena(int i)
     static char dirs[JOBS][512];
     snprintf(dirs[i], sizeof dirs[i], "%s", in_dir("x"));
     snprintf(dirs[i] + strlen(dirs[i]), 16, "%d", i);
-    char *cmd = mr__strf("rm -rf '%s' && mkdir -p '%s/work' && cp -r in '%s/in'", dirs[i], dirs[i], dirs[i]);
+    char *cmd = str_printf("rm -rf '%s' && mkdir -p '%s/work' && cp -r in '%s/in'", dirs[i], dirs[i], dirs[i]);
     shell(cmd);
     free(cmd);
     return dirs[i];
@@ -67,7 +67,7 @@ static inline struct mr_options again(void)
 /* Waits for the shell's yes; the alarm of main() is the limit. */
 static inline void until(const char *dir, const char *condition)
 {
-    char *cmd = mr__strf("cd '%s' && { %s\n} >/dev/null 2>&1", dir, condition);
+    char *cmd = str_printf("cd '%s' && { %s\n} >/dev/null 2>&1", dir, condition);
     while (system(cmd) != 0) usleep(10000);
     free(cmd);
 }
@@ -118,7 +118,7 @@ static inline void end_by(pid_t pid, int signum)
 
 static inline bool file_says(const char *dir, const char *file, const char *text)
 {
-    char *path = mr__strf("%s/%s", dir, file);
+    char *path = str_printf("%s/%s", dir, file);
     buf_free(&said);
     said = access(path, F_OK) == 0 ? read_file(path) : (struct buf){0};
     put_u8(&said, 0);
@@ -154,7 +154,7 @@ static inline void right(const char *dir)
 
 static inline bool there(const char *dir, const char *name)
 {
-    char *path = mr__strf("%s/%s", dir, name);
+    char *path = str_printf("%s/%s", dir, name);
     bool is = access(path, F_OK) == 0;
     free(path);
     return is;
@@ -195,7 +195,7 @@ static inline int make_inputs(void **state)
         char name[16];
         struct buf b = {0};
         snprintf(name, sizeof name, "in/f%d.txt", f);
-        for (int i = 0; i < 600; i++) mr__fmt(&b, "w%c\n", 'a' + (int)prng_below(&r, 26));
+        for (int i = 0; i < 600; i++) buf_printf(&b, "w%c\n", 'a' + (int)prng_below(&r, 26));
         write_file(name, buf_slice(&b));
         buf_free(&b);
     }

@@ -20,7 +20,7 @@ static char *test_dir;
 static inline int test_begin(void **state)
 {
     const char *base = getenv("TMPDIR");
-    test_dir = mr__strf("%s/qfs-mr-test-XXXXXX", base ? base : "/tmp");
+    test_dir = str_printf("%s/qfs-mr-test-XXXXXX", base ? base : "/tmp");
     return mkdtemp(test_dir) ? 0 : -1;
 }
 

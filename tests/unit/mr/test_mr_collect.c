@@ -19,7 +19,7 @@ static struct buf read_run(const char *path, uint32_t parts)
         assert_int_equal(mr__merge_open(&s, 1, &o, &m, &failed), 0);
         while (mr__merge_sorted(m)->next(mr__merge_sorted(m), &k, &v)) {
             assert_int_equal(key_fnv(k) % parts, part);
-            mr__fmt(&out, "%u %.*s\t%.*s\n", part, (int)k.n, k.p, (int)v.n, v.p);
+            buf_printf(&out, "%u %.*s\t%.*s\n", part, (int)k.n, k.p, (int)v.n, v.p);
         }
         assert_int_equal(mr__merge_sorted(m)->err, 0);
         mr__merge_close(m);
@@ -58,7 +58,7 @@ static struct item *make_items(struct prng *r, size_t n, uint64_t keys)
 static struct buf collect_all(const struct item *v, size_t n, const struct collect_options *o, uint64_t *pairs)
 {
     struct collect *c = mr__collect_new(o);
-    char *path = mr__strf("%s", in_dir("run"));
+    char *path = str_printf("%s", in_dir("run"));
 
     for (size_t i = 0; i < n; i++) mr__collect_pair(c, slice_str(v[i].key), slice_str(v[i].value));
     assert_int_equal(mr__collect_pairs(c), n);
@@ -68,7 +68,7 @@ static struct buf collect_all(const struct item *v, size_t n, const struct colle
     unlink(path);
     free(path);
     /* Spills and passes are gone. */
-    char *cmd = mr__strf("test -z \"$(ls '%s')\"", test_dir);
+    char *cmd = str_printf("test -z \"$(ls '%s')\"", test_dir);
     assert_int_equal(system(cmd), 0);
     free(cmd);
     return out;
@@ -86,9 +86,9 @@ static struct buf expected(struct item *v, size_t n, enum mr_fold fold)
             bool again = false;
             for (size_t e = i; e < k; e++) again |= strcmp(v[e].value, v[k].value) == 0;
             if (fold == MR_FOLD_SUM && k == i)
-                mr__fmt(&out, "%u %s\t%lld\n", v[i].part, v[i].key, (long long)sum);
+                buf_printf(&out, "%u %s\t%lld\n", v[i].part, v[i].key, (long long)sum);
             else if (fold == MR_FOLD_NONE || (fold == MR_FOLD_DISTINCT && !again))
-                mr__fmt(&out, "%u %s\t%s\n", v[k].part, v[k].key, v[k].value);
+                buf_printf(&out, "%u %s\t%s\n", v[k].part, v[k].key, v[k].value);
         }
         i = end;
     }

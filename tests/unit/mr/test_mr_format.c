@@ -247,7 +247,7 @@ static void splits_of_compressed(void **state)
     struct format f = mr__format_default;
     struct buf text = {0}, packed = {0}, all = {0};
     int rc;
-    for (int i = 0; i < 400000; i++) mr__fmt(&text, "line %d\n", i);
+    for (int i = 0; i < 400000; i++) buf_printf(&text, "line %d\n", i);
     gzip_to(&packed, buf_slice(&text));
     const char *path = write_file("text.gz", buf_slice(&packed));
     assert_true(read_splits(path, &f, 1000, &all, &rc) > 1);

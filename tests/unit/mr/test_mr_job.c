@@ -63,7 +63,7 @@ static void must_fail(const struct mr_options *o, const char *const *words)
         fprintf(stderr, "'%s' is missing in:\n%s\n", *words, (char *)said.p);
         fail();
     }
-    char *cmd = mr__strf(
+    char *cmd = str_printf(
         "cd '%s' && ! ls -d out* work/*/* 2>/dev/null | grep -v '/lock$\\|/outputs$\\|/map-[0-9]*-[0-9]*$' >&2",
         test_dir);
     assert_int_equal(system(cmd), 0);
@@ -72,7 +72,7 @@ static void must_fail(const struct mr_options *o, const char *const *words)
 
 static void shell(const char *command)
 {
-    char *cmd = mr__strf("cd '%s' && export LC_ALL=C && { %s\n}", test_dir, command);
+    char *cmd = str_printf("cd '%s' && export LC_ALL=C && { %s\n}", test_dir, command);
     int rc = system(cmd);
     if (rc) fprintf(stderr, "failed: %s\n", command);
     assert_int_equal(rc, 0);
@@ -92,7 +92,7 @@ static struct mr_options options(const char *const *inputs, const char *out)
 
 static void same_dirs(const char *a, const char *b)
 {
-    char *cmd = mr__strf("diff -r '%s' '%s'", a, b);
+    char *cmd = str_printf("diff -r '%s' '%s'", a, b);
     shell(cmd);
     free(cmd);
 }
@@ -117,8 +117,8 @@ static int make_inputs(void **state)
         struct buf b = {0};
         snprintf(name, sizeof name, "in/f%d.txt", f);
         for (int i = 0; i < 4000; i++)
-            mr__fmt(&b, "w%c%c %c\n", 'a' + (int)prng_below(&r, 26), 'a' + (int)prng_below(&r, 9),
-                    'A' + (int)prng_below(&r, 7));
+            buf_printf(&b, "w%c%c %c\n", 'a' + (int)prng_below(&r, 26), 'a' + (int)prng_below(&r, 9),
+                       'A' + (int)prng_below(&r, 7));
         if (f == 3) b.n--; /* no final newline */
         write_file(name, buf_slice(&b));
         buf_free(&b);
@@ -131,7 +131,7 @@ static int make_inputs(void **state)
 /* What a failed test left must not fail the next. */
 static int clear(void **state)
 {
-    char *cmd = mr__strf("cd '%s' && rm -rf out* work/*", test_dir);
+    char *cmd = str_printf("cd '%s' && rm -rf out* work/*", test_dir);
     int rc = system(cmd);
     free(cmd);
     return rc ? -1 : 0;
@@ -147,8 +147,8 @@ static int drop_inputs(void **state)
 static void right_words(const char *out)
 {
     char *cmd =
-        mr__strf("cat %s/part-* | sort | cmp - want && test -e %s/_SUCCESS && rm -r %s && ! ls -d out* 2>/dev/null",
-                 out, out, out);
+        str_printf("cat %s/part-* | sort | cmp - want && test -e %s/_SUCCESS && rm -r %s && ! ls -d out* 2>/dev/null",
+                   out, out, out);
     shell(cmd);
     free(cmd);
 }
@@ -170,8 +170,8 @@ static void check_books(const char *app, const char *const *inputs, const char *
 static void the_books(void **state)
 {
     assert_non_null(source);
-    char *cmd = mr__strf("'%s/tests/real/corpus.py' books", source);
-    char *glob = mr__strf("%s/books/pg-*.txt", test_dir);
+    char *cmd = str_printf("'%s/tests/real/corpus.py' books", source);
+    char *glob = str_printf("%s/books/pg-*.txt", test_dir);
     const char *inputs[] = {glob};
     shell(cmd);
     check_books("wc", inputs, "sort out1/part-* | cmp - books/wc");
@@ -228,9 +228,9 @@ static void shared_object(void **state)
         print_message("skipped: shared_object: there is no cc, or no QFS_SOURCE\n");
         skip();
     }
-    char *cmd = mr__strf("cc -O1 -shared -fPIC -I '%s' -o app.so '%s/mr/apps/wc.c'", source, source);
+    char *cmd = str_printf("cc -O1 -shared -fPIC -I '%s' -o app.so '%s/mr/apps/wc.c'", source, source);
     shell(cmd);
-    char *app = mr__strf("%s", in_dir("app.so"));
+    char *app = str_printf("%s", in_dir("app.so"));
     const char *inputs[] = {in_glob()};
     struct mr_options o = options(inputs, "out");
     o.map = o.reduce = app;
@@ -240,7 +240,7 @@ static void shared_object(void **state)
     /* One that crashes when a task is run for the first time, the header alone being at hand. */
     shell("mkdir -p alone");
     free(cmd);
-    cmd = mr__strf("cp '%s/mr/mr.h' alone/", source);
+    cmd = str_printf("cp '%s/mr/mr.h' alone/", source);
     shell(cmd);
     write_file("crash.c",
                slice_str("#include \"mr.h\"\n"
@@ -254,7 +254,7 @@ static void shared_object(void **state)
                          "}\n"
                          "const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_LINE, .map = map};\n"));
     shell("cc -shared -fPIC -I alone -o crash.so crash.c");
-    char *crash = mr__strf("%s", in_dir("crash.so"));
+    char *crash = str_printf("%s", in_dir("crash.so"));
     o.map = crash;
     o.reduce = "sum";
     o.json = true; /* A job that succeeds reports the errors of its attempts only there. */
@@ -288,10 +288,10 @@ static void an_application_that_loops_for_ever(void **state)
                          "    for (volatile int i = 0;;) i = 1;\n"
                          "}\n"
                          "const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_LINE, .map = map};\n"));
-    char *cmd = mr__strf("cc -shared -fPIC -I '%s/mr' -o loop.so loop.c", source);
+    char *cmd = str_printf("cc -shared -fPIC -I '%s/mr' -o loop.so loop.c", source);
     shell(cmd);
     free(cmd);
-    char *mark = mr__strf("mark=%s", in_dir("mark")), *map = mr__strf("%s", in_dir("loop.so"));
+    char *mark = str_printf("mark=%s", in_dir("mark")), *map = str_printf("%s", in_dir("loop.so"));
     const char *params[] = {mark};
     o.map = map;
     o.reduce = "sum";
@@ -344,8 +344,8 @@ static void harm(const char *map, const char *reduce, uint32_t workers)
 {
     const char *inputs[] = {in_glob()};
     struct mr_options o = options(inputs, "out");
-    char *m = mr__strf("%s tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'", map);
-    char *r = mr__strf("%s " SUM, reduce);
+    char *m = str_printf("%s tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'", map);
+    char *r = str_printf("%s " SUM, reduce);
     o.map = m;
     o.reduce = r;
     o.split_bytes = 9000;
@@ -420,9 +420,9 @@ static void scratch_of_killed_attempts(void **state)
     const char *inputs[] = {in_glob()};
     struct mr_options o = options(inputs, "out");
     struct buf seen;
-    char *map = mr__strf("test $MR_TASK != 0 || if test $MR_ATTEMPT = 0; then seq 3000000; exec sleep 1000; else ls '%s'/* > '%s'; "
-                         "fi; echo x",
-                         in_dir("work"), in_dir("seen"));
+    char *map = str_printf("test $MR_TASK != 0 || if test $MR_ATTEMPT = 0; then seq 3000000; exec sleep 1000; else ls '%s'/* > '%s'; "
+                           "fi; echo x",
+                           in_dir("work"), in_dir("seen"));
     o.map = map;
     o.reduce = "cat";
     o.workers = 1;
@@ -445,7 +445,7 @@ static void damaged_map_outputs(void **state)
         "rm -f", "truncate -s 100",
         "printf 'xxxxxxxx' | dd status=none conv=notrunc bs=1 seek=$(($(stat -c %s \"$f\") - 60)) of="};
     for (int i = 0; i < 3; i++) {
-        char *reduce = mr__strf(
+        char *reduce = str_printf(
             ONCE "test -e '%s' || { touch '%s'; for f in '%s'/*/map-[13]-0; do %s%s\"$f\"; done; } 2>/dev/null;",
             in_dir("done"), in_dir("done"), in_dir("work"), harms[i], i < 2 ? " " : "");
         harm("", reduce, 1); /* the first reduce task does it: the others starve */
@@ -519,8 +519,8 @@ static void killed_job(void **state)
     const char *inputs[] = {in_glob()};
     struct mr_options o = options(inputs, "out");
     for (int i = 0; i < 3; i++) {
-        char *go = mr__strf("%s%d", in_dir("go"), i),
-             *map = mr__strf("touch '%s'; while test -e '%s'; do sleep 0.01; done", go, go);
+        char *go = str_printf("%s%d", in_dir("go"), i),
+             *map = str_printf("touch '%s'; while test -e '%s'; do sleep 0.01; done", go, go);
         o.map = map;
         o.reduce = "sum";
         o.local = i == 2;
@@ -583,20 +583,20 @@ static void fetched_map_outputs(void **state)
     const char *inputs[] = {in_glob()};
     for (int round = 0; round < 5; round++) {
         struct mr_options o = options(inputs, "out");
-        char *path = mr__strf("%s", in_dir("sock")), *addr = mr__strf("unix:%s", path);
+        char *path = str_printf("%s", in_dir("sock")), *addr = str_printf("unix:%s", path);
         int status;
         if (round == 1) {
             free(addr);
-            addr = mr__strf("127.0.0.1:%u", 20000 + (unsigned)getpid() % 20000);
+            addr = str_printf("127.0.0.1:%u", 20000 + (unsigned)getpid() % 20000);
         }
         /* No map task ends before all workers are there (with the coordinator's there are four directories). */
-        char *map = mr__strf("echo $MR_TASK >> '%s'; %s"
-                             "while [ $(ls -d '%s'/quorumfs-mr-* | wc -l) -lt 4 ]; do sleep 0.01; done; "
-                             "tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'",
-                             in_dir("ran"), round == 4 ? close_third : "", in_dir("work"));
-        char *kill_a_third = mr__strf("! grep -aq three /proc/$(echo " WORKER
-                                      ")/cmdline || ! mkdir '%s' 2>/dev/null || kill -9 " WORKER "; " SUM,
-                                      in_dir("killed"));
+        char *map = str_printf("echo $MR_TASK >> '%s'; %s"
+                               "while [ $(ls -d '%s'/quorumfs-mr-* | wc -l) -lt 4 ]; do sleep 0.01; done; "
+                               "tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'",
+                               in_dir("ran"), round == 4 ? close_third : "", in_dir("work"));
+        char *kill_a_third = str_printf("! grep -aq three /proc/$(echo " WORKER
+                                        ")/cmdline || ! mkdir '%s' 2>/dev/null || kill -9 " WORKER "; " SUM,
+                                        in_dir("killed"));
         o.map = map;
         o.reduce = round == 2   ? "test $MR_TASK != 1 || " ONCE "kill -9 " WORKER "; " SUM
                    : round == 3 ? kill_a_third

@@ -1,6 +1,6 @@
 /* The journal and a job's description: what is written is read, a torn or damaged end is as if it had not been written,
  * garbage is refused; paths under another mount point. */
-#include "mr/coordinator/chainfile.h"
+#include "mr/job/chainfile.h"
 #include "mr/job/heavy.h"
 #include "mr/job/jobfile.h"
 #include "mr/job/journal.h"
@@ -105,7 +105,7 @@ static void torn_and_damaged(void **state)
 
 /* ---- the description ---- */
 
-static char *text(const char *s) { return mr__strf("%s", s); }
+static char *text(const char *s) { return str_printf("%s", s); }
 
 static struct jobfile some_job(void)
 {

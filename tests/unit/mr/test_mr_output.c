@@ -19,7 +19,7 @@ static struct buf why;
 
 static void put_part(const char *attempts, uint32_t no, uint32_t attempt, const char *text)
 {
-    char *path = mr__strf("%s/reduce-%u-%u", attempts, no, attempt);
+    char *path = str_printf("%s/reduce-%u-%u", attempts, no, attempt);
     FILE *f = fopen(path, "w"); /* none: the job is gone, which publishing will find */
     if (f) {
         fputs(text, f);
@@ -40,7 +40,7 @@ static bool exists(const char *name) { return access(in_dir(name), F_OK) == 0; }
 /* Everything in the test's directory, as `ls -A` says; jobs' directories as "." and their id. */
 static void only(const char *want)
 {
-    char *cmd = mr__strf(
+    char *cmd = str_printf(
         "cd '%s' && got=$(ls -A | sed 's/^[.].*[.]mr-/./' | LC_ALL=C sort | tr '\\n' ' ') && test \"$got\" = '%s' || "
         "{ echo \"$got\"; exit 1; }",
         test_dir, want);
@@ -73,7 +73,7 @@ static int publish(struct jobdir *d, bool replace, const uint32_t *attempts, uin
 
 static int start_over(void **state)
 {
-    char *cmd = mr__strf("rm -rf '%s'/* '%s'/.[a-z]*", test_dir, test_dir);
+    char *cmd = str_printf("rm -rf '%s'/* '%s'/.[a-z]*", test_dir, test_dir);
     int rc = system(cmd);
     free(cmd);
     return rc;
@@ -126,7 +126,7 @@ static void replaced(void **state)
     has("out/old", "old\n"); /* until the last moment */
     assert_int_equal(publish(&d, true, attempts, 1), 0);
     /* The old output has the token's name now, and is none. */
-    char *old = mr__strf("%s/out-0/old", d.path);
+    char *old = str_printf("%s/out-0/old", d.path);
     assert_int_equal(access(old, F_OK), 0);
     free(old);
     assert_int_equal(mr__jobdir_look(d.path, &look), 0);
@@ -268,14 +268,14 @@ static void strange_name(void **state)
     static const uint32_t attempts[] = {0};
     struct jobdir a, b;
     struct buf deep = {0};
-    mr__fmt(&deep, "%s", in_dir("deep"));
+    buf_printf(&deep, "%s", in_dir("deep"));
     for (int i = 0; i < 4; i++) {
         char *path = mr__str(buf_slice(&deep));
         assert_int_equal(mkdir(path, 0755), 0);
         free(path);
-        mr__fmt(&deep, "/%0200d", i);
+        buf_printf(&deep, "/%0200d", i);
     }
-    mr__fmt(&deep, "\nout");
+    buf_printf(&deep, "\nout");
     char *output = mr__str(buf_slice(&deep));
     assert_int_equal(begin(output, "job", &a), 0);
     put_part(a.attempts, 0, 0, "x\n");
@@ -307,7 +307,7 @@ static void abolished(void **state)
 static pid_t start_publisher(const char *id, bool replace, unsigned step, bool freeze)
 {
     static const uint32_t attempts[] = {0, 0};
-    char *plan = mr__strf("coordinator:%u:%s%s", step, in_dir("stopped"), freeze ? ":freeze" : "");
+    char *plan = str_printf("coordinator:%u:%s%s", step, in_dir("stopped"), freeze ? ":freeze" : "");
     unlink(in_dir("stopped"));
     pid_t pid = fork();
     if (pid == 0) {
@@ -446,8 +446,8 @@ static void killed_at_every_step(void **state)
 static uint64_t fingerprint(void)
 {
     struct buf b = {0};
-    char *cmd = mr__strf("cd '%s' && ls -lid --time-style=full-iso out out/* > '%s' && cat out/* >> '%s'", test_dir,
-                         in_dir("print"), in_dir("print"));
+    char *cmd = str_printf("cd '%s' && ls -lid --time-style=full-iso out out/* > '%s' && cat out/* >> '%s'", test_dir,
+                           in_dir("print"), in_dir("print"));
     assert_int_equal(system(cmd), 0);
     free(cmd);
     b = read_file(in_dir("print"));
@@ -548,19 +548,19 @@ static void leftovers(void **state)
 
 static void working_directories(void **state)
 {
-    char *base = mr__strf("%s", in_dir("work")), *a, *b, *c;
+    char *base = str_printf("%s", in_dir("work")), *a, *b, *c;
     int la, lb, lc, status;
     mkdir(base, 0755);
     assert_int_equal(mr__workdir_make(base, &a, &la, &why), 0);
     pid_t pid = fork();
     if (pid == 0) {
         if (mr__workdir_make(base, &b, &lb, &why) < 0) _exit(1);
-        char *file = mr__strf("%s/data", b);
+        char *file = str_printf("%s/data", b);
         _exit(mkdir(file, 0755));
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    char *count = mr__strf("test \"$(ls '%s' | wc -l)\" = 2", base);
+    char *count = str_printf("test \"$(ls '%s' | wc -l)\" = 2", base);
     assert_int_equal(system(count), 0); /* the dead one's is still there */
     assert_int_equal(mr__workdir_make(base, &b, &lb, &why), 0);
     assert_int_equal(system(count), 0); /* and now it is not */
@@ -593,9 +593,9 @@ static size_t entries_of(const char *dir)
 /* The lock becomes the youngest name: some filesystems list that first. */
 static void make_many(const char *dir)
 {
-    char *lock = mr__strf("%s/lock", dir), *other = mr__strf("%s/other", dir);
+    char *lock = str_printf("%s/lock", dir), *other = str_printf("%s/other", dir);
     for (int i = 0; i < 2000; i++) {
-        char *file = mr__strf("%s/%d", dir, i);
+        char *file = str_printf("%s/%d", dir, i);
         close(open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
         free(file);
     }
@@ -607,7 +607,7 @@ static void make_many(const char *dir)
 /* Who is killed while it removes its directory, or that of a dead one, leaves what the next one knows to be dead. */
 static void killed_while_removing(void **state)
 {
-    char *base = mr__strf("%s", in_dir("half")), *a;
+    char *base = str_printf("%s", in_dir("half")), *a;
     int lock, status;
     mkdir(base, 0755);
     for (int i = 0; i < 10; i++) {
@@ -663,7 +663,7 @@ static struct buf outputs_of(const char *dir, const char *job)
     bool whole;
     while (mr__estate_next(e, &r, &whole)) {
         if (whole) assert_int_equal(r.attempt, 7);
-        if (whole) mr__fmt(&got, "%u ", r.no);
+        if (whole) buf_printf(&got, "%u ", r.no);
         mr__result_free(&r);
     }
     mr__estate_close(e);
@@ -679,7 +679,7 @@ static void expect_outputs(const char *dir, const char *job, const char *want)
 
 static void expect_not_taken(const char *base, const char *name)
 {
-    char *path = mr__strf("%s/%s", base, name);
+    char *path = str_printf("%s/%s", base, name);
     int lock;
     assert_true(mr__workdir_take(path, &lock) < 0);
     free(path);
@@ -688,8 +688,8 @@ static void expect_not_taken(const char *base, const char *name)
 /* Somebody tells a path that leads to what is dear to us, or to a FIFO. (All of the former was removed with the job.) */
 static void expect_only_ours_taken(const char *base)
 {
-    char *precious = mr__strf("%s/precious", base), *lock = mr__strf("%s/lock", precious), *list = mr__strf("%s/outputs", precious);
-    char *link = mr__strf("%s/quorumfs-mr-link", base);
+    char *precious = str_printf("%s/precious", base), *lock = str_printf("%s/lock", precious), *list = str_printf("%s/outputs", precious);
+    char *link = str_printf("%s/quorumfs-mr-link", base);
     assert_int_equal(mkdir(precious, 0700), 0);
     fclose(fopen(lock, "w"));
     assert_int_equal(symlink(precious, link), 0);
@@ -742,7 +742,7 @@ static void dead_owners(void **state)
  * when it is old. */
 static void estates(void **state)
 {
-    char *base = mr__strf("%s", in_dir("work")), *dir, *other;
+    char *base = str_printf("%s", in_dir("work")), *dir, *other;
     struct timespec old[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
     int lock, lock2, list;
 
@@ -769,7 +769,7 @@ static void estates(void **state)
     expect_outputs(dir, "job", "0 4 ");
     close(list);
     /* And one that is damaged. */
-    path = mr__strf("%s/outputs", dir);
+    path = str_printf("%s/outputs", dir);
     struct buf b = read_file(path);
     for (size_t i = 0; i < b.n; i++) {
         FILE *f = fopen(path, "w");
@@ -798,7 +798,7 @@ static void estates(void **state)
     expect_outputs(dir, "job", "0 4 ");
     assert_int_equal(mr__workdir_take(dir, &lock), 0);
     assert_int_equal(mr__workdir_take(dir, &lock2), -EBUSY);
-    path = mr__strf("%s/map-9-7-merge", dir);
+    path = str_printf("%s/map-9-7-merge", dir);
     assert_int_equal(mkfifo(path, 0600), 0);
     mr__estate_tidy(dir);
     assert_int_equal(access(path, F_OK), -1);

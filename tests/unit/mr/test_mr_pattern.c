@@ -19,8 +19,8 @@ static void make_pattern(struct prng *r, struct buf *out)
     buf_clear(out);
     for (uint64_t n = prng_between(r, 1, 4); n > 0; n--) {
         bool atom = prng_chance(r, 70);
-        mr__fmt(out, "%s", atom ? PICK(r, atoms) : PICK(r, others));
-        if (atom) mr__fmt(out, "%s", PICK(r, quantifiers));
+        buf_printf(out, "%s", atom ? PICK(r, atoms) : PICK(r, others));
+        if (atom) buf_printf(out, "%s", PICK(r, quantifiers));
     }
 }
 
@@ -100,7 +100,7 @@ static void back_references(void **state)
     struct pattern *p = mr__pattern_get("\\<(\\w+) .*\\1!", false, false, &why);
     assert_true(mr__pattern_matches(p, slice_str("so far so!")));
     assert_false(mr__pattern_matches(p, slice_str("so far off!")));
-    while (line.n < MIB) mr__fmt(&line, "user ");
+    while (line.n < MIB) buf_printf(&line, "user ");
     assert_false(mr__pattern_matches(p, buf_slice(&line)));
     buf_free(&line);
 }

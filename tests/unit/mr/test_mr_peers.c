@@ -140,7 +140,7 @@ static int coordinate(void (*play)(struct io_loop *l))
 /* What the job's directory has, in all; the job is gone then. */
 static struct buf job_says(const char *what)
 {
-    char *cmd = mr__strf("cat '%s'/.out.mr-*/%s >'%s/said'; rm -rf '%s'/.out.mr-*", test_dir, what, test_dir, test_dir);
+    char *cmd = str_printf("cat '%s'/.out.mr-*/%s >'%s/said'; rm -rf '%s'/.out.mr-*", test_dir, what, test_dir, test_dir);
     assert_int_equal(system(cmd), 0);
     free(cmd);
     return read_file(in_dir("said"));
@@ -530,7 +530,7 @@ static int work(void (*play)(struct io_loop *l))
 {
     struct mr_worker_options o = {.coordinator = "c:1", .workdir = test_dir};
     struct buf why = {0};
-    char *path = mr__strf("%s/.out.mr-j", test_dir);
+    char *path = str_printf("%s/.out.mr-j", test_dir);
     assert_int_equal(mr__jobdir_create(path, in_dir("out"), slice_str("a job"), test_dir, &place, &why), 0);
     assert_int_equal(mr__write_file(place.own, "address", slice_str("c:1\tnobody\tc:1\n")), 0);
     fake_io_begin = listen_to_workers;
@@ -585,8 +585,8 @@ static void a_worker_that_comes_back_slowly(void **state) { assert_int_equal(wor
 /* Sweepers take a lock that was not touched for ten minutes for one that nobody takes over any more. */
 static void beat_once_a_day(struct io_loop *l)
 {
-    char *old = mr__strf("touch -d @1000 '%s'/quorumfs-mr-*/lock", test_dir);
-    char *young = mr__strf("test $(stat -c %%Y '%s'/quorumfs-mr-*/lock) -gt 1000", test_dir);
+    char *old = str_printf("touch -d @1000 '%s'/quorumfs-mr-*/lock", test_dir);
+    char *young = str_printf("test $(stat -c %%Y '%s'/quorumfs-mr-*/lock) -gt 1000", test_dir);
     fake_io_run(l, STEP);
     welcome(24 * 3600 * NS_PER_S);
     for (int i = 0; i < 3; i++) {
@@ -759,7 +759,7 @@ static void outputs_on_a_slow_disk(void **state)
     /* The next coordinator looks for them, too, and a standby watches. */
     struct run r = {.plan.splits_n = 50, .job = {.id = "j", .reducers = 1}, .dir = left};
     struct buf why = {0};
-    char *path = mr__strf("%s/.out.mr-j", test_dir);
+    char *path = str_printf("%s/.out.mr-j", test_dir);
     assert_int_equal(mr__jobdir_create(path, in_dir("out"), slice_str("a job"), test_dir, &r.place, &why), 0);
     assert_int_equal(mr__resume_replay(&r), 0);
     assert_true(r.place.beats >= 50);
@@ -778,7 +778,7 @@ static void outputs_on_a_slow_disk(void **state)
 static void make_part(const struct task_result *r, const char *text)
 {
     char *cmd =
-        mr__strf("printf '%s' > \"$(echo '%s'/.out.mr-*/attempts)\"/reduce-%u-%u", text, test_dir, r->no, r->attempt);
+        str_printf("printf '%s' > \"$(echo '%s'/.out.mr-*/attempts)\"/reduce-%u-%u", text, test_dir, r->no, r->attempt);
     assert_int_equal(system(cmd), 0);
     free(cmd);
 }
@@ -903,7 +903,7 @@ static void serving_leaves_time(void **state)
     assert_int_equal(fetched, 1);
     assert_true(pieces > 32);
     io_loop_free(loop);
-    char *same = mr__strf("cmp -n 32M '%s/map-0-0' '%s/fetched'", test_dir, test_dir);
+    char *same = str_printf("cmp -n 32M '%s/map-0-0' '%s/fetched'", test_dir, test_dir);
     assert_int_equal(system(same), 0);
     free(same);
 }

@@ -37,7 +37,7 @@ static void refused(void **state)
     }
     struct program p;
     struct buf why = {0};
-    char *so = mr__strf("%s", write_file("bad.so", slice_str("this is no library")));
+    char *so = str_printf("%s", write_file("bad.so", slice_str("this is no library")));
     assert_true(mr__program_open(so, PROGRAM_MAP, &p, &why) < 0);
     assert_true(has_text(&why, "cannot load"));
     buf_free(&why);
@@ -71,7 +71,7 @@ static int map_text(const struct program *p, const char *text, struct buf *out, 
 {
     struct collect_options o = {.parts = 1, .format = &mr__format_default, .memory = 8 * MIB, .dir = test_dir, .name = "m"};
     struct collect *c = mr__collect_new(&o);
-    char *path = mr__strf("%s", write_file("doc.txt", slice_str(text))), *run = mr__strf("%s", in_dir("run"));
+    char *path = str_printf("%s", write_file("doc.txt", slice_str(text))), *run = str_printf("%s", in_dir("run"));
     struct stat st;
     struct split_reader *in;
     struct format format = mr__format_default;
@@ -98,7 +98,7 @@ static int map_text(const struct program *p, const char *text, struct buf *out, 
         assert_int_equal(mr__collect_finish(c, run, NULL, NULL), 0);
         assert_int_equal(mr__merge_open(&s, 1, &mo, &m, &failed), 0);
         while (mr__merge_sorted(m)->next(mr__merge_sorted(m), &k, &v))
-            mr__fmt(out, "%.*s=%.*s;", (int)k.n, k.p, (int)v.n, v.p);
+            buf_printf(out, "%.*s=%.*s;", (int)k.n, k.p, (int)v.n, v.p);
         mr__merge_close(m);
     }
     put_u8(out, 0);
@@ -268,12 +268,12 @@ struct list_out {
 
 static void list_pair(struct sink *s, struct slice key, struct slice value)
 {
-    mr__fmt(&container_of(s, struct list_out, sink)->text, "%.*s=%.*s;", (int)key.n, key.p, (int)value.n, value.p);
+    buf_printf(&container_of(s, struct list_out, sink)->text, "%.*s=%.*s;", (int)key.n, key.p, (int)value.n, value.p);
 }
 
 static void list_line(struct sink *s, struct slice line)
 {
-    mr__fmt(&container_of(s, struct list_out, sink)->text, "%.*s|", (int)line.n, line.p);
+    buf_printf(&container_of(s, struct list_out, sink)->text, "%.*s|", (int)line.n, line.p);
 }
 
 static int reduce_list(const struct program *p, enum program_role role, const char *const *kv, size_t n, int in_err,

@@ -24,7 +24,7 @@ static void killed_again_and_again(void **state)
         if (o.replace) shell_in(dir, "mkdir out && touch out/_SUCCESS out/_counters out/part-00099");
         for (bool born = false;; deaths++) {
             char *plan =
-                mr__strf("coordinator:%u:stopped%d", 1 + (unsigned)prng_below(&r, deaths < 8 ? 20 : 60), deaths);
+                str_printf("coordinator:%u:stopped%d", 1 + (unsigned)prng_below(&r, deaths < 8 ? 20 : 60), deaths);
             code = status_of(start(dir, born ? &more : &o, deaths < 20 ? plan : NULL));
             free(plan);
             assert_true(code == 0 || code == 1000 + SIGKILL || code == 1);
@@ -86,7 +86,7 @@ static void everybody_dies(void **state)
     shell_in(dir, "touch hold");
     pid_t job = start(dir, &o, NULL);
     until(dir, "test $(grep -c '^map [0-9]* done' .out.mr-*/now/tasks) = 4");
-    char *kill_workers = mr__strf("kill -STOP %d && kill -KILL $(ps -o pid= --ppid %d)", (int)job, (int)job);
+    char *kill_workers = str_printf("kill -STOP %d && kill -KILL $(ps -o pid= --ppid %d)", (int)job, (int)job);
     shell_in(dir, kill_workers);
     free(kill_workers);
     assert_int_equal(status_of(job), 2000);
@@ -132,7 +132,7 @@ static void another_output(void **state)
         shell_in(dir, "touch hold; echo 1 > suffix");
         job = start(dir, &o, NULL);
         until(dir, local ? "grep 1 reduced" : "grep '^reduce 0 done' .out.mr-*/now/tasks && grep 1 reduced");
-        char *kill_workers = mr__strf("kill -STOP %d && kill -KILL $(ps -o pid= --ppid %d)", (int)job, (int)job);
+        char *kill_workers = str_printf("kill -STOP %d && kill -KILL $(ps -o pid= --ppid %d)", (int)job, (int)job);
         shell_in(dir, kill_workers);
         free(kill_workers);
         assert_int_equal(status_of(job), 2000);
@@ -180,7 +180,7 @@ static void jobs_that_end_early(void **state)
     until(dir, MAPS_DONE);
     assert_int_equal(kill(job, SIGTERM), 0);
     must_end(dir, job, 1);
-    char *taken = mr__strf("unix:%s/nowhere/sock", dir);
+    char *taken = str_printf("unix:%s/nowhere/sock", dir);
     more.listen = taken;
     must_end(dir, start(dir, &more, NULL), 1);
     must_say(dir, "cannot listen");
@@ -371,7 +371,7 @@ static void workers_killed_at_every_step(void **state)
         const char *dirs[JOBS];
         struct mr_options o = options();
         for (int i = 0; i < JOBS; i++, step += stride()) {
-            char *plan = mr__strf("worker:%u:%s/x%d/stopped%s", step, test_dir, i, step % 4 == 3 ? ":freeze" : "");
+            char *plan = str_printf("worker:%u:%s/x%d/stopped%s", step, test_dir, i, step % 4 == 3 ? ":freeze" : "");
             dirs[i] = arena(i);
             jobs[i] = start(dirs[i], &o, plan);
             free(plan);
@@ -390,7 +390,7 @@ static void workers_killed_at_every_step(void **state)
 static void workers_that_are_ended(void **state)
 {
     const char *dir = arena(0);
-    char *listen = mr__strf("unix:%s/sock", dir);
+    char *listen = str_printf("unix:%s/sock", dir);
     struct mr_options o = half_done(dir, listen);
     pid_t job = start(dir, &o, NULL);
     until(dir, "ls -d .out.mr-*/out-0");
@@ -426,7 +426,7 @@ static void join_and_leave(void **state)
 {
     const char *dir = arena(0);
     struct mr_options o = options();
-    char *listen = mr__strf("unix:%s/sock", dir);
+    char *listen = str_printf("unix:%s/sock", dir);
     o.listen = listen;
     o.workers = -1;
     pid_t job = start_held(dir, &o, "ls -d .out.mr-*/out-0 2>/dev/null");

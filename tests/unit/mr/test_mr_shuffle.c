@@ -27,7 +27,7 @@ static void write_pairs(const char *path, uint32_t parts, uint32_t part, const c
 static void write_and_read(void **state)
 {
     static const char *const kv[] = {"a", "1", "a", "2", "b", "", "c", "3"};
-    char *path = mr__strf("%s", in_dir("one"));
+    char *path = str_printf("%s", in_dir("one"));
     write_pairs(path, 3, 1, kv, 8);
     for (uint32_t part = 0; part < 3; part++) {
         struct run_source s = {.path = path, .parts = 3, .part = part};
@@ -76,7 +76,7 @@ static void check_merge(struct prng *r, size_t sources, uint64_t memory, size_t 
         char name[32], key[32], text[64];
         struct run_writer *w;
         snprintf(name, sizeof name, "src%zu", i);
-        v[i] = (struct run_source){.path = mr__strf("%s", in_dir(name)), .parts = 2, .part = 1, .tag = i};
+        v[i] = (struct run_source){.path = str_printf("%s", in_dir(name)), .parts = 2, .part = 1, .tag = i};
         assert_int_equal(mr__run_create(v[i].path, 2, &w), 0);
         mr__run_add(w, 0, slice_str("not"), slice_str("ours"));
         size_t n = prng_below(r, each), key_no = 0;
@@ -119,7 +119,7 @@ static void random_merges(void **state)
     check_merge(&r, 600, 64 * MIB, 20); /* more than files may be open at once */
     check_merge(&r, 3, MIB, 30000);     /* many blocks */
     /* Nothing of the passes stays behind. */
-    char *cmd = mr__strf("test -z \"$(ls '%s' | grep merge)\"", test_dir);
+    char *cmd = str_printf("test -z \"$(ls '%s' | grep merge)\"", test_dir);
     assert_int_equal(system(cmd), 0);
     free(cmd);
 }
@@ -191,7 +191,7 @@ static void large_pairs(void **state)
     size_t failed;
     struct buf big = {0};
     struct merge_options o = options(MIB);
-    char *path = mr__strf("%s", in_dir("big"));
+    char *path = str_printf("%s", in_dir("big"));
     memset(buf_extend(&big, 3 * MIB), 'x', 3 * MIB);
     assert_int_equal(mr__run_create(path, 1, &w), 0);
     mr__run_add(w, 0, slice_str("a"), (struct slice){0});
@@ -233,7 +233,7 @@ static void bounded_memory(void **state)
         char name[32];
         struct run_writer *w;
         snprintf(name, sizeof name, "big%u", i);
-        v[i] = (struct run_source){.path = mr__strf("%s", in_dir(name)), .parts = 1};
+        v[i] = (struct run_source){.path = str_printf("%s", in_dir(name)), .parts = 1};
         assert_int_equal(mr__run_create(v[i].path, 1, &w), 0);
         for (uint8_t j = 0; j < EACH; j++) {
             big.p[0] = i;
@@ -299,7 +299,7 @@ static void damaged_files(void **state)
 {
     static const char *const good[] = {"good", ""};
     struct run_writer *w;
-    char *path = mr__strf("%s", in_dir("damaged")), key[16];
+    char *path = str_printf("%s", in_dir("damaged")), key[16];
     size_t failed;
 
     write_pairs(in_dir("good"), 1, 0, good, 2);
@@ -341,7 +341,7 @@ static void damage_in_a_pass(void **state)
     for (size_t i = 0; i < 9; i++) {
         char name[16];
         snprintf(name, sizeof name, "p%zu", i);
-        v[i] = (struct run_source){.path = mr__strf("%s", in_dir(name)), .parts = 1};
+        v[i] = (struct run_source){.path = str_printf("%s", in_dir(name)), .parts = 1};
         write_pairs(v[i].path, 1, 0, kv, 2);
     }
     unlink(v[5].path);
@@ -356,7 +356,7 @@ static void blocks_of_another_file(void **state)
     static const char *const kv[] = {"a", "1", "b", "2"};
     struct run_range range;
     struct run_writer *w;
-    char *from = mr__strf("%s", in_dir("from")), *to = mr__strf("%s", in_dir("to"));
+    char *from = str_printf("%s", in_dir("from")), *to = str_printf("%s", in_dir("to"));
     write_pairs(from, 4, 2, kv, 4);
     FILE *f = fopen(from, "r");
     assert_non_null(f);
@@ -365,7 +365,7 @@ static void blocks_of_another_file(void **state)
     assert_int_equal(range.records, 2);
     uint8_t bytes[256];
     assert_true(range.bytes < sizeof bytes);
-    assert_int_equal(mr__read_at(fileno(f), bytes, range.bytes, range.off), range.bytes);
+    assert_int_equal(file_read_at(fileno(f), bytes, range.bytes, range.off), range.bytes);
     fclose(f);
     assert_int_equal(mr__run_create(to, 3, &w), 0);
     mr__run_add_blocks(w, 1, slice_of(bytes, 5)); /* pieces of any size */

@@ -151,7 +151,7 @@ static void inputs_of_all_kinds(void **state)
     write_file("d/.dot", slice_str("no\n"));
     write_file("d/.hidden/x", slice_str("no\n"));
     assert_int_equal(symlink("..", in_dir("d/sub/up")), 0);
-    char *glob = mr__strf("%s/d/[ab]", test_dir), *dir = mr__strf("%s/d", test_dir), *b = mr__strf("%s/d/b", test_dir);
+    char *glob = str_printf("%s/d/[ab]", test_dir), *dir = str_printf("%s/d", test_dir), *b = str_printf("%s/d/b", test_dir);
     const char *inputs[] = {b, glob, dir};
     static const char *const want[] = {"d/b", "d/a", "d/sub/c"};
     assert_int_equal(mr__plan(inputs, 3, 100, &mr__format_default, &p, &why), 0);
@@ -182,7 +182,7 @@ static void one_file_of_many_spellings(void **state)
                                         "spelt/a", "spell",    "spell/"};
     char *inputs[sizeof spelt / sizeof *spelt];
     size_t n = sizeof spelt / sizeof *spelt;
-    for (size_t i = 0; i < n; i++) inputs[i] = mr__strf("%s/%s", test_dir, spelt[i]);
+    for (size_t i = 0; i < n; i++) inputs[i] = str_printf("%s/%s", test_dir, spelt[i]);
     assert_int_equal(mr__plan((const char *const *)inputs, n, 100, &mr__format_default, &p, &why), 0);
     assert_int_equal(p.files_n, 1);
     assert_string_equal(p.files[0].path, in_dir("spell/a"));
@@ -195,7 +195,7 @@ static void check_plan(const char *const *inputs, size_t n, const char *const *w
     struct plan p;
     struct buf why = {0};
     char **paths = xcalloc(n, sizeof *paths);
-    for (size_t i = 0; i < n; i++) paths[i] = mr__strf("%s/%s", test_dir, inputs[i]);
+    for (size_t i = 0; i < n; i++) paths[i] = str_printf("%s/%s", test_dir, inputs[i]);
     assert_int_equal(mr__plan((const char *const *)paths, n, 100, &mr__format_default, &p, &why), 0);
     assert_int_equal(p.files_n, want_n);
     for (size_t i = 0; i < want_n; i++) assert_string_equal(p.files[i].path, in_dir(want[i]));
@@ -224,7 +224,7 @@ static void output_of_an_earlier_job(void **state)
     write_file("records/_counters", slice_str("x\n"));
     check_plan((const char *const[]){names[1], "records/_counters"}, 2,
                (const char *const[]){names[1], "records/_counters"}, 2);
-    char *only[] = {mr__strf("%s/records/*", test_dir)};
+    char *only[] = {str_printf("%s/records/*", test_dir)};
     assert_int_equal(mr__plan((const char *const *)only, 1, 100, &mr__format_default, &p, &why), -ENOENT);
     assert_true(has_text(&why, "records/*"));
     free(only[0]);

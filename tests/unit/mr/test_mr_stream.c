@@ -54,7 +54,7 @@ static void filters(void **state)
 static void large(void **state)
 {
     struct buf in = {0}, why = {0};
-    for (int i = 0; i < 300000; i++) mr__fmt(&in, "line %d\n", i);
+    for (int i = 0; i < 300000; i++) buf_printf(&in, "line %d\n", i);
     static const char *const commands[] = {"cat", "sort -n -k2", "sed p"};
     for (int i = 0; i < 3; i++) {
         assert_int_equal(run(commands[i], buf_slice(&in), 100000, &why), 0);
@@ -108,7 +108,7 @@ static void plain_words(void **state)
     struct buf why = {0};
     write_file("script", slice_str("echo without an interpreter $1\n")); /* no "#!": the shell's */
     chmod(in_dir("script"), 0755);
-    char *command = mr__strf("%s one", in_dir("script"));
+    char *command = str_printf("%s one", in_dir("script"));
     assert_int_equal(run(command, (struct slice){0}, 0, &why), 0);
     assert_string_equal((char *)got.p, "without an interpreter one|");
     free(command);

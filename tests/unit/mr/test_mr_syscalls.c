@@ -260,7 +260,7 @@ static void stop_workers(bool freeze)
         o.workers = -1;
         for (int i = 0; i < JOBS; i++, step += by(1)) {
             dirs[i] = arena(i);
-            char *listen = mr__strf("unix:%s/sock", dirs[i]);
+            char *listen = str_printf("unix:%s/sock", dirs[i]);
             o.listen = listen;
             jobs[i] = start(dirs[i], &o, NULL);
             until(dirs[i], "test -s .out.mr-*/now/address");

@@ -115,10 +115,10 @@ static void reduce_tasks(void **state)
 static void read_message(int fd, uint8_t *type, struct buf *b)
 {
     uint8_t head[5];
-    assert_int_equal(mr__read_all(fd, head, sizeof head), 0);
+    assert_int_equal(file_read_all(fd, head, sizeof head), 0);
     *type = head[4];
     buf_clear(b);
-    assert_int_equal(mr__read_all(fd, buf_extend(b, load_u32(head)), load_u32(head)), 0);
+    assert_int_equal(file_read_all(fd, buf_extend(b, load_u32(head)), load_u32(head)), 0);
 }
 
 /* A reduce task of very many maps, here with long paths instead: none of the files is there, and that is what it says. */
@@ -187,8 +187,8 @@ static void results(void **state)
     struct buf b = {0};
     mr__result_lose(&r, mr__output_tag(3, 4));
     mr__result_lose(&r, mr__output_tag(9, 0));
-    mr__fmt(&r.why, "because");
-    mr__fmt(&r.err, "stderr\nof it");
+    buf_printf(&r.why, "because");
+    buf_printf(&r.err, "stderr\nof it");
     r.counters.built_in[MR_OUTPUT_LINES] = 77;
     assert_true(mr__counters_add(&r.counters, slice_str("b"), 2));
     assert_true(mr__counters_add(&r.counters, slice_str("a"), -1));
@@ -214,7 +214,7 @@ static void jobs(void **state)
     o.reduce = "sort";
     assert_int_equal(mr__job_make(&o, NULL, &j, &why), 0);
     assert_null(j.combine);
-    j.attempts = mr__strf("/out.tmp/attempts");
+    j.attempts = str_printf("/out.tmp/attempts");
     mr__job_encode(&b, &j);
     assert_int_equal(mr__job_decode(buf_slice(&b), &got), 0);
     assert_string_equal(got.id, j.id);
@@ -322,7 +322,7 @@ static void expect_so_far(struct run *r, uint64_t bytes, const char *want)
 {
     const struct counters *c = mr__run_so_far(r);
     struct buf b = {0};
-    for (size_t i = 0; i < c->user_n; i++) mr__fmt(&b, "%s %lld ", c->user[i].name, (long long)c->user[i].n);
+    for (size_t i = 0; i < c->user_n; i++) buf_printf(&b, "%s %lld ", c->user[i].name, (long long)c->user[i].n);
     assert_int_equal(c->built_in[MR_INPUT_BYTES], bytes);
     assert_true(slice_eq(buf_slice(&b), slice_str(want)));
     buf_free(&b);

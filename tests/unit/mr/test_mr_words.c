@@ -10,7 +10,7 @@ static char *words_of(const char *text, size_t n)
     const unsigned char *p = copy;
     struct mr_bytes w;
     struct buf b = {0};
-    while (next_word(&p, copy + n, &w)) mr__fmt(&b, "%.*s|", (int)w.n, w.p);
+    while (next_word(&p, copy + n, &w)) buf_printf(&b, "%.*s|", (int)w.n, w.p);
     put_u8(&b, 0);
     free(copy);
     return (char *)b.p;
@@ -116,7 +116,7 @@ static void texts_for_others(void **state)
     struct buf b = {0};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
         buf_clear(&b);
-        mr__fmt(&b, "printf %%s ");
+        buf_printf(&b, "printf %%s ");
         text_shell_quote(&b, words[i]);
         put_u8(&b, 0);
         FILE *f = popen((char *)b.p, "r");

@@ -1,5 +1,5 @@
 /* chainfile.c - see chainfile.h. "QFSMRCHN", u32 version, u32 CRC32C of the rest, the rest. */
-#include "mr/coordinator/chainfile.h"
+#include "mr/job/chainfile.h"
 
 #include <stdlib.h>
 

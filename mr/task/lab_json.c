@@ -2,7 +2,7 @@
  * in any order, unknown ones left out; what we write any JSON reader can read.
  *
  * Failure modes: bytes that are no UTF-8 when writing; text that is no such object when reading. */
-#include "mr/lab/lab.h"
+#include "mr/task/lab_files.h"
 
 #include <jansson.h>
 
@@ -36,7 +36,7 @@ int mr__lab_get(struct slice *in, struct buf *key, struct buf *value)
     if (in->n == 0) return 0;
     json_t *object = json_loadb((const char *)in->p, in->n, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, &error);
     bool ok = json_is_object(object) && get_member(object, "Key", key) && get_member(object, "Value", value);
-    if (ok) *in = mr__after(*in, (size_t)error.position);
+    if (ok) *in = slice_after(*in, (size_t)error.position);
     json_decref(object);
     return ok ? 1 : -EBADMSG;
 }

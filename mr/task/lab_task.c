@@ -8,22 +8,22 @@
 #include <unistd.h>
 
 #include "mr/shuffle/collect.h"
-#include "mr/lab/lab.h"
+#include "mr/task/lab_files.h"
 #include "mr/util.h"
 
 #define WRITE_BYTES MIB
 
 char *mr__lab_map_file(const struct job *j, uint32_t m, uint32_t r)
 {
-    return mr__strf("%s/mrtmp.%s-%u-%u", j->attempts, j->lab, m, r);
+    return str_printf("%s/mrtmp.%s-%u-%u", j->attempts, j->lab, m, r);
 }
 
 char *mr__lab_result_file(const struct job *j, uint32_t r)
 {
-    return mr__strf("%s/mrtmp.%s-res-%u", j->attempts, j->lab, r);
+    return str_printf("%s/mrtmp.%s-res-%u", j->attempts, j->lab, r);
 }
 
-char *mr__lab_merged_file(const struct job *j) { return mr__strf("%s/mrtmp.%s", j->attempts, j->lab); }
+char *mr__lab_merged_file(const struct job *j) { return str_printf("%s/mrtmp.%s", j->attempts, j->lab); }
 
 /* ---- writing a file that appears whole ---- */
 
@@ -37,13 +37,13 @@ struct writer {
 
 static int cannot(struct buf *why, int rc, const char *what, const char *path)
 {
-    if (why->n == 0) mr__fmt(why, "cannot %s %s: %s", what, path, err_text(rc));
+    if (why->n == 0) buf_printf(why, "cannot %s %s: %s", what, path, err_text(rc));
     return rc;
 }
 
 static void flush(struct writer *w)
 {
-    if (w->sink.err == 0) w->sink.err = mr__write_all(w->fd, w->buf.p, w->buf.n);
+    if (w->sink.err == 0) w->sink.err = file_write_all(w->fd, w->buf.p, w->buf.n);
     if (w->sink.err) cannot(w->why, w->sink.err, "write", w->path);
     buf_clear(&w->buf);
 }
@@ -53,8 +53,8 @@ static void write_object(struct sink *s, struct slice key, struct slice value)
     struct writer *w = container_of(s, struct writer, sink);
     if (s->err) return;
     if (!mr__lab_put(&w->buf, key, value)) {
-        mr__fmt(w->why, "the key '%.*s' or its value is not valid UTF-8, which the lab's JSON files require",
-                (int)min_u64(key.n, 100), key.p);
+        buf_printf(w->why, "the key '%.*s' or its value is not valid UTF-8, which the lab's JSON files require",
+                   (int)min_u64(key.n, 100), key.p);
         s->err = -EILSEQ;
     }
     if (w->buf.n >= WRITE_BYTES) flush(w);
@@ -64,7 +64,7 @@ static void write_line(struct sink *s, struct slice key, struct slice value)
 {
     struct writer *w = container_of(s, struct writer, sink);
     put_bytes(&w->buf, key);
-    mr__fmt(&w->buf, ": ");
+    buf_printf(&w->buf, ": ");
     put_bytes(&w->buf, value);
     put_u8(&w->buf, '\n');
     if (w->buf.n >= WRITE_BYTES) flush(w);
@@ -74,7 +74,7 @@ static void write_line(struct sink *s, struct slice key, struct slice value)
 static int writer_open(struct writer *w, char *path, struct buf *why)
 {
     *w = (struct writer){.sink.pair = write_object, .path = path, .why = why};
-    w->temp = mr__strf("%s.tmp-%d", path, (int)getpid());
+    w->temp = str_printf("%s.tmp-%d", path, (int)getpid());
     w->fd = open(w->temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
     if (w->fd >= 0) return 0;
     w->sink.err = -errno;
@@ -86,7 +86,7 @@ static int writer_close(struct writer *w, int rc)
     if (rc == 0) flush(w);
     if (rc == 0) rc = w->sink.err;
     if (rc == 0 && rename(w->temp, w->path) < 0) rc = cannot(w->why, -errno, "create", w->path);
-    if (rc == 0 && (rc = mr__sync(w->fd)) < 0) cannot(w->why, rc, "sync", w->path);
+    if (rc == 0 && (rc = file_sync(w->fd)) < 0) cannot(w->why, rc, "sync", w->path);
     if (w->fd >= 0) close(w->fd);
     if (rc < 0 && w->fd >= 0) unlink(w->temp);
     buf_free(&w->buf);
@@ -133,7 +133,7 @@ static int read_whole(const char *path, struct buf *out, struct buf *why)
     buf_clear(out);
     while (n > 0) {
         buf_reserve(out, WRITE_BYTES);
-        n = mr__read_at(fd, out->p + out->n, WRITE_BYTES, out->n);
+        n = file_read_at(fd, out->p + out->n, WRITE_BYTES, out->n);
         if (n > 0) out->n += (size_t)n;
     }
     if (fd >= 0) close(fd);
@@ -150,7 +150,7 @@ static int collect_file(struct collect *to, char *path, struct buf *text, struct
     while (rc == 0 && (got = mr__lab_get(&rest, &key, &value)) > 0)
         mr__collect_pair(to, buf_slice(&key), buf_slice(&value));
     if (rc == 0 && got < 0) {
-        mr__fmt(why, "%s is not a stream of JSON objects with Key and Value", path);
+        buf_printf(why, "%s is not a stream of JSON objects with Key and Value", path);
         rc = got;
     }
     if (rc == 0) rc = mr__collect_error(to, &what);
@@ -173,7 +173,7 @@ struct gathering {
 
 static int gather(struct gathering *g)
 {
-    char *run = mr__strf("%s/lab-%d", g->dir, (int)getpid());
+    char *run = str_printf("%s/lab-%d", g->dir, (int)getpid());
     struct collect_options co = {
         .parts = 1, .format = &mr__format_default, .memory = g->job->memory, .dir = g->dir, .name = "lab"};
     struct merge_options mo = {.dir = g->dir, .name = "lab", .memory = g->job->memory};
