@@ -7,12 +7,12 @@
 
 #include "cluster/address.h"
 #include "cli/mount/mount_caller.h"
-#include "cli/mount/mount_process.h"
 #include "cluster/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
 #include "cluster/identity.h"
 #include "cli/options.h"
 #include "cli/scope.h"
+#include "daemon/succession.h"
 
 static const char usage[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
@@ -192,13 +192,21 @@ static int check_directory(const char *point)
     return fail(EXIT_FAILED, "cannot mount at %s: it is not a directory", point);
 }
 
+static int run_process(struct mount_args *a, const struct cluster *cluster, struct succession *succession)
+{
+    mount_config_fixed(&a->config, &a->fixed_options);
+    int code = mount_process_run(a, cluster, succession);
+    buf_free(&a->fixed_options);
+    return code;
+}
+
 static int take_over(struct mount_args *a, struct succession *succession)
 {
     struct cluster cluster = {0};
     int code = succession_resume(succession, a, &cluster);
     if (!code) code = find_role(a, &cluster);
     if (code) return code;
-    if (strcmp(succession->word, SUCCESSION_CHECK) != 0) return mount_process_run(a, &cluster, succession);
+    if (strcmp(succession->word, SUCCESSION_CHECK) != 0) return run_process(a, &cluster, succession);
     fputs(SUCCESSION_READY, stdout);
     return EXIT_OK;
 }
@@ -224,7 +232,7 @@ static int mount_cluster(struct mount_args a, struct succession *succession)
     else if (!code && a.dry_run)
         code = check_directory(o->mountpoint);
     else if (!code)
-        code = mount_process_run(&a, &cluster, succession);
+        code = run_process(&a, &cluster, succession);
     free(point);
     return code;
 }

@@ -15,9 +15,10 @@ FOLDERS = {
     "verify": "base util io",
     "backup": "base fs kv util io",
     "cluster": "base raft fs kv util io mount",
+    "daemon": "base raft fs kv util io mount cluster",
     "monitor": "base raft fs kv util io cluster",
     "setup": "base raft fs kv util io mount cluster monitor",
-    "cli": "base raft fs kv cache util io mount mr sim verify backup cluster monitor setup",
+    "cli": "base raft fs kv cache util io mount mr sim verify backup cluster daemon monitor setup",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
@@ -30,7 +31,7 @@ PRIVATE = {
 }
 
 # These folders are collections of modules, each with a public header of its own.
-MODULES = "util cluster monitor setup"
+MODULES = "util cluster daemon monitor setup"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("base/authority.h base/format.h io/authority.h io/library.h kv/enroll.h kv/handover.h kv/path.h kv/status_keys.h "

@@ -1,9 +1,9 @@
-/* mount_upkeep.c - see mount_upkeep.h. */
-#include "cli/mount/mount_upkeep.h"
+/* upkeep.c - see upkeep.h. */
+#include "daemon/upkeep.h"
 
 #include <unistd.h>
 
-#include "cli/mount/mount_succession.h"
+#include "daemon/succession.h"
 #include "cluster/renewal.h"
 #include "io/authority.h"
 

@@ -1,5 +1,5 @@
-/* mount_succession.c - see mount_succession.h. */
-#include "cli/mount/mount_succession.h"
+/* succession.c - see succession.h. */
+#include "daemon/succession.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* mount_process.c - the process that serves one mount. */
-#include "cli/mount/mount_process.h"
+/* process.c - the process that serves one mount. */
+#include "daemon/process.h"
 
 #include <fcntl.h>
 #include <libgen.h>
@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "cluster/identity.h"
-#include "cli/mount/mount_log.h"
+#include "daemon/log.h"
 #include "cluster/mount_record.h"
-#include "cli/mount/mount_upgrade.h"
-#include "cli/mount/mount_upkeep.h"
+#include "daemon/upgrade.h"
+#include "daemon/upkeep.h"
 #include "cluster/machine.h"
 
 #define CLOSE_SESSION_MS    2000
@@ -207,11 +207,8 @@ static void owed(void *arg)
 
 static void create_record(struct process *p, struct mount_record *record, const char *dir)
 {
-    struct buf options = {0};
-    mount_config_fixed(&p->args->config, &options);
-    int err = mount_record_create(record, dir, p->succession->ledger->device, buf_slice(&options));
+    int err = mount_record_create(record, dir, p->succession->ledger->device, buf_slice(&p->args->fixed_options));
     if (err) trace_warn(&p->log.trace, "cannot register the mount in %s: %s", dir, err_text(err));
-    buf_free(&options);
 }
 
 /* Finds the directory made by `up`, also if the mount was given the sockets in it. */

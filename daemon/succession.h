@@ -1,11 +1,11 @@
-/* mount_succession.h - what a mount process tells the process that will take over from it (mount/restart.h).
+/* succession.h - what a mount process tells the process that will take over from it (mount/restart.h).
  *
  * A successor gets the original command line after one of the three words below. Relative paths and the members of the
  * cluster may mean something else by then, so their values come from the environment and from the ledger. */
-#ifndef QFS_CLI_MOUNT_SUCCESSION_H
-#define QFS_CLI_MOUNT_SUCCESSION_H
+#ifndef QFS_DAEMON_SUCCESSION_H
+#define QFS_DAEMON_SUCCESSION_H
 
-#include "cli/mount/mount_process.h"
+#include "daemon/process.h"
 #include "mount/restart.h"
 
 #define SUCCESSION_RESTARTED "--restarted"

@@ -1,6 +1,6 @@
-/* mount_log.h - the log of a mount process: a file, stderr or syslog. */
-#ifndef QFS_CLI_MOUNT_LOG_H
-#define QFS_CLI_MOUNT_LOG_H
+/* log.h - the log of a mount process: a file, stderr or syslog. */
+#ifndef QFS_DAEMON_LOG_H
+#define QFS_DAEMON_LOG_H
 
 #include <limits.h>
 

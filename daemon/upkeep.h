@@ -1,8 +1,8 @@
-/* mount_upkeep.h - keeps a mount able to connect for years: it renews the certificates of the mount and its machine,
+/* upkeep.h - keeps a mount able to connect for years: it renews the certificates of the mount and its machine,
  * and stores the current members in the directory of `init` or `join`, from which the next mount takes its addresses.
  */
-#ifndef QFS_CLI_MOUNT_UPKEEP_H
-#define QFS_CLI_MOUNT_UPKEEP_H
+#ifndef QFS_DAEMON_UPKEEP_H
+#define QFS_DAEMON_UPKEEP_H
 
 #include "cluster/machine.h"
 

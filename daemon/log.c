@@ -1,5 +1,5 @@
-/* mount_log.c - the log of a mount process. */
-#include "cli/mount/mount_log.h"
+/* log.c - the log of a mount process. */
+#include "daemon/log.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
-/* mount_process.h - the process that serves one mount. */
-#ifndef QFS_CLI_MOUNT_PROCESS_H
-#define QFS_CLI_MOUNT_PROCESS_H
+/* process.h - the process that serves one mount. */
+#ifndef QFS_DAEMON_PROCESS_H
+#define QFS_DAEMON_PROCESS_H
 
-#include "cli/cli.h"
-#include "cli/mount/mount_options.h"
+#include "cluster/cluster.h"
+#include "daemon/config.h"
 
 /* The exit code with which a helper reports any failure to mount(8). */
 #define EXIT_MOUNT_FAILURE 32
@@ -13,6 +13,7 @@ struct mount_args {
     bool helper; /* started by mount(8) */
     bool foreground, dry_run, sloppy, verbose, upgrade;
     struct mount_config config;
+    struct buf fixed_options; /* the lines for the record of the mount (cluster/mount_record.h) */
 };
 
 struct succession;
@@ -26,7 +27,7 @@ bool mount_hides(const char *point, const char *path);
  * SIGTERM and SIGINT detach the mount, and the process exits when the last open file is closed. A second signal stops
  * it from waiting for open files. SIGHUP reopens the log file.
  *
- * A successor (mount_succession.h) takes over the existing mount instead. */
+ * A successor (succession.h) takes over the existing mount instead. */
 int mount_process_run(const struct mount_args *args, const struct cluster *cluster, struct succession *succession);
 
 #endif
