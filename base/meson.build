@@ -1,6 +1,8 @@
 base_sources = files(
+  'address.c',
   'authority.c',
   'buf.c',
+  'calendar.c',
   'check.c',
   'crc.c',
   'cursor.c',

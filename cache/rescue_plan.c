@@ -3,14 +3,14 @@
  * A file is saved under its last name, unless a program has removed it. Only the bytes in the chunks are known, so the
  * other parts of an older file become holes. */
 #include "cache/rescue.h"
+#include "base/calendar.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define RUN_BYTES     ((size_t)256 * KIB)
-#define USER_PREFIX   "user."
-#define SECONDS_A_DAY 86400u
+#define RUN_BYTES   ((size_t)256 * KIB)
+#define USER_PREFIX "user."
 
 struct planner {
     struct cache *cache;
@@ -167,30 +167,13 @@ static void claim_path(const struct rescue *rescue, struct item *saved)
     }
 }
 
-static unsigned days_in_year(unsigned year)
-{
-    return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 366 : 365;
-}
-
-static unsigned days_in_month(unsigned year, unsigned month)
-{
-    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    return days[month] + (month == 1 ? days_in_year(year) - 365 : 0);
-}
-
-/* Writes HOST-YYYYMMDDTHHMMSSZ. Pure code cannot call gmtime(3), which may read time zone files. */
+/* Writes HOST-YYYYMMDDTHHMMSSZ. */
 static void name_top(const struct cache *c, char name[FS_NAME_MAX + 1])
 {
     int64_t wall = clock_wall(c->clock);
-    uint64_t seconds = wall > 0 ? (uint64_t)wall / NS_PER_S : 0;
-    unsigned day = (unsigned)(seconds / SECONDS_A_DAY);
-    unsigned second = (unsigned)(seconds % SECONDS_A_DAY);
-    unsigned year = 1970;
-    unsigned month = 0;
-    while (day >= days_in_year(year)) day -= days_in_year(year++);
-    while (day >= days_in_month(year, month)) day -= days_in_month(year, month++);
-    snprintf(name, FS_NAME_MAX + 1, "%s-%04u%02u%02uT%02u%02u%02uZ", c->config.host[0] ? c->config.host : "mount", year,
-             month + 1, day + 1, second / 3600, second / 60 % 60, second % 60);
+    struct utc t = utc_of(wall > 0 ? (uint64_t)wall / NS_PER_S : 0);
+    snprintf(name, FS_NAME_MAX + 1, "%s-%04u%02u%02uT%02u%02u%02uZ", c->config.host[0] ? c->config.host : "mount",
+             t.year, t.month, t.day, t.hour, t.minute, t.second);
     for (char *slash = name; (slash = strchr(slash, '/'));) *slash = '_';
 }
 

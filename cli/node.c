@@ -89,7 +89,7 @@ static const struct command_line command_line = {.name = "node", .usage = usage,
 static uint32_t count_local(const struct cluster *c)
 {
     uint32_t n = 0;
-    for (unsigned i = 0; i < c->n; i++) n += strncmp(c->members[i].addr, "unix:", 5) == 0;
+    for (unsigned i = 0; i < c->n; i++) n += address_is_local(c->members[i].addr);
     return n;
 }
 

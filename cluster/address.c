@@ -32,7 +32,7 @@ const char *address_fault(const char *addr, bool wildcard)
     uint64_t port;
     const char *colon = strrchr(addr, ':');
     if (strlen(addr) >= ADDR_MAX) return "it is too long";
-    if (address_is_local(addr)) return addr[strlen("unix:")] ? NULL : "it names no socket";
+    if (address_is_local(addr)) return address_unix_path(addr)[0] ? NULL : "it names no socket";
     if (!colon || strlen(colon + 1) > 5 || !parse_u64(colon + 1, &port) || port == 0 || port > UINT16_MAX)
         return "it does not end with a port from 1 to 65535";
     snprintf(host, sizeof host, "%.*s", (int)(colon - addr), addr);

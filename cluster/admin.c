@@ -71,41 +71,23 @@ int admin_find_leader(struct admin *j)
     }
 }
 
-struct pending {
-    struct io_loop *loop;
-    struct buf text;
-    int err;
-    bool done;
-};
-
-static void answered(struct kv_admin_call *call, int err, struct slice text)
-{
-    struct pending *p = call->arg;
-    p->err = err;
-    p->done = true;
-    buf_clear(&p->text);
-    if (text.n) buf_append(&p->text, text.p, text.n);
-    io_loop_stop(p->loop);
-}
-
 /* Asks the leader, whoever that is by now. 0, or a negative error with a text in *why. */
 static int ask_leader(struct admin *j, enum kv_admin_what what, uint64_t id, const char *addr, struct buf *why)
 {
-    struct pending p = {.loop = j->loop};
+    int err;
     bool moved;
     char to[ADDR_MAX];
     memcpy(to, j->f.nodes[j->f.leader].member.addr, sizeof to);
     for (;;) {
         uint64_t left = j->deadline > now(j) ? (j->deadline - now(j)) / NS_PER_MS : 0;
-        struct kv_admin_call call = {.what = what, .id = id, .wait_ms = (uint32_t)left, .done = answered, .arg = &p};
+        struct kv_admin_call call = {.what = what, .id = id, .wait_ms = (uint32_t)left};
         memcpy(call.addr, to, sizeof to);
         if (addr) memcpy(call.member_addr, addr, strlen(addr) + 1);
         call.deadline = j->deadline + 2 * NS_PER_S;
-        p.done = false;
-        kv_admin(io_net(j->loop), io_clock(j->loop), &call);
-        while (!p.done) io_loop_run(j->loop);
+        buf_clear(why);
+        err = cli_node_admin(j->loop, &call, why);
         /* Who answers gives a text; without one the connection broke, or there was none. */
-        moved = p.err == QE_NOT_LEADER || (p.err && p.err != QE_FRAME && !p.text.n);
+        moved = err == QE_NOT_LEADER || (err && err != QE_FRAME && !why->n);
         if (!moved || now(j) >= j->deadline) break;
         pause_ms(50);
         if (call.leader && call.leader_addr[0]) {
@@ -116,13 +98,8 @@ static int ask_leader(struct admin *j, enum kv_admin_what what, uint64_t id, con
             memcpy(to, j->f.nodes[j->f.leader].member.addr, sizeof to);
         }
     }
-    buf_clear(why);
-    if (p.text.n)
-        buf_append(why, p.text.p, p.text.n);
-    else
-        buf_append(why, err_text(p.err), strlen(err_text(p.err)));
-    buf_free(&p.text);
-    return moved ? -ETIMEDOUT : p.err; /* then nobody knows what has become of it */
+    if (!why->n) put_bytes(why, slice_str(err_text(err)));
+    return moved ? -ETIMEDOUT : err; /* then nobody knows what has become of it */
 }
 
 /* What has been done, or is so already. */

@@ -11,8 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool address_is_local(const char *addr) { return strncmp(addr, "unix:", strlen("unix:")) == 0; }
-
 static int add_member(struct cluster *c, uint64_t id, const char *addr)
 {
     if (c->n == RAFT_PEERS_MAX || id == 0 || strlen(addr) >= ADDR_MAX || !strchr(addr, ':')) return -EINVAL;
@@ -43,8 +41,9 @@ int cluster_load(const char *dir, struct cluster *out)
         *addr++ = 0;
         addr[strcspn(addr, "\n")] = 0;
         if (!parse_u64(line, &id)) goto out;
-        if (strncmp(addr, "unix:", 5) == 0 && addr[5] != '/')
-            snprintf(full, sizeof full, "unix:%s/%s", out->dir, addr + 5);
+        const char *socket = address_unix_path(addr);
+        if (socket && socket[0] != '/')
+            snprintf(full, sizeof full, "unix:%s/%s", out->dir, socket);
         else
             snprintf(full, sizeof full, "%s", addr);
         if (add_member(out, id, full)) goto out;
@@ -274,36 +273,6 @@ int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, 
         fail(EXIT_FAILED, "this identity is confined to the volume /%s, which must exist", cli_identity_volume());
     if (p.status == -ETIMEDOUT && (!c->polling || kv_client_refusal(c->kv)[0])) cli_print_refusal(c);
     return p.status;
-}
-
-/* ---- status of one node ---- */
-
-struct status_pending {
-    struct io_loop *loop;
-    struct buf *text;
-    int err;
-    bool done;
-};
-
-static void status_answered(struct kv_status_call *call, int err, struct slice text)
-{
-    struct status_pending *p = call->arg;
-    p->err = err;
-    p->done = true;
-    if (!err) buf_append(p->text, text.p, text.n);
-    io_loop_stop(p->loop);
-}
-
-int cli_node_status(struct io_loop *loop, const char *addr, uint64_t timeout_ms, struct buf *text)
-{
-    struct status_pending p = {.loop = loop, .text = text};
-    struct kv_status_call call = {.done = status_answered, .arg = &p};
-    check(strlen(addr) < sizeof call.addr);
-    memcpy(call.addr, addr, strlen(addr) + 1);
-    call.deadline = clock_now(io_clock(loop)) + timeout_ms * NS_PER_MS;
-    kv_status(io_net(loop), io_clock(loop), &call);
-    while (!p.done) io_loop_run(loop);
-    return p.err;
 }
 
 bool status_value(struct slice text, const char *key, char *out, size_t size)

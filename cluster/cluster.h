@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/address.h"
 #include "io/io.h"
 #include "kv/kv.h"
 
@@ -54,7 +55,6 @@ const char *cluster_variable(void); /* $QUORUMFS_CLUSTER, or NULL if it is unset
 int cluster_list(const char *spec, struct cluster *out);
 /* Finds the cluster in $QUORUMFS_CLUSTER, else that of the mount that contains `path` (NULL: the current directory). */
 bool cluster_of_path(const char *path, struct cluster *out);
-bool address_is_local(const char *addr); /* true for a unix socket */
 /* Reads DIR/cluster. 0 or a negative errno. */
 int cluster_load(const char *dir, struct cluster *out);
 
@@ -76,8 +76,12 @@ int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, 
 /* To stderr: why a node would not serve this client, if one has said so. cli_call() does it by itself. */
 void cli_print_refusal(const struct cli_client *c);
 
-/* The text of one node's status (kv_status), or a negative error. */
+/* Requests to one node, which wait for its reply (request.c). Each returns 0 or a negative error, and appends the reply
+ * to the buffer. cli_node_admin() sets the callback of `call`, and also appends the reason for a refusal. */
 int cli_node_status(struct io_loop *loop, const char *addr, uint64_t timeout_ms, struct buf *text);
+int cli_node_enroll(struct io_loop *loop, const char *addr, struct slice request, uint64_t timeout_ms,
+                    struct buf *reply);
+int cli_node_admin(struct io_loop *loop, struct kv_admin_call *call, struct buf *text);
 /* The value behind "key " in such a text; false if there is none. */
 bool status_value(struct slice text, const char *key, char *out, size_t size);
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#define ATTEMPT_NS  (10 * NS_PER_S)
+#define ATTEMPT_MS  10000
 #define ELECTION_MS 200
 #define TARGETS_MAX (2 * RAFT_PEERS_MAX)
 
@@ -16,8 +16,7 @@ struct asking {
         int err;
     } targets[TARGETS_MAX];
     unsigned count;
-    int err;
-    bool done, electing;
+    bool electing;
 };
 
 static void add_target(struct asking *a, const char *addr)
@@ -27,30 +26,19 @@ static void add_target(struct asking *a, const char *addr)
     if (addr[0] && a->count < TARGETS_MAX) snprintf(a->targets[a->count++].addr, ADDR_MAX, "%s", addr);
 }
 
-static void replied(struct kv_status_call *call, int err, struct slice bytes)
-{
-    struct asking *a = call->arg;
-    buf_clear(&a->result->bytes);
-    put_bytes(&a->result->bytes, bytes);
-    a->err = err ? err : kv_enroll_reply_decode(buf_slice(&a->result->bytes), &a->result->reply);
-    a->done = true;
-    io_loop_stop(a->loop);
-}
-
 /* Returns true if the reply is final. */
 static bool ask_one(struct asking *a, struct target *target)
 {
     struct buf request = {0};
     struct clock *clock = io_clock(a->loop);
-    struct kv_status_call call = {.deadline = clock_now(clock) + ATTEMPT_NS, .done = replied, .arg = a};
-    memcpy(call.addr, target->addr, sizeof call.addr);
     if (a->request->kind == KV_ENROLL_JOIN) a->request->seconds = clock_wall(clock) / (int64_t)NS_PER_S;
     kv_enroll_request_encode(a->request, &request);
-    kv_enroll(io_net(a->loop), clock, &call, buf_slice(&request));
-    for (a->done = false; !a->done;) io_loop_run(a->loop);
+    buf_clear(&a->result->bytes);
+    int err = cli_node_enroll(a->loop, target->addr, buf_slice(&request), ATTEMPT_MS, &a->result->bytes);
+    if (!err) err = kv_enroll_reply_decode(buf_slice(&a->result->bytes), &a->result->reply);
     buf_free(&request);
-    if (a->err) {
-        target->err = a->err == QE_FRAME ? -ENOKEY : a->err; /* Earlier releases do not know the request. */
+    if (err) {
+        target->err = err == QE_FRAME ? -ENOKEY : err; /* Earlier releases do not know the request. */
         return false;
     }
     target->err = a->result->reply.status;

@@ -12,6 +12,7 @@ cluster_sources = files(
   'mount_table.c',
   'proc.c',
   'renewal.c',
+  'request.c',
   'token_text.c',
   'util.c',
 )

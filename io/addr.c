@@ -20,43 +20,11 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
+#include "base/address.h"
 
 #define BACKLOG         4096
 #define PEER_TIMEOUT_MS 5000
 #define PATIENT_MS      60000
-
-const char *io__addr_unix(const char *addr)
-{
-    size_t n = strlen(IO_UNIX_PREFIX);
-    return strncmp(addr, IO_UNIX_PREFIX, n) == 0 ? addr + n : NULL;
-}
-
-static bool is_port(const char *s)
-{
-    size_t n = strlen(s);
-    return n >= 1 && n <= 5 && strspn(s, "0123456789") == n && atoi(s) <= UINT16_MAX;
-}
-
-int io__addr_split(const char *addr, char host[256], char port[8])
-{
-    const char *colon = strrchr(addr, ':');
-    if (!colon || !is_port(colon + 1)) return -EINVAL;
-    const char *from = addr, *to = colon;
-    if (*from == '[') {
-        if (to == from + 1 || to[-1] != ']') return -EINVAL;
-        from++;
-        to--;
-    } else if (memchr(from, ':', (size_t)(to - from))) {
-        return -EINVAL; /* an IPv6 address without brackets */
-    }
-    size_t n = (size_t)(to - from);
-    if (n >= 256) return -EINVAL;
-    memcpy(host, from, n);
-    host[n] = '\0';
-    if (strcmp(host, "*") == 0) host[0] = '\0';
-    snprintf(port, 8, "%s", colon + 1);
-    return 0;
-}
 
 #define UNIX_SEND_BYTES (2 * 1024 * 1024)
 
@@ -107,7 +75,7 @@ void io__addr_name(int fd, char *out, size_t n)
     if (getnameinfo((struct sockaddr *)&sa, len, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0)
         return;
-    snprintf(out, n, strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
+    address_format(host, port, out, n);
 }
 
 /* Dialling a free port of our own machine can join a socket with itself (TCP simultaneous open); the port would then be

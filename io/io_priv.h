@@ -7,6 +7,7 @@
 
 #include "io/io.h"
 #include "io/spin.h"
+#include "base/address.h"
 
 /* A thing that lives until its owner closes it or io_loop_free() does. */
 struct io__owned {
@@ -40,7 +41,7 @@ struct io__addresses {
 /* One net_listen() on TCP, which may need several sockets. */
 struct io__endpoint {
     unsigned id; /* 0: none */
-    char host[256], port[8];
+    struct address address;
     struct io__addresses found;
     bool movable; /* the host is this machine's name, but resolves to loopback */
     void (*accept)(void *arg, struct conn *c);
@@ -139,10 +140,6 @@ void io__net_unlisten(struct io__net *n, const struct io__endpoint *e);
 /* Hands a connection to its user. `accept` is NULL for a dialled one. */
 void io__net_established(struct io__conn *c, void (*accept)(void *arg, struct conn *c), void *arg);
 
-#define IO_UNIX_PREFIX "unix:"
-const char *io__addr_unix(const char *addr); /* the path, or NULL where it is no unix address */
-/* Splits "host:port" and "[v6]:port". 0 or -EINVAL. An empty host or "*" is any address: host is then "". */
-int io__addr_split(const char *addr, char host[256], char port[8]);
 void io__addr_patient(int fd);
 void io__addr_tune(int fd, int family);             /* our options, for an accepted one */
 int io__addr_socket(int family);                    /* non-blocking stream socket with our options, or -errno */

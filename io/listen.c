@@ -27,13 +27,13 @@ static bool names_this_machine(const struct io__endpoint *e)
 {
     char own[HOST_NAME_MAX + 1] = "";
     struct io__addresses numeric;
-    io__lookup(e->host, e->port, AI_NUMERICHOST, &numeric);
-    if (numeric.n || strncasecmp(e->host, "localhost", strlen("localhost")) == 0) return false;
+    io__lookup(e->address.host, e->address.port, AI_NUMERICHOST, &numeric);
+    if (numeric.n || strncasecmp(e->address.host, "localhost", strlen("localhost")) == 0) return false;
     for (unsigned i = 0; i < e->found.n; i++) {
         const struct sockaddr_in *a = &e->found.v[i].v4;
         if (a->sin_family == AF_INET && ntohl(a->sin_addr.s_addr) == DEBIAN_HOST_ADDRESS) return true;
     }
-    return gethostname(own, sizeof own - 1) == 0 && strcasecmp(own, e->host) == 0;
+    return gethostname(own, sizeof own - 1) == 0 && strcasecmp(own, e->address.host) == 0;
 }
 
 /* Skips addresses that this machine does not have. Any other failure undoes the whole call. */
@@ -56,22 +56,22 @@ static int bind_all(struct io__net *n, const struct io__endpoint *e, const struc
 static int bind_everywhere(struct io__net *n, const struct io__endpoint *e)
 {
     struct io__addresses any;
-    io__lookup(NULL, e->port, AI_PASSIVE, &any);
+    io__lookup(NULL, e->address.port, AI_PASSIVE, &any);
     int err = bind_all(n, e, &any);
     if (!err)
         trace_info(n->loop->trace,
                    "net: %s is a loopback address on this machine; listening on port %s of all interfaces instead",
-                   e->host, e->port);
+                   e->address.host, e->address.port);
     return err;
 }
 
 int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg)
 {
     struct io__endpoint e = {.id = ++n->endpoints, .accept = accept, .arg = arg};
-    int err = io__addr_split(addr, e.host, e.port);
+    int err = address_parse(addr, &e.address) ? 0 : -EINVAL;
     if (!err) err = io__tls_prepare(n);
     if (err) return err;
-    io__lookup(e.host[0] ? e.host : NULL, e.port, AI_PASSIVE, &e.found);
+    io__lookup(e.address.host[0] ? e.address.host : NULL, e.address.port, AI_PASSIVE, &e.found);
     if (e.found.n == 0) return QE_HOST;
     if (!io__all_loopback(&e.found)) return bind_all(n, &e, &e.found);
     e.movable = names_this_machine(&e);
@@ -83,7 +83,7 @@ int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg
         trace_warn(n->loop->trace,
                    "net: %s is a loopback address on this machine; other machines cannot connect unless "
                    "this process has a remote peer or listens on *:%s",
-                   e.host, e.port);
+                   e.address.host, e.address.port);
     return 0;
 }
 
@@ -96,10 +96,12 @@ void io__listen_remote_peer(struct io__net *n, const char *peer)
         io__net_unlisten(n, &e);
         if (bind_everywhere(n, &e) == 0) return;
         int err = bind_all(n, &e, &e.found);
-        if (err) trace_error(n->loop->trace, "net: cannot listen on %s:%s: %s", e.host, e.port, err_text(err));
+        if (err)
+            trace_error(n->loop->trace, "net: cannot listen on %s:%s: %s", e.address.host, e.address.port,
+                        err_text(err));
     }
     trace_warn(n->loop->trace,
                "net: this process listens only on loopback (%s:%s), where its remote peer %s cannot reach it; use "
                "--listen '*:%s'",
-               e.host, e.port, peer, e.port);
+               e.address.host, e.address.port, peer, e.address.port);
 }

@@ -14,6 +14,7 @@
 
 #include "io/io_priv.h"
 #include "io/local.h"
+#include "base/address.h"
 
 #define ACCEPT_BURST   64
 #define ACCEPT_REST_NS (50 * NS_PER_MS)
@@ -147,7 +148,7 @@ void io__net_unlisten(struct io__net *n, const struct io__endpoint *e)
 static int op_listen(struct net *base, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg)
 {
     struct io__net *n = of(base);
-    const char *path = io__addr_unix(addr);
+    const char *path = address_unix_path(addr);
     if (!path) return io__listen_tcp(n, addr, accept, arg);
     int fd = io__addr_listen_unix(path);
     return fd < 0 ? fd : listen_on(n, fd, path, &(struct io__endpoint){.accept = accept, .arg = arg});
@@ -168,7 +169,7 @@ static void on_writable(uv_poll_t *p, int status, int events)
         io__conn_unpoll(c); /* then the next address */
         return;
     }
-    if (!io__addr_unix(c->addr) && c->net->tls.path)
+    if (!address_unix_path(c->addr) && c->net->tls.path)
         io__tls_start(c, NULL, NULL);
     else
         io__net_established(c, NULL, NULL);
@@ -182,7 +183,7 @@ static int connect_to(struct io__conn *c, const union io__address *ai)
     if (ai)
         err = connect(fd, &ai->any, sizeof(*ai)) < 0 ? -errno : 0;
     else
-        err = io__addr_connect_unix(fd, io__addr_unix(c->addr));
+        err = io__addr_connect_unix(fd, address_unix_path(c->addr));
     if (err && err != -EINPROGRESS) {
         close(fd);
         return err;
@@ -204,7 +205,7 @@ static bool retry_later(struct io__conn *c)
 
 void io__conn_dial(struct io__conn *c)
 {
-    if (io__addr_unix(c->addr)) {
+    if (address_unix_path(c->addr)) {
         if (!c->err || c->err == -EAGAIN) {
             c->err = connect_to(c, NULL);
             if (c->err == 0 || retry_later(c)) return;
@@ -233,7 +234,7 @@ static struct conn *op_dial(struct net *base, const char *addr, const struct con
     if (n->loop->closing) {
         c->base.cb = NULL; /* nobody is left to hear of it */
         io__conn_fail(c, QE_STOPPED);
-    } else if (io__addr_unix(addr)) {
+    } else if (address_unix_path(addr)) {
         io__conn_dial(c);
     } else {
         int err = io__tls_prepare(n);

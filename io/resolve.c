@@ -25,7 +25,7 @@ struct io__name {
 };
 
 struct lookup {
-    char host[256], port[8];
+    struct address address;
     int fd;
 };
 
@@ -51,7 +51,7 @@ static void *run_lookup(void *arg)
     struct lookup job = *(struct lookup *)arg;
     struct io__addresses found;
     free(arg);
-    io__lookup(job.host, job.port, 0, &found);
+    io__lookup(job.address.host, job.address.port, 0, &found);
     send(job.fd, &found, sizeof found, MSG_NOSIGNAL);
     close(job.fd);
     return NULL;
@@ -136,8 +136,8 @@ int io__resolve(struct io__conn *c)
 {
     struct lookup what = {0};
     struct io__addresses numeric;
-    if (io__addr_split(c->addr, what.host, what.port) < 0 || !what.host[0]) return -EINVAL;
-    io__lookup(what.host, what.port, AI_NUMERICHOST, &numeric);
+    if (!address_parse(c->addr, &what.address) || !what.address.host[0]) return -EINVAL;
+    io__lookup(what.address.host, what.address.port, AI_NUMERICHOST, &numeric);
     if (numeric.n == 0) return resolve_name(c, &what);
     dial(c, &numeric, 0);
     return 0;

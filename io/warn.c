@@ -1,6 +1,7 @@
 /* warn.c - logs why connections fail. Peers retry continually and anybody can connect, so each combination of peer and
  * error is logged once a minute, and the number of combinations is bounded. */
 #include "io/io_priv.h"
+#include "base/address.h"
 
 #define REPEAT_NS (60 * NS_PER_S)
 
@@ -23,16 +24,17 @@ static bool worth_logging(const struct io__conn *c, int err)
     if (!err || err == QE_STOPPED) return false;
     if (c->state == IO_CONN_OPEN) return err == QE_FRAME || err == QE_TLS || identity_error(err);
     if (!c->addr) return err != -ECONNRESET; /* port probes connect and close */
-    return !io__addr_unix(c->addr) || err == -EACCES;
+    return !address_unix_path(c->addr) || err == -EACCES;
 }
 
 void io__warn_failed(const struct io__conn *c, int err)
 {
     if (!worth_logging(c, err)) return;
     const char *peer = c->addr ? c->addr : c->base.peer, *name = c->base.identity.name;
-    const char *port = c->addr ? NULL : strrchr(peer, ':'); /* a client's port changes with every attempt */
+    struct slice host =
+        c->addr ? slice_str(peer) : address_host_part(peer); /* a client's port changes with every attempt */
     /* Identities that share a host are reported separately. */
-    uint64_t who = hash64(hash64(0, name, strlen(name)), peer, port ? (size_t)(port - peer) : strlen(peer));
+    uint64_t who = hash64(hash64(0, name, strlen(name)), host.p, host.n);
     if (!io__warn_due(c->net, slice_of(&who, sizeof who), err)) return;
     trace_warn(c->net->loop->trace, "net: %s %s%s%s: %s", c->addr ? "cannot connect to" : "closed the connection from",
                name, name[0] ? " at " : "", peer, err_text(err));

@@ -26,22 +26,13 @@ struct http {
 
 /* ---- listening ---- */
 
-/* Returns the port, or NULL if the address is malformed. */
-static const char *split_address(const char *addr, char host[NI_MAXHOST])
+static bool split_address(const char *addr, struct address *out)
 {
-    uint64_t port;
-    const char *colon = strrchr(addr, ':');
-    if (!colon || !parse_u64(colon + 1, &port) || port == 0 || port > UINT16_MAX) return NULL;
-    int bracketed = addr[0] == '[' && colon[-1] == ']';
-    int length = snprintf(host, NI_MAXHOST, "%.*s", (int)(colon - addr) - 2 * bracketed, addr + bracketed);
-    return length > 0 && length < NI_MAXHOST && (bracketed || !strchr(host, ':')) ? colon + 1 : NULL;
+    return address_parse(addr, out) && address_host_part(addr).n && addr[1] != ']' &&
+           strspn(out->port, "0") < strlen(out->port);
 }
 
-bool http_address_valid(const char *addr)
-{
-    char host[NI_MAXHOST];
-    return split_address(addr, host) != NULL;
-}
+bool http_address_valid(const char *addr) { return split_address(addr, &(struct address){0}); }
 
 static int listen_on(const struct addrinfo *a)
 {
@@ -75,15 +66,14 @@ static int listen_on_host(const char *host, const char *port, const char **why)
 /* "*" means all addresses of both families, or only those of IPv4 on a machine without IPv6. */
 static int open_listener(const char *addr, const char **why)
 {
-    char host[NI_MAXHOST];
-    const char *port = split_address(addr, host);
-    if (!port) {
+    struct address a;
+    if (!split_address(addr, &a)) {
         *why = gai_strerror(EAI_NONAME);
         return -1;
     }
-    if (strcmp(host, "*") != 0) return listen_on_host(host, port, why);
-    int fd = listen_on_host("::", port, why);
-    return fd == -EAFNOSUPPORT || fd == -EADDRNOTAVAIL ? listen_on_host("0.0.0.0", port, why) : fd;
+    if (a.host[0]) return listen_on_host(a.host, a.port, why);
+    int fd = listen_on_host("::", a.port, why);
+    return fd == -EAFNOSUPPORT || fd == -EADDRNOTAVAIL ? listen_on_host("0.0.0.0", a.port, why) : fd;
 }
 
 /* ---- requests ---- */

@@ -50,14 +50,12 @@ bool host_peers(const struct machine *m, char out[HOST_PEERS_BYTES])
     return used > 0;
 }
 
-int host_ask_node(const struct machine *m)
+int host_ask_node(struct io_loop *loop, const struct machine *m)
 {
     struct buf status = {0};
     char text[32];
     uint64_t id = 0;
-    struct io_loop *loop = io_loop_new();
     int err = cli_node_status(loop, m->node.addr, ASK_MS, &status);
-    io_loop_free(loop);
     if (!err &&
         !(status_value(buf_slice(&status), STATUS_ID, text, sizeof text) && parse_u64(text, &id) && id == m->node.id))
         err = -EADDRINUSE;

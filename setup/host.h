@@ -42,7 +42,7 @@ struct machine_path host_mount_point(const struct machine *m);
 /* Formats the addresses of all members except this machine's node, or returns false if there are none. */
 bool host_peers(const struct machine *m, char out[HOST_PEERS_BYTES]);
 /* Returns 0 if the machine's node replies at its address, or an error. */
-int host_ask_node(const struct machine *m);
+int host_ask_node(struct io_loop *loop, const struct machine *m);
 /* Prints why the node does not reply. `log` says where to read more. */
 int host_node_silent(const struct machine *m, int err, const char *log);
 

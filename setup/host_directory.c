@@ -2,7 +2,6 @@
  * with one data directory. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -12,10 +11,10 @@
 #include "setup/setup.h"
 #include "setup/up.h"
 #include "mount/mount.h"
+#include "setup/starter.h"
 
-#define NODE_STOP_MS  10000
-#define POLL_MS       50
-#define ARGUMENTS_MAX 20
+#define NODE_STOP_MS 10000
+#define POLL_MS      50
 
 static struct machine_path node_path(const struct machine *m, const char *prefix, const char *suffix)
 {
@@ -50,60 +49,35 @@ static int place_data(struct machine *m)
                                                                          : fail(EXIT_FAILED, "the path is too long");
 }
 
-static pid_t spawn_node(const struct machine *m, const char *http, const char *log)
-{
-    char id[24], members[HOST_PEERS_BYTES];
-    struct machine_path tls = machine_path(m->dir, MACHINE_TLS), identity = machine_identity(m->dir, ROLE_NODE);
-    bool joins = !m->founder && host_peers(m, members);
-    snprintf(id, sizeof id, "%" PRIu64, m->node.id);
-    if (!joins) snprintf(members, sizeof members, "%s=%s", id, m->node.addr);
-    struct machine_path data = node_path(m, "", ""); /* not m->data, so that the directory can be moved */
-    const char *argv[ARGUMENTS_MAX] = {self_path(),
-                                       "node",
-                                       "--id",
-                                       id,
-                                       "--data",
-                                       data.text,
-                                       "--listen",
-                                       m->listen,
-                                       "--identity",
-                                       identity.text,
-                                       "--ca",
-                                       tls.text,
-                                       joins ? "--join" : "--cluster",
-                                       members};
-    size_t n = 0;
-    while (argv[n]) n++;
-    if (m->founder && m->stage == STAGE_ENROLLED) argv[n++] = "--new";
-    if (http) argv[n++] = "--http";
-    argv[n] = http;
-    return up_start_process(argv, log);
-}
-
 static int stop_node(const struct machine *m)
 {
     if (!m->node.id || pidfile_stop(node_path(m, "", "/lock").text, NODE_STOP_MS)) return EXIT_OK;
     return fail(EXIT_FAILED, "node %" PRIu64 " does not stop", m->node.id);
 }
 
-/* A node that was killed a moment ago may still hold its lock, so the lock is checked in every round. */
 static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
 {
-    struct machine_path log = node_path(m, "log/", ".log");
+    char members[HOST_PEERS_BYTES];
+    struct machine_path tls = machine_path(m->dir, MACHINE_TLS), identity = machine_identity(m->dir, ROLE_NODE);
+    struct starter s = {.dir = m->dir,
+                        .id = m->node.id,
+                        .listen = m->listen,
+                        .members = members,
+                        .joins = !m->founder && host_peers(m, members),
+                        .forms = m->founder && m->stage == STAGE_ENROLLED,
+                        .identity = identity.text,
+                        .ca = tls.text,
+                        .http = http};
+    if (!s.joins) snprintf(members, sizeof members, "%" PRIu64 "=%s", m->node.id, m->node.addr);
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
-    pid_t child = 0;
+    struct io_loop *loop = io_loop_new();
     for (time_t end = time(NULL) + (time_t)(wait_ms / 1000); !code; pause_ms(POLL_MS)) {
-        if (!child && !pidfile_holder(node_path(m, "", "/lock").text)) child = spawn_node(m, http, log.text);
-        if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
-        int err = host_ask_node(m);
+        code = starter_poll(loop, &s);
+        int err = code ? 0 : host_ask_node(loop, m);
         if (!err) break;
-        if (child && waitpid(child, NULL, WNOHANG) == child) {
-            code = fail(EXIT_FAILED, "node %" PRIu64 " exited during start-up; %s ends with:", m->node.id, log.text);
-            up_print_tail(log.text);
-        } else if (time(NULL) > end) {
-            code = host_node_silent(m, err, log.text);
-        }
+        if (time(NULL) > end) code = host_node_silent(m, err, starter_log(m->dir, m->node.id).text);
     }
+    io_loop_free(loop);
     return code;
 }
 

@@ -155,11 +155,13 @@ static int start_node(const struct machine *m, bool restart)
     int code = m->stage == STAGE_DONE ? EXIT_OK : configure_node(m);
     if (!code) code = systemctl("enable", UNIT);
     if (!code) code = systemctl(restart ? "restart" : "start", UNIT);
+    struct io_loop *loop = io_loop_new();
     for (time_t end = time(NULL) + HOST_START_MS / 1000; !code; pause_ms(POLL_MS)) {
-        int err = host_ask_node(m);
+        int err = host_ask_node(loop, m);
         if (!err) break;
         if (time(NULL) > end) code = host_node_silent(m, err, "`journalctl -u quorumfs`");
     }
+    io_loop_free(loop);
     return code;
 }
 

@@ -7,6 +7,7 @@ setup_sources = files(
   'leave.c',
   'membership.c',
   'setup.c',
+  'starter.c',
   'up.c',
 )
 setup_deps = [monitor_dep, mount_dep]

@@ -15,6 +15,10 @@
 #include "setup/setup.h"
 #include "kv/status_keys.h"
 #include "mount/mount.h"
+#include "base/format.h"
+#include "cluster/files.h"
+#include "setup/starter.h"
+#include "util/file.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -38,21 +42,18 @@ static void new_path(const char *dir, char path[4200]) { snprintf(path, 4200, "%
 
 static int write_cluster(const char *dir, uint64_t nodes)
 {
-    char path[4200], temp[4300];
+    char path[4200];
     new_path(dir, path);
     int new = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     if (new < 0) return fail(EXIT_FAILED, "cannot write %s: %s", path, err_text(-errno));
     close(new);
     snprintf(path, sizeof path, "%s/cluster", dir);
-    snprintf(temp, sizeof temp, "%s.new", path);
-    FILE *f = fopen(temp, "we");
-    if (!f) return fail(EXIT_FAILED, "cannot write %s: %s", temp, err_text(-errno));
-    fprintf(f, "quorumfs cluster 1\n");
-    for (uint64_t i = 1; i <= nodes; i++)
-        fprintf(f, "%llu unix:n%llu.sock\n", (unsigned long long)i, (unsigned long long)i);
-    bool bad = fflush(f) || fsync(fileno(f));
-    if (fclose(f) || bad || rename(temp, path)) return fail(EXIT_FAILED, "cannot write %s: %s", path, err_text(-errno));
-    return 0;
+    struct buf text = {0};
+    buf_printf(&text, "quorumfs cluster 1\n");
+    for (unsigned long long i = 1; i <= nodes; i++) buf_printf(&text, "%llu unix:n%llu.sock\n", i, i);
+    int code = files_write(path, buf_slice(&text), 0644);
+    buf_free(&text);
+    return code;
 }
 
 int up_lock(const char *dir)
@@ -111,106 +112,56 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
     return 0;
 }
 
-pid_t up_start_process(const char *const *argv, const char *log)
-{
-    pid_t pid = fork();
-    if (pid) return pid;
-    setsid();
-    int null = open("/dev/null", O_RDONLY | O_CLOEXEC),
-        out = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-    if (null < 0 || out < 0 || chdir("/")) _exit(EXIT_FAILED);
-    dup2(null, 0);
-    dup2(out, 1);
-    dup2(out, 2);
-    close_range(3, ~0u, 0); /* one may be a lock, as of flock(1), of whoever called us */
-    execv(argv[0], (char *const *)argv);
-    _exit(127);
-}
+/* The nodes of the directory. Their starters run on the client's loop. */
+struct nodes {
+    const struct cluster *cluster;
+    struct cli_client client;
+    struct starter starters[RAFT_PEERS_MAX];
+    struct buf members;
+};
 
-static pid_t start_node(const char *dir, const struct cluster *cluster, unsigned i, bool first)
-{
-    char id[24], data[4200], log[4200], members[RAFT_PEERS_MAX * (ADDR_MAX + 24)];
-    size_t n = 0;
-    for (unsigned k = 0; k < cluster->n; k++)
-        n += (size_t)snprintf(members + n, sizeof members - n, "%s%llu=%s", k ? "," : "",
-                              (unsigned long long)cluster->members[k].id, cluster->members[k].addr);
-    snprintf(id, sizeof id, "%llu", (unsigned long long)cluster->members[i].id);
-    snprintf(data, sizeof data, "%s/n%s", dir, id);
-    snprintf(log, sizeof log, "%s/log/n%s.log", dir, id);
-    const char *argv[] = {self_path(), "node",  "--id", id, "--data", data, "--listen", cluster->members[i].addr,
-                          "--cluster", members, first ? "--new" : NULL, NULL};
-    return up_start_process(argv, log);
-}
-
-/* Starts the nodes that neither run nor were started by us before. */
-static int start_missing(const char *dir, const struct cluster *cluster, pid_t *started)
+static void nodes_open(struct nodes *n, const struct cluster *cluster)
 {
     char path[4200];
-    new_path(dir, path);
-    bool first = access(path, F_OK) == 0;
-    for (unsigned i = 0; i < cluster->n; i++) {
-        snprintf(path, sizeof path, "%s/n%llu/lock", dir, (unsigned long long)cluster->members[i].id);
-        if (started[i] > 0 || pidfile_holder(path)) continue;
-        started[i] = start_node(dir, cluster, i, first);
-        if (started[i] < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
-    }
-    return 0;
+    *n = (struct nodes){.cluster = cluster};
+    cli_client_open(&n->client, cluster, "up");
+    n->client.polling = true;
+    new_path(cluster->dir, path);
+    for (unsigned i = 0; i < cluster->n; i++)
+        buf_printf(&n->members, "%s%llu=%s", i ? "," : "", (unsigned long long)cluster->members[i].id, cluster->members[i].addr);
+    for (unsigned i = 0; i < cluster->n; i++)
+        n->starters[i] = (struct starter){.dir = cluster->dir, .id = cluster->members[i].id, .listen = cluster->members[i].addr,
+                                          .members = (char *)n->members.p, .forms = access(path, F_OK) == 0};
 }
 
-void up_print_tail(const char *log)
+static int start_missing(struct nodes *n)
 {
-    FILE *f = fopen(log, "re");
-    char text[2048];
-    if (!f) return;
-    if (fseek(f, -(long)(sizeof text - 1), SEEK_END)) rewind(f);
-    size_t n = fread(text, 1, sizeof text - 1, f);
-    text[n] = 0;
-    char *from = text; /* the last few lines */
-    int lines = 0;
-    for (char *p = text + n; p > text; p--)
-        if (p[-1] == '\n' && ++lines == 7) {
-            from = p;
-            break;
-        }
-    fputs(from, stderr);
-    fclose(f);
-}
-
-/* True, with the end of its log on stderr, if this process of ours has ended. */
-static bool has_ended(const char *dir, const struct cluster *cluster, unsigned i, pid_t pid)
-{
-    int status;
-    char log[4200];
-    if (pid <= 0 || waitpid(pid, &status, WNOHANG) != pid) return false;
-    snprintf(log, sizeof log, "%s/log/n%llu.log", dir, (unsigned long long)cluster->members[i].id);
-    fail(EXIT_FAILED, "node %llu exited during start-up; %s ends with:", (unsigned long long)cluster->members[i].id,
-         log);
-    up_print_tail(log);
-    return true;
+    int code = EXIT_OK;
+    for (unsigned i = 0; !code && i < n->cluster->n; i++) code = starter_poll(n->client.loop, &n->starters[i]);
+    return code;
 }
 
 /* The cluster works; do the other nodes, too? Each that we started has to; one that ran before and is silent (frozen, or
  * its disk hangs) is only told of. */
-static int wait_for_nodes(const char *dir, const struct cluster *cluster, pid_t *started)
+static int wait_for_nodes(struct nodes *n)
 {
-    struct io_loop *loop = io_loop_new();
+    const struct cluster *cluster = n->cluster;
     int code = EXIT_OK;
+    for (unsigned i = 0; i < cluster->n; i++) n->starters[i].forms = false;
     for (unsigned i = 0; i < cluster->n && !code; i++) {
         struct buf text = {0};
         bool answers = false;
-        for (int tries = 0; !code && tries < (started[i] > 0 ? 200 : 3); tries++) {
-            answers = cli_node_status(loop, cluster->members[i].addr, 1000, &text) == 0;
+        for (int tries = 0; !code && tries < (n->starters[i].started ? 200 : 3); tries++) {
+            answers = cli_node_status(n->client.loop, cluster->members[i].addr, 1000, &text) == 0;
             if (answers) break;
-            if (has_ended(dir, cluster, i, started[i])) code = EXIT_FAILED;
-            else code = start_missing(dir, cluster, started); /* one that was dying when we looked */
+            code = start_missing(n);
             pause_ms(50);
         }
         if (!code && !answers)
             fail(EXIT_FAILED, "node %llu runs but does not answer; its log is in %s/log",
-                 (unsigned long long)cluster->members[i].id, dir);
+                 (unsigned long long)cluster->members[i].id, cluster->dir);
         buf_free(&text);
     }
-    io_loop_free(loop);
     return code;
 }
 
@@ -249,25 +200,20 @@ static int tell_unserved(const char *dir, const struct cluster *cluster, uint64_
 
 /* Waits until the cluster has a leader that answers; fails early when a process that we started has ended. A node that
  * was killed a moment ago may hold its lock until its last write is through, so more may be missing than at first. */
-static int wait_for_leader(const char *dir, const struct cluster *cluster, pid_t *started, uint64_t wait_ms)
+static int wait_for_leader(struct nodes *n, uint64_t wait_ms)
 {
-    struct cli_client c;
-    cli_client_open(&c, cluster, "up");
-    c.polling = true;
-    struct clock *clock = io_clock(c.loop);
+    struct clock *clock = io_clock(n->client.loop);
     uint64_t end = clock_now(clock) + wait_ms * NS_PER_MS;
-    int code = EXIT_UNREACHABLE, err = 0;
-    do {
+    int code = start_missing(n);
+    while (!code) {
         struct kv_op op = {.code = KV_GETATTR, .ino = FS_ROOT_INO};
-        err = cli_call(&c, &op, 500, NULL, NULL);
-        if (err >= 0) code = EXIT_OK;
-        else if (err != -ETIMEDOUT) pause_ms(50);
-        for (unsigned i = 0; i < cluster->n && code == EXIT_UNREACHABLE; i++)
-            if (has_ended(dir, cluster, i, started[i])) code = EXIT_FAILED;
-        if (code == EXIT_UNREACHABLE && start_missing(dir, cluster, started)) code = EXIT_FAILED;
-    } while (code == EXIT_UNREACHABLE && clock_now(clock) < end);
-    cli_client_close(&c);
-    return code == EXIT_UNREACHABLE ? tell_unserved(dir, cluster, wait_ms, err) : code;
+        int err = cli_call(&n->client, &op, 500, NULL, NULL);
+        if (err >= 0) break;
+        if (err != -ETIMEDOUT) pause_ms(50);
+        code = start_missing(n);
+        if (!code && clock_now(clock) >= end) code = tell_unserved(n->cluster->dir, n->cluster, wait_ms, err);
+    }
+    return code;
 }
 
 /* A new cluster's top directory is root's, and mounts heed access rights: without this, who runs `up` as an ordinary user
@@ -331,10 +277,8 @@ static int now_formed(const char *dir)
     char path[4200];
     new_path(dir, path);
     if (unlink(path)) return errno == ENOENT ? EXIT_OK : fail(EXIT_FAILED, "cannot remove %s: %s", path, err_text(-errno));
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool bad = fd < 0 || fsync(fd);
-    if (fd >= 0) close(fd);
-    return bad ? fail(EXIT_FAILED, "cannot sync %s: %s", dir, err_text(-errno)) : EXIT_OK;
+    int err = file_sync_directory(dir);
+    return err ? fail(EXIT_FAILED, "cannot sync %s: %s", dir, err_text(err)) : EXIT_OK;
 }
 
 /* Replaces a running HTTP process, whose address may be another one. */
@@ -362,21 +306,23 @@ int up_run(const struct up_args *args)
     struct up_args a = *args;
     struct cluster cluster;
     char dir[4096];
-    pid_t started[RAFT_PEERS_MAX] = {0};
+    struct nodes nodes;
     if (machine_exists(a.dir)) return up_machine(&a);
     int lock = -1, code = prepare(&a, dir, &lock, &cluster);
     if (!code && a.http) code = start_http(a.http, &cluster);
     if (code) return code;
-    code = start_missing(dir, &cluster, started);
-    if (!code) code = wait_for_leader(dir, &cluster, started, a.wait_ms);
+    nodes_open(&nodes, &cluster);
+    code = wait_for_leader(&nodes, a.wait_ms);
     if (!code) code = now_formed(dir);
-    if (!code) code = wait_for_nodes(dir, &cluster, started);
+    if (!code) code = wait_for_nodes(&nodes);
+    cli_client_close(&nodes.client);
+    buf_free(&nodes.members);
     if (!code && geteuid() != 0) up_own_root(&cluster);
     if (!code && !a.no_mount) code = up_start_mount(dir, machine_path(dir, "mnt").text, &(struct up_mount){a.writeback, .wait_ms = a.wait_ms});
     close(lock);
     if (code) return code;
     unsigned now = 0;
-    for (unsigned i = 0; i < cluster.n; i++) now += started[i] > 0;
+    for (unsigned i = 0; i < cluster.n; i++) now += nodes.starters[i].started;
     printf("%u nodes are running (%u of them started now)", cluster.n, now);
     if (!a.no_mount) printf("; mounted at %s/mnt", dir);
     if (a.http) printf("; status page at http://%s/", a.http);

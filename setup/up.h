@@ -40,9 +40,6 @@ struct up_mount {
 };
 /* Mounts the cluster of `dir` unless its mount is running. Returns an exit code. */
 int up_start_mount(const char *dir, const char *point, const struct up_mount *options);
-/* Starts a background process with its output in `log`. Returns its pid, or -1 with errno set. */
-pid_t up_start_process(const char *const *argv, const char *log);
-void up_print_tail(const char *log);
 /* Makes the calling user the owner of a new cluster's root directory. */
 void up_own_root(const struct cluster *cluster);
 

@@ -48,15 +48,19 @@ static void abandon(struct target *t, int code, const char *reason)
     snprintf(t->error, sizeof t->error, "%s", reason);
 }
 
-static void started(struct kv_admin_call *call, int err, struct slice reply)
+static void request_pass(struct target *t, uint64_t rate)
 {
-    struct target *t = call->arg;
-    char text[sizeof t->error] = "";
-    if (reply.n) memcpy(text, reply.p, min_u64(reply.n, sizeof text - 1));
-    t->running = !err && parse_u64(text, &t->pass);
+    struct buf reply = {0};
+    struct kv_admin_call call = {
+        .what = KV_ADMIN_SCRUB, .id = rate, .deadline = (now_ms(t->loop) + ASK_MS) * NS_PER_MS};
+    memcpy(call.addr, t->node->member.addr, sizeof call.addr);
+    int err = cli_node_admin(t->loop, &call, &reply);
+    bool replied = reply.n > 0;
+    put_u8(&reply, 0);
+    t->running = !err && parse_u64((char *)reply.p, &t->pass);
     t->active_ms = now_ms(t->loop);
-    if (!t->running) abandon(t, reply.n ? EXIT_FAILED : EXIT_UNREACHABLE, reply.n ? text : err_text(err));
-    io_loop_stop(t->loop);
+    if (!t->running) abandon(t, replied ? EXIT_FAILED : EXIT_UNREACHABLE, replied ? (char *)reply.p : err_text(err));
+    buf_free(&reply);
 }
 
 static void start(struct target *t, uint64_t rate)
@@ -68,11 +72,7 @@ static void start(struct target *t, uint64_t rate)
     } else if (facts_is(t->node, STATUS_SCRUB_STATE, "-")) {
         abandon(t, EXIT_FAILED, "the node's version cannot scrub; upgrade it");
     } else {
-        struct kv_admin_call call = {.what = KV_ADMIN_SCRUB, .id = rate, .done = started, .arg = t};
-        call.deadline = (now_ms(t->loop) + ASK_MS) * NS_PER_MS;
-        memcpy(call.addr, t->node->member.addr, sizeof call.addr);
-        kv_admin(io_net(t->loop), io_clock(t->loop), &call);
-        io_loop_run(t->loop);
+        request_pass(t, rate);
     }
 }
 

@@ -11,6 +11,7 @@
  * although pings are answered, a new connection repeats it - but not while parts of large frames come or go, which over a
  * slow link takes long. */
 #include "kv/client/client.h"
+#include "base/address.h"
 
 #include <stdio.h>
 
@@ -430,7 +431,7 @@ void kv__link_init(struct kv_client *c)
 
 enum format_level kv_client_level(const struct kv_client *c) { return level_max(c->protocol.level, LEVEL_0_1); }
 
-bool kv_client_is_local(const struct kv_client *c) { return strncmp(c->target, "unix:", strlen("unix:")) == 0; }
+bool kv_client_is_local(const struct kv_client *c) { return address_is_local(c->target); }
 
 bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }
 

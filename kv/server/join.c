@@ -9,6 +9,7 @@
 #include "kv/server/enroll.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/joined.h"
+#include "base/address.h"
 
 #define POLL_NS         (20 * NS_PER_MS)
 #define CONNECTIONS_MAX 64
@@ -94,11 +95,10 @@ static void await_record(struct timer *t)
 /* Completes an address that has no host with the one that the request came from. */
 static void complete_address(struct join *j)
 {
-    char port[ADDR_MAX], *addr = j->request.member.addr;
-    const char *colon = strrchr(j->conn->peer, ':');
-    if (addr[0] != ':' || !colon) return;
-    memcpy(port, addr, sizeof port);
-    snprintf(addr, ADDR_MAX, "%.*s%.6s", (int)(colon - j->conn->peer), j->conn->peer, port);
+    struct address wanted, peer;
+    char *addr = j->request.member.addr;
+    if (addr[0] == ':' && address_parse(addr, &wanted) && address_parse(j->conn->peer, &peer))
+        address_format(peer.host, wanted.port, addr, ADDR_MAX);
 }
 
 /* Refuses a node that could not be added, before its token is spent. Sets machine->node to the lowest possible id. */

@@ -10,6 +10,7 @@
  * A checkpoint's first block is ours if it begins with "QFSM": u32 magic, u32 version 1, u64 index of the CONFIG
  * entry, then its contents (members.c). One without it was written before there was any change. */
 #include "raft/node/node_priv.h"
+#include "base/address.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -37,16 +38,11 @@ const char *node__own_addr(const struct node *n)
     return listed ? listed : at >= 0 && ms->m[at].addr[0] ? ms->m[at].addr : n->cfg.addr;
 }
 
-static bool every_address(const char *addr)
-{
-    return addr[0] == ':' || strncmp(addr, "*:", 2) == 0 || strncmp(addr, "0.0.0.0:", 8) == 0 || strncmp(addr, "[::]:", 5) == 0;
-}
-
 /* For a peer that cannot dial the one it knows. "": the node listens at all addresses of its machine, and knows none. */
 const char *node__hello_addr(const struct node *n)
 {
     const char *own = node__own_addr(n);
-    return every_address(own) ? "" : own;
+    return address_is_wildcard(own) ? "" : own;
 }
 
 /* With the address in use. */

@@ -1,5 +1,6 @@
 /* relay_chain.c - the leader's side of relaying: which followers form the chain, and what each of them holds. */
 #include "raft/node/node_priv.h"
+#include "base/address.h"
 
 #define WINDOW_BYTES    (8ULL * MIB) /* of transfers that are in progress */
 #define ROUND_TRIPS_MIN 3u
@@ -13,11 +14,7 @@ struct chain {
 };
 
 /* Compares two addresses of the form HOST:PORT. All unix sockets have the host "unix". */
-static bool same_host(const char *a, const char *b)
-{
-    const char *end_a = strrchr(a, ':'), *end_b = strrchr(b, ':');
-    return end_a && end_b && end_a - a == end_b - b && memcmp(a, b, (size_t)(end_a - a)) == 0;
-}
+static bool same_host(const char *a, const char *b) { return slice_eq(address_host_part(a), address_host_part(b)); }
 
 static uint64_t held_bytes(const struct relay *r, const struct peer *p)
 {

@@ -56,9 +56,9 @@ static void list(const char *text)
 
 static void address(const char *text)
 {
-    char host[256], port[8];
-    if (io__addr_split(text, host, port)) return;
-    check(strlen(host) <= strlen(text) && port[0] && strlen(port) <= 5);
+    struct address a;
+    if (!address_parse(text, &a)) return;
+    check(strlen(a.host) <= strlen(text) && a.port[0] && strlen(a.port) <= 5);
 }
 
 /* What is read is not less than its digits say: nothing wrapped around. */
