@@ -13,6 +13,7 @@ agree
 mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
 listing "$M" | diff "$D/listing" - || die "it is not what was there"
 [ ! -e "$D/attributes" ] || (cd "$M" && getfattr -R -d -m - .) | diff "$D/attributes" - || die "the attributes differ"
+[ ! -e "$D/snapshots" ] || listing "$M/.snapshots" | diff "$D/snapshots" - || die "the snapshots differ"
 say "and it goes on"
 for i in $(seq 1100); do echo "$i"; done > "$M/lines"
 python3 -c 'import sys
