@@ -136,7 +136,8 @@ void cache_call(struct cache *c, struct kv_call *call)
     cache__trim(cache__enter(c));
     cache__epoch_step(c);
     enum verdict verdict = cache__try_local(c, &call->op, true, &reply);
-    if (call->op.code <= KV_LISTXATTR) ++*(verdict == VERDICT_DONE ? &c->stats.hits : &c->stats.misses);
+    if (kv_kind_of(call->op.code) == KV_KIND_FILE_QUERY)
+        ++*(verdict == VERDICT_DONE ? &c->stats.hits : &c->stats.misses);
     if (verdict != VERDICT_DONE) {
         stall_or_forward(request_new(c, call, &call->op), verdict);
         return;

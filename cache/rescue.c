@@ -190,8 +190,7 @@ static void pump(struct rescue *rescue)
         cache__forward(c, &item->call);
     }
     if (rescue->calls) return;
-    const struct kv_op op = {
-        .code = KV_LEASE_RESCUED, .off = rescue->stream, .off2 = rescue->files, .len = rescue->changes};
+    const struct kv_op op = kv_op_lease_rescued(rescue->stream, rescue->files, rescue->changes);
     rescue->report = (struct kv_call){.op = op, .done = on_reported, .arg = rescue};
     cache__forward(c, &rescue->report);
 }

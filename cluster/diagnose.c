@@ -63,6 +63,11 @@ const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX])
 const char *diagnose_supported(struct slice status)
 {
     char value[IO_DATE_MAX];
+    if (status_value(status, STATUS_FORMAT_SUPPORTED, value, sizeof value)) {
+        enum format_level level = LEVEL_NEWEST;
+        while (level > LEVEL_0_1 && strverscmp(level_release(level), value) > 0) level--;
+        return level_release(level);
+    }
     if (status_value(status, STATUS_FORMAT_LEVEL, value, sizeof value)) return level_release(LEVEL_0_3);
     return level_release(status_value(status, STATUS_FORMATS, value, sizeof value) ? LEVEL_0_2 : LEVEL_0_1);
 }

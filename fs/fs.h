@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "fs/defrag.h"
 #include "fs/partial.h"
+#include "fs/rows.h"
 #include "fs/snapshot.h"
 #include "fs/volume.h"
 

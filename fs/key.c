@@ -30,7 +30,7 @@
  *   x | contents | offset    u8 0, bytes; or u8 1, len, index, off             extent of a file: bytes held right here,
  *                            or u8 2, len                                      where the log holds them, or reserved space
  *
- * Rows of other kinds belong to kv/ ('s', 'r' and what it may add) and are not looked at.
+ * Rows of other kinds belong to kv/ (see fs/rows.h) and are not looked at.
  *
  * A row that does not have the form above, or contradicts another one, is damage: functions answer -EUCLEAN. */
 #include "fs/key.h"

@@ -4,25 +4,6 @@
 
 #include "fs/fs.h"
 
-enum {
-    ROW_VOLUME = 'Q',
-    ROW_SNAPSHOT = 'T',
-    ROW_SAVED = 'U',
-    ROW_SNAPSHOT_NAME = 'V',
-    ROW_DISCARD = 'W',
-    ROW_XATTR = 'a',
-    ROW_NAME = 'b',
-    ROW_ENTRY = 'e',
-    ROW_COUNTERS = 'g',
-    ROW_INODE = 'i',
-    ROW_TARGET = 'l',
-    ROW_MOUNT = 'm',
-    ROW_OWED = 'o',
-    ROW_PAYLOAD = 'p',
-    ROW_OWING = 'q',
-    ROW_EXTENT = 'x',
-};
-
 #define KEY_MAX (1u + 2 * ORDERED_MAX + 255u)
 
 /* Room for a key; the functions below build it there and return it as a slice into it. */

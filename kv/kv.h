@@ -3,13 +3,14 @@
  * an answer or a deadline. All of it over the doors of base/doors.h.
  *
  * An operation is a whole filesystem or key/value operation, executed atomically where the data is. Its arguments are
- * one flat struct; the table KV_OPS says which fields each operation carries, and the wire form (kv/op.c) follows the
+ * one flat struct; the table KV_OPS (kv/proto/ops.h) says which fields each operation carries, and the wire form (kv/op.c) follows the
  * table. */
 #ifndef QFS_KV_H
 #define QFS_KV_H
 
 #include "fs/fs.h"
 #include "kv/proto/lease.h"
+#include "kv/proto/make.h"
 #include "kv/proto/named.h"
 #include "kv/proto/snapshot.h"
 #include "kv/proto/volume.h"
@@ -19,132 +20,10 @@
 #define KV_DATA_MAX (4u * 1024 * 1024)      /* of one operation; larger values go through a mount */
 #define KV_WINDOW 1024u                     /* unanswered changes of one session */
 #define KV_RELEASE_MAX 16384u               /* inos of one RELEASE */
-#define KV_VERSION 6u                       /* each level has its own client protocol */
+#define KV_VERSION 7u                       /* each level has its own client protocol */
 #define KV_VERSION_LEGACY 4u                /* the client protocol of 0.1.0 */
 
-/* Argument fields. */
-enum {
-    A_INO = 1 << 0, A_INO2 = 1 << 1, A_NAME = 1 << 2, A_NAME2 = 1 << 3, A_DATA = 1 << 4, A_OFF = 1 << 5, A_LEN = 1 << 6,
-    A_FLAGS = 1 << 7, A_MODE = 1 << 8, A_OWNER = 1 << 9 /* uid, gid */, A_RDEV = 1 << 10,
-    A_TIMES = 1 << 11 /* atime, mtime */, A_OFF2 = 1 << 12,
-};
-/* Reply fields, present where status >= 0. */
-enum { R_ATTR = 1 << 0, R_OFF = 1 << 1, R_DATA = 1 << 2 };
-
 static inline uint32_t kv_version_of(enum format_level level) { return KV_VERSION_LEGACY + level - LEVEL_0_1; }
-
-enum kv_kind { KV_QUERY, KV_CHANGE };
-
-/*    code, name, kind, argument fields, reply fields: what they mean where it is not plain */
-#define KV_OPS(X)                                                                                                                \
-    /* filesystem queries */                                                                                                     \
-    X(LOOKUP, 1, KV_QUERY, A_INO | A_NAME, R_ATTR)                                                                               \
-    X(GETATTR, 2, KV_QUERY, A_INO, R_ATTR)                                                                                       \
-    X(READLINK, 3, KV_QUERY, A_INO, R_DATA)                                                                                      \
-    X(READDIR, 4, KV_QUERY, A_INO | A_NAME | A_LEN, R_OFF | R_DATA)  /* behind NAME, about LEN bytes: kv_dirent_next; OFF 1: end */ \
-    X(READ, 5, KV_QUERY, A_INO | A_OFF | A_LEN, R_DATA)              /* LEN <= KV_DATA_MAX; short only at the end of the file */  \
-    X(SEEK, 6, KV_QUERY, A_INO | A_OFF | A_FLAGS, R_OFF)             /* FLAGS 1: SEEK_HOLE, 0: SEEK_DATA */                       \
-    X(GETXATTR, 7, KV_QUERY, A_INO | A_NAME, R_DATA)                                                                             \
-    X(LISTXATTR, 8, KV_QUERY, A_INO, R_DATA)                                                                                     \
-    X(STATFS, 9, KV_QUERY, 0, R_DATA)                                /* struct kv_statfs: kv_statfs_decode */                     \
-    X(OWED, 10, KV_QUERY, A_INO | A_OFF, R_DATA)                     /* u64 inos behind INO that session OFF owes an answer for */  \
-    /* reads from any node: see kv/client/nearby_read.c. The client sends these in place of READ and SNAPSHOT_READ */            \
-    X(READ_AT, 11, KV_QUERY, A_INO | A_OFF | A_LEN | A_OFF2 | A_INO2, R_DATA)  /* from version OFF2, or with fingerprint INO2 */ \
-    X(READ_PROBE, 12, KV_QUERY, A_INO | A_OFF | A_LEN | A_OFF2, R_ATTR | R_OFF | R_DATA)  /* over OFF2 bytes: only a fingerprint */ \
-    X(SNAPSHOT_READ_AT, 13, KV_QUERY, A_OFF | A_OFF2 | A_LEN | A_DATA, R_DATA)  /* once log index OFF2 is applied */             \
-    /* filesystem changes */                                                                                                     \
-    X(MKNOD, 16, KV_CHANGE, A_INO | A_NAME | A_MODE | A_OWNER | A_RDEV | A_NAME2, R_ATTR)  /* NAME2: a symlink's target */         \
-    X(CREATE, 17, KV_CHANGE, A_INO | A_NAME | A_MODE | A_OWNER | A_FLAGS, R_ATTR | R_OFF)  /* FLAGS 1: excl; OFF 1: it is new */   \
-    X(LINK, 18, KV_CHANGE, A_INO | A_INO2 | A_NAME, R_ATTR)          /* INO gets the name NAME in INO2 */                         \
-    X(UNLINK, 19, KV_CHANGE, A_INO | A_NAME | A_FLAGS, 0)            /* FLAGS 1: held */                                          \
-    X(RMDIR, 20, KV_CHANGE, A_INO | A_NAME, 0)                                                                                   \
-    X(RENAME, 21, KV_CHANGE, A_INO | A_NAME | A_INO2 | A_NAME2 | A_FLAGS | A_MODE, 0)  /* FLAGS FS_RENAME_*; MODE 1: held */       \
-    X(SETATTR, 22, KV_CHANGE, A_INO | A_FLAGS | A_MODE | A_OWNER | A_LEN | A_TIMES, R_ATTR)  /* FLAGS FS_SET_*; LEN: size */       \
-    X(WRITE, 23, KV_CHANGE, A_INO | A_OFF | A_FLAGS | A_DATA, R_ATTR | R_OFF)  /* FLAGS 1: append; OFF: where it went */           \
-    X(FALLOCATE, 24, KV_CHANGE, A_INO | A_FLAGS | A_OFF | A_LEN, R_ATTR)                                                         \
-    X(COPY_RANGE, 25, KV_CHANGE, A_INO | A_OFF | A_INO2 | A_OFF2 | A_LEN, R_ATTR | R_OFF)  /* OFF: bytes */                       \
-    X(SETXATTR, 26, KV_CHANGE, A_INO | A_NAME | A_DATA | A_FLAGS, 0)                                                             \
-    X(REMOVEXATTR, 27, KV_CHANGE, A_INO | A_NAME, 0)                                                                             \
-    X(RELEASE, 28, KV_CHANGE, A_DATA, 0)                             /* u64 inos: fs_release of each */                           \
-    X(TMPFILE, 29, KV_CHANGE, A_INO | A_MODE | A_OWNER | A_FLAGS, R_ATTR)  /* INO: the directory; FLAGS 1: excl */               \
-    X(SETFLAGS, 30, KV_CHANGE, A_INO | A_FLAGS | A_MODE, R_ATTR)     /* FLAGS FS_FLAG_*; MODE: the flags that may change */      \
-    X(REWRITE, 116, KV_CHANGE, A_INO | A_OFF | A_OFF2 | A_DATA, 0)   /* leader only: fs_rewrite; OFF2: the fingerprint */        \
-    /* key/value: NAME is the key */                                                                                             \
-    X(GET, 40, KV_QUERY, A_NAME, R_ATTR | R_DATA)                    /* EFBIG above KV_DATA_MAX */                                \
-    /* prefix NAME, from NAME2 (included), before DATA (empty: no end), <= LEN keys; as READDIR. An entry of mode 0 is no key: */  \
-    /* there was none for long, and the next page is to go on from there */                                                       \
-    X(LIST, 41, KV_QUERY, A_NAME | A_NAME2 | A_DATA | A_LEN, R_OFF | R_DATA)                                                     \
-    X(PUT, 48, KV_CHANGE, A_NAME | A_DATA, R_ATTR)                                                                               \
-    X(APPEND, 49, KV_CHANGE, A_NAME | A_DATA, R_ATTR)                                                                            \
-    X(DELETE, 50, KV_CHANGE, A_NAME, 0)                                                                                          \
-    /* expects contents NAME2 (FLAGS 1: absence); QE_MISMATCH. INO, OFF and FLAGS 2 are the leader's: see kv/cas.c */             \
-    X(CAS, 51, KV_CHANGE, A_NAME | A_NAME2 | A_DATA | A_FLAGS | A_INO | A_OFF, R_ATTR)                                           \
-    /* all or nothing: DATA is kv_txn_encode's; OFF: enum kv_txn_branch, DATA: kv_txn_next's */                                   \
-    X(TXN, 52, KV_CHANGE, A_DATA, R_OFF | R_DATA)                                                                                \
-    /* file locks: kv/lock/table.h has the records and results in DATA */                                                        \
-    X(LOCK, 70, KV_CHANGE, A_INO | A_MODE | A_FLAGS | A_DATA, R_DATA)  /* MODE: enum lock_action; FLAGS 1: delegate */           \
-    X(LOCK_RETURN, 71, KV_CHANGE, A_INO | A_FLAGS | A_DATA, R_DATA)  /* FLAGS 1: the table was never delegated */                \
-    X(LOCK_RECALL, 72, KV_CHANGE, 0, 0)                              /* recalls all delegations */                               \
-    X(LOCK_EVICT, 73, KV_CHANGE, A_INO, 0)                           /* leader only: ends session INO */                         \
-    /* the notices of session OFF; FLAGS 1: wait up to a second for notices whose digest is not OFF2 */                          \
-    X(LOCK_POLL, 74, KV_QUERY, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA)                                                         \
-    X(LOCK_LIST, 75, KV_QUERY, A_INO | A_OFF, R_OFF | R_DATA)        /* from record OFF of file INO; reply OFF 1: end */         \
-    /* leases: see kv/proto/lease.h. OFF is the epoch */                                                                         \
-    X(LEASE_OPEN, 80, KV_CHANGE, A_FLAGS, R_OFF)                                                                                 \
-    X(LEASE_ACQUIRE, 81, KV_CHANGE, A_OFF | A_FLAGS | A_DATA, R_OFF) /* reply OFF: the first inode number of a new range */      \
-    X(LEASE_STREAM, 82, KV_CHANGE, A_OFF | A_OFF2 | A_LEN | A_DATA, 0) /* OFF2: position in the epoch; LEN: batch weight */      \
-    X(LEASE_REVOKE, 83, KV_CHANGE, A_INO | A_OFF | A_FLAGS, 0)       /* leader only: the leases of session INO */                \
-    X(LEASE_POLL, 84, KV_QUERY, A_OFF | A_FLAGS, R_DATA)                                                                         \
-    X(LEASE_WAIT, 85, KV_QUERY, A_DATA, 0)                           /* replies when no lease conflicts with change DATA */      \
-    X(LEASE_POSITION, 86, KV_QUERY, A_OFF, R_OFF)                    /* how many chunks of interrupted stream OFF were applied */\
-    X(LEASE_RESUME, 87, KV_CHANGE, A_OFF | A_OFF2 | A_DATA, R_OFF)   /* stream OFF at position OFF2; DATA: conditions */         \
-    X(LEASE_RESCUED, 88, KV_CHANGE, A_OFF | A_OFF2 | A_LEN, 0)       /* LEN changes of stream OFF were saved in OFF2 files */    \
-    /* pinned snapshots: see kv/proto/snapshot.h. OFF is the session */                                                          \
-    X(SNAPSHOT_PREPARE, 102, KV_CHANGE, 0, 0)                                                                                    \
-    X(SNAPSHOT_OPEN, 103, KV_CHANGE, 0, 0)                                                                                       \
-    X(SNAPSHOT_SCAN, 104, KV_QUERY, A_OFF | A_LEN | A_NAME | A_DATA, R_DATA) /* directory NAME, cursor DATA, about LEN bytes */  \
-    X(SNAPSHOT_READ, 105, KV_QUERY, A_OFF | A_LEN | A_DATA, R_DATA)  /* DATA: file ranges, LEN bytes in total */                 \
-    X(VOLUME_PREPARE, 98, KV_CHANGE, 0, 0)                           /* leader only: a confined SNAPSHOT_PREPARE */              \
-    X(VOLUME_PIN, 99, KV_CHANGE, 0, 0)                               /* leader only: a confined SNAPSHOT_OPEN */                 \
-    /* named snapshots: see kv/proto/named.h */                                                                                  \
-    X(SNAPSHOT_CREATE, 120, KV_CHANGE, A_NAME, R_OFF)                /* NAME may be empty; reply OFF: the id */                  \
-    X(SNAPSHOT_DELETE, 121, KV_CHANGE, A_NAME, 0)                                                                                \
-    X(SNAPSHOT_LIST, 122, KV_QUERY, A_OFF, R_DATA)                   /* those whose id is above OFF */                           \
-    X(SNAPSHOT_SCHEDULE, 123, KV_CHANGE, A_DATA, 0)                                                                              \
-    X(SNAPSHOT_DUE, 124, KV_CHANGE, A_OFF | A_OFF2, 0)               /* leader only: at time OFF, or expires snapshot OFF2 */    \
-    X(SNAPSHOT_RETIRE, 125, KV_CHANGE, 0, 0)                         /* leader only: fs_snapshots_retire */                      \
-    /* volumes: see kv/proto/volume.h. LEN and OFF are the limits on bytes and files */                                          \
-    X(VOLUME_CREATE, 93, KV_CHANGE, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR)                                            \
-    X(VOLUME_SET, 94, KV_CHANGE, A_INO | A_LEN | A_OFF | A_FLAGS, 0) /* FLAGS: the limits to change */                           \
-    X(VOLUME_DELETE, 95, KV_CHANGE, A_INO | A_NAME, 0)                                                                           \
-    X(VOLUME_LIST, 96, KV_QUERY, A_INO | A_FLAGS, R_DATA)            /* those whose id is above INO */                           \
-    X(VOLUME_STATFS, 97, KV_QUERY, A_INO, R_DATA)                    /* STATFS for the volume of INO */                          \
-    /* certificates: NAME is a serial number */                                                                                  \
-    X(CERT_REVOKE, 100, KV_CHANGE, A_NAME | A_NAME2, 0)              /* NAME2: the holder's name */                              \
-    X(CERT_LIST, 101, KV_QUERY, A_NAME, R_DATA)                      /* those after NAME: text16 serial, text16 name */          \
-    X(JOIN, 106, KV_CHANGE, A_NAME | A_DATA, 0)                      /* leader only: kv/store/joined.h */                        \
-    /* sessions */                                                                                                               \
-    /* NAME: text for people; FLAGS 1: a mount; LEN: ttl ms; OFF2: nonce */                                                      \
-    X(SESSION_OPEN, 60, KV_CHANGE, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF)                                                     \
-    X(SESSION_KEEP, 61, KV_CHANGE, 0, R_OFF)                         /* OFF: nameless files it owes an answer for, 64 at most */    \
-    X(SESSION_CLOSE, 62, KV_CHANGE, 0, 0)                                                                                        \
-    X(SESSION_EXPIRE, 63, KV_CHANGE, A_INO, 0)                       /* the leader's only: session INO, re-checked; 0: fs_sweep */    \
-    X(SESSIONS, 64, KV_QUERY, 0, R_DATA)                             /* text lines for `status` */
-
-enum kv_code {
-#define X(name, num, kind, args, reply) KV_##name = num,
-    KV_OPS(X)
-#undef X
-};
-
-struct kv_op {
-    enum kv_code code;
-    uint64_t ino, ino2, off, off2, len, rdev;
-    uint32_t flags, mode, uid, gid;
-    int64_t atime, mtime;
-    struct slice name, name2, data;
-    struct fs_caller caller;            /* optional with any code; requires kv_client_extended() */
-};
 
 struct kv_reply {
     int32_t status;                     /* >= 0, or a negative error of base/err.h */

@@ -25,6 +25,7 @@
 #define STATUS_DUPLICATE_ID          "duplicate_id"
 #define STATUS_FILES                 "files"
 #define STATUS_FORMAT_LEVEL          "format_level"
+#define STATUS_FORMAT_SUPPORTED      "format_supported"
 #define STATUS_FORMATS               "formats"
 #define STATUS_ID                    "id"
 #define STATUS_LAST                  "last"

@@ -220,7 +220,7 @@ static void keep_session(struct kv_client *c);
  * changes skips its number, if it has one. */
 static bool fail_unsupported(struct kv_client *c, struct kv__ccall *q)
 {
-    if (c->protocol.version >= kv_version_of(kv__op_level(q->code))) return false;
+    if (c->protocol.version >= kv_version_of(kv__op_info(q->code)->level)) return false;
     q->err = -EOPNOTSUPP;
     q->sent = false;
     list_remove(&q->link);

@@ -72,7 +72,7 @@ static void on_deadline(struct timer *timer)
 static void on_open(struct conn *conn)
 {
     struct kv__source *s = conn->arg;
-    if (s) kv__link_greet(s->client, conn, KV_VERSION);
+    if (s) kv__link_greet(s->client, conn, kv_version_of(kv_client_level(s->client)));
 }
 
 static void on_ack(struct kv__source *s, struct slice payload)

@@ -22,7 +22,7 @@ void kv__lock_poll_start(struct kv_locks *locks)
     uint64_t session = kv_client_session(locks->config.client);
     if (locks->poll.active || !session || list_empty(&locks->files)) return;
     bool may_wait = kv__locks_now(locks) + LEASE_NS / 2 < locks->poll.lease_until;
-    send_op(locks, (struct kv_op){.code = KV_LOCK_POLL, .off = session, .off2 = locks->poll.digest, .flags = may_wait});
+    send_op(locks, kv_op_lock_poll(session, locks->poll.digest, may_wait));
 }
 
 /* A notice is repeated until the mount's next operation on its file, so it may be out of date. That is harmless:

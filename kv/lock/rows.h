@@ -5,11 +5,11 @@
 #include "kv/lock/table.h"
 
 enum lock_row {
-    LOCK_ROW_TABLE = 'K',   /* ino, chunk: the records of the file */
-    LOCK_ROW_FILE = 'L',    /* session, ino: the session has a record in that table */
-    LOCK_ROW_WANTED = 'M',  /* session, 0: the cluster time at which the session last blocked a request */
-    LOCK_ROW_NOTICE = 'N',  /* session, ino: the session has a GRANTED or RECALLED record there */
-    LOCK_ROW_WAITING = 'O', /* session, ino: the session has a waiter there */
+    LOCK_ROW_TABLE = ROW_LOCK_TABLE,     /* ino, chunk: the records of the file */
+    LOCK_ROW_FILE = ROW_LOCK_FILE,       /* session, ino: the session has a record in that table */
+    LOCK_ROW_WANTED = ROW_LOCK_WANTED,   /* session, 0: the cluster time at which the session last blocked a request */
+    LOCK_ROW_NOTICE = ROW_LOCK_NOTICE,   /* session, ino: the session has a GRANTED or RECALLED record there */
+    LOCK_ROW_WAITING = ROW_LOCK_WAITING, /* session, ino: the session has a waiter there */
 };
 
 static inline bool kv__lock_is_notice(const struct kv_lock *lock)

@@ -93,12 +93,12 @@ bool kv_snapshot_next(struct reader *in, struct fs_snapshot *out)
 
 bool kv_reads_snapshot(const struct kv_op *op)
 {
-    return ((op->code >= KV_LOOKUP && op->code <= KV_LISTXATTR) || op->code == KV_READ_PROBE) && fs_tag_of(op->ino);
+    return kv_kind_of(op->code) == KV_KIND_FILE_QUERY && fs_tag_of(op->ino);
 }
 
 int kv_changes_snapshot(const struct kv_op *op)
 {
-    if (op->code < KV_MKNOD || op->code > KV_SETFLAGS) return 0;
+    if (kv_kind_of(op->code) != KV_KIND_FILE_CHANGE) return 0;
     if (fs_tag_of(op->ino2)) return -EROFS;
     if (op->code == KV_COPY_RANGE || !fs_tag_of(op->ino)) return 0;
     return op->code == KV_LINK ? -EXDEV : -EROFS;

@@ -4,6 +4,7 @@
  * len, rdev; u32 flags, mode; u32 uid, gid; i64 atime, mtime; u32 length + bytes of name, name2, data. A reply is i32
  * status, u64 index and, where status >= 0, the row's reply fields: attributes, u64 off, u32 length + bytes of data.
  *
+ * A code above KV_CODE_ESCAPE takes two bytes: KV_CODE_ESCAPE and the code.
  * If the code has CODE_HAS_CALLER set, a struct fs_caller precedes the fields: u8 keeps_setid, u16 umask, u32 uid, gid.
  * In a reply's own attributes, but not in those inside its data, the first byte also carries the inode flags.
  *
@@ -16,11 +17,18 @@
 enum { CODE_HAS_CALLER = 0x80, CALLER_BYTES = 11 };
 
 static const struct kv_op_info OPS[] = {
-#define X(name, num, kind, args, reply) [num] = {#name, kind, args, reply},
+#define X(name, code, kind, level, role, sender, space, args, reply)                                                    \
+    [code] = {#name, KV_KIND_##kind, LEVEL_##level, KV_ROLE_##role, KV_SENDER_##sender, KV_SPACE_##space, args, reply},
     KV_OPS(X)
 #undef X
 };
-_Static_assert(sizeof OPS / sizeof *OPS <= CODE_HAS_CALLER, "an operation code has seven bits");
+_Static_assert(sizeof OPS / sizeof *OPS <= KV_CODES, "a reply names its operation in one byte");
+
+#define X(name, code, kind, level, ...)                                                                                 \
+    _Static_assert(code > 0 && code != KV_CODE_ESCAPE, "the code of " #name " is reserved");                            \
+    _Static_assert(code < KV_CODE_ESCAPE || LEVEL_##level >= LEVEL_0_4, "older releases cannot decode " #name);
+KV_OPS(X)
+#undef X
 
 const struct kv_op_info *kv__op_info(unsigned code)
 {
@@ -34,13 +42,36 @@ const char *kv_code_name(enum kv_code code)
     return info ? info->name : NULL;
 }
 
-bool kv_is_change(enum kv_code code)
+enum kv_kind kv_kind_of(enum kv_code code)
 {
     const struct kv_op_info *info = kv__op_info(code);
-    return info && info->kind == KV_CHANGE;
+    return info ? info->kind : 0;
+}
+
+bool kv_is_change(enum kv_code code)
+{
+    enum kv_kind kind = kv_kind_of(code);
+    return kind == KV_KIND_CHANGE || kind == KV_KIND_FILE_CHANGE;
 }
 
 /* ---- operations ---- */
+
+void kv__code_encode(unsigned code, bool has_caller, struct buf *out)
+{
+    check(code != KV_CODE_ESCAPE && code < KV_CODES);
+    put_u8(out, (uint8_t)(min_u64(code, KV_CODE_ESCAPE) | (has_caller ? CODE_HAS_CALLER : 0)));
+    if (code > KV_CODE_ESCAPE) put_u8(out, (uint8_t)code);
+}
+
+unsigned kv__code_decode(struct reader *r, bool *has_caller)
+{
+    unsigned first = get_u8(r), code = first & ~(unsigned)CODE_HAS_CALLER;
+    *has_caller = first & CODE_HAS_CALLER;
+    if (code != KV_CODE_ESCAPE) return code;
+    code = get_u8(r);
+    if (code <= KV_CODE_ESCAPE) r->bad = true;
+    return code;
+}
 
 static void put_caller(struct buf *out, const struct fs_caller *caller)
 {
@@ -67,7 +98,7 @@ size_t kv__op_size(const struct kv_op *op)
     check(info);
     unsigned a = info->args;
     size_t u64s = (size_t)__builtin_popcount(a & (A_INO | A_INO2 | A_OFF | A_OFF2 | A_LEN | A_RDEV | A_OWNER));
-    size_t n = 1 + 8 * u64s + 4 * (size_t)__builtin_popcount(a & (A_FLAGS | A_MODE));
+    size_t n = (op->code > KV_CODE_ESCAPE ? 2 : 1) + 8 * u64s + 4 * (size_t)__builtin_popcount(a & (A_FLAGS | A_MODE));
     if (op->caller.known) n += CALLER_BYTES;
     if (a & A_TIMES) n += 16;
     if (a & A_NAME) n += 4 + op->name.n;
@@ -83,7 +114,7 @@ void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
     unsigned a = info->args;
     size_t begin = out->n;
     buf_reserve(out, kv__op_size(op));
-    put_u8(out, (uint8_t)(op->code | (op->caller.known ? CODE_HAS_CALLER : 0)));
+    kv__code_encode(op->code, op->caller.known, out);
     if (op->caller.known) put_caller(out, &op->caller);
     if (a & A_INO) put_u64(out, op->ino);
     if (a & A_INO2) put_u64(out, op->ino2);
@@ -110,12 +141,13 @@ void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
 int kv_op_decode(struct slice in, struct kv_op *out)
 {
     struct reader r = reader_of(in);
-    unsigned first = get_u8(&r), code = first & ~(unsigned)CODE_HAS_CALLER;
+    bool has_caller;
+    unsigned code = kv__code_decode(&r, &has_caller);
     const struct kv_op_info *info = kv__op_info(code);
     if (!info) return QE_FRAME;
     unsigned a = info->args;
     *out = (struct kv_op){.code = (enum kv_code)code};
-    if (first & CODE_HAS_CALLER) get_caller(&r, &out->caller);
+    if (has_caller) get_caller(&r, &out->caller);
     if (a & A_INO) out->ino = get_u64(&r);
     if (a & A_INO2) out->ino2 = get_u64(&r);
     if (a & A_OFF) out->off = get_u64(&r);

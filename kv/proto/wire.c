@@ -8,19 +8,6 @@
 
 #define BATCH_CAP_MIN 4096u
 
-static bool within(enum kv_code code, enum kv_code first, enum kv_code last) { return code >= first && code <= last; }
-
-enum format_level kv__op_level(enum kv_code code)
-{
-    if (within(code, KV_LOOKUP, KV_OWED) || within(code, KV_MKNOD, KV_RELEASE) || within(code, KV_GET, KV_LIST) ||
-        within(code, KV_PUT, KV_TXN) || within(code, KV_SESSION_OPEN, KV_SESSIONS))
-        return LEVEL_0_1;
-    if (within(code, KV_TMPFILE, KV_SETFLAGS) || within(code, KV_LOCK, KV_LOCK_LIST) ||
-        within(code, KV_LEASE_OPEN, KV_LEASE_WAIT) || within(code, KV_CERT_REVOKE, KV_SNAPSHOT_READ) || code == KV_REWRITE)
-        return LEVEL_0_2;
-    return LEVEL_0_3;
-}
-
 /* ---- frames ---- */
 
 void kv__hello_encode(const struct kv__hello *h, struct buf *out)
@@ -58,8 +45,10 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out)
         put_u64(out, a->members[i].id);
         put_slice16(out, slice_str(a->members[i].addr));
     }
+    /* A client rejects a level that its protocol does not have. */
+    enum format_level known = (enum format_level)(LEVEL_0_1 + a->version - KV_VERSION_LEGACY);
     if (a->version == kv_version_of(LEVEL_0_2)) put_u8(out, a->level >= LEVEL_0_2);
-    else if (a->version > KV_VERSION_LEGACY) put_u8(out, (uint8_t)level_max(a->level, LEVEL_0_1));
+    else if (a->version > KV_VERSION_LEGACY) put_u8(out, (uint8_t)level_min(level_max(a->level, LEVEL_0_1), known));
 }
 
 int kv__ack_decode(struct slice in, struct kv__ack *a)

@@ -135,14 +135,10 @@ int kv__batch_next(struct reader *r, struct kv__record *rec);
 bool kv__refusal(struct slice op, int *err);                /* is it one, and which error */
 
 /* ---- kv/op.c, private part ---- */
-struct kv_op_info {
-    const char *name;           /* NULL: no such code */
-    enum kv_kind kind;
-    unsigned args, reply;
-};
-const struct kv_op_info *kv__op_info(unsigned code);        /* NULL: no such code */
-enum format_level kv__op_level(enum kv_code code);                 /* the first level that has this operation (wire.c) */
-static inline bool kv__any_node_op(enum kv_code code) { return code == KV_READ_AT || code == KV_SNAPSHOT_READ_AT; }
+static inline bool kv__any_node_op(enum kv_code code) { return kv_kind_of(code) == KV_KIND_ANY_NODE_QUERY; }
+/* The first bytes of an encoded operation: its code, and whether a struct fs_caller follows. */
+void kv__code_encode(unsigned code, bool has_caller, struct buf *out);
+unsigned kv__code_decode(struct reader *r, bool *has_caller);   /* sets r->bad */
 size_t kv__op_size(const struct kv_op *op);
 /* All of a reply but the bytes of its data, which follow on the wire. */
 void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct buf *out);

@@ -30,22 +30,10 @@ static bool has_exclusive_lock(struct slice records)
     return false;
 }
 
-/* The rule for the role read-only: all queries, and the changes listed here, which leave every file as it is. */
+/* Decides the operations whose role is KV_ROLE_VARIES. LEASE_STREAM carries changes only in a write-back epoch. */
 static bool only_reads(const struct kv_op *op)
 {
     switch (op->code) {
-    case KV_SESSION_OPEN:
-    case KV_SESSION_KEEP:
-    case KV_SESSION_CLOSE:
-    case KV_RELEASE:
-    case KV_LEASE_ACQUIRE:
-    case KV_LEASE_STREAM: /* It can carry changes only in a write-back epoch. */
-    case KV_LOCK_RECALL:
-    case KV_SNAPSHOT_PREPARE:
-    case KV_SNAPSHOT_OPEN:
-    case KV_VOLUME_PREPARE:
-    case KV_VOLUME_PIN:
-        return true;
     case KV_LEASE_OPEN:
         return !(op->flags & KV_LEASE_WRITEBACK);
     case KV_LOCK:
@@ -55,7 +43,7 @@ static bool only_reads(const struct kv_op *op)
     case KV_TXN:
         return txn_only_reads(op->data);
     default:
-        return !kv_is_change(op->code);
+        return false;
     }
 }
 
@@ -74,37 +62,36 @@ bool kv__access_audit(const struct kv__conn *c, const char *action)
     return allowed;
 }
 
-static bool audit_revocation(const struct kv__conn *c, const struct kv_op *op)
+static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
 {
     char action[TEXT_MAX];
-    snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX),
-             (const char *)op->name.p, (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
-    return kv__access_audit(c, action);
-}
-
-static bool audit_snapshots(const struct kv__conn *c, const struct kv_op *op)
-{
-    char action[TEXT_MAX];
-    snprintf(action, sizeof action, "snapshot delete %.*s", (int)min_u64(op->name.n, ADDR_MAX),
-             (const char *)op->name.p);
-    return kv__access_audit(c, op->code == KV_SNAPSHOT_DELETE ? action : "snapshot schedule");
-}
-
-static bool audit_volume(const struct kv__conn *c, const struct kv_op *op)
-{
-    char action[TEXT_MAX];
-    snprintf(action, sizeof action, "%s %.*s in inode %llu", kv_code_name(op->code), (int)min_u64(op->name.n, ADDR_MAX),
-             op->name.n ? (const char *)op->name.p : "", (unsigned long long)op->ino);
+    int length = (int)min_u64(op->name.n, ADDR_MAX);
+    const char *name = length ? (const char *)op->name.p : "";
+    switch (op->code) {
+    case KV_CERT_REVOKE:
+        snprintf(action, sizeof action, "cert revoke %.*s (%.*s)", (int)min_u64(op->name.n, IDENTITY_SERIAL_MAX), name,
+                 (int)min_u64(op->name2.n, IDENTITY_NAME_MAX), (const char *)op->name2.p);
+        break;
+    case KV_SNAPSHOT_DELETE:
+        snprintf(action, sizeof action, "snapshot delete %.*s", length, name);
+        break;
+    case KV_SNAPSHOT_SCHEDULE:
+        snprintf(action, sizeof action, "snapshot schedule");
+        break;
+    default:
+        snprintf(action, sizeof action, "%s %.*s in inode %llu", kv_code_name(op->code), length, name,
+                 (unsigned long long)op->ino);
+    }
     return kv__access_audit(c, action);
 }
 
 int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
 {
-    if (op->code >= KV_VOLUME_CREATE && op->code <= KV_VOLUME_DELETE) return audit_volume(c, op) ? 0 : -EACCES;
-    if (op->code == KV_SNAPSHOT_DELETE || op->code == KV_SNAPSHOT_SCHEDULE) return audit_snapshots(c, op) ? 0 : -EACCES;
-    if (op->code == KV_CERT_REVOKE) return audit_revocation(c, op) ? 0 : -EACCES;
+    enum kv_role needed = kv__op_info(op->code)->role;
+    if (needed == KV_ROLE_ADMIN) return audit_op(c, op) ? 0 : -EACCES;
     if (kv__confined(c) && !kv__confinable(op->code)) return -EACCES;
-    return role_of(c) != ROLE_READ_ONLY || only_reads(op) ? 0 : -EROFS;
+    if (needed == KV_ROLE_READER || role_of(c) != ROLE_READ_ONLY) return 0;
+    return needed == KV_ROLE_VARIES && only_reads(op) ? 0 : -EROFS;
 }
 
 static bool refuse(struct kv__conn *c, enum role needed)

@@ -135,7 +135,7 @@ static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run
     struct kv__result *contents = &rewrite->contents;
     uint64_t fingerprint = fs_fingerprint(&s->store->fs, ino, run->off, run->len);
     *rewrite = (struct kv__rewrite){.active = true, .started = clock_now(s->clock)};
-    rewrite->op = (struct kv_op){.code = KV_REWRITE, .ino = ino, .off = run->off, .off2 = fingerprint};
+    rewrite->op = kv_op_rewrite(ino, run->off, fingerprint);
     kv__query(s->store, &(struct kv_op){.code = KV_READ, .ino = ino, .off = run->off, .len = run->len}, NULL, contents);
     rewrite->err = contents->reply.status;
     rewrite->reads = kv__piece_reads(contents, 0, contents->npieces, on_read, s);

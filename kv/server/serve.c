@@ -248,12 +248,10 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
 static bool forbidden(const struct kv_op *op)
 {
     struct kv_txn t;
+    if (kv__op_info(op->code)->sender != KV_SENDER_CLIENT) return true;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
-    if (op->code == KV_LOCK_EVICT || op->code == KV_LEASE_REVOKE || op->code == KV_REWRITE || op->code == KV_JOIN) return true;
-    if (op->code == KV_SNAPSHOT_DUE || op->code == KV_SNAPSHOT_RETIRE) return true;
-    if (op->code == KV_VOLUME_PREPARE || op->code == KV_VOLUME_PIN) return true;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
-    return op->code == KV_SESSION_EXPIRE || (op->code == KV_CAS && op->flags > 1);
+    return op->code == KV_CAS && op->flags > 1;
 }
 
 /* A change is refused through the log, because an earlier attempt with the same number may have been executed. */
@@ -273,7 +271,7 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
 static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
     int denied = kv__access_op(c, op);
-    enum format_level needed = level_max(kv__op_level(op->code), op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
+    enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);

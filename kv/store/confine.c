@@ -5,7 +5,6 @@
 #include "kv/store/interrupted.h"
 #include "kv/store/store.h"
 
-#define ROW_KIND      'R'
 #define OVERDRAFT_MAX (2 * KV_LEASE_CREDIT)
 
 /* ---- sessions ---- */
@@ -16,7 +15,7 @@ struct row_key {
 
 static struct slice key_of(struct row_key *key, uint64_t session)
 {
-    key->bytes[0] = ROW_KIND;
+    key->bytes[0] = ROW_CONFINEMENT;
     return slice_of(key->bytes, 1 + store_ordered(key->bytes + 1, session));
 }
 

@@ -193,19 +193,9 @@ static int txn_full_disk_error(struct slice request)
 int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
 {
     struct fs_attr attr;
+    enum kv_space space = kv__op_info(op->code)->space;
+    if (space != KV_SPACE_SOMETIMES) return space == KV_SPACE_NEVER ? 0 : -ENOSPC;
     switch (op->code) {
-    case KV_MKNOD:
-    case KV_TMPFILE:
-    case KV_LINK:
-    case KV_WRITE:
-    case KV_COPY_RANGE:
-    case KV_SETXATTR:
-    case KV_PUT:
-    case KV_APPEND:
-    case KV_CAS:
-    case KV_VOLUME_CREATE:
-    case KV_LEASE_RESUME:
-        return -ENOSPC;
     case KV_CREATE:         /* opening what exists needs no space */
         return fs_lookup(&st->fs, op->ino, op->name, &attr) ? -ENOSPC : 0;
     case KV_TXN: return txn_full_disk_error(op->data);
@@ -215,6 +205,6 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
         if (!(op->flags & FS_SET_SIZE) || fs_getattr(&st->fs, op->ino, &attr)) return 0;
         return op->len > attr.size ? -ENOSPC : 0;
     default:
-        return 0;
+        return -ENOSPC;
     }
 }

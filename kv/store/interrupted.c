@@ -1,8 +1,7 @@
 /* interrupted.c - see interrupted.h. */
 #include "kv/store/interrupted.h"
 
-#define ROW_KIND 'F'
-#define TOTALS   0u /* in place of a stream */
+#define TOTALS 0u /* in place of a stream */
 
 struct row_key {
     uint8_t bytes[1 + ORDERED_MAX];
@@ -10,7 +9,7 @@ struct row_key {
 
 static struct slice key_of(struct row_key *key, uint64_t stream)
 {
-    key->bytes[0] = ROW_KIND;
+    key->bytes[0] = ROW_INTERRUPTED;
     return slice_of(key->bytes, 1 + store_ordered(key->bytes + 1, stream));
 }
 
@@ -69,7 +68,7 @@ static bool next(const struct omap *map, uint64_t *stream, struct kv__interrupte
     struct omap_iter it;
     if (*stream == UINT64_MAX || !omap_seek(&it, map, key_of(&key, *stream + 1))) return false;
     struct slice found = omap_iter_key(&it);
-    return found.p[0] == ROW_KIND && load_ordered(slice_sub(found, 1, found.n - 1), stream) &&
+    return found.p[0] == ROW_INTERRUPTED && load_ordered(slice_sub(found, 1, found.n - 1), stream) &&
            kv__interrupted_load(map, *stream, out);
 }
 

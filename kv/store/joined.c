@@ -1,8 +1,7 @@
 /* joined.c - see joined.h. */
 #include "kv/store/joined.h"
 
-#define ROW_JOINED 'Z'
-#define KEY_BYTES  (1 + TOKEN_ID_BYTES)
+#define KEY_BYTES (1 + TOKEN_ID_BYTES)
 
 static struct slice key_of(const uint8_t token[TOKEN_ID_BYTES], uint8_t key[KEY_BYTES])
 {

@@ -1,7 +1,6 @@
 /* lease_table.c - see lease_table.h. */
 #include "kv/store/lease_table.h"
 
-enum { ROW_LEASE = 'G', ROW_BY_EPOCH = 'H', ROW_HOLDER = 'I', ROW_PENDING = 'J' };
 enum { PENDING_SWEEP, PENDING_BARRIER };
 
 #define KEY_PARTS     3u
@@ -19,8 +18,8 @@ struct row_key {
 
 static unsigned parts_of(uint8_t kind)
 {
-    if (kind == ROW_HOLDER) return 1;
-    return kind == ROW_BY_EPOCH ? 3 : 2;
+    if (kind == ROW_LEASE_HOLDER) return 1;
+    return kind == ROW_LEASE_BY_EPOCH ? 3 : 2;
 }
 
 static struct slice encode(struct row_key *key)
@@ -53,7 +52,7 @@ static bool seek(const struct omap *map, struct row_key *key, unsigned fixed, st
 bool kv__lease_rows_exist(const struct omap *map)
 {
     struct omap_iter it;
-    return omap_seek(&it, map, encode(KEY(ROW_LEASE, 0))) && omap_iter_key(&it).p[0] <= ROW_PENDING;
+    return omap_seek(&it, map, encode(KEY(ROW_LEASE, 0))) && omap_iter_key(&it).p[0] <= ROW_LEASE_PENDING;
 }
 
 /* ---- holders ---- */
@@ -63,7 +62,7 @@ enum { HOLDER_WRITEBACK = 1, HOLDER_VOLUMES = 2 };
 bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder *out)
 {
     struct slice row;
-    if (!omap_get(map, encode(KEY(ROW_HOLDER, session)), &row)) return false;
+    if (!omap_get(map, encode(KEY(ROW_LEASE_HOLDER, session)), &row)) return false;
     struct reader in = reader_of(row);
     out->session = session;
     out->epoch = get_u64(&in);
@@ -82,7 +81,7 @@ bool kv__holder_load(const struct omap *map, uint64_t session, struct kv__holder
 
 bool kv__holder_next(const struct omap *map, uint64_t after, struct kv__holder *out)
 {
-    struct row_key *key = KEY(ROW_HOLDER, after + 1);
+    struct row_key *key = KEY(ROW_LEASE_HOLDER, after + 1);
     return seek(map, key, 0, NULL) && kv__holder_load(map, key->part[0], out);
 }
 
@@ -98,16 +97,17 @@ void kv__holder_save(struct omap *map, const struct kv__holder *holder)
     row[40] = (holder->writeback ? HOLDER_WRITEBACK : 0) | (holder->volumes ? HOLDER_VOLUMES : 0);
     row[41] = holder->expired;
     store_u64(row + HOLDER_BYTES, holder->resumed);
-    omap_put(map, encode(KEY(ROW_HOLDER, holder->session)), slice_of(row, holder->resumed ? sizeof row : HOLDER_BYTES));
+    omap_put(map, encode(KEY(ROW_LEASE_HOLDER, holder->session)),
+             slice_of(row, holder->resumed ? sizeof row : HOLDER_BYTES));
 }
 
 void kv__holder_end_epoch(struct omap *map, struct kv__holder *holder)
 {
-    if (holder->leases) omap_put(map, encode(KEY(ROW_PENDING, PENDING_SWEEP, holder->epoch)), (struct slice){0});
+    if (holder->leases) omap_put(map, encode(KEY(ROW_LEASE_PENDING, PENDING_SWEEP, holder->epoch)), (struct slice){0});
     *holder = (struct kv__holder){.session = holder->session};
 }
 
-void kv__holder_delete(struct omap *map, uint64_t session) { omap_del(map, encode(KEY(ROW_HOLDER, session))); }
+void kv__holder_delete(struct omap *map, uint64_t session) { omap_del(map, encode(KEY(ROW_LEASE_HOLDER, session))); }
 
 /* ---- leases ---- */
 
@@ -126,7 +126,7 @@ void kv__lease_set(struct omap *map, struct kv__holder *holder, uint64_t ino, en
 {
     enum kv_lease old = kv__lease_get(map, holder, ino);
     if (old != KV_LEASE_NONE) {
-        omap_del(map, encode(KEY(ROW_BY_EPOCH, holder->epoch, old == KV_LEASE_EXCLUSIVE, ino)));
+        omap_del(map, encode(KEY(ROW_LEASE_BY_EPOCH, holder->epoch, old == KV_LEASE_EXCLUSIVE, ino)));
         holder->leases--;
         holder->exclusive -= old == KV_LEASE_EXCLUSIVE;
     }
@@ -138,22 +138,22 @@ void kv__lease_set(struct omap *map, struct kv__holder *holder, uint64_t ino, en
     store_u64(row, holder->session);
     row[LEASE_BYTES - 1] = (uint8_t)level;
     omap_put(map, encode(KEY(ROW_LEASE, ino, holder->epoch)), slice_of(row, sizeof row));
-    omap_put(map, encode(KEY(ROW_BY_EPOCH, holder->epoch, level == KV_LEASE_EXCLUSIVE, ino)), (struct slice){0});
+    omap_put(map, encode(KEY(ROW_LEASE_BY_EPOCH, holder->epoch, level == KV_LEASE_EXCLUSIVE, ino)), (struct slice){0});
     holder->leases++;
     holder->exclusive += level == KV_LEASE_EXCLUSIVE;
 }
 
 uint64_t kv__lease_next_exclusive(const struct omap *map, const struct kv__holder *holder, uint64_t after)
 {
-    struct row_key *key = KEY(ROW_BY_EPOCH, holder->epoch, true, after + 1);
+    struct row_key *key = KEY(ROW_LEASE_BY_EPOCH, holder->epoch, true, after + 1);
     return seek(map, key, 2, NULL) ? key->part[2] : 0;
 }
 
 void kv__lease_sweep(struct omap *map)
 {
-    struct row_key *ended = KEY(ROW_PENDING, PENDING_SWEEP);
+    struct row_key *ended = KEY(ROW_LEASE_PENDING, PENDING_SWEEP);
     if (!seek(map, ended, 1, NULL)) return;
-    struct row_key *lease = KEY(ROW_BY_EPOCH, ended->part[1]);
+    struct row_key *lease = KEY(ROW_LEASE_BY_EPOCH, ended->part[1]);
     for (unsigned i = 0; i < SWEEP_ROWS; i++) {
         if (!seek(map, lease, 1, NULL)) {
             omap_del(map, encode(ended));
@@ -193,7 +193,7 @@ bool kv__leased_above(const struct omap *map, uint64_t ino, uint64_t self, enum 
 bool kv__barrier_load(const struct omap *map, uint64_t session, struct kv__barrier *out)
 {
     struct slice row;
-    if (!omap_get(map, encode(KEY(ROW_PENDING, PENDING_BARRIER, session)), &row) || row.n != BARRIER_BYTES)
+    if (!omap_get(map, encode(KEY(ROW_LEASE_PENDING, PENDING_BARRIER, session)), &row) || row.n != BARRIER_BYTES)
         return false;
     *out = (struct kv__barrier){.next = load_u64(row.p), .last = load_u64(row.p + 8)};
     return true;
@@ -204,10 +204,10 @@ void kv__barrier_save(struct omap *map, uint64_t session, const struct kv__barri
     uint8_t row[BARRIER_BYTES];
     store_u64(row, barrier->next);
     store_u64(row + 8, barrier->last);
-    omap_put(map, encode(KEY(ROW_PENDING, PENDING_BARRIER, session)), slice_of(row, sizeof row));
+    omap_put(map, encode(KEY(ROW_LEASE_PENDING, PENDING_BARRIER, session)), slice_of(row, sizeof row));
 }
 
 void kv__barrier_delete(struct omap *map, uint64_t session)
 {
-    omap_del(map, encode(KEY(ROW_PENDING, PENDING_BARRIER, session)));
+    omap_del(map, encode(KEY(ROW_LEASE_PENDING, PENDING_BARRIER, session)));
 }

@@ -9,7 +9,7 @@ enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * 
 #define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
 #define TIME_MAX_S      ((uint64_t)INT64_MAX / NS_PER_S)
 
-static const uint8_t SCHEDULE_KEY[] = {'X'};
+static const uint8_t SCHEDULE_KEY[] = {ROW_SCHEDULE};
 
 struct schedule_row {
     struct kv_schedule schedule;

@@ -5,7 +5,7 @@
 
 #include "kv/store/confine.h"
 
-enum { ROW_PREPARING = 'S', PREPARING_KEY_MAX = 1 + ORDERED_MAX };
+enum { PREPARING_KEY_MAX = 1 + ORDERED_MAX };
 enum { STEP_ENTRIES = 1024, STEP_PAGES = 1024 };
 
 static struct slice preparing_key(uint8_t key[PREPARING_KEY_MAX], uint64_t session)

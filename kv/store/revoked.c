@@ -1,8 +1,7 @@
 /* revoked.c - see revoked.h. */
 #include "kv/store/revoked.h"
 
-#define ROW_REVOKED 'D'
-#define KEY_BYTES   (1 + IDENTITY_SERIAL_MAX)
+#define KEY_BYTES (1 + IDENTITY_SERIAL_MAX)
 
 static struct slice key_of(struct slice serial, uint8_t key[KEY_BYTES])
 {

@@ -101,6 +101,6 @@ struct fs kv__store_fs_of(struct omap *map);
 /* The refusal a change gets on a full disk: -ENOSPC for what needs new space, 0 for the rest. */
 int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op);
 
-#define KV_ROW_STATE ((struct slice){(const uint8_t *)"k", 1})
+#define KV_ROW_STATE ((struct slice){(const uint8_t[]){ROW_STATE}, 1})
 
 #endif

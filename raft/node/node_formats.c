@@ -18,9 +18,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_2:
         return PREFIX;
     case LEVEL_0_3:
+        return PREFIX ".4";
+    case LEVEL_0_4:
         break;
     }
-    return PREFIX ".4";
+    return PREFIX ".5";
 }
 
 enum format_level node__level_parse(const char *text)

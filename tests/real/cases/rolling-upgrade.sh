@@ -72,8 +72,10 @@ trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
 until_ok 60 trimmed
 both_progress
 is 2 format_level "$RELEASE" || die "the formats changed while a member was absent"
-must_fail q snapshot create -C "$C" early 2>"$WORK/err"
-grep -q "need release 0.3.0" "$WORK/err" || die "$(cat "$WORK/err")"
+if [ "$RELEASE" != 0.3.0 ]; then
+    must_fail q snapshot create -C "$C" early 2>"$WORK/err"
+    grep -q "need release 0.3.0" "$WORK/err" || die "$(cat "$WORK/err")"
+fi
 QFS=$OLD node 3 "${options[@]}"
 until_ok 60 is 3 standing voter
 [ "$(field 3 snapshots_installed)" -ge 1 ] || die "node 3 needed no snapshot"
@@ -84,7 +86,7 @@ kill -CONT $old_writer $new_writer
 
 say "the last upgrade switches the formats"
 restart 3 "$NEW"
-for i in 1 2 3; do until_ok 30 is $i format_level 0.3.0; done
+for i in 1 2 3; do until_ok 30 is $i format_level 0.4.0; done
 is 1 formats extended || die "the field formats is wrong"
 both_progress
 touch "$WORK/stop"
@@ -99,7 +101,7 @@ say "the upgraded cluster takes a snapshot"
 q snapshot create -C "$C" upgraded
 mv "$M/old" "$M/renamed"
 cmp "$WORK/m2/.snapshots/upgraded/old" "$M/renamed"
-[ ! -e "$M/.snapshots" ] || die "the old mount shows snapshots"
+[ "$RELEASE" = 0.3.0 ] || [ ! -e "$M/.snapshots" ] || die "the old mount shows snapshots"
 
 say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3

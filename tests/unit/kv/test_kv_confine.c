@@ -8,7 +8,7 @@
 #include "kv/store/confine.h"
 #include "kv/store/interrupted.h"
 
-#define CODES 128u
+#define CODES KV_CODES
 
 struct tenant {
     const char *root, *key, *prefix;

@@ -7,7 +7,7 @@
 #include "kv/proto/wire.h"
 
 static const enum kv_code CODES[] = {
-#define X(name, num, kind, args, reply) KV_##name,
+#define X(name, ...) KV_##name,
     KV_OPS(X)
 #undef X
 };
@@ -433,10 +433,56 @@ static void table(void **state)
     }
 }
 
+static void codes_above_the_escape_take_two_bytes(void **state)
+{
+    for (unsigned code = 1; code < KV_CODES; code++) {
+        for (int caller = 0; caller < 2 && code != KV_CODE_ESCAPE; caller++) {
+            struct buf b = {0};
+            bool has_caller;
+            kv__code_encode(code, caller, &b);
+            assert_int_equal(b.n, code < KV_CODE_ESCAPE ? 1 : 2);
+            struct reader r = reader_of(buf_slice(&b));
+            assert_int_equal(kv__code_decode(&r, &has_caller), code);
+            assert_true(reader_done(&r) && has_caller == caller);
+            buf_free(&b);
+        }
+    }
+    struct kv_op op;
+    const uint8_t escaped_short_code[] = {KV_CODE_ESCAPE, KV_STATFS};
+    assert_int_equal(kv_op_decode(slice_of(escaped_short_code + 1, 1), &op), 0);
+    assert_int_equal(kv_op_decode(slice_of(escaped_short_code, 2), &op), QE_FRAME);
+    assert_int_equal(kv_op_decode(slice_of(escaped_short_code, 1), &op), QE_FRAME);
+}
+
+static void a_client_hears_of_no_level_above_its_protocol(void **state)
+{
+    for (enum format_level level = LEVEL_0_1; level <= LEVEL_NEWEST; level++) {
+        struct kv__ack sent = {.version = kv_version_of(level), .level = LEVEL_NEWEST}, received;
+        struct buf b = {0};
+        kv__ack_encode(&sent, &b);
+        assert_int_equal(kv__ack_decode(buf_slice(&b), &received), 0);
+        assert_int_equal(received.level, level);
+        buf_free(&b);
+    }
+}
+
+static void rows_are_consistent(void **state)
+{
+    for (unsigned i = 0; i < NCODES; i++) {
+        const struct kv_op_info *row = kv__op_info(CODES[i]);
+        if (!kv_is_change(CODES[i])) assert_true(row->sender == KV_SENDER_CLIENT && row->space == KV_SPACE_NEVER);
+        if (row->space != KV_SPACE_NEVER) assert_int_not_equal(row->role, KV_ROLE_READER);
+        if (row->kind == KV_KIND_FILE_QUERY) assert_true(row->args & A_INO);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(table),
+        cmocka_unit_test(codes_above_the_escape_take_two_bytes),
+        cmocka_unit_test(a_client_hears_of_no_level_above_its_protocol),
+        cmocka_unit_test(rows_are_consistent),
         cmocka_unit_test(ops_round_trip),
         cmocka_unit_test(replies_round_trip),
         cmocka_unit_test(damaged_bytes),

@@ -1,0 +1,68 @@
+/* rows.h - every kind of row in the replicated map.
+ *
+ * The first byte of a key is its kind. The file beside each kind describes the rest of the key and the value. A kind
+ * that a release has stored keeps its byte for ever. */
+#ifndef QFS_FS_ROWS_H
+#define QFS_FS_ROWS_H
+
+#include <stdbool.h>
+
+/* clang-format off */
+#define ROW_KINDS(X) \
+    X(REVOKED, 'D') /* kv/store/revoked.c */ \
+    X(INTERRUPTED, 'F') /* kv/store/interrupted.c */ \
+    X(LEASE, 'G') /* kv/store/lease_table.c */ \
+    X(LEASE_BY_EPOCH, 'H') /* kv/store/lease_table.c */ \
+    X(LEASE_HOLDER, 'I') /* kv/store/lease_table.c */ \
+    X(LEASE_PENDING, 'J') /* kv/store/lease_table.c */ \
+    X(LOCK_TABLE, 'K') /* kv/lock/rows.h */ \
+    X(LOCK_FILE, 'L') /* kv/lock/rows.h */ \
+    X(LOCK_WANTED, 'M') /* kv/lock/rows.h */ \
+    X(LOCK_NOTICE, 'N') /* kv/lock/rows.h */ \
+    X(LOCK_WAITING, 'O') /* kv/lock/rows.h */ \
+    X(VOLUME, 'Q') /* fs/volume.c */ \
+    X(CONFINEMENT, 'R') /* kv/store/confine.c */ \
+    X(PREPARING, 'S') /* kv/store/pins.c */ \
+    X(SNAPSHOT, 'T') /* fs/snapshot.c */ \
+    X(SAVED, 'U') /* fs/history.h */ \
+    X(SNAPSHOT_NAME, 'V') /* fs/key.c */ \
+    X(DISCARD, 'W') /* fs/discard.h */ \
+    X(SCHEDULE, 'X') /* kv/store/named.c */ \
+    X(JOINED, 'Z') /* kv/store/joined.c */ \
+    X(XATTR, 'a') /* fs/key.c */ \
+    X(NAME, 'b') /* fs/key.c */ \
+    X(ENTRY, 'e') /* fs/key.c */ \
+    X(COUNTERS, 'g') /* fs/key.c */ \
+    X(INODE, 'i') /* fs/inode.c */ \
+    X(STATE, 'k') /* kv/store/store.c */ \
+    X(TARGET, 'l') /* fs/key.c */ \
+    X(MOUNT, 'm') /* fs/key.c */ \
+    X(SESSION_NONCE, 'n') /* kv/store/session.c */ \
+    X(OWED, 'o') /* fs/key.c */ \
+    X(PAYLOAD, 'p') /* fs/key.c */ \
+    X(OWING, 'q') /* fs/key.c */ \
+    X(REPLY, 'r') /* kv/store/session.c */ \
+    X(SESSION, 's') /* kv/store/session.c */ \
+    X(EXTENT, 'x') /* fs/key.c */
+/* clang-format on */
+
+enum row_kind {
+#define X(name, byte) ROW_##name = (byte),
+    ROW_KINDS(X)
+#undef X
+};
+
+/* Two kinds with the same byte make this function fail to compile. */
+static inline bool row_kind_exists(unsigned byte)
+{
+    switch (byte) {
+#define X(name, byte) case ROW_##name:
+        ROW_KINDS(X)
+#undef X
+        return true;
+    default:
+        return false;
+    }
+}
+
+#endif

@@ -1,0 +1,253 @@
+/* ops.h - the table of operations.
+ *
+ * A row declares everything that the protocol and the server need to know about an operation before they run it. No
+ * column has a default, so a new operation cannot be allowed by accident. The wire encoding follows from the fields
+ * (op.c). Confined identities have their own rules, which deny by default (kv/store/confine.c). */
+#ifndef QFS_KV_PROTO_OPS_H
+#define QFS_KV_PROTO_OPS_H
+
+#include "fs/fs.h"
+
+/* clang-format off */
+/* The fields of struct kv_op that an operation carries. A_OWNER is uid and gid, and A_TIMES is atime and mtime. */
+enum {
+    A_INO = 1 << 0, A_INO2 = 1 << 1, A_NAME = 1 << 2, A_NAME2 = 1 << 3, A_DATA = 1 << 4, A_OFF = 1 << 5, A_LEN = 1 << 6,
+    A_FLAGS = 1 << 7, A_MODE = 1 << 8, A_OWNER = 1 << 9, A_RDEV = 1 << 10, A_TIMES = 1 << 11, A_OFF2 = 1 << 12,
+};
+/* clang-format on */
+
+/* The fields of struct kv_reply that a successful reply carries. */
+enum { R_ATTR = 1 << 0, R_OFF = 1 << 1, R_DATA = 1 << 2 };
+
+enum {
+    KV_EXCLUSIVE = 1, /* As O_EXCL. */
+    KV_AT_END = 1,    /* As O_APPEND. */
+    KV_HELD_OPEN = 1, /* The caller's mount has the removed file open. */
+};
+
+enum kv_kind {
+    KV_KIND_QUERY = 1,      /* The leader replies without a log entry. */
+    KV_KIND_FILE_QUERY,     /* A query of inode INO, which may be in a named snapshot. */
+    KV_KIND_ANY_NODE_QUERY, /* A query that a follower also serves. */
+    KV_KIND_CHANGE,         /* It goes through the log. */
+    KV_KIND_FILE_CHANGE,    /* A change of inodes INO and INO2, which is refused in a named snapshot. */
+};
+
+/* The least role that may request an operation (kv/server/access.c). */
+enum kv_role {
+    KV_ROLE_READER = 1, /* It leaves every file as it is. */
+    KV_ROLE_VARIES,     /* READER for the arguments that access.c lists, and otherwise WRITER. */
+    KV_ROLE_WRITER,
+    KV_ROLE_ADMIN, /* Every request is written to the audit log. */
+};
+
+enum kv_sender {
+    KV_SENDER_CLIENT = 1,
+    KV_SENDER_LEADER, /* Only the leader proposes it. A client that sends it is disconnected. */
+};
+
+/* Whether an operation needs free space, so that a full disk refuses it (kv__full_disk_error()). */
+enum kv_space {
+    KV_SPACE_NEVER = 1,
+    KV_SPACE_SOMETIMES, /* It does, except for the arguments that kv__full_disk_error() lists. */
+    KV_SPACE_ALWAYS,
+};
+
+/* This code announces a second byte, which holds a code from 128 to 255. No operation has it. */
+#define KV_CODE_ESCAPE 127U
+#define KV_CODES       256U
+
+/* The columns are: name, code, kind, first format level, role, sender, need for space, fields, and reply fields. */
+/* clang-format off */
+#define KV_OPS(X) \
+    /* -- Queries of files. -- */ \
+    X(LOOKUP, 1, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_NAME, R_ATTR) \
+    X(GETATTR, 2, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO, R_ATTR) \
+    X(READLINK, 3, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO, R_DATA) \
+    /* About LEN bytes of the entries after NAME; see kv_dirent_next(). The reply's OFF is 1 at the end. */ \
+    X(READDIR, 4, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_NAME | A_LEN, R_OFF | R_DATA) \
+    /* LEN is at most KV_DATA_MAX. The reply is short only at the end of the file. */ \
+    X(READ, 5, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_OFF | A_LEN, R_DATA) \
+    /* FLAGS is 1 for SEEK_HOLE and 0 for SEEK_DATA. */ \
+    X(SEEK, 6, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_OFF | A_FLAGS, R_OFF) \
+    X(GETXATTR, 7, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_NAME, R_DATA) \
+    X(LISTXATTR, 8, FILE_QUERY, 0_1, READER, CLIENT, NEVER, A_INO, R_DATA) \
+    /* See kv_statfs_decode(). */ \
+    X(STATFS, 9, QUERY, 0_1, READER, CLIENT, NEVER, 0, R_DATA) \
+    /* The u64 inode numbers above INO on which session OFF has orphan references. */ \
+    X(OWED, 10, QUERY, 0_1, READER, CLIENT, NEVER, A_INO | A_OFF, R_DATA) \
+    \
+    /* -- Reads from any node (kv/client/nearby_read.c). The client sends them in place of READ and SNAPSHOT_READ. -- */ \
+    /* Reads from version OFF2 or later, or from a range with the fingerprint INO2. */ \
+    X(READ_AT, 11, ANY_NODE_QUERY, 0_3, READER, CLIENT, NEVER, A_INO | A_OFF | A_LEN | A_OFF2 | A_INO2, R_DATA) \
+    /* Returns only a fingerprint if the range has more than OFF2 bytes. */ \
+    X(READ_PROBE, 12, FILE_QUERY, 0_3, READER, CLIENT, NEVER, \
+      A_INO | A_OFF | A_LEN | A_OFF2, R_ATTR | R_OFF | R_DATA) \
+    /* Needs log index OFF2 to be applied. */ \
+    X(SNAPSHOT_READ_AT, 13, ANY_NODE_QUERY, 0_3, READER, CLIENT, NEVER, A_OFF | A_OFF2 | A_LEN | A_DATA, R_DATA) \
+    \
+    /* -- Changes of files. -- */ \
+    /* NAME2 is the target of a symbolic link. */ \
+    X(MKNOD, 16, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, \
+      A_INO | A_NAME | A_MODE | A_OWNER | A_RDEV | A_NAME2, R_ATTR) \
+    /* FLAGS may be KV_EXCLUSIVE. The reply's OFF is 1 for a new file. */ \
+    X(CREATE, 17, FILE_CHANGE, 0_1, WRITER, CLIENT, SOMETIMES, \
+      A_INO | A_NAME | A_MODE | A_OWNER | A_FLAGS, R_ATTR | R_OFF) \
+    /* Gives INO the name NAME in directory INO2. */ \
+    X(LINK, 18, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_INO | A_INO2 | A_NAME, R_ATTR) \
+    /* FLAGS may be KV_HELD_OPEN. */ \
+    X(UNLINK, 19, FILE_CHANGE, 0_1, WRITER, CLIENT, NEVER, A_INO | A_NAME | A_FLAGS, 0) \
+    X(RMDIR, 20, FILE_CHANGE, 0_1, WRITER, CLIENT, NEVER, A_INO | A_NAME, 0) \
+    /* FLAGS holds FS_RENAME_*. MODE may be KV_HELD_OPEN. */ \
+    X(RENAME, 21, FILE_CHANGE, 0_1, WRITER, CLIENT, NEVER, A_INO | A_NAME | A_INO2 | A_NAME2 | A_FLAGS | A_MODE, 0) \
+    /* FLAGS holds FS_SET_*, and LEN is the size. */ \
+    X(SETATTR, 22, FILE_CHANGE, 0_1, WRITER, CLIENT, SOMETIMES, \
+      A_INO | A_FLAGS | A_MODE | A_OWNER | A_LEN | A_TIMES, R_ATTR) \
+    /* FLAGS may be KV_AT_END. The reply's OFF is the offset that was written. */ \
+    X(WRITE, 23, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_INO | A_OFF | A_FLAGS | A_DATA, R_ATTR | R_OFF) \
+    X(FALLOCATE, 24, FILE_CHANGE, 0_1, WRITER, CLIENT, SOMETIMES, A_INO | A_FLAGS | A_OFF | A_LEN, R_ATTR) \
+    /* Copies from OFF of INO to OFF2 of INO2. The reply's OFF is the number of bytes. */ \
+    X(COPY_RANGE, 25, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, \
+      A_INO | A_OFF | A_INO2 | A_OFF2 | A_LEN, R_ATTR | R_OFF) \
+    X(SETXATTR, 26, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_INO | A_NAME | A_DATA | A_FLAGS, 0) \
+    X(REMOVEXATTR, 27, FILE_CHANGE, 0_1, WRITER, CLIENT, NEVER, A_INO | A_NAME, 0) \
+    /* Calls fs_release() for each u64 inode number. */ \
+    X(RELEASE, 28, FILE_CHANGE, 0_1, READER, CLIENT, NEVER, A_DATA, 0) \
+    /* INO is the directory. FLAGS may be KV_EXCLUSIVE. */ \
+    X(TMPFILE, 29, FILE_CHANGE, 0_2, WRITER, CLIENT, ALWAYS, A_INO | A_MODE | A_OWNER | A_FLAGS, R_ATTR) \
+    /* FLAGS holds FS_FLAG_*, and MODE selects the flags that may change. */ \
+    X(SETFLAGS, 30, FILE_CHANGE, 0_2, WRITER, CLIENT, NEVER, A_INO | A_FLAGS | A_MODE, R_ATTR) \
+    /* See fs_rewrite(). OFF2 is the fingerprint. */ \
+    X(REWRITE, 116, CHANGE, 0_2, ADMIN, LEADER, NEVER, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
+    \
+    /* -- Keys and values. NAME is the key. -- */ \
+    /* Fails with EFBIG above KV_DATA_MAX. */ \
+    X(GET, 40, QUERY, 0_1, READER, CLIENT, NEVER, A_NAME, R_ATTR | R_DATA) \
+    /* At most LEN keys with the prefix NAME, from NAME2 up to but excluding DATA, unless that is empty. The reply */ \
+    /* is as for READDIR. An entry with mode 0 is no key; it marks where the next page starts. */ \
+    X(LIST, 41, QUERY, 0_1, READER, CLIENT, NEVER, A_NAME | A_NAME2 | A_DATA | A_LEN, R_OFF | R_DATA) \
+    X(PUT, 48, CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_NAME | A_DATA, R_ATTR) \
+    X(APPEND, 49, CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_NAME | A_DATA, R_ATTR) \
+    X(DELETE, 50, CHANGE, 0_1, WRITER, CLIENT, NEVER, A_NAME, 0) \
+    /* Expects the contents NAME2, or absence if FLAGS is 1. Only the leader sets INO, OFF and FLAGS 2 (cas.c). */ \
+    X(CAS, 51, CHANGE, 0_1, WRITER, CLIENT, ALWAYS, A_NAME | A_NAME2 | A_DATA | A_FLAGS | A_INO | A_OFF, R_ATTR) \
+    /* See kv_txn_encode() and kv_txn_next(). The reply's OFF is an enum kv_txn_branch. */ \
+    X(TXN, 52, CHANGE, 0_1, VARIES, CLIENT, SOMETIMES, A_DATA, R_OFF | R_DATA) \
+    \
+    /* -- Sessions. -- */ \
+    /* NAME describes the client, FLAGS is 1 for a mount, LEN is the timeout in ms, and OFF2 is a nonce. */ \
+    X(SESSION_OPEN, 60, CHANGE, 0_1, READER, CLIENT, NEVER, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF) \
+    /* The reply's OFF counts the session's orphan references, up to 64. */ \
+    X(SESSION_KEEP, 61, CHANGE, 0_1, READER, CLIENT, NEVER, 0, R_OFF) \
+    X(SESSION_CLOSE, 62, CHANGE, 0_1, READER, CLIENT, NEVER, 0, 0) \
+    /* Ends session INO if it has expired. With INO 0, it calls fs_sweep(). */ \
+    X(SESSION_EXPIRE, 63, CHANGE, 0_1, ADMIN, LEADER, NEVER, A_INO, 0) \
+    /* Lines of text for `status`. */ \
+    X(SESSIONS, 64, QUERY, 0_1, READER, CLIENT, NEVER, 0, R_DATA) \
+    \
+    /* -- File locks. kv/lock/table.h describes the records and results in DATA. -- */ \
+    /* MODE is an enum lock_action. FLAGS 1 asks for a delegation. */ \
+    X(LOCK, 70, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_INO | A_MODE | A_FLAGS | A_DATA, R_DATA) \
+    /* FLAGS 1 says that the table was never delegated. */ \
+    X(LOCK_RETURN, 71, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_INO | A_FLAGS | A_DATA, R_DATA) \
+    /* Recalls all delegations. */ \
+    X(LOCK_RECALL, 72, CHANGE, 0_2, READER, CLIENT, NEVER, 0, 0) \
+    /* Ends session INO. */ \
+    X(LOCK_EVICT, 73, CHANGE, 0_2, ADMIN, LEADER, NEVER, A_INO, 0) \
+    /* The notices of session OFF. With FLAGS 1, it waits up to a second for a digest other than OFF2. */ \
+    X(LOCK_POLL, 74, QUERY, 0_2, READER, CLIENT, NEVER, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA) \
+    /* Starts at record OFF of file INO. The reply's OFF is 1 at the end. */ \
+    X(LOCK_LIST, 75, QUERY, 0_2, READER, CLIENT, NEVER, A_INO | A_OFF, R_OFF | R_DATA) \
+    \
+    /* -- Inode leases (kv/proto/lease.h). OFF is the lease epoch. -- */ \
+    X(LEASE_OPEN, 80, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_FLAGS, R_OFF) \
+    /* The reply's OFF is the first inode number of a new range. */ \
+    X(LEASE_ACQUIRE, 81, CHANGE, 0_2, READER, CLIENT, NEVER, A_OFF | A_FLAGS | A_DATA, R_OFF) \
+    /* OFF2 is the position in the epoch, and LEN is the batch weight. Its space is granted in advance, as credit. */ \
+    X(LEASE_STREAM, 82, CHANGE, 0_2, READER, CLIENT, NEVER, A_OFF | A_OFF2 | A_LEN | A_DATA, 0) \
+    /* Revokes the leases of session INO. */ \
+    X(LEASE_REVOKE, 83, CHANGE, 0_2, ADMIN, LEADER, NEVER, A_INO | A_OFF | A_FLAGS, 0) \
+    X(LEASE_POLL, 84, QUERY, 0_2, READER, CLIENT, NEVER, A_OFF | A_FLAGS, R_DATA) \
+    /* Replies when no lease conflicts with the change in DATA. */ \
+    X(LEASE_WAIT, 85, QUERY, 0_2, READER, CLIENT, NEVER, A_DATA, 0) \
+    /* Counts the applied chunks of the interrupted stream OFF. */ \
+    X(LEASE_POSITION, 86, QUERY, 0_3, READER, CLIENT, NEVER, A_OFF, R_OFF) \
+    /* Resumes stream OFF at position OFF2, under the conditions in DATA. */ \
+    X(LEASE_RESUME, 87, CHANGE, 0_3, WRITER, CLIENT, ALWAYS, A_OFF | A_OFF2 | A_DATA, R_OFF) \
+    /* Records that LEN changes of stream OFF were saved in OFF2 files. */ \
+    X(LEASE_RESCUED, 88, CHANGE, 0_3, WRITER, CLIENT, NEVER, A_OFF | A_OFF2 | A_LEN, 0) \
+    \
+    /* -- Backup pins (kv/proto/snapshot.h). OFF is the session. -- */ \
+    X(SNAPSHOT_PREPARE, 102, CHANGE, 0_2, READER, CLIENT, NEVER, 0, 0) \
+    X(SNAPSHOT_OPEN, 103, CHANGE, 0_2, READER, CLIENT, NEVER, 0, 0) \
+    /* About LEN bytes of the directory NAME, from the cursor DATA. */ \
+    X(SNAPSHOT_SCAN, 104, QUERY, 0_2, READER, CLIENT, NEVER, A_OFF | A_LEN | A_NAME | A_DATA, R_DATA) \
+    /* DATA holds file ranges of LEN bytes in total. */ \
+    X(SNAPSHOT_READ, 105, QUERY, 0_2, READER, CLIENT, NEVER, A_OFF | A_LEN | A_DATA, R_DATA) \
+    /* The leader substitutes these two for a confined client's SNAPSHOT_PREPARE and SNAPSHOT_OPEN. */ \
+    X(VOLUME_PREPARE, 98, CHANGE, 0_3, READER, LEADER, NEVER, 0, 0) \
+    X(VOLUME_PIN, 99, CHANGE, 0_3, READER, LEADER, NEVER, 0, 0) \
+    \
+    /* -- Named snapshots (kv/proto/named.h). -- */ \
+    /* NAME may be empty. The reply's OFF is the id. */ \
+    X(SNAPSHOT_CREATE, 120, CHANGE, 0_3, WRITER, CLIENT, NEVER, A_NAME, R_OFF) \
+    X(SNAPSHOT_DELETE, 121, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_NAME, 0) \
+    /* Lists the snapshots whose id is above OFF. */ \
+    X(SNAPSHOT_LIST, 122, QUERY, 0_3, READER, CLIENT, NEVER, A_OFF, R_DATA) \
+    X(SNAPSHOT_SCHEDULE, 123, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_DATA, 0) \
+    /* Runs the schedule at time OFF, or expires snapshot OFF2. */ \
+    X(SNAPSHOT_DUE, 124, CHANGE, 0_3, ADMIN, LEADER, NEVER, A_OFF | A_OFF2, 0) \
+    /* See fs_snapshots_retire(). */ \
+    X(SNAPSHOT_RETIRE, 125, CHANGE, 0_3, ADMIN, LEADER, NEVER, 0, 0) \
+    \
+    /* -- Volumes (kv/proto/volume.h). LEN and OFF are the limits on bytes and files. -- */ \
+    X(VOLUME_CREATE, 93, CHANGE, 0_3, ADMIN, CLIENT, ALWAYS, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR) \
+    /* FLAGS selects the limits to change. */ \
+    X(VOLUME_SET, 94, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_INO | A_LEN | A_OFF | A_FLAGS, 0) \
+    X(VOLUME_DELETE, 95, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_INO | A_NAME, 0) \
+    /* Lists the volumes whose id is above INO. */ \
+    X(VOLUME_LIST, 96, QUERY, 0_3, READER, CLIENT, NEVER, A_INO | A_FLAGS, R_DATA) \
+    /* STATFS for the volume of INO. */ \
+    X(VOLUME_STATFS, 97, QUERY, 0_3, READER, CLIENT, NEVER, A_INO, R_DATA) \
+    \
+    /* -- Certificates. NAME is a serial number. -- */ \
+    /* NAME2 is the holder's name. */ \
+    X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, A_NAME | A_NAME2, 0) \
+    /* Lists those after NAME, each as text16 serial and text16 name. */ \
+    X(CERT_LIST, 101, QUERY, 0_2, READER, CLIENT, NEVER, A_NAME, R_DATA) \
+    /* See kv/store/joined.h. */ \
+    X(JOIN, 106, CHANGE, 0_3, ADMIN, LEADER, NEVER, A_NAME | A_DATA, 0)
+/* clang-format on */
+
+enum kv_code {
+#define X(name, code, ...) KV_##name = (code),
+    KV_OPS(X)
+#undef X
+};
+
+struct kv_op {
+    enum kv_code code;
+    uint64_t ino, ino2, off, off2, len, rdev;
+    uint32_t flags, mode, uid, gid;
+    int64_t atime, mtime;
+    struct slice name, name2, data;
+    struct fs_caller caller; /* optional with any code; requires kv_client_extended() */
+};
+
+struct kv_op_info {
+    const char *name;
+    enum kv_kind kind;
+    enum format_level level;
+    enum kv_role role;
+    enum kv_sender sender;
+    enum kv_space space;
+    unsigned args, reply;
+};
+
+/* Returns the row of a code, or NULL if no operation has it. */
+const struct kv_op_info *kv__op_info(unsigned code);
+
+/* Returns 0 if no operation has the code. */
+enum kv_kind kv_kind_of(enum kv_code code);
+
+#endif
