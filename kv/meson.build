@@ -41,7 +41,6 @@ kv_sources = files(
   'server/join.c',
   'server/locks.c',
   'server/lost.c',
-  'server/missing.c',
   'server/propose.c',
   'server/serve.c',
   'server/server.c',

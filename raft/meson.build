@@ -42,6 +42,8 @@ raft_sources = files(
   'node/node_scrub.c',
   'node/node_scrub_repair.c',
   'node/node_snap.c',
+  'node/ranges.c',
+  'node/refill.c',
   'node/relay_chain.c',
   'node/relay_pace.c',
   'node/relay_pieces.c',

@@ -51,8 +51,8 @@ struct node_sm {
     int (*restore_block)(void *arg, struct slice block);
     int (*restore_end)(void *arg, uint64_t index);
     void (*restore_cancel)(void *arg);
-    /* Payload ranges that the image being restored refers to, all of them: before restore_end, so that the node can pull what
-     * it lacks from a peer first. */
+    /* Payload ranges that the image being restored refers to, all of them: before restore_end, so that the node knows what
+     * it lacks. */
     void (*restore_ranges)(void *arg, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len), void *ctx);
     /* Live payload ranges of one entry, for compaction (log.h). */
     void (*live_ranges)(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
@@ -61,8 +61,8 @@ struct node_sm {
     uint64_t (*digest)(void *arg);
     /* The node cannot go on (disk error, digest differs): text for the user. The process should stop. */
     void (*fatal)(void *arg, int err, const char *text);
-    /* A snapshot was installed without these bytes, ascending: no member has them any more. Comes after restore_end; v lives
-     * during the call. A scrub also reports its losses here. May be NULL. */
+    /* No member has these bytes any more, as an installation, a refill or a scrub has found. They ascend, and v lives during
+     * the call. May be NULL. */
     void (*lost)(void *arg, const struct node_range *v, size_t n);
     /* node_relayed() has become true for a transfer. It must not call the node. May be NULL if node_relay() is not used. */
     void (*relayed)(void *arg);
@@ -147,8 +147,7 @@ void node_payload(struct node *n, struct log_read *r);
 /* The same for several reads, merging neighbours on disk. node_try_payloads sets `n` of each completed read to 0. */
 void node_try_payloads(struct node *n, struct log_read *reads, size_t count);
 void node_payloads(struct node *n, struct log_read *reads, size_t count);
-bool node_has(const struct node *n, uint64_t index, uint32_t off, uint32_t len);    /* here, rotten or not */
-bool node_installing(const struct node *n);     /* a snapshot, or one is awaited that had no space: what is here is about to change */
+bool node_installing(const struct node *n);     /* a snapshot or its file data, or one is awaited that had no space */
 void node_live_add(struct node *n, uint64_t index, int64_t delta);
 /* Leader: is there, on its disk or on too many of the others', no room for so many bytes of changes? Those count that are
  * under way already: what is proposed beyond takes the room in which deletions are logged. */
@@ -222,7 +221,12 @@ struct node_status {
     uint64_t peers_connected;
     uint64_t relayed_bytes;             /* that followers got from each other while this node led */
     uint64_t relay_exclusions;          /* how often a stalled or slow follower was taken out of the chain */
-    /* A snapshot that is being installed waits for these members: they may have bytes that the others have lost, and do not
+    bool filled;                        /* see raft/node/refill.h */
+    uint64_t missing_bytes;             /* file data that its state refers to and its disk lacks */
+    uint64_t refill_seconds;            /* an estimate of the time to fetch them; 0: there is none */
+    uint32_t snapshot_blocks_left;      /* of a snapshot that is being received; at least 1 until it is installed */
+    uint64_t behind_seconds;            /* how long it takes to store and apply what it hears is committed */
+    /* A snapshot or a refill waits for these members: they may have bytes that the others have lost, and do not
      * say so. */
     uint32_t nwaits;
     uint64_t waits_for[RAFT_PEERS_MAX], waits_bytes;

@@ -5,6 +5,7 @@
 
 #include "raft/core/core_priv.h"
 #include "raft/node/node_priv.h"
+#include "sim/check_copies.h"
 #include "sim/story.h"
 
 #define TERMS_MAX 100000u
@@ -28,6 +29,7 @@ struct seen {
     struct raft *core;
     struct sim_told told;
     uint64_t term, commit, vote, applied;
+    enum raft_standing standing;
     struct raft_hard durable; /* outlives it */
 };
 
@@ -217,6 +219,9 @@ static void on_stepped(void *arg, struct raft *r, const struct raft_event *ev)
     if (ev->kind == RAFT_EV_HARD_PERSISTED) s->durable = ev->hard;
     if (ev->kind == RAFT_EV_START) check_memory(s, r);
     check_terms(s, r);
+    bool unfenced = ev->kind != RAFT_EV_START && s->standing == RAFT_FENCED && r->hard.standing == RAFT_VOTER;
+    if (unfenced) sim_check_copy(s->server, "votes again");
+    s->standing = r->hard.standing;
     sim_story_step(s->server, &s->told, r, ev);
     if (r->commit != s->commit) check_commit(k, s, r);
     s->term = r->hard.term;

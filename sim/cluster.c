@@ -274,7 +274,6 @@ static int bring_up(struct sim_server *s, struct buf *why)
     kc.defrag = c->opt.defrag;
     err = kv_server_new(&s->gate.door, sim_net_door(c->net, s->at), sim_clock(c->world, s->at), &kc, &s->kv, why);
     if (!err) s->node = kv_server_node(s->kv);
-    if (!err && c->opt.careless) clock_disarm(sim_clock(c->world, s->at), &s->kv->missing.timer);
     return err;
 }
 

@@ -24,7 +24,6 @@ struct sim_options {
     unsigned n;
     unsigned members; /* servers that form the cluster, 0: all; the others wait to be added */
     bool integers; /* nodes under a machine of integers instead of kv servers */
-    bool careless; /* after a start they do not look for bytes that they lack, which mends what an install has left out */
     bool unwatched; /* what no run may show is the test's very subject: nothing is checked at each step */
     bool vary;     /* each life of a server has other options than `node`, as when they are changed node by node */
     enum kv_defrag defrag;

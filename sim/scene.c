@@ -111,7 +111,13 @@ bool scene_caught_up(void *arg)
     if (l < 0) return false;
     sim_status(s->cluster, s->at, &st);
     sim_status(s->cluster, (unsigned)l, &leader);
-    return st.raft.applied == leader.raft.applied && st.raft.persisted == leader.raft.persisted;
+    return st.raft.applied == leader.raft.applied && st.raft.persisted == leader.raft.persisted && st.filled;
+}
+
+bool scene_refills(void *arg)
+{
+    const struct node *n = ((struct sim_server *)arg)->node;
+    return n && node__refilling(n) && n->refill.pass_bytes && n->refill.missing;
 }
 
 static void series_go_on(struct series *s, struct kv_call *call);

@@ -30,7 +30,8 @@ void scene_must_install(struct sim_server *s); /* a snapshot, and vote, within 3
 bool scene_installed(void *arg);
 bool scene_has_installed(void *arg);
 bool scene_receives(void *arg);
-bool scene_caught_up(void *arg); /* with the leader, durably */
+bool scene_caught_up(void *arg); /* with the leader, durably, and with its file data */
+bool scene_refills(void *arg);   /* it has stored a part of the file data that it lacks */
 /* For fs_all_ranges(), ctx is the server: it has these bytes of the log. */
 void scene_must_have(void *ctx, uint64_t index, uint32_t off, uint32_t len);
 

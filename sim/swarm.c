@@ -147,7 +147,7 @@ static bool alike(void *arg)
         if (kv && fs_snapshot_totals(&kv->store->fs).sweeping) return false; /* A schedule keeps deleting snapshots. */
         sim_status(c, i, &b);
         if (i == 0) a = b;
-        if (b.raft.applied != a.raft.applied || b.raft.last != a.raft.applied || b.raft.standing != RAFT_VOTER)
+        if (b.raft.applied != a.raft.applied || b.raft.last != a.raft.applied || b.raft.standing != RAFT_VOTER || !b.filled)
             return false;
     }
     return true;

@@ -159,7 +159,6 @@ void kv__lost_ranges(void *arg, const struct node_range *v, size_t n)
     o.s->lost.more = false;
     struct fs_extent_at at = {0};
     fs_some_extents(&o.s->store->fs, &at, UINT32_MAX, look_at_extent, &o);
-    kv__missing_look(o.s); /* there may be more than are kept here */
 }
 
 /* ---- asking again ---- */

@@ -235,7 +235,6 @@ int kv_server_new(struct disk *disk, struct net *net, struct clock *clock, const
         return err;
     }
     clock_arm(clock, &s->tick, clock_now(clock) + KV_TICK_NS);
-    kv__missing_look(s);
     *out = s;
     return 0;
 }
@@ -259,7 +258,6 @@ void kv_server_free(struct kv_server *s)
     kv__leases_free(s);
     kv__lost_free(s);
     kv__locks_reset(s);
-    kv__missing_free(s);
     check(list_empty(&s->conns));
     clock_disarm(s->clock, &s->turn);
     clock_disarm(s->clock, &s->unpin);

@@ -141,15 +141,6 @@ struct kv__lost {
     uint8_t *bytes;
 };
 
-struct kv__missing {
-    struct timer timer;
-    struct fs_extent_at at;
-    struct log_read read;
-    uint8_t *bytes;                         /* NULL: nothing is being read */
-    bool left;                              /* some was not here */
-    uint64_t again_ns;
-};
-
 struct kv_server {
     struct disk *disk;
     struct net *net;
@@ -215,7 +206,6 @@ struct kv_server {
     struct kv__defrag defrag;
     struct kv__traffic traffic;
     struct kv__lost lost;
-    struct kv__missing missing;
     struct kv__expiry expiry;
     struct kv__leases leases;
     struct list admins;                     /* requests of admin.c that wait */
@@ -310,9 +300,6 @@ void kv__lost_ranges(void *arg, const struct node_range *v, size_t n);
 void kv__lost_tick(struct kv_server *s);
 void kv__lost_status(struct kv_server *s, struct buf *out);
 void kv__lost_free(struct kv_server *s);
-/* missing.c: begins anew */
-void kv__missing_look(struct kv_server *s);
-void kv__missing_free(struct kv_server *s);
 /* cas.c */
 void kv__cas_compare(struct kv__query *q, bool lease);  /* q may read the state */
 void kv__cas_bytes(struct kv__query *q, const struct kv__result *res, int err);

@@ -93,7 +93,7 @@ static void scrubbing(const struct node_scrub_status *st, struct buf *out)
     number(out, STATUS_SCRUB_LAST_UNREPAIRED, st->record.last.unrepaired);
 }
 
-/* A snapshot that comes in, and for whom it waits. */
+/* What the node lacks, and for whom it waits. */
 static void waiting(const struct node_status *st, struct buf *out)
 {
     char ids[RAFT_PEERS_MAX * 21 + 1] = "none";
@@ -103,6 +103,11 @@ static void waiting(const struct node_status *st, struct buf *out)
     line(out, STATUS_SNAPSHOT_WAITS_FOR " %s", ids);
     number(out, STATUS_SNAPSHOT_WAITS_BYTES, st->waits_bytes);
     number(out, STATUS_SNAPSHOT_LACKS_BYTES, st->lacks_bytes);
+    number(out, STATUS_SNAPSHOT_BLOCKS_LEFT, st->snapshot_blocks_left);
+    line(out, STATUS_FILE_DATA " %s", st->missing_bytes ? "incomplete" : st->filled ? "complete" : "checking");
+    number(out, STATUS_MISSING_BYTES, st->missing_bytes);
+    number(out, STATUS_REFILL_SECONDS, st->refill_seconds);
+    number(out, STATUS_BEHIND_SECONDS, st->behind_seconds);
 }
 
 static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t session)

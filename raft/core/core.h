@@ -68,6 +68,7 @@ enum raft_verdict {
     RAFT_CHANGE_NOTHING,                /* it is so already */
     RAFT_CHANGE_STRANGER,               /* a voter that was no learner before */
     RAFT_CHANGE_LAGS,                   /* a learner that has not caught up, or still repairs itself */
+    RAFT_CHANGE_UNFILLED,               /* too few of the voters to be have all file data; verdict_id: one that lacks some */
     RAFT_CHANGE_NO_QUORUM,              /* too few of the voters to be answer; verdict_id: one that does not */
 };
 
@@ -106,6 +107,7 @@ struct raft_msg {
     bool reject, transfer, fenced;  /* fenced: the sender's standing is not VOTER */
     bool lease;                     /* APPEND: the leader serves reads under its lease */
     bool deserted;                  /* APPEND_RESP: a voter that hears no leader has asked the sender for its vote lately */
+    bool unfilled;                  /* APPEND_RESP: the sender may lack file data of the entries that it acknowledges */
     uint64_t from, to, term;
     uint64_t index, log_term;
     uint64_t commit;                /* APPEND; APPEND_RESP: room, see there */
@@ -135,6 +137,8 @@ enum raft_event_kind {
     RAFT_EV_TRANSFER,               /* peer; 0: to the most caught-up voter */
     RAFT_EV_MEMBERS,                /* members: the configuration wanted (seats); ok: also if nothing changes. Answer:
                                      * verdict, and RAFT_UP_CONFIG if it is taken */
+    RAFT_EV_FILLED,                 /* ok: whether this node has all file data that its state refers to; assumed at first.
+                                     * Without it a fenced node stays fenced, and a leader does not count it as a copy */
     RAFT_EV_PEER_DOWN,              /* peer: its connection broke, or a new one took its place */
     RAFT_EV_PEER_UP,
     RAFT_EV_PEER_BUSY,              /* peer: parts of a message have moved since its last whole one. A sign of life where a

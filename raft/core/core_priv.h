@@ -56,6 +56,7 @@ struct raft_peer {
     uint64_t parting_until;    /* leader: it was removed and is yet to learn it; 0: a member */
     bool down;                 /* its connection is broken */
     bool fenced;               /* as its last message said */
+    bool unfilled;             /* leader: it may lack file data of the entries up to `match` */
     bool pre_granted, granted; /* towards the pre-vote under way; in `term` */
     bool probed_empty;         /* it answered our PROBE so */
     /* leader: */
@@ -131,6 +132,7 @@ struct raft {
     bool ack_now;
     uint64_t ack_at; /* 0: nothing is held back */
     bool installing;
+    bool unfilled; /* see RAFT_EV_FILLED */
     uint64_t install_index, install_term;
 
     /* leader */

@@ -180,6 +180,7 @@ void raft__flush_ack(struct raft *r)
     resp->index = r->acked = durable;
     resp->last = r->matched;
     resp->round = r->ack_round;
+    resp->unfilled = r->unfilled;
     resp->log_term = min_u64(r->hold_ns, r->durable.hold_ns);
     r->ack_now = false;
     r->ack_at = durable < r->matched && !r->installing ? r->now + r->config.heartbeat_ns / 2 : 0;

@@ -227,6 +227,34 @@ static enum raft_verdict judge_voters(struct raft *r, const struct raft_members 
     return lags ? RAFT_CHANGE_LAGS : RAFT_CHANGE_NO_QUORUM;
 }
 
+static bool is_unfilled(const struct raft *r, const struct raft_peer *p)
+{
+    return raft__is_self(r, p) ? r->unfilled : p->unfilled;
+}
+
+/* The voters to be must hold the file data without those who leave. That takes a majority of complete copies. Giving up only
+ * members that do not answer takes just one in every majority, since a refill may be waiting for them. */
+static enum raft_verdict judge_copies(struct raft *r, const struct raft_members *want, uint64_t *who)
+{
+    bool changes = !same_members(want, &r->members, true), live_leaves = false;
+    uint32_t voters = 0, copies = 0;
+    for (uint32_t i = 0; i < r->members.n; i++) {
+        if (raft_members_find(want, r->members.m[i].id) >= 0) continue;
+        changes = true;
+        live_leaves |= answers(r, raft__peer(r, r->members.m[i].id));
+    }
+    for (uint32_t i = 0; i < want->n; i++) {
+        const struct raft_peer *p = raft__peer(r, want->m[i].id);
+        if (want->seat[i] != RAFT_VOTING) continue;
+        if (is_unfilled(r, p)) *who = p->id;
+        if (is_unfilled(r, p) && !p->votes[0]) return RAFT_CHANGE_UNFILLED;
+        voters++;
+        copies += !is_unfilled(r, p) && (raft__is_self(r, p) || caught_up(r, p));
+    }
+    uint32_t needed = live_leaves ? voters / 2 + 1 : voters - voters / 2;
+    return changes && copies < needed ? RAFT_CHANGE_UNFILLED : RAFT_CHANGE_TAKEN;
+}
+
 static enum raft_verdict judge(struct raft *r, const struct raft_members *want, bool even_same, uint64_t *who)
 {
     const struct raft_members *now = &r->members;
@@ -236,7 +264,8 @@ static enum raft_verdict judge(struct raft *r, const struct raft_members *want, 
     if (want->joint || raft_members_nonsense(want)) return RAFT_CHANGE_NONSENSE;
     bool same = same_members(want, now, false) && same_members(now, want, false);
     if (same) return even_same ? RAFT_CHANGE_TAKEN : RAFT_CHANGE_NOTHING;
-    return judge_voters(r, want, who);
+    enum raft_verdict verdict = judge_voters(r, want, who);
+    return verdict == RAFT_CHANGE_TAKEN ? judge_copies(r, want, who) : verdict;
 }
 
 /* C_old,new. False: the two together are too many. */

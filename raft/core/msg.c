@@ -1,7 +1,7 @@
 /* msg.c - the wire form of a consensus message (without entry bytes).
  *
  *   0  u8   type
- *   1  u8   bits: 1 reject, 2 transfer, 4 fenced, 8 lease, 16 deserted
+ *   1  u8   bits: 1 reject, 2 transfer, 4 fenced, 8 lease, 16 deserted, 32 unfilled
  *   2  u64  from, to, term, index, log_term, commit, last, round
  *  66  u32  n
  *  70       APPEND: n times (u64 term, u8 kind, u32 length, bytes); SNAPSHOT: the chunk. Both are the driver's.
@@ -10,7 +10,7 @@
  * rest could hold. */
 #include "raft/core/core_priv.h"
 
-enum { BIT_REJECT = 1, BIT_TRANSFER = 2, BIT_FENCED = 4, BIT_LEASE = 8, BIT_DESERTED = 16, BITS = 31 };
+enum { BIT_REJECT = 1, BIT_TRANSFER = 2, BIT_FENCED = 4, BIT_LEASE = 8, BIT_DESERTED = 16, BIT_UNFILLED = 32, BITS = 63 };
 #define ENTRY_BYTES_MIN 13u
 
 void raft_msg_encode(const struct raft_msg *m, struct buf *out)
@@ -19,7 +19,7 @@ void raft_msg_encode(const struct raft_msg *m, struct buf *out)
     put_u8(out, m->type);
     put_u8(out, (uint8_t)((m->reject ? BIT_REJECT : 0) | (m->transfer ? BIT_TRANSFER : 0) |
                           (m->fenced ? BIT_FENCED : 0) | (m->lease ? BIT_LEASE : 0) |
-                          (m->deserted ? BIT_DESERTED : 0)));
+                          (m->deserted ? BIT_DESERTED : 0) | (m->unfilled ? BIT_UNFILLED : 0)));
     put_u64(out, m->from);
     put_u64(out, m->to);
     put_u64(out, m->term);
@@ -42,6 +42,7 @@ int raft_msg_decode(struct slice in, struct raft_msg *out, struct slice *rest)
         .fenced = bits & BIT_FENCED,
         .lease = bits & BIT_LEASE,
         .deserted = bits & BIT_DESERTED,
+        .unfilled = bits & BIT_UNFILLED,
     };
     out->from = get_u64(&r);
     out->to = get_u64(&r);

@@ -81,6 +81,7 @@ void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raf
         raft__drop(r, m, "it acknowledges entries beyond the end of the log");
         return;
     }
+    if (m->unfilled || m->index >= p->match) p->unfilled = m->unfilled; /* a late reply may precede a snapshot */
     if (m->index > p->match) p->match_round = m->round;
     p->match = max_u64(p->match, m->index);
     p->next = max_u64(p->next, p->match + 1);

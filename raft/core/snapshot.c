@@ -26,6 +26,7 @@ void raft__on_snapshot_sent(struct raft *r, const struct raft_event *ev)
     if (ev->ok) {
         p->match = max_u64(p->match, min_u64(ev->index, r->commit));
         p->match_round = r->round;
+        p->unfilled = true; /* until its next acknowledgement */
     }
     /* Behind entries that cannot be read back there may be no newer checkpoint for a while. */
     if (!ev->ok || p->match < r->terms.base) p->snapshot_retry_at = r->now + r->config.election_ns;

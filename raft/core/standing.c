@@ -34,6 +34,9 @@
  * A VOTER becomes FENCED if its leader finds that it lacks entries which it had acknowledged in this term: its directory is an
  * older copy, or its disk loses what it has synced. (A later leader cannot know.)
  *
+ * A fenced node also waits for its file data (RAFT_EV_FILLED). It may have been one of the majority that stored a byte, and
+ * every majority of VOTERs has to include one that has it.
+ *
  * A single damaged member has nobody to catch up from: it stays FENCED. */
 #include "raft/core/core_priv.h"
 
@@ -112,6 +115,7 @@ void raft__standing_advance(struct raft *r)
 {
     if (r->hard.standing != RAFT_FENCED || !r->fence_goal || !r->leader) return;
     if (min_u64(r->matched, r->persisted) < r->fence_goal) return;
+    if (r->unfilled) return;
     trace_info(r->config.trace, "raft %" PRIu64 ": caught up to %" PRIu64 ", voting again", r->config.id,
                r->fence_goal);
     r->hard.standing = RAFT_VOTER;

@@ -211,6 +211,7 @@ static void dispatch(struct raft *r, const struct raft_event *ev)
     case RAFT_EV_READ: raft__on_read(r, ev->read_id); break;
     case RAFT_EV_TRANSFER: raft__on_transfer(r, ev->peer); break;
     case RAFT_EV_MEMBERS: raft__on_members(r, ev); break;
+    case RAFT_EV_FILLED: r->unfilled = !ev->ok; break;
     case RAFT_EV_PEER_DOWN: on_peer(r, ev->peer, true); break;
     case RAFT_EV_PEER_UP: on_peer(r, ev->peer, false); break;
     case RAFT_EV_PEER_BUSY: on_peer_busy(r, ev->peer); break;

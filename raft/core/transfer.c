@@ -14,7 +14,7 @@ static bool fit(const struct raft *r, const struct raft_peer *p)
 /* Nobody is answered before the next leader has applied what is committed: after a start that may take it a while. */
 static bool ready(const struct raft *r, const struct raft_peer *p)
 {
-    return !p->applies && p->match + RAFT__LITTLE >= r->terms.last;
+    return !p->applies && !p->unfilled && p->match + RAFT__LITTLE >= r->terms.last;
 }
 
 const struct raft_peer *raft__heir(const struct raft *r, uint64_t id)

@@ -150,6 +150,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
         n->leader = up->leader;
     }
     if (flags & RAFT_UP_MEMBERS) node__peers_fit(n);
+    if (flags & RAFT_UP_MEMBERS) node__refill_wake(n);
     if (flags & RAFT_UP_INSTALL && !keep_suffix) n->change_lost = n->commit + 1;
     if (flags & RAFT_UP_INSTALL) node__snap_install(n, keep_suffix);
     if (flags & RAFT_UP_IGNORE_SNAPSHOT) node__snap_ignore(n);
@@ -397,6 +398,7 @@ static void slow_fired(struct timer *t)
     node__snap_timeouts(n, now);
     node__fetch_timeouts(n, now);
     node__mend_again(n, now);
+    node__repair_summary(n, now);
 }
 
 /* ---- the log's reports ---- */
@@ -605,6 +607,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     node__scrub_init(n);
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);
+    node__refill_begin(n, 0);
     return 0;
 }
 
@@ -618,6 +621,7 @@ void node_free(struct node *n)
     node__ckpt_abort(n);
     node__snap_in_abort(n);
     node__fetch_stop(n);
+    node__refill_free(n);
     node__scrub_free(n);
     node__peers_stop(n);
     node__relay_free(n);
@@ -711,6 +715,7 @@ void node_status(struct node *n, struct node_status *out)
     log_stats(n->log, &out->log);
     if (disk_space(n->disk, &out->disk_total, &out->disk_avail)) out->disk_total = out->disk_avail = 0;
     node__snap_status(n, out);
+    node__refill_status(n, out);
     node__scrub_status(n, out);
     node__health_status(n, out);
     for (uint32_t i = 0; i < n->npeers; i++) out->peers_connected += n->peers[i].up && n->peers[i].is_member;

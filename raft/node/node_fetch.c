@@ -7,7 +7,7 @@
  * is written down about that: who reads such a range asks anew, so a copy that turns up is found.
  *
  * FETCH       u64 request, u64 index, u32 offset, u32 length
- * FETCH_RESP  u64 request, i32 error, bytes */
+ * FETCH_RESP  u64 request, i32 error, bytes. -ENODATA is QE_CORRUPT where no part is stored, so that halving is useless. */
 #include "raft/node/node_priv.h"
 
 /* ---- asking ---- */
@@ -19,8 +19,7 @@ static void finish(struct fetch *f, int err, struct slice bytes)
     free(f);
 }
 
-/* Answers come one after the other. */
-static uint64_t time_for(const struct node *n, uint64_t peer)
+static uint64_t asked_of(const struct node *n, uint64_t peer)
 {
     uint64_t bytes = 0;
     list_for_each(l, &n->fetches)
@@ -28,8 +27,11 @@ static uint64_t time_for(const struct node *n, uint64_t peer)
         const struct fetch *f = container_of(l, struct fetch, link);
         if (f->at_peer == peer) bytes += f->n;
     }
-    return FETCH_TIMEOUT_NS + bytes * FETCH_NS_A_BYTE;
+    return bytes;
 }
+
+/* Answers come one after the other. */
+static uint64_t time_for(const struct node *n, uint64_t peer) { return FETCH_TIMEOUT_NS + asked_of(n, peer) * FETCH_NS_A_BYTE; }
 
 static bool ask(struct fetch *f, uint32_t place)
 {
@@ -109,6 +111,29 @@ void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, u
     ask_next(f);
 }
 
+void node__fetch_spread(struct node *n, struct node_range range, void (*done)(struct fetch *f, int err, struct slice bytes))
+{
+    struct fetch *f = xcalloc(1, sizeof *f);
+    uint64_t least = UINT64_MAX;
+    uint32_t best = 0;
+    *f = (struct fetch){.node = n, .id = ++n->fetch_id, .index = range.index, .off = range.off, .n = range.n, .done = done};
+    list_push_back(&n->fetches, &f->link);
+    for (uint32_t i = 0; i < n->npeers && !raft_forsaken(n->core); i++) {
+        const struct peer *p = &n->peers[i];
+        if (!p->used || !p->up || !p->is_member) continue;
+        /* The leader's link and disk also serve the clients, so it gets half a share. */
+        uint64_t load = (asked_of(n, p->member.id) + range.n) * (p->member.id == n->leader ? 2 : 1);
+        if (load < least) least = load, best = i;
+    }
+    if (least == UINT64_MAX || !ask(f, best)) ask_next(f);
+}
+
+static bool is_all_dead(const struct fetch *f, int err, struct slice told)
+{
+    struct reader r = reader_of(told);
+    return err == QE_GONE && get_u32(&r) == f->n;
+}
+
 /* Does the answer leave open that other parts of the range are there? */
 static bool has_a_part(const struct fetch *f, int err, struct slice told)
 {
@@ -131,6 +156,8 @@ static void take_holders(struct fetch *f, struct slice told)
 static void lacking(struct fetch *f, uint64_t id, int err, struct slice told)
 {
     f->partly |= has_a_part(f, err, told);
+    f->dead |= is_all_dead(f, err, told);
+    if (err == -ENODATA) err = QE_CORRUPT;
     if (err == QE_CORRUPT && f->first == id) take_holders(f, told);
     if ((err == QE_CORRUPT || err == QE_GONE) && f->nlacks < NODE_PEERS && !lacks(f, id)) f->lacks[f->nlacks++] = id;
     if (err == QE_GONE && f->first == id && told.n)
@@ -288,8 +315,10 @@ static void answer_read(struct log_read *r, int err)
     struct answer *a = r->arg;
     struct peer *p = node__peer(a->node, a->peer);
     struct slice bytes = slice_of(a->bytes, err ? 0 : r->n);
-    if (err == QE_GONE) err = which_are_here(a, &bytes);
+    bool absent = err == QE_GONE;
+    if (absent) err = which_are_here(a, &bytes);
     if (err == QE_CORRUPT) tell_holders(a, &bytes);
+    if (err == QE_CORRUPT && absent && p && p->level > LEVEL_0_3) err = -ENODATA;
     if (p && p->in == a->conn) answer(a->conn, a->id, err, bytes);
     free(a);
 }
@@ -401,6 +430,32 @@ static void repaired(struct fetch *f, int err, struct slice bytes)
     want->done(want, 0);
 }
 
+/* Logs the first repair, and then one summary for each interval in which there were more. */
+static void log_repair(struct node *n, const struct log_read *r, int err)
+{
+    if (n->repair_log.until) {
+        n->repair_log.ranges++;
+        n->repair_log.bytes += r->n;
+        return;
+    }
+    trace_warn(n->trace, "entry %llu, bytes %u+%u: %s; asking the peers", (unsigned long long)r->index, r->off, r->n,
+               err_text(err));
+    n->repair_log.until = clock_now(n->clock) + REPAIR_SUMMARY_NS;
+    node__slow_at(n, n->repair_log.until);
+}
+
+void node__repair_summary(struct node *n, uint64_t now)
+{
+    if (n->repair_log.until && now >= n->repair_log.until) {
+        if (n->repair_log.ranges)
+            trace_warn(n->trace, "asked the peers for %llu more damaged or missing ranges, %llu bytes in all",
+                       (unsigned long long)n->repair_log.ranges, (unsigned long long)n->repair_log.bytes);
+        n->repair_log.until = n->repair_log.ranges ? now + REPAIR_SUMMARY_NS : 0;
+        n->repair_log.ranges = n->repair_log.bytes = 0;
+    }
+    if (n->repair_log.until) node__slow_at(n, n->repair_log.until);
+}
+
 static void payload_read(struct log_read *r, int err)
 {
     struct repair *rp = r->arg;
@@ -408,9 +463,7 @@ static void payload_read(struct log_read *r, int err)
         bool here;
         rp->partly = err == QE_CORRUPT ? r->n > FETCH_HALVES_MIN
                                        : log_run(rp->node->log, r, r->off, r->n, &here) < r->n;
-        if (rp->want->done != half_read) /* a part: the whole was told of */
-            trace_warn(rp->node->trace, "entry %llu, bytes %u+%u: %s; asking the peers", (unsigned long long)r->index,
-                       r->off, r->n, err_text(err));
+        if (rp->want->done != half_read) log_repair(rp->node, r, err); /* a part: the whole was told of */
         node__fetch(rp->node, 0, r->index, r->off, r->n, repaired, rp);
         return;
     }
@@ -474,5 +527,3 @@ void node__mend_again(struct node *n, uint64_t now)
     n->mend_at = 0;
     log_look_again(n->log);
 }
-
-bool node_has(const struct node *n, uint64_t index, uint32_t off, uint32_t len) { return log_has(n->log, index, off, len); }

@@ -25,8 +25,26 @@ bool node_hand_over(struct node *n)
     return true;
 }
 
+/* Measures the lag in time, because a number of entries says nothing about their size. */
+static void sample_lag(struct node *n)
+{
+    uint64_t now = clock_now(n->clock), has = min_u64(n->applied, log_durable(n->log));
+    if (has < n->lag.index) return;
+    n->lag.index = raft_known_commit(n->core);
+    n->lag.took_ns = n->lag.since && has < n->lag.index ? now - n->lag.since : 0;
+    n->lag.since = now;
+}
+
+static uint64_t behind_ns(const struct node *n, uint64_t now)
+{
+    uint64_t has = min_u64(n->applied, log_durable(n->log));
+    if (has >= raft_known_commit(n->core)) return 0;
+    return max_u64(n->lag.took_ns, has < n->lag.index ? now - n->lag.since : 0);
+}
+
 void node_check_space(struct node *n)
 {
+    sample_lag(n);
     /* A log that waits for its own checkpoint is blocked only briefly. */
     bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
@@ -47,6 +65,7 @@ static bool is_sending_large_entry(const struct node *n, uint64_t now)
 void node__health_status(struct node *n, struct node_status *out)
 {
     uint64_t now = clock_now(n->clock), patience = is_sending_large_entry(n, now) ? STALL_SENDING_NS : STALL_NS;
+    out->behind_seconds = behind_ns(n, now) / NS_PER_S;
     out->disk_full = log_room(n->log) == 0;
     out->log_blocked = n->health.blocked_checks >= BLOCKED_CHECKS && log_blocked(n->log);
     out->commit_stalled = n->role == RAFT_LEADER && n->commit < log_last(n->log) && now >= n->moved_at + patience;

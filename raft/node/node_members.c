@@ -230,7 +230,17 @@ __attribute__((format(printf, 3, 4))) static int64_t refuse(struct buf *why, int
     return err;
 }
 
-static int64_t explain(const struct node *n, enum raft_verdict v, uint64_t who, struct buf *why)
+static int64_t refuse_unfilled(struct node *n, uint64_t id, struct buf *why)
+{
+    const struct node_report *report = node_member_report(n, id);
+    char amount[48] = "";
+    if (report && report->missing_bytes)
+        snprintf(amount, sizeof amount, "%llu MiB of ", (unsigned long long)(report->missing_bytes / MIB + 1));
+    return refuse(why, -EAGAIN, "node %llu is still fetching %sfile data, and the change needs its copy; repeat the command "
+                  "when `quorumfs status` shows no missing data", (unsigned long long)id, amount);
+}
+
+static int64_t explain(struct node *n, enum raft_verdict v, uint64_t who, struct buf *why)
 {
     unsigned long long id = who;
     struct raft_status st;
@@ -252,6 +262,7 @@ static int64_t explain(const struct node *n, enum raft_verdict v, uint64_t who, 
                       "node %llu has not caught up: it has %llu of %llu entries; it may be unreachable or still "
                       "repairing itself",
                       id, (unsigned long long)match, (unsigned long long)st.last);
+    case RAFT_CHANGE_UNFILLED: return refuse_unfilled(n, who, why);
     case RAFT_CHANGE_NO_QUORUM:
         return refuse(why, -EPERM,
                       "too few of the remaining voters are available: node %llu is unreachable or cannot "
@@ -300,6 +311,7 @@ int64_t node_change(struct node *n, const struct node_change *change, struct buf
     for (uint32_t i = 0; i < want.n; i++) want.m[i] = member_at(n, &want, i);
     int64_t err = edit(&want, change, why);
     if (err) return err;
+    if (change->what == NODE_CHANGE_REMOVE) node__refill_give_up(n, change->id);
     enum raft_verdict v = propose(n, &want, false, &who, &index);
     if (v != RAFT_CHANGE_TAKEN) return explain(n, v, who, why);
     n->change_lost = 0;

@@ -153,6 +153,7 @@ static void out_acked(struct peer *p, struct slice payload)
                (unsigned long long)p->member.id);
     tell_core(n, p->member.id, RAFT_EV_PEER_UP);
     node__snap_peer_up(n);
+    node__refill_wake(n);
 }
 
 static void out_frame(struct conn *c, uint8_t type, struct slice payload)
@@ -479,7 +480,9 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m)
 {
     struct node *n = p->node;
     buf_clear(&n->out);
-    raft_msg_encode(m, &n->out);
+    struct raft_msg known = *m;
+    known.unfilled &= p->level > LEVEL_0_3; /* older releases refuse the bit */
+    raft_msg_encode(&known, &n->out);
     size_t head = n->out.n;
     buf_reserve(&n->out, (size_t)m->n * (13 + sizeof(uint64_t)));
     if (n->iov_cap < 2 * m->n + 1) {

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "raft/node/refill.h"
 #include "raft/node/relay.h"
 #include "raft/node/scrub.h"
 #include "raft/raft.h"
@@ -30,6 +31,7 @@
 #define FETCH_WAIT_NS (10 * NS_PER_S)   /* for a member that is gone, where nothing is committed meanwhile */
 #define FETCH_NS_A_BYTE  (2 * NS_PER_US) /* and for what was asked of the peer and has not come: a line of 4 Mbit/s */
 #define MEND_AGAIN_NS (600 * NS_PER_S) /* damage that nobody could be asked about, or that there was no space to mend */
+#define REPAIR_SUMMARY_NS (10 * NS_PER_S)
 #define FETCH_BYTES_MAX (8u * MIB)
 #define FETCH_HALVES_MIN 256u           /* ranges that nobody has as a whole are halved down to this */
 
@@ -97,6 +99,7 @@ struct fetch {
     uint64_t lacks[NODE_PEERS];         /* who has answered that it has not all of it */
     uint32_t nlacks;
     bool partly;                        /* one that answered may have a part: to be asked for in halves */
+    bool dead;                          /* one that answered knows that all of it has been deleted */
     uint64_t first;                     /* asked first, and what it calls dead is; 0: nobody is preferred */
     uint64_t holders[RAFT_PEERS_MAX];   /* of `first`, a leader that has lost it: who else is a member */
     uint32_t nholders;
@@ -107,13 +110,7 @@ struct fetch {
     void *arg;
 };
 
-/* Zero-initialised there are none. */
-struct ranges {
-    struct node_range *v;
-    size_t n, cap;
-};
-
-/* A snapshot that is coming in: blocks, then the payload it refers to, then the switch. */
+/* A snapshot that is coming in: blocks, then the payload that cannot be left to the refill, then the switch. */
 struct snap_in {
     bool active;
     uint64_t from, index, term;
@@ -131,8 +128,9 @@ struct snap_in {
     uint64_t gone;
     struct ranges later, lost;          /* nobody who answered has them, and some did not; or all did */
     uint64_t retry_at, retry_ns;        /* when `later` is asked for again, 0: not yet; how long that was put off */
-    uint64_t silent[RAFT_PEERS_MAX];    /* who did not answer */
-    uint32_t nsilent;
+    struct silent_members silent;
+    uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */
+    bool defers;
     bool told_silent, asking;           /* the log says so; inside pull_more() */
     struct raft_members members;        /* n 0: it tells none */
 };
@@ -201,6 +199,15 @@ struct node {
     } health;
 
     struct node_report report;
+    struct {
+        uint64_t index, since;                  /* a commit index that is yet to be reached, and when it was sampled */
+        uint64_t took_ns;                       /* to reach the previous sample */
+    } lag;
+    struct {
+        uint64_t until, ranges, bytes;          /* repairs are counted instead of logged until then; 0: the next is logged */
+    } repair_log;
+
+    struct refill refill;
     struct scrub scrub;
     struct relay relay;
     struct snap_in in;
@@ -274,6 +281,8 @@ void node__snap_timeouts(struct node *n, uint64_t now);
 /* node_fetch.c */
 void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, uint32_t len,
                  void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
+/* Asks the least busy member first. */
+void node__fetch_spread(struct node *n, struct node_range range, void (*done)(struct fetch *f, int err, struct slice bytes));
 void node__fetch_frame(struct node *n, struct conn *c, struct slice payload);
 void node__fetch_resp(struct node *n, struct peer *p, struct slice payload);
 void node__fetch_peer_down(struct node *n, uint64_t id);
@@ -281,6 +290,7 @@ void node__fetch_timeouts(struct node *n, uint64_t now);
 void node__fetch_stop(struct node *n);
 void node__mend(struct node *n, uint64_t index, uint32_t off, uint32_t len);    /* damaged payload, from a peer */
 void node__mend_again(struct node *n, uint64_t now);
+void node__repair_summary(struct node *n, uint64_t now);
 /* Who may have the range of a fetch that ended with -ENOTCONN and has not said; no more than max of them. */
 uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
 

@@ -4,8 +4,9 @@
  * behind the log gets the newest checkpoint block by block (SNAPSHOT: the raft message header, u64 cluster id, u32
  * block number, u32 number of blocks, bytes; SNAPSHOT_ACK: u64 index, u32 next block wanted, u8 installed), SNAP_WINDOW
  * blocks ahead of the acknowledgement; who has nothing of a snapshot (any more) asks for its block 0. The receiver
- * feeds each block to the state machine's restore and to a checkpoint file of its own, then pulls the payload it lacks
- * from the leader (node_fetch.c) and only then asks the core to switch. The switch on disk is one rename. Payload that
+ * feeds each block to the state machine's restore and to a checkpoint file of its own, then pulls the payload that cannot
+ * wait (plan_range) from the leader and asks the core to switch. The switch on disk is one rename, and refill.c fetches the
+ * rest afterwards. Payload that
  * the leader no longer has is dead in its newer state, so a later entry of the log, which this follower applies before
  * it can ever serve a read, drops the reference: it is counted and passed over. What is alive and no member has any more
  * is lost, and passed over, too; while a member may have it and does not answer, the install waits for that one. */
@@ -480,57 +481,6 @@ static void in_begin(struct node *n, const struct raft_msg *m, uint64_t cluster,
 
 /* ---- the payload that it refers to ---- */
 
-static void ranges_grow(struct ranges *rs)
-{
-    rs->cap = rs->cap ? rs->cap * 2 : 256;
-    rs->v = xrealloc(rs->v, rs->cap * sizeof *rs->v);
-}
-
-static void range_push(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
-{
-    if (rs->n == rs->cap) ranges_grow(rs);
-    rs->v[rs->n++] = (struct node_range){index, off, len};
-}
-
-static int cmp_range(const void *a, const void *b)
-{
-    const struct node_range *x = a, *y = b;
-    if (x->index != y->index) return x->index < y->index ? -1 : 1;
-    return x->off < y->off ? -1 : x->off > y->off;
-}
-
-/* Ascending, and what was halved is joined, up to what one fetch may bring. */
-static void ranges_join(struct ranges *rs)
-{
-    size_t k = 0;
-    if (rs->n) qsort(rs->v, rs->n, sizeof *rs->v, cmp_range);
-    for (size_t i = 0; i < rs->n; i++) {
-        struct node_range *l = k ? &rs->v[k - 1] : NULL, r = rs->v[i];
-        if (l && l->index == r.index && l->off + l->n == r.off && l->n + r.n <= FETCH_BYTES_MAX)
-            l->n += r.n;
-        else
-            rs->v[k++] = r;
-    }
-    rs->n = k;
-}
-
-/* Of a set: what touches is joined before it takes more room. */
-static void range_note(struct ranges *rs, const struct fetch *f)
-{
-    if (rs->n == rs->cap) {
-        ranges_join(rs);
-        if (rs->n >= rs->cap / 2) ranges_grow(rs);
-    }
-    range_push(rs, f->index, f->off, f->n);
-}
-
-static uint64_t ranges_bytes(const struct ranges *rs)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < rs->n; i++) bytes += rs->v[i].n;
-    return bytes;
-}
-
 static void pull_more(struct node *n);
 
 static void all_pulled(struct node *n)
@@ -538,7 +488,7 @@ static void all_pulled(struct node *n)
     if (n->in.gone)
         trace_info(n->trace, "node %llu: snapshot %llu: %llu ranges were already deleted on the leader",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->in.index, (unsigned long long)n->in.gone);
-    ranges_join(&n->in.lost);
+    node__ranges_join(&n->in.lost);
     struct raft_event ev = {
         .kind = RAFT_EV_SNAPSHOT_RECEIVED, .now = clock_now(n->clock), .index = n->in.index, .term = n->in.term};
     node__step(n, &ev);
@@ -577,12 +527,35 @@ static void pull_stored(struct log_store *s, int err)
 static void want_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct node *n = ctx;
-    if (!log_has(n->log, index, off, len)) range_push(&n->in.ranges, index, off, len);
+    if (!log_has(n->log, index, off, len)) node__ranges_push(&n->in.ranges, index, off, len);
+}
+
+/* May the data be fetched after the switch? Only if no leader will take this node for a complete copy meanwhile. Leaders of
+ * 0.3.0 know that of a fenced node only. */
+static bool may_defer(const struct node *n)
+{
+    struct raft_status st;
+    raft_status(n->core, &st);
+    return st.standing != RAFT_VOTER || log_level(n->log) > LEVEL_0_3;
+}
+
+/* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that
+ * committed them, so their data is pulled first. */
+static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct node *n = ctx;
+    bool discarded = index > log_sure(n->log) && index <= log_last(n->log);
+    if (discarded || !n->in.defers) {
+        want_range(n, index, off, len);
+    } else if (!log_has(n->log, index, off, len)) {
+        n->in.deferred_bytes += len;
+        n->in.deferred_ranges++;
+    }
 }
 
 static void want_part(struct node *n, const struct fetch *f, uint32_t off, uint32_t len)
 {
-    if (len && !log_has(n->log, f->index, off, len)) range_push(&n->in.halves, f->index, off, len);
+    if (len && !log_has(n->log, f->index, off, len)) node__ranges_push(&n->in.halves, f->index, off, len);
 }
 
 /* What is gone at the leader is dead in its newer state. That may be a part of the range only: the others are wanted. */
@@ -598,16 +571,6 @@ static bool pull_rest(struct node *n, const struct fetch *f, struct slice told)
     return true;
 }
 
-static void note_silent(struct snap_in *in, const struct fetch *f)
-{
-    uint64_t ids[RAFT_PEERS_MAX];
-    for (uint32_t i = node__fetch_silent(f, ids, RAFT_PEERS_MAX); i-- > 0;) {
-        uint32_t k = 0;
-        while (k < in->nsilent && in->silent[k] != ids[i]) k++;
-        if (k == in->nsilent && k < RAFT_PEERS_MAX) in->silent[in->nsilent++] = ids[i];
-    }
-}
-
 /* Nobody gave it. It is lost, and the install goes on without it, only where every member has said that it lacks it. */
 static void not_pulled(struct node *n, const struct fetch *f, int err)
 {
@@ -615,10 +578,10 @@ static void not_pulled(struct node *n, const struct fetch *f, int err)
         want_part(n, f, f->off + f->n / 2, f->n - f->n / 2);
         want_part(n, f, f->off, f->n / 2);
     } else if (err == QE_GONE) {
-        range_note(&n->in.lost, f);
+        node__ranges_add(&n->in.lost, f->index, f->off, f->n);
     } else {
-        note_silent(&n->in, f);
-        range_note(&n->in.later, f);
+        node__silent_add(&n->in.silent, f);
+        node__ranges_add(&n->in.later, f->index, f->off, f->n);
     }
 }
 
@@ -650,17 +613,8 @@ static void pulled(struct fetch *f, int err, struct slice bytes)
 static void pull_later(struct node *n)
 {
     struct snap_in *in = &n->in;
-    char who[RAFT_PEERS_MAX * 21 + 1] = "";
-    size_t at = 0;
-    for (uint32_t i = 0; i < in->nsilent; i++)
-        at += (size_t)snprintf(who + at, sizeof who - at, "%s%llu", i ? ", " : "", (unsigned long long)in->silent[i]);
-    ranges_join(&in->later);
-    if (!in->told_silent)
-        trace_warn(n->trace,
-                   "node %llu: snapshot %llu waits for member %s: the others lack %llu bytes of files, and it may have "
-                   "them. If it is permanently lost, remove it from the cluster",
-                   (unsigned long long)n->cfg.id, (unsigned long long)in->index, who,
-                   (unsigned long long)ranges_bytes(&in->later));
+    node__ranges_join(&in->later);
+    if (!in->told_silent) node__silent_warn(n, &in->silent, node__ranges_bytes(&in->later));
     in->told_silent = true;
     in->retry_ns = in->retry_ns ? min_u64(2 * in->retry_ns, PULL_RETRY_NS_MAX) : PULL_RETRY_NS;
     in->retry_at = clock_now(n->clock) + in->retry_ns;
@@ -671,10 +625,11 @@ void node__snap_status(const struct node *n, struct node_status *out)
 {
     const struct snap_in *in = &n->in;
     if (in->active || clock_now(n->clock) < n->in_pause_until) out->lacks_bytes = n->in_lacks;
+    if (in->active) out->snapshot_blocks_left = (uint32_t)max_u64(in->blocks - in->next, 1);
     if (!in->active || !in->retry_at) return;
-    out->nwaits = in->nsilent;
-    memcpy(out->waits_for, in->silent, sizeof out->waits_for);
-    out->waits_bytes = ranges_bytes(&in->later);
+    out->nwaits = in->silent.n;
+    memcpy(out->waits_for, in->silent.ids, sizeof out->waits_for);
+    out->waits_bytes = node__ranges_bytes(&in->later);
 }
 
 /* It may be one that is waited for. */
@@ -691,7 +646,7 @@ static void pull_again(struct node *n)
 {
     struct snap_in *in = &n->in;
     in->retry_at = 0;
-    in->nsilent = 0;
+    in->silent.n = 0;
     in->range_at = in->ranges.n = 0;
     for (size_t i = 0; i < in->later.n; i++) want_range(n, in->later.v[i].index, in->later.v[i].off, in->later.v[i].n);
     in->later.n = 0;
@@ -733,7 +688,8 @@ static void pull_more(struct node *n)
 /* That not all will fit is not to be found out by pulling what does. */
 static bool has_space(struct node *n)
 {
-    uint64_t bytes = ranges_bytes(&n->in.ranges), lacks = log_lacks(n->log, bytes, n->in.ranges.n);
+    uint64_t bytes = node__ranges_bytes(&n->in.ranges) + n->in.deferred_bytes;
+    uint64_t lacks = log_lacks(n->log, bytes, n->in.ranges.n + n->in.deferred_ranges);
     if (lacks < n->in_lacks) n->in_pause_ns = 0; /* there comes space */
     n->in_lacks = lacks;
     if (lacks)
@@ -773,7 +729,8 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
         in_failed(n);
         return;
     }
-    n->sm.restore_ranges(n->sm.arg, want_range, n);
+    in->defers = may_defer(n);
+    n->sm.restore_ranges(n->sm.arg, plan_range, n);
     if (!has_space(n)) {
         make_room(n);
         in_failed(n);
@@ -853,7 +810,7 @@ static void tell_lost(struct node *n)
     trace_error(n->trace,
                 "node %llu: no reachable member has %llu bytes of file data (entry %llu, offset %u); snapshot installed without "
                 "them",
-                (unsigned long long)n->cfg.id, (unsigned long long)ranges_bytes(lost),
+                (unsigned long long)n->cfg.id, (unsigned long long)node__ranges_bytes(lost),
                 (unsigned long long)lost->v[0].index, lost->v[0].off);
     if (n->sm.lost) n->sm.lost(n->sm.arg, lost->v, lost->n);
 }
@@ -872,6 +829,7 @@ static void install_done(void *arg, int err)
         return;
     }
     node__restored(n, n->in.index);
+    node__refill_begin(n, n->in.deferred_bytes); /* before the core acknowledges the snapshot */
     if (n->in.lost.n) tell_lost(n);
     struct snap_in in = n->in;
     in_reset(&n->in);
@@ -915,7 +873,7 @@ void node__snap_ignore(struct node *n)
     if (have_durably(n, index)) ack_to(n, from, index, blocks, true); /* else it only came at a bad time */
 }
 
-bool node_installing(const struct node *n) { return n->in.active || clock_now(n->clock) < n->in_pause_until; }
+bool node_installing(const struct node *n) { return n->in.active || clock_now(n->clock) < n->in_pause_until || node__refilling(n); }
 
 /* ---- time ---- */
 

@@ -157,7 +157,6 @@ static bool leads(void *arg) { return sim_leader(((struct sim_server *)arg)->clu
 static void lost_ranges(uint64_t seed)
 {
     struct sim_options o = scene_options(seed, "lost ranges");
-    o.careless = true;
     o.node.checkpoint_bytes = 8 * KIB;
     o.node.log.trail_bytes = 4 * KIB;
     o.node.log.cache_bytes = 8 * KIB;

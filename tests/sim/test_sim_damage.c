@@ -197,8 +197,9 @@ static void change(struct sim_cluster *c, enum node_change_what what, const stru
 
 static bool waits(void *arg)
 {
-    const struct snap_in *in = &((struct sim_server *)arg)->node->in;
-    return in->active && in->retry_at && in->nsilent;
+    struct node_status st;
+    node_status(((struct sim_server *)arg)->node, &st);
+    return st.nwaits;
 }
 
 /* Its status has these two, one after the other. */
@@ -311,8 +312,8 @@ struct hoard {
 static bool installed_hoarding(void *arg)
 {
     struct hoard *h = arg;
-    const struct snap_in *in = &h->s->node->in;
-    h->peak = max_u64(h->peak, in->ranges.cap + in->halves.cap + in->later.cap + in->lost.cap);
+    const struct refill *r = &h->s->node->refill;
+    h->peak = max_u64(h->peak, r->queue.cap + r->halves.cap + r->lost.cap);
     return scene_installed(h->s);
 }
 
@@ -542,14 +543,8 @@ static void not_yet_known(uint64_t seed)
 
 /* ---- an emptied disk ---- */
 
-static bool has_pulled(void *arg)
-{
-    const struct node *n = ((struct sim_server *)arg)->node;
-    return n->in.pulling && n->in.pulls < n->in.range_at;
-}
-
-/* The connection over which an emptied server gets its snapshot breaks again and again: what a try has brought makes room for
- * the next one's. (Nothing was freed before an entry was applied: what was given up filled the disk, and stayed.) */
+/* The connections of an emptied server break again and again while it is refilled. Its disk has no space for data that is
+ * fetched in vain. */
 static void many_tries(uint64_t seed)
 {
     static uint8_t bytes[300000];
@@ -560,16 +555,18 @@ static void many_tries(uint64_t seed)
     sim_net_config(c->net)->bytes_per_s = 4 * MIB;
     sim_disk_capacity(s->disk, 6 * MIB);
     scene_wipe(c, s->at);
+    if (!sim_wait(c, scene_refills, s, 10000)) sim_fail(c, "nothing comes in");
     for (unsigned i = 0; i < 30; i++) {
-        if (!sim_wait(c, has_pulled, s, 10000)) sim_fail(c, "try %u: nothing comes in", i + 1);
         sim_reset(c->net, l, s->at);
         sim_reset(c->net, s->at, l);
         sim_sleep(c, 20);
-        if (seed % 2 == 0 || i != 20) continue;
+        if (seed % 2 == 0 || i != 1) continue;
         sim_server_end(c, s->at, SIM_KILLED);
         sim_server_start(c, s->at);
     }
-    scene_must_install(s);
+    if (!sim_wait(c, scene_caught_up, s, 30000)) sim_fail(c, "it is not refilled");
+    struct fs fs = {.map = kv_server_map(s->kv)};
+    fs_all_ranges(&fs, scene_must_have, s);
     read_all(s, bytes);
     sim_cluster_free(c);
 }
@@ -577,6 +574,8 @@ static void many_tries(uint64_t seed)
 static void test_many_tries(void **state) { sim_seeds(1, 4, many_tries); }
 
 /* ---- who sent a snapshot has lost its disk ---- */
+
+static bool is_filled(void *arg) { return ((struct sim_server *)arg)->node->refill.filled; }
 
 /* An emptied server that has begun to pull so many values, v0, v1 ..., over lines of that speed. */
 static struct sim_server *pulling(const struct sim_options *o, unsigned n, uint64_t bytes_per_s, uint8_t *bytes, uint32_t nbytes)
@@ -592,7 +591,7 @@ static struct sim_server *pulling(const struct sim_options *o, unsigned n, uint6
     sim_sleep(c, 2000);
     sim_net_config(c->net)->bytes_per_s = bytes_per_s;
     struct sim_server *s = scene_wipe(c, ((unsigned)sim_leader(c) + 1) % 3);
-    if (!sim_wait(c, has_pulled, s, 10000)) sim_fail(c, "nothing is pulled");
+    if (!sim_wait(c, scene_refills, s, 10000)) sim_fail(c, "nothing is pulled");
     return s;
 }
 
@@ -612,7 +611,7 @@ static void sender_wiped(uint64_t seed)
     sim_server_wipe(c, l);
     sim_sleep(c, 20);
     sim_server_start(c, l);
-    if (!sim_wait(c, scene_has_installed, s, 10000)) sim_fail(c, "the snapshot is not installed");
+    if (!sim_wait(c, is_filled, s, 20000)) sim_fail(c, "the server is not refilled");
     struct fs fs = {.map = kv_server_map(s->kv)};
     fs_all_ranges(&fs, scene_must_have, s);
     sim_cluster_free(c);
@@ -625,7 +624,7 @@ static void test_sender_wiped(void **state) { sim_seeds(1, 6, sender_wiped); }
 static void parts_die(uint64_t seed)
 {
     static uint8_t bytes[300000];
-    char key[8];
+    char key[16];
     struct sim_options o = scene_options(seed, "parts die");
     o.node.checkpoint_bytes = 1 * MIB;
     o.node.log.cache_bytes = 8 * KIB;
@@ -633,7 +632,6 @@ static void parts_die(uint64_t seed)
     o.node.log.compact_live_percent = 90;
     o.node.log.compact_slack_bytes = 1;
     o.node.log.segment_bytes = 1 * MIB;
-    o.careless = true;
     struct sim_server *s = pulling(&o, 24, 1 * MIB, bytes, sizeof bytes);
     struct sim_cluster *c = s->cluster;
     unsigned l = (unsigned)sim_leader(c);
@@ -854,7 +852,6 @@ static void late_answer(uint64_t seed)
 {
     static uint8_t bytes[2][300000], got[300000];
     struct sim_options o = scene_short_log(seed, "late answer", 3, 3);
-    o.careless = true;
     struct sim_cluster *c = sim_cluster_new(&o);
     memset(bytes[0], 0xaa, sizeof bytes[0]);
     memset(bytes[1], 0xbb, sizeof bytes[1]);

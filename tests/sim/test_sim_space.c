@@ -630,7 +630,6 @@ static void burst(uint64_t seed)
 }
 
 static void test_burst(void **state) { sim_seeds(1, 6, burst); }
-static bool pulls(void *arg) { return ((struct sim_server *)arg)->node->in.pulling; }
 
 /* A server with an emptied disk is behind a thin line: it gets all of a large value. (That took longer than two
  * seconds, so each answer came too late, and people were told to remove the leader.) */
@@ -690,7 +689,7 @@ static void breaks_one_way(uint64_t seed)
     unsigned l = (unsigned)sim_leader(c);
     sim_net_config(c->net)->bytes_per_s = MIB;
     struct sim_server *w = scene_wipe(c, (l + 1) % 3);
-    if (!sim_wait(c, pulls, w, 30000)) sim_fail(c, "no snapshot");
+    if (!sim_wait(c, scene_refills, w, 30000)) sim_fail(c, "no snapshot");
     struct peer *p = node__peer(c->servers[l].node, w->at + 1);
     uint64_t up_at = p->up_at;
     conn_close(p->in);

@@ -270,11 +270,6 @@ int node_try_payload(struct node *n, uint64_t index, uint32_t off, uint32_t len,
     return read_payload(n->c, index, off, len, p);
 }
 
-bool node_has(const struct node *n, uint64_t index, uint32_t off, uint32_t len)
-{
-    return n->c->log[index].data && off + len <= n->c->log[index].data->n;
-}
-
 bool node_installing(const struct node *n)
 {
     (void)n;

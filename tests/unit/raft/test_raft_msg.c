@@ -86,7 +86,7 @@ static void test_refuses_what_no_encoder_writes(void **state)
         assert_int_equal(raft_msg_decode(buf_slice(&b), &back, &rest), known ? 0 : QE_FRAME);
     }
     b.p[0] = RAFT_MSG_APPEND;
-    b.p[1] = 0x20;
+    b.p[1] = 0x40;
     assert_int_equal(raft_msg_decode(buf_slice(&b), &back, &rest), QE_FRAME);
     b.p[1] = 0;
     put_u8(&b, 0); /* bytes behind an APPEND without entries */

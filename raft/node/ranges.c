@@ -1,0 +1,53 @@
+/* ranges.c - see ranges.h. */
+#include "raft/node/node_priv.h"
+
+#define FIRST_CAPACITY 256u
+
+static void grow(struct ranges *rs)
+{
+    rs->cap = rs->cap ? rs->cap * 2 : FIRST_CAPACITY;
+    rs->v = xrealloc(rs->v, rs->cap * sizeof *rs->v);
+}
+
+void node__ranges_push(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
+{
+    if (rs->n == rs->cap) grow(rs);
+    rs->v[rs->n++] = (struct node_range){index, off, len};
+}
+
+static int by_address(const void *a, const void *b)
+{
+    const struct node_range *x = a, *y = b;
+    if (x->index != y->index) return x->index < y->index ? -1 : 1;
+    return x->off < y->off ? -1 : x->off > y->off;
+}
+
+void node__ranges_join(struct ranges *rs)
+{
+    size_t kept = 0;
+    if (rs->n) qsort(rs->v, rs->n, sizeof *rs->v, by_address);
+    for (size_t i = 0; i < rs->n; i++) {
+        struct node_range *last = kept ? &rs->v[kept - 1] : NULL, r = rs->v[i];
+        if (last && last->index == r.index && last->off + last->n == r.off && last->n + r.n <= FETCH_BYTES_MAX)
+            last->n += r.n;
+        else
+            rs->v[kept++] = r;
+    }
+    rs->n = kept;
+}
+
+void node__ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
+{
+    if (rs->n == rs->cap) {
+        node__ranges_join(rs);
+        if (rs->n >= rs->cap / 2) grow(rs);
+    }
+    node__ranges_push(rs, index, off, len);
+}
+
+uint64_t node__ranges_bytes(const struct ranges *rs)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < rs->n; i++) bytes += rs->v[i].n;
+    return bytes;
+}
