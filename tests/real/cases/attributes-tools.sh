@@ -24,7 +24,7 @@ setfacl -m u:4321:rx "$M/private" "$M/private/file"
 for target in private private/file private private/file; do
     as_user bash -ec 'for _ in {1..30}; do : <private/file; done'
     setfacl -n -m u:4321:- "$M/$target"
-    must_fail as_user cat private/file
+    expect 1 'Permission denied' as_user cat private/file
     setfacl -n -m u:4321:rx "$M/$target"
 done
 
@@ -73,7 +73,7 @@ kv append dir/key three
 same "$(cat dir/key)" onetwothree
 chattr +i "$M/dir"
 not_permitted kv put dir/new x
-must_fail chattr +c setid
+expect 1 'not supported' chattr +c setid
 
 say "a file holds 1,024 extended attributes"
 python3 -c 'import os, sys

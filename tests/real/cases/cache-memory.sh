@@ -28,10 +28,10 @@ default_cache() {
     umount limited
 }
 say "cgroup limits"
-expect "$(default_cache 0::/a/b a/b/memory.max=max a/memory.max=$((256 * MIB)))" 32
-expect "$(default_cache 0::/a a/memory.max=$((256 * MIB)) a/memory.high=$((128 * MIB)))" 16
-expect "$(default_cache 4:cpu,memory:/not/visible memory/memory.limit_in_bytes=$((64 * MIB)))" 8
-expect "$(default_cache 0::/ memory.max=$MIB)" 1
+equal "$(default_cache 0::/a/b a/b/memory.max=max a/memory.max=$((256 * MIB)))" 32
+equal "$(default_cache 0::/a a/memory.max=$((256 * MIB)) a/memory.high=$((128 * MIB)))" 16
+equal "$(default_cache 4:cpu,memory:/not/visible memory/memory.limit_in_bytes=$((64 * MIB)))" 8
+equal "$(default_cache 0::/ memory.max=$MIB)" 1
 (($(default_cache 0::/a a/memory.max=max b/memory.max=$MIB) > 32)) || die "the limit of another group was applied"
 
 say "streaming"
@@ -47,9 +47,9 @@ cc -shared -fPIC -DVALUE=1 -o libtable.so library.c
 cc -shared -fPIC -DVALUE=2 -o libtable.new library.c
 cc -fPIC -o program "$TOP/tests/real/resident.c" -L. -ltable -Wl,-rpath,"$WORK/m2"
 cp libtable.so program "$M"
-expect "$(m2/program m2/program)" "$(printf 'value 1\ndropped 0')"
+equal "$(m2/program m2/program)" "$(printf 'value 1\ndropped 0')"
 cp libtable.new "$M/libtable.so"
-expect "$(m2/program)" "value 2"
+equal "$(m2/program)" "value 2"
 
 say "a program that reads the library itself still bypasses the page cache"
 requests() { q stats m2 --json | python3 -c 'import json, sys; print(json.load(sys.stdin)["operations"]["read"]["count"])'; }

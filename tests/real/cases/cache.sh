@@ -22,7 +22,7 @@ recalls() {
     until_ok 30 is_cached "$name"
     before=$(stat_of recalls)
     "$@"
-    expect "$(stat -c %s "$M/$name/f") $(cat "$M/$name/f")" "5 newer"
+    equal "$(stat -c %s "$M/$name/f") $(cat "$M/$name/f")" "5 newer"
     [ "$(stat_of recalls)" -gt "$before" ] || die "$name did not recall a lease"
 }
 write_newer() { printf newer >"$1"; }
@@ -55,15 +55,15 @@ echo text | install -m 644 /dev/stdin "$WORK/m2/acl/f"
 ln "$WORK/m2/acl/f" "$WORK/m2/acl/g"
 ln "$WORK/m2/acl/f" "$WORK/m2/acl/h"
 exec 7<"$M/acl/f"
-expect "$(nobody_opens f)" allowed
+equal "$(nobody_opens f)" allowed
 setfacl -m u:65534:- "$WORK/m2/acl/f"
 until_ok 30 descriptor_is_cached
-expect "$(nobody_opens g)" denied
+equal "$(nobody_opens g)" denied
 setfacl -m u:65534:r,o::- "$WORK/m2/acl/f"
-expect "$(nobody_opens f)" allowed
+equal "$(nobody_opens f)" allowed
 setfacl -b "$WORK/m2/acl/f"
 until_ok 30 descriptor_is_cached
-expect "$(nobody_opens h)" denied
+equal "$(nobody_opens h)" denied
 exec 7<&-
 umount "$WORK/old" "$WORK/m2"
 
@@ -71,11 +71,9 @@ say "stats"
 q stats "$M" | grep -Eq '^create +6 ' || die "stats does not count 6 creates"
 script -qec "timeout --foreground 4 '$QFS' stats '$M'" /dev/null >screen || true
 [ "$(grep -c 'hit rate' screen)" -ge 2 ] || die "stats does not refresh on a terminal"
-must_fail q stats "$WORK" 2>error
-grep -q 'not a mount of quorumfs' error
+expect 1 'not a mount of quorumfs' q stats "$WORK"
 for options in cache=lots cache=64 writeback,cache=0 writeback,sync; do
-    must_fail q mount -o "$options" "$D" "$WORK/m2" 2>error
-    grep -q cache error
+    expect 1 cache q mount -o "$options" "$D" "$WORK/m2"
 done
 
 say "cache=SIZE bounds the memory"

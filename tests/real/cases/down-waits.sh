@@ -11,7 +11,7 @@ exec 3>"$M/first" 4>"$WORK/m2/second"
 echo one >&3
 echo two >&4
 umount -l "$WORK/m2"
-must_fail unlocked "$WORK/m2.pid"
+refute unlocked "$WORK/m2.pid"
 down
 until_ok 2 unlocked "$WORK/m2.pid"
 exec 3>&- 4>&-
@@ -35,7 +35,7 @@ up --no-mount
 say "a write-back mount that does not exit is killed only by --force"
 stuck_mount soft,writeback
 expect 1 'nodes keep running' q down --dir "$D" --wait 100ms
-must_fail unlocked "$D/mnt.pid"
+refute unlocked "$D/mnt.pid"
 kv put still running
 expect 0 'killing the mount process' q down --dir "$D" --wait 100ms --force
 unlocked "$D/n1/lock"

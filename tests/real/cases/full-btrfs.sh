@@ -24,8 +24,7 @@ fill() {
         while fallocate -o "$(stat -c %s "$disk/filler")" -l "$size" "$disk/filler" 2>/dev/null; do :; done
     done
     sync -f "$disk"
-    must_fail dd if=/dev/urandom of="$disk/filler" bs=4k oflag=append conv=notrunc 2>"$WORK/error"
-    grep -q "No space left" "$WORK/error"
+    expect 1 "No space left" dd if=/dev/urandom of="$disk/filler" bs=4k oflag=append conv=notrunc
 }
 unfill() { rm "$disk/filler"; sync -f "$disk"; }
 refused() { ! dd if=/dev/zero of="$M/refused" bs=4k count=1 conv=fsync 2>"$WORK/error" && grep -q "No space left" "$WORK/error"; }

@@ -12,7 +12,7 @@ interrupt() {
     until grep -qs "^stage $2" "$1/machine"; do kill -0 $! || die "the command ended before the stage $2"; done
     kill -9 $!
     wait $! || true
-    must_fail grep -q "^stage done" "$1/machine"
+    refute grep -q "^stage done" "$1/machine"
 }
 stop_all() { for dir in a b c reader other; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
 trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
@@ -86,7 +86,7 @@ say "the third node makes three voters, also after an interruption"
 interrupt c enrolled join "${tokens[1]}" --address "$(addr 3)" --mount "$WORK/third mount" --writeback
 q down --dir b
 expect 0 "node 2 does not reply" join c 3 "${tokens[1]}"
-grep -q "^catching up" out
+grep -q "^catching up" <<<"$said"
 q up --dir b
 until_ok 30 sh -c "'$QFS' member list -C a | grep '^2 .*follows'"
 until_ok 30 join c 3 "${tokens[1]}"
@@ -95,7 +95,7 @@ expect 0 "^first$" cat "third mount/file"
 expect 0 "third mount .*write-back.*certificate expires" q status -C b
 expect 0 "^ok$" env -C b/mnt "$QFS" status --check
 [ "$(sed -s -n 2p {a,b,c}/tls/*.pem | sort -u | wc -l)" = 9 ] || die "two identities share a key"
-must_fail grep -rqF "$(sed -n 3p a/tls/ca.key)" a/n1
+refute grep -rqF "$(sed -n 3p a/tls/ca.key)" a/n1
 
 say "the other commands find the cluster and the identity"
 env -C b/mnt "$QFS" mr run --app wc --input file --output counts
@@ -134,8 +134,8 @@ say "leave keeps the data, and the machine can join again"
 q leave --dir c
 [ "$(seats a)" = "1:voter 2:voter" ] || die "wrong members: $(seats a)"
 expect 0 meta ls c/n3
-must_fail test -e c/tls
-must_fail mountpoint -q "third mount"
+refute test -e c/tls
+expect 32 'not a mountpoint' mountpoint "third mount"
 expect 0 "left the cluster" q leave --dir c
 join c 3 "$(q token create -C b)"
 [ "$(seats c)" = "1:voter 2:voter 4:voter" ] || die "wrong members: $(seats c)"

@@ -104,7 +104,7 @@ wait $!
 say "purging the package keeps the data and the identity"
 cp $conf saved.conf
 quietly dpkg --no-triggers --purge quorumfs
-must_fail test -e /usr/bin/quorumfs
+refute test -e /usr/bin/quorumfs
 quietly dpkg --no-triggers -i quorumfs.deb
 cp saved.conf $conf
 "${service[@]}" &

@@ -13,6 +13,6 @@ done
 QUORUMFS_CLUSTER=$D python3 -B "$TOP/tests/real/locks/fencing.py" "$(pid_of "$(leader)")" "$M" "${mounts[@]}"
 [ "$(cat "$D"/log/* | grep -c 'evicting session')" -ge 3 ] || die "the leader did not evict all three mounts"
 grep -q 'lost its file locks' "$D/log/frozen" || die "the fenced mount logged nothing"
-must_fail grep 'lost its file locks' "$D/log/idle"
+refute grep 'lost its file locks' "$D/log/idle"
 up
 agree

@@ -17,15 +17,14 @@ done
 ) 9>"$WORK/a/file" &
 holder=$!
 until_ok 30 test -e "$WORK/held"
-must_fail flock -n "$WORK/a/file" true
+refute flock -n "$WORK/a/file" true
 flock -n "$WORK/b/file" true
-must_fail q locks -C "$C" 2>"$WORK/err"
-grep -q upgraded "$WORK/err" || die "$(cat "$WORK/err")"
+expect 1 upgraded q locks -C "$C"
 
 end 1
 node 1 --cluster "1=$C"
 published() { q locks -C "$C" | grep -q '^held .* file$'; }
 until_ok 15 published
-must_fail flock -n "$WORK/b/file" true
+refute flock -n "$WORK/b/file" true
 kill $holder
 flock -w 30 "$WORK/b/file" true

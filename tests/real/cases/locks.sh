@@ -12,6 +12,6 @@ say "unmounting returns delegations"
 flock "$WORK/m2/last" true
 until_ok 10 umount "$WORK/m2"
 flock -n "$M/last" true
-must_fail grep evicting "$D"/log/*
+refute grep evicting "$D"/log/*
 agree
 down

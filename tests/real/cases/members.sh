@@ -8,7 +8,7 @@ all=$(addr 1),$(addr 2),$(addr 3),$(addr 4),$(addr 5),$(addr 6)
 C=$all
 m() { q member "$@" -C "$all"; }
 seats() { m list | awk '$2 ~ /voter|learner/ { printf "%s%s:%s", sep, $1, $2; sep = " " }'; }
-expect() { [ "$(seats)" = "$1" ] || die "the members are '$(seats)', not '$1'"; }
+has_seats() { [ "$(seats)" = "$1" ] || die "the members are '$(seats)', not '$1'"; }
 refused() {     # TEXT COMMAND...: fails and says TEXT
     want=$1; shift
     if "$@" > "$WORK/out" 2> "$WORK/err"; then die "not refused: $*"; fi
@@ -36,11 +36,11 @@ say "a learner, then a voter"
 refused "does not answer at" m add 4="$(addr 4)"
 node 4 --join "$(addr 1)"
 m add 4="$(addr 4)" --learner
-expect "1:voter 2:voter 3:voter 4:learner"
+has_seats "1:voter 2:voter 3:voter 4:learner"
 m list --json | grep -q '"seat": "learner"' || die "the list does not show a learner"
 m replace 8 4="$(addr 4)" | grep "stays a learner" > /dev/null || die "a repeated replacement does not tell that 4 has no vote"
 m promote 4
-expect "1:voter 2:voter 3:voter 4:voter"
+has_seats "1:voter 2:voter 3:voter 4:voter"
 m promote 4 | grep -q "already" || die "promoting twice is not told"
 
 say "nonsense is refused"
@@ -107,13 +107,13 @@ echo again >> "$WORK/m/through-the-mount"
 again" ] || die "the mount lost what was written"
 
 say "restarted from their directories alone, all know the members"
-expect "$now"
+has_seats "$now"
 for n in $(echo "$now" | tr ' ' '\n' | cut -d: -f1); do
     end "$n"
     node "$n"
 done
 leader > /dev/null
-expect "$now"
+has_seats "$now"
 
 say "one moves to another address: removed and added again, it keeps its data"
 end 6
@@ -122,7 +122,7 @@ moved=unix:$D/moved.sock
 "$QFS" node --id 6 --data "$D/n6" --listen "$moved" 2>> "$D/log/n6" &
 until_ok 20 sh -c "'$QFS' status -C '$moved' | grep -q '^6 '"
 m add 6="$moved"
-expect "$now"
+has_seats "$now"
 m list | grep -q "^6 .*$moved" || die "it is not at its new address"
 
 [ "$(wc -l < "$WORK/m/through-the-mount")" = 2 ] || die "the mount does not find the restarted nodes"

@@ -34,14 +34,14 @@ for i in 1 2 3; do
     until_ok 10 shows "$i" /metrics "^quorumfs_files.node=\"$i\". 5\$"
     get "$i" /metrics | promtool check metrics
     expect 0 '^ok$' get "$i" /health -f
-    for path in /metrics /status.json; do must_fail shows "$i" "$path" secret; done
+    for path in /metrics /status.json; do refute shows "$i" "$path" secret; done
 done
 
 say "the alert rules work, and they and the manual name the real metrics"
 promtool test rules "$TOP/tests/real/alerts_test.yml"
 get 1 /metrics | awk '$2 == "TYPE" { print $3 }' >"$WORK/names"
 grep -o 'quorumfs_[a-z0-9_]*' "$TOP/packaging/alerts.yml" | sed 's/_bucket$//' >"$WORK/used"
-must_fail grep -vxFf "$WORK/names" "$WORK/used"
+refute grep -vxFf "$WORK/names" "$WORK/used"
 while read -r name; do
     grep -qF "\`${name#quorumfs_}\`" "$TOP/docs/MONITORING.md" || die "$name is not documented"
 done <"$WORK/names"

@@ -113,7 +113,7 @@ q mount -o ro,rw,noexec -o exec "$D" "$P"
 expect 0 '^rw,nosuid,nodev,relatime' flags
 umount "$P"
 mount -f -t quorumfs "$D" "$P"
-must_fail flags
+refute flags
 expect 32 'not a directory' mount -f -t quorumfs "$D" /run/fstab
 expect 32 'no such option' mount -f -t quorumfs -o frob "$D" "$P"
 expect 0 'ignoring.*frob' mount.quorumfs "$D" "$P" -o frob -s
@@ -138,7 +138,7 @@ holder=$!
 until_ok 10 test -e copied
 umount "$P"
 q mount "$D" "$P"
-must_fail unlocked "$WORK/old.pid"
+refute unlocked "$WORK/old.pid"
 terminate_old() { unlocked "$WORK/old.pid" || ! kill "$(cat "$WORK/old.pid")"; }
 until_ok 20 terminate_old
 expect 0 alive cat "$P/new"
@@ -149,7 +149,7 @@ umount "$P"
 say "bg returns without a cluster and mounts when it appears"
 down
 expect 0 'retrying in the background' mount -t quorumfs -o bg,wait=100ms "$D" "$P"
-must_fail flags
+refute flags
 up --no-mount
 until_ok 30 grep -q alive "$P/new"
 
@@ -159,7 +159,7 @@ kill -STOP "$pid"
 expect 124 '' timeout 1 "$TOP/packaging/wait-for-mounts"
 kill -CONT "$pid"
 "$TOP/packaging/wait-for-mounts"
-must_fail flags
+refute flags
 expect 0 '^$' ls /run/quorumfs-mounts
 
 say "an ordinary user sees why fusermount3 refused"

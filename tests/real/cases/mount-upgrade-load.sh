@@ -55,7 +55,7 @@ balanced='SELECT sum(abalance) = (SELECT sum(delta) FROM pgbench_history) FROM p
 [ "$("$bin/psql" -XAtc "$balanced")" = t ] || die "the balances do not match the history"
 kill -INT $server
 wait $server
-must_fail grep -E 'ERROR|PANIC' "$D/log/postgres"
+refute grep -E 'ERROR|PANIC' "$D/log/postgres"
 [ "$(count restarts)" = 0 ] || die "the mount process crashed"
 umount "$WORK/m2"
 down

@@ -13,7 +13,7 @@ start_mount() { mount_at --pidfile "$WORK/m.pid" --log "$D/log/m" "$D" "$WORK/m"
 crash_mount() {
     kill_for_good "$(cat m.pid)"
     until_ok 20 flock -n m.pid true
-    must_fail mkdir m/alive 2> /dev/null
+    expect 1 'not connected' mkdir m/alive
     umount -l m
     start_mount
 }
@@ -46,7 +46,7 @@ coordinator=$!
 until_ok 60 sh -c 'grep -q "^reduce 0 done" m/.second.mr-*/now/tasks'
 crash_mount
 rm hold
-must_fail wait $coordinator
+exits_with 1 $coordinator
 [ ! -e m/second ] || die "a failed job has an output"
 resume second
 crash_mount
@@ -67,7 +67,7 @@ done
 crash_mount
 rm paused
 if wait $coordinator; then
-    must_fail writeback # Only in the default mode is the rename durable without the fsync.
+    refute writeback # Only in the default mode is the rename durable without the fsync.
     check_output "step$step"
 else
     grep -q 'cannot make the output .* durable' said || die "unexpected failure: $(cat said)"

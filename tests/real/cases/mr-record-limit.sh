@@ -25,6 +25,6 @@ echo a >>in
 zstd -q in
 for options in "--input in" "--input in --input-format csv" "--input in.zst" "--input in.zst --input-format files"; do
     read -ra words <<<"$options"
-    must_fail job --map 'wc -c' --reducers 0 "${words[@]}"
+    refute job --map 'wc -c' --reducers 0 "${words[@]}"
     grep -q 'more than 256 MiB' log || die "$options: $(cut -c-300 log)"
 done

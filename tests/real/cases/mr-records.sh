@@ -16,7 +16,7 @@ exec unshare --mount sh -c 'umount -l "$M" && exec "\$@"' sh "\$@"
 END
 chmod +x "$WORK/launcher"
 kill -STOP "$(cat "$WORK/m2.pid")"
-must_fail timeout -s KILL 0.2 stat "$WORK/m2/absent"
+expect 137 '' timeout -s KILL 0.2 stat "$WORK/m2/absent"
 status=0
 timeout -k 1 20 "$QFS" mr run --launcher "$WORK/launcher" --listen "unix:$WORK/socket" --app wc --input "$M/moved/in" \
     --output "$M/moved/out" || status=$?

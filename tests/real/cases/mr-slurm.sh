@@ -46,7 +46,7 @@ chmod +x report
 stage="--map ./report --reduce cat --reducers 8 --split-size 16"
 expect 0 "warning: .*without TLS" on 1 "UNIT=metres $run --launcher 'srun -n 4' $stage --then $stage --output chain"
 [ "$(sort -u chain/part-* | xargs)" = "host2:1:metres host3:1:metres" ] || die "wrong output: $(cat chain/part-*)"
-[ "$(grep -ci 'warning\|error' out)" = 1 ] || die "there are further messages: $(cat out)"
+[ "$(grep -ci 'warning\|error' <<<"$said")" = 1 ] || die "there are further messages: $said"
 until_ok 60 idle
 
 say "Ctrl-C leaves no process and frees the allocation"

@@ -27,18 +27,18 @@ expect 0 "warning: .*without TLS" on 1 "UNIT=\"it's-metres\" LARGE=\$(printf %01
     --map ./report --reduce cat --reducers 3 --input in --output plain"
 [ "$(cut -f1 plain/part-* | sort -u | tr '\n' ' ')" = "host2:it's-metres:100000 host3:it's-metres:100000 " ] ||
     die "wrong output: $(cat plain/part-*)"
-[ "$(grep -c warning out)" = 1 ] || die "there are further warnings: $(cat out)"
-must_fail grep -r UNIT= .plain.mr-*
+[ "$(grep -c warning <<<"$said")" = 1 ] || die "there are further warnings: $said"
+refute grep -r UNIT= .plain.mr-*
 
 say "Ctrl-C and SIGKILL leave no process"
 interrupt INT 4 --hosts host1:1,host2:2,host3:1 --workdir "$WORK/work"
-must_fail grep "warning: host" "$D/log/stopped"
+refute grep "warning: host" "$D/log/stopped"
 interrupt KILL 2 --hosts host2:1,host3:1 --workdir "$WORK/work"
 
 say "a job fails if no host can work, and names each"
 echo word | on 1 "cat >private/input"
 expect 1 "no host has a worker" on 1 "$run --hosts host2:1,host3:1 --app wc --input private/input --output none"
-for n in 2 3; do grep -q "host host$n: cannot read the input" out || die "host$n is not named: $(cat out)"; done
+for n in 2 3; do grep -q "host host$n: cannot read the input" <<<"$said" || die "host$n is not named: $said"; done
 on 1 "mkdir private/here"
 expect 1 "host host2: cannot enter the directory .*--file" on 1 \
     "cd private/here; $run --hosts host2:1 --map cat --reducers 0 --input $WORK/in --output $WORK/none"
@@ -62,7 +62,7 @@ on 1 "cp -r in mnt; cp report private/here/shipped"
 stage="--file shipped --map ./shipped --reduce cat --reducers 3 --split-size 16"
 expect 0 "made by 2 jobs" on 1 "cd private/here; UNIT=feet $run --hosts cluster:1 --input $WORK/mnt/in $stage \
     --then $stage --output $WORK/mnt/chain"
-must_fail grep -i "warning\|error\|cannot" out
+refute grep -i "warning\|error\|cannot" <<<"$said"
 [ "$(on 1 'sort -u mnt/chain/part-* | xargs')" = "host1:feet:0 host2:feet:0 host3:feet:0" ] || die "a host left the chain"
 [ "$(grep -c Accepted "$D/log/sshd2")" = 7 ] || die "the chain must log in once: $(cat "$D/log/sshd2")"
 

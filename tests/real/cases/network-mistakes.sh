@@ -24,8 +24,8 @@ wrong=missing.invalid:1,127.0.0.1:1,unix:$WORK/closed/socket
 for command in "status -C $wrong" "member list -C $wrong" "kv get key --timeout 1s -C $wrong" "mount -o wait=1s $wrong $M"; do
     read -ra words <<<"$command"
     expect 3 "missing.invalid:1: unknown host" setpriv --bounding-set -dac_override,-dac_read_search "$QFS" "${words[@]}"
-    grep -q "127.0.0.1:1: Connection refused" out || die "$(cat out)"
-    grep -q "socket: Permission denied" out || die "$(cat out)"
+    grep -q "127.0.0.1:1: Connection refused" <<<"$said" || die "$said"
+    grep -q "socket: Permission denied" <<<"$said" || die "$said"
 done
 expect 1 "unknown host" q node --id 4 --data n4 --listen missing.invalid:7104 --join "$C"
 
@@ -37,7 +37,7 @@ grep -v name1 /etc/hosts >partial
 for command in status "member list --timeout 1s" "kv get key --timeout 1s"; do
     read -ra words <<<"$command"
     expect 3 "only followers are reachable .* node 1 at name1:7101" with_hosts partial "$QFS" "${words[@]}" -C "$(addr 2)"
-    must_fail grep -E "recover|no leader" out
+    refute grep -E "recover|no leader" <<<"$said"
 done
 
 say "a resolver that takes two seconds works"
@@ -61,5 +61,5 @@ echo "127.0.0.1 name4" >>/etc/hosts
 node 4 --join "$C"
 q member add "4=$(addr 4)" -C "$C"
 expect 0 removed q member remove 4 -C "$C"
-must_fail grep warning out
+refute grep warning <<<"$said"
 expect 0 "will not survive a failure" q member remove 3 -C "$C"

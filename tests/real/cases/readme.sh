@@ -21,11 +21,11 @@ env -C source HOME="$WORK" PATH="$WORK/bin:$installed:$PATH" bash -euo pipefail 
     die "an example failed: $(cat output)"
 grep -q '^to be or not to be' output || die "cat did not print the value: $(cat output)"
 grep -P '^\w+\t\d+$' output | diff - <(printf '%s\t%d\n' be 2 not 1 or 1 to 2)
-must_fail mountpoint -q "$D/mnt"
+expect 32 'not a mountpoint' mountpoint "$D/mnt"
 
 say "the installed program has the simulator and no failpoint"
 "$installed/quorumfs" sim --seed 1
-must_fail grep -q QFS_MR_STOP "$installed/quorumfs"
+refute grep -q QFS_MR_STOP "$installed/quorumfs"
 
 say "scripts/quickstart --writeback counts words on a write-back mount"
 source/scripts/quickstart --writeback --dir "$D" --input "$TOP/LICENSE"

@@ -53,8 +53,8 @@ if [ "$RELEASE" = 0.1.0 ]; then
     say "a current mount applies the umask itself and refuses what 0.1.0 cannot enforce"
     (umask 027 && mkdir "$WORK/m2/masked")
     [ "$(stat -c %a "$M/masked")" = 750 ] || die "the umask was not applied"
-    must_fail setfacl -m u:4321:r "$WORK/m2/masked"
-    must_fail chattr +i "$WORK/m2/masked"
+    expect 1 'not supported' setfacl -m u:4321:r "$WORK/m2/masked"
+    expect 1 'not supported' chattr +i "$WORK/m2/masked"
 fi
 
 say "an upgraded node follows, leads, and can still be downgraded"
@@ -73,8 +73,7 @@ until_ok 60 trimmed
 both_progress
 is 2 format_level "$RELEASE" || die "the formats changed while a member was absent"
 if [ "$RELEASE" != 0.3.0 ]; then
-    must_fail q snapshot create -C "$C" early 2>"$WORK/err"
-    grep -q "need release 0.3.0" "$WORK/err" || die "$(cat "$WORK/err")"
+    expect 1 "need release 0.3.0" q snapshot create -C "$C" early
 fi
 QFS=$OLD node 3 "${options[@]}"
 until_ok 60 is 3 standing voter
@@ -107,8 +106,7 @@ say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3
 checksums() { find "$D/n3" -type f ! -name lock -exec cksum {} + | sort; }
 before=$(checksums)
-must_fail timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)" 2>"$WORK/err"
-grep -Eq "meta: .*format version" "$WORK/err" || die "$(cat "$WORK/err")"
+expect 1 "meta: .*format version" timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)"
 [ "$before" = "$(checksums)" ] || die "$RELEASE changed the data directory"
 
 say "$RELEASE can neither replace a member nor be added"
@@ -122,7 +120,6 @@ rm -r "$D/n3"
 mv "$D/saved" "$D/n3"
 node 3 "${options[@]}"
 QFS=$OLD node 4 --join "$C"
-must_fail q member add "4=$(addr 4)" -C "$C" --timeout 5s 2>"$WORK/err"
-grep -q "runs quorumfs $RELEASE" "$WORK/err" || die "$(cat "$WORK/err")"
+expect 1 "runs quorumfs $RELEASE" q member add "4=$(addr 4)" -C "$C" --timeout 5s
 agree
 umount "$M" "$WORK/m2"

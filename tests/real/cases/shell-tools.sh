@@ -60,9 +60,12 @@ exec 5<>"$M/open"; echo one >&5; rm "$M/open"; echo two >&5
 [ "$(cat /proc/self/fd/5 | wc -l)" = 2 ] || die "nameless file"
 exec 5>&-
 say "errors"
-must_fail mkdir "$M/text"; must_fail rmdir "$M/copy"; must_fail mv "$M/copy" "$M/copy/a/"; must_fail ln "$M/copy" "$M/hl"
-must_fail cat "$M/none"
-n=$(printf 'x%.0s' $(seq 256)); must_fail touch "$M/$n"; touch "$M/${n%x}"
+expect 1 'File exists' mkdir "$M/text"
+expect 1 'not empty' rmdir "$M/copy"
+expect 1 'subdirectory of itself' mv "$M/copy" "$M/copy/a/"
+expect 1 'not allowed for directory' ln "$M/copy" "$M/hl"
+expect 1 'No such file' cat "$M/none"
+n=$(printf 'x%.0s' $(seq 256)); expect 1 'too long' touch "$M/$n"; touch "$M/${n%x}"
 say "extended attributes, seek over holes, allocation"
 python3 - "$M" <<'P'
 import errno, os, sys

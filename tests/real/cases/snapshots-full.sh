@@ -18,12 +18,11 @@ put 25
 q snapshot schedule --daily 1
 until_ok 30 has_scheduled
 put 25 || die "a write failed although a scheduled snapshot could have been deleted"
-must_fail has_scheduled
+refute has_scheduled
 q status 2>&1 | grep -q "scheduled snapshots were deleted early" || die "status does not warn"
 
 q snapshot create precious
-must_fail put 25 2>"$WORK/err"
-grep -q "snapshot list" "$WORK/err" || die "$(cat "$WORK/err")"
+expect 1 "snapshot list" put 25
 q snapshot list | grep -q '^precious ' || die "a manual snapshot was deleted"
 for i in 1 2 3; do mount -o remount,size=72m "$D/n$i"; done
 until_ok 90 put 25

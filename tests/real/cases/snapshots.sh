@@ -10,12 +10,6 @@ M2=$WORK/m2
 export QUORUMFS_CLUSTER=$D
 summary() { q snapshot list --json | python3 -c "import json, sys; s = json.load(sys.stdin); print($1)"; }
 is() { [ "$(summary "$1")" = "$2" ]; }
-fails_with() {
-    local text=$1
-    shift
-    must_fail "$@" 2>"$WORK/err"
-    grep -q -- "$text" "$WORK/err" || die "$*: $(cat "$WORK/err")"
-}
 describe() { listing "$1" && (cd "$1" && find . | sort | xargs -d '\n' getfattr -h -d -m - && find . -printf '%p %U %G\n' | sort); }
 same() { diff <(describe "$1") <(describe "$2") || die "$1 and $2 differ"; }
 
@@ -52,10 +46,10 @@ same "$WORK/t1" "$S/s1/t"
 is 's["retained_bytes"]' 1000000 || die "the retained bytes are wrong: $(q snapshot list)"
 for change in "touch $S/s1/t/same" "rm $S/s1/t/same" "mkdir $S/x" "rmdir $S/s1" "mv $M2/t/same $S/s1/x" "tee -a $S/s1/t/same"; do
     # shellcheck disable=SC2086
-    fails_with "Read-only file system" $change </dev/null
+    expect 1 "Read-only file system" $change </dev/null
 done
-fails_with "cross-device" ln "$S/s1/t/same" "$M2/x"
-fails_with "Permission denied" setpriv --reuid 4321 --clear-groups --regid 4321 cat "$S/s1/t/private"
+expect 1 "cross-device" ln "$S/s1/t/same" "$M2/x"
+expect 1 "Permission denied" setpriv --reuid 4321 --clear-groups --regid 4321 cat "$S/s1/t/private"
 flock -s "$S/s1/t/same" true
 tar -C "$S/s1" -cf - t | tar -C "$M" -df - t/same
 q mr run --app wc --input "$S/s1/t/sub/a" --output "$WORK/wc" --local 2>/dev/null
@@ -92,9 +86,9 @@ differs s1 /t/old "M . D c"
 differs s1 /t/old/c "D ."
 ln -s sub "$M/t/pointer"
 differs s2 "$M/t/pointer" "A ."
-for path in never same/never pointer/a; do fails_with "neither tree has" q snapshot diff s1 --path /t/$path; done
+for path in never same/never pointer/a; do expect 1 "neither tree has" q snapshot diff s1 --path /t/$path; done
 rm "$M/t/pointer"
-fails_with "ot a directory" q backup --path /t/same "$WORK/x.tar"
+expect 1 "ot a directory" q backup --path /t/same "$WORK/x.tar"
 
 say "incremental backups"
 chattr +i "$M/t/same"
@@ -106,11 +100,11 @@ for i in 2 3 4; do q backup -q --snapshot s$i --since s$((i - 1)) "$WORK/b$i.tar
 [ "$(stat -c %s "$WORK/b3.tar")" -lt 50000 ] || die "the increment holds unchanged data"
 [ "$(tar -xOf "$WORK/b3.tar" t/sub/a 2>/dev/null)" = three ] || die "tar cannot extract from an increment"
 q backup -q --verify "$WORK/b2.tar"
-fails_with "does not continue" q restore --to /r "$WORK"/b{1,3}.tar
-fails_with "does not continue" q restore --to /r "$WORK"/b{1,3,2}.tar
-fails_with "is an increment" q restore --to /r "$WORK/b2.tar"
-fails_with "is an increment" q restore --to /r - < <(cat "$WORK/b2.tar")
-fails_with "older than" q backup --snapshot s1 --since s2 "$WORK/x.tar"
+expect 1 "does not continue" q restore --to /r "$WORK"/b{1,3}.tar
+expect 1 "does not continue" q restore --to /r "$WORK"/b{1,3,2}.tar
+expect 1 "is an increment" q restore --to /r "$WORK/b2.tar"
+expect 1 "is an increment" q restore --to /r - < <(cat "$WORK/b2.tar")
+expect 1 "older than" q backup --snapshot s1 --since s2 "$WORK/x.tar"
 [ ! -e "$M/r" ] || die "a refused restore wrote something"
 q restore -q --to /r2 "$WORK"/b{1,2}.tar
 q restore -q --to /r4 "$WORK"/b{1,2,3,4}.tar
@@ -120,8 +114,8 @@ rm -r "$M/r2" "$M/r4"
 
 say "undelete"
 [ "$(q undelete --list "$M/t/sub/a" | awk 'NR > 1 { print $NF }' | xargs)" = "s4 s2 s1" ] || die "the versions are wrong"
-fails_with "never overwrites" q undelete "$M/t/sub/a"
-fails_with "no snapshot has" q undelete "$M/t/never"
+expect 1 "never overwrites" q undelete "$M/t/sub/a"
+expect 1 "no snapshot has" q undelete "$M/t/never"
 q undelete --from s1 --to "$M/t1" "$M/t"
 same "$WORK/t1" "$M2/t1"
 rm -r "$M/t"
@@ -141,7 +135,7 @@ q snapshot create acl >/dev/null
 rm -r "$M/outer/shared"
 q undelete "$M/outer/shared/inner/f"
 same "$S/acl/outer/shared" "$M2/outer/shared"
-fails_with "has no directory 'outer/never'" q undelete --to /outer/never/f /outer/shared/inner/f
+expect 1 "has no directory 'outer/never'" q undelete --to /outer/never/f /outer/shared/inner/f
 
 say "undelete copies a file of many extents completely"
 python3 -c 'import os, sys
@@ -159,9 +153,9 @@ cmp "$M2/pieces" "$M2/pieces2"
 [ "$(stat -c %y "$M2/pieces")" = "$(stat -c %y "$M2/pieces2")" ] || die "the time was set before the copy ended"
 
 say "bad names"
-fails_with "exists already" q snapshot create s1
-for name in a/b .. "" hourly-20260101-000000; do fails_with "choose another name" q snapshot create "$name"; done
-fails_with "no snapshot named" q snapshot delete s2 typo
+expect 1 "exists already" q snapshot create s1
+for name in a/b .. "" hourly-20260101-000000; do expect 1 "choose another name" q snapshot create "$name"; done
+expect 1 "no snapshot named" q snapshot delete s2 typo
 
 say "snapshots survive a restart and an emptied node"
 umount "$M2"
@@ -185,7 +179,7 @@ say "deleting them frees their data"
 exec 7<"$S/s1/t/big"
 rm -r "$M/t" "$M/t1"
 (cd "$S" && q snapshot delete -- *)
-fails_with "Stale file handle" cat <&7
+expect 1 "Stale file handle" cat <&7
 exec 7<&-
 until_ok 30 is 's["retained_bytes"], s["freeing"], s["snapshots"]' "0 False []"
 agree

@@ -18,7 +18,7 @@ expect 1 'no directory /teams/none' q mount "$D:/teams/none" "$WORK/x"
 expect 1 '/index .*not a directory' q mount -o subdir=/index "$D" "$WORK/x"
 expect 2 "'\.\.'" q mount -o subdir=/teams/../.. "$D" "$WORK/x"
 expect 2 'two different directories' q mount -o subdir=/teams "$D:/teams/web" "$WORK/x"
-must_fail mountpoint -q "$WORK/x"
+expect 32 'not a mountpoint' mountpoint "$WORK/x"
 
 say "both spellings show the directory, also from fstab"
 mount_at "$(addr 1),$(addr 2):/teams/web" "$A"
@@ -43,7 +43,7 @@ for mode in 750 711 755; do
     expect 0 "^$mode\$" stat -c %a "$A"
 done
 rm "$B/top" "$B/link"
-must_fail test -e "$A/top"
+refute test -e "$A/top"
 
 say "a file handle from above the directory is useless"
 python3 - "$M/index" "$M" "$A" <<'PY'
@@ -113,7 +113,7 @@ ls "$WORK/early" &
 lister=$!
 until_ok 20 sh -c "'$QFS' stats '$WORK/early' | grep -q ' 1 requests waiting'"
 kill -CONT "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
-must_fail wait "$lister"
+exits_with 2 "$lister"
 expect 0 'directory /late of the cluster: No such file' cat "$WORK/early.log"
 kv put late/file value
 expect 0 '^file$' ls "$WORK/early"
@@ -121,5 +121,5 @@ expect 0 '^file$' ls "$WORK/early"
 say "once the directory is removed, nothing is written elsewhere"
 cd "$WORK/x"
 rm -r "$M/site"
-must_fail touch new
+expect 1 'No such file|Stale' touch new
 expect 1 'cannot find the directory' q kv put k v

@@ -41,11 +41,11 @@ on 1 "echo shared >/mnt/quorumfs/file"
 expect 0 "^shared$" on 3 "quorumfs kv get file"
 expect 0 "^shared$" on 3 "quorumfs kv -C 10.77.0.2:7100 get file"
 expect 1 "use sudo" on 3 "cd /; setpriv --reuid nobody /usr/bin/quorumfs status"
-must_fail on 1 "grep -e --new /etc/quorumfs/node.conf"
+refute on 1 "grep -e --new /etc/quorumfs/node.conf"
 
 say "the mount exists at once after a boot, and finds the cluster without the first machine"
 for n in 1 2 3; do shut_down $n; done
-must_fail on 1 "touch /mnt/quorumfs/local"
+expect 1 'not permitted' on 1 "touch /mnt/quorumfs/local"
 on 1 "mount -a; findmnt -t fuse.quorumfs /mnt/quorumfs"
 on 1 "echo early >/mnt/quorumfs/early" &
 writer=$!

@@ -17,7 +17,7 @@ for step in step?; do
 done
 logged host1 "^mounts: "
 until_ok 30 on 1 "quorumfs status -C host1:7100 --identity admin.pem | grep '^mounts: 3'"
-must_fail grep "warning:" "$D/log/host1"
+refute grep "warning:" "$D/log/host1"
 on 1 "echo shared >/mnt/qfs/file; chmod 600 /mnt/qfs/file"
 expect 0 "^shared$" on 3 "cat /mnt/qfs/file"
 expect 1 "certificate is required" on 2 "quorumfs kv -C host1:7100 get file"

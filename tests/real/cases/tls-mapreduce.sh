@@ -52,7 +52,7 @@ say "a job outside a mount needs QUORUMFS_CLUSTER"
 job() { q mr run --listen "$(addr 5)" --workers 1 --input input --app wc --output "$@"; }
 expect 0 "set QUORUMFS_CLUSTER" job unknown
 QUORUMFS_CLUSTER=$C expect 0 "" job chain --then --app wc
-must_fail grep revoked out
+refute grep revoked <<<"$said"
 
 say "a coordinator passes SIGHUP on to the workers that it started"
 rm started go

@@ -65,7 +65,7 @@ plain=(node --id 1 --data plain --listen "$(addr 2)" --cluster "1=$(addr 2)" --n
 expect 1 "no unencrypted private key" q "${plain[@]}" --identity a/tls/ca.crt --validate
 expect 1 "needs the role node" q "${plain[@]}" --identity young.pem --validate
 q "${plain[@]}" --identity a/tls/node.pem --validate
-must_fail test -e plain
+refute test -e plain
 touch journal
 stream=$(stat -c %d:%i journal)
 JOURNAL_STREAM=$stream "$QFS" "${plain[@]}" --identity a/tls/node.pem 2>>journal &

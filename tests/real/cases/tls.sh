@@ -101,4 +101,4 @@ issue n1 node
 kill -HUP "$(pid_of 1)"
 agree
 expect 0 leader q status -C "$C"
-must_fail grep warning out
+refute grep warning <<<"$said"

@@ -26,7 +26,7 @@ has_cycle() {
     SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no "$PWD/units/mnt-my\x20data.mount" "$PWD/units/quorumfs.service" 2>&1 |
         grep 'ordering cycle'
 }
-must_fail has_cycle
+refute has_cycle
 
 say "the check notices a cycle"
 sed -i 's/^Before=.*/Wants=remote-fs-pre.target\nBefore=remote-fs-pre.target/' units/quorumfs-mounts.service

@@ -29,14 +29,14 @@ say "an interrupted run cleans up"
 "$QFS" verify --time 100s local &
 until_ok 30 compgen -G 'local/quorumfs-verify.*/*'
 kill $!
-must_fail wait $!
+exits_with 143 $!
 [ "$(ls -A local) $(cat local/file)" = "file kept" ] || die "verify changed the directory: $(ls -A local)"
 
 say "0.1.0 has stale reads and no locks across mounts"
 "$OLD" up --dir "$D" --nodes 1
 "$OLD" mount --pidfile m2.pid "$D" m2
 exits 1 'pread returned' --time 60s --only overwrite "$M" m2
-must_fail q verify --json --time 6s --only flock,posix-lock,ofd-lock "$M" m2 >report
+refute q verify --json --time 6s --only flock,posix-lock,ofd-lock "$M" m2 >report 2>"$WORK/err"
 python3 - <<'PYTHON'
 import json
 report = json.load(open("report"))

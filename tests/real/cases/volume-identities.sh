@@ -37,14 +37,14 @@ expect 0 '/teams/web$' as web volume list
 as web backup web.tar
 tar -tf web.tar >names
 grep -q key names
-must_fail grep -q secret names
-must_fail q backup all.tar -C "$C:/teams" --identity web.pem
+refute grep -q secret names
+expect 1 'ermission denied' q backup all.tar -C "$C:/teams" --identity web.pem
 expect 0 "warning: '/copy' .*role admin" as writer restore web.tar --to /copy
 expect 0 '^value$' as writer kv get copy/key
-must_fail as web snapshot create mine
+expect 1 'ermission denied' as web snapshot create mine
 as admin snapshot create before
 as web status --json >status.json
-must_fail grep -q teams status.json
+refute grep -q teams status.json
 expect 1 'confined' q mr status "$WORK/job" --identity web.pem
 
 say "a mount shows the volume"

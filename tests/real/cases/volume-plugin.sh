@@ -45,7 +45,7 @@ for body in '{"Name": "../x"}' '{"Name": 1}' '[]' 'x' ''; do expect 0 'needs a N
 expect 0 'no such volume' call VolumeDriver.Mount '{"Name": "missing"}'
 
 say "no path without a working mount"
-must_fail umount -f "$P" 9<"$P/volumes/data/file" # aborts the busy mount and leaves it in place
+expect 32 busy umount -f "$P" 9<"$P/volumes/data/file" # aborts the busy mount and leaves it in place
 until_ok 20 sh -c "! ls $P"
 expect 0 '^\{"Err":"[^"]*"\}$' call VolumeDriver.Mount '{"Name": "data"}'
 umount -l "$P" || true # the mount process may have removed it
@@ -61,4 +61,4 @@ expect 0 '^kept$' cat "$M"/volumes/.removed/data.*/file
 expect 0 '^\{"Volumes":\[\]\}$' call VolumeDriver.List
 kill "$plugin"
 wait "$plugin"
-must_fail test -e "$SOCKET"
+refute test -e "$SOCKET"

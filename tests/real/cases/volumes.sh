@@ -91,5 +91,5 @@ expect 1 'not empty' volume delete /teams/web
 expect 0 '^2097152$' listed /teams/web max_bytes
 rm "$M/teams/web"/*
 volume delete /teams/web
-must_fail test -e "$M/teams/web"
+refute test -e "$M/teams/web"
 agree

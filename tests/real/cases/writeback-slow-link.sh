@@ -32,8 +32,8 @@ for block in 1M 4K; do
     copy=$!
     until_ok 30 has_sent $((before + 100000))
     ls -l "near/$block" >/dev/null
-    must_fail has_sent $((before + 900000))
+    refute has_sent $((before + 900000))
     wait $copy
     cmp report "near/$block/report"
 done
-must_fail grep 'revoking all' "$D"/log/n[123]
+refute grep 'revoking all' "$D"/log/n[123]

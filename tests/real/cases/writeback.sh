@@ -33,7 +33,7 @@ waits_for_commit() {
     kill -0 "$1" || die "$2 did not wait for the commit"
     signal_nodes CONT
     wait "$1"
-    expect "$(kv get "$2")" synced+more
+    equal "$(kv get "$2")" synced+more
 }
 
 start_mount
@@ -82,22 +82,22 @@ has_uncommitted
 mkfifo resume
 {
     read -r <resume
-    must_fail dd if=/dev/zero count=1 >&3
-    must_fail python3 -c 'import os; os.close(3)'
+    expect 1 'Input/output error' sh -c 'dd if=/dev/zero count=1 >&3'
+    expect 1 'Input/output error' python3 -c 'import os; os.close(3)'
 } &
 holder=$!
 exec 3>&-
 kill -STOP "$mounter"
 for n in 1 2 3; do kill_node $n; done
 q up --dir "$D" --no-mount
-expect "$(kv get lost)" synced
+equal "$(kv get lost)" synced
 kv put lost theirs
 kill -CONT "$mounter"
-must_fail sync "$M"
+expect 1 'Input/output error' sync "$M"
 echo >resume
 wait $holder
 grep -q 'could not apply changes to /lost ' "$D/log/writeback"
-expect "$(cat "$M/lost") $(stat_of losses)" "theirs 1"
+equal "$(cat "$M/lost") $(stat_of losses)" "theirs 1"
 
 say "a crash leaves a prefix"
 mkdir "$M/crash"
@@ -124,12 +124,11 @@ mount -t tmpfs -o size=1200M none "$D"
 q up --dir "$D" --no-mount
 start_mount
 until_ok 30 writes_locally "$M/fill"
-must_fail dd if=/dev/zero of="$M/fill" bs=1M count=1000 2>dd.out
-grep -q 'No space left' dd.out
+expect 1 'No space left' dd if=/dev/zero of="$M/fill" bs=1M count=1000
 (($(stat_of local_changes) > 20)) || die "the writes did not use write-back"
 timeout 60 sync "$M"
 second_mount
-expect "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' dd.out)"
+equal "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' dd.out)"
 rm "$M/fill"
 umount "$WORK/m2"
 umount "$M"

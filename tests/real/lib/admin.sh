@@ -1,15 +1,6 @@
 # shellcheck shell=bash
 # admin.sh - helpers for the cases on mounting, monitoring and installation. Source it after lib.sh.
 
-# expect CODE PATTERN COMMAND... checks the exit code, and that the output matches the extended regular expression.
-expect() {
-    local want=$1 pattern=$2 got=0 output
-    shift 2
-    output=$("$@" 2>&1) || got=$?
-    [ "$got" = "$want" ] || die "exit code $got instead of $want from $*: $output"
-    grep -Eq -- "$pattern" <<<"$output" || die "no '$pattern' in the output of $*: $output"
-}
-
 # isolate UNSHARE_OPTIONS... restarts the case in a mount namespace with an empty /run, and in any other namespaces given.
 isolate() {
     [ -n "${ISOLATED:-}" ] || ISOLATED=1 exec unshare --mount "$@" "$0"

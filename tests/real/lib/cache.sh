@@ -3,4 +3,4 @@
 
 # stat_of KEY prints one number of `quorumfs stats` for the mount $M.
 stat_of() { q stats "$M" --json | sed -n "s/^  \"$1\": \([0-9]*\),/\1/p"; }
-expect() { [ "$1" = "$2" ] || die "got '$1', expected '$2'"; }
+equal() { [ "$1" = "$2" ] || die "got '$1', expected '$2'"; }

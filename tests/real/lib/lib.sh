@@ -49,6 +49,29 @@ writeback() { [ "$MOUNT_OPTIONS" = writeback ]; }
 mount_at() { q mount ${MOUNT_OPTIONS:+-o "$MOUNT_OPTIONS"} "$@"; }
 # sized USUAL LONG prints LONG under scripts/test --long, and USUAL otherwise.
 sized() { if [ "${TIER:-}" = long ]; then echo "$2"; else echo "$1"; fi; }
+# expect CODE PATTERN COMMAND... requires the exit code, and the extended regular expression in stdout or stderr. It leaves
+# the output in $said.
+expect() {
+    local want=$1 pattern=$2 got=0 file=$WORK/expect.$BASHPID
+    shift 2
+    "$@" >"$file" 2>&1 || got=$?
+    said=$(cat "$file")
+    rm "$file"
+    [ "$got" = "$want" ] && grep -Eq -- "$pattern" <<<"$said" ||
+        die "expected exit code $want and '$pattern' from '$*', but got $got and: $said"
+}
+# refute CONDITION... requires that a test such as grep is false. An error, such as a missing file, does not count.
+refute() {
+    local got=0
+    "$@" || got=$?
+    [ $got = 1 ] || die "expected '$*' to be false (exit code 1), but got $got"
+}
+# exits_with CODE PID waits for a background job.
+exits_with() {
+    local got=0
+    wait "$2" || got=$?
+    [ $got = "$1" ] || die "expected exit code $1 from process $2, but got $got"
+}
 # must_fail COMMAND... replaces `! COMMAND`, whose result `set -e` ignores.
 must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
 

@@ -52,8 +52,8 @@ interrupt() {
     on 1 "echo \$\$ >coordinator; exec env --default-signal '$QFS' mr run --input in --output stopped --reducers 0 \
         --map 'touch $WORK/running-\$MR_TASK; sleep 654 | cat' ${*:3}" >"$D/log/stopped" 2>&1 &
     until_ok 90 test -e "$WORK/running-$(($2 - 1))"
-    must_fail no_job_processes
+    refute no_job_processes
     kill "-$1" "$(cat coordinator)"
-    must_fail wait $!
+    exits_with $((128 + $(kill -l "$1"))) $!
     until_ok 30 no_job_processes
 }

@@ -30,15 +30,6 @@ echo "multi on" >/etc/host.conf
 addr() { echo "127.0.0.1:710$1"; }
 C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 
-# expect CODE PATTERN COMMAND...: the command exits with CODE, and its output, which stays in $WORK/out, matches PATTERN.
-expect() {
-    local want=$1 pattern=$2 code=0
-    shift 2
-    "$@" >"$WORK/out" 2>&1 || code=$?
-    if [ "$code" != "$want" ] || ! grep -Eq -- "$pattern" "$WORK/out"; then
-        die "expected exit code $want and '$pattern' from '$*', but got $code and: $(cat "$WORK/out")"
-    fi
-}
 # logged NAME PATTERN: waits for a line in the log of that name.
 logged() { until_ok 30 grep -Eq -- "$2" "$D/log/$1"; }
 # issue NAME ROLE [OPTION...]: writes NAME.pem.
