@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 
 #include "cluster/cluster.h"
+#include "kv/path.h"
 
 #define DIGITS     "0123456789"
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS ".-_"
@@ -52,14 +53,11 @@ const char *address_path_suffix(const char *spec)
 
 bool cluster_path_normalize(const char *path, char out[PATH_MAX])
 {
-    size_t used = 0;
+    struct buf key = {0};
+    bool valid = kv_path_normalize(path, &key) && key.n + 2 <= PATH_MAX;
+    for (struct slice rest = buf_slice(&key); valid && rest.n;) valid = kv_path_next(&rest).n <= NAME_MAX;
     out[0] = '\0';
-    for (size_t length; *(path += strspn(path, "/")); path += length) {
-        length = strcspn(path, "/");
-        if (length == 1 && path[0] == '.') continue;
-        if (length > NAME_MAX || used + length + 2 > PATH_MAX || (length == 2 && memcmp(path, "..", 2) == 0))
-            return false;
-        used += (size_t)snprintf(out + used, PATH_MAX - used, "/%.*s", (int)length, path);
-    }
-    return true;
+    if (valid && key.n) snprintf(out, PATH_MAX, "/%.*s", (int)key.n, (const char *)key.p);
+    buf_free(&key);
+    return valid;
 }
