@@ -54,10 +54,27 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
 enum backup_difference { BACKUP_ADDED, BACKUP_CHANGED, BACKUP_REMOVED };
 typedef void backup_diff_fn(void *ctx, enum backup_difference kind, struct slice path, const struct fs_attr *attr);
 int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx);
-/* Copies what is missing at `to` from the path `from` of job->snapshot. */
+/* Copies what is missing at `to` from the path `from` of job->snapshot. Repeating it completes an interrupted call. */
 int backup_undelete(struct backup_job *job, const char *from, const char *to);
-/* Looks up a path in a snapshot. A result of -ENOENT does not make the job fail. */
-int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path, struct fs_attr *out);
+/* Reports what backup_replace() would change now, unless `report` is NULL. Fails if something would stop it. */
+int backup_replace_check(struct backup_job *job, const char *from, const char *to, backup_diff_fn *report, void *ctx);
+/* Makes `to` equal to the path `from` of job->snapshot. job->since is a snapshot of the present state. */
+int backup_replace(struct backup_job *job, const char *from, const char *to);
+
+/* Looks up a path in a snapshot, or in the current tree if that is NULL. `link` may be NULL; it gets the target of a
+ * symbolic link. A result of -ENOENT does not make the job fail. */
+int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path, struct fs_attr *out,
+                struct buf *link);
+/* If undelete had not finished a directory that backup_find() has found, returns the id of the snapshot that it was
+ * copying from, and otherwise 0. */
+uint32_t backup_unfinished(struct backup_job *job, const struct fs_snapshot *snapshot, const struct fs_attr *dir);
+/* Counts the entries below `path` that job->since has and job->snapshot lacks. */
+struct backup_count {
+    uint64_t missing, compared;
+};
+int backup_count_missing(struct backup_job *job, const char *older_path, const char *path, struct backup_count *out);
+/* Keeps the schedule from deleting a snapshot until the client is closed. */
+int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot);
 
 /* Makes the job fail, unless it has failed already. Control characters in the message are replaced. */
 __attribute__((format(printf, 3, 4))) int backup_fail(struct backup_job *job, int err, const char *format, ...);

@@ -44,6 +44,16 @@ bool backup__member_has_xattr(const struct backup__member *member, const char *n
     return backup__member_get_xattr(member, name, &(struct slice){0});
 }
 
+bool backup__member_is_mark(const struct backup__member *member, struct slice name)
+{
+    static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, UNFINISHED_XATTR};
+    for (size_t i = 0; S_ISDIR(member->attr.mode) && i < sizeof marks / sizeof *marks; i++)
+        if (slice_eq(name, slice_str(marks[i]))) return true;
+    return false;
+}
+
+bool backup__member_is_excluded(const struct backup__member *member) { return false; /* EXCLHOOK */ }
+
 bool backup__member_is_volume(const struct backup__member *member)
 {
     return S_ISDIR(member->attr.mode) && backup__member_has_xattr(member, KV_SNAPSHOT_VOLUME_XATTR);

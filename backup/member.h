@@ -8,6 +8,9 @@
 #include "backup/libarchive.h"
 #include "backup/pax.h"
 
+/* A directory has this attribute while undelete works on it. See copier.h. */
+#define UNFINISHED_XATTR "trusted.quorumfs.unfinished"
+
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */
     struct buf link; /* the target of a symlink, or the earlier member that a hard link refers to */
@@ -22,6 +25,10 @@ void backup__member_add_xattr(struct backup__member *member, struct slice name, 
 bool backup__member_has_xattr(const struct backup__member *member, const char *name);
 bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value);
 bool backup__member_is_volume(const struct backup__member *member);
+/* Returns whether the member is the root of a volume whose contents snapshots leave out. */
+bool backup__member_is_excluded(const struct backup__member *member);
+/* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
+bool backup__member_is_mark(const struct backup__member *member, struct slice name);
 /* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
 /* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */

@@ -1,24 +1,43 @@
 /* pipeline.c - see pipeline.h. */
 #include "backup/pipeline.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define CHANGES_MAX      ((size_t)4 * KV_WINDOW)
 #define PROTECTION_BYTES (sizeof(uint64_t) + sizeof(uint8_t))
 #define BYTES_MAX        ((size_t)12 * MIB)
 
+#define TEMPORARY_FORMAT ".quorumfs-%016" PRIx64 ".partial"
+
+enum { TEMPORARY_BYTES = sizeof ".quorumfs-0123456789abcdef.partial" };
+
 struct backup__inode {
     struct backup__pipeline *pipeline;
     uint64_t ino; /* 0: not known yet */
     bool copying; /* A copy may take several requests, so later changes wait for it. */
     struct list waiting;
+    size_t in_flight; /* its changes that have been sent, and its files that have no name yet */
     unsigned refs;
     uint8_t final_flags;
+    /* A regular file has these until it gets its name. */
+    struct backup__inode *parent;
+    struct buf name;
+    bool has_temporary_name, replaces, ended;
     char path[];
 };
 
+enum order {
+    IN_TURN,    /* after the inode's earlier changes have been sent */
+    AT_ONCE,    /* before those that wait; the inode's number is known */
+    WHEN_QUIET, /* after nothing of the inode is in flight */
+};
+
 struct change {
-    struct list link; /* pipeline.sent or inode.waiting */
+    struct list link;    /* pipeline.sent or pipeline.held */
+    struct list waiting; /* inode.waiting */
+    enum order order;
     struct kv_call call;
     struct backup__inode *inode, *created;
     struct buf encoded; /* the operation, while it waits */
@@ -32,6 +51,8 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
     if (err == -ENOTEMPTY) cause = "the archive also has a directory of that name, which is not empty";
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
     if (err == -EROFS) cause = "this identity is read-only; use one with the role read-write";
+    if (err == -EDQUOT) cause = "Disk quota exceeded; free space in the volume, or see `quorumfs volume set`";
+    if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
 }
 
@@ -56,6 +77,8 @@ void backup__inode_release(struct backup__inode *inode)
         put_u64(&inode->pipeline->protections, inode->ino);
         put_u8(&inode->pipeline->protections, inode->final_flags);
     }
+    backup__inode_release(inode->parent);
+    buf_free(&inode->name);
     free(inode);
 }
 
@@ -72,36 +95,44 @@ static void send_change(struct change *change, const struct kv_op *op)
         change->call.op.ino2 = inode->ino;
     else
         change->call.op.ino = inode->ino;
+    inode->in_flight++;
     list_push_back(&inode->pipeline->sent, &change->link);
     backup__send(inode->pipeline->job, &change->call);
 }
 
-static void submit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created)
+static bool may_send(const struct backup__inode *inode, enum order order)
+{
+    return inode->ino && !inode->copying && (order != WHEN_QUIET || inode->in_flight == 0);
+}
+
+static void submit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created, enum order order)
 {
     struct backup__pipeline *p = inode->pipeline;
     if (p->job->err) return;
+    check(order != AT_ONCE || may_send(inode, order));
     struct change *change = xmalloc(sizeof *change);
-    *change = (struct change){.inode = inode, .created = created, .bytes = op->data.n + op->name.n + op->name2.n};
+    *change = (struct change){
+        .order = order, .inode = inode, .created = created, .bytes = op->data.n + op->name.n + op->name2.n};
     list_init(&change->link);
+    list_init(&change->waiting);
     inode->refs++;
     if (created) created->refs++;
     p->changes++;
     p->bytes += change->bytes;
-    if (inode->ino && !inode->copying) {
+    if (order == AT_ONCE || (list_empty(&inode->waiting) && may_send(inode, order))) {
         send_change(change, op);
     } else {
         kv_op_encode(op, &change->encoded, NULL);
-        list_push_back(&inode->waiting, &change->link);
+        list_push_back(&inode->waiting, &change->waiting);
+        list_push_back(&p->held, &change->link);
     }
 }
 
-/* After a failure, it also drops the changes that waited for this one. */
 static void free_change(struct change *change)
 {
     struct backup__pipeline *p = change->inode->pipeline;
-    struct backup__inode *subject = change->created ? change->created : change->inode;
-    for (struct list *link; p->job->err && (link = list_pop_front(&subject->waiting));)
-        free_change(container_of(link, struct change, link));
+    list_remove(&change->link);
+    list_remove(&change->waiting);
     p->changes--;
     p->bytes -= change->bytes;
     backup__inode_release(change->inode);
@@ -115,37 +146,67 @@ static struct kv_op flags_op(uint8_t flags)
     return (struct kv_op){.code = KV_SETFLAGS, .flags = flags, .mode = FS_FLAGS_ALL};
 }
 
-static void drop_inherited(struct backup__inode *inode, bool flags, bool acls)
+static void drop_inherited(struct backup__inode *inode, bool flags, bool acls, enum order order)
 {
     struct kv_op op = flags_op(0);
     op.mode = FS_FLAGS_INHERITED;
-    if (flags) submit(inode, &op, NULL);
+    if (flags) submit(inode, &op, NULL, order);
     if (!acls) return;
-    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_ACCESS)}, NULL);
-    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_DEFAULT)}, NULL);
+    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_ACCESS)}, NULL, order);
+    submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_DEFAULT)}, NULL, order);
 }
 
 void backup__inode_reset(struct backup__inode *inode)
 {
-    if (kv_client_extended(inode->pipeline->job->kv)) drop_inherited(inode, true, true);
+    if (kv_client_extended(inode->pipeline->job->kv)) drop_inherited(inode, true, true, IN_TURN);
 }
 
-static void send_waiting(struct backup__inode *inode)
+/* The name depends only on the file's own, so a later attempt finds and removes what an earlier one has left. */
+static struct slice temporary_name(const struct backup__inode *file, char out[TEMPORARY_BYTES])
 {
-    struct kv_op op;
-    for (struct list *link; !inode->copying && (link = list_pop_front(&inode->waiting));) {
-        struct change *change = container_of(link, struct change, link);
+    snprintf(out, TEMPORARY_BYTES, TEMPORARY_FORMAT, hash64(0, file->name.p, file->name.n));
+    return slice_str(out);
+}
+
+static void give_name(struct backup__inode *file)
+{
+    char text[TEMPORARY_BYTES];
+    struct backup__inode *parent = file->parent;
+    struct slice name = buf_slice(&file->name), temporary = temporary_name(file, text);
+    const struct kv_op link = {.code = KV_LINK, .ino = file->ino, .name = file->replaces ? temporary : name};
+    const struct kv_op rename = {.code = KV_RENAME,
+                                 .name = temporary,
+                                 .ino2 = parent->ino,
+                                 .name2 = name,
+                                 .flags = file->replaces ? 0 : FS_RENAME_NOREPLACE};
+    if (!file->has_temporary_name) submit(parent, &link, file, AT_ONCE);
+    if (file->has_temporary_name || file->replaces) submit(parent, &rename, file, AT_ONCE);
+    parent->in_flight--;
+    file->parent = NULL;
+    backup__inode_release(parent);
+}
+
+/* Sends what no longer has to wait. */
+static void advance(struct backup__inode *inode)
+{
+    while (!list_empty(&inode->waiting) && !inode->pipeline->job->err) {
+        struct kv_op op;
+        struct change *change = container_of(inode->waiting.next, struct change, waiting);
+        if (!may_send(inode, change->order)) return;
+        list_remove(&change->waiting);
+        list_remove(&change->link);
         check(kv_op_decode(buf_slice(&change->encoded), &op) == 0);
         send_change(change, &op);
         buf_free(&change->encoded);
     }
+    if (inode->parent && inode->ended && may_send(inode, WHEN_QUIET) && !inode->pipeline->job->err) give_name(inode);
 }
 
 static void on_created(struct backup__inode *inode, const struct fs_attr *attr)
 {
     inode->ino = attr->ino;
-    drop_inherited(inode, attr->flags != 0, attr->has_xattr);
-    send_waiting(inode);
+    drop_inherited(inode, attr->flags != 0, attr->has_xattr, AT_ONCE);
+    advance(inode);
 }
 
 static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t copied)
@@ -153,8 +214,16 @@ static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t c
     inode->copying = false;
     rest.off2 = rest.off += copied;
     rest.len -= copied;
-    if (rest.len && copied) submit(inode, &rest, NULL);
-    send_waiting(inode);
+    if (rest.len && !copied) backup__restore_failed(inode->pipeline->job, -EIO, inode->path);
+    if (rest.len) submit(inode, &rest, NULL, AT_ONCE);
+}
+
+static bool is_harmless(const struct change *change, int status)
+{
+    enum kv_code code = change->call.op.code;
+    if (code == KV_SETFLAGS) return status == -ENOENT;                  /* An increment has removed the file. */
+    if (code == KV_UNLINK) return status == -ENOENT && change->created; /* There was no temporary file. */
+    return code == KV_REMOVEXATTR && status == -ENODATA;
 }
 
 static void on_reply(struct kv_call *call, const struct kv_reply *reply)
@@ -162,40 +231,73 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     struct change *change = call->arg;
     struct backup__inode *subject = change->created ? change->created : change->inode;
     struct backup_job *job = subject->pipeline->job;
-    bool removed_since = call->op.code == KV_SETFLAGS && reply->status == -ENOENT; /* by an increment */
-    if (reply->status < 0 && !removed_since) backup__restore_failed(job, reply->status, subject->path);
-    if (call->op.code == KV_MKNOD && !job->err) on_created(subject, &reply->attr);
+    bool creates = call->op.code == KV_MKNOD || call->op.code == KV_TMPFILE;
+    if (reply->status < 0 && !is_harmless(change, reply->status))
+        backup__restore_failed(job, reply->status, subject->path);
+    change->inode->in_flight--;
+    if (creates && !job->err) on_created(subject, &reply->attr);
     if (call->op.code == KV_COPY_RANGE && !job->err) on_copied(subject, call->op, reply->off);
+    advance(change->inode);
     job->changed |= reply->status != -EROFS;
-    list_remove(&change->link);
     free_change(change);
     io_loop_stop(job->loop);
 }
 
-static void admit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created)
+static void admit(struct backup__inode *inode, const struct kv_op *op, struct backup__inode *created, enum order order)
 {
     struct backup__pipeline *p = inode->pipeline;
     if (op->data.n + op->name.n + op->name2.n > KV_DATA_MAX) backup__restore_failed(p->job, -E2BIG, inode->path);
     while ((p->changes >= CHANGES_MAX || p->bytes >= BYTES_MAX) && !p->job->err) io_loop_run(p->job->loop);
-    submit(inode, op, created);
+    submit(inode, op, created, order);
 }
 
-void backup__inode_change(struct backup__inode *inode, const struct kv_op *op) { admit(inode, op, NULL); }
+void backup__inode_change(struct backup__inode *inode, const struct kv_op *op) { admit(inode, op, NULL, IN_TURN); }
+
+void backup__inode_conclude(struct backup__inode *dir, const struct kv_op *op) { admit(dir, op, NULL, WHEN_QUIET); }
 
 struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path)
 {
     struct backup__inode *inode = backup__inode_existing(parent->pipeline, 0, path);
-    admit(parent, op, inode);
+    admit(parent, op, inode, IN_TURN);
     return inode;
 }
 
-static void set_flags(struct backup__inode *inode, uint8_t flags)
+struct backup__inode *backup__file_begin(struct backup__inode *parent, const struct fs_attr *attr, struct slice name,
+                                         struct slice path, bool replaces)
+{
+    char text[TEMPORARY_BYTES];
+    struct backup__inode *file = backup__inode_existing(parent->pipeline, 0, path);
+    file->has_temporary_name = kv_client_level(parent->pipeline->job->kv) < LEVEL_0_4;
+    file->replaces = replaces;
+    file->parent = parent;
+    put_bytes(&file->name, name);
+    parent->refs++;
+    parent->in_flight++;
+    const struct kv_op clear = {.code = KV_UNLINK, .name = temporary_name(file, text)};
+    const struct kv_op create = {.code = file->has_temporary_name ? KV_MKNOD : KV_TMPFILE,
+                                 .name = clear.name,
+                                 .mode = attr->mode & (S_IFMT | S_IRWXU),
+                                 .uid = attr->uid,
+                                 .gid = attr->gid};
+    if (file->has_temporary_name || replaces) admit(parent, &clear, file, IN_TURN);
+    admit(parent, &create, file, IN_TURN);
+    return file;
+}
+
+void backup__file_end(struct backup__inode *file)
+{
+    check(file->parent && !file->ended);
+    file->ended = true;
+    advance(file);
+}
+
+void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags)
 {
     struct kv_op op = flags_op(flags);
     if (flags & FS_FLAGS_PROTECTING)
         inode->final_flags = flags;
     else if (flags)
-        admit(inode, &op, NULL);
+        admit(inode, &op, NULL, IN_TURN);
 }
 
 struct kv_op backup__creation(const struct backup__member *member, struct slice name, uint64_t linked)
@@ -218,10 +320,7 @@ void backup__inode_restore_xattrs(struct backup__inode *inode, const struct back
     for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
         struct kv_op op = {.code = KV_SETXATTR, .name = get_slice32(&in)};
         op.data = get_slice32(&in);
-        bool is_mark = slice_eq(op.name, slice_str(KV_SNAPSHOT_IMPLICIT)) ||
-                       slice_eq(op.name, slice_str(KV_SNAPSHOT_VOLUME_XATTR));
-        if (is_mark && S_ISDIR(member->attr.mode)) continue;
-        backup__inode_change(inode, &op);
+        if (!backup__member_is_mark(member, op.name)) backup__inode_change(inode, &op);
     }
 }
 
@@ -239,7 +338,7 @@ void backup__inode_restore(struct backup__inode *inode, const struct backup__mem
                        .mtime = attr->mtime};
     backup__inode_change(inode, &op);
     backup__inode_restore_xattrs(inode, member);
-    set_flags(inode, attr->flags);
+    backup__inode_set_flags(inode, attr->flags);
 }
 
 /* ---- the pipeline ---- */
@@ -248,12 +347,14 @@ void backup__pipeline_init(struct backup__pipeline *p, struct backup_job *job)
 {
     *p = (struct backup__pipeline){.job = job};
     list_init(&p->sent);
+    list_init(&p->held);
 }
 
 int backup__pipeline_drain(struct backup__pipeline *p)
 {
     while (p->changes && !p->job->err) io_loop_run(p->job->loop);
     while (!list_empty(&p->sent)) kv_cancel(p->job->kv, &container_of(p->sent.prev, struct change, link)->call);
+    for (struct list *link; (link = list_pop_front(&p->held));) free_change(container_of(link, struct change, link));
     return p->job->err;
 }
 
@@ -274,7 +375,7 @@ void backup__pipeline_finish(struct backup__pipeline *p)
     for (struct reader in = reader_of(buf_slice(&p->protections)); reader_left(&in);) {
         struct backup__inode *inode = backup__inode_existing(p, get_u64(&in), slice_str("chattr flags"));
         struct kv_op op = flags_op(get_u8(&in));
-        admit(inode, &op, NULL);
+        admit(inode, &op, NULL, IN_TURN);
         backup__inode_release(inode);
     }
     backup__pipeline_drain(p);

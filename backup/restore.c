@@ -25,6 +25,7 @@ struct restore {
     struct backup__pipeline pipeline;
     struct backup__volumes volumes;
     struct fs_attr target;
+    bool hides_snapshots;
     struct buf stack;  /* the struct directory from the target down to the current one */
     struct buf path;   /* of the current directory */
     struct buf data;   /* of the next write */
@@ -75,7 +76,7 @@ static void close_directory(struct restore *r)
 {
     struct directory *dir = current(r);
     uint32_t flags = FS_SET_MTIME | (dir->implicit && kv_client_extended(r->job->kv) ? FS_SET_IMPLICIT : 0);
-    backup__inode_change(dir->inode, &(struct kv_op){.code = KV_SETATTR, .flags = flags, .mtime = dir->mtime});
+    backup__inode_conclude(dir->inode, &(struct kv_op){.code = KV_SETATTR, .flags = flags, .mtime = dir->mtime});
     backup__inode_release(dir->inode);
     r->stack.n -= sizeof *dir;
     if (r->stack.n) r->path.n = current(r)->path_length;
@@ -168,8 +169,11 @@ static void create_member(struct restore *r, struct backup__member *member)
     struct kv_op op =
         backup__creation(member, kv_path_last(&parent), member->hard_link ? find_restored(r, &member->link) : 0);
     if (enter(r, parent)) return;
-    struct backup__inode *inode = backup__inode_create(current(r)->inode, &op, path);
+    bool is_file = S_ISREG(attr->mode) && !member->hard_link;
+    struct backup__inode *inode = is_file ? backup__file_begin(current(r)->inode, attr, op.name, path, false)
+                                          : backup__inode_create(current(r)->inode, &op, path);
     if (!member->hard_link) restore_inode(r, inode);
+    if (is_file) backup__file_end(inode);
     if (!member->hard_link && S_ISDIR(attr->mode)) {
         open_directory(r, inode, path, attr->mtime);
         current(r)->implicit = backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
@@ -188,7 +192,9 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
     struct slice parent = buf_slice(path);
     struct kv_op op = {.code = entry[0] == REMOVED_FILE ? KV_UNLINK : KV_RMDIR, .name = kv_path_last(&parent)};
     if (op.code == KV_RMDIR && backup__volumes_forget(&r->volumes, buf_slice(path))) op.code = KV_VOLUME_DELETE;
-    if (enter(r, parent) == 0) backup__inode_change(current(r)->inode, &op);
+    if (enter(r, parent)) return;
+    if (op.code != KV_UNLINK) backup__pipeline_drain(&r->pipeline); /* The directory's last change may still wait. */
+    backup__inode_change(current(r)->inode, &op);
 }
 
 static void apply_removals(struct restore *r)
@@ -226,6 +232,11 @@ static void restore_member(struct restore *r, struct backup__member *member)
 {
     struct slice path = buf_slice(&member->path);
     bool may_exist = S_ISDIR(member->attr.mode) && (path.n == 0 || !r->job->index || r->job->base_id);
+    if (r->target.ino == FS_ROOT_INO && !r->hides_snapshots && kv_path_contains(slice_str(KV_SNAPSHOTS_NAME), path)) {
+        r->hides_snapshots = true;
+        backup__warn(r->job, "the archive's own '%s' hides the cluster's snapshots in mounts until you rename it",
+                     KV_SNAPSHOTS_NAME);
+    }
     if (!r->reader.repeated && seen_before(r, path)) remove_earlier(r, member);
     if (r->reader.repeated) {
         struct backup__inode *inode = backup__inode_existing(&r->pipeline, find_restored(r, &member->path), path);

@@ -14,6 +14,8 @@ struct kv_args {
 
 /* kv_keys.c. Appends the key or prefix in the cluster that the user means. Returns 0 or an exit code. */
 int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out);
+/* The same for a key that may be created. It refuses one that would hide the snapshots. */
+int kv_new_key(const struct kv_args *a, struct slice given, struct buf *out);
 /* Returns a key of the cluster as the user knows it. */
 static inline struct slice kv_shown_key(const struct kv_args *a, struct slice key)
 {

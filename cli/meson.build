@@ -10,6 +10,8 @@ cli_sources = files(
   'backup/backup_file.c',
   'backup/backup_meter.c',
   'backup/catalog.c',
+  'backup/choice.c',
+  'backup/resolve.c',
   'backup/snapshot.c',
   'backup/undelete.c',
   'kv/kv.c',

@@ -75,6 +75,7 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
     char below[PATH_MAX];
     uint64_t top;
     int err = look_up(s, volume, &top);
+    top |= fs_tag_of(ino);
     out[0] = '\0';
     for (struct kv_reply parent; !err && ino != top; ino = parent.attr.ino) {
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
@@ -216,4 +217,66 @@ int scope_directory(struct scope *s, const char *given, bool exists, char out[PA
         (!exists || look_up(s, normal, &ino) != -ENOENT))
         return fail(0, "note: '%s' means %s in the cluster; write ./%s for %s", given, normal, given, local);
     return join(out, local, local[0] ? "" : "/");
+}
+
+/* ---- snapshots ---- */
+
+/* Finds the directory .snapshots in a normalized path. *rest gets what follows its name, or NULL. */
+static int find_snapshots(struct scope *s, const char *path, size_t *root_length, const char **rest)
+{
+    const char *roots[] = {"", s->root, s->last.point[0] ? s->last.path : ""};
+    *rest = NULL;
+    for (size_t i = 0; i < sizeof roots / sizeof *roots; i++) {
+        char dir[PATH_MAX + sizeof KV_SNAPSHOTS_NAME];
+        uint64_t ino;
+        int length = snprintf(dir, sizeof dir, "%s/" KV_SNAPSHOTS_NAME, roots[i]);
+        if (!kv_path_contains(slice_str(dir), slice_str(path))) continue;
+        int err = look_up(s, dir, &ino);
+        if (err == -ENOENT && kv_client_level(s->client->kv) >= LEVEL_0_3) {
+            *root_length = strlen(roots[i]);
+            *rest = path + length;
+        } else if (err && err != -ENOENT) {
+            return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot look up %s: %s", dir,
+                        err_text(err));
+        }
+    }
+    return 0;
+}
+
+int scope_split_snapshot(struct scope *s, const char *path, char name[FS_NAME_MAX + 1], char out[PATH_MAX])
+{
+    char normal[PATH_MAX];
+    const char *rest = NULL;
+    size_t root = 0;
+    int code = cluster_path_normalize(path, normal) ? find_snapshots(s, normal, &root, &rest) : 0;
+    name[0] = '\0';
+    if (code || !rest) return code ? code : join(out, path, "");
+    if (!rest[0]) return fail(EXIT_FAILED, "%s lists the snapshots; name one of them, as in %s/NAME", normal, normal);
+    size_t length = strcspn(++rest, "/");
+    snprintf(name, FS_NAME_MAX + 1, "%.*s", (int)length, rest);
+    normal[root] = '\0';
+    return join(out, normal, root || rest[length] ? rest + length : "/");
+}
+
+int scope_refuse_snapshots(struct scope *s, const char *path)
+{
+    char normal[PATH_MAX];
+    const char *rest = NULL;
+    size_t root;
+    int code = cluster_path_normalize(path, normal) ? find_snapshots(s, normal, &root, &rest) : 0;
+    if (code || !rest) return code;
+    return fail(EXIT_FAILED,
+                "cannot create %s: " KV_SNAPSHOTS_NAME " is the read-only directory of the snapshots; "
+                "choose another name",
+                normal);
+}
+
+bool scope_earlier_path(struct scope *s, const struct fs_snapshot *snapshot, const char *path, char out[PATH_MAX])
+{
+    char earlier[PATH_MAX];
+    uint64_t ino;
+    const char *root = s->last.point[0] ? s->last.path : "";
+    if (!root[0] || cli_identity_volume()[0] || !kv_path_contains(slice_str(root), slice_str(path))) return false;
+    if (look_up(s, root, &ino) || path_of(s, ino | fs_snapshot_tag(snapshot->id), earlier)) return false;
+    return strcmp(earlier, root) != 0 && join(out, earlier, path + strlen(root)) == 0;
 }

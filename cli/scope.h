@@ -36,4 +36,14 @@ int scope_locate(struct scope *s, const char *local, char out[PATH_MAX]);
  * command expects to find the directory. */
 int scope_directory(struct scope *s, const char *given, bool exists, char out[PATH_MAX]);
 
+/* The remaining functions take paths in the cluster. The root of the cluster, of the scope and of the mount that was
+ * located last has a directory .snapshots, unless a real entry has that name. */
+
+/* Splits DIR/.snapshots/NAME/REST into NAME and DIR/REST. For any other path, `name` gets "" and `out` the path. */
+int scope_split_snapshot(struct scope *s, const char *path, char name[FS_NAME_MAX + 1], char out[PATH_MAX]);
+/* Fails if creating the path would hide that directory. */
+int scope_refuse_snapshots(struct scope *s, const char *path);
+/* Returns true if that mount's directory had another path in the snapshot, and stores what `path` was then. */
+bool scope_earlier_path(struct scope *s, const struct fs_snapshot *snapshot, const char *path, char out[PATH_MAX]);
+
 #endif

@@ -304,12 +304,18 @@ subcommands but *list* need the role admin.
 
 ## undelete
 
-*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--timeout* _TIME_] _PATH_
-	Restore a file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
-	directory that still exists gets only the entries that it lacks. It exits with 4 if no snapshot has _PATH_.
+*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--timeout* _TIME_] _PATH_...
+	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
+	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
+	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
+	there was nothing to restore.
 
-*undelete --list* _PATH_
-	Show the distinct versions of _PATH_, each with the newest snapshot that has it.
+*undelete --replace* [*--from* _NAME_] [*--dry-run*] _PATH_...
+	Make each file, tree or volume equal to the snapshot. The command first takes a snapshot of the present state
+	and prints its name. With *--dry-run*, it only lists the paths that it would add (A), modify (M) and delete (D).
+
+*undelete --list* _PATH_...
+	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
 
 ## backup
 
@@ -319,7 +325,7 @@ subcommands but *list* need the role admin.
 	new backup is complete.
 
 *--path* _DIR_
-	Archive only the contents of this directory of the cluster.
+	Archive only the contents of this directory of the cluster. A _DIR_ in _.snapshots/NAME_ selects that snapshot.
 
 *--snapshot* _NAME_ [*--since* _OLDER_]
 	Archive a named snapshot. With *--since*, write only what changed after the snapshot _OLDER_.

@@ -9,6 +9,7 @@
 #include "cli/backup/backup_meter.h"
 #include "cli/backup/catalog.h"
 #include "cli/scope.h"
+#include "kv/path.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
@@ -34,6 +35,7 @@ struct command {
     bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
     struct scope scope;
+    char snapshot_in_path[FS_NAME_MAX + 1];
     char path[PATH_MAX]; /* `dir` as a path in the cluster */
     struct cli_client client;
     struct backup_job job;
@@ -88,6 +90,11 @@ static const struct command_line backup_line = {
 static const struct command_line restore_line = {
     .name = "restore", .usage = restore_usage, .options = restore_options, .operands = OPERANDS_ANY};
 
+static int since_needs_snapshot(const struct command *c)
+{
+    return usage_error(c->name, "--since needs --snapshot; take one with `quorumfs snapshot create`");
+}
+
 static int parse(struct command *c, int argc, char **argv, const struct command_line *line)
 {
     *c = (struct command){
@@ -96,8 +103,7 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
     if (code) return code;
     if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
     c->file = c->parsed.operands[0];
-    if (c->since && !c->snapshot)
-        return usage_error(c->name, "--since needs --snapshot; take one with `quorumfs snapshot create`");
+    if (c->since && !c->snapshot && !(c->dir && strstr(c->dir, KV_SNAPSHOTS_NAME))) return since_needs_snapshot(c);
     if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
 }
@@ -110,16 +116,37 @@ static int find_snapshots(struct command *c)
     int code = catalog_load(&c->catalog, &c->client, job->timeout_ms, 0);
     if (!code) code = catalog_find(&c->catalog, c->snapshot, &job->snapshot);
     if (!code && c->since) code = catalog_find(&c->catalog, c->since, &job->since);
+    if (!code && (backup_hold(job, job->snapshot) || (c->since && backup_hold(job, job->since))))
+        code = catalog_job_failed(job, &c->client);
     if (code || !c->since || job->since->id < job->snapshot->id) return code;
     return usage_error(c->name, "--since needs a snapshot that is older than '%s', not '%s'", c->snapshot, c->since);
 }
 
-static int connect_and_locate(struct command *c, bool exists)
+/* A path in .snapshots selects the snapshot. */
+static int locate_source(struct command *c, const char *path)
 {
+    char earlier[PATH_MAX];
+    int code = scope_split_snapshot(&c->scope, path, c->snapshot_in_path, c->path);
+    if (code) return code;
+    if (c->snapshot_in_path[0] && c->snapshot && strcmp(c->snapshot, c->snapshot_in_path) != 0)
+        return usage_error(c->name, "--path is in another snapshot than --snapshot names");
+    if (c->snapshot_in_path[0]) c->snapshot = c->snapshot_in_path;
+    if (!c->snapshot) return c->since ? since_needs_snapshot(c) : 0;
+    code = find_snapshots(c);
+    if (!code && scope_earlier_path(&c->scope, c->job.snapshot, c->path, earlier)) memcpy(c->path, earlier, PATH_MAX);
+    return code;
+}
+
+static int connect_and_locate(struct command *c, bool restores)
+{
+    char path[PATH_MAX];
+    bool exists = !restores && !c->snapshot && !(c->dir && strstr(c->dir, KV_SNAPSHOTS_NAME));
     cli_client_open(&c->client, &c->scope.cluster, c->name);
+    c->job.loop = c->client.loop;
+    c->job.kv = c->client.kv;
     int code = scope_open(&c->scope, &c->client, c->job.timeout_ms);
-    if (!code) code = scope_directory(&c->scope, c->dir, exists, c->path);
-    if (!code && c->snapshot) code = find_snapshots(c);
+    if (!code) code = scope_directory(&c->scope, c->dir, exists, restores ? c->path : path);
+    if (!code) code = restores ? scope_refuse_snapshots(&c->scope, c->path) : locate_source(c, path);
     if (code) cli_client_close(&c->client);
     c->dir = c->path;
     return code;
@@ -133,8 +160,7 @@ static void print_warning(struct backup_job *job, const char *text)
 
 static void start_job(struct command *c, const char *verb)
 {
-    c->job.loop = c->verify ? io_loop_new() : c->client.loop;
-    c->job.kv = c->client.kv;
+    if (c->verify) c->job.loop = io_loop_new();
     c->job.warn = print_warning;
     catalog_job_interruptible(&c->job);
     if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
@@ -182,7 +208,7 @@ static int write_archive(struct command *c)
     if (implies_other_compression(suffix))
         return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
                            suffix);
-    int code = connect_and_locate(c, !c->snapshot);
+    int code = connect_and_locate(c, false);
     if (code) return code;
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
@@ -210,7 +236,7 @@ static int read_archive(struct command *c)
     struct backup_input *inputs = xcalloc(count, sizeof *inputs);
     int code = 0;
     while (opened < count && (code = open_input(c, c->parsed.operands[opened], &inputs[opened])) == 0) opened++;
-    if (!code && !c->verify) code = connect_and_locate(c, false);
+    if (!code && !c->verify) code = connect_and_locate(c, true);
     if (!code) {
         start_job(c, "restored");
         if (c->verify)

@@ -55,6 +55,21 @@ void catalog_free(struct catalog *catalog)
     buf_free(&catalog->encoded);
 }
 
+int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *name, struct kv_reply *reply)
+{
+    const struct kv_op create = {.code = KV_SNAPSHOT_CREATE, .name = slice_str(name)};
+    int err = cli_call(client, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, timeout_ms, reply, NULL);
+    return err ? err : cli_call(client, &create, timeout_ms, reply, NULL);
+}
+
+int catalog_create_failed(int err, const char *name)
+{
+    if (err == -EEXIST) return fail(EXIT_FAILED, "a snapshot named '%s' exists already; choose another name", name);
+    if (err == -EMLINK)
+        return fail(EXIT_FAILED, "the limit is %u manual snapshots; delete one first", KV_SNAPSHOTS_PER_KIND);
+    return catalog_failed(err, "create a snapshot");
+}
+
 int catalog_job_failed(const struct backup_job *job, const struct cli_client *client)
 {
     int rejected = job->kv ? kv_client_rejected(job->kv) : 0;

@@ -18,6 +18,10 @@ int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t ti
 int catalog_find(const struct catalog *catalog, const char *name, const struct fs_snapshot **out);
 void catalog_free(struct catalog *catalog);
 
+/* Takes a manual snapshot; `name` may be empty. Returns 0 or an error, which catalog_create_failed() explains. */
+int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *name, struct kv_reply *reply);
+int catalog_create_failed(int err, const char *name);
+
 /* Explains why a request about snapshots has failed. `action` completes "cannot". */
 int catalog_failed(int err, const char *action);
 /* Explains why a job has failed. */

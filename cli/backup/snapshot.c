@@ -77,12 +77,8 @@ static int create(struct command *c)
 {
     struct kv_reply reply;
     const char *name = c->parsed.count ? c->parsed.operands[0] : "";
-    int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
-    if (!err) err = call(c, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str(name)}, &reply);
-    if (err == -EEXIST) return fail(EXIT_FAILED, "a snapshot named '%s' exists already; choose another name", name);
-    if (err == -EMLINK)
-        return fail(EXIT_FAILED, "the limit is %u manual snapshots; delete one first", KV_SNAPSHOTS_PER_KIND);
-    if (err) return catalog_failed(err, "create a snapshot");
+    int err = catalog_create(&c->client, c->timeout_ms, name, &reply);
+    if (err) return catalog_create_failed(err, name);
     if (name[0]) return printf("%s\n", name) < 0;
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, (uint32_t)reply.off - 1);
     if (code) return code;

@@ -1,30 +1,38 @@
-/* undelete.c - `quorumfs undelete`: restores a file or tree from a snapshot. */
+/* undelete.c - `quorumfs undelete`: restores files or trees from a snapshot, or rolls them back to one. */
 #include "cli/options.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 
-#include "cli/backup/catalog.h"
+#include "base/format.h"
+#include "cli/backup/choice.h"
 #include "cli/kv.h"
-#include "cli/scope.h"
+#include "cluster/identity.h"
+#include "kv/path.h"
 
-enum { DEFAULT_TIMEOUT_MS = 30 * 1000 };
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100 };
 
-static const char usage[] =
-    "usage: quorumfs undelete [-C CLUSTER] [--from NAME] [--to PATH] PATH\n"
-    "       quorumfs undelete [-C CLUSTER] --list PATH\n"
-    "\n"
-    "Restores a file or tree from the newest snapshot that has it. It never overwrites: a directory\n"
-    "that still exists gets only the entries that it lacks. PATH is in a mount or in the cluster.\n";
+static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] PATH...\n"
+                            "       quorumfs undelete --replace [--from NAME] [--dry-run] PATH...\n"
+                            "       quorumfs undelete --list PATH...\n"
+                            "\n"
+                            "Restores a file or tree from the newest snapshot that has it. A directory that\n"
+                            "still exists gets only the entries that it lacks, and nothing is overwritten\n"
+                            "without --replace. Repeating the command completes an interrupted one. PATH is\n"
+                            "in a mount or in the cluster.\n";
 
 struct command {
     const char *spec, *from, *to;
-    bool list;
-    char path[PATH_MAX], target[PATH_MAX]; /* in the cluster */
+    bool list, replace, dry_run;
+    struct choice *choices; /* one for each operand */
+    size_t count;
     struct scope scope;
     struct cli_client client;
     struct catalog catalog;
     struct backup_job job;
+    struct resolver resolver;
 };
 
 #define FIELD(member) OPTION_FIELD(struct command, member)
@@ -35,32 +43,35 @@ static const struct option_row options[] = {
     {"--list", OPTION_ON, FIELD(list), "show the distinct versions, each with the newest snapshot that has it"},
     {"--from NAME", OPTION_TEXT, FIELD(from), "restore from this snapshot", .once = true},
     {"--to PATH", OPTION_PATH, FIELD(to), "restore under this path instead", .once = true},
+    {"--replace", OPTION_ON, FIELD(replace),
+     "make PATH equal to the snapshot, after taking a snapshot of the present state"},
+    {"--dry-run", OPTION_ON, FIELD(dry_run), "with --replace: only list the changes"},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms),
      "how long to wait for each reply of the cluster (default 30s)"},
     {0},
 };
 
-static const struct command_line command_line = {.name = "undelete", .usage = usage, .options = options, .operands = 1};
+static const struct command_line command_line = {
+    .name = "undelete", .usage = usage, .options = options, .operands = OPERANDS_ANY};
 
-/* Unlike a key, a relative path inside a mount starts at the current directory, as it did for rm. */
-static int locate(struct command *c, const char *given, char out[PATH_MAX])
+static const char *entries(uint64_t count) { return count == 1 ? "entry" : "entries"; }
+
+/* A path in .snapshots names the snapshot as well as the file. */
+static int locate(struct command *c, const char *given, struct choice *choice)
 {
-    int code = scope_locate(&c->scope, given, out);
-    if (code == 0 && !out[0]) memcpy(out, "/", sizeof "/");
-    return code == SCOPE_ELSEWHERE ? scope_directory(&c->scope, given, false, out) : code;
+    char path[PATH_MAX];
+    int code = resolve_path(&c->resolver, given, path);
+    if (!code) code = scope_split_snapshot(&c->scope, path, choice->from, choice->path);
+    if (code) return code;
+    if (c->from && choice->from[0] && strcmp(c->from, choice->from) != 0)
+        return usage_error("undelete", "'%s' is in another snapshot than --from names", given);
+    if (c->from) snprintf(choice->from, sizeof choice->from, "%s", c->from);
+    memcpy(choice->target, choice->path, PATH_MAX);
+    if (c->to) code = resolve_path(&c->resolver, c->to, choice->target);
+    return code || !c->to ? code : scope_refuse_snapshots(&c->scope, choice->target);
 }
 
-static int not_found(const struct command *c)
-{
-    if (c->job.err) return catalog_job_failed(&c->job, &c->client);
-    if (c->from)
-        return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list`", c->from,
-                    c->path);
-    if (c->catalog.count == 0)
-        return fail(EXIT_ABSENT, "the cluster has no snapshots; `quorumfs snapshot schedule` takes them regularly");
-    return fail(EXIT_ABSENT, "no snapshot has %s; check the path with `ls .snapshots/*` at the root of a mount",
-                c->path);
-}
+/* ---- listing ---- */
 
 /* The attributes of a directory say nothing about the tree below it, so each snapshot counts as a version. */
 static bool is_same_version(const struct fs_attr *a, const struct fs_attr *b)
@@ -68,77 +79,228 @@ static bool is_same_version(const struct fs_attr *a, const struct fs_attr *b)
     return !S_ISDIR(a->mode) && a->ino == b->ino && a->version == b->version;
 }
 
-static int list_versions(struct command *c)
+static int list_versions(struct command *c, struct choice *choice)
 {
     char taken[IO_DATE_MAX], modified[IO_DATE_MAX];
     struct fs_attr attr, shown = {0};
     for (size_t i = c->catalog.count; i-- > 0 && !c->job.err;) {
         const struct fs_snapshot *s = &c->catalog.snapshots[i];
-        if (backup_find(&c->job, s, c->path, &attr) || is_same_version(&attr, &shown)) continue;
+        if (choice_find(&c->resolver, choice->path, s, choice->source, &attr) || is_same_version(&attr, &shown))
+            continue;
+        if (!shown.ino && c->count > 1) {
+            kv_print_word(slice_str(choice->path), false);
+            puts(":");
+        }
         if (!shown.ino)
             printf("%-23s  %-23s  %12s  SNAPSHOT\n", "TAKEN", "MODIFIED", S_ISDIR(attr.mode) ? "ENTRIES" : "BYTES");
         printf("%-23s  %-23s  %12" PRIu64 "  %.*s\n", io_date(s->time / (int64_t)NS_PER_S, taken),
                io_date(attr.mtime / (int64_t)NS_PER_S, modified), attr.size, (int)s->name.n, (const char *)s->name.p);
         shown = attr;
     }
-    return shown.ino && !c->job.err ? 0 : not_found(c);
+    return shown.ino && !c->job.err ? 0 : choice_not_found(&c->resolver, choice);
 }
 
-static int choose_snapshot(struct command *c)
+/* ---- restoring ---- */
+
+static int choose(struct command *c, struct choice *choice)
 {
-    struct fs_attr attr;
-    const struct fs_snapshot *named = NULL;
-    if (c->from && catalog_find(&c->catalog, c->from, &named)) return EXIT_FAILED;
-    for (size_t i = c->catalog.count; i-- > 0 && !c->job.err;) {
-        const struct fs_snapshot *s = c->job.snapshot = &c->catalog.snapshots[i];
-        if ((!named || s == named) && backup_find(&c->job, s, c->path, &attr) == 0) return 0;
-    }
-    return not_found(c);
+    int code = choice_make(&c->resolver, choice, c->replace);
+    if (code) return code;
+    return backup_hold(&c->job, choice->snapshot) ? catalog_job_failed(&c->job, &c->client) : 0;
 }
 
-static int restore(struct command *c)
+static void start(struct command *c, const struct choice *choice)
+{
+    c->job.snapshot = choice->snapshot;
+    c->job.progress = (struct backup_progress){0};
+    c->job.kept = 0;
+    c->job.changed = false;
+}
+
+/* Among several paths, one that lacks nothing is no failure, because an interrupted run may have restored it. */
+static int restore(struct command *c, struct choice *choice, bool *restored)
 {
     const struct backup_job *job = &c->job;
-    int code = choose_snapshot(c);
+    int code = choose(c, choice);
     if (code) return code;
-    catalog_job_interruptible(&c->job);
-    if (backup_undelete(&c->job, c->path, c->target)) {
+    start(c, choice);
+    if (backup_undelete(&c->job, choice->source, choice->target)) {
         code = catalog_job_failed(job, &c->client);
-        return job->changed ? fail(code, "%s is incomplete; remove what was restored, or retry with --to", c->target)
-                            : code;
+        return job->changed ? fail(code, "%s is incomplete; repeat the command to complete it", choice->target) : code;
     }
     struct slice name = job->snapshot->name;
-    if (job->progress.entries == 0)
-        return fail(EXIT_FAILED, "%s exists and lacks nothing that the snapshot '%.*s' has; use --list, --from or --to",
-                    c->target, (int)name.n, (const char *)name.p);
-    printf("restored %s from the snapshot '%.*s': %" PRIu64 " %s", c->target, (int)name.n, (const char *)name.p,
-           job->progress.entries, job->progress.entries == 1 ? "entry" : "entries");
-    if (job->kept) printf("; left %" PRIu64 " existing %s alone", job->kept, job->kept == 1 ? "entry" : "entries");
-    putchar('\n');
+    if (job->progress.entries == 0) {
+        fail(0, "%s exists and lacks nothing that the snapshot '%.*s' has%s; use --list, --from or --to",
+             choice->target, (int)name.n, (const char *)name.p,
+             S_ISDIR(choice->attr.mode) ? "" : ", and undelete never overwrites");
+    } else {
+        *restored = true;
+        printf("restored %s from the snapshot '%.*s': %" PRIu64 " %s", choice->target, (int)name.n,
+               (const char *)name.p, job->progress.entries, entries(job->progress.entries));
+        if (job->kept) printf("; left %" PRIu64 " existing %s alone", job->kept, entries(job->kept));
+        putchar('\n');
+        fflush(stdout);
+    }
+    if (!choice->from[0]) choice_mention_older(&c->resolver, choice);
     return 0;
 }
 
+/* As with rm, a failure of one path does not stop the others. */
+static int restore_or_list_all(struct command *c, char **paths)
+{
+    int first = 0;
+    bool restored = false;
+    for (size_t i = 0; i < c->count; i++) {
+        int code = locate(c, paths[i], &c->choices[0]);
+        if (!code) code = c->list ? list_versions(c, &c->choices[0]) : restore(c, &c->choices[0], &restored);
+        if (code == EXIT_UNREACHABLE) return code;
+        if (c->job.err == -EINTR && (code || i + 1 < c->count)) return code ? code : fail(EXIT_FAILED, "interrupted");
+        c->job.err = 0;
+        if (!first) first = code;
+    }
+    return first || c->list || restored ? first : EXIT_FAILED;
+}
+
+/* ---- replacing ---- */
+
+static void print_change(void *choice, enum backup_difference kind, struct slice path, const struct fs_attr *attr)
+{
+    const char *top = ((const struct choice *)choice)->target;
+    struct buf full = {0};
+    buf_printf(&full, "%s%s", top, path.n && top[1] ? "/" : "");
+    put_bytes(&full, path);
+    printf("%c ", "AMD"[kind]);
+    kv_print_word(buf_slice(&full), false);
+    puts(S_ISDIR(attr->mode) && full.n > 1 ? "/" : "");
+    buf_free(&full);
+}
+
+static bool contains(const char *dir, const char *path)
+{
+    return kv_path_contains(slice_str(dir + 1), slice_str(path + 1));
+}
+
+static int check_replacement(struct command *c, size_t at, const char *given)
+{
+    struct choice *choice = &c->choices[at];
+    int code = locate(c, given, choice);
+    for (size_t i = 0; i < at && !code; i++)
+        if (contains(c->choices[i].target, choice->target) || contains(choice->target, c->choices[i].target))
+            code = usage_error("undelete", "%s and %s overlap; name only one", c->choices[i].target, choice->target);
+    if (!code) code = choose(c, choice);
+    if (code) return code;
+    start(c, choice);
+    struct slice name = choice->snapshot->name;
+    if (c->dry_run)
+        fail(0, "the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
+             (const char *)name.p);
+    if (backup_replace_check(&c->job, choice->source, choice->target, c->dry_run ? print_change : NULL, choice))
+        return catalog_job_failed(&c->job, &c->client);
+    return 0;
+}
+
+/* The catalog `saved` starts with the new snapshot. */
+static int save_present(struct command *c, struct catalog *saved)
+{
+    char stamp[sizeof "20260101-000000"], name[FS_NAME_MAX];
+    struct kv_reply reply = {0};
+    struct tm utc;
+    time_t now = time(NULL);
+    strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", gmtime_r(&now, &utc));
+    int err = -EEXIST;
+    for (unsigned n = 1; err == -EEXIST && n <= SAME_SECOND_MAX; n++) {
+        int length = snprintf(name, sizeof name, CHOICE_SAVED_PREFIX "%s", stamp);
+        if (n > 1) snprintf(name + length, sizeof name - (size_t)length, "-%u", n);
+        err = catalog_create(&c->client, c->job.timeout_ms, name, &reply);
+    }
+    if (err) return fail(catalog_create_failed(err, name), "nothing has been changed");
+    printf("saved the present state as the snapshot '%s'\n", name);
+    fflush(stdout);
+    int code = catalog_load(saved, &c->client, c->job.timeout_ms, (uint32_t)reply.off - 1);
+    return code ? code : catalog_find(saved, name, &c->job.since);
+}
+
+static int replace(struct command *c, const struct choice *choice)
+{
+    struct slice name = choice->snapshot->name, saved = c->job.since->name;
+    start(c, choice);
+    if (backup_replace(&c->job, choice->source, choice->target))
+        return fail(catalog_job_failed(&c->job, &c->client),
+                    "%s is incomplete; repeat the command with --from %.*s to complete it, or with --from %.*s to "
+                    "undo it",
+                    choice->target, (int)name.n, (const char *)name.p, (int)saved.n, (const char *)saved.p);
+    printf("made %s equal to the snapshot '%.*s': changed %" PRIu64 " %s\n", choice->target, (int)name.n,
+           (const char *)name.p, c->job.progress.entries, entries(c->job.progress.entries));
+    return 0;
+}
+
+/* Nothing changes unless every path can be replaced. */
+static int replace_all(struct command *c, char **paths)
+{
+    struct catalog saved = {0};
+    int code = 0;
+    if (!c->dry_run && cli_identity_volume()[0])
+        return fail(EXIT_FAILED, "--replace first takes a snapshot, which a confined identity cannot do; use an "
+                                 "identity for the whole cluster, or restore with --to");
+    for (size_t i = 0; i < c->count && !code; i++) code = check_replacement(c, i, paths[i]);
+    if (code || c->dry_run) return code;
+    code = save_present(c, &saved);
+    for (size_t i = 0; i < c->count && !code; i++) code = replace(c, &c->choices[i]);
+    catalog_free(&saved);
+    return code;
+}
+
+/* ---- the command ---- */
+
 static void print_warning(struct backup_job *job, const char *text) { fail(0, "warning: %s", text); }
+
+static int check_arguments(const struct command *c, const struct parsed_line *parsed)
+{
+    bool unnamed = parsed->count == 0;
+    for (int i = 0; i < parsed->count; i++) unnamed |= !parsed->operands[i][0];
+    if (unnamed) return usage_error("undelete", "name the PATH to restore");
+    if (c->list && (c->from || c->to || c->replace))
+        return usage_error("undelete", "--list cannot be combined with --from, --to or --replace");
+    if (c->from && (!c->from[0] || strlen(c->from) > FS_NAME_MAX))
+        return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", c->from);
+    if (c->to && c->replace) return usage_error("undelete", "--replace cannot be combined with --to");
+    if (c->to && parsed->count > 1) return usage_error("undelete", "--to needs a single PATH");
+    return c->dry_run && !c->replace ? usage_error("undelete", "--dry-run needs --replace") : 0;
+}
+
+/* A relative path may lead into a mount too. */
+static int select_cluster(struct command *c, const char *given)
+{
+    char rest[PATH_MAX];
+    struct mount_entry mount;
+    char *absolute = resolve_absolute(given);
+    int code =
+        scope_parse(&c->scope, "undelete", c->spec, mount_table_locate(absolute, &mount, rest) ? absolute : NULL);
+    free(absolute);
+    return code;
+}
 
 int cmd_undelete(int argc, char **argv)
 {
     struct command c = {.job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = print_warning}};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
-    if (code) return code;
-    if (!parsed.count || !parsed.operands[0][0]) return usage_error("undelete", "name the PATH to restore");
-    if (c.list && (c.from || c.to)) return usage_error("undelete", "--list cannot be combined with --from or --to");
-    code = scope_parse(&c.scope, "undelete", c.spec, parsed.operands[0]);
+    if (!code) code = check_arguments(&c, &parsed);
+    if (!code) code = select_cluster(&c, parsed.operands[0]);
     if (code) return code;
     cli_client_open(&c.client, &c.scope.cluster, "undelete");
     c.job.loop = c.client.loop;
     c.job.kv = c.client.kv;
+    c.resolver = (struct resolver){&c.scope, &c.client, &c.job, &c.catalog};
+    c.count = (size_t)parsed.count;
+    c.choices = xcalloc(c.replace ? c.count : 1, sizeof *c.choices);
     code = scope_open(&c.scope, &c.client, c.job.timeout_ms);
-    if (!code) code = locate(&c, parsed.operands[0], c.path);
-    if (!code) code = locate(&c, c.to ? c.to : parsed.operands[0], c.target);
     if (!code) code = catalog_load(&c.catalog, &c.client, c.job.timeout_ms, 0);
-    if (!code) code = c.list ? list_versions(&c) : restore(&c);
+    if (!code) catalog_job_interruptible(&c.job);
+    if (!code) code = c.replace ? replace_all(&c, parsed.operands) : restore_or_list_all(&c, parsed.operands);
     cli_client_close(&c.client);
     catalog_free(&c.catalog);
-    return code ? code : kv_flush();
+    free(c.choices);
+    int flushed = kv_flush();
+    return code ? code : flushed;
 }

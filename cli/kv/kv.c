@@ -176,7 +176,7 @@ static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code co
     struct buf key = {0}, value = {0}, data = {0};
     struct kv_reply reply = {0};
     int result = has_value ? kv_read_value(argv[1], true, &value) : 0;
-    if (!result) result = kv_full_key(a, slice_str(argv[0]), &key);
+    if (!result) result = (has_value ? kv_new_key : kv_full_key)(a, slice_str(argv[0]), &key);
     if (!result) {
         struct kv_op op = {.code = code, .name = buf_slice(&key), .data = buf_slice(&value)};
         int status = cli_call(c, &op, a->timeout_ms, &reply, &data);
@@ -200,7 +200,7 @@ static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **a
     struct kv_reply reply = {0};
     int result = a->absent ? 0 : kv_read_value(argv[1], true, &old);
     if (!result) result = kv_read_value(argv[argc - 1], true, &value);
-    if (!result) result = kv_full_key(a, slice_str(argv[0]), &key);
+    if (!result) result = kv_new_key(a, slice_str(argv[0]), &key);
     if (!result) {
         struct kv_op op = {.code = KV_CAS,
                            .name = buf_slice(&key),

@@ -30,3 +30,12 @@ int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out)
     put_bytes(out, given);
     return 0;
 }
+
+int kv_new_key(const struct kv_args *a, struct slice given, struct buf *out)
+{
+    char path[PATH_MAX];
+    int code = kv_full_key(a, given, out);
+    if (code || out->n == 0) return code;
+    snprintf(path, sizeof path, "/%.*s", (int)out->n, (const char *)out->p);
+    return scope_refuse_snapshots(a->scope, path);
+}

@@ -295,10 +295,10 @@ static int print_results(const struct kv_args *a, const struct kv_txn *t, const 
     return code ? code : b == KV_TXN_THEN ? EXIT_OK : EXIT_CONFLICT;
 }
 
-static int expand_key(const struct kv_args *a, struct script *s, struct slice *key)
+static int expand_key(const struct kv_args *a, struct script *s, struct slice *key, bool creates)
 {
     struct buf *full = text_new(s);
-    int code = kv_full_key(a, *key, full);
+    int code = (creates ? kv_new_key : kv_full_key)(a, *key, full);
     *key = buf_slice(full);
     return code;
 }
@@ -307,9 +307,10 @@ static int expand_keys(const struct kv_args *a, struct script *s)
 {
     struct kv_txn *t = s->txn;
     int code = 0;
-    for (unsigned i = 0; i < t->nconds && !code; i++) code = expand_key(a, s, &t->conds[i].key);
+    for (unsigned i = 0; i < t->nconds && !code; i++) code = expand_key(a, s, &t->conds[i].key, false);
     for (unsigned b = 0; b < 2; b++)
-        for (unsigned i = 0; i < t->nsteps[b] && !code; i++) code = expand_key(a, s, &t->steps[b][i].key);
+        for (unsigned i = 0; i < t->nsteps[b] && !code; i++)
+            code = expand_key(a, s, &t->steps[b][i].key, t->steps[b][i].code == KV_PUT || t->steps[b][i].code == KV_APPEND);
     return code;
 }
 

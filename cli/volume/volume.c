@@ -176,6 +176,7 @@ int cmd_volume(int argc, char **argv)
     if (!code) code = scope_directory(&scope, given, parsed.verb != CREATE, located);
     if (!code && !cluster_path_normalize(located, path))
         code = usage_error("volume", "PATH must not contain '..' or a name of more than 255 bytes");
+    if (!code && parsed.verb == CREATE) code = scope_refuse_snapshots(&scope, path);
     if (!code) code = run(&v, &a, &parsed, path);
     cli_client_close(&v.client);
     return code;

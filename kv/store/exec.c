@@ -113,6 +113,15 @@ static int keep(const struct kv__store *st, struct kv_reply *r)
     return 0;
 }
 
+/* A session that is not a mount may also build a file without a name, as a restore does. It is confined to that file's
+ * number, which no volume has, so it never gets an orphan reference to another file. */
+static int tmpfile_op(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct fs_attr *out)
+{
+    int err = fs_tmpfile(&st->fs, ctx, op->ino, op->mode, op->flags & 1, out);
+    if (!err && !st->cur.mount) fs_session_confine(&st->fs, ctx->session, out->ino);
+    return err;
+}
+
 bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
                         struct kv_reply *r)
 {
@@ -124,6 +133,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     int err = -EINVAL;
     r->status = st->level >= LEVEL_0_3 ? kv_changes_snapshot(op) : 0;
     if (r->status) return true;
+    if (st->level >= LEVEL_0_4 && (op->code == KV_TMPFILE || op->code == KV_LINK)) ctx.session = st->cur.id;
     switch (op->code) {
     case KV_MKNOD: err = fs_mknod(fs, &ctx, op->ino, op->name, op->mode, op->rdev, op->name2, &r->attr); break;
     case KV_CREATE: err = create(st, &ctx, op, r); break;
@@ -137,7 +147,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_COPY_RANGE: err = copy_range(st, &ctx, op, r); break;
     case KV_SETXATTR: err = fs_setxattr(fs, &ctx, op->ino, op->name, op->data, op->flags); break;
     case KV_REMOVEXATTR: err = fs_removexattr(fs, &ctx, op->ino, op->name); break;
-    case KV_TMPFILE: err = fs_tmpfile(fs, &ctx, op->ino, op->mode, op->flags & 1, &r->attr); break;
+    case KV_TMPFILE: err = tmpfile_op(st, &ctx, op, &r->attr); break;
     case KV_SETFLAGS: err = fs_setflags(fs, &ctx, op->ino, op->flags, op->mode, &r->attr); break;
     case KV_RELEASE: err = release(st, &ctx, op->data); break;
     case KV_PUT: err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr); break;

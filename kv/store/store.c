@@ -161,6 +161,8 @@ static void session_ends(struct kv__store *st)
         st->mounts--;
         fs_session_del(&st->fs, s->id);
         kv__locks_end_session(st, s->id);
+    } else if (st->level >= LEVEL_0_4) {
+        fs_session_del(&st->fs, s->id);
     }
     s->id = 0;
 }

@@ -114,6 +114,8 @@ int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out)
     return 0;
 }
 
+int kv_new_key(const struct kv_args *a, struct slice given, struct buf *out) { return kv_full_key(a, given, out); }
+
 int kv_explain(struct slice key, int status, bool changed) { return EXIT_FAILED; }
 int kv_flush(void) { return 0; }
 

@@ -19,7 +19,7 @@ USAGE_ERRORS = {
     "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
     "snapshot list -C {c}": "stray, --hourly=1, --path=d",
-    "undelete f -C {c}": "stray, --json",
+    "undelete f -C {c}": "--json",
     "down --dir d": "stray, --nodes=3",
     "status -C {c}": "stray, --learner",
     "locks -C {c}": "stray, --learner",

@@ -1,0 +1,109 @@
+/* choice.c - see choice.h. */
+#include "cli/backup/choice.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#define COMPARED_MAX 1000000u /* No further snapshot is compared after this many entries. */
+#define NOTES_MAX    3u
+
+int choice_find(const struct resolver *r, const char *path, const struct fs_snapshot *snapshot, char source[PATH_MAX],
+                struct fs_attr *out)
+{
+    snprintf(source, PATH_MAX, "%s", path);
+    int err = backup_find(r->job, snapshot, source, out, NULL);
+    if (err == -ENOENT && scope_earlier_path(r->scope, snapshot, path, source))
+        err = backup_find(r->job, snapshot, source, out, NULL);
+    return err;
+}
+
+int choice_not_found(const struct resolver *r, const struct choice *choice)
+{
+    if (r->job->err) return catalog_job_failed(r->job, r->client);
+    if (choice->from[0])
+        return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list`", choice->from,
+                    choice->path);
+    if (r->catalog->count == 0)
+        return fail(EXIT_ABSENT, "the cluster has no snapshots; `quorumfs snapshot schedule` takes them regularly");
+    return fail(EXIT_ABSENT, "no snapshot has %s; check the path with `ls .snapshots/*` at the root of a mount",
+                choice->path);
+}
+
+static bool is_saved_state(const struct fs_snapshot *s)
+{
+    size_t length = strlen(CHOICE_SAVED_PREFIX);
+    return s->name.n > length && memcmp(s->name.p, CHOICE_SAVED_PREFIX, length) == 0 && isdigit(s->name.p[length]);
+}
+
+static bool take(const struct resolver *r, struct choice *choice, const struct fs_snapshot *s)
+{
+    choice->snapshot = s;
+    return choice_find(r, choice->path, s, choice->source, &choice->attr) == 0;
+}
+
+/* Returns the snapshot of an interrupted run, or NULL. */
+static const struct fs_snapshot *interrupted(const struct resolver *r, const struct choice *choice)
+{
+    struct fs_attr attr;
+    uint32_t id = backup_find(r->job, NULL, choice->target, &attr, NULL) ? 0 : backup_unfinished(r->job, NULL, &attr);
+    for (size_t i = 0; i < r->catalog->count; i++)
+        if (r->catalog->snapshots[i].id == id) return &r->catalog->snapshots[i];
+    return NULL;
+}
+
+int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
+{
+    const struct fs_snapshot *s, *partial = NULL;
+    if (choice->from[0]) {
+        if (catalog_find(r->catalog, choice->from, &s)) return EXIT_FAILED;
+        return take(r, choice, s) ? 0 : choice_not_found(r, choice);
+    }
+    s = interrupted(r, choice);
+    if (s && take(r, choice, s))
+        return fail(0, "note: continuing an interrupted undelete of %s from the snapshot '%.*s'", choice->target,
+                    (int)s->name.n, (const char *)s->name.p);
+    for (size_t i = r->catalog->count; i-- > 0 && !r->job->err;) {
+        s = &r->catalog->snapshots[i];
+        if ((replaces && is_saved_state(s)) || !take(r, choice, s)) continue;
+        if (!backup_unfinished(r->job, s, &choice->attr)) return 0;
+        if (!partial) partial = s;
+    }
+    if (partial && take(r, choice, partial)) return 0;
+    for (size_t i = r->catalog->count; replaces && i-- > 0 && !r->job->err;)
+        if (take(r, choice, s = &r->catalog->snapshots[i]))
+            return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %.*s",
+                        choice->path, (int)s->name.n, (const char *)s->name.p);
+    return choice_not_found(r, choice);
+}
+
+void choice_mention_older(const struct resolver *r, const struct choice *choice)
+{
+    struct backup_job *job = r->job;
+    uint64_t compared = 0, most = 0;
+    unsigned notes = 0;
+    size_t i = (size_t)(choice->snapshot - r->catalog->snapshots);
+    if (!S_ISDIR(choice->attr.mode)) return;
+    for (; i > 0 && compared < COMPARED_MAX && notes < NOTES_MAX && !job->err; i--) {
+        char source[PATH_MAX];
+        struct fs_attr attr;
+        struct backup_count count;
+        const struct fs_snapshot *s = job->since = &r->catalog->snapshots[i - 1];
+        if (choice_find(r, choice->path, s, source, &attr) || !S_ISDIR(attr.mode)) continue;
+        if (backup_count_missing(job, source, choice->source, &count) == -ESTALE) { /* It has just been deleted. */
+            job->err = 0;
+            continue;
+        }
+        compared += count.compared;
+        if (job->err || count.missing <= most) continue;
+        most = count.missing;
+        notes++;
+        fail(0, "note: the older snapshot '%.*s' has %" PRIu64 " more %s in %s; to add %s, repeat with --from %.*s",
+             (int)s->name.n, (const char *)s->name.p, most, most == 1 ? "entry" : "entries", choice->path,
+             most == 1 ? "it" : "them", (int)s->name.n, (const char *)s->name.p);
+    }
+    if (i > 0 || job->err)
+        fail(0, "note: not all older snapshots have been compared, and they may have more of %s; see --list",
+             choice->path);
+    if (job->err != -EINTR) job->err = 0;
+}

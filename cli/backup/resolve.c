@@ -1,0 +1,102 @@
+/* resolve.c - see resolve.h. */
+#include "cli/backup/resolve.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "kv/path.h"
+
+#define LINKS_MAX 40u /* as in Linux */
+
+struct walk {
+    const struct resolver *r;
+    const char *given;
+    bool local; /* `done` is a path of this machine, not of the cluster */
+    unsigned links;
+    char done[PATH_MAX]; /* "/a/b", or "" for the root */
+};
+
+char *resolve_absolute(const char *given)
+{
+    char cwd[PATH_MAX];
+    if (given[0] == '/') return str_printf("%s", given);
+    const char *start = getcwd(cwd, sizeof cwd) ? cwd : getenv("PWD");
+    return str_printf("%s/%s", start && start[0] == '/' ? start : "", given);
+}
+
+/* These functions leave `target` empty if the path is not a symbolic link. */
+static int read_cluster_link(const struct resolver *r, const char *path, struct buf *target)
+{
+    struct fs_attr attr;
+    int err = backup_find(r->job, NULL, path, &attr, target);
+    for (size_t i = r->catalog->count; err == -ENOENT && i-- > 0;)
+        err = backup_find(r->job, &r->catalog->snapshots[i], path, &attr, target);
+    return r->job->err ? catalog_job_failed(r->job, r->client) : 0;
+}
+
+static int read_link(struct walk *w, struct buf *target)
+{
+    char text[PATH_MAX];
+    struct mount_entry mount;
+    if (!w->local) return read_cluster_link(w->r, w->done, target);
+    int code = mount_table_find(w->done, &mount) ? scope_locate(w->r->scope, w->done, text) : SCOPE_ELSEWHERE;
+    if (code != SCOPE_ELSEWHERE) return code ? code : read_cluster_link(w->r, text, target);
+    ssize_t length = readlink(w->done, text, sizeof text);
+    if (length > 0) buf_append(target, text, (size_t)length);
+    return 0;
+}
+
+/* With `is_last`, the path's last component is the object itself, unless a slash follows it. */
+static int follow(struct walk *w, struct slice path, bool is_last)
+{
+    int code = 0;
+    bool keeps_last = is_last && path.n && path.p[path.n - 1] != '/';
+    if (path.n && path.p[0] == '/') w->done[0] = '\0';
+    while (path.n && !code) {
+        struct slice name = kv_path_next(&path);
+        struct buf target = {0};
+        size_t used = strlen(w->done);
+        if (name.n == 0 || slice_eq(name, slice_str("."))) continue;
+        if (slice_eq(name, slice_str(".."))) {
+            if (used) *strrchr(w->done, '/') = '\0';
+            continue;
+        }
+        if (used + 1 + name.n >= PATH_MAX) return fail(EXIT_FAILED, "the path '%s' is too long", w->given);
+        snprintf(w->done + used, PATH_MAX - used, "/%.*s", (int)name.n, (const char *)name.p);
+        if (path.n || !keeps_last) code = read_link(w, &target);
+        if (target.n && ++w->links > LINKS_MAX)
+            code = fail(EXIT_FAILED, "the symbolic links in '%s' form a loop", w->given);
+        if (!code && target.n && target.p[0] == '/' && !w->local)
+            code = fail(EXIT_FAILED, "%s is a symbolic link to an absolute path; give the path in a mount", w->done);
+        if (!code && target.n) {
+            w->done[used] = '\0';
+            code = follow(w, buf_slice(&target), false);
+        }
+        buf_free(&target);
+    }
+    return code;
+}
+
+int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX])
+{
+    struct walk w = {.r = r, .given = given, .local = true};
+    char *absolute = resolve_absolute(given);
+    int code = follow(&w, slice_str(absolute), true);
+    free(absolute);
+    if (!code) code = scope_locate(r->scope, w.done[0] ? w.done : "/", out);
+    if (code == SCOPE_ELSEWHERE && w.links && scope_locate(r->scope, given, out) != SCOPE_ELSEWHERE)
+        return fail(EXIT_FAILED, "'%s' leads to %s, which is not in the cluster", given, w.done);
+    if (code == SCOPE_ELSEWHERE) {
+        char *rooted = str_printf("%s/%s", r->scope->root, given);
+        w = (struct walk){.r = r, .given = given};
+        code = follow(&w, slice_str(rooted), true);
+        free(rooted);
+        if (!code && !kv_path_contains(slice_str(r->scope->root), slice_str(w.done)))
+            code = fail(EXIT_FAILED, "'%s' leads out of %s, where this command's paths start", given, r->scope->root);
+        memcpy(out, w.done, PATH_MAX);
+    }
+    if (!code && !out[0]) memcpy(out, "/", sizeof "/");
+    return code;
+}

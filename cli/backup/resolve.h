@@ -1,0 +1,25 @@
+/* resolve.h - turns a path that was given to rm, and may no longer exist, into a path in the cluster.
+ *
+ * Symbolic links before the last component are followed, and ".." applies to their targets, as in the kernel. A link
+ * that has been deleted too is taken from the newest snapshot that has it. */
+#ifndef QFS_CLI_RESOLVE_H
+#define QFS_CLI_RESOLVE_H
+
+#include "cli/backup/catalog.h"
+#include "cli/scope.h"
+
+struct resolver {
+    struct scope *scope;
+    struct cli_client *client;
+    struct backup_job *job;
+    const struct catalog *catalog;
+};
+
+/* Returns `given` as an absolute path of this machine, even if the current directory has been deleted. The caller frees
+ * the result. */
+char *resolve_absolute(const char *given);
+/* Stores "/a/b" or "/". A path that leads into no mount of the cluster is a path in the cluster. Returns an exit code.
+ */
+int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX]);
+
+#endif
