@@ -4,6 +4,7 @@
  * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
  * interruption and goes on where things stand. */
 #include "cluster/admin.h"
+#include "cluster/catch_up.h"
 #include "cluster/diagnose.h"
 #include "kv/status_keys.h"
 
@@ -183,8 +184,47 @@ static int check_candidate(struct admin *j, uint64_t id, const char *addr)
     return code;
 }
 
+#define PROGRESS_NS (2 * NS_PER_S)
+#define POLL_MS     100
+
+static void show_progress(const struct node_facts *n)
+{
+    char *text = catch_up_text(n);
+    fprintf(stderr, "catching up: node %llu %s\n", (unsigned long long)n->member.id, text ? text : "is being rebuilt");
+    free(text);
+}
+
+static bool is_catching_up(struct admin *j, uint64_t id)
+{
+    return is_member(j, id) && !is_voter(j, id) && facts_find(&j->f, id)->answered &&
+           catch_up_pending(facts_find(&j->f, id));
+}
+
+/* Waits until a learner has its data or the time is up. A node that restarts meanwhile is waited for too. */
+static int await_data(struct admin *j, uint64_t id)
+{
+    uint64_t position = 0, show_at = now(j) + PROGRESS_NS / 2;
+    refresh(j);
+    for (bool waiting = is_catching_up(j, id); waiting && now(j) < j->deadline;) {
+        pause_ms(POLL_MS);
+        refresh(j);
+        const struct node_facts *n = facts_find(&j->f, id);
+        if (!n || !n->answered) continue;
+        waiting = is_catching_up(j, id);
+        if (!j->strict && position != catch_up_position(n))
+            j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
+        position = catch_up_position(n);
+        if (!waiting || now(j) < show_at) continue;
+        show_progress(n);
+        show_at = now(j) + PROGRESS_NS;
+    }
+    return j->f.leader >= 0 ? EXIT_OK : admin_find_leader(j);
+}
+
 int admin_promote(struct admin *j, uint64_t id)
 {
+    int code = await_data(j, id);
+    if (code) return code;
     return ask(j, KV_ADMIN_PROMOTE, id, NULL, "has caught up and votes");
 }
 
@@ -238,6 +278,10 @@ int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
             say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
         return EXIT_OK;
     }
+    if (j->learner && (code = await_data(j, id))) return code;
+    if (j->learner && is_catching_up(j, id))
+        return fail(EXIT_UNREACHABLE, "node %llu does not have all data yet, so node %llu stays; repeat the command",
+                    (unsigned long long)id, (unsigned long long)old);
     return ask(j, KV_ADMIN_REMOVE, old, NULL, "removed");
 }
 

@@ -11,6 +11,7 @@ struct admin {
     struct io_loop *loop;
     struct cluster cluster;
     uint64_t deadline;      /* by the loop's clock, for all calls together */
+    bool strict;            /* the deadline holds even while a new member is making progress with its data */
     bool learner;           /* a member that is added stays a learner */
     bool json;              /* results are printed as JSON */
     struct cluster_facts f; /* what admin_find_leader() saw last */

@@ -1,6 +1,7 @@
 cluster_sources = files(
   'address.c',
   'admin.c',
+  'catch_up.c',
   'cluster.c',
   'diagnose.c',
   'enroll.c',

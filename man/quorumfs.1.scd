@@ -213,13 +213,15 @@ operations, as without a leader or a quorum.
 	Make a learner a voter.
 
 *member remove* _ID_
-	Remove a member, which may be down or the leader.
+	Remove a member, which may be down or the leader. This is refused while too few of the remaining voters
+	have all file data.
 
 *member replace* _OLD_ _NEW_=_ADDR_
-	Add _NEW_, wait until it votes, and remove _OLD_. Repeat the command after an interruption.
+	Add _NEW_, wait until it has all data and votes, and remove _OLD_. Repeat the command after an interruption.
 
 *--timeout* _TIME_
-	How long to wait. A change that has started continues. The default is 60s.
+	How long to wait. A change that has started continues. By default, the command shows the progress of a
+	new member and waits until it has made none for 60s.
 
 ## scrub
 

@@ -1,5 +1,6 @@
 /* health.c - decides whether a cluster is healthy. docs/MONITORING.md lists the rules. */
 #include "monitor/health.h"
+#include "cluster/catch_up.h"
 #include "kv/status_keys.h"
 
 #include <inttypes.h>
@@ -7,6 +8,7 @@
 #include <time.h>
 
 #define LAG_ENTRIES_MAX   10000
+#define LAG_SECONDS_MAX   10
 #define LOW_SPACE_PERCENT 5
 #define LOW_SPACE_BYTES   (UINT64_C(1) << 30)
 #define CLOCK_ERROR_MAX_S 60
@@ -53,13 +55,22 @@ const char *health_node_fault(const struct node_facts *n)
     return NULL;
 }
 
+/* The leader's word also covers the members of older releases, which do not report it themselves. */
+static bool needs_snapshot(const struct cluster_facts *f, const struct node_facts *n)
+{
+    char key[32], value[64];
+    snprintf(key, sizeof key, "peer.%" PRIu64, n->member.id);
+    return strncmp(facts_value(&f->nodes[f->leader], key, value, sizeof value), "snapshot ", strlen("snapshot ")) == 0;
+}
+
 static const char *replication_fault(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (n->stranger) return "belongs to another cluster";
     const char *fault = health_node_fault(n);
     if (fault || f->leader < 0) return fault;
     if (n->silent) return "is not reachable from the leader";
-    return health_lag(f, n) > LAG_ENTRIES_MAX ? "lags far behind the leader" : NULL;
+    bool lags = health_lag(f, n) > LAG_ENTRIES_MAX || facts_number(n, STATUS_BEHIND_SECONDS) >= LAG_SECONDS_MAX;
+    return lags || needs_snapshot(f, n) ? "lags far behind the leader" : NULL;
 }
 
 static bool is_low_on_space(const struct node_facts *n)
@@ -155,6 +166,9 @@ json_t *health_problems(const struct cluster_facts *f)
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member) continue;
         add(problems, n, replication_fault(f, n));
+        char *lack = n->stranger ? NULL : catch_up_text(n);
+        add(problems, n, lack);
+        free(lack);
         if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
         if (is_low_on_space(n)) add(problems, n, "is low on disk space");
         if (facts_number(n, STATUS_LOST_PARTS)) add(problems, n, "reports lost file data");

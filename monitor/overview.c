@@ -32,6 +32,7 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
                                           STATUS_DISK_TOTAL,
                                           STATUS_DISK_AVAIL,
                                           STATUS_LOG_DISK_BYTES,
+                                          STATUS_MISSING_BYTES,
                                           STATUS_SYNC_US_P99,
                                           STATUS_BYTES,
                                           STATUS_FILES,

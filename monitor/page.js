@@ -123,7 +123,7 @@ function memberRow(m, leader) {
   const row = element("tr", "", m.id === leader ? "leader" : m.answered ? "" : "down");
   const disk = m.answered ? `${bytes(m.disk_avail)} of ${bytes(m.disk_total)}` : UNKNOWN;
   const cells = [m.id, roleOf(m), m.address, m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
-    duration(m.sync_us_p99), bytes(m.log_disk_bytes), disk];
+    bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes), disk];
   row.append(...cells.map(text => element("td", text)));
   return row;
 }

@@ -50,6 +50,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} is still being rebuilt.
+      - alert: QuorumfsDataMissing
+        expr: quorumfs_missing_bytes > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} lacks {{ $value | humanize1024 }}B of file data, which has fewer copies.
+      - alert: QuorumfsNodeNotCatchingUp
+        expr: quorumfs_behind_seconds >= 10 or quorumfs_receiving_snapshot == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} cannot catch up with the leader.
       - alert: QuorumfsFrequentElections
         expr: changes(quorumfs_term[15m]) > 4
         for: 1m

@@ -2,9 +2,11 @@
 #include "setup/membership.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "cluster/admin.h"
+#include "cluster/catch_up.h"
 #include "kv/status_keys.h"
 
 #define POLL_MS    200
@@ -39,6 +41,12 @@ static int not_a_member(const struct machine *m)
 static void show_progress(const struct node_facts *own, const struct node_facts *leader)
 {
     uint64_t total = facts_number(leader, STATUS_LOG_LIVE_BYTES);
+    char *text = catch_up_text(own);
+    if (text) {
+        fprintf(stderr, "catching up: this node %s\n", text);
+        free(text);
+        return;
+    }
     fprintf(stderr, "catching up: about %" PRIu64 " of %" PRIu64 " MiB, %" PRIu64 " of %" PRIu64 " log entries\n",
             min_u64(facts_number(own, STATUS_LOG_DISK_BYTES), total) / MIB, total / MIB, own->match,
             facts_number(leader, STATUS_COMMIT));
@@ -56,7 +64,7 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
     time_t now = time(NULL);
     if (!own) return not_a_member(m);
     if (!c->goal) c->goal = facts_number(leader, STATUS_COMMIT);
-    c->done = own == leader || (own->match >= c->goal && !own->fenced);
+    c->done = (own == leader || (own->match >= c->goal && !own->fenced)) && !(own->answered && catch_up_pending(own));
     if (own->answered && facts_number(own, STATUS_LEADER)) c->contact = now;
     if (c->done || now - c->shown >= PROGRESS_S) {
         show_progress(own, leader);

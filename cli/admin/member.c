@@ -123,7 +123,7 @@ static int run(struct admin *j, const char *verb, int argc, char **argv)
 #define COMMON_OPTIONS                                                                                                 \
     OPTION_CLUSTER(FIELD(spec)), OPTION_CLUSTER_DIR(FIELD(spec)),                                                      \
     {"--identity FILE", OPTION_NOTE, .help = "the TLS identity; changes need the role admin"},                         \
-    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait (default 60s); an interrupted command can be repeated", \
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait (default: 60s without progress); an interrupted command can be repeated", \
      .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},                                                                           \
     {"--json", OPTION_ON, FIELD(json), "print JSON"}
 
@@ -145,14 +145,15 @@ static const struct command_line transfer_line = {
 
 static int run_command(const struct command_line *line, int argc, char **argv)
 {
-    struct member_args a = {.timeout_ms = ADMIN_TIMEOUT_MS};
+    struct member_args a = {0};
     struct parsed_line parsed;
     struct cluster cluster;
     struct admin j;
     int code = options_parse(line, argc, argv, &a, &parsed);
     if (!code) code = cluster_parse(line->name, a.spec, &cluster);
     if (code) return code;
-    admin_open(&j, &cluster, a.timeout_ms);
+    admin_open(&j, &cluster, a.timeout_ms ? a.timeout_ms : ADMIN_TIMEOUT_MS);
+    j.strict = a.timeout_ms != 0;
     j.learner = a.learner;
     j.json = a.json;
     code = run(&j, line->verbs ? parsed.verb_name : line->name, parsed.count, parsed.operands);

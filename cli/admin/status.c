@@ -2,6 +2,7 @@
 #include "cli/options.h"
 #include "monitor/health.h"
 #include "monitor/table.h"
+#include "cluster/catch_up.h"
 #include "cluster/diagnose.h"
 #include "cli/admin/scrub.h"
 #include "kv/status_keys.h"
@@ -90,15 +91,18 @@ static void print_needs(const struct cluster_facts *f)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         char who[200], bytes[32], parts[32], more[32];
+        char *lack = catch_up_text(n);
+        if (lack) printf("\nnode %llu %s\n", (unsigned long long)n->member.id, lack);
+        free(lack);
         const char *waits = facts_value(n, STATUS_SNAPSHOT_WAITS_FOR, who, sizeof who);
         if (waits[0] >= '0' && waits[0] <= '9')
-            printf("\nnode %llu cannot install its snapshot until node %s answers, which may hold %s bytes that the others have "
+            printf("\nnode %llu cannot complete its copy until node %s answers, which may hold %s bytes that the others have "
                    "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
                    (unsigned long long)n->member.id, who, facts_value(n, STATUS_SNAPSHOT_WAITS_BYTES, bytes, sizeof bytes));
         uint64_t k;
         if (parse_u64(facts_value(n, STATUS_SNAPSHOT_LACKS_BYTES, bytes, sizeof bytes), &k) && k) {
             human_bytes(bytes, more, sizeof more);
-            printf("\nnode %llu needs %s more disk space to install its snapshot.\nAdd space or delete files.\n",
+            printf("\nnode %llu needs %s more disk space for its copy of the files.\nAdd space or delete files.\n",
                    (unsigned long long)n->member.id, more);
         }
         if (!parse_u64(facts_value(n, STATUS_LOST_PARTS, parts, sizeof parts), &k) || !k) continue;

@@ -93,6 +93,12 @@ static void scrubbing(const struct node_scrub_status *st, struct buf *out)
     number(out, STATUS_SCRUB_LAST_UNREPAIRED, st->record.last.unrepaired);
 }
 
+static const char *file_data_state(const struct node_status *st)
+{
+    if (st->filled) return st->missing_bytes ? "incomplete" : "complete";
+    return st->missing_bytes ? "refilling" : "checking";
+}
+
 /* What the node lacks, and for whom it waits. */
 static void waiting(const struct node_status *st, struct buf *out)
 {
@@ -104,7 +110,7 @@ static void waiting(const struct node_status *st, struct buf *out)
     number(out, STATUS_SNAPSHOT_WAITS_BYTES, st->waits_bytes);
     number(out, STATUS_SNAPSHOT_LACKS_BYTES, st->lacks_bytes);
     number(out, STATUS_SNAPSHOT_BLOCKS_LEFT, st->snapshot_blocks_left);
-    line(out, STATUS_FILE_DATA " %s", st->missing_bytes ? "incomplete" : st->filled ? "complete" : "checking");
+    line(out, STATUS_FILE_DATA " %s", file_data_state(st));
     number(out, STATUS_MISSING_BYTES, st->missing_bytes);
     number(out, STATUS_REFILL_SECONDS, st->refill_seconds);
     number(out, STATUS_BEHIND_SECONDS, st->behind_seconds);

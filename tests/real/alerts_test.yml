@@ -8,6 +8,8 @@ tests:
       - {series: 'quorumfs_peer_up', values: 1+0x30 0+0x30}
       - {series: 'quorumfs_peer_lag_entries', values: 5+0x30 20000+0x30}
       - {series: 'quorumfs_fenced', values: 0+0x30 1+0x30}
+      - {series: 'quorumfs_missing_bytes', values: 0+0x30 5000+0x30}
+      - {series: 'quorumfs_behind_seconds', values: 2+0x30 60+0x30}
       - {series: 'quorumfs_term', values: 1+0x30 1+1x30}
       - {series: 'quorumfs_commit_duration_seconds_bucket{le="0.004"}', values: 0+10x30 300+0x30}
       - {series: 'quorumfs_commit_duration_seconds_bucket{le="1.024"}', values: 0+10x30 310+10x30}
@@ -21,4 +23,4 @@ tests:
       - {series: 'quorumfs_certificate_expiry_timestamp_seconds', values: 9000000+0x30 90000+0x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 13}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 15}]}

@@ -110,6 +110,19 @@ static void test_a_cluster_that_hangs_is_unavailable(void **state)
     expect_verdict("commit_stalled 1", "", "", "unavailable", "cannot commit");
 }
 
+static void test_a_member_that_lacks_data_degrades_the_cluster(void **state)
+{
+    expect_verdict("", "", "file_data complete\nmissing_bytes 0\nbehind_seconds 9", "ok", NULL);
+    expect_verdict("missing_bytes 3221225472", "", "", "degraded", "node 1 lacks 3.0G of file data");
+    expect_verdict("", "", "missing_bytes 1\nrefill_seconds 119", "degraded", "lacks 1 bytes of file data, about 119 s left");
+    expect_verdict("", "", "missing_bytes 1\nrefill_seconds 600", "degraded", "about 10 min left");
+    expect_verdict("", "", "missing_bytes 1\nrefill_seconds 100000", "degraded", "about 28 h left");
+    expect_verdict("", "file_data checking", "", "degraded", "node 2 is checking");
+    expect_verdict("", "snapshot_blocks_left 1", "", "degraded", "node 2 is receiving a snapshot");
+    expect_verdict("", "behind_seconds 10", "", "degraded", "node 2 lags");
+    expect_verdict("peer.3 snapshot 0 recent", "", "", "degraded", "node 3 lags");
+}
+
 static void test_the_majority_decides_which_clock_is_wrong(void **state)
 {
     expect_verdict("clock 1050", "clock 950", "", "ok", NULL);
@@ -167,6 +180,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_rules),
         cmocka_unit_test(test_a_cluster_that_hangs_is_unavailable),
+        cmocka_unit_test(test_a_member_that_lacks_data_degrades_the_cluster),
         cmocka_unit_test(test_the_majority_decides_which_clock_is_wrong),
         cmocka_unit_test(test_lost_file_names_are_not_served),
         cmocka_unit_test(test_commit_histogram),
