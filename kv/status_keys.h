@@ -53,6 +53,8 @@
 #define STATUS_RESCUED_FILES         "rescued_files"
 #define STATUS_ROLE                  "role"
 #define STATUS_SCRUB_DUE             "scrub_due"
+#define STATUS_SCRUB_ESTIMATE        "scrub_estimate_seconds"
+#define STATUS_SCRUB_INTERVAL        "scrub_interval_seconds"
 #define STATUS_SCRUB_LAST_BYTES      "scrub_last_bytes"
 #define STATUS_SCRUB_LAST_FINISHED   "scrub_last_finished"
 #define STATUS_SCRUB_LAST_REPAIRED   "scrub_last_repaired"

@@ -32,12 +32,16 @@ static struct timespec time_of(int64_t ns)
     return (struct timespec){.tv_sec = s, .tv_nsec = rest};
 }
 
+/* Every write becomes an extent, which costs memory on all nodes. Programs such as cp choose their buffer from the empty
+ * file that they are about to fill. Readers see the smaller size, so that a buffered read after a seek stays cheap. */
+static blksize_t io_size(const struct fs_attr *a) { return S_ISREG(a->mode) && a->size == 0 ? MOUNT_IO_MAX : IO_SIZE; }
+
 static struct stat stat_of(const struct fs_attr *a)
 {
     return (struct stat){.st_ino = mount__inode_of(a->ino), .st_mode = a->mode, .st_nlink = a->nlink,
                          .st_uid = a->uid, .st_gid = a->gid,
                          .st_rdev = a->rdev, .st_size = (off_t)a->size, .st_blocks = (blkcnt_t)a->blocks,
-                         .st_blksize = IO_SIZE, .st_atim = time_of(a->atime), .st_mtim = time_of(a->mtime),
+                         .st_blksize = io_size(a), .st_atim = time_of(a->atime), .st_mtim = time_of(a->mtime),
                          .st_ctim = time_of(a->ctime)};
 }
 

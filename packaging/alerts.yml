@@ -92,6 +92,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The scrub of node {{ $labels.node }} is stuck or too slow for its interval.
+      - alert: QuorumfsScrubTooSlow
+        expr: quorumfs_scrub_estimate_seconds > quorumfs_scrub_interval_seconds
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A scrub of node {{ $labels.node }} cannot finish within its interval. Raise --scrub-rate or --scrub-interval.
       - alert: QuorumfsScrubUnrepaired
         expr: quorumfs_scrub_last_unrepaired_ranges > 0
         for: 1m

@@ -155,6 +155,8 @@ bool node_disk_full(const struct node *n, uint64_t bytes);
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
 /* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
 bool node_hand_over(struct node *n);
+/* Leader: whether space for the largest entry and `promised` more bytes is short, but compaction is about to free some. */
+bool node_reclaiming(struct node *n, uint64_t promised);
 void node_check_space(struct node *n);          /* to be called once a second */
 uint64_t node_room_step(const struct node *n);  /* node_room() falls by this much at a time: one log segment */
 void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */
@@ -178,6 +180,7 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
 /* What each member sends to the others once a second, from node_check_space(). A new field is also listed in node_report.c. */
 struct node_report {
     uint64_t missing_bytes;             /* live data that the member lacks */
+    uint64_t reclaiming;                /* 1 while log_reclaiming() */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
@@ -202,6 +205,8 @@ struct node_scrub_status {
     bool running, waiting;              /* waiting: the running pass is paused until the node has caught up */
     uint32_t percent;                   /* an estimate */
     uint64_t due;                       /* the next pass, in seconds since 1970; 0: none is scheduled */
+    uint64_t pass_seconds;              /* the estimated length of a scheduled pass */
+    uint64_t interval_s;                /* 0: the schedule is off */
 };
 
 struct node_status {

@@ -21,6 +21,28 @@ static void print_time(const char *prefix, uint64_t seconds)
     printf("%s%s", prefix, valid ? text : "?");
 }
 
+static void print_duration(uint64_t seconds)
+{
+    enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
+    if (seconds >= DAY_S)
+        printf("%.1f days", (double)seconds / DAY_S);
+    else if (seconds >= HOUR_S)
+        printf("%.1f hours", (double)seconds / HOUR_S);
+    else
+        printf("%" PRIu64 " s", seconds);
+}
+
+static void warn_if_too_slow(const struct node_facts *n)
+{
+    uint64_t estimate = facts_number(n, STATUS_SCRUB_ESTIMATE), interval = facts_number(n, STATUS_SCRUB_INTERVAL);
+    if (!interval || estimate <= interval) return;
+    printf("    warning: a pass takes about ");
+    print_duration(estimate);
+    printf(" and cannot finish within its interval of ");
+    print_duration(interval);
+    printf("; raise --scrub-rate or --scrub-interval\n");
+}
+
 static void print_node(const struct node_facts *n)
 {
     char state[16];
@@ -40,6 +62,7 @@ static void print_node(const struct node_facts *n)
     else
         printf("; the schedule is off");
     putchar('\n');
+    warn_if_too_slow(n);
 }
 
 void scrub_print_status(const struct cluster_facts *f)

@@ -54,6 +54,7 @@ static bool expire_oldest(struct kv_server *s)
     struct kv__expiry *e = &s->expiry;
     struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
     uint64_t now = clock_now(s->clock);
+    if (node_reclaiming(s->node, kv__flow_bytes(s) + kv__leases_credit(s))) return true;
     bool confirmed = is_confirmed(e, now);
     if (awaits_deletion(s, &totals, now)) return true;
     uint32_t oldest = totals.retained ? kv__named_oldest_scheduled(s->store) : 0;

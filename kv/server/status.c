@@ -84,6 +84,8 @@ static void scrubbing(const struct node_scrub_status *st, struct buf *out)
     line(out, STATUS_SCRUB_STATE " %s", st->waiting ? "waiting" : st->running ? "running" : "idle");
     number(out, STATUS_SCRUB_PERCENT, st->percent);
     if (st->due) number(out, STATUS_SCRUB_DUE, st->due);
+    if (st->interval_s) number(out, STATUS_SCRUB_INTERVAL, st->interval_s);
+    number(out, STATUS_SCRUB_ESTIMATE, st->pass_seconds);
     number(out, STATUS_SCRUB_PASSES, st->record.passes);
     number(out, STATUS_SCRUB_REPAIRS, st->record.repaired_total);
     number(out, STATUS_SCRUB_LAST_FINISHED, st->record.last_finished);

@@ -59,7 +59,7 @@ struct log_config {
     uint32_t spare_keep;                /* so many spent ones are kept to be written again, if that is more */
     uint64_t cache_bytes;               /* entries kept in memory for followers, apply and reads */
     uint64_t trail_bytes;               /* log kept behind the newest checkpoint for slow followers */
-    uint32_t compact_live_percent;      /* segments with less live payload are compacted, */
+    uint32_t compact_live_percent;      /* segments with less live payload are compacted (see log_victim.c), */
     uint64_t compact_slack_bytes;       /* once so many dead bytes lie in them, or space is tight: what waits dies */
     struct log_callbacks cb;
     const struct trace *trace;
@@ -216,5 +216,12 @@ bool log_tight(const struct log *log);
 /* Bytes of disk that entries have taken since the log was opened: whole pages, so those of a lone client cost several times
  * their length. */
 uint64_t log_logged(const struct log *log);
+/* The part of log_logged() that became file data, which costs little to replay. */
+uint64_t log_referenced(const struct log *log);
+/* Bytes that compaction and repair have written since the newest checkpoint. A restart reads them again. */
+uint64_t log_uncovered(const struct log *log);
+uint64_t log_ckpt_file_bytes(const struct log *log);    /* of the newest checkpoint; 0: there is none */
+/* True while compaction is freeing space, unless it has long failed to make the disk writable. */
+bool log_reclaiming(const struct log *log);
 
 #endif

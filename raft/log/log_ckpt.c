@@ -14,7 +14,7 @@
 #define CHUNK_PAGES 64u
 #define PIECE_BYTES 28u
 
-enum phase { OPEN, WAIT, LOCAL, STAGED, SYNCING, RENAMING };
+enum phase { OPEN, WAIT, COVERED, LOCAL, STAGED, SYNCING, RENAMING };
 
 struct log_ckpt {
     struct list link;                   /* log->zombies, once aborted */
@@ -33,6 +33,8 @@ struct log_ckpt {
     uint64_t keep_from;                 /* see log_ckpt_keep() */
     uint64_t at_index;                  /* local section: how far it is */
     uint32_t at_off;
+    uint32_t at_slot, rows;             /* its list of payload segments: how far that is, and the rows still to write */
+    uint64_t covers;                    /* pay.uncovered when it was begun */
     struct disk_io io;
     void (*room)(void *arg);
     void *room_arg;
@@ -275,22 +277,33 @@ static uint32_t covered(const struct seg *s) { return s->pins ? 0 : s->sealed ? 
 
 static void local_begin(struct log_ckpt *ck)
 {
-    struct log *log = ck->log;
-    uint8_t row[12];
-    uint32_t n = 0;
+    uint8_t count[4];
     ck->im.local_pos = ck->pos;
-    for (uint32_t i = 0; i < log->nseg; i++) n += log->seg[i] && log->seg[i]->kind == PAGE_PAYLOAD;
-    store_u32(row, n);
-    put(ck, row, 4);
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        const struct seg *s = log->seg[i];
-        if (!s || s->kind != PAGE_PAYLOAD) continue;
-        store_u64(row, s->no);
-        store_u32(row + 8, covered(s));
-        put(ck, row, 12);
-    }
+    ck->covers = ck->log->pay.uncovered;
+    ck->rows = ck->log->table.npayload;
+    store_u32(count, ck->rows);
+    put(ck, count, sizeof count);
     ck->at_index = 0;
     ck->at_off = 0;
+}
+
+/* Lists some payload segments, and returns true at the end. Segments come and go between two steps. Recovery scans those
+ * that get no row, and ignores the rows that are left over, which name segment 0. */
+static bool covered_step(struct log_ckpt *ck)
+{
+    struct log *log = ck->log;
+    for (uint32_t n = 0; n < STEP_ITEMS && ck->rows; n++) {
+        uint8_t row[12] = {0};
+        if (ck->at_slot < log->nseg) {
+            const struct seg *s = log->seg[ck->at_slot++];
+            if (!s || s->kind != PAGE_PAYLOAD) continue;
+            store_u64(row, s->no);
+            store_u32(row + 8, covered(s));
+        }
+        put(ck, row, sizeof row);
+        ck->rows--;
+    }
+    return ck->rows == 0;
 }
 
 /* Writes some pieces of entries up to `last`; true: that was all. An install keeps all, its references are yet to come. */
@@ -320,9 +333,9 @@ static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t las
 static uint64_t padding_per_entry(const struct log *log)
 {
     uint64_t disk = 0, n = log->last + 1 - log->first;
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        const struct seg *s = log->seg[i];
-        if (s && s->kind == PAGE_LOG && s->lo <= s->hi && s->hi >= log->first) disk += (uint64_t)s->used * PAGE_BYTES;
+    list_for_each(l, &log->table.recent) {
+        const struct seg *s = raft__seg_of(l);
+        if (s->lo <= s->hi && s->hi >= log->first) disk += (uint64_t)s->used * PAGE_BYTES;
     }
     return n && disk > log->window_bytes ? (disk - log->window_bytes) / n : 0;
 }
@@ -357,14 +370,14 @@ static uint64_t trail_first(const struct log_ckpt *ck)
 static uint64_t scan_from(const struct log *log, uint64_t first, uint64_t index)
 {
     const struct seg *from = NULL;
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        const struct seg *s = log->seg[i];
-        if (!s || s->kind != PAGE_LOG || (s->slot != log->w.seg && !(s->lo <= s->hi && s->hi >= first))) continue;
+    list_for_each(l, &log->table.recent) {
+        const struct seg *s = raft__seg_of(l);
+        if (s->slot != log->w.seg && !(s->lo <= s->hi && s->hi >= first)) continue;
         if (!from || s->no < from->no) from = s;
     }
-    if (!from) from = raft__seg_by_no(log, PAGE_LOG, log->w.prev_seg);
+    if (!from) from = raft__seg_recent(log, log->w.prev_seg);
     while (from && from->begin > index + 1) {
-        from = raft__seg_by_no(log, PAGE_LOG, from->prev);
+        from = raft__seg_recent(log, from->prev);
         if (!from) return raft__image_newest(log) ? raft__image_newest(log)->scan_seg : 0;
     }
     return from ? from->no : log->w.take.busy ? log->w.take.no : log->next_no;
@@ -431,10 +444,9 @@ static void void_log(struct log *log, uint64_t index, uint64_t trusted)
     struct writer *w = &log->w;
     raft__place_drop_from(log, &log->places, trusted + 1);
     raft__log_reset(log, index);
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        struct seg *s = log->seg[i];
-        if (!s || s->kind != PAGE_LOG) continue;
-        s->sealed = true;
+    list_for_each(l, &log->table.recent) {
+        struct seg *s = raft__seg_of(l);
+        raft__seg_seal(log, s->slot);
         s->hi = min_u64(s->hi, trusted);        /* payload of committed entries stays readable */
         if (s->lo > s->hi) s->lo = 1, s->hi = 0;
     }
@@ -464,6 +476,7 @@ static void switch_over(struct log_ckpt *ck)
     if (ck->reset) void_log(log, im->index, trusted);
     list_push_front(&log->images, &im->link);
     recount_behind(log);
+    log->pay.uncovered -= ck->covers;
     if (ck->install) {
         raft__place_zero_live(log, &log->places);       /* first: that spares merging the counts */
         merge_staged(log);
@@ -528,7 +541,7 @@ void raft__ckpt_turn(struct log *log)
         }
         if (ck->reset ? log->w.busy : log->w.durable < ck->im.index) return;
         local_begin(ck);
-        ck->phase = LOCAL;
+        ck->phase = COVERED;
     }
     if (ck->phase == SYNCING) {
         if (ck->nios == 0 && !ck->io.done) sync_now(ck);
@@ -536,7 +549,8 @@ void raft__ckpt_turn(struct log *log)
     }
     if (ck->unwritten > CKPT_UNWRITTEN_MAX) return;
     uint64_t last = ck->reset ? min_u64(raft__trusted(log), ck->im.index) : ck->im.index;
-    bool all = ck->phase == LOCAL ? local_step(ck, &log->places, last) : local_step(ck, &log->staged, ck->im.index);
+    if (ck->phase == COVERED && covered_step(ck)) ck->phase = LOCAL;
+    bool all = ck->phase == LOCAL ? local_step(ck, &log->places, last) : ck->phase == STAGED && local_step(ck, &log->staged, ck->im.index);
     if (!all) {
         clock_arm(log->clock, &log->local, clock_now(log->clock) + STEP_NS / 4);
     } else if (ck->phase == LOCAL && ck->install) {

@@ -10,6 +10,7 @@
 #include "raft/log/log_priv.h"
 
 #define CHUNK_BYTES (1u * MIB)
+#define FUTILE_MAX  64u                 /* even the fullest victims free six segments */
 #define TIGHT_NS    (60 * NS_PER_S)     /* a snapshot that had no room comes again */
 
 void raft__gc_wake(struct log *log)
@@ -54,72 +55,58 @@ static bool sweep_step(struct log *log)
 void log_live_add(struct log *log, uint64_t index, int64_t delta)
 {
     raft__place_live(log, &log->places, index, delta);
-    if (delta >= 0 || !log->gc.ready) return;
-    if (index < log->first && raft__place_live_of(&log->places, index) == 0) {
-        raft__place_drop(log, &log->places, index);
-        raft__gc_wake(log);
-    }
-}
-
-/* ---- choosing ---- */
-
-/* Is it worth while to copy so many bytes of records out of the segment? They are below the limit, and their pages, with what
- * two batches pad, fewer than those it has used: so each compaction leaves less on disk, and there is an end to them. */
-static bool worth(const struct log *log, const struct seg *s, uint64_t bytes)
-{
-    uint64_t data = (uint64_t)(s->pages - 1) * PAGE_DATA;
-    return bytes < data / 100 * log->cfg.compact_live_percent && raft__stream_pages(bytes) + 3u < s->used;
-}
-
-/* What the live bytes of a segment would take elsewhere. Each piece is a record of its own, so pieces of a few bytes cost more
- * than themselves; dead ones are taken to be as long as live ones. */
-static uint64_t cost_of(const struct seg *s)
-{
-    uint64_t heads = s->npieces * RECORD_HEAD, all = (uint64_t)s->used * PAGE_DATA;
-    return s->live + (all > heads ? min_u64(heads, heads * s->live / (all - heads)) : heads);
-}
-
-/* Once it is mended, or dead, what was damaged lies elsewhere, or nowhere. */
-static bool rotten(const struct log *log, const struct seg *s)
-{
-    const struct piece *p = s->rot_index ? raft__place_find(&log->places, s->rot_index, s->rot_off) : NULL;
-    return p && p->seg == s->slot;
-}
-
-void log_look_again(struct log *log)
-{
-    for (uint32_t i = 0; i < log->nseg; i++)
-        if (log->seg[i]) log->seg[i]->rot_index = 0;
+    if (!log->gc.ready) return;
+    if (delta > 0) log->referenced += (uint64_t)delta;
+    if (delta >= 0 || index >= log->first) return;
+    if (raft__place_live_of(&log->places, index) == 0) raft__place_drop(log, &log->places, index);
     raft__gc_wake(log);
 }
 
-static bool eligible(const struct log *log, const struct seg *s)
+uint64_t log_referenced(const struct log *log) { return log->referenced; }
+
+/* ---- choosing ---- */
+
+static bool may_compact(const struct log *log)
 {
-    const struct image *im = raft__image_newest(log);
-    if (!s->sealed || s->pins || s->npieces == 0 || !worth(log, s, cost_of(s)) || rotten(log, s)) return false;
-    if (s->keep && s->live >= s->keep_live / 2) return false;
-    return s->kind == PAGE_PAYLOAD || (im && s->no < im->scan_seg && s->hi < log->first);
+    return !raft__installing(log) && !log->gc.sweeping && clock_now(log->clock) >= log->gc.retry_at;
+}
+
+bool log_reclaiming(const struct log *log)
+{
+    const struct gc *g = &log->gc;
+    if (!g->ready || log->failed || !may_compact(log) || g->futile >= FUTILE_MAX) return false;
+    return (g->victim != SEG_NONE && !g->bad) || raft__victim_next(log);
 }
 
 static void choose(struct log *log)
 {
     struct gc *g = &log->gc;
-    const struct seg *best = NULL;
-    uint64_t dead = 0;
-    if (raft__installing(log) || g->sweeping || clock_now(log->clock) < g->retry_at) return;
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        const struct seg *s = log->seg[i];
-        if (!s || !eligible(log, s)) continue;
-        if (!best || s->live < best->live) best = s;
-        dead += (uint64_t)s->pages * PAGE_BYTES - s->live;
-    }
-    if (!best || (dead <= log->cfg.compact_slack_bytes && !log_tight(log))) return;
+    struct seg *best = may_compact(log) ? raft__victim_next(log) : NULL;
+    if (!best) return;
+    raft__seg_sort_runs(best);
     g->victim = best->slot;
     g->phase = GC_WALK;
     g->at_index = best->lo;
     g->at_off = 0;
     g->bad = false;
     g->live_seen = 0;
+}
+
+/* Returns the next piece from (at_index, at_off) on that may be in the victim, or NULL. */
+static const struct piece *next_piece(struct log *log, const struct seg *victim)
+{
+    struct gc *g = &log->gc;
+    struct place_at it;
+    while (raft__place_seek(&log->places, g->at_index, g->at_off, &it)) {
+        const struct piece *p = raft__place_get(&log->places, &it);
+        uint64_t index = raft__seg_next_index(victim, p->index);
+        g->visits++;
+        if (index == p->index) return p;
+        if (index == UINT64_MAX) break;
+        g->at_index = index;
+        g->at_off = 0;
+    }
+    return NULL;
 }
 
 /* ---- live ranges ---- */
@@ -318,17 +305,13 @@ static void walk_step(struct log *log)
     struct gc *g = &log->gc;
     struct seg *s = raft__seg_at(log, g->victim);
     struct ranges r = {0};
-    struct place_at it;
     uint64_t bytes = 0;
     uint32_t looked = 0;
     struct chunk *c = xcalloc(1, sizeof *c);
     struct job *j = raft__job_new(log, chunk_read, NULL);
     j->priv = c;
     j->drop = chunk_drop;
-    bool more = raft__place_seek(&log->places, g->at_index, g->at_off, &it);
-    for (; more && looked < STEP_ITEMS && bytes < CHUNK_BYTES; more = raft__place_next(&log->places, &it), looked++) {
-        const struct piece *p = raft__place_get(&log->places, &it);
-        if (p->index > s->hi) break;
+    for (const struct piece *p; looked < STEP_ITEMS && bytes < CHUNK_BYTES && (p = next_piece(log, s)); looked++) {
         g->at_index = p->index;
         g->at_off = p->off + (p->len ? p->len : 1);     /* its parts, should it be cut before the next step, are copied now */
         if (p->seg != g->victim) continue;
@@ -338,7 +321,7 @@ static void walk_step(struct log *log)
     free(r.v);
     g->live_seen += bytes;
     if (looked < STEP_ITEMS && bytes < CHUNK_BYTES) g->phase = GC_SYNC;
-    if (!worth(log, s, g->live_seen)) {
+    if (!raft__victim_worth(log, s, g->live_seen)) {
         s->keep = true;
         s->keep_live = s->live;
         g->bad = true;
@@ -353,11 +336,12 @@ static void finish(struct log *log)
 {
     struct gc *g = &log->gc;
     uint32_t slot = g->victim;
-    for (size_t i = 0; i < g->nmoved; i++) raft__seg_at(log, g->moved[i].seg)->pins--;
+    for (size_t i = 0; i < g->nmoved; i++) raft__seg_unpin(log, g->moved[i].seg);
     g->nmoved = g->moved_at = 0;
     g->victim = SEG_NONE;
     if (!g->bad) log->compactions++;
-    if (slot != SEG_NONE && log->seg[slot]) raft__seg_maybe_free(log, log->seg[slot]);
+    g->futile += g->futile < FUTILE_MAX;
+    if (slot != SEG_NONE && log->seg[slot]) raft__seg_touch(log, log->seg[slot]);
 }
 
 /* Puts the copies in place of the victim's pieces, entry by entry; what has no copy is dead. */
@@ -365,11 +349,9 @@ static bool switch_step(struct log *log)
 {
     struct gc *g = &log->gc;
     const struct seg *s = raft__seg_at(log, g->victim);
-    struct place_at it;
     for (uint32_t n = 0; n < STEP_ITEMS; n++) {
-        bool more = raft__place_seek(&log->places, g->at_index, g->at_off, &it);
-        const struct piece *p = more ? raft__place_get(&log->places, &it) : NULL;
-        if (!p || p->index > s->hi) return true;
+        const struct piece *p = next_piece(log, s);
+        if (!p) return true;
         g->at_index = p->index;
         g->at_off = p->off + 1;
         if (p->seg != g->victim) continue;
@@ -434,11 +416,13 @@ void raft__gc_fired(struct timer *t)
     if (g->ready) {
         more |= trim_step(log);
         more |= sweep_step(log);
+        more |= raft__table_review(log);
     }
     if (g->ready || g->victim != SEG_NONE) more |= compact_step(log);
+    more |= raft__table_review(log);
     raft__seg_housekeep(log);
     uint64_t now = clock_now(log->clock);
-    /* A TiB has so many segments that looking at them takes ms. (The machine may also have slept.) */
+    /* The limit is for a machine that has slept. */
     g->rest_ns = log_tight(log) ? 0 : min_u64(9 * (now - begun), RETRY_NS);
     if (more) {
         raft__gc_wake(log);

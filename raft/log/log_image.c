@@ -52,6 +52,12 @@ bool log_ckpt_newest(const struct log *log, uint64_t *index, uint64_t *term, uin
     return true;
 }
 
+uint64_t log_ckpt_file_bytes(const struct log *log)
+{
+    const struct image *im = raft__image_newest(log);
+    return im ? im->pages * PAGE_BYTES : 0;
+}
+
 /* ---- footer ---- */
 
 void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node)

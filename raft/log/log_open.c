@@ -256,6 +256,7 @@ static struct log *log_new(struct disk *disk, struct clock *clock, const struct 
     struct list *lists[] = {&log->ops, &log->zombies, &log->images, &log->jobs, &log->late, &log->block_reads,
                             &log->pay.queue, &log->pay.writing, &log->pay.written, &log->lane.queue};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
+    raft__table_init(log);
     raft__log_timers(log);
     return log;
 }

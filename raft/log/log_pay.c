@@ -11,7 +11,7 @@
 
 void raft__pay_free(struct log *log, struct pay_item *it)
 {
-    for (size_t i = 0; i < it->n; i++) raft__seg_at(log, it->v[i].seg)->pins--;
+    for (size_t i = 0; i < it->n; i++) raft__seg_unpin(log, it->v[i].seg);
     list_remove(&it->link);
     blob_unref(it->data);
     free(it->v);
@@ -56,7 +56,7 @@ static void out_of_space(struct log *log)
     move_all(&p->writing, &failed);
     move_all(&p->queue, &failed);
     if (p->seg != SEG_NONE) {
-        raft__seg_at(log, p->seg)->sealed = true;
+        raft__seg_seal(log, p->seg);
         raft__gc_wake(log);
     }
     p->seg = SEG_NONE;
@@ -87,13 +87,6 @@ static void item_place(struct log *log, struct pay_item *it, uint32_t seg, uint3
     it->at += len;
 }
 
-static void note(struct seg *s, uint64_t index)
-{
-    if (s->lo > s->hi) s->lo = s->hi = index;
-    s->lo = min_u64(s->lo, index);
-    s->hi = max_u64(s->hi, index);
-}
-
 /* Gathers items; returns the bytes of records. */
 static uint64_t build(struct log *log, uint32_t first)
 {
@@ -110,7 +103,7 @@ static uint64_t build(struct log *log, uint32_t first)
                            .total = it->off + it->data->n};
         uint32_t pos = raft__batch_add(&p->batch, &r, it->data->p + it->at);
         item_place(log, it, p->seg, first * PAGE_DATA + pos, len);
-        note(s, it->index);
+        raft__seg_note(s, it->index);
         used += RECORD_HEAD + len;
         p->queued -= len;
         if (it->at < it->data->n) break;
@@ -135,6 +128,7 @@ static void written(struct disk_io *io, int64_t result)
     }
     p->busy = false;
     p->unsynced += io->n;
+    p->uncovered += io->n;
     log->bytes_written += io->n;
     move_all(&p->writing, &p->written);
     raft__log_wake(log);
@@ -236,7 +230,7 @@ void raft__pay_turn(struct log *log)
         sync_now(log);
         return;
     }
-    if (p->seg != SEG_NONE) raft__seg_at(log, p->seg)->sealed = true;
+    raft__seg_seal(log, p->seg);
     p->seg = SEG_NONE;
     if (log->ckpt && raft__space_is_ckpts(log)) {       /* between two compaction may: it gives more than it takes */
         rolled(log, -ENOSPC, SEG_NONE);
@@ -245,6 +239,8 @@ void raft__pay_turn(struct log *log)
     p->busy = true;
     raft__seg_take(log, &p->take, PAGE_PAYLOAD, DISK_LANE_BULK, rolled);
 }
+
+uint64_t log_uncovered(const struct log *log) { return log->pay.uncovered; }
 
 /* ---- bytes that a peer gave ---- */
 

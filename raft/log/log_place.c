@@ -20,6 +20,7 @@ static void count_in(struct log *log, const struct piece *p, bool in)
 {
     if (p->seg == SEG_NONE) return;
     struct seg *s = raft__seg_at(log, p->seg);
+    raft__seg_touch(log, s);
     if (in) {
         s->npieces++;
         s->live += share(p);
@@ -281,6 +282,7 @@ void raft__place_drop_from(struct log *log, struct places *m, uint64_t from)
 {
     struct place_at it;
     while (raft__place_seek(m, from, 0, &it)) {
+        if (it.chunk + 1 < m->n) it = (struct place_at){.chunk = m->n - 1};     /* from the end, so that no chunk is moved */
         struct place_chunk *c = m->v[it.chunk];
         for (uint32_t i = it.at; i < c->n; i++) log->live_total -= m == &log->places ? c->v[i].live : 0;
         pieces_remove(log, m, &it, c->n - it.at);
@@ -365,7 +367,9 @@ void raft__place_live(struct log *log, struct places *m, uint64_t index, int64_t
                 n -= give(p, n);
             else
                 p->live += n, n = 0;
-            if (p->seg != SEG_NONE) raft__seg_at(log, p->seg)->live += share(p) - before;
+            if (p->seg == SEG_NONE) continue;
+            raft__seg_at(log, p->seg)->live += share(p) - before;
+            raft__seg_touch(log, raft__seg_at(log, p->seg));
         }
     }
     check(n == 0);
@@ -383,8 +387,11 @@ void raft__place_zero_live(struct log *log, struct places *m)
 {
     for (size_t c = 0; c < m->n; c++)
         for (uint32_t i = 0; i < m->v[c]->n; i++) m->v[c]->v[i].live = 0;
-    for (uint32_t i = 0; i < log->nseg; i++)
-        if (log->seg[i]) log->seg[i]->live = 0;
+    for (uint32_t i = 0; i < log->nseg; i++) {
+        if (!log->seg[i]) continue;
+        log->seg[i]->live = 0;
+        raft__seg_touch(log, log->seg[i]);
+    }
     log->live_total = 0;
 }
 
@@ -420,5 +427,5 @@ const char *raft__place_invariant(const struct log *log)
         if (log->seg[i] && (log->seg[i]->npieces != npieces[i] || log->seg[i]->live != live[i]))
             bad = "a segment's counts are wrong";
     free(npieces);
-    return bad;
+    return bad ? bad : raft__victim_invariant(log);
 }

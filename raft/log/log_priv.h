@@ -5,7 +5,8 @@
  *   log_write.c batches of entries to LOG segments                          log_gc.c     trail, sweep, compaction
  *   log_place.c where payload lies, and how much of it is live              log_ckpt.c   writing checkpoints
  *   log_seg.c   segment files: take, free, spares                           log_image.c  reading checkpoints
- *   log_meta.c  hard state and identity, two slots                          log_scan.c   recovery */
+ *   log_meta.c  hard state and identity, two slots                          log_scan.c   recovery
+ *   log_table.c the table of segments in memory                             log_victim.c which segment to compact */
 #ifndef QFS_RAFT_LOG_PRIV_H
 #define QFS_RAFT_LOG_PRIV_H
 
@@ -107,6 +108,10 @@ int raft__record_get(const uint8_t *batch, const struct batch_head *h, uint32_t 
 
 /* ---- segments: log_seg.c ---- */
 
+struct index_run {
+    uint64_t lo, hi;
+};
+
 struct seg {
     uint64_t no;
     enum page_kind kind;
@@ -120,8 +125,16 @@ struct seg {
     bool unsynced;                      /* recovered from bytes that no sync is known to have made durable */
     uint64_t rot_index;                 /* compaction found damage, at this byte of that entry; 0: none */
     uint32_t rot_off;
-    bool keep;                          /* compaction found it worth keeping while half of keep_live is live */
+    bool keep;                          /* compaction found it worth keeping while most of keep_live is live */
+    bool changed;                       /* it is in seg_table.changed */
+    uint8_t tier;                       /* enum victim_tier and dead bytes, as of when it was put into gc.candidates */
+    uint32_t dead;
+    uint32_t nruns;
     uint64_t keep_live;
+    struct index_run *runs;             /* PAYLOAD: they cover every index that was put here */
+    struct seg *next_changed;
+    struct list link;                   /* in seg_table.recent */
+    struct heap_node rank;              /* in gc.candidates */
 };
 
 struct spare {
@@ -131,8 +144,6 @@ struct spare {
 };
 
 void raft__seg_name(char *out, enum page_kind kind, uint64_t no);
-struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uint32_t pages);
-struct seg *raft__seg_by_no(const struct log *log, enum page_kind kind, uint64_t no);
 static inline struct seg *raft__seg_at(const struct log *log, uint32_t slot);
 /* Gives done() a fresh segment (slot) on the given lane, or a negative error (-ENOSPC: for now). */
 struct seg_take {
@@ -146,9 +157,9 @@ struct seg_take {
 };
 void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,
                     void (*done)(struct log *log, int err, uint32_t slot));
-/* Frees the segment if nothing needs it any more. */
+/* Frees a segment that has just been reviewed, if nothing needs it any more. */
 void raft__seg_maybe_free(struct log *log, struct seg *s);
-void raft__seg_housekeep(struct log *log);      /* frees what is due, tops up the spares */
+void raft__seg_housekeep(struct log *log);      /* tops up the spares */
 uint32_t raft__spares_ready(const struct log *log);
 void raft__spare_add(struct log *log, uint64_t no, uint32_t pages, bool ready);
 /* Removes a file that is of no more use; nobody waits for it. */
@@ -161,6 +172,39 @@ void raft__space_check(struct log *log);
 bool raft__space_is_ckpts(const struct log *log);
 uint64_t raft__ckpt_upto(const struct log *log);  /* the index of one of our own that is being written, 0: none is */
 uint64_t raft__ckpt_bytes(const struct log *log); /* that the checkpoint being written takes on disk already */
+
+/* ---- the table of segments: log_table.c ---- */
+
+struct seg_table {
+    struct list recent;
+    struct seg *changed;
+    uint32_t *vacant, nvacant;          /* free slots of log->seg */
+    uint32_t npayload;
+    bool orphans_wait;
+};
+void raft__table_init(struct log *log);
+void raft__table_free(struct log *log);
+/* Frees or ranks a bounded number of changed segments. Returns true if more remain. */
+bool raft__table_review(struct log *log);
+struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uint32_t pages);
+void raft__seg_remove(struct log *log, struct seg *s);
+static inline struct seg *raft__seg_of(struct list *link) { return container_of(link, struct seg, link); }
+struct seg *raft__seg_recent(const struct log *log, uint64_t no);       /* NULL if it is not in seg_table.recent */
+void raft__seg_seal(struct log *log, uint32_t slot);                    /* ignores SEG_NONE */
+void raft__seg_unpin(struct log *log, uint32_t slot);
+void raft__seg_note(struct seg *s, uint64_t index);                     /* the segment holds bytes of this entry */
+void raft__seg_sort_runs(struct seg *s);
+/* Returns the first index from `index` on that the segment may hold, or UINT64_MAX. The runs must be sorted. */
+uint64_t raft__seg_next_index(const struct seg *s, uint64_t index);
+
+/* ---- choosing what to compact: log_victim.c ---- */
+
+enum victim_tier { VICTIM_SPARSE, VICTIM_DENSE, VICTIM_PACKED, VICTIM_TIERS };
+void raft__victim_rank(struct log *log, struct seg *s);
+struct seg *raft__victim_next(const struct log *log);                   /* NULL if no compaction is due */
+/* Whether copying this many bytes of records out of the segment gains space. */
+bool raft__victim_worth(const struct log *log, const struct seg *s, uint64_t bytes);
+const char *raft__victim_invariant(const struct log *log);              /* for tests */
 
 /* ---- places: log_place.c ---- */
 
@@ -377,6 +421,7 @@ struct pay {
     bool busy, want_sync;
     uint64_t unsynced;                  /* bytes written since the last sync */
     uint64_t queued;                    /* bytes of the items in the queue */
+    uint64_t uncovered;                 /* see log_uncovered() */
     struct list queue, writing, written;    /* items: waiting, in the write under way, written but not synced */
     struct batch batch;
     struct disk_io io;
@@ -392,6 +437,10 @@ struct gc {
     uint64_t sweep_index;
     uint64_t retry_at;                  /* no compaction before: there was no space */
     struct timer timer;
+    struct heap candidates;             /* seg.rank */
+    uint64_t dead[VICTIM_TIERS];        /* bytes in the candidates */
+    uint32_t futile;                    /* compactions since the disk last had room */
+    uint64_t visits;                    /* segments and pieces that were examined to free space */
 
     /* compaction of one segment */
     uint32_t victim;                    /* slot or SEG_NONE */
@@ -432,12 +481,14 @@ struct log {
 
     struct seg **seg;                   /* by slot; NULL: free slot */
     uint32_t nseg, seg_cap;
+    struct seg_table table;
     uint64_t next_no;
     struct spare *spares;
     size_t nspares, spares_cap;
     struct seg_op *making;              /* the next spare; NULL: none under way */
     struct list ops;                    /* struct seg_op of log_seg.c: under way, or, before `started`, to be done first */
     uint64_t room;                      /* see log_room() */
+    uint64_t disk_bytes;                /* this log's share of the disk's size */
     uint64_t tight_until;               /* a snapshot had no room: see log_keep_only() */
     bool denied;                        /* there was no space for a segment, and has not been for all spares since */
     uint64_t spare_retry_at;
@@ -448,6 +499,7 @@ struct log {
 
     struct places places, staged;       /* staged: bytes of a snapshot being received, not yet part of this log */
     uint64_t live_total;
+    uint64_t referenced;                /* see log_referenced() */
 
     struct meta meta;
     struct log_lane lane;
@@ -472,6 +524,14 @@ static inline struct seg *raft__seg_at(const struct log *log, uint32_t slot)
 {
     check(slot < log->nseg && log->seg[slot]);
     return log->seg[slot];
+}
+/* To be called after any change that may let the segment be freed or compacted. */
+static inline void raft__seg_touch(struct log *log, struct seg *s)
+{
+    if (s->changed) return;
+    s->changed = true;
+    s->next_changed = log->table.changed;
+    log->table.changed = s;
 }
 static inline struct image *raft__image_newest(const struct log *log)
 {

@@ -34,7 +34,9 @@ void raft__job_free(struct job *j)
 {
     for (size_t i = 0; i < j->n; i++) {
         struct seg *s = raft__seg_at(j->log, j->v[i].seg);
-        if (--s->readers == 0 && s->npieces == 0) raft__gc_wake(j->log);
+        if (--s->readers || s->npieces) continue;
+        raft__seg_touch(j->log, s);
+        raft__gc_wake(j->log);
     }
     list_remove(&j->link);
     raft__pages_free(&j->mem);

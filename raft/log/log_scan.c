@@ -128,8 +128,9 @@ static void mark_chain(struct scan *sc)
         uint64_t prev = c->prev_seg;
         c->in = true;
         if (prev < sc->scan_seg || prev == 0) return;
-        size_t p = 0;
-        while (p < sc->n && sc->v[p].s->no != prev) p++;
+        size_t p = i;
+        while (p > 0 && sc->v[p].s->no > prev) p--;
+        if (sc->v[p].s->no != prev) p = sc->n;
         if (p < sc->n) {
             sc->v[p].in = true;
             sc->v[p].limit = c->first_seq - 1;
@@ -332,13 +333,6 @@ static int replay(struct scan *sc)
 
 /* ---- places ---- */
 
-static void note(struct seg *s, uint64_t index)
-{
-    if (s->lo > s->hi) s->lo = s->hi = index;
-    s->lo = min_u64(s->lo, index);
-    s->hi = max_u64(s->hi, index);
-}
-
 struct table {
     struct scan *sc;
     struct seg **by_no;                 /* LOG and PAYLOAD segments, ascending */
@@ -379,7 +373,7 @@ static void table_piece(void *arg, uint64_t seg, const struct piece *p)
     struct piece x = *p;
     x.seg = s->slot;
     raft__place_put(t->sc->log, &t->sc->log->places, p->index, &x, 1, SEG_NONE);
-    note(s, p->index);
+    raft__seg_note(s, p->index);
 }
 
 static int load_places(struct scan *sc)
@@ -401,7 +395,7 @@ static void place_records(struct scan *sc)
         const struct piece *p = &sc->rec[i];
         if (p->index < log->first || p->index > log->last) continue;
         if (p->len) raft__place_put(log, &log->places, p->index, p, 1, SEG_NONE);
-        note(raft__seg_at(log, p->seg), p->index);
+        raft__seg_note(raft__seg_at(log, p->seg), p->index);
     }
 }
 
@@ -417,7 +411,7 @@ static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, const s
         if (r.index >= log->first && r.index <= log->last) continue;     /* the log has it, checked */
         struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
         raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
-        note(s, r.index);
+        raft__seg_note(s, r.index);
         s->unsynced = true;
     }
 }
@@ -433,6 +427,7 @@ static int scan_payload(struct scan *sc, struct seg *s)
             continue;
         }
         payload_batch(sc, s, page, &h);
+        sc->log->pay.uncovered += (uint64_t)h.npages * PAGE_BYTES;
         page += h.npages;
     }
     return err;

@@ -28,35 +28,10 @@ void raft__seg_name(char *out, enum page_kind kind, uint64_t no)
     snprintf(out, DISK_NAME_MAX, "%s-%016llx", prefix, (unsigned long long)no);
 }
 
-struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uint32_t pages)
-{
-    uint32_t slot = 0;
-    while (slot < log->nseg && log->seg[slot]) slot++;
-    if (slot == log->nseg) {
-        if (log->nseg == log->seg_cap) {
-            log->seg_cap = log->seg_cap ? log->seg_cap * 2 : 16;
-            log->seg = xrealloc(log->seg, log->seg_cap * sizeof(struct seg *));
-        }
-        log->nseg++;
-    }
-    struct seg *s = xcalloc(1, sizeof *s);
-    *s = (struct seg){.no = no, .kind = kind, .slot = slot, .pages = pages, .lo = 1, .hi = 0};
-    log->seg[slot] = s;
-    return s;
-}
-
-struct seg *raft__seg_by_no(const struct log *log, enum page_kind kind, uint64_t no)
-{
-    for (uint32_t i = 0; i < log->nseg; i++)
-        if (log->seg[i] && log->seg[i]->no == no && log->seg[i]->kind == kind) return log->seg[i];
-    return NULL;
-}
-
 void raft__segs_drop(struct log *log)
 {
     for (struct list *l; (l = list_pop_front(&log->ops));) free(container_of(l, struct seg_op, link));
-    for (uint32_t i = 0; i < log->nseg; i++) free(log->seg[i]);
-    free(log->seg);
+    raft__table_free(log);
     free(log->spares);
 }
 
@@ -319,11 +294,17 @@ static bool needed(const struct log *log, const struct seg *s)
     return !im || s->no >= im->scan_seg;
 }
 
+/* Spares do not count as free space, so those beyond the reserve may take only a small part of it. */
+static uint64_t spares_to_keep(const struct log *log)
+{
+    uint64_t reserve = log->cfg.spare_segments, affordable = log_tight(log) ? 0 : log->room / 8 / log->cfg.segment_bytes;
+    return min_u64(max_u64(reserve, log->cfg.spare_keep), reserve + affordable);
+}
+
 void raft__seg_maybe_free(struct log *log, struct seg *s)
 {
     if (log->failed || needed(log, s)) return;
-    uint32_t enough = log_tight(log) ? log->cfg.spare_segments : (uint32_t)max_u64(log->cfg.spare_segments, log->cfg.spare_keep);
-    bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < enough;
+    bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < spares_to_keep(log);
     struct seg_op *op = op_new(log, keep ? DISK_RENAME : DISK_REMOVE, keep ? spare_ready : removed);
     raft__seg_name(op->io.name, s->kind, s->no);
     op->bytes = (uint64_t)s->pages * PAGE_BYTES;
@@ -332,8 +313,7 @@ void raft__seg_maybe_free(struct log *log, struct seg *s)
         raft__seg_name(op->io.to, 0, s->no);
         raft__spare_add(log, s->no, s->pages, false);
     }
-    log->seg[s->slot] = NULL;           /* nothing refers to it; its number is never used again */
-    free(s);
+    raft__seg_remove(log, s);           /* nothing refers to it; its number is never used again */
     op_submit(op);
 }
 
@@ -347,8 +327,6 @@ static bool ckpt_frees(const struct log *log)
 
 void raft__seg_housekeep(struct log *log)
 {
-    for (uint32_t i = 0; i < log->nseg; i++)
-        if (log->seg[i]) raft__seg_maybe_free(log, log->seg[i]);
     if (log->making && raft__spares_ready(log) == 0) atomic_store(&log->making->io.urgent, true);
     if (!log->meta.exists || log->making || log->failed) return;
     if (log_tight(log) && raft__spares_ready(log) > log->cfg.spare_segments) spare_give_back(log);
@@ -367,6 +345,7 @@ void raft__space_check(struct log *log)
     log->space_at = clock_now(log->clock);
     if (disk_space(log->disk, &total, &avail)) return;
     avail /= max_u64(log->cfg.sharers, 1);
+    log->disk_bytes = total / max_u64(log->cfg.sharers, 1);
     /* Room for three segments (the last that took values stays, and may be nearly empty), the spares that are yet to be made, and the
      * next checkpoint beside the present one. */
     uint64_t spares = log->cfg.spare_segments - min_u64(raft__spares_ready(log), log->cfg.spare_segments);
@@ -377,7 +356,9 @@ void raft__space_check(struct log *log)
     if (log->room == 0) need += log->cfg.segment_bytes;
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
+    if (log->room) log->gc.futile = 0;
     if (log_tight(log) && !tight) raft__gc_wake(log);
+    if (log->gc.ready && !log->gc.armed && log->gc.victim == SEG_NONE && raft__victim_next(log)) raft__gc_wake(log);
 }
 
 bool log_disk_full(const struct log *log) { return log->room == 0; }

@@ -70,13 +70,6 @@ static bool build(struct log *log, uint32_t first)
     return used > 0;
 }
 
-static void note(struct seg *s, uint64_t index)
-{
-    if (s->lo > s->hi) s->lo = s->hi = index;
-    s->lo = min_u64(s->lo, index);
-    s->hi = max_u64(s->hi, index);
-}
-
 static void place_batch(struct log *log)
 {
     struct writer *w = &log->w;
@@ -86,7 +79,7 @@ static void place_batch(struct log *log)
         if (f->index == 0) continue;
         struct piece p = {.off = f->off, .len = f->len, .seg = w->seg, .pos = f->pos};
         if (f->len) raft__place_put(log, &log->places, f->index, &p, 1, SEG_NONE);
-        note(s, f->index);
+        raft__seg_note(s, f->index);
         if (f->off + f->len < raft__ent(log, f->index)->len) continue;
         check(f->index == w->durable + 1);
         w->durable = f->index;
@@ -190,7 +183,7 @@ void raft__write_turn(struct log *log)
         write_batch(log, first);
         return;
     }
-    if (w->seg != SEG_NONE) raft__seg_at(log, w->seg)->sealed = true;
+    raft__seg_seal(log, w->seg);
     w->seg = SEG_NONE;
     if (raft__spares_ready(log) == 0 && waits_for_ckpt(log)) {
         raft__gc_wake(log);
@@ -215,9 +208,9 @@ void raft__write_cut(struct log *log, uint64_t from)
     w->durable = min_u64(w->durable, from - 1);
     for (size_t i = 0; i < w->n; i++)
         if (w->v[i].index >= from) w->v[i].index = 0;
-    for (uint32_t i = 0; i < log->nseg; i++) {
-        struct seg *s = log->seg[i];
-        if (!s || s->kind != PAGE_LOG || s->hi < from) continue;
+    list_for_each(l, &log->table.recent) {
+        struct seg *s = raft__seg_of(l);
+        if (s->hi < from) continue;
         s->hi = from - 1;
         if (s->lo > s->hi) s->lo = 1, s->hi = 0;
     }

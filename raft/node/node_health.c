@@ -42,6 +42,23 @@ static uint64_t behind_ns(const struct node *n, uint64_t now)
     return max_u64(n->lag.took_ns, has < n->lag.index ? now - n->lag.since : 0);
 }
 
+static bool follower_reclaims(struct node *n)
+{
+    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
+        const struct node_report *report = p->used && p->is_member ? node_member_report(n, p->member.id) : NULL;
+        if (report && report->reclaiming) return true;
+    }
+    return false;
+}
+
+bool node_reclaiming(struct node *n, uint64_t promised)
+{
+    uint64_t needed = promised + LOG_ENTRY_MAX;
+    bool short_here = log_room(n->log) < needed, short_there = raft_room(n->core) < needed;
+    if (short_here && !log_reclaiming(n->log)) return false;
+    return short_there ? follower_reclaims(n) : short_here;
+}
+
 void node_check_space(struct node *n)
 {
     sample_lag(n);
@@ -49,7 +66,9 @@ void node_check_space(struct node *n)
     bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
     n->health.durable = log_durable(n->log);
+    n->report.reclaiming = log_reclaiming(n->log);
     node__report_send(n);
+    node__ckpt_cover(n);
     if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
 }
 

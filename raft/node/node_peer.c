@@ -350,7 +350,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         node__fetch_frame(p->node, c, payload);
         break;
     case RAFT_FRAME_ADVANCE:
-        node__scrub_advance(p->node, payload);
+        node__ckpt_advance(p->node, payload);
         break;
     case RAFT_FRAME_PIECE:
         if (!node__relay_piece(p->node, payload)) p->in_flow.whole = c->moved;

@@ -189,6 +189,7 @@ struct node {
     bool ckpt_awaited;                  /* it makes room for a snapshot, which waits for it */
     uint64_t ckpt_index, ckpt_size;
     uint64_t since_ckpt, ckpt_logged;   /* bytes of entries applied since the newest one; log_logged() at that time */
+    uint64_t ckpt_referenced;           /* log_referenced() at that time */
     uint64_t ckpt_begun_at;
     uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
 
@@ -296,6 +297,13 @@ uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
 
 /* node_health.c */
 void node__health_status(struct node *n, struct node_status *out);
+
+/* node_due.c */
+uint64_t node__logged_since_ckpt(const struct node *n);                 /* disk space that entries have taken */
+bool node__ckpt_due(struct node *n, uint64_t now, bool sending);        /* sending: a follower is receiving the current one */
+void node__ckpt_cover(struct node *n);                                  /* requests one after much compaction or repair */
+void node__ckpt_request(struct node *n, uint64_t after);                /* to be repeated until there is one beyond `after` */
+void node__ckpt_advance(struct node *n, struct slice payload);          /* handles RAFT_FRAME_ADVANCE */
 
 /* node_report.c */
 void node__report_send(struct node *n);

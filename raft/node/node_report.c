@@ -10,6 +10,7 @@
 /* The order on the wire. */
 static const size_t fields[] = {
     offsetof(struct node_report, missing_bytes),
+    offsetof(struct node_report, reclaiming),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 
@@ -18,7 +19,7 @@ struct node_report *node_own_report(struct node *n) { return &n->report; }
 void node__report_send(struct node *n)
 {
     uint8_t payload[NFIELDS * sizeof(uint64_t)];
-    if (n->dead || node__own_level(n) <= LEVEL_0_3) return;
+    if (n->dead || node__own_level(n) < LEVEL_0_4) return;
     for (size_t i = 0; i < NFIELDS; i++) {
         uint64_t value;
         memcpy(&value, (const uint8_t *)&n->report + fields[i], sizeof value);
@@ -26,7 +27,7 @@ void node__report_send(struct node *n)
     }
     struct slice v = slice_of(payload, sizeof payload);
     for (struct peer *p = n->peers; p < n->peers + n->npeers; p++)
-        if (p->used && p->up && p->level > LEVEL_0_3) conn_send(p->out, RAFT_FRAME_REPORT, &v, 1);
+        if (p->used && p->up && p->level >= LEVEL_0_4) conn_send(p->out, RAFT_FRAME_REPORT, &v, 1);
 }
 
 void node__report_received(struct peer *p, struct slice payload)

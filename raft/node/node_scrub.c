@@ -11,6 +11,8 @@
 #define SAVE_NS            (10 * NS_PER_S)
 #define START_NS           (2 * NS_PER_S) /* time for the peers to connect */
 #define POLL_NS            (100 * NS_PER_MS)
+#define TIMED_MIN_NS       (60 * NS_PER_S) /* A shorter sample says little about the disk. */
+#define TIMED_MAX_NS       (DAY_S * NS_PER_S)
 #define RENEWAL_WAIT_NS    (15 * NS_PER_S) /* for a checkpoint to start */
 
 /* ---- the schedule ---- */
@@ -28,6 +30,32 @@ static uint64_t due(const struct node *n)
     uint64_t interval = n->cfg.scrub.interval_s;
     if (interval == NODE_SCRUB_OFF) return 0;
     return record->since + (record->last.unrepaired ? min_u64(interval, RETRY_S) : interval);
+}
+
+static uint64_t pass_bytes(const struct node *n)
+{
+    struct log_stats stats;
+    log_stats(n->log, &stats);
+    return max_u64(stats.live_bytes, stats.log_bytes) + stats.checkpoint_bytes;
+}
+
+/* Returns the bytes per second of a scheduled pass. A slow or busy disk, or small extents, keep it below the limit. */
+static uint64_t achieved_rate(const struct node *n)
+{
+    const struct scrub *s = &n->scrub;
+    if (s->timed_ns < TIMED_MIN_NS) return n->cfg.scrub.rate;
+    return max_u64(min_u64(s->timed_bytes / (s->timed_ns / NS_PER_S), n->cfg.scrub.rate), 1);
+}
+
+static void warn_if_too_slow(struct node *n)
+{
+    uint64_t seconds = pass_bytes(n) / achieved_rate(n);
+    if (n->scrub.warned || seconds <= n->cfg.scrub.interval_s) return;
+    n->scrub.warned = true;
+    trace_warn(n->trace,
+               "scrub: a pass takes about %" PRIu64 " s at %" PRIu64 " bytes per second, but the interval is %" PRIu64
+               " s; raise --scrub-rate if the disk allows it, or --scrub-interval",
+               seconds, achieved_rate(n), n->cfg.scrub.interval_s);
 }
 
 static void step_in(struct node *n, uint64_t ns) { clock_arm(n->clock, &n->scrub.timer, clock_now(n->clock) + ns); }
@@ -52,6 +80,8 @@ static void begin_pass(struct node *n)
     s->record->at = s->next = (struct log_position){0};
     s->record->current.bytes = s->record->current.unrepaired = 0;
     trace_info(n->trace, "scrub: started");
+    s->warned = false;
+    warn_if_too_slow(n);
 }
 
 static void end_pass(struct node *n)
@@ -87,44 +117,11 @@ static void await_schedule(struct node *n)
 
 /* ---- replacing the checkpoint ---- */
 
-/* A checkpoint is named by its index, so an idle cluster needs a new entry before a node can write another. */
-static void advance_log(struct node *n, uint64_t index)
-{
-    if (log_last(n->log) <= index) node__members_again(n);
-}
-
-void node__scrub_advance(struct node *n, struct slice payload)
-{
-    struct reader r = reader_of(payload);
-    uint64_t index = get_u64(&r);
-    if (reader_done(&r) && !n->dead) advance_log(n, index);
-}
-
-static void request_entry(struct node *n, uint64_t after)
-{
-    if (n->role == RAFT_LEADER) {
-        advance_log(n, after);
-        return;
-    }
-    struct peer *leader = n->leader ? node__peer(n, n->leader) : NULL;
-    if (!leader || !leader->up || leader->level < LEVEL_0_2) return;
-    uint8_t payload[sizeof after];
-    store_u64(payload, after);
-    struct slice v = slice_of(payload, sizeof payload);
-    conn_send(leader->out, RAFT_FRAME_ADVANCE, &v, 1);
-}
-
 static void pursue_renewal(struct node *n)
 {
     struct scrub_renewal *renewal = &n->scrub.renewal;
     if (n->ckpt_index > renewal->after) renewal->after = 0;
-    if (!renewal->after || n->ckpt) return;
-    if (n->applied <= renewal->after) {
-        request_entry(n, renewal->after);
-        return;
-    }
-    n->ckpt_wanted = true;
-    node__wake(n);
+    if (renewal->after) node__ckpt_request(n, renewal->after);
 }
 
 /* ---- the phases ---- */
@@ -140,8 +137,10 @@ void node__scrub_continue(struct node *n)
 {
     struct scrub *s = &n->scrub;
     uint64_t rate = s->rate ? s->rate : n->cfg.scrub.rate;
+    uint64_t next = s->step_at + max_u64(s->verify.disk_bytes, DISK_BLOCK) * NS_PER_S / rate;
     s->busy = false;
-    clock_arm(n->clock, &s->timer, s->step_at + max_u64(s->verify.disk_bytes, DISK_BLOCK) * NS_PER_S / rate);
+    if (!s->rate && s->phase == SCRUB_DATA) s->timed_ns += max_u64(next, clock_now(n->clock)) - s->step_at;
+    clock_arm(n->clock, &s->timer, next);
 }
 
 static uint64_t last_entry(const struct node *n) { return min_u64(n->scrub.record->end - 1, log_sure(n->log)); }
@@ -177,9 +176,18 @@ static void batch_checked(struct log_verify *v, bool intact)
 static void record_progress(struct node *n)
 {
     struct scrub *s = &n->scrub;
-    while (s->nbatch) s->record->current.bytes += s->batch[--s->nbatch].n;
+    uint64_t bytes = 0;
+    while (s->nbatch) bytes += s->batch[--s->nbatch].n;
+    s->record->current.bytes += bytes;
     s->record->at = s->next;
-    if (s->step_at >= s->saved_at + SAVE_NS) save(n);
+    if (!s->rate) s->timed_bytes += bytes;
+    if (s->timed_ns > TIMED_MAX_NS) {
+        s->timed_ns /= 2;
+        s->timed_bytes /= 2;
+    }
+    if (s->step_at < s->saved_at + SAVE_NS) return;
+    save(n);
+    warn_if_too_slow(n);
 }
 
 static void check_data(struct node *n)
@@ -296,9 +304,11 @@ void node__scrub_status(const struct node *n, struct node_status *out)
     struct node_scrub_status *status = &out->scrub;
     *status =
         (struct node_scrub_status){.record = *s->record, .due = due(n), .running = s->requested || s->record->end};
+    uint64_t estimate = pass_bytes(n);
+    status->pass_seconds = estimate / achieved_rate(n);
+    if (status->due) status->interval_s = n->cfg.scrub.interval_s;
     if (!s->record->end) return;
     status->waiting = must_wait(n);
-    uint64_t estimate = max_u64(out->log.live_bytes, out->log.log_bytes) + out->log.checkpoint_bytes;
     status->percent = (uint32_t)min_u64(s->record->current.bytes * 100 / (estimate + 1), 99);
 }
 

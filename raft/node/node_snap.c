@@ -18,7 +18,6 @@
 #define KEEP_INTERVALS 4u  /* the log that is kept for a follower, in checkpoint intervals */
 #define KEEP_SNAPSHOTS 64u /* and in sizes of the snapshot */
 #define CKPT_PAUSE_NS (2 * NS_PER_MS)
-#define CKPT_FULL_NS (30 * NS_PER_S)
 #define CKPT_RETRY_NS (10 * NS_PER_S) /* after one that could not be written */
 #define IN_PAUSE_NS   (5 * NS_PER_S)  /* after a snapshot that could not be stored; twice as long each time that there is no */
 #define IN_PAUSE_NS_MAX (60 * NS_PER_S) /* space, up to this */
@@ -164,44 +163,23 @@ static void send_newest(struct node *n)
     }
 }
 
-/* Disk that entries have taken since the newest checkpoint. */
-static uint64_t logged_since(const struct node *n)
-{
-    return max_u64(n->since_ckpt, log_logged(n->log) - n->ckpt_logged);
-}
-
-/* Is there enough log for a new one? */
-static bool ckpt_due(struct node *n, uint64_t now)
-{
-    uint64_t since = logged_since(n);
-    if (n->ckpt_wanted) return true;
-    if (log_tight(n->log)) {
-        /* It is what lets go of the log and its dead payload, and needs space itself, which is kept for it until the log
-         * takes that, too. Time alone is no reason to send followers another one half-way. */
-        uint64_t at = n->ckpt_begun_at + CKPT_FULL_NS;
-        if (since >= n->cfg.log.segment_bytes || (now >= at && !sends_blocks(n))) return true;
-        if (now < at) node__slow_at(n, at);
-    }
-    if (n->cfg.checkpoint_eager) return n->since_ckpt >= n->cfg.checkpoint_bytes;
-    return since >= max_u64(n->cfg.checkpoint_bytes, n->ckpt_size);
-}
-
 void node__ckpt_maybe(struct node *n)
 {
     /* Entries were quicker than the snapshot that was coming in, and its sender may never finish it. */
     if (n->in.active && n->in.index <= n->applied) node__snap_in_abort(n);
     if (n->ckpt || n->in.active || n->applied == n->ckpt_index) return;
     uint64_t now = clock_now(n->clock);
-    if (!ckpt_due(n, now) || (n->ckpt_retry_at && now < n->ckpt_retry_at)) return;
+    if (!node__ckpt_due(n, now, sends_blocks(n)) || (n->ckpt_retry_at && now < n->ckpt_retry_at)) return;
     if (log_disk_full(n->log)) send_newest(n);
     n->ckpt = log_ckpt_begin(n->log, n->applied, n->applied_term, false);
     if (!n->ckpt) return;
     n->ckpt_wanted = false;
     n->ckpt_retry_at = 0;
     n->ckpt_begun_at = now;
-    n->ckpt_behind = logged_since(n);
+    n->ckpt_behind = node__logged_since_ckpt(n);
     n->since_ckpt = 0;
     n->ckpt_logged = log_logged(n->log);
+    n->ckpt_referenced = log_referenced(n->log);
     n->ckpt_size = 0;
     n->ckpt_snap = n->sm.snap_begin(n->sm.arg);
     buf_clear(&n->ckpt_first);

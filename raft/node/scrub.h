@@ -39,6 +39,9 @@ struct scrub {
     bool requested; /* the next step starts a new pass */
     uint64_t rate;  /* of the requested pass; 0: as configured */
     uint64_t step_at, saved_at;
+    uint64_t timed_ns,
+        timed_bytes;    /* recent work at the configured rate, from which the length of a pass is estimated */
+    bool warned;        /* the log has said that this pass is too slow */
     uint64_t recovered; /* the last log index when the node started */
     struct log_verify verify;
     struct log_range batch[LOG_VERIFY_RANGES];
@@ -51,8 +54,6 @@ struct scrub {
 void node__scrub_init(struct node *n);
 void node__scrub_free(struct node *n);
 void node__scrub_status(const struct node *n, struct node_status *out);
-/* Handles RAFT_FRAME_ADVANCE. */
-void node__scrub_advance(struct node *n, struct slice payload);
 /* Checks the top suspect, and repairs or splits it. It ends with a call of node__scrub_continue(). */
 void node__scrub_repair(struct node *n);
 void node__scrub_continue(struct node *n);

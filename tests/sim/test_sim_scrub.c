@@ -264,6 +264,34 @@ static void test_rate_limit_and_resumption(void **state)
     assert_in_range(status(s).record.last.bytes, 24 * sizeof value, 25 * sizeof value);
 }
 
+static void test_a_pass_that_exceeds_the_interval_is_reported(void **state)
+{
+    struct sim_options options = cold_options();
+    options.node.scrub = (struct node_scrub_config){.interval_s = 100, .rate = VALUE_BYTES / 10};
+    *state = start(&options);
+    struct sim_server *s = after_leader(*state, 1);
+    assert_int_equal(status(s).interval_s, 100);
+    assert_in_range(status(s).pass_seconds, 30, 35);
+    for (char key[] = "d"; key[0] <= 'l'; key[0]++) scene_put(*state, key, value, sizeof value);
+    sim_sleep(*state, 100);
+    assert_in_range(status(s).pass_seconds, 120, 125);
+    assert_false(s->node->scrub.warned);
+    sim_sleep(*state, 100000);
+    assert_true(s->node->scrub.warned);
+}
+
+static void test_the_estimate_follows_a_slow_disk(void **state)
+{
+    struct sim_server *s = after_leader(*state, 1);
+    assert_int_equal(status(s).pass_seconds, 0);
+    sim_disk_slow(s->disk, 20000);
+    for (unsigned pass = 0; pass < 10; pass++) {
+        node_scrub(s->node, 0);
+        assert_true(sim_wait(*state, is_idle, s, 10 * WAIT_MS));
+    }
+    assert_in_range(status(s).pass_seconds, 5, 2 * status(s).record.last_seconds);
+}
+
 /* The node has freed the data, but after the restart it cannot apply the deletion again until it finds a leader. */
 static void test_deleted_data_is_no_damage_after_a_restart(void **state)
 {
@@ -310,6 +338,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_wrong_clock_does_not_postpone_the_schedule, setup, teardown),
         cmocka_unit_test_teardown(test_rate_limit_and_resumption, teardown),
         cmocka_unit_test_setup_teardown(test_deleted_data_is_no_damage_after_a_restart, setup, teardown),
+        cmocka_unit_test_teardown(test_a_pass_that_exceeds_the_interval_is_reported, teardown),
+        cmocka_unit_test_setup_teardown(test_the_estimate_follows_a_slow_disk, setup, teardown),
         cmocka_unit_test(test_continuous_scrubbing_under_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -304,6 +304,7 @@ void node_payloads(struct node *n, struct log_read *reads, size_t count)
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
 bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_full; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
+bool node_reclaiming(struct node *n, uint64_t promised) { return false; }
 bool node_hand_over(struct node *n) { return false; }
 void node_check_space(struct node *n) {}
 uint64_t node_room_step(const struct node *n) { return 1000; }

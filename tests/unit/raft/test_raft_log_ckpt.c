@@ -260,7 +260,8 @@ static void test_compaction_waits(void **state)
                   (unsigned long long)st[1].moved_bytes, (unsigned long long)st[1].disk_bytes,
                   (unsigned long long)full.disk_bytes);
     assert_true(st[0].compactions > 0 && st[1].moved_bytes < st[0].moved_bytes);
-    assert_true(st[1].disk_bytes > st[0].disk_bytes && st[1].disk_bytes <= st[0].disk_bytes + 2 * slack);
+    uint64_t waste = st[0].disk_bytes - st[0].live_bytes;       /* the two runs do not have the same entries */
+    assert_in_range(st[1].disk_bytes - st[1].live_bytes, waste + 1, waste + 2 * slack);
     assert_true(full.compactions > st[1].compactions && full.disk_bytes < st[1].disk_bytes);
 }
 

@@ -19,6 +19,7 @@ static struct log *bare(void)
 {
     struct log *log = xcalloc(1, sizeof *log);
     log->trace = &rig_tracer;
+    raft__table_init(log);
     for (uint64_t i = 0; i < SEGS; i++) raft__seg_add(log, PAGE_PAYLOAD, i + 1, 100);
     return log;
 }
@@ -29,10 +30,9 @@ static void bare_free(struct log *log)
     for (uint32_t i = 0; i < log->nseg; i++) {
         assert_int_equal(log->seg[i]->npieces, 0);
         assert_int_equal(log->seg[i]->live, 0);
-        free(log->seg[i]);
     }
     assert_int_equal(log->live_total, 0);
-    free(log->seg);
+    raft__table_free(log);
     free(log);
 }
 

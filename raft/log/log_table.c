@@ -1,0 +1,185 @@
+/* log_table.c - the table of segments in memory.
+ *
+ * Ten terabytes are 600,000 segments, so no recurring step may visit them all. Two subsets make that unnecessary:
+ *
+ * - `changed` holds the segments whose contents, pins or readers have changed. Background steps review only these, and
+ *   free them or rank them for compaction.
+ * - `recent` holds, by ascending number, the LOG segments that recovery would scan or that still have whole entries.
+ *   Truncation and checkpoints concern only these. A segment is reviewed when it leaves the list. */
+#include "raft/log/log_priv.h"
+
+/* Indexes this close share a run, which bounds the entries that compaction visits for each one that it moves. */
+#define RUN_GAP 64u
+
+void raft__table_init(struct log *log) { list_init(&log->table.recent); }
+
+static void seg_free(struct seg *s)
+{
+    free(s->runs);
+    free(s);
+}
+
+void raft__table_free(struct log *log)
+{
+    heap_free(&log->gc.candidates);
+    for (uint32_t i = 0; i < log->nseg; i++)
+        if (log->seg[i]) seg_free(log->seg[i]);
+    free(log->seg);
+    free(log->table.vacant);
+}
+
+static uint32_t take_slot(struct log *log)
+{
+    struct seg_table *t = &log->table;
+    if (t->nvacant) return t->vacant[--t->nvacant];
+    if (log->nseg == log->seg_cap) {
+        log->seg_cap = log->seg_cap ? log->seg_cap * 2 : 16;
+        log->seg = xrealloc(log->seg, log->seg_cap * sizeof(struct seg *));
+        t->vacant = xrealloc(t->vacant, log->seg_cap * sizeof *t->vacant);
+    }
+    return log->nseg++;
+}
+
+struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uint32_t pages)
+{
+    struct list *recent = &log->table.recent;
+    struct seg *s = xcalloc(1, sizeof *s);
+    *s = (struct seg){.no = no, .kind = kind, .slot = take_slot(log), .pages = pages, .lo = 1, .hi = 0};
+    log->seg[s->slot] = s;
+    list_init(&s->link);
+    if (kind == PAGE_LOG) {
+        check(list_empty(recent) || raft__seg_of(recent->prev)->no < no);
+        list_push_back(recent, &s->link);
+    } else {
+        log->table.npayload++;
+    }
+    raft__seg_touch(log, s);
+    return s;
+}
+
+void raft__seg_remove(struct log *log, struct seg *s)
+{
+    check(!s->changed && !heap_contains(&s->rank));
+    list_remove(&s->link);
+    log->table.npayload -= s->kind == PAGE_PAYLOAD;
+    log->table.vacant[log->table.nvacant++] = s->slot;
+    log->seg[s->slot] = NULL;
+    seg_free(s);
+}
+
+struct seg *raft__seg_recent(const struct log *log, uint64_t no)
+{
+    const struct list *recent = &log->table.recent;
+    for (struct list *l = recent->prev; l != recent; l = l->prev)
+        if (raft__seg_of(l)->no == no) return raft__seg_of(l);
+    return NULL;
+}
+
+void raft__seg_seal(struct log *log, uint32_t slot)
+{
+    if (slot == SEG_NONE) return;
+    raft__seg_at(log, slot)->sealed = true;
+    raft__seg_touch(log, raft__seg_at(log, slot));
+}
+
+void raft__seg_unpin(struct log *log, uint32_t slot)
+{
+    struct seg *s = raft__seg_at(log, slot);
+    check(s->pins > 0);
+    if (--s->pins == 0) raft__seg_touch(log, s);
+}
+
+/* ---- reviewing ---- */
+
+static void retire_old(struct log *log)
+{
+    const struct image *im = raft__image_newest(log);
+    list_for_each_safe(l, next, &log->table.recent)
+    {
+        struct seg *s = raft__seg_of(l);
+        if (!im || s->no >= im->scan_seg) return;
+        bool retires = s->sealed && s->hi < log->first;
+        if (retires) list_remove(l);
+        if (retires || s->npieces == 0) raft__seg_touch(log, s);
+    }
+}
+
+/* Recovery's orphans wait until `meta` has recorded what it found. */
+static void release_orphans(struct log *log)
+{
+    if (!log->table.orphans_wait || !log->meta.exists || log->meta.rewrites > 0) return;
+    log->table.orphans_wait = false;
+    list_for_each(l, &log->table.recent) raft__seg_touch(log, raft__seg_of(l));
+}
+
+bool raft__table_review(struct log *log)
+{
+    struct seg_table *t = &log->table;
+    if (!log->gc.ready || log->failed) return false;
+    retire_old(log);
+    release_orphans(log);
+    for (uint32_t n = 0; n < STEP_ITEMS && t->changed; n++) {
+        struct seg *s = t->changed;
+        t->changed = s->next_changed;
+        s->changed = false;
+        t->orphans_wait |= s->orphan && (!log->meta.exists || log->meta.rewrites > 0);
+        log->gc.visits++;
+        raft__victim_rank(log, s);
+        raft__seg_maybe_free(log, s);
+    }
+    return t->changed != NULL;
+}
+
+/* ---- the indexes in a segment ---- */
+
+static bool extend_run(struct index_run *run, struct index_run other)
+{
+    if (other.lo > run->hi + RUN_GAP || other.hi + RUN_GAP < run->lo) return false;
+    run->lo = min_u64(run->lo, other.lo);
+    run->hi = max_u64(run->hi, other.hi);
+    return true;
+}
+
+void raft__seg_note(struct seg *s, uint64_t index)
+{
+    struct index_run run = {index, index};
+    if (s->lo > s->hi) s->lo = s->hi = index;
+    s->lo = min_u64(s->lo, index);
+    s->hi = max_u64(s->hi, index);
+    if (s->kind != PAGE_PAYLOAD || (s->nruns && extend_run(&s->runs[s->nruns - 1], run))) return;
+    if ((s->nruns & (s->nruns - 1)) == 0) s->runs = xrealloc(s->runs, max_u64(2 * (uint64_t)s->nruns, 1) * sizeof run);
+    s->runs[s->nruns++] = run;
+}
+
+static int compare_runs(const void *a, const void *b)
+{
+    const struct index_run *x = a, *y = b;
+    return x->lo < y->lo ? -1 : x->lo > y->lo;
+}
+
+void raft__seg_sort_runs(struct seg *s)
+{
+    uint32_t last = 0;
+    check(s->sealed);
+    if (s->nruns == 0) return;
+    qsort(s->runs, s->nruns, sizeof *s->runs, compare_runs);
+    for (uint32_t i = 1; i < s->nruns; i++)
+        if (!extend_run(&s->runs[last], s->runs[i])) s->runs[++last] = s->runs[i];
+    s->nruns = last + 1;
+}
+
+uint64_t raft__seg_next_index(const struct seg *s, uint64_t index)
+{
+    uint32_t lo = 0, hi = s->nruns;
+    if (index > s->hi) return UINT64_MAX;
+    if (s->kind == PAGE_LOG) return max_u64(index, s->lo);
+    while (lo < hi) {
+        uint32_t mid = (lo + hi) / 2;
+        if (s->runs[mid].hi < index)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    check(lo < s->nruns);
+    return max_u64(index, s->runs[lo].lo);
+}

@@ -1,0 +1,117 @@
+/* log_victim.c - chooses the segment that compaction empties next.
+ *
+ * Candidates are kept in a heap, the sparsest first. Freeing a byte of a segment that is 90 % live costs nine bytes of
+ * copying, so fuller segments are taken only as the disk fills:
+ *
+ *   SPARSE  below compact_live_percent  once their dead bytes exceed compact_slack_bytes
+ *   DENSE   below 75 %                  while less than a third of the disk is free, and they hide much of the free
+ * space PACKED  below 90 %                  while the disk is nearly full */
+#include "raft/log/log_priv.h"
+
+enum {
+    DENSE_PERCENT = 75,
+    PACKED_PERCENT = 90,
+    DENSE_FREE_DIVISOR = 3,    /* of the disk */
+    DENSE_HIDDEN_DIVISOR = 8,  /* of the free space */
+    PACKED_FREE_DIVISOR = 100, /* of the disk */
+};
+
+/* Returns VICTIM_TIERS unless the copies take fewer pages than the segment has used, including the padding of two
+ * batches. Each compaction therefore leaves less on disk, and they come to an end. */
+static enum victim_tier tier_of(const struct log *log, const struct seg *s, uint64_t bytes)
+{
+    uint64_t percent = (uint64_t)(s->pages - 1) * PAGE_DATA / 100;
+    if (raft__stream_pages(bytes) + 3u >= s->used) return VICTIM_TIERS;
+    if (bytes < percent * log->cfg.compact_live_percent) return VICTIM_SPARSE;
+    if (bytes < percent * DENSE_PERCENT) return VICTIM_DENSE;
+    return bytes < percent * PACKED_PERCENT ? VICTIM_PACKED : VICTIM_TIERS;
+}
+
+bool raft__victim_worth(const struct log *log, const struct seg *s, uint64_t bytes)
+{
+    return tier_of(log, s, bytes) != VICTIM_TIERS;
+}
+
+/* Estimates the space that the live bytes would take elsewhere. Each piece gets a record header, and dead pieces are
+ * assumed to be as long as live ones. */
+static uint64_t cost_of(const struct seg *s)
+{
+    uint64_t heads = s->npieces * RECORD_HEAD, all = (uint64_t)s->used * PAGE_DATA;
+    return s->live + (all > heads ? min_u64(heads, heads * s->live / (all - heads)) : heads);
+}
+
+/* A corrupt range leaves the segment when it is repaired or deleted. */
+static bool is_corrupt(const struct log *log, const struct seg *s)
+{
+    const struct piece *p = s->rot_index ? raft__place_find(&log->places, s->rot_index, s->rot_off) : NULL;
+    return p && p->seg == s->slot;
+}
+
+static bool is_candidate(const struct log *log, const struct seg *s)
+{
+    if (!s->sealed || s->pins || s->npieces == 0 || !list_empty(&s->link)) return false;
+    if (s->keep && s->live >= s->keep_live - s->keep_live / 8) return false;
+    return raft__victim_worth(log, s, cost_of(s)) && !is_corrupt(log, s);
+}
+
+void raft__victim_rank(struct log *log, struct seg *s)
+{
+    struct gc *g = &log->gc;
+    uint64_t size = (uint64_t)s->pages * PAGE_BYTES, cost = cost_of(s);
+    if (heap_contains(&s->rank)) {
+        g->dead[s->tier] -= s->dead;
+        heap_remove(&g->candidates, &s->rank);
+    }
+    if (!is_candidate(log, s)) return;
+    s->tier = (uint8_t)tier_of(log, s, cost);
+    s->dead = (uint32_t)(size - s->live);
+    g->dead[s->tier] += s->dead;
+    heap_insert(&g->candidates, &s->rank, (uint64_t)s->tier << 32 | (cost << 16) / size);
+}
+
+static bool is_due(const struct log *log, enum victim_tier tier)
+{
+    const struct gc *g = &log->gc;
+    if (log_tight(log)) return true;
+    if (tier == VICTIM_SPARSE && g->dead[VICTIM_SPARSE] > log->cfg.compact_slack_bytes) return true;
+    if (log->room == UINT64_MAX) return false; /* The disk does not report its space. */
+    uint64_t unused = 2 * log->room, hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
+    if (unused < log->disk_bytes / PACKED_FREE_DIVISOR) return true;
+    return tier != VICTIM_PACKED && unused < log->disk_bytes / DENSE_FREE_DIVISOR &&
+           hidden > unused / DENSE_HIDDEN_DIVISOR;
+}
+
+struct seg *raft__victim_next(const struct log *log)
+{
+    struct heap_node *best = heap_min(&log->gc.candidates);
+    struct seg *s = best ? container_of(best, struct seg, rank) : NULL;
+    return s && is_due(log, s->tier) && is_candidate(log, s) ? s : NULL;
+}
+
+void log_look_again(struct log *log)
+{
+    for (uint32_t i = 0; i < log->nseg; i++) {
+        struct seg *s = log->seg[i];
+        if (!s || !s->rot_index) continue;
+        s->rot_index = 0;
+        raft__seg_touch(log, s);
+    }
+    raft__gc_wake(log);
+}
+
+const char *raft__victim_invariant(const struct log *log)
+{
+    uint64_t dead[VICTIM_TIERS] = {0};
+    for (uint32_t i = 0; i < log->nseg; i++) {
+        const struct seg *s = log->seg[i];
+        if (!s) continue;
+        bool ranked = heap_contains(&s->rank);
+        if (ranked) dead[s->tier] += s->dead;
+        if (s->changed || s->slot == log->gc.victim) continue;
+        if (ranked != is_candidate(log, s) || (ranked && s->dead != (uint64_t)s->pages * PAGE_BYTES - s->live))
+            return "a segment has changed without being marked for review";
+        if (s->sealed && !s->npieces && !s->pins && !s->readers && list_empty(&s->link) && !log->failed)
+            return "an empty segment was not freed";
+    }
+    return memcmp(dead, log->gc.dead, sizeof dead) == 0 ? NULL : "the sums of dead bytes are wrong";
+}
