@@ -1,4 +1,5 @@
 daemon_sources = files(
+  'identify.c',
   'log.c',
   'process.c',
   'succession.c',

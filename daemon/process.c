@@ -248,8 +248,8 @@ static void start_serving(struct process *p)
         buf_free(&why);
         return;
     }
-    p->succession->ledger->position.level = kv_client_level(p->client);
-    kv_client_publish_session(p->client, &p->succession->ledger->session);
+    if (!p->succession->word) p->succession->ledger->position.level = kv_client_level(p->client);
+    kv_client_publish(p->client, &p->succession->ledger->client);
     mount_start(p->mount, p->client);
     p->upgrade = (struct mount_upgrade){.clock = io_clock(p->loop),
                                         .mount = p->mount,
@@ -341,27 +341,27 @@ static uint8_t mode_flags(const struct mount_options *o)
 /* The predecessor has blocked all signals, so that none is lost or fatal before its handler exists. */
 static void take_over(struct process *p)
 {
-    const struct mount_ledger *ledger = p->succession->ledger;
     sigset_t none;
-    kv_client_report_restarts(p->client, ledger->restarts);
-    if (ledger->saved_size)
-        kv_client_continue(p->client, &ledger->position);
-    else
-        kv_client_succeed(p->client, ledger->session, (enum format_level)ledger->position.level);
     start_serving(p);
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);
 }
 
+void mount_session_name(const char *point, char name[MOUNT_SESSION_NAME_BYTES])
+{
+    char host[128] = "?";
+    gethostname(host, sizeof host - 1);
+    snprintf(name, MOUNT_SESSION_NAME_BYTES, "%s:%s", host, point);
+}
+
 static void serve(struct process *p)
 {
-    char name[512], host[128] = "?";
+    char name[MOUNT_SESSION_NAME_BYTES];
     const char *addrs[RAFT_PEERS_MAX];
     reuse_data_buffers();
     p->loop = io_loop_new();
     io_loop_trace(p->loop, &p->log.trace);
-    gethostname(host, sizeof host - 1);
-    snprintf(name, sizeof name, "%s:%s", host, p->args->config.mount.mountpoint);
+    mount_session_name(p->args->config.mount.mountpoint, name);
     for (unsigned i = 0; i < p->cluster->n; i++) addrs[i] = p->cluster->members[i].addr;
     struct kv_client_config config = {.addrs = addrs,
                                       .naddrs = p->cluster->n,

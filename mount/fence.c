@@ -21,15 +21,21 @@ static struct former_holder *holder_of(struct list *link) { return container_of(
 void mount__fence_restore_holder(struct mount *m, uint64_t slot)
 {
     /* The handle may have been closed while its unlock was still in flight. */
-    if (!mount__slot_find(&m->ledger, mount__slot(&m->ledger, slot)->target)) return mount__slot_free(&m->ledger, slot);
+    const struct slot *file = mount__slot_find(&m->ledger, mount__slot(&m->ledger, slot)->target);
+    if (!file || file->kind != SLOT_FILE) return mount__slot_free(&m->ledger, slot);
     struct former_holder *holder = xmalloc(sizeof *holder);
     holder->slot = slot;
     list_push_back(&m->locks.former_holders, &holder->link);
 }
 
+/* The handles are fenced while the locks are still in the ledger, so a crash cannot hide their loss. */
 void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle)
 {
     struct mount *m = mount;
+    if (!m->locks.fencing) {
+        list_for_each(l, &m->handles) mount__slot(&m->ledger, container_of(l, struct handle, link)->id)->fenced = true;
+    }
+    m->locks.fencing = true;
     const struct slot slot = {.kind = SLOT_FORMER_HOLDER, .target = handle, .pid = pid};
     mount__fence_restore_holder(m, mount__slot_new(&m->ledger, slot, NULL));
 }
@@ -60,8 +66,9 @@ static bool warn_caller(fuse_req_t req, bool again)
     list_for_each(l, &m->locks.former_holders)
     {
         struct slot *holder = mount__slot(&m->ledger, holder_of(l)->slot);
-        if ((again || !holder->warned) && is_thread_of(fuse_req_ctx(req)->pid, holder->pid))
-            refused = holder->warned = true;
+        if ((holder->warned && !again) || !is_thread_of(fuse_req_ctx(req)->pid, holder->pid)) continue;
+        holder->warned = true;
+        refused = true;
     }
     return refused;
 }
@@ -138,15 +145,18 @@ static struct request *next_pending_change(const struct mount *m)
     return NULL;
 }
 
-void mount__fence_session_lost(struct mount *m)
+void mount__fence_lose_locks(struct mount *m, const char *cause)
 {
-    if (!m->locks.client) return;
     if (kv_locks_session_lost(m->locks.client)) {
-        trace_error(m->trace, "mount: this mount was unreachable and has lost its file locks; "
-                              "files that are open now fail with EIO until they are reopened");
-        list_for_each(l, &m->handles) mount__slot(&m->ledger, container_of(l, struct handle, link)->id)->fenced = true;
+        trace_error(m->trace, "mount: %s; files that are open now fail with EIO until they are reopened", cause);
+        m->locks.fencing = false;
         list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;
         for (struct request *r; (r = next_pending_change(m));) mount__cancel(r);
     }
     mount__fence_resume_reads(m);
+}
+
+void mount__fence_session_lost(struct mount *m)
+{
+    if (m->locks.client) mount__fence_lose_locks(m, "this mount was unreachable and has lost its file locks");
 }

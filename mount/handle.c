@@ -26,7 +26,7 @@ static struct handle *add(struct mount *m, struct node *node)
 struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse_file_info *fi)
 {
     struct handle *h = add(m, node);
-    struct slot slot = {.kind = SLOT_FILE, .target = node->ino, .synchronous = fi->flags & O_DSYNC};
+    struct slot slot = {.kind = SLOT_FILE, .target = node->ino, .synchronous = (fi->flags & O_DSYNC) != 0};
     if (fi->flags & O_TRUNC) slot.change = cache_last_change(m->cache);
     fi->fh = h->id = mount__slot_new(&m->ledger, slot, h);
     fi->direct_io = bypasses_page_cache(m, fi->flags);

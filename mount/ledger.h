@@ -9,24 +9,45 @@
 
 #define LEDGER_HEADER_BYTES 65536u /* a multiple of every page size */
 
-/* A SLOT_CLOSED is a file with an uncommitted change that no open handle records. A SLOT_MARK is a cache_mark. */
-enum slot_kind { SLOT_FREE, SLOT_FILE, SLOT_DIRECTORY, SLOT_HOLDER, SLOT_FORMER_HOLDER, SLOT_CLOSED, SLOT_MARK };
+enum slot_kind {
+    SLOT_FREE,
+    SLOT_FILE,
+    SLOT_DIRECTORY,
+    SLOT_HOLDER, /* an owner of unknown locks; only before version 3 */
+    SLOT_FORMER_HOLDER,
+    SLOT_CLOSED,  /* a file with an uncommitted change of its contents that no open handle records */
+    SLOT_MARK,    /* a cache_mark */
+    SLOT_CHANGED, /* an inode with an uncommitted change of its names, entries or attributes */
+    SLOT_LOCK_OWNER,
+    SLOT_LOCK_RANGE,
+};
 
 struct slot {
-    uint64_t target; /* the node id of a file or directory; the handle of a lock holder; the inode of a mark */
+    union {
+        uint64_t target; /* the node id of a file or directory; the handle of a lock holder; the inode of a mark */
+        uint64_t first_byte;
+    };
     union {
         uint64_t change; /* of a file: the write-back number of the last change through this handle */
         uint64_t detail; /* of a mark */
+        uint64_t lock_owner, last_byte;
     };
     uint32_t generation;
-    uint32_t pid; /* of a holder */
+    union {
+        uint32_t pid;         /* of a holder */
+        uint32_t owner_index; /* of a range: its SLOT_LOCK_OWNER */
+    };
     uint8_t kind;
-    bool synchronous;  /* O_SYNC or O_DSYNC; a COPY_FILE_RANGE request carries no open flags */
-    bool fenced;       /* the file was open when the mount lost its locks or its changes */
-    bool lost_changes; /* close(2) reports that */
-    bool warned;       /* a call of the former holder has failed with EIO */
-    uint8_t mark;      /* enum cache_mark_kind */
-    uint8_t unused[2];
+    uint8_t synchronous;  /* O_SYNC or O_DSYNC; a COPY_FILE_RANGE request carries no open flags */
+    uint8_t fenced;       /* the file was open when the mount lost its locks or its changes */
+    uint8_t lost_changes; /* close(2) reports that */
+    uint8_t warned;       /* a call of the former holder has failed with EIO */
+    union {
+        uint8_t mark; /* enum cache_mark_kind */
+        uint8_t lock_kind, lock_type;
+    };
+    uint8_t loss_unreported; /* the next fsync through this handle must fail */
+    uint8_t unused;
 };
 
 struct ledger {
@@ -37,7 +58,7 @@ struct ledger {
     void **objects; /* of this process, by index */
     uint32_t count;
     struct buf free;   /* u32 indexes */
-    struct buf closed; /* u64 ids of the SLOT_CLOSED */
+    struct buf closed; /* u64 ids of the SLOT_CLOSED and SLOT_CHANGED */
 };
 
 struct request;
@@ -50,8 +71,8 @@ void mount__ledger_close(struct ledger *l);
 /* Returns the id. Pointers to slots become invalid. */
 uint64_t mount__slot_new(struct ledger *l, struct slot value, void *object);
 void mount__slot_free(struct ledger *l, uint64_t id);
-/* Keeps a change of a file on record until mount__ledger_committed() covers it. */
-void mount__ledger_changed(struct ledger *l, uint64_t target, uint64_t change);
+/* Keeps a SLOT_CLOSED or SLOT_CHANGED until mount__ledger_committed() covers the change. */
+void mount__ledger_changed(struct ledger *l, enum slot_kind kind, uint64_t target, uint64_t change);
 /* Frees the slot of a file, but keeps its last change on record. */
 void mount__slot_close(struct ledger *l, uint64_t id);
 void mount__ledger_committed(struct ledger *l, uint64_t change);
@@ -63,6 +84,11 @@ off_t mount__ledger_end(const struct ledger *l);
 static inline uint64_t mount__slot_id(const struct ledger *l, uint32_t index)
 {
     return (uint64_t)l->slots[index].generation << 32 | index;
+}
+
+static inline void mount__request_dispatched(const struct ledger *l)
+{
+    memset(l->head->request, 0, sizeof l->head->request);
 }
 
 static inline struct slot *mount__slot(const struct ledger *l, uint64_t id)
@@ -85,6 +111,16 @@ void mount__take_over(struct mount *m);
 bool mount__let_unmount(fuse_req_t req, uint64_t ino);
 /* Passes a request that an earlier process has read to libfuse. */
 void mount__replay(struct mount *m, struct slice request);
+
+/* ---- restart/held.c ---- */
+
+/* The callbacks `track` and `untrack` of the lock client. */
+uint64_t mount__held_track(void *mount, const struct kv_held_lock *held);
+void mount__held_untrack(void *mount, uint64_t id);
+/* After a crash: gives the lock client the locks of the open files, except the range locks of one owner and inode. */
+void mount__held_restore(struct mount *m, const struct kv_held_lock *flushed);
+/* After an upgrade: replaces the predecessor's slots with those of the loaded lock client. */
+void mount__held_renew(struct mount *m);
 
 /* ---- restart/saved.c. Loading sets in->bad if the input is malformed. ---- */
 

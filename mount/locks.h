@@ -20,6 +20,8 @@ void mount__reply_lock(struct request *r, const struct flock *range);
 /* fence.c */
 /* Fences the mount if the lost session held locks. */
 void mount__fence_session_lost(struct mount *m);
+/* Drops all locks, and fences the mount if any was held. `cause` begins the message about that. */
+void mount__fence_lose_locks(struct mount *m, const char *cause);
 /* Replies EIO and returns true if the handle is fenced. `fi` is NULL or belongs to a regular file. */
 bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi);
 /* Called before a request's operation is sent and when its reply arrives. They return true if they have taken the

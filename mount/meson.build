@@ -34,6 +34,7 @@ mount_sources = files(
   'removed.c',
   'reply.c',
   'request.c',
+  'restart/held.c',
   'restart/ledger.c',
   'restart/saved.c',
   'restart/successor.c',

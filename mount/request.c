@@ -19,7 +19,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) {
         r->must_complete = true;
-        mount__note_change(r);
+        mount__note_change(r, reply);
     }
     r->finish(r, reply);
 }

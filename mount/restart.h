@@ -9,7 +9,8 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION 2u /* of all three parts */
+#define MOUNT_LEDGER_VERSION 3u /* of all three parts */
+#define MOUNT_LEDGER_PUBLISHED 3u /* the first version with the member `client` */
 #define MOUNT_RESTARTS_MAX   10u
 #define MOUNT_LEDGER_MEMBERS 9u
 
@@ -25,7 +26,7 @@ struct mount_ledger {
     uint32_t loss_unreported; /* the next fsync must fail because of a crash */
     uint64_t device;
     uint64_t root;               /* the inode of a mounted sub-directory, once it is known */
-    uint64_t session;            /* the latest one */
+    uint64_t session;            /* the latest one, before version 3 */
     uint64_t changed, committed; /* write-back has uncommitted changes while the first number is higher */
     uint64_t saved_size;         /* 0 unless the predecessor has saved its state */
     struct kv_position position; /* without saved state, only its level is valid */
@@ -33,6 +34,8 @@ struct mount_ledger {
     uint64_t init_size;
     uint8_t init[256];                       /* the kernel's INIT request */
     char members[MOUNT_LEDGER_MEMBERS][256]; /* addresses; the unused ones are empty */
+    struct kv_published client;
+    uint8_t request[64]; /* the start of the request that is being dispatched; the kernel writes it here */
 };
 
 /* Returns the descriptor of an empty ledger. */

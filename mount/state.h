@@ -62,6 +62,7 @@ struct mount {
         struct list reads;            /* parked while the locks are in doubt */
         struct list former_holders;
         bool shared_only;
+        bool fencing;                 /* the handles have been fenced for the loss that is being reported */
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;

@@ -12,7 +12,7 @@
 #include "cluster/identity.h"
 #include "cli/options.h"
 #include "cli/scope.h"
-#include "daemon/succession.h"
+#include "daemon/identify.h"
 
 static const char usage[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
@@ -207,8 +207,9 @@ static int take_over(struct mount_args *a, struct succession *succession)
     if (!code) code = find_role(a, &cluster);
     if (code) return code;
     if (strcmp(succession->word, SUCCESSION_CHECK) != 0) return run_process(a, &cluster, succession);
-    fputs(SUCCESSION_READY, stdout);
-    return EXIT_OK;
+    code = identify_cluster(succession->ledger, &cluster, a->config.mount.mountpoint);
+    if (!code) fputs(SUCCESSION_READY, stdout);
+    return code;
 }
 
 static int mount_cluster(struct mount_args a, struct succession *succession)

@@ -204,6 +204,7 @@ static bool number(struct kv_client *c, struct kv__ccall *q)
     if (!c->session || !has_numbers(c)) return false;
     q->seq = c->next_seq++;
     q->user->seq = q->seq;
+    kv__client_publish(c);
     return true;
 }
 
@@ -211,6 +212,7 @@ static uint64_t keep_ns(const struct kv_client *c) { return c->config.ttl_ms * N
 
 static bool must_ask_first(const struct kv_client *c, const struct kv__ccall *q)
 {
+    if (c->succeeding) return false;
     return c->session && !q->sent && q->code != KV_SESSION_KEEP && clock_now(c->clock) > c->alive + 2 * keep_ns(c);
 }
 
@@ -233,6 +235,7 @@ static void pump_lane(struct kv_client *c, struct kv__lane *lane)
 {
     while (!list_empty(&lane->queue) && conn_queued(c->conn) <= KV_CLIENT_SEND_HIGH) {
         struct kv__ccall *q = first_of(&lane->queue);
+        if (c->succeeding && q->user != &c->barrier) return;
         if (fail_unsupported(c, q)) continue;
         if (lane == &c->lane) {
             if (must_ask_first(c, q)) return keep_session(c);
@@ -262,7 +265,6 @@ void kv__client_open_session(struct kv_client *c)
 
 void kv__client_pump(struct kv_client *c)
 {
-    if (c->predecessor) return;
     if (!list_empty(&c->lane.queue) && !c->session && !c->opening) kv__client_open_session(c);
     if (c->state == LINK_READY) {
         kv__watch_send(c);
@@ -353,7 +355,7 @@ static void answer_all(struct kv_client *c, int err, bool sent)
     while (!c->dead && !list_empty(&c->dying)) finish_error(first_of(&c->dying), err);
 }
 
-static void session_lost(struct kv_client *c)
+void kv__client_session_lost(struct kv_client *c)
 {
     trace_warn(c->trace, "client: session %llx is lost", (unsigned long long)c->session);
     c->session = 0;
@@ -374,7 +376,7 @@ static void answered(struct kv_client *c, struct kv__ccall *q, const struct kv_r
     if (!lost && needs_session(q) && q->user->session == c->session) c->alive = max_u64(c->alive, q->sent_at);
     if (q->code == KV_SESSION_OPEN) c->alive = q->sent_at;
     if (!lost || !q->seq) kv__client_finish(q, reply);
-    if (lost) session_lost(c); /* it answers all that have numbers */
+    if (lost) kv__client_session_lost(c); /* it answers all that have numbers */
     if (!c->dead) kv__client_pump(c);
 }
 
@@ -415,8 +417,8 @@ static void opened(struct kv_call *call, const struct kv_reply *reply)
         return;
     }
     c->session = reply->off;
-    if (c->published_session) *c->published_session = c->session;
     c->next_seq = 1;
+    kv__client_publish(c);
     c->last_change = clock_now(c->clock);
     clock_arm(c->clock, &c->keep, c->last_change + keep_ns(c));
 }
@@ -565,7 +567,6 @@ void kv_client_free(struct kv_client *c)
 {
     if (!c || c->dead) return;
     c->dead = true;
-    kv_client_free(c->predecessor);
     kv__link_close(c);
     kv__nearby_close(c);
     struct timer *timers[] = {&c->turn, &c->keep, &c->close_timer};

@@ -115,8 +115,9 @@ struct kv_client {
     uint64_t session, next_seq;
     bool opening, keeping;
     int64_t leader_time;
-    uint64_t *published_session;            /* may be NULL */
-    struct kv_client *predecessor;          /* closes the session of a crashed client; nothing is sent until then */
+    struct kv_published *published;         /* may be NULL */
+    bool succeeding;                        /* a crashed client: only `barrier` is sent until it has been answered */
+    struct kv_call barrier;
     uint32_t restarts;                      /* of the mount process, for the cluster's status */
     struct kv_call open_call, keep_call, close_call;
     struct kv_call nobody;                  /* whose the changes are that were given up after they had been sent */
@@ -143,6 +144,9 @@ void kv__client_finish(struct kv__ccall *q, const struct kv_reply *reply);     /
 void kv__client_enter(struct kv_client *c);
 void kv__client_leave(struct kv_client *c);                 /* c may be gone afterwards */
 uint64_t kv__client_floor(const struct kv_client *c);
+void kv__client_session_lost(struct kv_client *c);
+/* client_handover.c */
+void kv__client_publish(struct kv_client *c);
 /* client_watch.c */
 void kv__watch_send(struct kv_client *c);                   /* those that are not with this server */
 void kv__watch_unsent(struct kv_client *c);

@@ -15,6 +15,8 @@
 
 #include <stdio.h>
 
+#include "kv/handover.h"
+
 #define WAIT_MIN_MS 20u
 #define WAIT_MAX_MS 50u
 #define WAIT_CAP_MS 500u
@@ -318,6 +320,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     }
     /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
     if (a.cluster) c->cluster = a.cluster;
+    if (c->published) c->published->cluster = c->cluster;
     clock_disarm(c->clock, &c->retry);
     c->state = LINK_READY;
     kv__reach_leader(c);

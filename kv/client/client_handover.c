@@ -1,15 +1,28 @@
-/* client_handover.c - ends or continues the session of an earlier client. See kv/handover.h. */
+/* client_handover.c - continues or ends the session of an earlier client. See kv/handover.h.
+ *
+ * The first change of a successor carries a floor above all numbers that its predecessor has used. Once that barrier is
+ * applied, the store refuses whatever the predecessor still had in flight. */
 #include "kv/client/client.h"
 #include "kv/handover.h"
 
-/* The last number of a crashed client is unknown. This one raises the session's floor above all of them. */
-#define FINAL_SEQ  (UINT64_C(1) << 62)
-#define FOREVER_NS (UINT64_C(3650) * 24 * 3600 * NS_PER_S)
+/* If the predecessor's last number is unknown, this one is above it. */
+#define FINAL_SEQ (UINT64_C(1) << 62)
 
-void kv_client_publish_session(struct kv_client *c, uint64_t *id)
+void kv_client_publish(struct kv_client *c, struct kv_published *published)
 {
-    c->published_session = id;
-    if (c->session) *id = c->session;
+    c->published = published;
+    if (!c->cluster) c->cluster = published->cluster;
+    published->cluster = c->cluster;
+    if (c->session) kv__client_publish(c);
+}
+
+/* The number is stored first. A crash in between leaves it with a session that has ended. */
+void kv__client_publish(struct kv_client *c)
+{
+    volatile struct kv_published *published = c->published;
+    if (!published) return;
+    published->next_seq = c->next_seq;
+    published->session = c->session;
 }
 
 bool kv_client_position(const struct kv_client *c, struct kv_position *out)
@@ -20,45 +33,60 @@ bool kv_client_position(const struct kv_client *c, struct kv_position *out)
 
 void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { c->restarts = restarts; }
 
-static void adopt(struct kv_client *c, uint64_t session, uint64_t next_seq)
+uint64_t kv_client_observe(struct kv_client *c, uint64_t session)
 {
-    check(!c->session && !c->opening);
     c->session = session;
-    c->next_seq = next_seq;
-    c->alive = c->last_change = clock_now(c->clock);
+    return c->cluster;
 }
 
 void kv_client_continue(struct kv_client *c, const struct kv_position *position)
 {
-    adopt(c, position->session, position->next_seq);
+    check(!c->session && !c->opening);
     c->config.mount = true;
     c->protocol.level = (enum format_level)position->level;
+    c->session = position->session;
+    c->next_seq = position->next_seq ? position->next_seq : FINAL_SEQ;
+    c->alive = c->last_change = clock_now(c->clock);
+    if (!c->session) return kv__client_open_session(c);
+    kv__client_publish(c);
     clock_arm(c->clock, &c->keep, 0);
 }
 
-static void on_predecessor_closed(void *client)
+/* ---- the barrier ---- */
+
+static void on_barrier(struct kv_call *call, const struct kv_reply *reply);
+
+/* Changes that were requested meanwhile have no number yet, so the barrier can go first. */
+static void send_barrier(struct kv_client *c, const struct kv_op *op)
 {
-    struct kv_client *c = client;
-    kv_client_free(c->predecessor);
-    c->predecessor = NULL;
+    c->barrier = (struct kv_call){.op = *op, .done = on_barrier, .arg = c};
+    kv_call(c, &c->barrier);
+    struct kv__ccall *q = c->barrier.priv;
+    if (q->sent || q->err) return;
+    list_remove(&q->link);
+    list_push_front(&c->lane.queue, &q->link);
     kv__client_pump(c);
 }
 
-static void close_predecessor(struct kv_client *c, uint64_t session)
+static void on_barrier(struct kv_call *call, const struct kv_reply *reply)
 {
-    const char *addrs[KV_ADDRS_MAX];
-    for (uint32_t i = 0; i < c->naddrs; i++) addrs[i] = c->addrs[i].addr;
-    const struct kv_client_config config = {
-        .addrs = addrs, .naddrs = c->naddrs, .name = c->name, .seed = prng_u64(&c->rng), .trace = c->trace};
-    c->predecessor = kv_client_new(c->net, c->clock, &config);
-    adopt(c->predecessor, session, FINAL_SEQ);
-    kv_client_close(c->predecessor, clock_now(c->clock) + FOREVER_NS, on_predecessor_closed, c);
+    struct kv_client *c = call->arg;
+    bool closing = call->op.code == KV_SESSION_CLOSE;
+    if (c->session && !closing && reply->status < 0 && !c->closing) {
+        trace_warn(c->trace, "client: cannot continue the session of the crashed process: %s",
+                   reply->status == -EOPNOTSUPP ? "that needs release 0.4.0 on all nodes" : err_text(reply->status));
+        return send_barrier(c, &(struct kv_op){.code = KV_SESSION_CLOSE});
+    }
+    c->succeeding = false;
+    if (c->session && closing) kv__client_session_lost(c);
 }
 
-void kv_client_succeed(struct kv_client *c, uint64_t session, enum format_level level)
+void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier)
 {
-    c->protocol.level = level;
-    if (session) close_predecessor(c, session);
-    c->config.mount = true;
-    kv__client_open_session(c);
+    check(list_empty(&c->lane.flight) && list_empty(&c->lane.queue));
+    if (!c->session) return;
+    c->succeeding = true;
+    send_barrier(c, barrier);
 }
+
+bool kv_client_succeeding(const struct kv_client *c) { return c->succeeding; }

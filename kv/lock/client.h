@@ -26,7 +26,9 @@ struct lock_holder {
     struct list link;
     struct kv_lock owner;
     uint64_t handle;
-    uint64_t token; /* from config.track(), or 0 */
+    struct lock_table held; /* its locks, according to the results that have arrived */
+    bool ranges_unknown;    /* `held` is not valid, because the locks were taken before an upgrade */
+    struct buf tracked;     /* what config.track() has been given */
 };
 
 enum lock_location {
@@ -97,7 +99,17 @@ void kv__lock_request_result(struct lock_request *request, const struct lock_res
 void kv__lock_request_restart(struct lock_request *request);
 void kv__lock_mark_granted(struct lock_file *file, uint64_t id);
 struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const struct kv_lock *owner);
+/* Finds or adds the holder, and notes the handle and the pid. */
+struct lock_holder *kv__lock_holder_get(struct lock_file *file, const struct kv_lock *owner, uint64_t handle);
 void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder);
+
+/* held.c */
+void kv__lock_held_apply(struct lock_holder *holder, const struct kv_lock *lock);
+/* Takes the unknown ranges from a table that is in the mount. */
+void kv__lock_held_learn(struct lock_file *file);
+/* Updates the copy after the locks or the requests of the holder, which may be NULL, have changed. */
+void kv__lock_held_publish(struct lock_file *file, struct lock_holder *holder);
+void kv__lock_held_free(struct lock_file *file, struct lock_holder *holder);
 
 /* file.c */
 struct lock_file *kv__lock_file_find(const struct kv_locks *locks, uint64_t ino);

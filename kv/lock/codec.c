@@ -65,6 +65,14 @@ bool kv__lock_result_decode(struct slice in, struct lock_result *result, struct 
     return kv__lock_table_decode(get_bytes(&r, reader_left(&r)), records);
 }
 
+bool kv__lock_claims_next(struct reader *in, uint64_t *ino, struct slice *records)
+{
+    if (in->bad || !reader_left(in)) return false;
+    *ino = get_u64(in);
+    *records = get_bytes(in, (size_t)get_u32(in) * LOCK_RECORD_BYTES);
+    return !in->bad;
+}
+
 void kv__lock_entry_encode(const struct kv_lock_entry *entry, struct buf *out)
 {
     put_u64(out, entry->ino);

@@ -65,6 +65,7 @@ static void on_result(struct lock_file *file, struct lock_request *request, stru
     if (result->delegated) {
         file->location = LOCK_IN_MOUNT;
         file->delegation.since = kv__locks_now(file->locks);
+        kv__lock_held_learn(file);
     }
     if (result->conflict.session == kv_client_session(file->locks->config.client)) result->conflict.session = 0;
     if (request)

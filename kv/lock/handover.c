@@ -39,7 +39,7 @@ static void save_file(const struct lock_file *file, struct buf *out)
         put_u8(out, 1);
         kv__lock_encode(&holder->owner, out);
         put_u64(out, holder->handle);
-        put_u64(out, holder->token);
+        put_u64(out, 0); /* unused since version 3 of the ledger */
     }
     put_u8(out, 0);
     list_for_each(l, &file->requests)
@@ -85,12 +85,8 @@ static void load_file(struct lock_file *file, struct reader *in)
     file->delegation.recalled = get_u8(in);
     for (uint32_t n = get_u32(in); n > 0 && kv__lock_decode(in, &lock); n--) kv__lock_append(&file->table, &lock);
     while (get_u8(in) && kv__lock_decode(in, &lock)) {
-        struct lock_holder *holder = xmalloc(sizeof *holder);
-        holder->owner = lock;
-        holder->handle = get_u64(in);
-        holder->token = get_u64(in);
-        list_push_back(&file->holders, &holder->link);
-        file->locks->holders++;
+        kv__lock_holder_get(file, &lock, get_u64(in));
+        get_u64(in);
     }
     while (get_u8(in) && kv__lock_decode(in, &lock)) load_waiter(file, &lock, in);
 }
@@ -99,6 +95,17 @@ void kv_locks_load(struct kv_locks *locks, struct reader *in)
 {
     while (get_u8(in)) load_file(kv__lock_file_new(locks, get_u64(in)), in);
     locks->next_id = get_u64(in);
+}
+
+void kv_locks_track_all(struct kv_locks *locks)
+{
+    list_for_each(f, &locks->files)
+    {
+        struct lock_file *file = file_of(f);
+        list_for_each(l, &file->holders) container_of(l, struct lock_holder, link)->ranges_unknown = true;
+        if (file->location != LOCK_IN_STORE) kv__lock_held_learn(file);
+        list_for_each(l, &file->holders) kv__lock_held_publish(file, container_of(l, struct lock_holder, link));
+    }
 }
 
 static bool asks_for(const struct lock_request *request, const struct kv_lock_call *call)

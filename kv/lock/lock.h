@@ -49,6 +49,12 @@ struct kv_call;
 struct kv_client;
 struct kv_locks;
 
+/* A lock that a program has been granted. The type KV_LOCK_NONE stands for all that the store has for the owner. */
+struct kv_held_lock {
+    uint64_t ino, handle;
+    struct kv_lock lock;
+};
+
 struct kv_locks_config {
     struct clock *clock;
     struct kv_client *client;
@@ -59,9 +65,9 @@ struct kv_locks_config {
     void (*confirmed)(void *arg);
     /* Called by kv_locks_session_lost() for each owner and file with a lost lock. */
     void (*lost)(void *arg, uint32_t pid, uint64_t handle);
-    /* Optional. An owner holds a lock on a file from before it is told so until untrack() gets the result of track().
-     */
-    uint64_t (*track)(void *arg, uint32_t pid, uint64_t handle);
+    /* Optional. They keep a copy of the held locks for a successor. untrack() gets the result of track(), which is
+     * not 0. */
+    uint64_t (*track)(void *arg, const struct kv_held_lock *held);
     void (*untrack)(void *arg, uint64_t token);
     void *arg;
 };

@@ -28,27 +28,36 @@ struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const str
 
 void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder)
 {
-    if (holder->token) file->locks->config.untrack(file->locks->config.arg, holder->token);
+    kv__lock_held_free(file, holder);
     list_remove(&holder->link);
     free(holder);
     file->locks->holders--;
 }
 
-static void record_holder(const struct lock_request *request)
+struct lock_holder *kv__lock_holder_get(struct lock_file *file, const struct kv_lock *owner, uint64_t handle)
 {
-    struct lock_file *file = request->file;
-    struct lock_holder *holder = kv__lock_holder_find(file, &request->lock);
+    struct lock_holder *holder = kv__lock_holder_find(file, owner);
     if (!holder) {
         holder = xcalloc(1, sizeof *holder);
         list_push_back(&file->holders, &holder->link);
         file->locks->holders++;
     }
-    holder->owner = request->lock;
-    holder->handle = request->handle;
-    const struct kv_locks_config *config = &file->locks->config;
-    uint64_t previous = holder->token;
-    if (config->track) holder->token = config->track(config->arg, holder->owner.pid, holder->handle);
-    if (previous) config->untrack(config->arg, previous);
+    holder->owner = *owner;
+    holder->handle = handle;
+    return holder;
+}
+
+static void record_holder(const struct lock_request *request)
+{
+    kv__lock_holder_get(request->file, &request->lock, request->handle);
+}
+
+/* Ends a request that the table has executed. */
+static void complete(struct lock_request *request)
+{
+    struct lock_holder *holder = kv__lock_holder_find(request->file, &request->lock);
+    if (holder && request->action != LOCK_TEST) kv__lock_held_apply(holder, &request->lock);
+    kv__lock_request_finish(request, 0);
 }
 
 /* ---- beginning and end ---- */
@@ -63,6 +72,7 @@ struct lock_request *kv__lock_request_new(struct lock_file *file, enum lock_acti
     request->lock.id = ++locks->next_id;
     if (list_empty(&file->requests)) list_push_back(&locks->busy, &file->busy_link);
     list_push_back(&file->requests, &request->link);
+    kv__lock_held_publish(file, kv__lock_holder_find(file, lock));
     return request;
 }
 
@@ -79,8 +89,9 @@ void kv__lock_request_finish(struct lock_request *request, int status)
 {
     struct lock_file *file = request->file;
     check(file->rpc.request != request);
-    reply(request, status);
     list_remove(&request->link);
+    kv__lock_held_publish(file, kv__lock_holder_find(file, &request->lock));
+    reply(request, status);
     if (list_empty(&file->requests)) list_remove(&file->busy_link);
     free(request);
 }
@@ -181,7 +192,7 @@ void kv__lock_request_review(struct lock_request *request)
     /* A reply in flight may describe the table before the grant, so it is processed first. */
     if (request->granted && !request->file->rpc.active) {
         record_holder(request);
-        kv__lock_request_finish(request, 0);
+        complete(request);
     } else if (timed_out(request, now)) {
         kv__lock_request_abandon(request, -ETIMEDOUT);
     } else if (request->interrupted_at) {
@@ -209,7 +220,7 @@ static void on_done(struct lock_request *request, bool holds)
     }
     if (request->call && acquires(request) && holds) record_holder(request);
     if (request->call && request->action == LOCK_TEST) request->call->lock.type = KV_LOCK_NONE;
-    kv__lock_request_finish(request, 0);
+    complete(request);
 }
 
 static void on_conflict(struct lock_request *request, const struct kv_lock *conflict)

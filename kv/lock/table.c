@@ -70,6 +70,8 @@ static void assign(struct lock_table *table, struct kv_lock request)
     if (after.type != KV_LOCK_NONE) kv__lock_append(table, &after);
 }
 
+void kv__lock_assign(struct lock_table *table, const struct kv_lock *request) { assign(table, *request); }
+
 static void release_all(struct lock_table *table, struct kv_lock owner)
 {
     owner.type = KV_LOCK_NONE;
@@ -227,11 +229,17 @@ void kv__lock_take_grants(struct lock_table *table, uint64_t session, struct loc
     table->n = kept;
 }
 
-void kv__lock_remove_session(struct lock_table *table, uint64_t session)
+void kv__lock_replace_session(struct lock_table *table, uint64_t session, const struct lock_table *held)
 {
     size_t kept = 0;
     for (size_t i = 0; i < table->n; i++)
         if (table->v[i].session != session) table->v[kept++] = table->v[i];
     table->n = kept;
+    for (size_t i = 0; i < held->n; i++) kv__lock_append(table, &held->v[i]);
     grant_waiters(table);
+}
+
+void kv__lock_remove_session(struct lock_table *table, uint64_t session)
+{
+    kv__lock_replace_session(table, session, &(struct lock_table){0});
 }

@@ -6,6 +6,8 @@
 
 #define LOCK_RECORD_BYTES 47U
 #define LOCK_SEARCH_MAX   256U /* owners that one deadlock search visits */
+/* A table can exceed KV_LOCKS_MAX because granting a waiter may split a range. */
+#define LOCK_RETURNED_MAX (KV_LOCKS_MAX + 3 * KV_LOCK_WAITERS_MAX)
 
 /* A zeroed table is empty. Waiters are in arrival order. The held ranges of one owner never overlap. */
 struct lock_table {
@@ -64,9 +66,17 @@ static inline bool kv__lock_conflicts(const struct kv_lock *a, const struct kv_l
            (a->type == KV_LOCK_EXCLUSIVE || b->type == KV_LOCK_EXCLUSIVE);
 }
 
+/* Returns the session that has the table, or 0. */
+static inline uint64_t kv__lock_delegate_of(const struct lock_table *table)
+{
+    return table->n == 1 && table->v[0].state >= KV_LOCK_DELEGATED ? table->v[0].session : 0;
+}
+
 /* table.c */
 void kv__lock_table_free(struct lock_table *table);
 void kv__lock_append(struct lock_table *table, const struct kv_lock *lock);
+/* Gives the owner exactly the requested type on the range, without looking at other owners. */
+void kv__lock_assign(struct lock_table *table, const struct kv_lock *request);
 /* Returns the conflicting held lock with the lowest offset, or NULL. */
 const struct kv_lock *kv__lock_blocker(const struct lock_table *table, const struct kv_lock *request);
 /* Executes one request, then grants the locks of the waiters that can proceed. */
@@ -76,6 +86,8 @@ struct lock_result kv__lock_execute(struct lock_table *table, enum lock_action a
 void kv__lock_take_grants(struct lock_table *table, uint64_t session, struct lock_table *out);
 /* Removes the session's records, then grants the locks of the waiters that can proceed. */
 void kv__lock_remove_session(struct lock_table *table, uint64_t session);
+/* The same, but the session keeps the locks in `held`. */
+void kv__lock_replace_session(struct lock_table *table, uint64_t session, const struct lock_table *held);
 
 /* deadlock.c */
 bool kv__lock_deadlocks(const struct lock_table *table, const struct kv_lock *request, const struct lock_graph *graph);
@@ -88,6 +100,8 @@ void kv__lock_table_encode(const struct lock_table *table, struct buf *out);
 bool kv__lock_table_decode(struct slice in, struct lock_table *table);
 void kv__lock_result_encode(const struct lock_result *result, const struct lock_table *records, struct buf *out);
 bool kv__lock_result_decode(struct slice in, struct lock_result *result, struct lock_table *records);
+/* Reads the records of one file from the data of KV_LOCK_RECLAIM. Returns false at the end, or with in->bad set. */
+bool kv__lock_claims_next(struct reader *in, uint64_t *ino, struct slice *records);
 void kv__lock_entry_encode(const struct kv_lock_entry *entry, struct buf *out);
 
 #endif

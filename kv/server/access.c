@@ -30,6 +30,15 @@ static bool has_exclusive_lock(struct slice records)
     return false;
 }
 
+static bool claims_exclusive_lock(struct slice claims)
+{
+    struct reader r = reader_of(claims);
+    struct slice records;
+    for (uint64_t ino; kv__lock_claims_next(&r, &ino, &records);)
+        if (has_exclusive_lock(records)) return true;
+    return false;
+}
+
 /* Decides the operations whose role is KV_ROLE_VARIES. LEASE_STREAM carries changes only in a write-back epoch. */
 static bool only_reads(const struct kv_op *op)
 {
@@ -40,6 +49,8 @@ static bool only_reads(const struct kv_op *op)
         return op->mode == LOCK_TEST || !has_exclusive_lock(op->data);
     case KV_LOCK_RETURN:
         return !has_exclusive_lock(op->data);
+    case KV_LOCK_RECLAIM:
+        return !claims_exclusive_lock(op->data);
     case KV_TXN:
         return txn_only_reads(op->data);
     default:

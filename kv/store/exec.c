@@ -161,6 +161,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
+    case KV_LOCK_RECLAIM: err = kv__locks_reclaim(st, op); break;
     case KV_SNAPSHOT_PREPARE:
     case KV_VOLUME_PREPARE:
     case KV_VOLUME_PIN:

@@ -7,25 +7,17 @@
 
 /* A delegation travels in a reply, which is stored in one row for retries. */
 #define DELEGATED_RECORDS_MAX 1024U
-/* A table can exceed KV_LOCKS_MAX because granting a waiter may split a range. */
-#define RETURNED_RECORDS_MAX (KV_LOCKS_MAX + 3 * KV_LOCK_WAITERS_MAX)
 
 _Static_assert((DELEGATED_RECORDS_MAX + KV_LOCK_WAITERS_MAX) * LOCK_RECORD_BYTES < OMAP_VALUE_MAX - KIB,
                "a reply fits in one row");
 
-static void save(struct kv__store *st, uint64_t ino, const struct lock_table *table)
+void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table *table)
 {
     kv__lock_save(st->map, ino, table);
     for (size_t i = 0; i < table->n; i++) st->lock_notices |= kv__lock_is_notice(&table->v[i]);
 }
 
 /* ---- delegations ---- */
-
-/* Returns the session that has the table, or 0. */
-static uint64_t delegate_of(const struct lock_table *table)
-{
-    return table->n == 1 && table->v[0].state >= KV_LOCK_DELEGATED ? table->v[0].session : 0;
-}
 
 static struct lock_result recall(struct kv__store *st, struct lock_table *table)
 {
@@ -40,9 +32,9 @@ static void recall_all(struct kv__store *st)
     struct lock_table table = {0};
     for (uint64_t ino = 0; kv__lock_next_id(st->map, LOCK_ROW_TABLE, &ino);) {
         kv__lock_load(st->map, ino, &table);
-        if (!delegate_of(&table) || table.v[0].state == KV_LOCK_RECALLED) continue;
+        if (!kv__lock_delegate_of(&table) || table.v[0].state == KV_LOCK_RECALLED) continue;
         table.v[0].state = KV_LOCK_RECALLED;
-        save(st, ino, &table);
+        kv__locks_save(st, ino, &table);
     }
     kv__lock_table_free(&table);
 }
@@ -92,7 +84,7 @@ static int execute_request(struct kv__store *st, const struct kv_op *op, struct 
 {
     const struct lock_graph graph = {.visit = visit_waiters, .arg = st->map};
     uint64_t session = st->cur.id;
-    if (c->in.n != 1 || op->mode > LOCK_WITHDRAW || delegate_of(&c->table)) return -EINVAL;
+    if (c->in.n != 1 || op->mode > LOCK_WITHDRAW || kv__lock_delegate_of(&c->table)) return -EINVAL;
     c->result = kv__lock_execute(&c->table, op->mode, &c->in.v[0], &graph);
     if (c->result.outcome == LOCK_CONFLICT && c->result.conflict.session != session)
         kv__lock_set_wanted(st->map, c->result.conflict.session, st->cluster);
@@ -111,7 +103,7 @@ static bool is_returnable(const struct lock_table *records)
         if (lock->state > KV_LOCK_OVERTAKING || lock->type == KV_LOCK_NONE) return false;
         waiters += kv__lock_waits(lock);
     }
-    return waiters <= KV_LOCK_WAITERS_MAX && records->n <= RETURNED_RECORDS_MAX;
+    return waiters <= KV_LOCK_WAITERS_MAX && records->n <= LOCK_RETURNED_MAX;
 }
 
 /* Without a delegation, the mount publishes locks that it granted before the cluster was upgraded. They are accepted
@@ -119,7 +111,7 @@ static bool is_returnable(const struct lock_table *records)
 static int take_back(const struct kv_op *op, uint64_t session, struct change *c)
 {
     if (!is_returnable(&c->in)) return -EINVAL;
-    if (delegate_of(&c->table))
+    if (kv__lock_delegate_of(&c->table))
         c->table.n = 0;
     else if (!op->flags)
         return -EINVAL;
@@ -134,7 +126,7 @@ static int change_table(struct kv__store *st, const struct kv_op *op, struct cha
     if (!st->cur.mount || !op->ino || op->flags > 1 || !kv__lock_table_decode(op->data, &c->in)) return -EINVAL;
     for (size_t i = 0; i < c->in.n; i++) c->in.v[i].session = st->cur.id;
     kv__lock_load(st->map, op->ino, &c->table);
-    uint64_t holder = delegate_of(&c->table);
+    uint64_t holder = kv__lock_delegate_of(&c->table);
     if (holder && holder != st->cur.id) {
         c->result = recall(st, &c->table);
         return 0;
@@ -152,7 +144,7 @@ int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply
     struct change c = {0};
     int err = change_table(st, op, &c);
     if (!err) {
-        save(st, op->ino, &c.table);
+        kv__locks_save(st, op->ino, &c.table);
         buf_clear(&st->draft);
         kv__lock_result_encode(&c.result, &c.out, &st->draft);
         reply->data = buf_slice(&st->draft);
@@ -169,7 +161,7 @@ void kv__locks_end_session(struct kv__store *st, uint64_t session)
     for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino);) {
         kv__lock_load(st->map, ino, &table);
         kv__lock_remove_session(&table, session);
-        save(st, ino, &table);
+        kv__locks_save(st, ino, &table);
     }
     kv__lock_table_free(&table);
     kv__lock_set_wanted(st->map, session, 0);

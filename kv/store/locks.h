@@ -9,6 +9,13 @@
 int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply *reply);
 /* Releases the locks, waiters and delegations of a session that has ended. */
 void kv__locks_end_session(struct kv__store *st, uint64_t session);
+/* Stores the table of a file, and notes whether it has news for a poll. */
+struct lock_table;
+void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table *table);
+
+/* lock_reclaim.c */
+/* Executes KV_LOCK_RECLAIM for the current session and returns the status. */
+int kv__locks_reclaim(struct kv__store *st, const struct kv_op *op);
 
 /* lock_query.c */
 /* Lists the session's grants and recalls. reply.off is a digest of the list, or 0 if the list is empty. */

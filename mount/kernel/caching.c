@@ -15,10 +15,17 @@ static bool invalidate_attributes(void *mount, uint64_t ino)
     return m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, ino), -1, 0) == 0;
 }
 
+static void report_to_directory(struct ledger *l, uint64_t ino)
+{
+    for (struct slot *s = l->slots; s < l->slots + l->count; s++)
+        if (s->kind == SLOT_DIRECTORY && mount__inode_of(s->target) == ino) s->loss_unreported = true;
+}
+
 static void fence_lost_file(void *mount, uint64_t ino)
 {
     struct mount *m = mount;
     struct node *node = mount__node_find(m, ino);
+    if ((node && node->pins) || mount__alias_possible(m, ino)) report_to_directory(&m->ledger, ino);
     if (!node) return;
     node->pages.version = 0;
     if (!node->handles) return;
@@ -112,7 +119,26 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
 
 /* ---- durability ---- */
 
-void mount__note_change(const struct request *r)
+static void note_inode(struct ledger *ledger, uint64_t ino)
+{
+    if (ino) mount__ledger_changed(ledger, SLOT_CHANGED, ino, ledger->head->changed);
+}
+
+/* An fsync of a directory, or of a file that got a name, confirms the name. */
+static void note_names(const struct request *r, const struct kv_reply *reply)
+{
+    struct ledger *ledger = &r->m->ledger;
+    note_inode(ledger, r->call.op.ino);
+    note_inode(ledger, r->call.op.ino2);
+    note_inode(ledger, kv_created(&r->call.op, reply));
+    if (r->call.op.code != KV_RENAME) return;
+    for (unsigned i = 0; i < 2; i++) {
+        struct slice name = buf_slice(&r->dentry[i]);
+        if (name.n) note_inode(ledger, mount__dentry_get(&r->m->nodes.dentries, name));
+    }
+}
+
+void mount__note_change(const struct request *r, const struct kv_reply *reply)
 {
     const struct kv_op *op = &r->call.op;
     struct ledger *ledger = &r->m->ledger;
@@ -121,7 +147,9 @@ void mount__note_change(const struct request *r)
     if (file)
         file->change = ledger->head->changed;
     else if (op->code == KV_SETATTR && op->flags & FS_SET_SIZE)
-        mount__ledger_changed(ledger, op->ino, ledger->head->changed);
+        mount__ledger_changed(ledger, SLOT_CLOSED, op->ino, ledger->head->changed);
+    else if (ledger->head->changed > ledger->head->committed)
+        note_names(r, reply);
 }
 
 /* The cache does not know what a crash may have lost. */
@@ -144,27 +172,21 @@ void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct reques
     cache_sync(r->m->cache, &r->call);
 }
 
+/* Each handle reports a loss once, so one program's fsync cannot hide it from another. */
 static void finish_fsync(struct request *r, const struct kv_reply *reply)
 {
-    mount__reply_err(r, r->flag ? -EIO : reply->status);
-}
-
-static void start_fsync(fuse_req_t req, fuse_ino_t ino, bool fenced)
-{
-    struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
-    if (!r) return;
-    r->flag = fenced;
-    mount__commit(r, mount__inode_of(ino), finish_fsync);
+    struct slot *handle = mount__slot(&r->m->ledger, r->fi.fh);
+    bool lost = handle->fenced || handle->loss_unreported;
+    handle->loss_unreported = false;
+    mount__reply_err(r, lost ? -EIO : reply->status);
 }
 
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
 {
-    start_fsync(req, ino, mount__slot_of(req, fi)->fenced);
-}
-
-void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
-{
-    start_fsync(req, ino, false);
+    struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
+    if (!r) return;
+    r->fi.fh = fi->fh;
+    mount__commit(r, mount__inode_of(ino), finish_fsync);
 }
 
 void mount_flush(struct mount *m, struct kv_call *call)

@@ -15,9 +15,8 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
 /* Calls `finish` when all completed changes of the mount are committed. */
 void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply));
 void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
-void mount__op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
 
 /* Records in the ledger that the request has made a change, which write-back may not have committed yet. */
-void mount__note_change(const struct request *r);
+void mount__note_change(const struct request *r, const struct kv_reply *reply);
 
 #endif

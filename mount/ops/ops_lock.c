@@ -15,18 +15,6 @@
 static void send_change(void *mount, struct kv_call *call) { mount__call(mount, call); }
 static void cancel_change(void *mount, struct kv_call *call) { mount__call_cancel(mount, call); }
 
-static uint64_t track_holder(void *mount, uint32_t pid, uint64_t handle)
-{
-    struct mount *m = mount;
-    return mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_HOLDER, .target = handle, .pid = pid}, NULL);
-}
-
-static void untrack_holder(void *mount, uint64_t slot)
-{
-    struct mount *m = mount;
-    mount__slot_free(&m->ledger, slot);
-}
-
 void mount__locks_start(struct mount *m)
 {
     list_init(&m->locks.reads);
@@ -37,8 +25,8 @@ void mount__locks_start(struct mount *m)
                                                              .cancel = cancel_change,
                                                              .confirmed = mount__fence_resume_reads,
                                                              .lost = mount__fence_add_holder,
-                                                             .track = track_holder,
-                                                             .untrack = untrack_holder,
+                                                             .track = mount__held_track,
+                                                             .untrack = mount__held_untrack,
                                                              .arg = m});
 }
 

@@ -11,7 +11,7 @@
 #define MAGIC     "QFSMOUNT"
 #define SLOTS_MIN 128u
 
-_Static_assert(sizeof(struct mount_ledger) == 2768 && sizeof(struct slot) == 32, "a new layout needs a new version");
+_Static_assert(sizeof(struct mount_ledger) == 2856 && sizeof(struct slot) == 32, "a new layout needs a new version");
 
 static void *map(int fd, size_t bytes, off_t offset)
 {
@@ -99,16 +99,16 @@ void mount__slot_free(struct ledger *l, uint64_t id)
     put_u32(&l->free, (uint32_t)id);
 }
 
-void mount__ledger_changed(struct ledger *l, uint64_t target, uint64_t change)
+void mount__ledger_changed(struct ledger *l, enum slot_kind kind, uint64_t target, uint64_t change)
 {
-    const struct slot closed = {.kind = SLOT_CLOSED, .target = target, .change = change};
+    const struct slot closed = {.kind = (uint8_t)kind, .target = target, .change = change};
     if (change > l->head->committed) put_u64(&l->closed, mount__slot_new(l, closed, NULL));
 }
 
 void mount__slot_close(struct ledger *l, uint64_t id)
 {
     const struct slot *file = mount__slot(l, id);
-    mount__ledger_changed(l, file->target, file->change);
+    mount__ledger_changed(l, SLOT_CLOSED, file->target, file->change);
     mount__slot_free(l, id);
 }
 

@@ -1,11 +1,12 @@
 /* takeover.c - rebuilds a mount's state from the ledger of its predecessor.
  *
- * After a crash, the session is lost and only what is open or marked is known. The consequences are written to
- * the ledger before anything else is changed, so a second crash at any point has the same result. */
+ * The session continues in both cases. After a crash, only what is open, locked or marked is known. The consequences
+ * are written to the ledger before anything else is changed, so a second crash at any point has the same result. */
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "mount/proc_status.h"
 
+#include <linux/fuse.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -21,29 +22,26 @@ void mount__replay(struct mount *m, struct slice request)
 
 /* ---- after a crash ---- */
 
-static void lose_locks(struct mount *m)
+static void report_to_handles(struct ledger *l)
 {
-    struct slot *first = m->ledger.slots, *end = first + m->ledger.count;
-    bool held = false;
-    for (const struct slot *s = first; s < end; s++) held |= s->kind == SLOT_HOLDER;
-    if (!held) return;
-    trace_error(m->trace, "mount: the file locks were lost in the crash; "
-                          "files that are open now fail with EIO until they are reopened");
-    for (struct slot *s = first; s < end; s++) s->fenced |= s->kind == SLOT_FILE;
-    for (struct slot *s = first; s < end; s++)
-        if (s->kind == SLOT_HOLDER) s->kind = SLOT_FORMER_HOLDER;
+    for (struct slot *s = l->slots; s < l->slots + l->count; s++)
+        if (s->kind == SLOT_FILE || s->kind == SLOT_DIRECTORY) s->loss_unreported = true;
 }
 
-static void lose_changes(struct mount *m)
+/* Returns whether changes may have been lost. */
+static bool lose_changes(struct mount *m)
 {
     struct mount_ledger *head = m->ledger.head;
-    if (head->changed > head->committed) {
+    bool lost = head->changed > head->committed;
+    if (lost) {
         head->loss_unreported = true;
+        report_to_handles(&m->ledger);
         trace_error(m->trace, "write-back: the last changes before the crash may be lost; the next fsync fails");
     }
     for (uint32_t i = 0; i < m->ledger.count; i++) {
         struct slot *s = &m->ledger.slots[i];
-        if ((s->kind != SLOT_FILE && s->kind != SLOT_CLOSED) || s->change <= head->committed) continue;
+        bool contents = s->kind == SLOT_FILE || s->kind == SLOT_CLOSED;
+        if ((!contents && s->kind != SLOT_CHANGED) || s->change <= head->committed) continue;
         uint64_t ino = mount__inode_of(s->target);
         if (s->kind == SLOT_FILE) {
             s->fenced = s->lost_changes = true;
@@ -51,9 +49,45 @@ static void lose_changes(struct mount *m)
                         "write-back: changes to the open file with inode %llu may be lost; it must be reopened",
                         (unsigned long long)ino);
         }
-        cache_mark(m->cache, (struct cache_mark){CACHE_MARK_CONTENTS, ino, 0}, 0);
+        if (contents) cache_mark(m->cache, (struct cache_mark){CACHE_MARK_CONTENTS, ino, 0}, 0);
         cache_mark(m->cache, (struct cache_mark){CACHE_MARK_UNSYNCED, ino, 0}, 0);
     }
+    return lost;
+}
+
+/* A crash in the upgrade from version 2 can leave holders whose locks are unknown. Returns whether there are any. */
+static bool fence_unknown_holders(struct mount *m)
+{
+    struct slot *first = m->ledger.slots, *end = first + m->ledger.count;
+    bool held = false;
+    for (const struct slot *s = first; s < end; s++) held |= s->kind == SLOT_HOLDER;
+    if (!held) return false;
+    trace_error(m->trace, "mount: the file locks were lost in the crash; "
+                          "files that are open now fail with EIO until they are reopened");
+    for (struct slot *s = first; s < end; s++) s->fenced |= s->kind == SLOT_FILE;
+    for (struct slot *s = first; s < end; s++)
+        if (s->kind == SLOT_HOLDER) s->kind = SLOT_FORMER_HOLDER;
+    return true;
+}
+
+/* The kernel does not repeat a request that the crashed process had read. Without its FLUSH or RELEASE, a lock would
+ * be held for ever. Returns the inode and lock owner of a FLUSH. */
+static struct kv_held_lock finish_close(struct ledger *l)
+{
+    struct {
+        struct fuse_in_header header;
+        union {
+            struct fuse_flush_in flush;
+            struct fuse_release_in release;
+        };
+    } request;
+    _Static_assert(sizeof request == sizeof l->head->request, "the ledger has both requests in full");
+    memcpy(&request, l->head->request, sizeof request);
+    bool releases = request.header.opcode == FUSE_RELEASE || request.header.opcode == FUSE_RELEASEDIR;
+    const struct slot *slot = releases ? mount__slot_find(l, request.release.fh) : NULL;
+    if (slot && (slot->kind == SLOT_FILE || slot->kind == SLOT_DIRECTORY)) mount__slot_free(l, request.release.fh);
+    if (request.header.opcode != FUSE_FLUSH) return (struct kv_held_lock){0};
+    return (struct kv_held_lock){.ino = request.header.nodeid, .lock.owner = request.flush.lock_owner};
 }
 
 /* The kernel may have any pages and any size of an open file. The next GETATTR or read corrects both. */
@@ -73,7 +107,8 @@ bool mount__let_unmount(fuse_req_t req, uint64_t ino)
     const struct mount *m = fuse_req_userdata(req);
     struct proc_status caller;
     if (!m->ledger.head->restarts || (ino != m->root.ino && ino != FS_ROOT_INO)) return false;
-    if (kv_client_session(m->client) || !proc_status(fuse_req_ctx(req)->pid, &caller)) return false;
+    bool connected = kv_client_session(m->client) && !kv_client_succeeding(m->client);
+    if (connected || !proc_status(fuse_req_ctx(req)->pid, &caller)) return false;
     if (strcmp(caller.name, "umount") != 0) return false;
     mount__answer_err(req, -ENOTCONN);
     return true;
@@ -94,7 +129,7 @@ static void restore_marks(struct mount *m)
 static void reset_change_numbers(struct ledger *l)
 {
     for (uint32_t i = 0; i < l->count; i++)
-        if (l->slots[i].kind != SLOT_MARK) l->slots[i].change = 0;
+        if (l->slots[i].kind == SLOT_FILE) l->slots[i].change = 0;
     l->head->changed = 0;
     l->head->committed = 0;
 }
@@ -106,9 +141,23 @@ static void restore_slots(struct mount *m)
         uint64_t id = mount__slot_id(l, i);
         if (l->slots[i].kind == SLOT_FILE) l->objects[i] = mount__handle_restore(m, id);
         if (l->slots[i].kind == SLOT_DIRECTORY) l->objects[i] = mount__dir_restore(m, id);
-        if (l->slots[i].kind == SLOT_CLOSED) mount__slot_free(l, id);
+        if (l->slots[i].kind == SLOT_CLOSED || l->slots[i].kind == SLOT_CHANGED) mount__slot_free(l, id);
         if (l->slots[i].kind == SLOT_FORMER_HOLDER) mount__fence_restore_holder(m, id);
     }
+}
+
+/* Locks protect changes, so programs must not go on under them if some changes may be missing. */
+static void recover(struct mount *m)
+{
+    check(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0);
+    bool fenced = fence_unknown_holders(m), lost = lose_changes(m);
+    const struct kv_held_lock flushed = finish_close(&m->ledger);
+    restore_slots(m);
+    mount__held_restore(m, &flushed);
+    if (fenced || lost) mount__fence_lose_locks(m, "the file locks were lost in the crash");
+    reset_change_numbers(&m->ledger);
+    distrust_pages(m);
+    kv_locks_reclaim(m->locks.client);
 }
 
 /* ---- after an upgrade ---- */
@@ -124,36 +173,46 @@ static void load_saved_state(struct mount *m, uint32_t version)
     l->head->upgrades++;
     struct reader in = reader_of(buf_slice(&saved));
     mount__state_load(m, version, &in);
+    mount__held_renew(m);
     m->upgrade.replaying = true;
     while (reader_left(&in) && !in.bad) mount__replay(m, get_slice32(&in));
     m->upgrade.replaying = false;
     check(reader_done(&in));
     buf_free(&saved);
     kv_locks_continue(m->locks.client);
-    cache_unpause(m->cache);
-    mount__owed_soon(m, 0);
+}
+
+static void continue_session(struct mount *m)
+{
+    struct mount_ledger *head = m->ledger.head;
+    struct kv_position position = head->position;
+    if (!head->saved_size) {
+        position.session = head->version < MOUNT_LEDGER_PUBLISHED ? head->session : head->client.session;
+        position.next_seq = head->client.next_seq;
+    }
+    kv_client_report_restarts(m->client, head->restarts);
+    kv_client_continue(m->client, &position);
 }
 
 void mount__take_over(struct mount *m)
 {
     struct mount_ledger *head = m->ledger.head;
-    bool crashed = head->saved_size == 0;
     uint32_t version = head->version;
+    continue_session(m);
     head->version = MOUNT_LEDGER_VERSION; /* The guard is of this program by now. */
     if (head->root) {
         m->root.ino = head->root;
         cache_set_root(m->cache, head->root);
     }
     restore_marks(m);
-    if (crashed) {
-        check(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0);
-        lose_locks(m);
-        lose_changes(m);
-    }
-    reset_change_numbers(&m->ledger);
-    restore_slots(m);
-    if (crashed)
-        distrust_pages(m);
-    else
+    if (head->saved_size) {
+        reset_change_numbers(&m->ledger);
+        restore_slots(m);
         load_saved_state(m, version);
+    } else {
+        recover(m);
+    }
+    mount__request_dispatched(&m->ledger);
+    cache_unpause(m->cache);
+    mount__owed_soon(m, 0);
 }

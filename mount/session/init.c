@@ -74,7 +74,10 @@ static void relabel(struct kernel_features *kernel, struct fuse_in_header *heade
 static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
 {
     struct mount *m = mount;
-    ssize_t n = read(fd, buffer, size);
+    uint8_t *start = m->ledger.head->request; /* for finish_close() in a successor */
+    const size_t kept = sizeof m->ledger.head->request;
+    ssize_t n = readv(fd, (struct iovec[]){{start, kept}, {(uint8_t *)buffer + kept, size - kept}}, 2);
+    if (n > 0) memcpy(buffer, start, kept);
     if (n > 0 && !m->inited) record_offer(m, buffer, (size_t)n);
     if (n < (ssize_t)sizeof(struct fuse_in_header)) return n;
     relabel(&m->kernel, buffer, (size_t)n);

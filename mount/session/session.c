@@ -168,6 +168,7 @@ bool mount_ready(struct mount *m)
         if (n == -EAGAIN || n == -EINTR) break;
         if (n < 0) trace_error(m->trace, "mount: reading requests: %s", err_text(n));
         if (n > 0) fuse_session_process_buf(m->se, &m->in);
+        mount__request_dispatched(&m->ledger);
         m->dead = n <= 0 || fuse_session_exited(m->se);
         if (m->inited && !m->tuned) on_inited(m);
     }

@@ -1,7 +1,6 @@
 /* lock_rig.c - see lock_rig.h. */
 #include "tests/sim/lock_rig.h"
 
-#include "kv/handover.h"
 #include "kv/lock/rows.h"
 
 static void send_change(void *arg, struct kv_call *call)
@@ -14,6 +13,24 @@ static void send_change(void *arg, struct kv_call *call)
 static void cancel_change(void *arg, struct kv_call *call) { kv_cancel(((struct rig_mount *)arg)->client, call); }
 static void on_confirmed(void *arg) {}
 static void on_lock_lost(void *arg, uint32_t pid, uint64_t handle) { ((struct rig_mount *)arg)->holders_fenced++; }
+
+static uint64_t track(void *arg, const struct kv_held_lock *held)
+{
+    struct rig_mount *mount = arg;
+    unsigned i = 0;
+    if (mount->dying) return 1;
+    while (mount->tracked[i].ino) check(++i < RIG_TRACKED);
+    mount->tracked[i] = *held;
+    return i + 1;
+}
+
+static void untrack(void *arg, uint64_t token)
+{
+    struct rig_mount *mount = arg;
+    if (mount->dying) return;
+    check(mount->tracked[token - 1].ino);
+    mount->tracked[token - 1].ino = 0;
+}
 
 static void on_session_lost(void *arg)
 {
@@ -36,19 +53,23 @@ static void start_mount(struct sim_cluster *c, struct rig_mount *mount, bool suc
                                             .session_lost = on_session_lost,
                                             .arg = mount};
     mount->client = kv_client_new(sim_net_door(c->net, mount->process), clock, &config);
+    mount->dying = false;
+    kv_client_publish(mount->client, &mount->published);
     mount->locks = kv_locks_new(&(struct kv_locks_config){.clock = clock,
                                                           .client = mount->client,
                                                           .send = send_change,
                                                           .cancel = cancel_change,
                                                           .confirmed = on_confirmed,
                                                           .lost = on_lock_lost,
+                                                          .track = track,
+                                                          .untrack = untrack,
                                                           .arg = mount});
 }
 
 static void kill_mount(struct sim_cluster *c, struct rig_mount *mount)
 {
     sim_kill(c->world, mount->process);
-    mount->fences++;
+    mount->dying = true;
     kv_locks_free(mount->locks);
     kv_client_free(mount->client);
 }
@@ -80,13 +101,29 @@ static void replace_mount(struct rig *rig, unsigned mount, bool successor)
     start_mount(rig->cluster, &rig->mounts[mount], successor);
 }
 
-void rig_crash(struct rig *rig, unsigned mount) { replace_mount(rig, mount, false); }
+void rig_crash(struct rig *rig, unsigned mount)
+{
+    struct rig_mount *m = &rig->mounts[mount];
+    m->fences++;
+    memset(m->tracked, 0, sizeof m->tracked);
+    replace_mount(rig, mount, false);
+}
+
+void rig_continue(struct rig *rig, unsigned mount)
+{
+    struct rig_mount *m = &rig->mounts[mount];
+    const struct kv_position position = {m->published.session, m->published.next_seq, kv_client_level(m->client)};
+    replace_mount(rig, mount, true);
+    kv_client_continue(m->client, &position);
+}
 
 void rig_restart(struct rig *rig, unsigned mount)
 {
-    uint64_t session = kv_client_session(rig->mounts[mount].client);
-    replace_mount(rig, mount, true);
-    kv_client_succeed(rig->mounts[mount].client, session, LEVEL_0_1);
+    struct rig_mount *m = &rig->mounts[mount];
+    rig_continue(rig, mount);
+    for (unsigned i = 0; i < RIG_TRACKED; i++)
+        if (m->tracked[i].ino) kv_locks_restore(m->locks, &m->tracked[i], i + 1);
+    kv_locks_reclaim(m->locks);
 }
 
 void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count)
@@ -101,6 +138,8 @@ void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting,
     struct reader in = reader_of(buf_slice(&saved));
     kv_locks_load(m->locks, &in);
     check(reader_done(&in));
+    memset(m->tracked, 0, sizeof m->tracked);
+    kv_locks_track_all(m->locks);
     for (unsigned i = 0; i < count; i++) check(kv_locks_reattach(m->locks, waiting[i]));
     kv_locks_continue(m->locks);
     buf_free(&saved);

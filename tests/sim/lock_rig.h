@@ -2,10 +2,12 @@
 #ifndef QFS_TESTS_SIM_LOCK_RIG_H
 #define QFS_TESTS_SIM_LOCK_RIG_H
 
+#include "kv/handover.h"
 #include "sim/cluster.h"
 
 #define RIG_MOUNTS  3U
 #define RIG_SERVERS 3U
+#define RIG_TRACKED 256U
 #define RIG_PENDING 1 /* the status of a call that has not ended */
 
 struct rig_mount {
@@ -16,6 +18,10 @@ struct rig_mount {
     unsigned sessions_lost;
     unsigned fences; /* times that the mount lost locks or crashed */
     unsigned holders_fenced;
+    /* The ledger, which a dying process no longer changes. An entry of `tracked` is free if its inode is 0. */
+    struct kv_published published;
+    struct kv_held_lock tracked[RIG_TRACKED];
+    bool dying;
 };
 
 struct rig {
@@ -27,8 +33,10 @@ void rig_start(struct rig *rig, uint64_t seed, const char *title);
 void rig_stop(struct rig *rig);
 /* Kills the mount's process and starts a new one. */
 void rig_crash(struct rig *rig, unsigned mount);
-/* The same, but the new process ends the old session. */
+/* The same, but the new process takes over the session and the locks in the ledger. */
 void rig_restart(struct rig *rig, unsigned mount);
+/* The first half of that: the new process only continues the published session. */
+void rig_continue(struct rig *rig, unsigned mount);
 /* Replaces the process with one that continues its session and its `count` waiting calls. */
 void rig_upgrade(struct rig *rig, unsigned mount, struct kv_lock_call **waiting, unsigned count);
 void rig_pause(struct rig *rig, unsigned mount, bool on);

@@ -11,7 +11,7 @@
 
 #include "tests/sim/lock_rig.h"
 
-enum { PROCESSES = 3 * RIG_MOUNTS, FILES = 3, BYTES = 4, FAULTS = 8, SEEDS = 100 };
+enum { PROCESSES = 3 * RIG_MOUNTS, FILES = 3, BYTES = 4, FAULTS = 8, RESTARTS = 20, SEEDS = 100 };
 
 /* A process uses one file and one kind of lock until it has closed the file, so only detectable deadlocks arise. */
 struct process {
@@ -25,7 +25,7 @@ struct process {
 static struct rig rig;
 static struct process processes[PROCESSES];
 static struct {
-    uint64_t granted, local, refused, interrupted, deadlocks, fenced;
+    uint64_t granted, local, refused, interrupted, deadlocks, fenced, survived;
 } totals;
 
 static unsigned below(unsigned n) { return (unsigned)prng_below(&rig.cluster->rng, n); }
@@ -104,6 +104,17 @@ static void act(struct process *p, unsigned sharing_percent)
         kv_locks_interrupt(&p->call);
 }
 
+/* The calls in flight fail, and the processes go on trusting their locks. */
+static void restart(unsigned index)
+{
+    struct rig_mount *mount = &rig.mounts[index];
+    bool holds = false;
+    rig_restart(&rig, index);
+    for (const struct process *p = processes; p < processes + PROCESSES; p++)
+        for (unsigned i = 0; i < BYTES; i++) holds |= p->mount == mount && !is_fenced(p) && p->held[i];
+    totals.survived += holds;
+}
+
 static void work(uint64_t ms, unsigned sharing_percent)
 {
     for (uint64_t end = sim_ms(rig.cluster) + ms; sim_ms(rig.cluster) < end;) {
@@ -111,6 +122,18 @@ static void work(uint64_t ms, unsigned sharing_percent)
         sim_run_until(rig.cluster->world, sim_now(rig.cluster->world) + below(below(20) ? 500 : 400000) * NS_PER_US);
         for (unsigned i = 0; i < PROCESSES; i++) check_exclusion(&processes[i]);
     }
+}
+
+/* Without other faults, no restart may cost a session. */
+static void work_with_restarts(unsigned sharing_percent)
+{
+    for (unsigned i = 0; i < RESTARTS; i++) {
+        work(below(i % 4 ? 10 : 600), sharing_percent);
+        restart(below(RIG_MOUNTS));
+    }
+    work(2000, sharing_percent);
+    for (unsigned i = 0; i < RIG_MOUNTS; i++)
+        if (rig.mounts[i].sessions_lost) sim_fail(rig.cluster, "mount %u has lost its session in a restart", i);
 }
 
 static void work_under_fault(unsigned sharing_percent)
@@ -132,6 +155,7 @@ static void work_under_fault(unsigned sharing_percent)
         break;
     }
     work(below(14000), sharing_percent);
+    if (!below(3)) restart(below(RIG_MOUNTS));
     switch (below(4)) {
     case 0:
         sim_server_end(c, leader, SIM_POWER_CUT);
@@ -170,6 +194,7 @@ static void run(uint64_t seed)
 {
     rig_start(&rig, seed, "lock faults");
     for (unsigned i = 0; i < PROCESSES; i++) processes[i] = (struct process){.mount = &rig.mounts[i % RIG_MOUNTS]};
+    work_with_restarts(seed % 2 ? 5 : 70);
     for (unsigned i = 0; i < FAULTS; i++) work_under_fault(seed % 2 ? 5 : 70);
     check_progress();
     for (unsigned i = 0; i < RIG_MOUNTS; i++) totals.fenced += rig.mounts[i].holders_fenced;
@@ -181,7 +206,7 @@ static void test_locks_under_faults(void **state)
     sim_seeds(1, SEEDS, run);
     if (sim_seed_count(SEEDS) < SEEDS / 10) return; /* a replay of a few seeds need not reach every outcome */
     assert_true(totals.granted > 1000 && totals.local > 1000);
-    assert_true(totals.refused && totals.interrupted && totals.deadlocks && totals.fenced);
+    assert_true(totals.refused && totals.interrupted && totals.deadlocks && totals.fenced && totals.survived);
 }
 
 int main(void)

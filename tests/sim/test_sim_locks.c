@@ -92,15 +92,117 @@ static void test_an_upgrade_keeps_holders_and_waiters(void **state)
     assert_int_equal(rig.mounts[A].sessions_lost + rig.mounts[B].sessions_lost, 0);
 }
 
-static void test_a_restart_ends_the_old_session_first(void **state)
+/* File 7 is delegated, file 8 is shared with another mount, and file 9 has a waiter of each mount. */
+static void test_a_restart_keeps_locks_and_drops_waiters(void **state)
+{
+    expect(0, A, 1, 7, EXCLUSIVE | FLOCK);
+    expect(0, B, 1, 8, SHARED);
+    expect(0, A, 1, 8, SHARED);
+    expect(0, A, 1, 9, EXCLUSIVE);
+    expect(RIG_PENDING, A, 2, 9, EXCLUSIVE | WAIT);
+    struct call *waiter = request(B, 1, 9, EXCLUSIVE | WAIT);
+    for (unsigned i = 0; i < 2; i++) {
+        rig_restart(&rig, A);
+        sleep_ms(15000);
+    }
+    assert_false(kv_locks_in_doubt(rig.mounts[A].locks));
+    expect(-EAGAIN, B, 1, 7, SHARED | FLOCK);
+    expect(-EAGAIN, B, 1, 8, EXCLUSIVE);
+    assert_int_equal(waiter->status, RIG_PENDING);
+    expect(0, A, 1, 9, UNLOCK);
+    assert_int_equal(status_within(waiter, SETTLE_MS), 0);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+static void test_a_restart_after_an_upgrade_keeps_locks(void **state)
+{
+    expect(0, A, 1, 8, EXCLUSIVE);
+    sleep_ms(11000); /* The table returns to the store, so the upgraded mount does not know the range. */
+    expect(0, A, 1, 9, EXCLUSIVE);
+    rig_upgrade(&rig, A, NULL, 0);
+    rig_restart(&rig, A);
+    expect(-EAGAIN, A, 2, 8, SHARED); /* This brings a delegation. */
+    rig_restart(&rig, A);
+    expect(-EAGAIN, B, 1, 8, SHARED);
+    expect(-EAGAIN, B, 1, 9, SHARED);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+static void test_a_release_in_flight_is_not_reclaimed(void **state)
+{
+    expect(0, A, 1, 8, EXCLUSIVE);
+    expect(0, A, 1, 9, EXCLUSIVE);
+    struct call *waiters[] = {request(B, 1, 8, SHARED | WAIT), request(B, 1, 9, EXCLUSIVE | WAIT)};
+    for (unsigned i = 0; i < RIG_SERVERS; i++) sim_cut(rig.cluster->net, i, rig.mounts[A].process, true);
+    expect(RIG_PENDING, A, 1, 8, SHARED);
+    expect(RIG_PENDING, A, 1, 9, UNLOCK);
+    assert_true(waiters[0]->status == 0 && waiters[1]->status == 0);
+    rig_restart(&rig, A);
+    rig_cut_off(&rig, A, false);
+    sleep_ms(5000);
+    expect(-EAGAIN, B, 1, 8, EXCLUSIVE);
+    assert_int_equal(rig.mounts[A].sessions_lost, 0);
+}
+
+static void test_a_restart_after_an_eviction_fences(void **state)
 {
     expect(0, A, 1, 9, EXCLUSIVE);
     rig_cut_off(&rig, A, true);
     rig_restart(&rig, A);
-    struct call *again = request(A, 2, 9, EXCLUSIVE);
-    assert_int_equal(status_within(again, 3000), RIG_PENDING);
+    assert_true(kv_locks_in_doubt(rig.mounts[A].locks));
+    assert_int_equal(status_within(request(B, 1, 9, EXCLUSIVE | WAIT), 15000), 0);
     rig_cut_off(&rig, A, false);
-    assert_int_equal(status_within(again, 4000), 0);
+    sleep_ms(5000);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+    expect(0, A, 1, 8, EXCLUSIVE);
+}
+
+static void test_a_false_claim_ends_the_session(void **state)
+{
+    expect(0, B, 1, 9, SHARED);
+    expect(0, A, 1, 9, SHARED);
+    assert_int_equal(rig.mounts[A].tracked[0].ino, 9);
+    rig.mounts[A].tracked[0].lock.type = KV_LOCK_EXCLUSIVE;
+    rig_restart(&rig, A);
+    sleep_ms(2000);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+    expect(0, B, 1, 9, EXCLUSIVE);
+}
+
+static void on_reply(struct kv_call *call, const struct kv_reply *reply) { *(int *)call->arg = reply->status; }
+
+/* A second client stands in for a change of the crashed process that is still in the network. */
+static void test_a_late_change_of_a_crashed_mount_is_refused(void **state)
+{
+    struct rig_mount *a = &rig.mounts[A];
+    int put = RIG_PENDING, get = RIG_PENDING;
+    expect(0, A, 1, 9, EXCLUSIVE);
+    rig_cut_off(&rig, A, true);
+    struct kv_call unsent = {.op = {.code = KV_PUT, .name = slice_str("late")}, .done = on_reply, .arg = &put};
+    kv_call(a->client, &unsent);
+    assert_int_not_equal(unsent.seq, 0);
+    rig_restart(&rig, A);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(request(A, 2, 8, EXCLUSIVE), 5000), 0);
+    rig.mounts[C].published = (struct kv_published){a->published.cluster, unsent.session, unsent.seq};
+    rig_continue(&rig, C);
+    kv_call(rig.mounts[C].client, &unsent);
+    sleep_ms(2000);
+    struct kv_call read = {.op = {.code = KV_GET, .name = slice_str("late")}, .done = on_reply, .arg = &get};
+    kv_call(rig.mounts[B].client, &read);
+    sleep_ms(SETTLE_MS);
+    assert_int_equal(get, -ENOENT);
+    assert_int_equal(put, RIG_PENDING);
+    rig_crash(&rig, C);
+}
+
+static void test_a_restart_accepts_no_other_cluster(void **state)
+{
+    expect(0, A, 1, 9, EXCLUSIVE);
+    assert_int_not_equal(rig.mounts[A].published.cluster, 0);
+    rig.mounts[A].published.cluster++;
+    rig_restart(&rig, A);
+    assert_int_equal(status_within(request(A, 1, 8, EXCLUSIVE), 10000), RIG_PENDING);
 }
 
 static void test_locks_move_with_the_delegation(void **state)
@@ -284,7 +386,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SCENARIO(test_uncontended_locks_cost_one_commit),
         SCENARIO(test_an_upgrade_keeps_holders_and_waiters),
-        SCENARIO(test_a_restart_ends_the_old_session_first),
+        SCENARIO(test_a_restart_keeps_locks_and_drops_waiters),
+        SCENARIO(test_a_restart_after_an_upgrade_keeps_locks),
+        SCENARIO(test_a_release_in_flight_is_not_reclaimed),
+        SCENARIO(test_a_restart_after_an_eviction_fences),
+        SCENARIO(test_a_false_claim_ends_the_session),
+        SCENARIO(test_a_late_change_of_a_crashed_mount_is_refused),
+        SCENARIO(test_a_restart_accepts_no_other_cluster),
         SCENARIO(test_locks_move_with_the_delegation),
         SCENARIO(test_alternating_mounts_stop_delegating),
         SCENARIO(test_queue_survives_recall_and_leader_change),

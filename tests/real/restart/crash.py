@@ -6,12 +6,18 @@ import mmap
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 import threading
 import unittest
 from pathlib import Path
 
-from served import CLUSTER, QFS, WRITEBACK, Served, can_lock, frozen_nodes, is_running, wait_until
+from served import CLUSTER, QFS, WRITEBACK, Served, can_lock, free_bytes, frozen_nodes, is_running, wait_until
+
+
+def suppressed(call, *arguments):
+    with contextlib.suppress(OSError):
+        call(*arguments)
 
 
 class Restart(Served):
@@ -48,21 +54,93 @@ class Restart(Served):
         self.assertIn("takes over (restart 1)", self.log())
         self.assertIn("1 restarts", subprocess.check_output([QFS, "stats", self.top], text=True))
 
-    def test_lost_locks_fence(self):
-        locked, guarded = self.open("locked"), self.open("guarded")
-        fcntl.flock(locked, fcntl.LOCK_EX)
-        fcntl.flock(locked, fcntl.LOCK_UN)
-        os.fsync(locked)
-        self.crash()
-        os.write(guarded, b"no lock was held")
-        os.fsync(guarded)
-        fcntl.flock(locked, fcntl.LOCK_EX)
-        for _ in range(2):
+    def test_locks_survive(self):
+        """One table is delegated to the mount, and the other mount has recalled the second one."""
+        whole, ranges, log, unlinked = (self.open(name) for name in ("whole", "ranges", "log", "unlinked"))
+        os.write(unlinked, b"no name")
+        os.unlink(self.top / "unlinked")
+        fcntl.flock(whole, fcntl.LOCK_EX)
+        fcntl.lockf(ranges, fcntl.LOCK_EX, 30, 0)
+        fcntl.lockf(ranges, fcntl.LOCK_UN, 10, 10)
+        self.assertEqual(free_bytes(self.other / "ranges"), [10, 30])
+        for event in self.crash, lambda: self.upgrade().check_returncode(), self.crash, self.crash:
+            os.fsync(log)
+            event()
+            os.write(log, b".")
+        self.assertFalse(can_lock(self.other / "whole"))
+        self.assertEqual(free_bytes(self.other / "ranges"), [10, 30])
+        self.assertEqual(((self.other / "log").read_text(), os.pread(unlinked, 9, 0)), ("....", b"no name"))
+        os.close(whole)
+        os.close(ranges)
+        wait_until(lambda: can_lock(self.other / "whole"))
+        self.assertEqual(free_bytes(self.other / "ranges"), [0, 10, 20, 30])
+
+    def test_a_close_in_flight_releases_its_lock(self):
+        """The duplicate keeps the handle open, so only the FLUSH can release the POSIX lock."""
+        for lock in fcntl.flock, fcntl.lockf:
+            fd = self.open("file")
+            other = os.dup(fd) if lock is fcntl.lockf else None
+            lock(fd, fcntl.LOCK_EX)
+            self.assertFalse(can_lock(self.other / "file") and free_bytes(self.other / "file"))
+            with frozen_nodes():
+                closer = threading.Thread(target=suppressed, args=(os.close, fd))
+                closer.start()
+                wait_until(lambda: not os.path.exists(f"/proc/self/fd/{fd}"))
+                self.crash()
+            closer.join()
+            wait_until(lambda: can_lock(self.other / "file") and free_bytes(self.other / "file"))
+            if other:
+                os.close(other)
+
+    def test_sqlite_carries_on(self):
+        with contextlib.closing(sqlite3.connect(self.top / "db", isolation_level=None)) as database:
+            database.executescript("CREATE TABLE t(x); BEGIN EXCLUSIVE; INSERT INTO t VALUES (1);")
+            subprocess.check_call(["sync", self.top])
             self.crash()
+            with contextlib.closing(sqlite3.connect(self.other / "db", timeout=0)) as rival:
+                self.assertRaisesRegex(sqlite3.OperationalError, "locked", rival.execute, "SELECT * FROM t")
+                database.execute("COMMIT")
+                self.assertEqual(rival.execute("SELECT * FROM t").fetchall(), [(1,)])
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_a_possible_loss_under_a_lock_fences(self):
+        locked, guarded, dirty = self.open("locked"), self.open("guarded"), self.open("dirty")
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        wait_until(lambda: os.write(dirty, b".") and self.stat("exclusive_leases"))
+        with frozen_nodes():
+            os.write(dirty, b"at risk")
+            self.assertGreater(self.stat("uncommitted_bytes"), 0)
+            self.crash()
+        for _ in range(2):
             self.assert_fails(errno.EIO, os.write, guarded, b"x")
             self.assert_fails(errno.EIO, os.unlink, self.top / "guarded")
-        self.assertTrue(can_lock(self.other / "locked"))
-        self.assertEqual((self.top / "guarded").read_text(), "no lock was held")
+            self.assertTrue(can_lock(self.other / "locked"))
+            self.crash()
+
+    @unittest.skipUnless(WRITEBACK, "needs write-back")
+    def test_every_sync_of_a_lost_rename_fails(self):
+        def rename_is_local():
+            before = self.stat("local_changes")
+            os.rename(self.top / "dir/a", self.top / "dir/b")
+            os.rename(self.top / "dir/b", self.top / "dir/a")
+            return self.stat("local_changes") == before + 2
+
+        for name in "dir", "clean":
+            (self.top / name).mkdir()
+        (self.top / "dir/a").touch()
+        handles = [self.open("dir", os.O_RDONLY) for _ in range(2)]
+        for reopens in False, True:
+            wait_until(rename_is_local)
+            with frozen_nodes():
+                self.assertTrue(rename_is_local())
+                self.crash()
+            self.assert_fails(errno.EIO, os.fsync, self.open("clean", os.O_RDONLY))
+            os.fsync(self.open("clean", os.O_RDONLY))
+            for fd in [self.open("dir", os.O_RDONLY)] if reopens else handles:
+                self.assert_fails(errno.EIO, os.fsync, fd)
+                os.fsync(fd)
+            with contextlib.suppress(FileNotFoundError):
+                os.rename(self.top / "dir/b", self.top / "dir/a")
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_possible_loss_is_reported(self):

@@ -40,6 +40,17 @@ def can_lock(path):
         return True
 
 
+def free_bytes(path):
+    """Returns those of four offsets that can be locked. The path must be on another mount than the test's locks."""
+    free = []
+    with open(path, "r+") as file:
+        for offset in 0, 10, 20, 30:
+            with contextlib.suppress(BlockingIOError):
+                fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, offset)
+                free.append(offset)
+    return free
+
+
 @contextlib.contextmanager
 def frozen_nodes():
     pids = [int(lock.read_text()) for lock in CLUSTER.glob("n*/lock")]

@@ -18,6 +18,8 @@
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 
+enum { RELEASED_VERSIONS = 2 };
+
 static char **fixture_paths; /* by version */
 
 static int copy_fixture(uint32_t version)
@@ -149,8 +151,11 @@ static void load_fixture(uint32_t version)
     check_loaded(&m);
     check_marks(&m);
 
-    mount__locks_free(&m);
+    mount__held_renew(&m);
     assert_int_equal(count_slots(&m.ledger, SLOT_HOLDER), 0);
+    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 1);
+    mount__locks_free(&m);
+    assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE) + count_slots(&m.ledger, SLOT_LOCK_OWNER), 0);
     cache_free(m.cache);
     mount__nodes_free(&m.nodes);
     offsets__free(&m.offsets);
@@ -163,7 +168,7 @@ static void load_fixture(uint32_t version)
 
 static void test_every_version_loads(void **state)
 {
-    for (uint32_t version = 1; version <= MOUNT_LEDGER_VERSION; version++) load_fixture(version);
+    for (uint32_t version = 1; version <= RELEASED_VERSIONS; version++) load_fixture(version);
 }
 
 int main(int argc, char **argv)
@@ -174,7 +179,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_newer_version_is_refused),
         cmocka_unit_test(test_every_version_loads),
     };
-    check(argc == MOUNT_LEDGER_VERSION + 1);
+    check(argc == RELEASED_VERSIONS + 1);
     fixture_paths = argv;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,164 @@
+/* held.c - keeps a copy of the held locks outside the process, from which a successor reclaims them after a crash.
+ *
+ * The copy never has a lock that the table lacks, because that lock may have gone to another owner. A grant is
+ * therefore copied when its result has arrived, and a release or downgrade as soon as it is requested. */
+#include "kv/handover.h"
+#include "kv/lock/client.h"
+
+#include <stdlib.h>
+
+struct tracked {
+    struct kv_held_lock held;
+    uint64_t token;
+};
+
+static struct lock_holder *holder_of(struct list *link) { return container_of(link, struct lock_holder, link); }
+
+/* ---- what an owner holds ---- */
+
+void kv__lock_held_apply(struct lock_holder *holder, const struct kv_lock *lock)
+{
+    if (!holder->ranges_unknown) kv__lock_assign(&holder->held, lock);
+}
+
+void kv__lock_held_learn(struct lock_file *file)
+{
+    check(file->location != LOCK_IN_STORE);
+    list_for_each(l, &file->holders)
+    {
+        struct lock_holder *holder = holder_of(l);
+        if (!holder->ranges_unknown) continue;
+        holder->ranges_unknown = false;
+        holder->held.n = 0;
+        for (const struct kv_lock *lock = file->table.v; lock != file->table.v + file->table.n; lock++)
+            if (lock->state == KV_LOCK_HELD && kv__lock_same_owner(lock, &holder->owner))
+                kv__lock_append(&holder->held, lock);
+        kv__lock_held_publish(file, holder);
+    }
+}
+
+/* Removes from `kept` whatever the request may take away. A flock conversion can give up the old lock. */
+static void weaken(struct lock_table *kept, const struct lock_holder *holder, const struct kv_lock *request)
+{
+    bool unlocks_all = request->type == KV_LOCK_NONE && request->first == 0 && request->last == KV_LOCK_EOF;
+    bool converts = request->kind == KV_LOCK_FLOCK && kept->n && kept->v[0].type == KV_LOCK_SHARED &&
+                    request->type == KV_LOCK_EXCLUSIVE;
+    if (unlocks_all || converts) kept->n = 0;
+    if (holder->ranges_unknown || request->type == KV_LOCK_EXCLUSIVE) return;
+    for (size_t i = 0; i < kept->n;) {
+        struct kv_lock part = *request;
+        part.first = max_u64(request->first, kept->v[i].first);
+        part.last = min_u64(request->last, kept->v[i].last);
+        if (part.first <= part.last && kept->v[i].type > request->type) {
+            kv__lock_assign(kept, &part);
+            i = 0;
+        } else {
+            i++;
+        }
+    }
+}
+
+/* Lists the locks that the owner keeps whichever of its requests the table executes. */
+static void list_certain(const struct lock_file *file, const struct lock_holder *holder, struct lock_table *kept)
+{
+    const struct kv_lock all = {.owner = holder->owner.owner, .kind = holder->owner.kind, .last = KV_LOCK_EOF};
+    if (holder->ranges_unknown)
+        kv__lock_append(kept, &all);
+    else
+        for (size_t i = 0; i < holder->held.n; i++) kv__lock_append(kept, &holder->held.v[i]);
+    list_for_each(l, &file->requests)
+    {
+        const struct lock_request *request = kv__lock_request_of(l);
+        bool obsolete = request->closing && request != file->rpc.request && request->handle != holder->handle;
+        if (request->action != LOCK_TEST && !obsolete && kv__lock_same_owner(&request->lock, &holder->owner))
+            weaken(kept, holder, &request->lock);
+    }
+}
+
+/* ---- the copy ---- */
+
+static bool is_same(const struct kv_held_lock *a, const struct kv_held_lock *b)
+{
+    return a->handle == b->handle && a->lock.first == b->lock.first && a->lock.last == b->lock.last &&
+           a->lock.type == b->lock.type && a->lock.pid == b->lock.pid;
+}
+
+static void untrack_all(const struct kv_locks_config *config, struct buf *list)
+{
+    const struct tracked *tracked = (const struct tracked *)list->p;
+    for (size_t i = 0; i < list->n / sizeof *tracked; i++)
+        if (tracked[i].token) config->untrack(config->arg, tracked[i].token);
+    buf_free(list);
+}
+
+/* The new records are added before the old ones are removed. Tables keep their order, so one pass finds both. */
+void kv__lock_held_publish(struct lock_file *file, struct lock_holder *holder)
+{
+    const struct kv_locks_config *config = &file->locks->config;
+    if (!holder || !config->track) return;
+    struct lock_table kept = {0};
+    struct buf previous = holder->tracked;
+    struct tracked *old = (struct tracked *)previous.p;
+    size_t at = 0, count = previous.n / sizeof *old;
+    holder->tracked = (struct buf){0};
+    list_certain(file, holder, &kept);
+    for (size_t i = 0; i < kept.n; i++) {
+        struct tracked next = {.held = {.ino = file->ino, .handle = holder->handle, .lock = kept.v[i]}};
+        next.held.lock.pid = holder->owner.pid;
+        while (at < count && !is_same(&old[at].held, &next.held)) at++;
+        if (at < count) {
+            next.token = old[at].token;
+            old[at++].token = 0;
+        } else {
+            next.token = config->track(config->arg, &next.held);
+        }
+        buf_append(&holder->tracked, &next, sizeof next);
+    }
+    untrack_all(config, &previous);
+    kv__lock_table_free(&kept);
+}
+
+void kv__lock_held_free(struct lock_file *file, struct lock_holder *holder)
+{
+    untrack_all(&file->locks->config, &holder->tracked);
+    kv__lock_table_free(&holder->held);
+}
+
+/* ---- after a crash ---- */
+
+void kv_locks_restore(struct kv_locks *locks, const struct kv_held_lock *held, uint64_t token)
+{
+    const struct tracked tracked = {*held, token};
+    check(held->lock.session == 0 && held->lock.first <= held->lock.last && held->lock.last <= KV_LOCK_EOF);
+    struct lock_file *file = kv__lock_file_find(locks, held->ino);
+    if (!file) file = kv__lock_file_new(locks, held->ino);
+    struct lock_holder *holder = kv__lock_holder_get(file, &held->lock, held->handle);
+    buf_append(&holder->tracked, &tracked, sizeof tracked);
+    holder->ranges_unknown |= held->lock.type == KV_LOCK_NONE;
+    kv__lock_held_apply(holder, &held->lock);
+}
+
+static void encode_claims(struct lock_file *file, struct buf *out)
+{
+    struct lock_table kept = {0};
+    list_for_each(l, &file->holders) list_certain(file, holder_of(l), &kept);
+    put_u64(out, file->ino);
+    put_u32(out, (uint32_t)kept.n);
+    kv__lock_table_encode(&kept, out);
+    kv__lock_table_free(&kept);
+}
+
+void kv_locks_reclaim(struct kv_locks *locks)
+{
+    struct buf claims = {0};
+    list_for_each(f, &locks->files)
+    {
+        struct lock_file *file = container_of(f, struct lock_file, link);
+        check(list_empty(&file->requests) && file->location == LOCK_IN_STORE);
+        list_for_each(l, &file->holders) kv__lock_held_publish(file, holder_of(l));
+        encode_claims(file, &claims);
+    }
+    kv_client_succeed(locks->config.client, &(struct kv_op){.code = KV_LOCK_RECLAIM, .data = buf_slice(&claims)});
+    buf_free(&claims);
+    kv_locks_continue(locks);
+}
