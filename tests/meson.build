@@ -1,3 +1,6 @@
+# The tests' own sources are not optimized, because compiling them takes longer than running them.
+cmocka = declare_dependency(dependencies: cmocka, compile_args: ['-O0', '-g1'])
+
 subdir('failpoint')
 
 # Unit tests: one folder a source folder, one program a file (tests/unit/<folder>/meson.build).
@@ -17,6 +20,7 @@ executable('overload', 'real/overload.c', dependencies: kv_dep, include_director
 test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], suite: 'tidy', depends: quorumfs)
 test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], suite: 'tidy',
   depends: quorumfs)
+test('runner', find_program('runner/selftest.py'), suite: 'tidy')
 
 # The bug museum: those mutants that are caught within seconds (scripts/mutants: all).
-test('mutants', find_program('mutants/run.py'), args: ['--quick'], suite: 'mutants', timeout: 600)
+test('mutants', find_program('mutants/run.py'), args: ['--quick'], suite: ['mutants', 'slow'], timeout: 600)

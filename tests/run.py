@@ -4,6 +4,7 @@
 The last line is 'N passed, N failed, N skipped'. The exit code is 0 if a test passed and none failed.
 See docs/TESTING.md."""
 import argparse
+import concurrent.futures
 import os
 import shutil
 import signal
@@ -12,15 +13,17 @@ import sys
 import tempfile
 import time
 
-from runner import TOP, catalog, processes
-from runner.build import Build, run_quietly
-from runner.execute import Results, run_all
+from runner import TOP, catalog, changed, processes
+from runner.build import WHEN_IDLE, Build, run_quietly, share_compiler_cache
+from runner.execute import Results, record_durations, run_alone, run_shared
 
-# Line tables are enough for stack traces, and they compile much faster than full debug information.
-OPTIONS = ("-Dwerror=true", "-Ddebug=false")
-OPTIMIZED = ("build-test", *OPTIONS, "-Doptimization=2", "-Dc_args=-g1")
+# The quick tier and --changed reuse the build of the quickstart.
+QUICKSTART = ("build",)
+# Line tables are enough for stack traces, and they compile much faster than full debug information. The mutants and
+# the case `readme` use the same flags, so that they find their objects in the compiler cache.
+OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
 # GCC reports these two warnings for correct code when sanitizers are on.
-SANITIZED = ("build-asan", *OPTIONS, "-Doptimization=1", "-Db_sanitize=address,undefined",
+SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
              "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 LEFT_TO_LONG = "fuzzing, full seed counts and state searches, full-size real cases, every program in both builds"
 
@@ -35,6 +38,10 @@ def parse_arguments():
                        help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
                        help="install the Debian package on three containers that run systemd, and test it there")
+    parser.add_argument("--changed", action="store_true",
+                        help="run only the tests of the folders that have changed, without sanitizers")
+    parser.add_argument("--since", metavar="REV", help="with --changed, compare with REV instead of the last commit")
+    parser.add_argument("--record", action="store_true", help="save the durations in tests/runner/durations.txt")
     parser.add_argument("--real", action="store_true", help="run only the cases on real processes and mounts")
     parser.add_argument("--build-dir", metavar="DIR", type=os.path.realpath,
                         help="use only this existing build directory, and install no packages")
@@ -48,6 +55,13 @@ def parse_arguments():
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
     if args.systemd and (args.list or args.names or args.real or args.build_dir):
         parser.error("--systemd runs one test, builds its own packages, and takes no other arguments")
+    if args.changed and (args.names or args.old_kernel or args.systemd):
+        parser.error("--changed cannot be combined with names, --old-kernel or --systemd")
+    if args.since and not args.changed:
+        parser.error("--since needs --changed")
+    if args.record and (args.names or args.changed or args.real or args.build_dir or args.tier != "default"):
+        parser.error("--record needs a run of the whole default tier")
+    args.one_build = args.tier == "quick" or args.changed
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     if args.build_dir and not os.path.exists(os.path.join(args.build_dir, "build.ninja")):
@@ -59,7 +73,7 @@ def select_programs(args, main, selection):
     """Maps each build to the programs that run in it. The default tier runs each program in one build only."""
     if args.real:
         return {main: []}
-    if args.build_dir or args.tier == "quick":
+    if args.build_dir or args.one_build:
         return {main: catalog.programs(main, selection, lambda suites: True)}
     sanitized, both = Build(*SANITIZED), args.tier == "long"
     return {main: catalog.programs(main, selection, lambda suites: both or "unit" not in suites),
@@ -67,27 +81,43 @@ def select_programs(args, main, selection):
                                         lambda suites: "unit" in suites or (both and "mutants" not in suites))}
 
 
+def targets_of(tests):
+    return [target for test in tests for target in test.targets]
+
+
+def work_when_idle(by_build, lint, jobs, results):
+    for build, tests in by_build.items():
+        build.make(targets_of(tests), jobs, WHEN_IDLE)
+    for test in lint:
+        test.command = [*WHEN_IDLE, *test.command]
+    run_shared(lint, 1, results)
+
+
 def run_tests(args, selection, base, results):
-    main = Build(args.build_dir) if args.build_dir else Build(*OPTIMIZED)
+    main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
     by_build = select_programs(args, main, selection)
     programs = [test for tests in by_build.values() for test in tests]
-    programs += [] if args.real else catalog.lint(main, selection)
+    lint = [] if args.real else list(catalog.lint(main, selection))
     fuzzers = list(catalog.fuzzers(selection)) if args.tier == "long" and not (args.real or args.build_dir) else []
     cases = list(catalog.cases(main, selection, base))
     if selection.unmatched:
         sys.exit(f"test: no test matches {', '.join(sorted(selection.unmatched))}; see scripts/test --long --list")
     if args.list:
-        print("\n".join(test.name for test in programs + fuzzers + cases))
+        print("\n".join(test.name for test in programs + lint + fuzzers + cases))
         sys.exit(0)
-    for build, tests in by_build.items():
-        targets = [target for test in tests for target in test.targets]
-        if build is main:
-            targets += [target for test in cases for target in test.targets] if args.names else main.tools()
-        build.make(targets, args.jobs)
+    main.make(targets_of(by_build.pop(main)) + (targets_of(cases) if args.names or args.one_build else main.tools()),
+              args.jobs)
+    # Most cases spend their time waiting, so the second build and the linters use what they leave of the processors.
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        background = pool.submit(work_when_idle, by_build, lint, args.jobs, results)
+        run_shared(cases, args.jobs + 2, results)
+        background.result()
     if fuzzers:
         run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
-    run_all(programs + fuzzers, args.jobs + 1, results)
-    run_all(cases, args.jobs + 2, results)      # Most cases spend their time waiting.
+    run_shared(programs + fuzzers, args.jobs + 1, results)
+    run_alone(programs + cases, results)
+    if args.record:
+        record_durations(results)
 
 
 def run_on_old_kernel(args):
@@ -110,9 +140,11 @@ def run_under_systemd():
 
 def summarize(selection, results, seconds):
     print(f"\nall tests took {seconds:.0f} s")
-    if selection.tier == "quick" and not selection.words:
+    if selection.changes:
+        print(f"selected by {len(selection.changes.files)} changed files; a run without --changed tests everything")
+    elif selection.tier == "quick" and not selection.words:
         print(f"left to a run without --quick: sanitizers and {len(selection.left_out)} tests")
-    if selection.tier == "default" and not selection.words:
+    elif selection.tier == "default" and not selection.words:
         print("left to --long:", ", ".join([LEFT_TO_LONG, *sorted(selection.left_out)]))
     for name in results.skipped:
         print("skipped:", name)
@@ -145,11 +177,14 @@ def main():
     args = parse_arguments()
     if args.systemd:
         return run_under_systemd()
-    if not args.build_dir and subprocess.run([os.path.join(TOP, "scripts", "setup"), "--tests"]).returncode:
+    packages = "--quick-tests" if args.tier == "quick" and not (args.names or args.changed) else "--tests"
+    if not args.build_dir and subprocess.run([os.path.join(TOP, "scripts", "setup"), packages]).returncode:
         return 1
+    share_compiler_cache()
     if args.old_kernel:
         return run_on_old_kernel(args)
-    start, results, selection = time.monotonic(), Results(), catalog.Selection(args.tier, args.names)
+    changes = changed.Changes(changed.files_since(args.since or "HEAD")) if args.changed else None
+    start, results, selection = time.monotonic(), Results(), catalog.Selection(args.tier, args.names, changes)
     base = tempfile.mkdtemp(prefix="quorumfs-test-", dir=os.environ.get("TMPDIR", "/var/tmp"))
     clean_up_on_signals(base)
     try:

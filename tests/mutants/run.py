@@ -99,7 +99,7 @@ class Mutant:
 def programs():
     """name -> (command, ninja target)"""
     if not os.path.exists(f"{BUILD}/build.ninja"):
-        r = subprocess.run(["meson", "setup", BUILD, TREE, "-Ddebug=false", "-Doptimization=2"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        r = subprocess.run(["meson", "setup", BUILD, TREE, "-Dc_args=-g1"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if r.returncode:
             die("meson setup failed\n" + r.stdout[-3000:])
     subprocess.run(["ninja", "-C", BUILD, "build.ninja"], check=True, stdout=subprocess.DEVNULL)

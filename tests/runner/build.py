@@ -1,6 +1,8 @@
 """A meson build directory: what it can build, and building it."""
 import json
 import os
+import pwd
+import shutil
 import subprocess
 import sys
 import time
@@ -8,11 +10,34 @@ import time
 from . import TOP
 
 
-def run_quietly(command):
-    done = subprocess.run(command, cwd=TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+# Prefixes a command that may use only the processor time that nothing else wants. With automatic scheduling groups,
+# the nice value of a process counts only within its session.
+WHEN_IDLE = ["setsid", "--wait", "sh", "-c", 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"', "idle"]
+
+
+def share_compiler_cache():
+    """Lets the builds in other directories, such as those of the mutants and the README, reuse the objects of ours."""
+    if shutil.which("ccache"):
+        os.environ["CCACHE_DIR"] = subprocess.check_output(["ccache", "--get-config", "cache_dir"], text=True).strip()
+        os.environ.update(CCACHE_NOHASHDIR="1", CCACHE_IGNOREOPTIONS="-Werror", CCACHE_SLOPPINESS="locale")
+
+
+def builder():
+    """Under sudo, returns the arguments of subprocess.run() that build as the user who owns the checkout."""
+    owner = os.stat(TOP).st_uid
+    if os.geteuid() != 0 or owner == 0 or os.environ.get("SUDO_UID") != str(owner):
+        return {}
+    user = pwd.getpwuid(owner)
+    env = {name: value for name, value in os.environ.items() if name != "CCACHE_DIR"}
+    return {"user": owner, "group": user.pw_gid, "extra_groups": os.getgrouplist(user.pw_name, user.pw_gid),
+            "env": {**env, "HOME": user.pw_dir}}
+
+
+def run_quietly(command, **identity):
+    done = subprocess.run(command, cwd=TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **identity)
     if done.returncode:
         print("\n".join(line for line in done.stdout.splitlines() if not line.startswith("["))[-6000:])
-        sys.exit(f"test: {' '.join(command[:3])} failed")
+        sys.exit(f"test: {' '.join(command[len(WHEN_IDLE) if command[0] == WHEN_IDLE[0] else 0:][:3])} failed")
 
 
 class Build:
@@ -20,13 +45,17 @@ class Build:
         """Configures the directory with the options, unless it is configured already."""
         self.path = os.path.join(TOP, directory)
         if not os.path.exists(os.path.join(self.path, "build.ninja")):
-            run_quietly(["meson", "setup", self.path, *options])
-        run_quietly(["ninja", "-C", self.path, "build.ninja"])
+            run_quietly(["meson", "setup", self.path, *options], **builder())
+        if not self.option("tests"):    # The quickstart builds without tests.
+            run_quietly(["meson", "configure", self.path, "-Dtests=true"], **builder())
+        run_quietly(["ninja", "-C", self.path, "build.ninja"], **builder())
         self.tests = self.introspect("tests")
         self.outputs = {target["id"]: os.path.relpath(target["filename"][0], self.path)
                         for target in self.introspect("targets") if target["build_by_default"]}
-        self.sanitized = any(option["name"] == "b_sanitize" and "address" in option["value"]
-                             for option in self.introspect("buildoptions"))
+        self.sanitized = "address" in self.option("b_sanitize")
+
+    def option(self, name):
+        return next(option["value"] for option in self.introspect("buildoptions") if option["name"] == name)
 
     def introspect(self, what):
         with open(os.path.join(self.path, "meson-info", f"intro-{what}.json")) as f:
@@ -40,8 +69,8 @@ class Build:
         programs = {os.path.relpath(test["cmd"][0], self.path) for test in self.tests}
         return [path for path in self.outputs.values() if path not in programs and not path.endswith(".a")]
 
-    def make(self, targets, jobs):
+    def make(self, targets, jobs, prefix=()):
         if targets:
             start = time.monotonic()
-            run_quietly(["ninja", "-C", self.path, f"-j{jobs}", *sorted(set(targets))])
+            run_quietly([*prefix, "ninja", "-C", self.path, f"-j{jobs}", *sorted(set(targets))], **builder())
             print(f"built    {os.path.relpath(self.path, TOP)}  ({time.monotonic() - start:.1f} s)", flush=True)

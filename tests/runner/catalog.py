@@ -15,15 +15,13 @@ FUZZ_SECONDS = 60
 FUZZ = os.path.join(TOP, "scripts", "fuzz")
 # A simulated crash abandons pending disk requests, as a real crash does, so these programs get no leak check.
 SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
-# --quick leaves out these programs, as well as those in the meson suite "slow".
-SLOW = {"mutants", "sim-space", "lab-sim-kv", "kv-limits", "io-net", "mr-job", "mr-resume", "mr-chain", "mr-syscalls"}
 
 
 class Selection:
-    """A tier and, optionally, names. A test that is named runs whatever its tier is."""
+    """A tier and, optionally, names or changed files. A test that is named runs whatever its tier is."""
 
-    def __init__(self, tier, words):
-        self.tier, self.words = tier, words
+    def __init__(self, tier, words, changes=None):
+        self.tier, self.words, self.changes = tier, words, changes
         self.unmatched = set(words)
         self.left_out = set()
 
@@ -32,6 +30,8 @@ class Selection:
             matched = {word for word in self.words if re.search(re.escape(word).replace(r"\$", "$"), name)}
             self.unmatched -= matched
             return bool(matched)
+        if self.changes and not self.changes.concern(name, tier):
+            return False
         if TIERS.index(tier) > TIERS.index(self.tier):
             self.left_out.add(name)
             return False
@@ -45,7 +45,7 @@ def suites(test):
 def program_tier(test):
     if "long" in suites(test):
         return "long"
-    return "default" if "slow" in suites(test) or test["name"] in SLOW else "quick"
+    return "default" if "slow" in suites(test) else "quick"
 
 
 def program(build, test, selection):
@@ -109,8 +109,10 @@ def cases(build, selection, base):
 
 
 def lint(build, selection):
-    if selection.includes("lint", "default"):
-        yield Test("lint", [os.path.join(TOP, "scripts", "lint"), "--build-dir", build.path],
+    files = [name for name in selection.changes.files if os.path.isfile(os.path.join(TOP, name))] \
+        if selection.changes else []
+    if (files or not selection.changes) and selection.includes("lint", "quick" if files else "default"):
+        yield Test("lint", [os.path.join(TOP, "scripts", "lint"), "--build-dir", build.path, *files],
                    os.path.join(build.path, "lint.log"), LINT_LIMIT)
 
 

@@ -4,6 +4,7 @@ import dataclasses
 import os
 import re
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -12,6 +13,8 @@ from . import TOP, processes
 
 EXIT_SKIPPED = 77
 LOG_LINES_SHOWN = 60
+FROZEN_LIMIT = 120              # seconds
+DURATIONS = os.path.join(TOP, "tests", "runner", "durations.txt")
 
 
 @dataclasses.dataclass
@@ -34,12 +37,29 @@ class Results:
 
     def __init__(self):
         self.passed, self.failed, self.skipped = [], [], []
+        self.seconds = {}
         self.lock = threading.Lock()
 
     def add(self, kind, name, note):
         with self.lock:
             getattr(self, kind).append(name)
             print(f"{self.WORDS[kind]:8} {name}  {note}".rstrip(), flush=True)
+
+
+class Thawer(threading.Thread):
+    """Continues the processes that a test has left stopped for too long, because it may be waiting for them."""
+
+    def __init__(self, work, limit=FROZEN_LIMIT):
+        super().__init__(daemon=True)
+        self.work, self.limit, self.finished, self.thawed = work, limit, threading.Event(), []
+
+    def run(self):
+        since = {}
+        while not self.finished.wait(self.limit / 20):
+            since = {pid: since.get(pid, time.monotonic()) for pid in processes.frozen(self.work)}
+            for pid in [pid for pid, start in since.items() if time.monotonic() - start > self.limit]:
+                self.thawed.append(pid)
+                processes.kill(pid, signal.SIGCONT)
 
 
 def spawn(test):
@@ -77,9 +97,15 @@ def report(test, outcome, used, output, results):
 
 
 def run_one(test, results):
+    start, thawer = time.monotonic(), Thawer(test.cwd)
     if test.scratch:
         os.makedirs(test.cwd)
+        thawer.start()
     outcome, used = spawn(test)
+    thawer.finished.set()
+    results.seconds[test.name] = time.monotonic() - start
+    if thawer.thawed:
+        outcome = f"processes were frozen for more than {FROZEN_LIMIT} s: {thawer.thawed}"
     left = processes.reap(test.cwd) if test.scratch else []
     with open(test.log, errors="replace") as log:
         output = log.read()
@@ -92,11 +118,26 @@ def run_one(test, results):
         shutil.rmtree(test.cwd, ignore_errors=True)
 
 
-def run_all(tests, jobs, results):
-    """Runs `jobs` tests at a time, the longest time limits first, and then those that must run alone."""
-    shared = sorted((test for test in tests if not test.alone), key=lambda test: -test.limit)
+def recorded_durations():
+    with open(DURATIONS) as f:
+        return {name: float(seconds) for seconds, name in (line.split() for line in f if not line.startswith("#"))}
+
+
+def record_durations(results):
+    with open(DURATIONS, "w") as f:
+        f.write("# Seconds for each test, for the order in which tests start. See scripts/test --record.\n")
+        f.writelines(f"{seconds:.0f} {name}\n" for name, seconds in sorted(results.seconds.items()))
+
+
+def run_shared(tests, jobs, results):
+    """Runs `jobs` tests at a time, the longest first. A test without a recorded duration counts with its time limit."""
+    seconds = recorded_durations()
+    shared = sorted((test for test in tests if not test.alone), key=lambda test: -seconds.get(test.name, test.limit))
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         list(pool.map(lambda test: run_one(test, results), shared))
+
+
+def run_alone(tests, results):
     for test in tests:
         if test.alone:
             run_one(test, results)

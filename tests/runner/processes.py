@@ -13,14 +13,25 @@ def proc_files(name):
             yield int(pid), f.read()
 
 
-def kill(pid):
+def kill(pid, number=signal.SIGKILL):
     with contextlib.suppress(ProcessLookupError):
-        os.kill(pid, signal.SIGKILL)
+        os.kill(pid, number)
+
+
+def mentions(work):
+    return re.compile(re.escape(work) + r"(?![\w.+-])")
+
+
+def frozen(work):
+    """The processes whose arguments name the directory, and which a signal has stopped."""
+    stopped = {pid for pid, stat in proc_files("stat") if stat.rpartition(b")")[2].split()[:1] == [b"T"]}
+    return {pid for pid, arguments in proc_files("cmdline")
+            if pid in stopped and mentions(work).search(arguments.decode(errors="replace"))}
 
 
 def reap(work):
     """Kills the processes whose arguments name the directory, unmounts its mounts, and returns the command lines."""
-    inside = re.compile(re.escape(work) + r"(?![\w.+-])")
+    inside = mentions(work)
     left = []
     for pid, arguments in proc_files("cmdline"):
         command = arguments.replace(b"\0", b" ").decode(errors="replace")

@@ -14,8 +14,8 @@ S
 chmod +x bin/sudo
 D=$WORK/qfs
 installed=$WORK/root/usr/local/bin
-# Only the long tier spends the time to optimize.
-CFLAGS=$(sized "-O0 -g0" "")
+# With the flags of scripts/test, the objects come from the compiler cache.
+CFLAGS=$(sized -g1 "")
 export CFLAGS
 env -C source HOME="$WORK" PATH="$WORK/bin:$installed:$PATH" bash -euo pipefail ../examples.sh > output ||
     die "an example failed: $(cat output)"

@@ -24,7 +24,7 @@ if [ ! -f "$cache/build/build.ninja" ]; then
         exit 77
     fi
     git -C "$top" archive "$release" | tar -x -C "$cache"
-    meson setup "$cache/build" "$cache" -Dtests=false -Ddebug=false -Doptimization=2 >&2
+    meson setup "$cache/build" "$cache" -Dtests=false -Ddebug=false -Doptimization=0 >&2
 fi
 ninja --quiet -C "$cache/build" quorumfs "$@" >&2
 echo "$cache/build/quorumfs"

@@ -1,10 +1,10 @@
-foreach name, more : {'op': [], 'lock': [], 'store': [], 'client': ['fake.c'], 'limits': ['fake.c', 'fake_node.c', 'world.c'],
-    'posix': ['fake.c', 'fake_node.c', 'world.c'],
-    'confine': ['fake.c', 'fake_node.c', 'world.c'],
-    'snapshot': ['fake.c', 'fake_node.c', 'world.c'],
-    'group': ['fake.c', 'fake_node.c', 'world.c'], 'server': ['fake.c', 'fake_node.c', 'world.c'],
-    'access': ['fake.c', 'fake_node.c', 'world.c'], 'enroll': ['fake.c', 'fake_node.c', 'world.c'],
-    'txn': ['fake.c', 'fake_node.c', 'world.c'], 'watch': ['fake.c', 'fake_node.c', 'world.c']}
-  test('kv-' + name, executable('test_kv_' + name, ['test_kv_' + name + '.c'] + more, dependencies: [kv_dep, cmocka]),
-    suite: 'unit', timeout: 300)
+kv_rig = static_library('qfs_test_kv_rig', 'fake.c', 'fake_node.c', 'world.c', dependencies: [kv_dep, cmocka])
+kv_rig_objects = kv_rig.extract_all_objects(recursive: false)
+kv_tests = {'op': [], 'lock': [], 'store': [], 'client': kv_rig.extract_objects('fake.c')}
+foreach name : ['access', 'confine', 'enroll', 'group', 'limits', 'posix', 'server', 'snapshot', 'txn', 'watch']
+  kv_tests += {name: kv_rig_objects}
+endforeach
+foreach name, objects : kv_tests
+  test('kv-' + name, executable('test_kv_' + name, 'test_kv_' + name + '.c', objects: objects, dependencies: [kv_dep, cmocka]),
+    suite: name == 'limits' ? ['unit', 'slow'] : 'unit', timeout: 300)
 endforeach

@@ -1,0 +1,52 @@
+#!/usr/bin/env python3
+"""Tests the selection of tests by changed files, and the deadline for frozen processes."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from runner import catalog, changed, execute  # noqa: E402
+
+TESTS = {"lint": "default", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "default",
+         "unit/sim-lock-faults": "quick", "real/mr-ssh": "default", "real/subdir": "default",
+         "real/subdir-writeback": "default", "real/mr-huge": "long"}
+
+
+def selected(*files, tier="default"):
+    selection = catalog.Selection(tier, [], changed.Changes(files))
+    return {name for name, tier in TESTS.items() if selection.includes(name, tier)} - {"lint", "unit/tidy"}
+
+
+class Selection(unittest.TestCase):
+    def test_a_folder_selects_its_tests_within_the_tier(self):
+        self.assertEqual(selected("mr/job/job.c"), {"unit/mr-job", "real/mr-ssh"})
+        self.assertEqual(selected("mr/job/job.c", "fs/inode.c", tier="quick"), {"unit/fs-ops"})
+
+    def test_a_test_selects_itself(self):
+        self.assertEqual(selected("tests/real/cases/subdir.sh"), {"real/subdir", "real/subdir-writeback"})
+        self.assertEqual(selected("tests/sim/test_sim_lock_faults.c"), {"unit/sim-lock-faults"})
+
+    def test_any_other_file_selects_the_quick_tier(self):
+        self.assertEqual(selected("base/buf.c"), {"unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(selected(), set())
+
+
+class Frozen(unittest.TestCase):
+    def test_only_the_processes_of_the_test_are_continued(self):
+        with tempfile.TemporaryDirectory() as work:
+            ours, other = (subprocess.Popen(["sh", "-c", "kill -STOP $$", name]) for name in (work, work + "-other"))
+            self.addCleanup(other.wait)
+            self.addCleanup(other.kill)
+            self.addCleanup(ours.kill)
+            os.waitid(os.P_PID, other.pid, os.WSTOPPED)
+            thawer = execute.Thawer(work, limit=0.2)
+            thawer.start()
+            self.assertEqual(ours.wait(30), 0)
+            thawer.finished.set()
+            thawer.join()
+            self.assertEqual(set(thawer.thawed), {ours.pid})
+
+
+unittest.main()
