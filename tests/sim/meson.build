@@ -5,7 +5,7 @@ endforeach
 
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: name == 'space' ? 'sim' : 'unit', timeout: 600)
+    suite: name == 'space' ? ['sim', 'slow'] : 'unit', timeout: 600)
 endforeach
 
 foreach name : ['locks', 'lock_faults']

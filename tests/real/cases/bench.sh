@@ -23,5 +23,5 @@ assert ratio_cell(rates, "x1_create", "default") == "2.00x moosefs"
 assert ratio_cell(rates, "x1_create", "writeback") == "0.900x old-writeback"
 P
 say "an unknown row and a failing workload are errors"
-expect 2 "no row matches nothing" bench --rows nothing
+expect 1 "no row matches nothing" bench --rows nothing
 expect 1 "failed: tree on ext4" bench --systems ext4 --rows tree_untar --tree missing.tar

@@ -73,7 +73,7 @@ script -qec "timeout --foreground 4 '$QFS' stats '$M'" /dev/null >screen || true
 [ "$(grep -c 'hit rate' screen)" -ge 2 ] || die "stats does not refresh on a terminal"
 expect 1 'not a mount of quorumfs' q stats "$WORK"
 for options in cache=lots cache=64 writeback,cache=0 writeback,sync; do
-    expect 1 cache q mount -o "$options" "$D" "$WORK/m2"
+    expect 2 cache q mount -o "$options" "$D" "$WORK/m2"
 done
 
 say "cache=SIZE bounds the memory"

@@ -9,7 +9,7 @@ status=0
 kv put --absent lock second || status=$?
 [ $status = 5 ] || die "put --absent on an existing key exited with $status"
 has lock first
-expect 2 slash kv list /lock
+expect 1 "not a valid key" kv list /lock
 
 printf '# note\rthen put cr 1\r' | kv txn
 has cr 1

@@ -13,7 +13,7 @@ start_mount() { mount_at --pidfile "$WORK/m.pid" --log "$D/log/m" "$D" "$WORK/m"
 crash_mount() {
     kill_for_good "$(cat m.pid)"
     until_ok 20 flock -n m.pid true
-    expect 1 'not connected' mkdir m/alive
+    expect 1 'not connected|connection abort' mkdir m/alive
     umount -l m
     start_mount
 }

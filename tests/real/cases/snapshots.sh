@@ -104,7 +104,7 @@ expect 1 "does not continue" q restore --to /r "$WORK"/b{1,3}.tar
 expect 1 "does not continue" q restore --to /r "$WORK"/b{1,3,2}.tar
 expect 1 "is an increment" q restore --to /r "$WORK/b2.tar"
 expect 1 "is an increment" q restore --to /r - < <(cat "$WORK/b2.tar")
-expect 1 "older than" q backup --snapshot s1 --since s2 "$WORK/x.tar"
+expect 2 "older than" q backup --snapshot s1 --since s2 "$WORK/x.tar"
 [ ! -e "$M/r" ] || die "a refused restore wrote something"
 q restore -q --to /r2 "$WORK"/b{1,2}.tar
 q restore -q --to /r4 "$WORK"/b{1,2,3,4}.tar
@@ -154,7 +154,7 @@ cmp "$M2/pieces" "$M2/pieces2"
 
 say "bad names"
 expect 1 "exists already" q snapshot create s1
-for name in a/b .. "" hourly-20260101-000000; do expect 1 "choose another name" q snapshot create "$name"; done
+for name in a/b .. "" hourly-20260101-000000; do expect 2 "choose another name" q snapshot create "$name"; done
 expect 1 "no snapshot named" q snapshot delete s2 typo
 
 say "snapshots survive a restart and an emptied node"

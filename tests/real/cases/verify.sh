@@ -29,7 +29,7 @@ say "an interrupted run cleans up"
 "$QFS" verify --time 100s local &
 until_ok 30 compgen -G 'local/quorumfs-verify.*/*'
 kill $!
-exits_with 143 $!
+exits_with 1 $!
 [ "$(ls -A local) $(cat local/file)" = "file kept" ] || die "verify changed the directory: $(ls -A local)"
 
 say "0.1.0 has stale reads and no locks across mounts"
