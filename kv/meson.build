@@ -53,6 +53,7 @@ kv_sources = files(
   'server/upgrade.c',
   'server/watch.c',
   'store/changes.c',
+  'store/checkpoint.c',
   'store/confine.c',
   'store/exec.c',
   'store/footprint.c',

@@ -242,6 +242,8 @@ uint64_t node_cluster(const struct node *n);                    /* its name; 0: 
 uint64_t node_known_commit(const struct node *n);               /* see raft_known_commit() */
 /* Fills in where node id is reached; false: not known. */
 bool node_member(const struct node *n, uint64_t id, struct raft_member *out);
+/* As log_ckpt_load(), for a stopped node's log, but passes only the state machine's blocks. */
+int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg);
 const char *raft_standing_name(enum raft_standing s);
 
 #endif

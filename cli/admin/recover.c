@@ -8,6 +8,7 @@
  * come back with empty directories (quorumfs member add). A crash in between leaves the copy as it was, or with the new
  * id and without the new configuration: it cannot lead then, and the command is repeated. */
 #include "cluster/address.h"
+#include "cli/admin/recover_data.h"
 #include "cli/options.h"
 
 #include <stdio.h>
@@ -158,6 +159,26 @@ static void show_loss(const struct copy *best)
                raft_standing_name(best->rec.raft.hard.standing));
 }
 
+/* The chosen copy gets the file data that it lacks, before the others are given up. */
+static int complete_data(struct recovery *r, const struct copy *best)
+{
+    char size[SIZE_TEXT_MAX];
+    struct recover_data d = {.loop = r->loop, .target = best->log, .copy = r->yes, .log_error = &r->err};
+    for (const struct copy *c = r->copies; c < r->copies + r->n; c++)
+        if (c != best && c->log && c->rec.cluster_id) d.sources[d.nsources++] = c->log;
+    int err = recover_data(&d);
+    if (err)
+        return fail(EXIT_FAILED, "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat "
+                    "the command", best->dir, err_text(err));
+    if (d.found)
+        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", size_text(d.found, size),
+               r->yes ? "was" : "will be");
+    if (d.absent)
+        printf("%s of file data that its checkpoint refers to is in none of these copies. Unless that data was deleted later,\n"
+               "reading it will fail. If another member's directory still exists, name it too.\n", size_text(d.absent, size));
+    return EXIT_OK;
+}
+
 /* ---- the new beginning ---- */
 
 static int write_new(struct recovery *r, struct copy *c)
@@ -214,6 +235,7 @@ static int recover(struct recovery *r)
     if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
     if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
     show_loss(best);
+    if (complete_data(r, best)) return EXIT_FAILED;
     if (r->yes) return write_new(r, best);
     fflush(stdout);
     return fail(EXIT_FAILED, "nothing was changed. If a majority of the members is permanently lost, repeat the command with --yes");

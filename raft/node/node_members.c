@@ -156,6 +156,27 @@ int node__members_from_block(struct slice block, struct raft_members *out, uint6
     return 1;
 }
 
+struct state_blocks {
+    int (*each)(void *arg, struct slice block);
+    void *arg;
+    bool begun;
+};
+
+static int pass_state_block(void *arg, struct slice block)
+{
+    struct state_blocks *s = arg;
+    struct raft_members ms;
+    uint64_t cluster;
+    int ours = s->begun ? 0 : node__members_from_block(block, &ms, &cluster);
+    s->begun = true;
+    return ours < 0 ? ours : ours ? 0 : s->each(s->arg, block);
+}
+
+int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg)
+{
+    return log_ckpt_load(log, pass_state_block, &(struct state_blocks){.each = each, .arg = arg});
+}
+
 /* What the core is to know of the past: the checkpoint's configuration and the two newest of the log behind it. Right
  * after log_open, while the log has all of them in memory. */
 uint32_t node__members_recovered(struct node *n, uint64_t checkpoint, struct raft_members out[3])
