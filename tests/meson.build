@@ -4,7 +4,7 @@ cmocka = declare_dependency(dependencies: cmocka, compile_args: ['-O0', '-g1'])
 subdir('failpoint')
 
 # Unit tests: one folder a source folder, one program a file (tests/unit/<folder>/meson.build).
-foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr', 'verify']
+foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr', 'verify', 'backup']
   subdir('unit' / d)
 endforeach
 subdir('unit/cli')

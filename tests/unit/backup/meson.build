@@ -1,0 +1,12 @@
+test('backup-headers', executable('test_backup_headers', 'test_backup_headers.c', dependencies: [backup_dep, cmocka]),
+  suite: 'unit')
+
+# The test runs the jobs on the virtual clock and network of tests/unit/kv, and stops them at chosen requests.
+backup_wrapped = []
+foreach function : ['io_loop_run', 'io_loop_stop', 'io_clock', 'kv_call', 'kv_client_level']
+  backup_wrapped += '-Wl,--wrap=' + function
+endforeach
+test('backup-undelete', executable('test_backup_undelete',
+    ['test_backup_undelete.c', '../kv/fake.c', '../kv/fake_node.c', '../kv/world.c'],
+    dependencies: [backup_dep, cmocka], link_args: backup_wrapped),
+  suite: 'unit', timeout: 300)
