@@ -5,13 +5,15 @@
 #include "cli/scope.h"
 
 #include <fcntl.h>
+#include <jansson.h>
+#include <linux/limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "cluster/address.h"
 #include "cluster/identity.h"
-#include "kv/path.h"
 #include "kv/status_keys.h"
 #include "mount/mount.h"
 
@@ -127,6 +129,19 @@ static uint64_t cached_inode(const char *point)
     return statx(AT_FDCWD, point, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0 ? st.stx_ino : 0;
 }
 
+/* The mount of a snapshot has the inode numbers of the live tree, so only its process can tell the difference. */
+static bool note_snapshot(struct scope *s, const struct mount_entry *mount)
+{
+    char text[XATTR_SIZE_MAX];
+    ssize_t n = mount->read_only ? getxattr(mount->point, MOUNT_STATS_XATTR, text, sizeof text) : -1;
+    json_t *stats = n < 0 ? NULL : json_loadb(text, (size_t)n, 0, NULL);
+    const char *name = json_string_value(json_object_get(stats, "snapshot"));
+    s->last.snapshot[0] = '\0';
+    if (name) snprintf(s->last.snapshot, sizeof s->last.snapshot, "/" KV_SNAPSHOTS_NAME "/%s", name);
+    json_decref(stats);
+    return s->last.snapshot[0];
+}
+
 /* Finds the path in the cluster that a mount point shows. */
 static int locate_point(struct scope *s, const struct mount_entry *mount, bool entered)
 {
@@ -136,6 +151,7 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
     int err = 0;
     if (strcmp(s->last.point, mount->point) == 0) return 0;
     s->last.point[0] = '\0';
+    note_snapshot(s, mount);
     if (!entered && cached_inode(mount->point) <= FS_ROOT_INO)
         err = mount_ask(mount->point, s->timeout_ms ? (unsigned)min_u64(s->timeout_ms, INT_MAX) : INT_MAX);
     uint64_t wanted = cached_inode(mount->point);
@@ -174,12 +190,14 @@ int scope_open(struct scope *s, struct cli_client *client, uint64_t timeout_ms)
 {
     s->client = client;
     s->timeout_ms = timeout_ms;
-    if (!s->home.point[0] || (!s->home_named && cached_inode(s->home.point) == FS_ROOT_INO)) return 0;
+    if (!s->home.point[0]) return 0;
+    if (!s->home_named && cached_inode(s->home.point) == FS_ROOT_INO && !note_snapshot(s, &s->home)) return 0;
     if (cluster_variable() && !is_of_cluster(s, &s->home)) return 0;
     int code = locate_point(s, &s->home, !s->home_named);
     if (code) return code;
     /* A bind mount has the scope of the mount that it was made from. */
     memcpy(s->root, s->last.path, PATH_MAX);
+    if (s->last.snapshot[0]) return join(s->root, s->last.path, s->last.snapshot);
     for (const char *at = s->home.bound; *at && s->root[0]; at++)
         if (*at == '/') *strrchr(s->root, '/') = '\0';
     return 0;
@@ -188,11 +206,12 @@ int scope_open(struct scope *s, struct cli_client *client, uint64_t timeout_ms)
 int scope_locate(struct scope *s, const char *local, char out[PATH_MAX])
 {
     struct mount_entry mount;
-    char rest[PATH_MAX];
+    char rest[PATH_MAX], top[PATH_MAX];
     if (!mount_table_locate(local, &mount, rest)) return SCOPE_ELSEWHERE;
     if (strcmp(s->last.point, mount.point) != 0 && !is_of_cluster(s, &mount)) return SCOPE_ELSEWHERE;
     int code = locate_point(s, &mount, false);
-    return code ? code : join(out, s->last.path, rest);
+    if (!code) code = join(top, s->last.path, s->last.snapshot);
+    return code ? code : join(out, top, rest);
 }
 
 /* Inside a mount, a plain relative name starts at the scope's root, like a key. */
@@ -230,7 +249,7 @@ static int find_snapshots(struct scope *s, const char *path, size_t *root_length
         char dir[PATH_MAX + sizeof KV_SNAPSHOTS_NAME];
         uint64_t ino;
         int length = snprintf(dir, sizeof dir, "%s/" KV_SNAPSHOTS_NAME, roots[i]);
-        if (!kv_path_contains(slice_str(dir), slice_str(path))) continue;
+        if (*rest || !kv_path_contains(slice_str(dir), slice_str(path))) continue;
         int err = look_up(s, dir, &ino);
         if (err == -ENOENT && kv_client_level(s->client->kv) >= LEVEL_0_3) {
             *root_length = strlen(roots[i]);

@@ -9,6 +9,7 @@
 
 #include "cli/cli.h"
 #include "cluster/mount_table.h"
+#include "kv/path.h"
 
 #define SCOPE_ELSEWHERE (-1)
 
@@ -22,6 +23,7 @@ struct scope {
     bool home_named;         /* by a path argument, rather than by the current directory */
     struct {
         char point[PATH_MAX], path[PATH_MAX];
+        char snapshot[sizeof "/" KV_SNAPSHOTS_NAME "/" + FS_NAME_MAX]; /* for the mount of one: "/.snapshots/NAME" */
     } last; /* the last mount point that was looked up, and its path in the cluster */
 };
 

@@ -36,6 +36,7 @@ static bool describe(struct libmnt_fs *fs, struct mount_entry *out)
     snprintf(out->source, PATH_MAX, "%s", mnt_fs_get_source(fs));
     snprintf(out->point, PATH_MAX, "%s", mnt_fs_get_target(fs));
     snprintf(out->bound, PATH_MAX, "%s", root && strcmp(root, "/") != 0 ? root : "");
+    out->read_only = mnt_fs_get_option(fs, "ro", NULL, NULL) == 0;
     return true;
 }
 

@@ -10,6 +10,7 @@
 struct mount_entry {
     char source[PATH_MAX], point[PATH_MAX];
     char bound[PATH_MAX]; /* of a bind mount: its directory within the original mount; otherwise "" */
+    bool read_only;
 };
 
 /* Finds the innermost quorumfs mount that contains `path`, which is absolute and has no symbolic links. */

@@ -28,8 +28,8 @@ struct process {
     struct mount *mount;
     struct io_watch *watch, *events;
     struct kv_call probe, flush, drain;
-    const char *unprobed;    /* the names of the sub-directory that the probe has yet to look up */
-    unsigned flush_requests; /* signals since `flush` was started, including the one that started it */
+    struct mount_route unprobed; /* the rest of the way to the mounted directory */
+    unsigned flush_requests;     /* signals since `flush` was started, including the one that started it */
     struct mount_log log;
     struct mount_upkeep upkeep;
     struct succession *succession;
@@ -277,12 +277,16 @@ static void probe_failed(struct process *p, int err)
     const char *reason = refusal[0] ? refusal : err_text(err);
     int rejected = kv_client_rejected(p->client);
     const char *subdir = p->args->config.mount.subdir;
-    if (err == -ENOENT) {
+    const char *snapshot = p->args->config.mount.snapshot;
+    if (snapshot && (err == -ENOENT || err == -ESTALE)) {
+        report(p, EXIT_FAILED, "no snapshot named '%s' has the directory %s; see `quorumfs snapshot list`", snapshot,
+               subdir[0] ? subdir : "/");
+    } else if (err == -ENOENT) {
         report(p, EXIT_FAILED, "the cluster has no directory %s; create it through a mount of the whole cluster",
                subdir);
     } else if (err == -ENOTDIR) {
-        report(p, EXIT_FAILED, "cannot mount %.*s of the cluster: it is not a directory", (int)(p->unprobed - subdir),
-               subdir);
+        report(p, EXIT_FAILED, "cannot mount %.*s of the cluster: it is not a directory",
+               (int)(p->unprobed.rest - subdir), subdir);
     } else if (err == -EACCES && cli_identity_volume()[0]) {
         report(p, EXIT_FAILED, "cannot mount %s: this identity is confined to the volume /%s, which must exist",
                subdir[0] ? subdir : "/", cli_identity_volume());
@@ -300,14 +304,6 @@ static void probe_failed(struct process *p, int err)
     }
 }
 
-static void probe_next_name(struct process *p, uint64_t directory)
-{
-    struct slice name = slice_of(p->unprobed + 1, strcspn(p->unprobed + 1, "/"));
-    p->unprobed += 1 + name.n;
-    p->probe.op = (struct kv_op){.code = KV_LOOKUP, .ino = directory, .name = name};
-    kv_call(p->client, &p->probe);
-}
-
 static void probe_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct process *p = call->arg;
@@ -316,8 +312,8 @@ static void probe_done(struct kv_call *call, const struct kv_reply *reply)
         p->code = EXIT_FAILED;
     else if (reply->status < 0 || !S_ISDIR(reply->attr.mode))
         probe_failed(p, reply->status < 0 ? reply->status : -ENOTDIR);
-    else if (p->unprobed[0])
-        probe_next_name(p, reply->attr.ino);
+    else if (mount_route_next(&p->unprobed, reply->attr.ino, &p->probe.op))
+        kv_call(p->client, &p->probe);
     else
         start_serving(p);
     if (p->code) io_loop_stop(p->loop);
@@ -326,7 +322,7 @@ static void probe_done(struct kv_call *call, const struct kv_reply *reply)
 static void probe(struct process *p, uint64_t wait_ms)
 {
     p->probe = (struct kv_call){.op = {.code = KV_GETATTR, .ino = FS_ROOT_INO}, .done = probe_done, .arg = p};
-    p->unprobed = p->args->config.mount.subdir;
+    p->unprobed = mount_route_of(&p->args->config.mount);
     p->probe.deadline = clock_now(io_clock(p->loop)) + wait_ms * NS_PER_MS;
     kv_call(p->client, &p->probe);
 }

@@ -59,6 +59,11 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	The option does not restrict what the identity may do. File handles are valid only while the kernel
 	caches the file, so such a mount cannot be exported over NFS.
 
+*snapshot*=_NAME_
+	Show this snapshot, or with *subdir* a directory of it. The mount is read-only, and files have the inode
+	numbers of the live tree, so backup programs recognize the unchanged ones. The schedule does not delete
+	the snapshot while it is mounted. Such a mount cannot be exported over NFS.
+
 *suid*, *nosuid*, *dev*, *nodev*
 	Allow or ignore set-user-id bits and device files. Only root can allow them. The default is
 	*nosuid,nodev*, also with *defaults*. Change it only if every client that can write is trusted with

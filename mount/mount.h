@@ -18,6 +18,8 @@
 struct mount_options {
     const char *mountpoint;
     const char *subdir;                /* the directory to show, without ".."; NULL: the root. It must outlive the mount. */
+    const char *snapshot;              /* the snapshot to show, with the current inode numbers; NULL: the current tree */
+    size_t confined_length;            /* of the start of `subdir` that leads to the volume of a confined identity */
     bool allow_other;                  /* the default as root */
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
     bool writeback;                    /* changes return before they are committed */
@@ -34,6 +36,16 @@ struct mount_options {
     char *const *restart_argv;         /* the guard runs this program with these arguments after a crash */
     const char *program;               /* describes this program in the reply to an upgrade */
 };
+
+/* The lookups that lead from the root of the cluster to the directory that a mount shows. */
+struct mount_route {
+    const char *rest;     /* of the path */
+    const char *snapshot; /* NULL once it has been entered */
+    const char *entrance; /* the value of `rest` at which that happens */
+};
+struct mount_route mount_route_of(const struct mount_options *o);
+/* Stores the next lookup, which starts at `directory`. Returns false if that is the end of the route. */
+bool mount_route_next(struct mount_route *route, uint64_t directory, struct kv_op *out);
 
 struct mount;
 

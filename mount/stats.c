@@ -86,6 +86,8 @@ static json_t *describe(const struct mount *m)
     struct kv_read_stats reads = kv_client_read_stats(m->client);
     uint64_t uptime_ms = (clock_now(m->clock) - m->stats.started) / NS_PER_MS;
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
+    const char *snapshot = m->root.route.snapshot;
+    if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
     set_count(root, "uptime_ms", uptime_ms);
     set_count(root, "restarts", m->ledger.head->restarts);
     set_count(root, "upgrades", m->ledger.head->upgrades);

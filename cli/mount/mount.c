@@ -126,6 +126,7 @@ static int find_role(struct mount_args *a, const struct cluster *cluster)
 {
     struct identity self = {0};
     int code = address_is_local(cluster->members[0].addr) ? EXIT_OK : cli_identity(&self);
+    if (cli_identity_volume()[0]) a->config.mount.confined_length = 1 + strlen(cli_identity_volume());
     if (self.role == ROLE_READ_ONLY) a->config.mount.readonly = a->config.mount.shared_locks_only = true;
     return code;
 }

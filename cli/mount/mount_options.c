@@ -40,6 +40,8 @@ static const struct option_row options[] = {
     {"atime", OPTION_OFF, FIELD(mount.noatime), NULL},
     {"remount", OPTION_ON, FIELD(remount), "change the flags above on an existing mount (root only)"},
     {"subdir=PATH", OPTION_PATH, FIELD(subdir), "show only this directory of the cluster, like CLUSTER:/PATH"},
+    {"snapshot=NAME", OPTION_PATH, FIELD(mount.snapshot),
+     "show this snapshot, read-only and with the live inode numbers"},
     {"allow_other", OPTION_ON, FIELD(mount.allow_other), "let other users access the mount (default for root)"},
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
@@ -173,6 +175,10 @@ int mount_config_finish(struct mount_config *config)
     /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
     if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
         fail(0, "warning: -o timeout has no effect without -o soft");
+    if (o->snapshot && (strchr(o->snapshot, '/') || strlen(o->snapshot) > FS_NAME_MAX ||
+                        fnmatch("?(.).", o->snapshot, FNM_EXTMATCH) == 0))
+        return options_bad_value("mount", "-o snapshot", "the name of a snapshot", o->snapshot);
+    o->readonly |= o->snapshot != NULL; /* mount(8) passes rw unless it is given ro. */
     o->suid |= is_allowed("suid", config->allowed.suid, config->denied.suid);
     o->dev |= is_allowed("dev", config->allowed.dev, config->denied.dev);
     if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))

@@ -144,7 +144,8 @@ static bool add(struct request *r, struct buf *out, const char *name, const stru
 static bool add_dots(struct request *r, struct buf *out)
 {
     for (uint64_t at = r->off; at < 2; at++) {
-        struct stat st = {.st_ino = mount__inode_of(at ? r->dir->parent : r->dir->ino), .st_mode = S_IFDIR};
+        uint64_t ino = mount__inode_of(at ? r->dir->parent : r->dir->ino);
+        struct stat st = {.st_ino = mount__shown_inode(&r->m->root, ino), .st_mode = S_IFDIR};
         if (!add(r, out, at ? ".." : ".", &st, at + 1)) return false;
     }
     return true;
@@ -159,7 +160,7 @@ static void reply_from_page(struct request *r, size_t first)
     size_t end = first;
     for (bool room = add_dots(r, out); room && end < d->stream.count; end += room) {
         const struct dir_entry *e = &d->stream.entries[end];
-        struct stat st = {.st_ino = e->ino, .st_mode = e->mode};
+        struct stat st = {.st_ino = mount__shown_inode(&r->m->root, e->ino), .st_mode = e->mode};
         room = add(r, out, (const char *)dir__name(&d->stream, e).p, &st, e->offset);
     }
     dir__replied(&d->stream, first, end);

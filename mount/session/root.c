@@ -4,10 +4,32 @@
 #include <linux/fuse.h>
 #include <sys/stat.h>
 
-void mount__root_init(struct mount *m, const char *path)
+struct mount_route mount_route_of(const struct mount_options *o)
 {
-    bool whole = !path || !path[strspn(path, "/")];
-    m->root = (struct mount_root){.ino = whole ? FS_ROOT_INO : 0, .path = whole ? NULL : path};
+    const char *path = o->subdir ? o->subdir : "";
+    /* A confined identity may not look at the snapshots of a directory above its volume. */
+    return (struct mount_route){path, o->snapshot, path + min_u64(o->confined_length, strlen(path))};
+}
+
+bool mount_route_next(struct mount_route *route, uint64_t directory, struct kv_op *out)
+{
+    if (route->snapshot && route->rest >= route->entrance) {
+        *out = (struct kv_op){.code = KV_LOOKUP, .ino = directory | FS_TAG_LIST, .name = slice_str(route->snapshot)};
+        route->snapshot = NULL;
+        return true;
+    }
+    const char *name = route->rest + strspn(route->rest, "/");
+    size_t length = strcspn(name, "/");
+    route->rest = name + length;
+    *out = (struct kv_op){.code = KV_LOOKUP, .ino = directory, .name = slice_of(name, length)};
+    return length > 0;
+}
+
+void mount__root_init(struct mount *m, const struct mount_options *o)
+{
+    struct mount_route route = mount_route_of(o);
+    bool whole = !o->snapshot && !route.rest[strspn(route.rest, "/")];
+    m->root = (struct mount_root){.ino = whole ? FS_ROOT_INO : 0, .path = whole ? NULL : route.rest, .route = route};
     list_init(&m->root.waiters);
 }
 
@@ -16,9 +38,10 @@ static void end_search(struct mount *m, int status)
 {
     struct mount_root *root = &m->root;
     struct list waiters;
-    root->rest = NULL;
+    root->searching = false;
     if (status < 0 && status != root->logged_error && !m->stopping)
-        trace_error(m->trace, "mount: cannot open the directory %s of the cluster: %s", root->path, err_text(status));
+        trace_error(m->trace, "mount: cannot open the directory %s of the %s: %s", root->path[0] ? root->path : "/",
+                    root->route.snapshot ? "snapshot" : "cluster", err_text(status));
     root->logged_error = status;
     list_init(&waiters);
     for (struct list *l; (l = list_pop_front(&root->waiters));) list_push_back(&waiters, l);
@@ -38,18 +61,12 @@ static void on_lookup(struct kv_call *call, const struct kv_reply *reply);
 static void descend(struct mount *m, uint64_t directory)
 {
     struct mount_root *root = &m->root;
-    const char *name = root->rest + strspn(root->rest, "/");
-    size_t length = strcspn(name, "/");
-    if (!length) {
+    root->call = (struct kv_call){.deadline = mount__deadline(m), .done = on_lookup, .arg = m};
+    if (!mount_route_next(&root->remaining, directory, &root->call.op)) {
         m->ledger.head->root = root->ino = directory;
         cache_set_root(m->cache, directory);
         return end_search(m, 0);
     }
-    root->rest = name + length;
-    root->call = (struct kv_call){.op = {.code = KV_LOOKUP, .ino = directory, .name = slice_of(name, length)},
-                                  .deadline = mount__deadline(m),
-                                  .done = on_lookup,
-                                  .arg = m};
     mount__call(m, &root->call);
 }
 
@@ -62,8 +79,10 @@ static void on_lookup(struct kv_call *call, const struct kv_reply *reply)
 
 void mount__root_find(struct mount *m)
 {
-    if (m->root.ino || m->root.rest) return;
-    m->root.rest = m->root.path;
+    if (m->root.ino) return;
+    if (m->root.searching) return;
+    m->root.searching = true;
+    m->root.remaining = m->root.route;
     descend(m, FS_ROOT_INO);
 }
 
@@ -89,5 +108,5 @@ void mount__root_translate(const struct mount_root *root, void *request, size_t 
 
 void mount__root_free(struct mount *m)
 {
-    if (m->root.rest) mount__call_cancel(m, &m->root.call);
+    if (m->root.searching) mount__call_cancel(m, &m->root.call);
 }

@@ -1,16 +1,18 @@
-/* root.h - the directory that a sub-directory mount shows.
+/* root.h - the directory that a sub-directory mount or the mount of a snapshot shows.
  *
  * The kernel always calls the root of a mount node 1. That number is replaced as requests arrive and restored in
  * notifications, so the rest of mount/ and the cache see only real inode numbers. */
 #ifndef QFS_MOUNT_ROOT_H
 #define QFS_MOUNT_ROOT_H
 
+#include "mount/mount.h"
 #include "mount/request.h"
 
 struct mount_root {
     uint64_t ino;     /* 0 until the cluster has answered */
-    const char *path; /* NULL if the whole cluster is mounted */
-    const char *rest; /* during a search: the names that remain; otherwise NULL */
+    const char *path; /* NULL if the whole current tree is mounted */
+    struct mount_route route, remaining;
+    bool searching;
     int logged_error;
     struct kv_call call;
     struct list waiters;
@@ -21,7 +23,14 @@ static inline uint64_t mount__kernel_id(const struct mount_root *root, uint64_t 
     return ino == root->ino ? FUSE_ROOT_ID : ino;
 }
 
-void mount__root_init(struct mount *m, const char *path);
+/* Returns the st_ino of an inode. Backup programs recognize an unchanged file by it, so the mount of a snapshot leaves
+ * out the tag. */
+static inline uint64_t mount__shown_inode(const struct mount_root *root, uint64_t ino)
+{
+    return fs_tag_of(root->ino) ? fs_untagged(ino) : ino;
+}
+
+void mount__root_init(struct mount *m, const struct mount_options *o);
 /* Starts to look for the directory, unless it is known or a search is running. */
 void mount__root_find(struct mount *m);
 /* Returns true if the request has been parked because the directory is not known yet. It is then sent or failed later.

@@ -117,7 +117,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->unsure = 1;
     mount__caching_init(m, o);
     mount__requests_init(m);
-    mount__root_init(m, o->subdir);
+    mount__root_init(m, o);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__notify_init(m, mount_fd(m));
