@@ -79,8 +79,8 @@ static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
 {
     const struct format *f = mr__context_task(c)->format;
     if (has_value || !f->sums || text_trim(key).n == 0) return false;
-    c->fail(c, "the record '%s' has no value to sum after its key; check --field-separator, --key-fields and --columns",
-            text_show(key).text);
+    c->fail(c, "%s: the record '%s' has no value to sum after its key; check --field-separator, --key-fields and --columns",
+            mr__context_task(c)->path, text_show(key).text);
     return true;
 }
 

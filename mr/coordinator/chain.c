@@ -22,6 +22,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/resume.h"
+#include "mr/job/handoff.h"
 #include "mr/util.h"
 
 struct chain {
@@ -88,16 +89,18 @@ static int run_stage(struct chain *c, uint32_t i)
 
 /* ---- all of it ---- */
 
-static void say_published(const struct chain *c)
+static void say_published(const struct chain *c, unsigned long long skipped)
 {
     struct buf b = {0};
     if (c->how->json) {
         buf_printf(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u, \"output\": ",
                    (double)(mr__now() - c->began) / (double)NS_PER_S, c->file.n);
         mr__json_str(&b, slice_str(c->place.output));
-        buf_printf(&b, "}\n");
+        buf_printf(&b, ", \"skipped_records\": %llu}\n", skipped);
     } else {
-        buf_printf(&b, "%s: made by %u jobs\n", c->place.output, c->file.n);
+        buf_printf(&b, "%s: made by %u jobs", c->place.output, c->file.n);
+        if (skipped) buf_printf(&b, "; %llu bad record%s left out, see _skipped", skipped, skipped == 1 ? "" : "s");
+        put_u8(&b, '\n');
     }
     (void)!file_write_all(1, b.p, b.n);
     buf_free(&b);
@@ -105,19 +108,25 @@ static void say_published(const struct chain *c)
 
 static int check_replace(struct chain *c, const char *output)
 {
-    return c->file.replace && !c->force ? mr__output_replaceable(output, &c->why) : 0;
+    return c->file.replace ? mr__output_replaceable(output, c->force, &c->why) : 0;
 }
 
 static int publish(struct chain *c)
 {
     char *last = mr__chain_output(c->place.path, c->file.n - 1);
+    struct counters account = {0};
+    struct buf unused = {0};
+    mr__handoff_read_account(last, &account, &unused); /* If it cannot be read, publishing fails and says why. */
+    uint64_t skipped = account.built_in[MR_SKIPPED];
+    mr__counters_free(&account);
+    buf_free(&unused);
     int rc = check_replace(c, c->place.output);
     if (rc == 0) rc = mr__output_publish_all(&c->place, c->file.replace, last, &c->why);
     free(last);
     if (rc == -ESTALE) buf_printf(&c->why, "another coordinator has taken this job over, or it was cancelled");
     if (rc < 0) return failed(c);
     mr__output_clean(c->place.path);
-    say_published(c);
+    say_published(c, skipped);
     return MR_EXIT_OK;
 }
 
@@ -168,27 +177,35 @@ static int run_stages(struct chain *c)
 
 /* ---- how it begins ---- */
 
-static int make_stage(const struct mr_options *o, const struct mr_settings *x, bool first, struct stage *s, struct buf *why)
+/* `earlier` is NULL for the first job. */
+static int make_stage(struct mr_options o, struct mr_settings x, struct job *earlier, struct stage *s, struct buf *why)
 {
-    if (first && o->inputs_n == 0) {
+    struct buf rerun = {0};
+    if (!earlier && o.inputs_n == 0) {
         buf_printf(why, "a job needs --input");
         return -EINVAL;
     }
-    s->split_bytes = o->split_bytes;
-    s->attempts = o->attempts;
-    s->rerun = o->rerun ? str_printf("%s", o->rerun) : NULL;
-    s->inputs = xcalloc(o->inputs_n + 1, sizeof *s->inputs);
-    for (size_t i = 0; first && i < o->inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o->inputs[i]);
-    return mr__job_make(o, x, &s->job, why);
+    buf_printf(&rerun, "%s", o.rerun ? o.rerun : "");
+    if (earlier) mr__handoff_options(earlier, &o, &x, &rerun);
+    s->split_bytes = o.split_bytes;
+    s->attempts = o.attempts;
+    s->rerun = o.rerun ? mr__str(buf_slice(&rerun)) : NULL;
+    buf_free(&rerun);
+    s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
+    for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
+    int rc = mr__job_make(&o, &x, &s->job, why);
+    return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, why) : rc;
 }
 
 /* Everything that can be said to be wrong before hours of work is said then. */
 static int make_stages(struct chain *c, const struct mr_options *v, size_t n)
 {
-    int rc = mr__output_check(v[n - 1].output, v[n - 1].replace, &c->why);
+    char *output = mr__output_path(v[n - 1].output);
+    int rc = mr__output_check(output, v[n - 1].replace, &c->why);
+    free(output);
     c->file = (struct chainfile){.v = xcalloc(n, sizeof *c->file.v), .n = (uint32_t)n, .replace = v[n - 1].replace};
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = make_stage(&v[i], &c->settings[i], i == 0, &c->file.v[i], &c->why);
+        rc = make_stage(v[i], c->settings[i], i ? &c->file.v[i - 1].job : NULL, &c->file.v[i], &c->why);
     c->force = c->file.v[n - 1].job.force;
     return rc < 0 ? rc : check_replace(c, v[n - 1].output);
 }
@@ -220,10 +237,9 @@ static int begin(struct chain *c, const struct mr_options *v, size_t n)
 {
     struct buf text = {0};
     const struct mr_options *last = &v[n - 1];
-    char *id = mr__job_id(), *output = file_absolute(last->output), *path = mr__jobdir_path(last->output, id, &c->why);
+    char *id = mr__job_id(), *output = mr__output_path(last->output), *path = mr__jobdir_path(last->output, id, &c->why);
     int rc = path ? 0 : -EINVAL;
 
-    for (size_t i = strlen(output); i > 1 && output[i - 1] == '/';) output[--i] = 0;
     if (rc == 0) rc = make_stages(c, v, n);
     if (rc == 0) {
         for (size_t i = 0; i < n; i++) c->file.v[i].job.attempts = str_printf("%s/attempts", path);

@@ -46,6 +46,7 @@ struct run {
     int lock;                          /* its lock */
     struct progress progress;
     struct counters *of_maps, *of_reduces;     /* by task, of the attempts that count */
+    struct counters earlier;           /* the account of the chain's earlier jobs (handoff.h) */
     struct counters so_far;            /* mr__run_so_far() */
     bool recount;                      /* it has what counts no more */
     uint32_t *reduced_by;              /* by part: the attempt that counts */

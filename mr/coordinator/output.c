@@ -30,16 +30,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mr/boundary.h"
+#include "mr/job/access.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 
+char *mr__output_path(const char *output)
+{
+    char *path = file_absolute(output);
+    for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
+    return path;
+}
+
 static int check_parent(const char *path)
 {
-    char *full = file_absolute(path);
+    char *full = mr__output_path(path);
     struct stat st;
-    for (size_t n = strlen(full); n > 1 && full[n - 1] == '/';) full[--n] = 0;
     strrchr(full, '/')[1] = 0;
     int rc = stat(full, &st) < 0 ? -errno : S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
     free(full);
@@ -78,13 +86,28 @@ static char *foreign_entry(DIR *d)
     bool marked = is_file_in(d, "_SUCCESS") && is_file_in(d, "_counters");
     for (struct dirent *e; errno = 0, (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
+        if (strncmp(e->d_name, MR_PROBE_PREFIX, strlen(MR_PROBE_PREFIX)) == 0) continue;
         if (!marked || fnmatch(written, e->d_name, FNM_EXTMATCH) != 0 || !is_file_in(d, e->d_name))
             return str_printf("%s", e->d_name);
     }
     return NULL;
 }
 
-int mr__output_replaceable(const char *path, struct buf *why)
+static int check_boundaries(const char *path, struct buf *why)
+{
+    char *boundary = mr__find_boundary(path);
+    if (!boundary) return 0;
+    if (strcmp(boundary, path) == 0)
+        buf_printf(why, "will not replace %s: it is a volume or a mount point; write to a directory inside it, as in "
+                        "--output %s/result", path, path);
+    else
+        buf_printf(why, "will not replace %s: it contains %s, which is a volume or a mount point; choose another "
+                        "--output", path, boundary);
+    free(boundary);
+    return -EBUSY;
+}
+
+static int check_contents(const char *path, struct buf *why)
 {
     DIR *d = opendir(path);
     char *foreign = d ? foreign_entry(d) : NULL;
@@ -97,6 +120,15 @@ int mr__output_replaceable(const char *path, struct buf *why)
         buf_printf(why, "cannot list the output %s before replacing it: %s", path, err_text(rc));
     if (d) closedir(d);
     free(foreign);
+    return rc;
+}
+
+int mr__output_replaceable(const char *path, bool force, struct buf *why)
+{
+    char *own = mr__output_path(path);
+    int rc = check_boundaries(own, why);
+    if (rc == 0 && !force) rc = check_contents(path, why);
+    free(own);
     return rc;
 }
 
@@ -221,6 +253,8 @@ static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
     char *dir = parts_path(d), *token = str_printf("%s/out-%u", d->path, d->epoch);
     uint64_t inode = 0;
 
+    if (rc == 0 && replace) rc = mr__access_carry_over(d->output, dir, why);
+    if (rc < 0 && mr__jobdir_mine(d) == -ESTALE) buf_clear(why);
     if (rc == 0) rc = say_inode(d, dir, &inode);
     if (rc == 0) rc = into_token(d, dir, token, inode);
     mr__step_point("coordinator");

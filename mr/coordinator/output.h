@@ -8,8 +8,11 @@
 
 /* Refuses an output that exists, unless `replace`. 0 or a negative error and `why`. */
 int mr__output_check(const char *path, bool replace, struct buf *why);
-/* Refuses to let --replace delete a directory that is neither empty nor just the output of a job. */
-int mr__output_replaceable(const char *path, struct buf *why);
+/* Returns the absolute path without a final slash. The caller frees it. */
+char *mr__output_path(const char *output);
+/* Refuses to let --replace move a volume or a mount point. Without `force`, it also refuses a directory that is neither
+ * empty nor just the output of a job. */
+int mr__output_replaceable(const char *path, bool force, struct buf *why);
 /* Takes attempt attempts[r] as part r, for all parts, adds _counters and _SUCCESS, and publishes. -ESTALE: the job is
  * not ours any more, and nothing has changed. Other errors: the job can be taken over and published again. */
 int mr__output_publish(struct jobdir *d, bool replace, const uint32_t *attempts, uint32_t parts,

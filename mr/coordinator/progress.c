@@ -329,9 +329,9 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
                    p->stages ? "" : p->output, p->reduces, s_of(p->reduces), (unsigned long long)n[MR_OUTPUT_LINES],
                    s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
                    mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
-        if (n[MR_SKIPPED]) /* of a chain only the last job's list stays */
+        if (n[MR_SKIPPED])
             buf_printf(&b, "; %llu bad record%s left out%s", (unsigned long long)n[MR_SKIPPED], s_of(n[MR_SKIPPED]),
-                       p->stage == p->stages ? ", see _skipped" : "");
+                       p->stages ? "" : ", see _skipped");
         if (f->failed || f->lost)
             buf_printf(&b, "; %u attempt%s failed, %u %s lost with workers", f->failed, s_of(f->failed), f->lost,
                        f->lost == 1 ? "was" : "were");

@@ -62,7 +62,7 @@ static void adopt(struct run *r, const char *path, struct jobfile *f)
     mr__repath_in(&f->job.attempts, &m);
     mr__repath_in(&f->job.cwd, &m);
     for (uint32_t i = 0; i < f->job.files.count; i++) mr__repath_in(&f->job.files.paths[i], &m);
-    for (size_t i = 0; i < f->plan.files_n; i++) mr__repath_in(&f->plan.files[i].path, &m);
+    for (size_t i = 0; i < f->plan.files_n; i++) mr__repath_input(&f->plan.files[i].path, &f->plan.files[i].name, &m);
     r->job = f->job;
     if (r->settings && r->settings->extras.force) r->job.force = true;
     r->plan = f->plan;

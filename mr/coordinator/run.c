@@ -9,8 +9,10 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
+#include "mr/job/chain.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
+#include "mr/job/handoff.h"
 #include "mr/job/header.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
@@ -36,6 +38,7 @@ static void run_free(struct run *r)
     for (size_t i = 0; r->of_maps && i < r->plan.splits_n; i++) mr__counters_free(&r->of_maps[i]);
     for (uint32_t i = 0; r->of_reduces && i < r->job.reducers; i++) mr__counters_free(&r->of_reduces[i]);
     mr__counters_free(&r->so_far);
+    mr__counters_free(&r->earlier);
     mr__notices_free(&r->progress.notices);
     free(r->of_maps);
     free(r->of_reduces);
@@ -83,7 +86,7 @@ static int make_plan(struct run *r)
 
 static int check_replace(const struct run *r, const char *output, struct buf *why)
 {
-    return r->o->replace && !r->job.force ? mr__output_replaceable(output, why) : 0;
+    return r->o->replace ? mr__output_replaceable(output, r->job.force, why) : 0;
 }
 
 static int check_output(struct run *r, const char *output)
@@ -145,6 +148,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .no = no,
                          .attempt = attempt,
                          .path = str_printf("%s", f->path),
+                         .name = f->name ? str_printf("%s", f->name) : NULL,
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
                          .off = s->off,
@@ -155,6 +159,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
     for (uint32_t i = 0; i < s->more; i++) {
         out->more[i] = f[i + 1];
         out->more[i].path = str_printf("%s", f[i + 1].path);
+        if (f[i + 1].name) out->more[i].name = str_printf("%s", f[i + 1].name);
     }
 }
 
@@ -240,12 +245,33 @@ static int check_skipped(const struct run *r, const struct counters *all, struct
     return -ECANCELED;
 }
 
+/* The output of a chain's job also accounts for the jobs before it. */
+static int read_earlier(struct run *r)
+{
+    if (!r->chain || r->chain->no == 1) return 0;
+    char *output = mr__chain_output(r->chain->place->path, r->chain->no - 2);
+    int rc = mr__handoff_read_account(output, &r->earlier, &r->why);
+    free(output);
+    return rc;
+}
+
+static void add_earlier(const struct run *r, struct counters *all)
+{
+    struct counters own = *all;
+    *all = (struct counters){0};
+    mr__counters_merge(all, &r->earlier);
+    if (!mr__counters_merge(all, &own))
+        mr__say("warning: the chain has more than %u counters, so some are missing; use fewer names", MR_COUNTERS_MAX);
+    mr__counters_free(&own);
+}
+
 int mr__run_publish(struct run *r, struct buf *why)
 {
     struct counters all = {0};
     mr__step_point("publisher");
     sum(r, &all);
     int rc = check_skipped(r, &all, why);
+    add_earlier(r, &all);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
     if (rc == 0) rc = check_replace(r, r->place.output, why);
     if (rc == 0) rc = mr__output_publish(&r->place, r->o->replace, r->reduced_by, r->job.reducers, &all, why);
@@ -292,10 +318,9 @@ bool mr__run_lost(struct run *r, int err)
 static int begin(struct run *r, const struct mr_options *o)
 {
     struct buf text = {0};
-    char *output = file_absolute(o->output), *path = mr__jobdir_path(o->output, r->job.id, &r->why);
+    char *output = mr__output_path(o->output), *path = mr__jobdir_path(o->output, r->job.id, &r->why);
     int rc = path ? 0 : -EINVAL;
 
-    for (size_t n = strlen(output); n > 1 && output[n - 1] == '/';) output[--n] = 0;
     if (rc == 0) rc = check_output(r, output);
     if (rc == 0) rc = equip(r);
     if (rc == 0) rc = mr__sample_cuts(&r->job, &r->plan, r->dir, &r->why);
@@ -425,6 +450,7 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
         run_free(&r);
         return MR_EXIT_OK;
     }
+    if (rc == 0) rc = read_earlier(&r);
     if (rc == 0) rc = mr__fingerprint_record(&r.job, &r.place, &r.why);
     if (rc < 0) return refused(&r);
     mr__progress_begin(&r.progress, &r);

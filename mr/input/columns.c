@@ -50,16 +50,61 @@ bool mr__headers_equal(struct dialect d, struct slice a, struct slice b)
     return equal && y.done;
 }
 
-static int add_column(struct selection *s, struct slice name, struct slice header, const char *path, struct buf *why)
+/* The names of a header, sorted so that a long list of columns costs one search for each. */
+struct header_index {
+    struct slice header;
+    struct buf text; /* of the names; it never grows, because a name is no longer than its field */
+    struct header_name {
+        struct slice name;
+        int position;
+    } * names;
+    size_t count;
+};
+
+static int by_name(const void *a, const void *b)
 {
-    int64_t column = mr__column_named(s->dialect, header, name);
+    return slice_cmp(((const struct header_name *)a)->name, ((const struct header_name *)b)->name);
+}
+
+static struct header_index index_header(struct dialect d, struct slice header)
+{
+    struct cursor c = {.dialect = d, .rest = header};
+    struct header_index index = {.header = header, .names = xcalloc(mr__fields_count(d, header), sizeof *index.names)};
+    buf_reserve(&index.text, header.n + 1);
+    for (struct slice name; next_name(&c, &name); index.count++) {
+        check(index.text.n + name.n <= header.n);
+        index.names[index.count] =
+            (struct header_name){slice_of(index.text.p + index.text.n, name.n), (int)index.count + 1};
+        put_bytes(&index.text, name);
+    }
+    qsort(index.names, index.count, sizeof *index.names, by_name);
+    buf_free(&c.space);
+    return index;
+}
+
+/* Returns the same as mr__column_named(). */
+static int look_up(const struct header_index *index, struct slice name)
+{
+    struct header_name key = {.name = name};
+    const struct header_name *found = name.n ? bsearch(&key, index->names, index->count, sizeof key, by_name) : NULL;
+    if (!found) return 0;
+    bool repeated = (found > index->names && slice_eq(found[-1].name, name)) ||
+                    (found + 1 < index->names + index->count && slice_eq(found[1].name, name));
+    return repeated ? -1 : found->position;
+}
+
+static int add_column(struct selection *s, struct slice name, const struct header_index *index, const char *path,
+                      struct buf *why)
+{
+    struct slice header = index->header;
+    int64_t column = look_up(index, name);
     if (column < 0) {
         buf_printf(why, "the header of %s has several columns '%s'; give --columns a number", path,
                    text_show(name).text);
         return -EINVAL;
     }
     s->by_name &= column != 0;
-    if (column) s->width = mr__fields_count(s->dialect, header);
+    if (column) s->width = index->count;
     if (column || (mr__number(name, &column) && column > 0 && column <= INT32_MAX)) {
         s->columns[s->count++] = (uint32_t)column;
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);
@@ -80,7 +125,10 @@ int mr__selection_open(struct selection *s, struct dialect d, const char *list, 
     int rc = 0;
     *s = (struct selection){.dialect = d, .by_name = true};
     s->columns = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *s->columns);
-    for (struct slice name; rc == 0 && next_name(&c, &name);) rc = add_column(s, name, header, path, why);
+    struct header_index index = index_header(d, header);
+    for (struct slice name; rc == 0 && next_name(&c, &name);) rc = add_column(s, name, &index, path, why);
+    free(index.names);
+    buf_free(&index.text);
     buf_free(&c.space);
     return rc;
 }

@@ -105,8 +105,7 @@ void mr__counters_plain_name(struct buf *b, struct slice name)
     for (size_t i = 0; i < name.n; i++) put_u8(b, name.p[i] && strchr(plain, name.p[i]) ? name.p[i] : '_');
 }
 
-/* Returns the plain spelling of GROUP:NAME, or a copy of a name that has no group. The caller frees it. */
-static char *alias_of(const char *name)
+char *mr__counters_alias(const char *name)
 {
     struct buf alias = {0};
     const char *at = name;
@@ -132,7 +131,7 @@ static void put_aliases(struct buf *b, const struct counters *c)
 {
     char *aliases[MR_COUNTERS_MAX];
     size_t n = c->user_n;
-    for (size_t i = 0; i < n; i++) aliases[i] = alias_of(c->user[i].name);
+    for (size_t i = 0; i < n; i++) aliases[i] = mr__counters_alias(c->user[i].name);
     for (size_t i = 0; i < n; i++) {
         bool wanted = strcmp(aliases[i], c->user[i].name) != 0;
         for (size_t k = 0; k < n && wanted; k++) wanted = k == i || strcmp(aliases[k], aliases[i]) != 0;

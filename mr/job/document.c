@@ -21,7 +21,7 @@ static struct comparison compare_ends(const char *a, const char *b)
 static int by_end(const void *a, const void *b, void *arg)
 {
     const struct input_file *files = arg;
-    return compare_ends(files[*(const size_t *)a].path, files[*(const size_t *)b].path).order;
+    return compare_ends(mr__input_name(&files[*(const size_t *)a]), mr__input_name(&files[*(const size_t *)b])).order;
 }
 
 void mr__name_documents(struct input_file *files, size_t n)
@@ -31,7 +31,7 @@ void mr__name_documents(struct input_file *files, size_t n)
     qsort_r(order, n, sizeof *order, by_end, files);
     for (size_t i = 1; i < n; i++) {
         struct input_file *previous = &files[order[i - 1]];
-        struct comparison c = compare_ends(previous->path, files[order[i]].path);
+        struct comparison c = compare_ends(mr__input_name(previous), mr__input_name(&files[order[i]]));
         files[order[i]].name_depth = c.order ? c.shared_names : previous->name_depth;
         previous->name_depth = (uint32_t)max_u64(previous->name_depth, files[order[i]].name_depth);
     }

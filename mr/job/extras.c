@@ -96,6 +96,7 @@ enum tag {
     TAG_TABLE = 3,
     TAG_FILES = 4,
     TAG_STATEFUL = 5,
+    TAG_CHAIN = 6,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -128,6 +129,13 @@ static void encode_table(struct buf *b, const struct format *f)
     for (uint32_t i = 0; i < f->order.keys_n; i++) mr__put_text(b, t->key_texts[i]);
 }
 
+static void encode_chain(struct buf *b, const struct chain_format *chain)
+{
+    if (!chain->omits_header && !chain->exact_csv) return;
+    put_u8(b, chain->omits_header);
+    put_u8(b, chain->exact_csv);
+}
+
 static void encode_fields(struct buf *b, const struct job *j)
 {
     struct buf value = {0};
@@ -140,6 +148,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_FILES, &value);
     if (j->format.stateful) put_u8(&value, 1);
     put_field(b, TAG_STATEFUL, &value);
+    encode_chain(&value, &j->format.chain);
+    put_field(b, TAG_CHAIN, &value);
     buf_free(&value);
 }
 
@@ -204,6 +214,10 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_STATEFUL:
         j->format.stateful = get_at_most(value, 1);
+        break;
+    case TAG_CHAIN:
+        j->format.chain.omits_header = get_at_most(value, 1);
+        j->format.chain.exact_csv = get_at_most(value, 1);
         break;
     default:
         value->bad = true;

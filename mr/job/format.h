@@ -36,6 +36,12 @@ struct table_format {
     struct buf output_header;          /* empty: none */
 };
 
+/* handoff.h sets these for the jobs of a chain. */
+struct chain_format {
+    bool omits_header;                 /* the next job has no --header, so the parts get none */
+    bool exact_csv;                    /* the input is CSV that the previous job wrote, so it is not converted */
+};
+
 struct format {
     enum mr_input_format input;
     enum mr_pipe_format pipe;          /* how commands are spoken to */
@@ -69,6 +75,7 @@ struct format {
     uint32_t record_lines;             /* 0, or at least 2 */
     uint32_t task_records;             /* 0: tasks are cut by size */
     struct table_format table;
+    struct chain_format chain;
 };
 
 static inline struct dialect mr__input_dialect(const struct format *f)

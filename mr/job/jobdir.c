@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mr/job/access.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/util.h"
@@ -456,6 +457,8 @@ int mr__jobdir_create(const char *path, const char *output, struct slice descrip
     *out = jobdir_of(path, output, 0);
     rc = mkdir(path, 0777) < 0 ? -errno : 0;
     bool made = rc == 0;
+    size_t said = why->n;
+    if (made) rc = mr__access_restrict_job(output, path, why);
     mr__step_point("coordinator");
     for (size_t i = 0; i < sizeof parts / sizeof *parts && rc == 0; i++) rc = mkdir_in(path, parts[i]);
     if (rc == 0) rc = mr__write_new(path, "job", description);
@@ -471,7 +474,7 @@ int mr__jobdir_create(const char *path, const char *output, struct slice descrip
         point_now(out);
         return 0;
     }
-    buf_printf(why, "cannot make the job's directory %s: %s", path, err_text(rc));
+    if (why->n == said) buf_printf(why, "cannot make the job's directory %s: %s", path, err_text(rc));
     if (made) mr__rmtree(path);
     mr__jobdir_close(out);
     return rc;

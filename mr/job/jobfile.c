@@ -159,3 +159,13 @@ void mr__repath_in(char **path, const struct moved *m)
     free(*path);
     *path = now;
 }
+
+void mr__repath_input(char **path, char **name, const struct moved *m)
+{
+    char *before = *path;
+    *path = mr__repath(before, m);
+    if (!*name && strcmp(before, *path) != 0)
+        *name = before;
+    else
+        free(before);
+}

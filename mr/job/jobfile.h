@@ -32,5 +32,7 @@ struct moved mr__moved(const char *from, const char *to);
 /* The path as it is called here. One that is not below that mount point stays. free() it. */
 char *mr__repath(const char *path, const struct moved *m);
 void mr__repath_in(char **path, const struct moved *m);            /* the same, in its place; NULL stays */
+/* The same for an input file. `*name` keeps the first path that the file had, because programs may print it. */
+void mr__repath_input(char **path, char **name, const struct moved *m);
 
 #endif

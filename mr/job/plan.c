@@ -1,6 +1,7 @@
 /* plan.c - finds the input files of a job (split.h), with one stat for each file. cut.c then makes the splits.
  *
  * Failure modes: no such file, an input that cannot be read, that is neither file nor directory. */
+#include "mr/job/omitted.h"
 #include "mr/job/split.h"
 
 #include <dirent.h>
@@ -24,6 +25,7 @@ struct planner {
     uid_t user;
     size_t cap;
     struct buf identities; /* repeats.h */
+    struct omitted omitted;
     struct buf *why;
 };
 
@@ -38,7 +40,11 @@ static int fail(struct buf *why, int err, const char *what, const char *path)
 static int add_path(struct planner *pl, const char *path, bool below);
 
 static int by_name(const struct dirent **a, const struct dirent **b) { return strcmp((*a)->d_name, (*b)->d_name); }
-static int visible(const struct dirent *e) { return e->d_name[0] != '.' && e->d_name[0] != '_'; }
+
+static int may_hold_data(const struct dirent *e)
+{
+    return (e->d_name[0] != '.' && e->d_name[0] != '_') || mr__is_hidden_partition(slice_str(e->d_name));
+}
 
 static bool is_in_output(const struct planner *pl, const char *path)
 {
@@ -53,13 +59,15 @@ static int add_directory(struct planner *pl, const char *path)
 {
     struct dirent **names;
     bool explicit = is_in_output(pl, path);
-    int n = scandir(path, &names, visible, by_name), rc = 0;
+    int n = scandir(path, &names, may_hold_data, by_name), rc = 0;
 
     if (n < 0) return fail(pl->why, -errno, "cannot list the input directory", path);
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
             char *p = str_printf("%s/%s", path, names[i]->d_name);
-            if (explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p)) rc = add_path(pl, p, true);
+            bool hidden = names[i]->d_name[0] == '_';
+            if (hidden && !pl->format->flat) mr__omitted_add(&pl->omitted, OMITTED_PARTITION, p);
+            if (!hidden && (explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p))) rc = add_path(pl, p, true);
             free(p);
         }
         free(names[i]);
@@ -77,7 +85,11 @@ static int add_path(struct planner *pl, const char *path, bool below)
         struct stat link;
         if (below && pl->format->flat) return 0;
         /* Symbolic links below an input directory may lead in circles. */
-        if (below && lstat(path, &link) == 0 && S_ISLNK(link.st_mode)) return 0;
+        if (below && lstat(path, &link) == 0 && S_ISLNK(link.st_mode)) {
+            mr__omitted_add(&pl->omitted, OMITTED_LINK, path);
+            return 0;
+        }
+        mr__omitted_note_read(&pl->omitted, &st);
         return add_directory(pl, path);
     }
     if (!S_ISREG(st.st_mode)) {
@@ -126,17 +138,29 @@ static bool asks_for_hidden(struct slice part)
     return false;
 }
 
-/* A pattern finds a name that begins with "_" only where it says so. Braces around a slash shift the levels. */
-static bool is_hidden(const char *pattern, const char *path)
+/* A pattern finds a name that begins with "_" only where it says so. Braces around a slash shift the levels.
+ * Returns the first name in `path` that the pattern does not ask for, or an empty slice. */
+static struct slice hidden_name(const char *pattern, const char *path)
 {
     bool aligned = depth_of(pattern) == depth_of(path);
     const char *parts = pattern;
     for (struct slice name; (name = next_name(&path)).n;) {
         struct slice part = next_name(&parts);
         if (name.p[0] != '_') continue;
-        if (aligned ? !asks_for_hidden(part) : !memmem(pattern, strlen(pattern), name.p, name.n)) return true;
+        if (aligned ? !asks_for_hidden(part) : !memmem(pattern, strlen(pattern), name.p, name.n)) return name;
     }
-    return false;
+    return (struct slice){0};
+}
+
+static bool is_hidden(struct planner *pl, const char *pattern, const char *path)
+{
+    struct slice name = hidden_name(pattern, path);
+    if (mr__is_hidden_partition(name)) {
+        char *directory = mr__str(slice_of(path, (size_t)((const char *)name.p - path) + name.n));
+        mr__omitted_add(&pl->omitted, OMITTED_PARTITION, directory);
+        free(directory);
+    }
+    return name.n > 0;
 }
 
 /* Returns true if the directories before the first wildcard lead into the output. */
@@ -159,7 +183,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
 
     if (rc && rc != GLOB_NOMATCH) return fail(pl->why, errno ? -errno : -EIO, "cannot search for the input", pattern);
     for (size_t i = 0; rc == 0 && i < g.gl_pathc; i++) {
-        if (is_hidden(pattern, g.gl_pathv[i])) continue;
+        if (is_hidden(pl, pattern, g.gl_pathv[i])) continue;
         if (!explicit && is_in_output(pl, g.gl_pathv[i])) continue;
         rc = add_path(pl, g.gl_pathv[i], false);
         found++;
@@ -169,6 +193,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
         mr__warn(&pl->plan->warnings, "** in %s matches one level, like *; name a directory to read all below it", pattern);
     if (found) return rc;
     buf_printf(pl->why, "no input matches %s", pattern);
+    if (rc == 0) buf_printf(pl->why, "; a wildcard skips the job's output and names that begin with _");
     return -ENOENT;
 }
 
@@ -250,6 +275,7 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     *out = (struct plan){0};
     if (o->output) pl.output = realpath(o->output, NULL);
     for (size_t i = 0; i < n && rc == 0; i++) rc = add_input(&pl, inputs, n, i);
+    mr__omitted_finish(&pl.omitted, &out->warnings);
     if (rc == 0) {
         mr__drop_repeats(out, &pl.identities);
         rc = mr__plan_cut(out, split_bytes, f, o, why);
@@ -263,7 +289,10 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
 
 void mr__plan_free(struct plan *p)
 {
-    for (size_t i = 0; i < p->files_n; i++) free(p->files[i].path);
+    for (size_t i = 0; i < p->files_n; i++) {
+        free(p->files[i].path);
+        free(p->files[i].name);
+    }
     free(p->files);
     free(p->splits);
     buf_free(&p->warnings);

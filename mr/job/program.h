@@ -33,7 +33,8 @@ char *mr__program_absolute(const char *text);
 struct program_context {
     const char *job, *cwd;
     uint32_t task, attempt;
-    const char *path;                  /* map: the input file, and the split */
+    const char *path;                  /* map: the name of the input file, and the split */
+    const char *local_path;            /* where this machine has that file; NULL: at `path` */
     uint64_t off, len;
     uint32_t name_depth;               /* as in struct input_file */
     uint32_t maps, reduces;            /* tasks of the job */

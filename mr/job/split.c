@@ -24,6 +24,9 @@
 #define READ_BYTES (4 * MIB)    /* read at once: in a mount each read is a word with the leader */
 #define LINE_BYTES (64u * 1024) /* read beyond the split's end: there its last line should end */
 
+#define NEAR_BYTES (64ull * MIB)   /* up to here, the line of a record is always counted */
+#define FAR_BYTES  (4096ull * MIB) /* beyond this, counting could exceed --task-timeout */
+
 struct split_reader {
     const struct format *format;
     struct split_file file;
@@ -376,7 +379,8 @@ static int finish(struct split_reader *r, struct buf *why)
 static void account(struct split_reader *r, struct slice chunk)
 {
     uint64_t reached = mr__split_seekable(r) ? r->at + chunk.n : r->source.offset;
-    if (r->source.text && !r->begun) mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
+    if ((r->source.text || r->format->chain.exact_csv) && !r->begun)
+        mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
     if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
     if (mr__reads_exact_csv(r->format)) mr__diagnose_escapes(r->format, r->file.path, chunk, &r->warnings);
     r->begun = true;
@@ -426,6 +430,21 @@ int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why)
     while ((rc = mr__split_next(r, &chunk, &at, why)) > 0 && at + chunk.n < offset) continue;
     if (rc > 0) r->given = (size_t)(offset - at);
     return rc < 0 ? rc : 0;
+}
+
+/* Counting lines reads the file from its start. If every split of a large file did so, a job would take quadratic time,
+ * so a process counts far ahead of its own split only once. */
+void mr__split_locate(const struct split_reader *r, const char *name, uint64_t offset, struct buf *out)
+{
+    static bool counted_far;
+    bool near = offset <= NEAR_BYTES;
+    bool lines = r->format->input == MR_IN_LINES || r->format->input == MR_IN_CSV;
+    if (lines && (near || (!counted_far && offset <= FAR_BYTES))) {
+        counted_far |= !near;
+        buf_printf(out, "%s, line %llu", name, mr__source_line(&r->source, offset));
+    } else {
+        buf_printf(out, "%s, byte %llu", name, (unsigned long long)offset);
+    }
 }
 
 void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }

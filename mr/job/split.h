@@ -14,7 +14,10 @@ struct input_file {
     uint64_t size;
     int64_t mtime_ns;
     uint32_t name_depth;               /* directories that belong to its document name; see mr__name_documents() */
+    char *name;                        /* its path where the job began; NULL: the same as `path` */
 };
+
+static inline const char *mr__input_name(const struct input_file *f) { return f->name ? f->name : f->path; }
 
 /* A line belongs to the split in which its first byte lies; so the splits of a file are any cut of its bytes. Records of
  * a fixed size are cut between them. Compressed files, files taken whole and files of pairs are one split. */
@@ -82,6 +85,8 @@ bool mr__split_is_compressed(const struct split_reader *r);
 bool mr__split_is_text(const struct split_reader *r);
 /* With --header, returns the first record of the file. It is never part of a chunk. */
 struct slice mr__split_header(const struct split_reader *r);
+/* Describes the position of a record for a message: "PATH, line N", or "PATH, byte N" if that is cheaper by far. */
+void mr__split_locate(const struct split_reader *r, const char *name, uint64_t offset, struct buf *out);
 /* Returns the warnings (warning.h) about what has been read so far. */
 struct slice mr__split_warnings(const struct split_reader *r);
 void mr__split_close(struct split_reader *r);

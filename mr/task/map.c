@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
+#include "mr/decimal.h"
 #include "mr/job/document.h"
 #include "mr/job/header.h"
 #include "mr/job/warning.h"
@@ -16,6 +17,8 @@
 #include "mr/job/split.h"
 #include "mr/task/stream.h"
 #include "mr/util.h"
+
+#define SKIP_ADVICE "; --skip-bad N leaves such records out"
 
 static int collect_result(const struct collect *out, struct buf *why)
 {
@@ -35,12 +38,33 @@ static struct slice summand(struct slice key, struct slice value)
     return text_trim(value).n || text_trim(key).n == 0 ? value : slice_str("0");
 }
 
+/* The mapper's values are checked because only a map task knows their origin, and only it can skip a record. */
+static bool is_summable(struct slice key, struct slice value)
+{
+    struct decimal unused;
+    return mr__decimal_parse(value, &unused) || text_trim(key).n + text_trim(value).n == 0;
+}
+
+/* Most values are short integers, which need no further look. */
+static inline bool is_short_integer(struct slice value)
+{
+    size_t digits = 0;
+    while (digits < value.n && value.p[digits] >= '0' && value.p[digits] <= '9') digits++;
+    return digits == value.n && digits > 0 && digits < MR_DECIMAL_MAX;
+}
+
 /* ---- applications ---- */
 
 struct mapping {
     struct context x;
     struct selection *selection; /* NULL: the application gets all columns */
     size_t width;                /* as in struct selection */
+    const struct split_reader *in;
+    const struct mr_record *record; /* the current one; NULL if the application has no single record */
+    struct {
+        uint64_t offset;
+        size_t fields; /* 0: there is none */
+    } short_row;       /* the first that has fewer fields than the header */
 };
 
 /* What a mapper emits takes no way around: a word is counted in some 25 ns, all in all. */
@@ -50,9 +74,30 @@ static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
     mr__collect_pair(x->arg, slice_of(key.p, key.n), slice_of(value.p, value.n));
 }
 
+/* The search for bad records fails many times, and lists their offsets instead of lines. */
+static void refuse_summand(struct mapping *m, struct slice key, struct slice value)
+{
+    const struct program_context *c = m->x.c;
+    struct buf text = {0};
+    if (m->x.failed) return;
+    if (m->record && !c->skip)
+        mr__split_locate(m->in, c->path, m->record->offset, &text);
+    else
+        buf_printf(&text, "%s", c->path);
+    buf_printf(&text, ": ");
+    mr__decimal_complain(&text, key, value);
+    m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, c->skip ? "" : SKIP_ADVICE);
+    buf_free(&text);
+}
+
 static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 {
-    emit(c, key, mr__bytes(summand(slice_of(key.p, key.n), slice_of(value.p, value.n))));
+    struct mapping *m = container_of(c, struct mapping, x.pub);
+    struct slice name = slice_of(key.p, key.n), number = slice_of(value.p, value.n);
+    if (is_short_integer(number) || is_summable(name, number = summand(name, number)))
+        mr__collect_pair(m->x.arg, name, number);
+    else
+        refuse_summand(m, name, number);
 }
 
 static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
@@ -81,17 +126,48 @@ static struct slice record_text(const struct format *f, const struct format_reco
     return text;
 }
 
+/* Outside the search for bad records, which fails many times, the message has the line of the record. */
+static void refuse_record(struct mapping *m, const struct mr_record *r, const char *problem, const char *advice)
+{
+    struct buf place = {0};
+    if (m->x.c->skip)
+        buf_printf(&place, "%s, byte %llu", r->path, (unsigned long long)r->offset);
+    else
+        mr__split_locate(m->in, r->path, r->offset, &place);
+    m->x.pub.fail(&m->x.pub, "%s: the record %s: '%s'; %s", (const char *)place.p, problem,
+                  text_show(slice_of(r->text.p, r->text.n)).text, advice);
+    buf_free(&place);
+}
+
 /* A separator that should have been quoted moves the later fields away from their names. */
 static bool fits_header(struct mapping *m, const struct mr_record *r)
 {
     struct slice text = slice_of(r->text.p, r->text.n);
     size_t fields = m->width ? mr__fields_count(mr__input_dialect(m->x.c->format), text) : 0;
-    if (fields <= m->width) return true;
-    m->x.pub.fail(&m->x.pub,
-                  "the record at byte %llu of %s has %zu fields, but the header has %zu: '%s'; correct it, give column "
-                  "numbers instead of names, or use --skip-bad",
-                  (unsigned long long)r->offset, r->path, fields, m->width, text_show(text).text);
+    if (fields == m->width) return true;
+    if (fields < m->width) {
+        if (m->short_row.fields || text_trim(text).n == 0 || (m->selection && fields < m->selection->highest)) return true;
+        m->short_row.offset = r->offset;
+        m->short_row.fields = fields;
+        return true;
+    }
+    char *problem = str_printf("has %zu fields, but the header has %zu", fields, m->width);
+    refuse_record(m, r, problem, "correct it, give column numbers instead of names, or use --skip-bad");
+    free(problem);
     return false;
+}
+
+/* Some programs omit empty cells at the end of a row, so this is no error. */
+static void warn_of_short_row(const struct mapping *m)
+{
+    const struct program_context *c = m->x.c;
+    struct buf place = {0};
+    if (!m->short_row.fields || (c->skip && c->skip->trial)) return;
+    mr__split_locate(m->in, c->path, m->short_row.offset, &place);
+    mr__warn(&c->counters->warnings,
+             "%s: the row has %zu field%s, but the header has %zu, so its values may be in the wrong columns",
+             (const char *)place.p, m->short_row.fields, m->short_row.fields == 1 ? "" : "s", m->width);
+    buf_free(&place);
 }
 
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
@@ -102,8 +178,9 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     if (!fits_header(m, r)) return 1;
     if (selection && !mr__selection_apply(selection, &text)) {
         if (text_trim(text).n == 0) return 0; /* a blank line */
-        x->pub.fail(&x->pub, "the record at byte %llu of %s has no column %u: '%s'; correct it, or use --skip-bad",
-                    (unsigned long long)r->offset, r->path, selection->highest, text_show(text).text);
+        char *problem = str_printf("has no column %u", selection->highest);
+        refuse_record(m, r, problem, "correct it, or use --skip-bad");
+        free(problem);
         return 1;
     }
     r->text = mr__bytes(text);
@@ -180,7 +257,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
                    struct selection *selection, struct collect *out, struct buf *why)
 {
     const struct format *f = c->format;
-    struct mapping m = {.selection = selection->count ? selection : NULL, .width = selection->width};
+    struct mapping m = {.selection = selection->count ? selection : NULL, .width = selection->width, .in = in};
     struct mr_record r = {.document = mr__document_name(c->path, c->name_depth), .path = c->path};
     struct buf cleaned = {0};
     struct slice chunk;
@@ -192,6 +269,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.x.arg = out;
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
+    if (app->unit == MR_LINE) m.record = &r;
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
@@ -199,6 +277,8 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         c->counters->built_in[MR_INPUT_BYTES] += taken;
         c->touch(c->arg, taken);
     }
+    m.record = NULL;
+    if (rc == 0) warn_of_short_row(&m);
     if (rc == 0 && app->end) rc = mr__context_result(&m.x, app->end(&m.x.pub), "end");
     buf_free(&cleaned);
     return rc == 0 ? collect_result(out, why) : rc;
@@ -210,7 +290,24 @@ struct command_output {
     const struct format *format;
     struct collect *out;
     bool may_be_header; /* the next line is the first, and the parts get their own header */
+    struct buf unsummable; /* describes the first value that sum cannot read */
 };
+
+static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
+{
+    if (is_short_integer(value) || is_summable(key, value = has_value ? summand(key, value) : value))
+        mr__collect_pair(o->out, key, value);
+    else if (o->unsummable.n == 0)
+        mr__decimal_complain(&o->unsummable, key, value);
+}
+
+/* Such a value counts as a failure of the command, so that --skip-bad searches for its record. */
+static int output_result(const struct command_output *o, const struct program_context *c, struct buf *why)
+{
+    if (o->unsummable.n == 0) return collect_result(o->out, why);
+    buf_printf(why, "in the mapper's output for %s, %s%s", c->path, (const char *)o->unsummable.p, c->skip ? "" : SKIP_ADVICE);
+    return -ECANCELED;
+}
 
 static bool is_header(struct command_output *o, struct slice line)
 {
@@ -226,13 +323,19 @@ static void line_to_collect(void *arg, struct slice line)
     struct slice key, value;
     if (is_header(o, line)) return;
     mr__format_line(o->format, line, &key, &value);
-    mr__collect_pair(o->out, key, o->format->sums && key.n < line.n ? summand(key, value) : value);
+    if (o->format->sums)
+        collect_summand(o, key, value, key.n < line.n);
+    else
+        mr__collect_pair(o->out, key, value);
 }
 
 static void pair_to_collect(void *arg, struct slice key, struct slice value)
 {
     struct command_output *o = arg;
-    mr__collect_pair(o->out, key, o->format->sums ? summand(key, value) : value);
+    if (o->format->sums)
+        collect_summand(o, key, value, true);
+    else
+        mr__collect_pair(o->out, key, value);
 }
 
 /* In a map-only job, what a command prints is not divided into key and value. */
@@ -294,7 +397,8 @@ static int map_command(const struct program *p, const struct program_context *c,
 {
     struct environment env = {0};
     struct reporter reporter = {.c = c};
-    struct command_output output = {c->format, out, c->format->text.header && c->format->table.output_header.n};
+    struct command_output output = {
+        .format = c->format, .out = out, .may_be_header = c->format->text.header && c->format->table.output_header.n};
     struct feed feed = {.format = c->format, .text = mr__split_is_text(in)};
     struct slice chunk;
     uint64_t off;
@@ -319,7 +423,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
     while (rc == 0 && !mr__skip_is_full(c->skip) && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
         rc = feed_chunk(&feed, c->skip, chunk, off, why);
-        if (rc == 0) rc = collect_result(out, why);
+        if (rc == 0) rc = output_result(&output, c, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);
         c->touch(c->arg, mr__split_taken(in));
     }
@@ -331,7 +435,9 @@ static int map_command(const struct program *p, const struct program_context *c,
     mr__environment_free(&env);
     buf_free(&feed.records);
     buf_free(&feed.cleaned);
-    return rc == 0 ? collect_result(out, why) : rc;
+    if (rc == 0) rc = output_result(&output, c, why);
+    buf_free(&output.unsummable);
+    return rc;
 }
 
 int mr__program_map(const struct program *p, const struct program_context *c, struct split_reader *in,

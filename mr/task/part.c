@@ -78,7 +78,7 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
         return rc;
     }
     p->compressor = mr__compressor_new(f->compression);
-    put_bytes(&p->pending, buf_slice(&f->table.output_header));
+    if (!f->chain.omits_header) put_bytes(&p->pending, buf_slice(&f->table.output_header));
     if (p->pending.n) put_u8(&p->pending, '\n');
     return 0;
 }

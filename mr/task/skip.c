@@ -180,7 +180,7 @@ static int pass_bad(struct search *s)
 {
     const struct task *t = s->o->task;
     struct skip_start *start = &s->skip->start;
-    struct input_file f = s->bad.file ? t->more[s->bad.file - 1] : (struct input_file){t->path, t->size, t->mtime_ns, 0};
+    struct input_file f = mr__task_file(t, s->bad.file);
     int rc = 0;
     buf_clear(&s->r->why);
     if (!start->reader || start->file != s->bad.file) {
@@ -220,7 +220,8 @@ static int confirm(struct search *s)
 
 static const char *path_of(const struct skip_options *o, struct skip_range bad)
 {
-    return bad.file && bad.file <= o->task->more_n ? o->task->more[bad.file - 1].path : o->task->path;
+    struct input_file f = mr__task_file(o->task, bad.file <= o->task->more_n ? bad.file : 0);
+    return mr__input_name(&f);
 }
 
 static void add(struct search *s)

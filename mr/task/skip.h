@@ -22,6 +22,7 @@ struct skip {
     uint64_t first, limit;             /* of the other records from there, only this range is handed out */
     struct skip_range stop;            /* unless it is empty, a run ends with this record */
     bool one_by_one;                   /* an application gets single records, also where it would take many */
+    bool trial;                        /* the output and the warnings of this run are not kept */
     /* What the map side tells: */
     uint32_t file;                     /* the file being read */
     uint64_t records;                  /* were passed or handed out */

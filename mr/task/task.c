@@ -71,7 +71,8 @@ static struct program_context context_of(const struct running *r)
                                     .task = t->no,
                                     .attempt = t->attempt & 0xffff, /* the rest is the epoch */
                                     .format = &r->job->format,
-                                    .path = t->path,
+                                    .path = t->name ? t->name : t->path,
+                                    .local_path = t->path,
                                     .off = t->off,
                                     .len = t->len,
                                     .maps = r->job->maps,
@@ -98,7 +99,8 @@ static int map_file(struct running *r, struct program_context *c, const struct i
     struct split_reader *in = c->skip && c->skip->file == c->skip->start.file ? c->skip->start.reader : NULL;
     struct buf *why = &r->result->why;
 
-    c->path = f->path;
+    c->path = mr__input_name(f);
+    c->local_path = f->path;
     c->name_depth = f->name_depth;
     int rc = in ? 0 : mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
@@ -117,7 +119,8 @@ static int map_split(struct running *r, struct collect *out, struct skip *skip)
     c.skip = skip;
     uint32_t start = skip ? skip->start.file : 0;
     if (skip) skip->file = 0;
-    int rc = start ? 0 : map_file(r, &c, &(struct input_file){t->path, t->size, t->mtime_ns, t->name_depth}, out);
+    struct input_file first = mr__task_file(t, 0);
+    int rc = start ? 0 : map_file(r, &c, &first, out);
     for (uint32_t i = start ? start - 1 : 0; i < t->more_n && rc == 0 && !mr__skip_is_full(skip); i++) {
         if (skip) skip->file = i + 1;
         c.off = 0;
@@ -145,6 +148,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
                                 .arg = r};
     uint64_t pairs = 0;
 
+    if (skip) skip->trial = !keep;
     if (r->programs->combines && (comb->command || (comb->app && comb->app->combine))) o.combine = combine;
     struct collect *out = mr__collect_new(&o);
     int rc = map_split(r, out, skip);

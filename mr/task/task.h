@@ -13,7 +13,7 @@ struct task {
     enum sched_phase phase;
     uint32_t no, attempt;
     /* map: a split */
-    char *path;
+    char *path, *name;                 /* as in struct input_file */
     uint64_t size, off, len;
     int64_t mtime_ns;
     uint32_t name_depth;               /* as in struct input_file */
@@ -23,6 +23,12 @@ struct task {
     struct run_source *sources;
     size_t sources_n;
 };
+
+/* Returns a file of a map task, from 0. It borrows the task's strings. */
+static inline struct input_file mr__task_file(const struct task *t, uint32_t index)
+{
+    return index ? t->more[index - 1] : (struct input_file){t->path, t->size, t->mtime_ns, t->name_depth, t->name};
+}
 
 static inline uint64_t mr__output_tag(uint32_t map, uint32_t attempt) { return (uint64_t)map << 32 | attempt; }
 /* The file of a map attempt's output in the worker's directory, or of a reduce attempt's in job->attempts. free()

@@ -7,7 +7,11 @@
 void mr__task_free(struct task *t)
 {
     free(t->path);
-    for (uint32_t i = 0; i < t->more_n; i++) free(t->more[i].path);
+    free(t->name);
+    for (uint32_t i = 0; i < t->more_n; i++) {
+        free(t->more[i].path);
+        free(t->more[i].name);
+    }
     free(t->more);
     for (size_t i = 0; i < t->sources_n; i++) free(t->sources[i].path);
     free(t->sources);
@@ -22,6 +26,7 @@ static void put_more(struct buf *b, const struct task *t)
         put_u64(b, t->more[i].size);
         put_i64(b, t->more[i].mtime_ns);
         put_u32(b, t->more[i].name_depth);
+        mr__put_text(b, t->more[i].name);
     }
 }
 
@@ -37,6 +42,7 @@ void mr__task_encode(struct buf *b, const struct task *t)
         put_u64(b, t->len);
         put_i64(b, t->mtime_ns);
         put_u32(b, t->name_depth);
+        mr__put_text(b, t->name);
         put_more(b, t);
         return;
     }
@@ -70,6 +76,7 @@ static void get_more(struct reader *r, struct task *t)
         f->size = get_u64(r);
         f->mtime_ns = get_i64(r);
         f->name_depth = get_u32(r);
+        f->name = mr__get_text(r);
     }
 }
 
@@ -109,6 +116,7 @@ int mr__task_decode(struct slice in, struct task *out)
         out->len = get_u64(&r);
         out->mtime_ns = get_i64(&r);
         out->name_depth = get_u32(&r);
+        out->name = mr__get_text(&r);
         get_more(&r, out);
         if (out->off > out->size || out->len > out->size - out->off) r.bad = true;
     } else {

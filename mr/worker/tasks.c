@@ -60,8 +60,8 @@ static int take_map(struct worker *w, struct slice payload)
         rc = -EBADMSG;
     } else {
         if (!w->moved.known) w->moved = mr__moved(w->theirs, w->place);
-        mr__repath_in(&t.path, &w->moved);
-        for (uint32_t i = 0; i < t.more_n; i++) mr__repath_in(&t.more[i].path, &w->moved);
+        mr__repath_input(&t.path, &t.name, &w->moved);
+        for (uint32_t i = 0; i < t.more_n; i++) mr__repath_input(&t.more[i].path, &t.more[i].name, &w->moved);
         mr__step_point("worker");
         mr__runner_start(w->runner, &t);
     }

@@ -1,0 +1,127 @@
+/* access.c - see access.h. Only root can give a file away, so another user's output changes its owner, with a warning.
+ * A group that cannot be kept is an error if its rights would pass to another group. */
+#include "mr/job/access.h"
+
+#include <dirent.h>
+#include <linux/limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "mr/util.h"
+
+#define ACL_PREFIX  "system.posix_acl_"
+#define ACCESS_ACL  ACL_PREFIX "access"
+#define DEFAULT_ACL ACL_PREFIX "default"
+#define GROUP_SHIFT 3 /* from the bits of the group to those of the others */
+
+/* Removes the attribute from `to` if `from` lacks it. */
+static int copy_attribute(const char *from, const char *source_name, const char *to, const char *name)
+{
+    char *value = xmalloc(XATTR_SIZE_MAX);
+    ssize_t n = lgetxattr(from, source_name, value, XATTR_SIZE_MAX);
+    int rc = n < 0 ? -errno : 0;
+    if (n >= 0 && lsetxattr(to, name, value, (size_t)n, 0) < 0) rc = -errno;
+    if (rc == -ENODATA) rc = lgetxattr(to, name, NULL, 0) >= 0 && lremovexattr(to, name) < 0 ? -errno : 0;
+    free(value);
+    return n < 0 && rc == -EOPNOTSUPP ? 0 : rc;
+}
+
+/* A user may not set every attribute that can be read, so failures are ignored. */
+static void copy_other_attributes(const char *from, const char *to)
+{
+    char *names = xmalloc(XATTR_LIST_MAX);
+    ssize_t n = llistxattr(from, names, XATTR_LIST_MAX);
+    for (ssize_t at = 0; at < n; at += (ssize_t)strlen(names + at) + 1)
+        if (strncmp(names + at, ACL_PREFIX, strlen(ACL_PREFIX)) != 0) copy_attribute(from, names + at, to, names + at);
+    free(names);
+}
+
+static bool group_matters(const char *path, const struct stat *st)
+{
+    return ((st->st_mode & S_IRWXG) >> GROUP_SHIFT) != (st->st_mode & S_IRWXO) ||
+           lgetxattr(path, ACCESS_ACL, NULL, 0) > 0;
+}
+
+/* Gives `to` the access ACL of `from`, and the owner, group and mode in `wanted`. */
+static int copy_access(const char *from, const struct stat *wanted, const char *to, struct buf *why)
+{
+    struct stat st;
+    int rc = lstat(to, &st) < 0 ? -errno : 0;
+    if (rc == 0 && st.st_gid != wanted->st_gid && lchown(to, (uid_t)-1, wanted->st_gid) < 0 &&
+        group_matters(from, wanted)) {
+        buf_printf(why,
+                   "cannot replace %s and keep its group %u; run the job as a member of that group, or remove the "
+                   "output first",
+                   from, (unsigned)wanted->st_gid);
+        return -EPERM;
+    }
+    if (rc == 0) rc = copy_attribute(from, ACCESS_ACL, to, ACCESS_ACL);
+    mode_t mode = wanted->st_mode & (S_ISDIR(wanted->st_mode) ? ALLPERMS : ACCESSPERMS);
+    if (rc == 0 && lstat(to, &st) < 0) rc = -errno;
+    if (rc == 0 && (st.st_mode & ALLPERMS) != mode && chmod(to, mode) < 0) rc = -errno;
+    if (rc == 0 && st.st_uid != wanted->st_uid && lchown(to, wanted->st_uid, (gid_t)-1) < 0 && S_ISDIR(st.st_mode))
+        mr__say("warning: the output %s passes from user %u to user %u, because only root can keep another owner", from,
+                (unsigned)wanted->st_uid, (unsigned)st.st_uid);
+    if (rc < 0) buf_printf(why, "cannot give the new output the permissions of %s: %s", from, err_text(rc));
+    return rc;
+}
+
+int mr__access_restrict_job(const char *output, const char *directory, struct buf *why)
+{
+    struct stat wanted, own;
+    if (lstat(output, &wanted) < 0 || !S_ISDIR(wanted.st_mode) || lstat(directory, &own) < 0) return 0;
+    /* Whoever can change a job's directory can make its workers run commands, so nobody gains that right. */
+    wanted.st_mode = (wanted.st_mode & (own.st_mode | ~(mode_t)(S_IWGRP | S_IWOTH))) | S_IRWXU;
+    wanted.st_uid = own.st_uid;
+    return copy_access(output, &wanted, directory, why);
+}
+
+static bool is_file(const char *path, struct stat *st) { return lstat(path, st) == 0 && S_ISREG(st->st_mode); }
+
+/* As the kernel does for a new file, this applies the default ACL without its rights to execute. */
+static int inherit(const char *directory, const char *to)
+{
+    struct stat st;
+    if (lstat(directory, &st) < 0) return -errno;
+    if (st.st_mode & S_ISGID) (void)!lchown(to, (uid_t)-1, st.st_gid); /* The directory's turn reports a failure. */
+    if (lgetxattr(directory, DEFAULT_ACL, NULL, 0) <= 0) return 0;
+    int rc = copy_attribute(directory, DEFAULT_ACL, to, ACCESS_ACL);
+    if (rc < 0) return rc;
+    return lstat(to, &st) < 0 || chmod(to, st.st_mode & DEFFILEMODE) < 0 ? -errno : 0;
+}
+
+static int copy_file_access(const char *output, const char *fresh, const char *name, struct buf *why)
+{
+    const char *models[] = {name, "part-00000", "part-00000.gz", "part-00000.zst"};
+    char *to = str_printf("%s/%s", fresh, name);
+    bool found = false;
+    int rc = 0;
+    for (size_t i = 0; i < sizeof models / sizeof *models && !found; i++) {
+        struct stat wanted;
+        char *from = str_printf("%s/%s", output, models[i]);
+        found = is_file(from, &wanted);
+        if (found) rc = copy_access(from, &wanted, to, why);
+        free(from);
+    }
+    if (!found) rc = inherit(output, to);
+    free(to);
+    return rc;
+}
+
+int mr__access_carry_over(const char *output, const char *fresh, struct buf *why)
+{
+    struct stat wanted;
+    if (lstat(output, &wanted) < 0 || !S_ISDIR(wanted.st_mode)) return 0;
+    DIR *dir = opendir(fresh);
+    if (!dir) return -errno;
+    int rc = 0;
+    for (const struct dirent *e; rc == 0 && (e = readdir(dir));)
+        if (e->d_name[0] != '.') rc = copy_file_access(output, fresh, e->d_name, why);
+    closedir(dir);
+    if (rc == 0) rc = copy_attribute(output, DEFAULT_ACL, fresh, DEFAULT_ACL);
+    if (rc < 0) return rc;
+    copy_other_attributes(output, fresh);
+    return copy_access(output, &wanted, fresh, why);
+}

@@ -1,0 +1,94 @@
+/* handoff.c - see handoff.h. */
+#include "mr/job/handoff.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+
+#include "mr/util.h"
+
+void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
+{
+    /* Raw output has no records, and the other two options say how the user wants the bytes to be read. */
+    if (earlier->format.output == MR_OUT_RAW || s->extras.encoding || s->extras.raw_input) return;
+    if (o->input_format != MR_IN_LINES) return;
+    if (earlier->format.output == MR_OUT_PAIRS) {
+        o->input_format = MR_IN_PAIRS;
+        buf_printf(words, " --input-format pairs");
+    } else {
+        s->extras.raw_input = true;
+        buf_printf(words, " --raw-input");
+    }
+}
+
+/* A program of the user may print a header of its own, and a plain copy of the input keeps the one that it had. */
+static bool may_write_header(const struct job *j)
+{
+    if (j->format.table.copies_header || j->format.table.output_header.n) return true;
+    if (!j->format.order.map_only) return !mr__program_is_built_in(j->reduce);
+    return !mr__program_is_built_in(j->map) || !j->format.text.header;
+}
+
+int mr__handoff_connect(struct job *earlier, struct job *later, struct buf *why)
+{
+    struct format *from = &earlier->format, *to = &later->format;
+    if (to->text.header && !may_write_header(earlier)) {
+        buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "
+                        "writes no header; give that job --output-header, or omit --header");
+        return -EINVAL;
+    }
+    from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
+    /* CSV keeps CRLF as its line end, so it cannot be raw input. */
+    to->chain.exact_csv =
+        to->input == MR_IN_CSV && to->text.normalize && !to->text.encoding && from->output == MR_OUT_LINES;
+    if (to->chain.exact_csv) to->text.normalize = false;
+    return 0;
+}
+
+/* ---- the account ---- */
+
+static bool is_alias(json_t *counters, const char *name)
+{
+    bool found = false;
+    for (void *at = json_object_iter(counters); at && !found; at = json_object_iter_next(counters, at)) {
+        const char *other = json_object_iter_key(at);
+        char *alias = mr__counters_alias(other);
+        found = strcmp(alias, name) == 0 && strcmp(other, name) != 0 &&
+                json_equal(json_object_iter_value(at), json_object_get(counters, name));
+        free(alias);
+    }
+    return found;
+}
+
+static int read_counters(const char *path, struct counters *out)
+{
+    static const char *const built_in[] = {
+#define X(name, text) text,
+        MR_COUNTERS(X)
+#undef X
+    };
+    struct buf text = {0};
+    int rc = file_read(path, SIZE_MAX, &text);
+    json_t *counters = rc == 0 ? json_loadb((const char *)text.p, text.n, 0, NULL) : NULL;
+    buf_free(&text);
+    if (rc == 0 && !json_is_object(counters)) rc = QE_CORRUPT;
+    out->built_in[MR_SKIPPED] = (uint64_t)json_integer_value(json_object_get(counters, built_in[MR_SKIPPED]));
+    for (size_t i = 0; rc == 0 && i < MR_COUNTERS_BUILT_IN; i++) json_object_del(counters, built_in[i]);
+    for (void *at = json_object_iter(counters); at; at = json_object_iter_next(counters, at)) {
+        const char *name = json_object_iter_key(at);
+        if (!is_alias(counters, name))
+            mr__counters_add(out, slice_str(name), json_integer_value(json_object_iter_value(at)));
+    }
+    json_decref(counters);
+    return rc;
+}
+
+int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why)
+{
+    char *counters = str_printf("%s/_counters", output), *skipped = str_printf("%s/_skipped", output);
+    int rc = read_counters(counters, out);
+    if (rc == 0 && out->built_in[MR_SKIPPED]) rc = file_read(skipped, SIZE_MAX, &out->skipped);
+    if (rc < 0) buf_printf(why, "cannot read the counters and skipped records in %s: %s", output, err_text(rc));
+    free(counters);
+    free(skipped);
+    return rc;
+}

@@ -1,0 +1,18 @@
+/* handoff.h - what passes from one job of a chain to the next: its records, and the account of what it left out. */
+#ifndef QFS_MR_JOB_HANDOFF_H
+#define QFS_MR_JOB_HANDOFF_H
+
+#include "mr/job/job.h"
+
+/* Adjusts the options of a job so that it reads the records of `earlier` as they were written. Appends the options that
+ * it has added to `words`, for the command that reruns a task. */
+void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words);
+
+/* Completes both jobs after `later` was made from those options. Returns 0, or -EINVAL and `why`. */
+int mr__handoff_connect(struct job *earlier, struct job *later, struct buf *why);
+
+/* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
+ * error and `why`. */
+int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why);
+
+#endif
