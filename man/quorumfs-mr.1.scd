@@ -111,6 +111,11 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--listen* _ADDR_
 	Accept workers at this address.
 
+*--ports* _FIRST_-_LAST_
+	Listen only on these TCP ports, apart from *--listen*. A host needs one for each of its workers, and one
+	for the coordinator. The default is 20000-29999. A worker that is given an address instead of a _JOB_
+	needs this option itself.
+
 *--workdir* _DIR_
 	A local directory for intermediate data. The default is $TMPDIR or /var/tmp.
 

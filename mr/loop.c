@@ -1,14 +1,31 @@
 /* loop.c - see loop.h and tls.h. */
 #include "mr/loop.h"
 
+#include <stdlib.h>
+
+#include "base/address.h"
+#include "mr/key.h"
 #include "mr/util.h"
 
 static void print_line(void *arg, enum trace_level level, const char *text) { mr__say("%s", text); }
 
+/* A loop takes its identity from the environment when it is created. */
+static struct io_loop *loop_with_job_key(void)
+{
+    const char *own = getenv(IO_IDENTITY_ENV);
+    char *saved = own ? str_printf("%s", own) : NULL, *path = str_printf("/proc/self/fd/%d", mr__job_key_fd());
+    check(setenv(IO_IDENTITY_ENV, path, 1) == 0);
+    struct io_loop *loop = io_loop_new();
+    check((saved ? setenv(IO_IDENTITY_ENV, saved, 1) : unsetenv(IO_IDENTITY_ENV)) == 0);
+    free(saved);
+    free(path);
+    return loop;
+}
+
 struct io_loop *mr__loop_new(void)
 {
     static const struct trace messages = {.level = TRACE_INFO, .line = print_line};
-    struct io_loop *loop = io_loop_new();
+    struct io_loop *loop = mr__job_key_fd() >= 0 ? loop_with_job_key() : io_loop_new();
     io_loop_trace(loop, &messages);
     io_tls_writers_only(loop);
     return loop;
@@ -22,7 +39,7 @@ void mr_tls_init(mr_follow_fn *follow) { follow_revocations = follow; }
 
 bool mr__uses_tls(const char *address)
 {
-    return io_identity_path() && address && strncmp(address, "unix:", strlen("unix:")) != 0;
+    return mr__job_key_fd() < 0 && io_identity_path() && address && !address_is_local(address);
 }
 
 bool mr__loop_follow(struct io_loop *loop, const char *path, bool wait)

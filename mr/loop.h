@@ -8,7 +8,8 @@
  * commands on its workers and a worker decides what the output contains. */
 struct io_loop *mr__loop_new(void);
 
-/* Returns true if connections to or from `address` (may be NULL) use TLS. */
+/* Returns true if connections to or from `address` (may be NULL) use TLS with an identity of the cluster.
+ * A job's own key (key.h) is never reloaded or revoked, so it does not count. */
 bool mr__uses_tls(const char *address);
 /* Makes SIGHUP reload the identity and call also(arg), if `also` is not NULL. */
 void mr__loop_reloads(struct io_loop *loop, void (*also)(void *arg, int signum), void *arg);

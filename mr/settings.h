@@ -7,10 +7,23 @@
 
 #define MR_SLOTS_MAX 1000U
 
+#define MR_HOST_NAMES_MAX 6U
+
 struct mr_host {
-    char *name;     /* as ssh takes it */
-    uint32_t slots; /* 0: one for each CPU */
+    char *names[MR_HOST_NAMES_MAX]; /* as ssh takes them; the next is tried if a login fails, until one is NULL */
+    uint32_t slots;                 /* 0: one for each CPU */
 };
+
+/* Returns true if `name` is localhost, this machine's name or one of its IPv4 addresses. */
+bool mr_names_this_machine(const char *name);
+
+/* A range of TCP ports, including both ends. A zeroed one selects the default. */
+struct mr_ports {
+    uint16_t first, last;
+};
+
+/* Parses FIRST-LAST. Returns false if the text is not such a range. */
+bool mr_ports_parse(const char *text, struct mr_ports *out);
 
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
@@ -27,6 +40,8 @@ struct mr_settings {
     struct mr_host *hosts;
     size_t hosts_n;
     const char *launcher; /* a shell command that runs its arguments on other machines */
+    struct mr_ports ports;
+    bool wants_key; /* the launched workers use a key that is made for this job, because it has no identity */
 };
 
 /* Runs one job or a chain of `n` jobs, like mr_chain_with(). */
@@ -36,9 +51,11 @@ int mr_run_jobs(const struct mr_options *options, const struct mr_settings *sett
 int mr_run_task(const struct mr_options *options, const struct mr_settings *settings);
 
 struct mr_worker_settings {
-    uint32_t slots;  /* tasks at a time */
-    bool wait;       /* the job need not have started yet */
-    bool single_job; /* do not follow a chain, because each of its jobs starts its own local workers */
+    uint32_t slots;        /* tasks at a time */
+    bool wait;             /* the job need not have started yet */
+    bool single_job;       /* do not follow a chain, because each of its jobs starts its own local workers */
+    bool key_on_stdin;     /* stdin is a file that holds the job's key */
+    struct mr_ports ports; /* zeroed: those of the job, if its directory is known */
 };
 
 /* Like mr_worker(). */

@@ -1,4 +1,5 @@
 /* mr.c - `quorumfs mr`: MapReduce jobs. The options are in mr_options.c, and the work is done in mr/. */
+#include "base/address.h"
 #include "cli/cli.h"
 
 #include <stdio.h>
@@ -7,6 +8,7 @@
 
 #include "cli/mr/mr_format.h"
 #include "cli/mr/mr_hosts.h"
+#include "cli/mr/mr_identity.h"
 #include "cli/mr/mr_options.h"
 #include "cli/mr/revocations.h"
 #include "mr/mr.h"
@@ -31,9 +33,8 @@ static int settle_map_only(struct mr_args *a)
 /* HOST:PORT and unix:PATH are addresses; everything else is a job. */
 static bool is_address(const char *s)
 {
-    const char *colon = strrchr(s, ':');
-    if (strncmp(s, "unix:", 5) == 0) return true;
-    return colon && colon > s && colon[1] && strspn(colon + 1, "0123456789") == strlen(colon + 1) && !strchr(s, '/');
+    struct address tcp;
+    return address_is_local(s) || (address_parse(s, &tcp) && *s != ':' && !strchr(s, '/'));
 }
 
 /* What every run wants, a new one and one that is gone on with. */
@@ -46,6 +47,8 @@ static int check_ways(const struct mr_args *a, unsigned of)
         return usage_error("mr", "--local must be used without --workers and --listen");
     if (o->local && (a->hosts || a->s.launcher))
         return usage_error("mr", "--local must be used without --hosts and --launcher");
+    if (a->s.ports.first && !o->listen && !a->hosts && !a->s.launcher)
+        return usage_error("mr", "--ports needs --hosts, --launcher or --listen; a job on one machine opens no port");
     if (of == OF_COORDINATOR && (o->local || a->has_workers || !o->listen))
         return usage_error("mr",
                            "coordinator requires --listen ADDR; for --local or --workers, use mr run");
@@ -80,50 +83,13 @@ static int check_job(struct mr_args *a, const char *name, unsigned of)
     return 0;
 }
 
-/* ---- the command line that reruns one task ---- */
-
-static void add_word(struct buf *b, const char *word)
-{
-    if (b->n) put_u8(b, ' ');
-    text_shell_quote(b, word);
-}
-
-static void add_option(struct buf *b, const char *name, const char *value)
-{
-    if (!value) return;
-    add_word(b, name);
-    add_word(b, value);
-}
-
-static void add_number(struct buf *b, const char *name, uint64_t n)
-{
-    char text[24];
-    snprintf(text, sizeof text, "%llu", (unsigned long long)n);
-    add_option(b, name, n ? text : NULL);
-}
-
-static char *rerun_text(const struct mr_options *o, const struct mr_settings *s)
-{
-    struct buf b = {0};
-    add_option(&b, "--map", o->map);
-    add_option(&b, "--combine", o->combine);
-    add_option(&b, "--reduce", o->reduce);
-    add_number(&b, "--reducers", o->reducers);
-    add_number(&b, "--split-size", o->split_bytes);
-    add_number(&b, "--memory", o->memory_bytes);
-    add_option(&b, "--workdir", o->workdir);
-    mr_format_words(o, add_word, &b);
-    mr_settings_words(s, add_word, &b);
-    for (size_t i = 0; i < s->files_n; i++) add_option(&b, "--file", s->files[i]);
-    for (size_t i = 0; i < o->inputs_n; i++) add_option(&b, "--input", o->inputs[i]);
-    put_u8(&b, 0);
-    return (char *)b.p;
-}
-
 static int run_jobs(const char *hosts, const struct mr_options *o, struct mr_settings *s, size_t n)
 {
-    int code = mr_hosts_prepare(hosts, o->resume ? o->resume : o->output, s);
-    mr_tls_expect(!o->listen && (hosts || s->launcher) ? "*" : o->listen);
+    const char *job = o->resume ? o->resume : o->output;
+    const char *address = !o->listen && (hosts || s->launcher) ? "*" : o->listen;
+    int code = mr_identity_for_job(job, address, hosts, s);
+    if (code == 0) code = mr_hosts_prepare(hosts, job, s);
+    mr_tls_expect(address);
     if (code == 0) code = mr_run_jobs(o, s, n);
     mr_hosts_free(s);
     return code;
@@ -135,7 +101,7 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     if (code) return code;
     if (of == OF_COORDINATOR) a->o.workers = -1;
     if (of == OF_TASK) return mr_run_task(&a->o, &a->s);
-    char *rerun = rerun_text(&a->o, &a->s);
+    char *rerun = mr_rerun_text(buf_slice(&a->definition), &a->o);
     a->o.rerun = rerun;
     code = run_jobs(a->hosts, &a->o, &a->s, 1);
     free(rerun);
@@ -149,7 +115,8 @@ static int run_worker(struct mr_args *a)
         a->w.coordinator = a->o.inputs[0];
     else if (a->o.inputs_n)
         a->w.job = a->o.inputs[0];
-    return mr_run_workers(&a->w, &a->worker);
+    int code = a->worker.single_job ? EXIT_OK : mr_identity_for_worker(a->w.job, a->w.coordinator);
+    return code ? code : mr_run_workers(&a->w, &a->worker);
 }
 
 static int run_status(const struct mr_args *a)
@@ -176,6 +143,7 @@ static struct mr_args next_stage(const struct mr_args *first)
                                   .json = o->json},
                             .s.extras.force = first->s.extras.force,
                             .s.launcher = first->s.launcher,
+                            .s.ports = first->s.ports,
                             .hosts = first->hosts,
                             .has_workers = first->has_workers};
 }
@@ -211,6 +179,7 @@ static void share_ways(struct mr_args *v, size_t n)
         v[i].has_workers = v[n - 1].has_workers;
         v[i].hosts = v[n - 1].hosts;
         v[i].s.launcher = v[n - 1].s.launcher;
+        v[i].s.ports = v[n - 1].s.ports;
     }
 }
 
@@ -240,7 +209,7 @@ static int run_stages(struct mr_args *v, size_t n)
     for (size_t i = 0; i < n; i++) {
         o[i] = v[i].o;
         s[i] = v[i].s;
-        o[i].rerun = rerun[i] = rerun_text(&o[i], &s[i]);
+        o[i].rerun = rerun[i] = mr_rerun_text(buf_slice(&v[i].definition), &o[i]);
     }
     int code = run_jobs(v->hosts, o, s, n);
     for (size_t i = 0; i < n; i++) free(rerun[i]);

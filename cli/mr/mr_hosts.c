@@ -3,16 +3,13 @@
 
 #include <libgen.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
+#include "base/address.h"
 #include "cli/cli.h"
-#include "cluster/identity.h"
-#include "cluster/mount_record.h"
+#include "cli/mr/ssh_names.h"
 
-#define HOSTS_MAX      1000U
-#define NAME_BYTES     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@"
-#define IDENTITY_FIELD "\nidentity "
+#define HOSTS_MAX  1000U
+#define NAME_BYTES SSH_NAME_BYTES "@"
 
 static char *copy_of(struct slice text)
 {
@@ -49,25 +46,39 @@ const char *mr_hosts_check(const char *list)
     return "up to 1000 hosts, such as a,user@b:4,c, each with at most 1000 workers";
 }
 
-/* A host that is named again keeps one entry, so that `cluster,b:2` changes only the number for b. */
-static void add_host(struct mr_settings *s, struct slice name, uint32_t slots)
+static bool has_name(const struct mr_host *host, struct slice name)
 {
-    size_t i = 0;
-    while (i < s->hosts_n && !slice_eq(slice_str(s->hosts[i].name), name)) i++;
-    if (i == s->hosts_n) {
-        s->hosts = xrealloc(s->hosts, ++s->hosts_n * sizeof *s->hosts);
-        s->hosts[i] = (struct mr_host){.name = copy_of(name)};
-    }
-    if (slots) s->hosts[i].slots = slots;
+    for (unsigned i = 0; i < MR_HOST_NAMES_MAX && host->names[i]; i++)
+        if (slice_eq(slice_str(host->names[i]), name)) return true;
+    return false;
 }
 
-static struct slice machine_of(const char *address)
+static void host_free(struct mr_host *host)
 {
-    const char *colon = strrchr(address, ':');
-    if (address_is_local(address) || !colon || strncmp(address, "127.", strlen("127.")) == 0)
-        return slice_str("localhost");
-    size_t bracket = *address == '[';
-    return slice_of(address + bracket, (size_t)(colon - address) - 2 * bracket);
+    for (unsigned i = 0; i < MR_HOST_NAMES_MAX; i++) free(host->names[i]);
+}
+
+/* Takes `host`. One that is named again keeps one entry, so that `cluster,b:2` changes only the number for b. */
+static void add_host(struct mr_settings *s, struct mr_host host)
+{
+    for (size_t i = 0; i < s->hosts_n; i++) {
+        if (!has_name(&s->hosts[i], slice_str(host.names[0])) && !has_name(&host, slice_str(s->hosts[i].names[0])))
+            continue;
+        if (host.slots) s->hosts[i].slots = host.slots;
+        host_free(&host);
+        return;
+    }
+    s->hosts = xrealloc(s->hosts, (s->hosts_n + 1) * sizeof *s->hosts);
+    s->hosts[s->hosts_n++] = host;
+}
+
+static void add_member(struct mr_settings *s, const char *address, const char *host_name, uint32_t slots)
+{
+    struct mr_host host = {.slots = slots};
+    struct address tcp;
+    bool remote = address_parse(address, &tcp) && tcp.host[0] && !address_is_loopback(address);
+    ssh_names_find(remote ? tcp.host : "localhost", host_name, &host);
+    add_host(s, host);
 }
 
 /* A mount may have been given only some of the members, so they are asked for the rest. */
@@ -82,49 +93,30 @@ static int add_members(struct mr_settings *s, const char *directory, uint32_t sl
     facts_ask(loop, &cluster, facts);
     for (unsigned i = 0; i < facts->n; i++) {
         if (!facts->nodes[i].is_member) continue;
-        add_host(s, machine_of(facts->nodes[i].member.addr), slots);
+        add_member(s, facts->nodes[i].member.addr, NULL, slots);
         members++;
     }
-    for (unsigned i = 0; members == 0 && i < cluster.n; i++) add_host(s, machine_of(cluster.members[i].addr), slots);
+    for (unsigned i = 0; members == 0 && i < cluster.n; i++) add_member(s, cluster.members[i].addr, NULL, slots);
     facts_free(facts);
     free(facts);
     io_loop_free(loop);
     return EXIT_OK;
 }
 
-char *mr_identity_of_mount(const char *path)
-{
-    struct stat st;
-    char *record = stat(path, &st) == 0 ? mount_record_read(MOUNT_RECORDS_SYSTEM, st.st_dev) : NULL;
-    const char *field = record ? strstr(record, IDENTITY_FIELD) : NULL;
-    const char *value = field ? field + strlen(IDENTITY_FIELD) : "";
-    char *identity = *value == '/' ? copy_of(slice_of(value, strcspn(value, "\n"))) : NULL;
-    free(record);
-    return identity;
-}
-
-static int select_identity(const char *directory)
-{
-    char *identity = io_identity_path() ? NULL : mr_identity_of_mount(directory);
-    int code = identity && access(identity, R_OK) == 0 ? cli_identity_select(identity) : EXIT_OK;
-    free(identity);
-    return code;
-}
-
 int mr_hosts_prepare(const char *list, const char *job, struct mr_settings *settings)
 {
-    if (!list && !settings->launcher) return EXIT_OK;
+    if (!list) return EXIT_OK;
     char *copy = copy_of(slice_str(job));
     const char *directory = dirname(copy);
-    int code = select_identity(directory);
-    while (code == EXIT_OK && list && *list) {
+    int code = EXIT_OK;
+    while (code == EXIT_OK && *list) {
         struct slice name;
         uint32_t slots;
         list = take_host(list, &name, &slots);
         if (slice_eq(name, slice_str("cluster")))
             code = add_members(settings, directory, slots);
         else
-            add_host(settings, name, slots);
+            add_host(settings, (struct mr_host){.names = {copy_of(name)}, .slots = slots});
     }
     free(copy);
     return code;
@@ -132,6 +124,6 @@ int mr_hosts_prepare(const char *list, const char *job, struct mr_settings *sett
 
 void mr_hosts_free(struct mr_settings *settings)
 {
-    for (size_t i = 0; i < settings->hosts_n; i++) free(settings->hosts[i].name);
+    for (size_t i = 0; i < settings->hosts_n; i++) host_free(&settings->hosts[i]);
     free(settings->hosts);
 }

@@ -1,4 +1,4 @@
-/* mr_hosts.h - what `mr run --hosts` and its workers need to know about the cluster. */
+/* mr_hosts.h - what `mr run --hosts` needs to know about the cluster. */
 #ifndef QFS_CLI_MR_HOSTS_H
 #define QFS_CLI_MR_HOSTS_H
 
@@ -8,12 +8,9 @@
 const char *mr_hosts_check(const char *list);
 
 /* Sets settings->hosts from a valid list, which may be NULL. "cluster" becomes the machines of the cluster that holds
- * `job`, an output or a job's directory. If the job may use TCP and no identity was given, it also selects the identity
- * of the mount. Returns 0 or an exit code. In either case the caller must call mr_hosts_free(). */
+ * `job`, an output or a job's directory. Returns 0 or an exit code. In either case the caller must call
+ * mr_hosts_free(). */
 int mr_hosts_prepare(const char *list, const char *job, struct mr_settings *settings);
 void mr_hosts_free(struct mr_settings *settings);
-
-/* Finds the identity file that the mount holding `path` was given. */
-mr_identity_fn mr_identity_of_mount;
 
 #endif

@@ -60,6 +60,11 @@ static const char *take_launcher(void *field, const char *value)
     return value[strspn(value, " \t\n")] ? NULL : "a command such as 'srun -n 16'";
 }
 
+static const char *take_ports(void *field, const char *value)
+{
+    return mr_ports_parse(value, field) ? NULL : "a range of ports such as 7200-7299";
+}
+
 /* ---- the table ---- */
 
 #define FIELD(member) OPTION_FIELD(struct mr_args, member)
@@ -170,6 +175,9 @@ static const struct option_row options[] = {
      "local directory for intermediate data (default: $TMPDIR or /var/tmp)", .verbs = TASKS " worker cancel"},
     {"--listen ADDR", OPTION_TEXT, FIELD(o.listen), "accept workers at HOST:PORT or unix:PATH",
      .verbs = JOBS " worker"},
+    {"--ports FIRST-LAST", OPTION_CALL, FIELD(s.ports),
+     "listen only on these TCP ports, one for each process (default: 20000-29999)", .call = take_ports,
+     .verbs = JOBS " worker"},
     {"--resume JOB", OPTION_TEXT, FIELD(o.resume), "continue an interrupted job", .verbs = JOBS},
     {"--standby", OPTION_ON, FIELD(o.standby), "with --resume, wait and take over when the coordinator dies",
      .verbs = JOBS},
@@ -184,6 +192,7 @@ static const struct option_row options[] = {
      .verbs = "worker"},
     {"--coordinator ADDR", OPTION_TEXT, FIELD(w.coordinator), NULL, .verbs = "worker"},
     {"--single-job", OPTION_ON, FIELD(worker.single_job), NULL, .verbs = "worker"},
+    {"--key-on-stdin", OPTION_ON, FIELD(worker.key_on_stdin), NULL, .verbs = "worker"},
     {"--only TASK", OPTION_TEXT, FIELD(o.only), "task: the task to run, map:N or reduce:N", .verbs = "task"},
     {"--all", OPTION_ON, FIELD(all), "status: show every job in the directories", .verbs = "status"},
     {0},
@@ -271,11 +280,19 @@ static int take_operand(struct mr_args *a, const char *word)
     return 0;
 }
 
+/* The inputs are left out, because operands add to them. */
+static bool defines_tasks(const struct option_row *row)
+{
+    return (row->tag & DEFINES) && options_word_position(row->verbs, "task") >= 0 &&
+           row->field.offset != offsetof(struct mr_args, inputs);
+}
+
 static int observe(void *args, const struct option_row *row, const char *word)
 {
     struct mr_args *a = args;
     if (!row) return take_operand(a, word);
     if (row->tag & DEFINES) a->defining = row;
+    if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
     if (!a->o.record_bytes) return 0;
     if (row->call == mr_take_input_format || (a->o.input_format && a->o.input_format != MR_IN_RECORDS))
@@ -312,6 +329,7 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->s.files_n = a->files.count;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
+    a->worker.ports = a->s.ports;
     a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0;
     a->has_workers |= options_given(&parsed, "--workers");
     return 0;
@@ -323,4 +341,5 @@ void mr_args_free(struct mr_args *a)
     free(a->params.items);
     free(a->files.items);
     free(a->sort_keys.items);
+    buf_free(&a->definition);
 }

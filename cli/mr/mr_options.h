@@ -10,6 +10,7 @@ struct mr_args {
     struct mr_worker_options w;
     struct mr_settings s;
     struct option_list inputs, params, sort_keys, files;
+    struct buf definition; /* the options that define a task, quoted for a shell */
     const char *hosts;
     struct mr_worker_settings worker;
     const struct option_row *defining; /* a given option that only a new job takes */

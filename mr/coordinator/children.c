@@ -5,7 +5,9 @@
 
 #include "mr/coordinator/state.h"
 #include "mr/job/address.h"
+#include "mr/job/ports.h"
 #include "mr/job/warning.h"
+#include "mr/key.h"
 #include "mr/loop.h"
 #include "mr/util.h"
 
@@ -32,6 +34,7 @@ static void on_child_exited(void *arg, int64_t status, int signum)
         mr__coord_end_loop(c);
         return;
     }
+    if (c->wanted == 0) return; /* It was dismissed, with a warning. */
     if (signum)
         mr__warn(&c->run->plan.warnings, "a worker on %s was killed by signal %d (%s)", mr__machine_name(), signum,
                  strsignal(signum));
@@ -54,11 +57,23 @@ static int spawn_one(struct coord *c)
     /* Detached: Ctrl-C on a terminal is for us alone, we end them. They survive our death, for a coordinator that takes
      * over; if none does they end by themselves. */
     char *base = str_printf("%.*s", (int)(strrchr(c->run->dir, '/') - c->run->dir), c->run->dir);
-    char *argv[] = {"/proc/self/exe", "mr", "worker", "--coordinator", c->addr, "--workdir", base,
-                    "--single-job",   NULL};
+    char *ports = mr__ports_text(c->run->settings->ports);
+    int key = mr__job_key_fd();
+    char *argv[] = {"/proc/self/exe",
+                    "mr",
+                    "worker",
+                    "--coordinator",
+                    c->addr,
+                    "--workdir",
+                    base,
+                    "--single-job",
+                    "--ports",
+                    ports,
+                    key >= 0 ? "--key-on-stdin" : NULL,
+                    NULL};
     struct child *ch = xcalloc(1, sizeof *ch);
     struct io_child_options o = {.argv = argv,
-                                 .stdin_fd = -1,
+                                 .stdin_fd = key,
                                  .stdout_fd = 2,
                                  .stderr_fd = 2,
                                  .detached = true,
@@ -68,6 +83,7 @@ static int spawn_one(struct coord *c)
     ch->c = c;
     int rc = io_spawn(c->loop, &o, &ch->process);
     free(base);
+    free(ports);
     if (rc < 0) {
         free(ch);
         return rc;

@@ -19,6 +19,8 @@
 #include "mr/coordinator/face.h"
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
+#include "mr/job/named.h"
+#include "mr/job/warning.h"
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
@@ -205,7 +207,13 @@ static void give_up(struct coord *c, const struct sched_effect *e)
     mr__notices_drop_failures(&c->run->progress.notices);
     if (r && r->outcome == TASK_FAILED)
         mr__report(why, c->run->o, &c->run->job, &c->run->plan, r, attempts, c->result_from);
-    else if (r && r->outcome != TASK_DONE)
+    else if (r && r->outcome == TASK_DONE)
+        buf_printf(why, "map task %u skips records on %s, where the mapper also fails on good ones, and no other host "
+                        "can run it; repair that host and resume the job", e->task, c->result_from);
+    else if (!r && mr__run_starts_once(c->run, e->phase))
+        buf_printf(why, "%s task %u was lost with its worker, and --attempts 1 lets its command start only once; "
+                        "--resume starts it again", map ? "map" : "reduce", e->task);
+    else if (r)
         buf_printf(why, "%s task %u repeatedly failed to get its input: %.*s", map ? "map" : "reduce", e->task,
                    (int)r->why.n, r->why.p);
     else
@@ -328,6 +336,10 @@ static void carry_out(struct coord *c, const struct sched_effect *e)
     case SCHED_ANEW:
         mr__run_anew(c->run, e->task);
         break;
+    case SCHED_DISTRUST:
+        mr__warn(&c->run->plan.warnings, "on %s the mapper failed on records that another host could map; check the "
+                                         "files and programs there", mr__coord_find_peer(c, e->worker)->name);
+        break;
     case SCHED_FINISH:
         c->state = PUBLISHING;
         mr__scribe_then(c->scribe, on_journalled, c);
@@ -393,12 +405,27 @@ static void coord_free(struct coord *c)
     free(c->addr);
     free(c->host);
     buf_free(&c->publish_why);
+    buf_free(&c->named);
+    buf_free(&c->barred);
+}
+
+/* Only a job with one of these options can have workers on other machines. */
+static void describe_named_files(struct coord *c)
+{
+    if (!c->run->launch && !c->run->o->listen) return;
+    struct named_files files = mr__named_find(&c->run->job);
+    mr__named_hash(&files);
+    mr__named_encode(&c->named, &files);
+    mr__named_free(&files);
 }
 
 int mr__coordinate(struct run *r)
 {
     struct coord c = {.run = r, .code = MR_EXIT_FAILED, .wanted = mr__children_wanted(r), .next_id = 1};
 
+    if (mr__launch_secure(r->launch, r->dir, r->chain ? r->chain->place->own : r->place.own, r->o->listen != NULL, &r->why) < 0)
+        return MR_EXIT_FAILED;
+    describe_named_files(&c);
     c.loop = mr__loop_new();
     list_init(&c.peers);
     list_init(&c.homes);

@@ -61,6 +61,7 @@ static inline bool mr__run_outdated(const struct run *r, enum sched_phase phase,
     return attempt >> 16 < (phase == SCHED_MAP ? r->valid.map : r->valid.reduce);
 }
 
+bool mr__run_starts_once(const struct run *r, enum sched_phase phase);
 struct sched *mr__run_sched(const struct run *r, uint64_t now);
 void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct task *out);
 /* A task's attempt became the one that counts: takes what it counted. */

@@ -54,7 +54,7 @@ void mr__home_find_keeper(struct coord *c, struct home *h)
     list_for_each(it, &c->peers)
     {
         struct peer *p = container_of(it, struct peer, link);
-        if (!p->joined || strcmp(p->host, h->host) != 0) continue;
+        if (!p->joined || p->dismissed || strcmp(p->host, h->host) != 0) continue;
         ask(h, p);
         return;
     }

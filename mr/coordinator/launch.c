@@ -17,27 +17,32 @@
 #include "mr/job/environment.h"
 #include "mr/job/launched.h"
 #include "mr/job/warning.h"
+#include "mr/key.h"
 #include "mr/util.h"
 
-#define LINE_BYTES     4096U
-#define READS_MAX      16U
-#define FOREIGN_MAX    5U /* lines of a launcher's own output that are shown while it runs */
-#define REPORTED_BYTES ((size_t)64 * KIB)
-#define FINISH_NS      (3 * NS_PER_S)  /* for workers to leave after a job that succeeded */
-#define STOP_NS        NS_PER_S        /* the same after any other job, and after SIGTERM */
-#define REPLY_NS       (30 * NS_PER_S) /* until a silent host is reported; its mount may hang */
-#define END_POLL_MS    10
-#define EXIT_NOT_RUN   127
+#define LINE_BYTES      4096U
+#define READS_MAX       16U
+#define FOREIGN_MAX     5U /* lines of a launcher's own output that are shown while it runs */
+#define REPORTED_BYTES  ((size_t)64 * KIB)
+#define FINISH_NS       (3 * NS_PER_S) /* for workers to leave after a job that succeeded */
+#define STOP_NS         NS_PER_S       /* the same after any other job, and after SIGTERM */
+#define REPLY_NS        (9 * NS_PER_S) /* until a silent host is reported; its mount may hang */
+#define END_POLL_MS     10
+#define EXIT_SSH_FAILED 255
+#define EXIT_NOT_RUN    127
 
 struct process {
     const struct mr_host *host; /* NULL: the launcher */
     pid_t pid;                  /* 0: it has ended */
     int input, output;          /* -1: closed */
-    size_t sent;                /* bytes of the environment */
+    size_t sent;                /* bytes of the secrets */
+    unsigned name;              /* the position of the host's name that is in use */
+    char *first_failure;        /* of the logins under its earlier names */
     struct buf line;            /* incomplete */
     char *last_line;            /* the last one that was neither a report nor shown */
     unsigned foreign_lines;
     bool ready, complained;
+    bool late;      /* it was reported as silent */
     bool submitted; /* the launcher succeeded without any report, so a scheduler may start its workers later */
 };
 
@@ -46,9 +51,12 @@ struct launch {
     struct process *processes;
     size_t count;
     uint64_t started;
-    struct buf environment;
-    struct buf reported;  /* one problem on each line */
-    launch_warn_fn *warn; /* NULL: problems are not reported */
+    struct launch_job job; /* its strings are owned */
+    struct buf key;        /* empty: the job has none of its own */
+    char *key_file;        /* NULL: the key is not stored */
+    struct buf secrets;    /* what ssh carries: the environment and the key */
+    struct buf reported;   /* one problem on each line */
+    launch_warn_fn *warn;  /* NULL: problems are not reported */
     void *arg;
 };
 
@@ -59,6 +67,23 @@ struct launch *mr__launch_new(const struct mr_settings *settings)
     l->settings = settings;
     return l;
 }
+
+int mr__launch_secure(struct launch *l, const char *scratch, const char *epoch_directory, bool open_to_others,
+                      struct buf *why)
+{
+    if (!l || !l->settings->wants_key || l->key.n) return 0;
+    int rc = mr__job_key_make(scratch, &l->key, why);
+    if (rc < 0) return rc;
+    rc = mr__job_key_use(buf_slice(&l->key));
+    if (rc == 0 && (l->settings->launcher || open_to_others)) {
+        l->key_file = mr__job_key_store(epoch_directory, buf_slice(&l->key));
+        if (!l->key_file && l->settings->launcher) rc = -errno;
+    }
+    if (rc < 0) buf_printf(why, "cannot store the job's key: %s; use --identity FILE", err_text(rc));
+    return rc;
+}
+
+static const char *host_name(const struct process *p) { return p->host->names[p->name]; }
 
 static void close_fd(int *fd)
 {
@@ -112,6 +137,8 @@ static void start(struct process *p, const struct mr_host *host, char **argv)
     mr__command_free(argv);
 }
 
+static char *copy_or_null(const char *text) { return text ? str_printf("%s", text) : NULL; }
+
 bool mr__launch_started(const struct launch *l) { return l && l->processes; }
 
 void mr__launch_start(struct launch *l, const struct launch_job *job)
@@ -119,13 +146,18 @@ void mr__launch_start(struct launch *l, const struct launch_job *job)
     const struct mr_settings *s = l->settings;
     if (l->processes) return;
     l->started = mr__now();
-    put_u32(&l->environment, 0);
-    mr__environment_export(&l->environment);
-    store_u32(l->environment.p, (uint32_t)(l->environment.n - sizeof(uint32_t)));
+    put_u32(&l->secrets, 0);
+    mr__environment_export(&l->secrets);
+    store_u32(l->secrets.p, (uint32_t)(l->secrets.n - sizeof(uint32_t)));
+    put_slice32(&l->secrets, buf_slice(&l->key));
+    l->job = (struct launch_job){.directory = copy_or_null(job->directory),
+                                 .workdir = copy_or_null(job->workdir),
+                                 .identity = copy_or_null(l->key.n ? MR_LAUNCHED_KEY : job->identity),
+                                 .input = copy_or_null(job->input)};
     l->processes = xcalloc(s->hosts_n + 1, sizeof *l->processes);
     for (; l->count < s->hosts_n; l->count++)
-        start(&l->processes[l->count], &s->hosts[l->count], mr__command_for_host(&s->hosts[l->count], job));
-    if (s->launcher) start(&l->processes[l->count++], NULL, mr__command_for_launcher(s->launcher, job));
+        start(&l->processes[l->count], &s->hosts[l->count], mr__command_for_host(&s->hosts[l->count], 0, &l->job));
+    if (s->launcher) start(&l->processes[l->count++], NULL, mr__command_for_launcher(s->launcher, &l->job));
 }
 
 /* ---- reports ---- */
@@ -152,7 +184,7 @@ static void take_line(struct launch *l, struct process *p, const char *line)
         p->ready = true;
     } else if (colon) {
         p->complained = true;
-        report(l, p->host ? str_printf("host %s%s", p->host->name, colon) : str_printf("host %s", host));
+        report(l, p->host ? str_printf("host %s%s", host_name(p), colon) : str_printf("host %s", host));
     } else if (*line && !p->host && p->foreign_lines++ < FOREIGN_MAX) {
         report(l, str_printf("the launcher says: %s", line));
     } else if (*line) {
@@ -195,28 +227,49 @@ static void report_end(struct launch *l, struct process *p, int status)
     char *how = p->last_line          ? str_printf("%s", p->last_line)
                 : WIFSIGNALED(status) ? str_printf("it was killed by signal %d", WTERMSIG(status))
                                       : str_printf("it exited with status %d", WEXITSTATUS(status));
-    if (p->host)
-        report(l, str_printf("host %s: %s: %s", p->host->name,
+    if (p->first_failure && !p->ready)
+        report(l, str_printf("host %s: cannot start workers: %s (its other names, such as %s, failed too)",
+                             p->host->names[0], p->first_failure, host_name(p)));
+    else if (p->host)
+        report(l, str_printf("host %s: %s: %s", host_name(p),
                              p->ready ? "its workers were lost" : "cannot start workers", how));
     else
         report(l, str_printf("the launcher failed: %s", how));
     free(how);
 }
 
+/* Starts ssh again with the next name of the host. Returns false if the login did not fail or there is no such name. */
+static bool try_next_name(struct launch *l, struct process *p, int status)
+{
+    bool login_failed = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_SSH_FAILED && !p->ready && !p->complained;
+    if (!login_failed || !p->host || p->input < 0) return false;
+    if (p->name + 1 == MR_HOST_NAMES_MAX || !p->host->names[p->name + 1]) return false;
+    struct process failed = *p;
+    start(p, failed.host, mr__command_for_host(failed.host, failed.name + 1, &l->job));
+    p->name = failed.name + 1;
+    p->late = failed.late;
+    p->first_failure = failed.first_failure ? failed.first_failure : copy_or_null(failed.last_line);
+    close_fd(&failed.input);
+    close_fd(&failed.output);
+    buf_free(&failed.line);
+    free(failed.last_line);
+    return true;
+}
+
 static void poll_process(struct launch *l, struct process *p)
 {
     int status = 1;
-    if (p->input >= 0 && p->sent < l->environment.n) {
-        ssize_t n = write(p->input, l->environment.p + p->sent, l->environment.n - p->sent);
+    if (p->input >= 0 && p->sent < l->secrets.n) {
+        ssize_t n = write(p->input, l->secrets.p + p->sent, l->secrets.n - p->sent);
         if (n > 0) p->sent += (size_t)n;
     }
     bool ended = p->pid < 0 || (p->pid > 0 && waitpid(p->pid, &status, WNOHANG) != 0);
     read_output(l, p);
-    if (!ended && p->pid && p->host && !p->ready && !p->complained && mr__now() > l->started + REPLY_NS) {
-        p->complained = true;
-        report(l, str_printf("host %s: no reply yet; check its login and its mount", p->host->name));
+    if (!ended && p->pid && p->host && !p->ready && !p->complained && !p->late && mr__now() > l->started + REPLY_NS) {
+        p->late = true;
+        report(l, str_printf("host %s: no reply yet; check its ssh port, its login and its mount", host_name(p)));
     }
-    if (!ended) return;
+    if (!ended || try_next_name(l, p, status)) return;
     p->pid = 0;
     report_end(l, p, status);
 }
@@ -262,8 +315,8 @@ void mr__launch_end(struct launch *l, bool succeeded)
     await_all(l, succeeded ? FINISH_NS : STOP_NS, succeeded ? print_warning : NULL);
     for (size_t i = 0; i < l->count; i++) {
         const struct process *p = &l->processes[i];
-        if (succeeded && p->pid && p->host && !p->ready && !p->complained)
-            mr__say("warning: host %s: no reply before the job ended", p->host->name);
+        if (succeeded && p->pid && p->host && !p->ready && !p->complained && !p->late)
+            mr__say("warning: host %s: no reply before the job ended", host_name(p));
         signal_process(p, SIGTERM);
     }
     await_all(l, STOP_NS, NULL);
@@ -274,8 +327,14 @@ void mr__launch_end(struct launch *l, bool succeeded)
         close_fd(&p->output);
         buf_free(&p->line);
         free(p->last_line);
+        free(p->first_failure);
     }
-    buf_free(&l->environment);
+    if (l->key_file) unlink(l->key_file);
+    mr__job_key_forget();
+    const char *strings[] = {l->key_file, l->job.directory, l->job.workdir, l->job.identity, l->job.input};
+    for (size_t i = 0; i < sizeof strings / sizeof *strings; i++) free((void *)(uintptr_t)strings[i]);
+    buf_free(&l->key);
+    buf_free(&l->secrets);
     buf_free(&l->reported);
     free(l->processes);
     free(l);

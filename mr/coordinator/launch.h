@@ -4,6 +4,7 @@
 #ifndef QFS_MR_COORDINATOR_LAUNCH_H
 #define QFS_MR_COORDINATOR_LAUNCH_H
 
+#include "base/base.h"
 #include "mr/settings.h"
 
 struct launch;
@@ -18,6 +19,12 @@ typedef void launch_warn_fn(void *arg, const char *text);
 
 /* Returns NULL if the settings name no host and no launcher. It borrows the settings and starts nothing. */
 struct launch *mr__launch_new(const struct mr_settings *settings);
+
+/* Makes the job's key (mr/key.h) if the settings ask for one, and uses it until the launch ends. The key is also stored
+ * in `epoch_directory` if there is a launcher, or if the job is `open_to_others` that were started by hand. `l` may be
+ * NULL. Returns 0, or a negative error and `why`. */
+int mr__launch_secure(struct launch *l, const char *scratch, const char *epoch_directory, bool open_to_others,
+                      struct buf *why);
 
 /* Starts the processes, unless an earlier call did. */
 void mr__launch_start(struct launch *l, const struct launch_job *job);
@@ -35,7 +42,7 @@ void mr__launch_end(struct launch *l, bool succeeded);
 /* ---- launch_command.c ---- */
 
 /* Each returns an argument vector, which the caller frees with mr__command_free(). */
-char **mr__command_for_host(const struct mr_host *host, const struct launch_job *job);
+char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job);
 char **mr__command_for_launcher(const char *launcher, const struct launch_job *job);
 void mr__command_free(char **argv);
 

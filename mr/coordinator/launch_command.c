@@ -48,26 +48,34 @@ static char **copy_words(const char *const *words)
     return argv;
 }
 
-char **mr__command_for_host(const struct mr_host *host, const struct launch_job *job)
+char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job)
 {
     struct buf remote = {0};
     char *script = worker_script(job, host->slots, true);
     buf_printf(&remote, "exec sh -c");
     put_word(&remote, script);
     put_u8(&remote, 0);
-    /* ssh has no terminal to ask for a password, and a terminal on the other side would alter the environment block. */
+    /* ssh has no terminal to ask for a password, and a terminal on the other side would alter the environment block.
+     * Like scp, this overrides the settings of the user that suit only an interactive login. */
     const char *through_ssh[] = {"ssh",
                                  "-T",
                                  "-oBatchMode=yes",
                                  "-oConnectTimeout=15",
                                  "-oServerAliveInterval=15",
                                  "-oLogLevel=ERROR",
+                                 "-oRemoteCommand=none",
+                                 "-oSessionType=default",
+                                 "-oStdinNull=no",
+                                 "-oForkAfterAuthentication=no",
+                                 "-oClearAllForwardings=yes",
+                                 "-oPermitLocalCommand=no",
+                                 "-oControlMaster=no",
                                  "--",
-                                 host->name,
+                                 host->names[name],
                                  (const char *)remote.p,
                                  NULL};
     const char *directly[] = {"/bin/sh", "-c", script, NULL};
-    char **argv = copy_words(mr__names_this_machine(host->name) ? directly : through_ssh);
+    char **argv = copy_words(mr_names_this_machine(host->names[name]) ? directly : through_ssh);
     buf_free(&remote);
     free(script);
     return argv;

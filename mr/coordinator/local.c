@@ -138,6 +138,7 @@ static void step(struct local *l, struct sched_event e)
         case SCHED_GIVE_UP:
             give_up(l, f);
             break;
+        case SCHED_DISTRUST:
         case SCHED_CANCEL:
         case SCHED_EVICT:
         case SCHED_REVOKE:

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
 #include "mr/job/warning.h"
@@ -28,10 +29,9 @@ static char *get_dir(struct reader *r)
  * machine stays as it is: a worker elsewhere knows this machine's address by itself, by having dialled us. */
 static char *complete_addr(const struct conn *conn, char *addr)
 {
-    const char *colon = strrchr(conn->peer, ':');
-    if (addr[0] != ':' || !colon || strncmp(conn->peer, "127.", 4) == 0 || strncmp(conn->peer, "[::1]", 5) == 0)
-        return addr;
-    char *full = str_printf("%.*s%s", (int)(colon - conn->peer), conn->peer, addr);
+    struct slice host = address_host_part(conn->peer);
+    if (addr[0] != ':' || !conn->peer[host.n] || address_is_loopback(conn->peer)) return addr;
+    char *full = str_printf("%.*s%s", (int)host.n, conn->peer, addr);
     free(addr);
     return full;
 }
@@ -46,11 +46,10 @@ static void refuse(struct peer *p, uint8_t type, const char *why)
     conn_close(p->conn);
 }
 
+void mr__peer_dismiss(struct peer *p, const char *why) { refuse(p, MR_DISMISSED, why); }
+
 /* Nobody else can read what is sent on a Unix socket or with TLS. */
-static bool is_private(const struct coord *c)
-{
-    return strncmp(c->addr, "unix:", strlen("unix:")) == 0 || net_identity(io_net(c->loop));
-}
+static bool is_private(const struct coord *c) { return address_is_local(c->addr) || net_identity(io_net(c->loop)); }
 
 static void welcome(struct peer *p)
 {
@@ -61,6 +60,7 @@ static void welcome(struct peer *p)
         mr__coord_send(p, MR_ENVIRONMENT, &b);
         buf_clear(&b);
     }
+    if (p->c->named.n && strcmp(p->host, p->c->host) != 0) mr__coord_send(p, MR_NAMED, &p->c->named);
     mr__job_encode(&b, job);
     mr__coord_send(p, MR_WELCOME, &b);
     buf_clear(&b);
@@ -94,6 +94,27 @@ static void take_digest(struct peer *p, struct environment_digest digest)
            "environment is not sent over TCP without TLS; set the same values here, or use TLS, --hosts or --set");
 }
 
+static void take_unfit(struct peer *p, struct slice problem)
+{
+    char *text = str_printf("%.*s; give every host the same file, or pass it with --file",
+                            (int)min_u64(problem.n, TEXT_MAX), problem.p);
+    mr__warn(&p->c->run->plan.warnings, "host %s was refused: %s", p->name, text);
+    mr__progress_new_warnings(&p->c->run->progress);
+    mr__peer_dismiss(p, text);
+    free(text);
+}
+
+static int take_blocked(struct peer *p, struct slice payload)
+{
+    struct reader r = reader_of(payload);
+    uint32_t target = get_u32(&r);
+    char *address = get_text(&r), *error = get_text(&r);
+    if (reader_done(&r)) mr__reach_blocked(p, target, address, error);
+    free(address);
+    free(error);
+    return reader_done(&r) ? 0 : -EBADMSG;
+}
+
 static int take_hello(struct peer *p, struct slice payload)
 {
     struct coord *c = p->c;
@@ -102,9 +123,8 @@ static int take_hello(struct peer *p, struct slice payload)
 
     if (p->joined || p->host) return -EBADMSG;
     if (version != MR_PROTOCOL) {
-        const char *port = strrchr(p->conn->peer, ':');
         mr__warn(&c->run->plan.warnings, "a worker at %.*s was refused because it runs another release",
-                 (int)(port ? port - p->conn->peer : (ptrdiff_t)sizeof p->conn->peer), p->conn->peer);
+                 (int)address_host_part(p->conn->peer).n, p->conn->peer);
         refuse(p, MR_REFUSED, "the worker uses another version of the protocol; run the same release on every machine");
         return 0;
     }
@@ -130,6 +150,7 @@ static int take_hello(struct peer *p, struct slice payload)
     welcome(p);
     uint32_t machine = (uint32_t)hash64(1, p->host, strlen(p->host));
     mr__coord_step(c, (struct sched_event){.kind = SCHED_ARRIVED, .worker = p->id, .machine = machine});
+    mr__reach_joined(p);
     mr__homes_find_keepers(c);
     return 0;
 }
@@ -157,6 +178,18 @@ static struct sched_event event_of(const struct peer *p, const struct task_resul
     return (struct sched_event){.phase = r->phase, .worker = p->id, .task = r->no, .attempt = r->attempt};
 }
 
+static void probe_holder(struct peer *p, uint32_t map)
+{
+    const struct home *h = map < p->c->run->plan.splits_n ? p->c->held_in[map] : NULL;
+    if (h && h->keeper) mr__reach_probe(p, h->keeper);
+}
+
+/* A built-in mapper fails on the same records everywhere. */
+static uint64_t doubtful_skips(const struct coord *c, const struct task_result *r)
+{
+    return r->phase == SCHED_MAP && !mr__program_is_built_in(c->run->job.map) ? r->counters.built_in[MR_SKIPPED] : 0;
+}
+
 static void conclude(struct peer *p, struct task_result *r)
 {
     struct coord *c = p->c;
@@ -164,12 +197,15 @@ static void conclude(struct peer *p, struct task_result *r)
     struct sched_event e = event_of(p, r);
 
     e.digest = r->digest;
+    e.skipped = doubtful_skips(c, r);
+    e.has_pairs = r->counters.built_in[MR_MAP_PAIRS] > 0;
     c->result = r;
     c->result_in = p->own;
     c->result_from = p->name;
     if (r->outcome == TASK_DONE) c->deaths = 0;
     if (r->outcome != TASK_DONE && c->state == WORKING) mr__notices_failure(&c->run->progress.notices, r, p->name);
     keep_stderr(c, &e, r);
+    if (r->outcome == TASK_UNREACHED && r->lost_n) probe_holder(p, (uint32_t)(r->lost[0] >> 32));
     if (r->phase == SCHED_REDUCE && r->outcome == TASK_DONE)
         sched_weigh_running(c->sched, p->id, MR_TASK_WEIGHT + r->counters.built_in[MR_SHUFFLE_BYTES]);
     for (size_t i = 0; i < r->lost_n; i++) {
@@ -260,8 +296,12 @@ static int take_held(struct peer *p, struct slice payload)
     c->result_from = p->name;
     struct home *h = c->result_in = mr__home_of(c, p, dir);
     int rc = r.phase == SCHED_MAP && r.outcome == TASK_DONE && makes_sense(c, &r) ? 0 : -EBADMSG;
-    struct sched_event held = {
-        .kind = SCHED_HELD, .worker = p->id, .task = r.no, .attempt = r.attempt, .digest = r.digest};
+    struct sched_event held = {.kind = SCHED_HELD,
+                               .worker = p->id,
+                               .task = r.no,
+                               .attempt = r.attempt,
+                               .digest = r.digest,
+                               .skipped = doubtful_skips(c, &r)};
     if (rc == 0 && !mr__run_outdated(c->run, SCHED_MAP, r.attempt)) mr__coord_step(c, held);
     bool taken = rc == 0 && c->held_in[r.no] == h;
     if (h != p->own && !taken && !mr__home_needed(c, h))
@@ -310,6 +350,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     int rc = -EBADMSG;
 
     if (p->dismissed) return;
+    mr__reach_heard(p);
     if (type == MR_HELLO) {
         rc = take_hello(p, payload);
     } else if (p->joined && type == MR_BEAT && payload.n == 16) {
@@ -318,6 +359,15 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     } else if (p->joined && type == MR_DIGEST && payload.n == 8) {
         take_digest(p, (struct environment_digest){load_u32(payload.p), load_u32(payload.p + 4)});
         rc = 0;
+    } else if (p->joined && type == MR_COMPARING && payload.n == 0) {
+        mr__coord_step(p->c, (struct sched_event){.kind = SCHED_HEARD, .worker = p->id});
+        mr__coord_send(p, MR_BEAT, &(struct buf){0});
+        rc = 0;
+    } else if (p->joined && type == MR_UNFIT && payload.n) {
+        take_unfit(p, payload);
+        rc = 0;
+    } else if (p->joined && type == MR_BLOCKED) {
+        rc = take_blocked(p, payload);
     } else if (p->joined && type == MR_HELD) {
         rc = take_held(p, payload);
     } else if (p->joined && type == MR_ADOPTED) {

@@ -12,6 +12,7 @@
 #include "mr/job/chain.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
+#include "mr/job/environment.h"
 #include "mr/job/handoff.h"
 #include "mr/job/header.h"
 #include "mr/job/journal.h"
@@ -31,6 +32,7 @@
 #define MAP_ONLY_PARTS 32u /* at most; each part opens every map output */
 #define LOSSES        10u /* for each attempt that a task has of its own */
 #define BACKUP_NS     (15 * NS_PER_S)
+#define COMPANY_NS    (10 * NS_PER_S) /* for launched workers to join */
 #define RETURN_NS     (3 * NS_PER_S) /* for workers to find a new coordinator */
 
 static void run_free(struct run *r)
@@ -117,6 +119,19 @@ static int prepare(struct run *r, const struct mr_options *o, const struct mr_se
 
 static uint32_t attempts_of(const struct run *r) { return r->o->attempts ? r->o->attempts : MR_ATTEMPTS_DEFAULT; }
 
+/* Commands may have side effects, so with --attempts 1 none starts a second time. */
+bool mr__run_starts_once(const struct run *r, enum sched_phase phase)
+{
+    const struct job *j = &r->job;
+    if (attempts_of(r) > 1) return false;
+    return phase == SCHED_MAP ? mr__is_command(j->map) || mr__is_command(j->combine) : mr__is_command(j->reduce);
+}
+
+static bool expects_several_machines(const struct run *r)
+{
+    return r->launch && (r->settings->launcher || r->settings->hosts_n + (r->o->workers > 0) > 1);
+}
+
 struct sched *mr__run_sched(const struct run *r, uint64_t now)
 {
     struct sched_config c = {.maps = (uint32_t)r->plan.splits_n,
@@ -124,7 +139,9 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .attempts = attempts_of(r),
                              .losses = LOSSES * attempts_of(r),
                              .silence_ns = 8 * r->job.beat_ns,
-                             .backup_ns = BACKUP_NS,
+                             .backup_ns = attempts_of(r) > 1 ? BACKUP_NS : 0,
+                             .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
+                             .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,
                              .first_attempt = r->place.epoch << 16,
                              .grace_ns = 4 * r->job.beat_ns + RETURN_NS};
     struct sched *s = sched_new(&c, now);

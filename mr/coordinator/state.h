@@ -1,6 +1,6 @@
 /* state.h - the state of a running coordinator, and the calls between its parts: the scheduler's effects and the end of
  * the job (coord.c), its listener (listen.c), the workers that it starts (children.c), the messages of workers
- * (peers.c) and their directories (homes.c). */
+ * (peers.c), their directories (homes.c) and the connections between them (reach.c). */
 #ifndef QFS_MR_COORDINATOR_STATE_H
 #define QFS_MR_COORDINATOR_STATE_H
 
@@ -27,8 +27,10 @@ struct peer {
     uint32_t id;        /* while joined, for the scheduler; never used again */
     pid_t pid;
     char *host, *addr;
-    char *name;     /* of its machine, for messages */
-    bool dismissed; /* nothing more is read from it */
+    char *name;              /* of its machine, for messages */
+    uint64_t heard, stalled; /* when its last message came, and when the last long gap between two ended */
+    bool probed;             /* a worker of another machine has been asked to connect to it */
+    bool dismissed;          /* nothing more is read from it */
     struct home *own;
     struct timer stranger; /* until it has joined */
     bool claims;           /* to be done with a reduce task; the last one: */
@@ -60,6 +62,8 @@ struct coord {
     const char *result_from;          /* the name of the machine */
     struct environment_digest digest; /* what a worker must match if it cannot be sent the environment */
     bool has_digest;
+    struct buf named;  /* the payload of MR_NAMED */
+    struct buf barred; /* the hosts whose ports are blocked, each with its NUL */
     struct timer tick, spawn, goodbye, beat, launch;
     struct scribe *scribe;
     uint64_t shown[FACES]; /* hashes of what people see in the job's directory */
@@ -95,6 +99,17 @@ void mr__children_launch(struct coord *c);
 
 /* ---- peers.c ---- */
 void mr__peers_accept(void *arg, struct conn *conn);
+/* Tells a worker why it must leave the job, and disconnects it. */
+void mr__peer_dismiss(struct peer *p, const char *why);
+
+/* ---- reach.c ---- */
+/* Call it for each message of a worker. */
+void mr__reach_heard(struct peer *p);
+/* Has a new worker's port tested from another machine, or dismisses the worker if its machine's ports are blocked. */
+void mr__reach_joined(struct peer *p);
+void mr__reach_probe(struct peer *from, struct peer *to);
+/* `from` has failed to connect to the worker with this number. */
+void mr__reach_blocked(struct peer *from, uint32_t target, const char *address, const char *error);
 
 /* ---- homes.c ---- */
 /* Records that `p` serves the directory, and takes `dir`. */

@@ -9,19 +9,20 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/address.h"
+#include "mr/settings.h"
 #include "mr/util.h"
 
 static bool starts_with(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
 
-static bool is_any_ipv4(const char *listen) { return starts_with(listen, "*:") || starts_with(listen, "0.0.0.0:"); }
+static bool is_any_ipv4(const char *listen) { return address_is_wildcard(listen) && *listen != '['; }
 
-static bool is_any_ipv6(const char *listen) { return starts_with(listen, "[::]:"); }
+static bool is_any_ipv6(const char *listen) { return address_is_wildcard(listen) && *listen == '['; }
 
-bool mr__address_is_remote(const char *address)
-{
-    return !starts_with(address, "unix:") && !starts_with(address, "127.") && !starts_with(address, "[::1]:") &&
-           !starts_with(address, "localhost:");
-}
+/* With its colon. */
+static const char *port_of(const char *address) { return address + address_host_part(address).n; }
+
+bool mr__address_is_remote(const char *address) { return !address_is_local(address) && !address_is_loopback(address); }
 
 const char *mr__machine_name(void)
 {
@@ -59,7 +60,7 @@ static struct addresses interface_addresses(int family)
     return list;
 }
 
-bool mr__names_this_machine(const char *name)
+bool mr_names_this_machine(const char *name)
 {
     struct addresses own = interface_addresses(AF_INET);
     bool found =
@@ -71,8 +72,8 @@ bool mr__names_this_machine(const char *name)
 
 char *mr__address_local(const char *listen)
 {
-    if (is_any_ipv4(listen)) return str_printf("127.0.0.1%s", strrchr(listen, ':'));
-    if (is_any_ipv6(listen)) return str_printf("[::1]%s", strrchr(listen, ':'));
+    if (is_any_ipv4(listen)) return str_printf("127.0.0.1%s", port_of(listen));
+    if (is_any_ipv6(listen)) return str_printf("[::1]%s", port_of(listen));
     return str_printf("%s", listen);
 }
 
@@ -87,7 +88,7 @@ static void put_interfaces(struct buf *line, const char *port, int family)
 /* Other machines may not know this machine's name, so its numeric addresses follow. */
 static void put_all_interfaces(struct buf *line, const char *listen)
 {
-    const char *port = strrchr(listen, ':');
+    const char *port = port_of(listen);
     buf_printf(line, "%s%s", mr__machine_name(), port);
     if (is_any_ipv4(listen)) put_interfaces(line, port, AF_INET);
     if (is_any_ipv6(listen) || *listen == '*') put_interfaces(line, port, AF_INET6);
@@ -97,7 +98,7 @@ void mr__address_line(struct buf *line, const char *listen, bool advertised, con
 {
     char *local = mr__address_local(listen);
     buf_printf(line, "%s\t%s\t", local, host);
-    if (is_any_ipv4(listen) || is_any_ipv6(listen))
+    if (address_is_wildcard(listen))
         put_all_interfaces(line, listen);
     else if (advertised)
         buf_printf(line, "%s", listen);

@@ -29,9 +29,6 @@ void mr__addresses_free(struct addresses *list);
 /* Returns true if `address` is TCP and not a loopback address. */
 bool mr__address_is_remote(const char *address);
 
-/* Returns true if `name` is localhost, this machine's name or one of its IPv4 addresses. */
-bool mr__names_this_machine(const char *name);
-
 /* Returns this machine's name, for messages. */
 const char *mr__machine_name(void);
 

@@ -67,14 +67,14 @@ bool mr__job_has_user_code(const struct job *j)
     return is_user_code(j->map) || is_user_code(j->combine) || is_user_code(j->reduce);
 }
 
-static bool is_command(const char *program) { return is_user_code(program) && !mr__program_is_shared_object(program); }
+bool mr__is_command(const char *program) { return is_user_code(program) && !mr__program_is_shared_object(program); }
 
 bool mr__job_runs_commands(const struct job *j)
 {
-    return is_command(j->map) || is_command(j->combine) || is_command(j->reduce);
+    return mr__is_command(j->map) || mr__is_command(j->combine) || mr__is_command(j->reduce);
 }
 
-static void add_file(void *source, const char *path)
+static void add_file(void *source, const char *word, const char *path)
 {
     struct buf content = {0};
     if (file_read(path, SEARCHED_BYTES, &content) == 0) put_bytes(source, buf_slice(&content));
@@ -129,7 +129,7 @@ struct environment_digest mr__environment_digest(const struct job *j)
     add_program(&source, j->reduce, j);
     for (uint32_t i = 0; i < j->files.count; i++) {
         char *path = mr__shipped_path(j, i);
-        add_file(&source, path);
+        add_file(&source, path, path);
         free(path);
     }
     for (char **entry = environ; entry && *entry; entry++) {

@@ -25,6 +25,9 @@ struct environment_digest mr__environment_digest(const struct job *j);
 /* Returns true if a program of the job is not built in, so that it may read the environment or use files. */
 bool mr__job_has_user_code(const struct job *j);
 
+/* `program` may be NULL. */
+bool mr__is_command(const char *program);
+
 /* Returns true if a program of the job is a command. */
 bool mr__job_runs_commands(const struct job *j);
 

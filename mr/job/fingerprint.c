@@ -21,7 +21,7 @@ struct fingerprints {
     struct fingerprint map, reduce;
 };
 
-static void add_file(void *arg, const char *path)
+static void add_file(void *arg, const char *word, const char *path)
 {
     struct fingerprint *f = arg;
     struct buf bytes = {0};
@@ -53,7 +53,7 @@ static struct fingerprints fingerprints_of(const struct job *j)
     const char *cwd = mr__shipped_search_root(j);
     for (uint32_t i = 0; i < j->files.count; i++) {
         char *path = mr__shipped_path(j, i);
-        add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path);
+        add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path, path);
         free(path);
     }
     add_program(&f.map, j->map, cwd);

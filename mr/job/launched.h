@@ -13,14 +13,16 @@
 #define MR_REPORT_PREFIX "quorumfs mr: on "
 #define MR_REPORT_READY  "ready" /* the only text that is not a problem */
 
+#define MR_LAUNCHED_KEY "key" /* The job has its own key, on stdin or else in its directory. */
+
 /* An argument that does not apply is empty. */
 enum launched_argument {
     LAUNCHED_JOB,   /* the directory of the job or chain, as the coordinator sees it */
     LAUNCHED_SLOTS, /* 0: one for each CPU */
     LAUNCHED_WORKDIR,
-    LAUNCHED_IDENTITY, /* the coordinator's identity file, if the job uses TLS */
+    LAUNCHED_IDENTITY, /* the coordinator's identity file, or MR_LAUNCHED_KEY; empty without TLS */
     LAUNCHED_INPUT,    /* an input file, which the machine must have */
-    LAUNCHED_STDIN,    /* if set, stdin has a u32 length and an environment block, and its end stops the workers */
+    LAUNCHED_STDIN,    /* if set, stdin has the environment and the job's key as bytes32; its end stops the workers */
     LAUNCHED_ARGUMENTS,
 };
 

@@ -37,6 +37,11 @@ enum mr__msg {
     MR_ENVIRONMENT = 143,/* coordinator, before MR_WELCOME and only on a private connection: a block (environment.h) */
     MR_DIGEST = 144,     /* worker that got none, after MR_WELCOME: u32 all, u32 used (struct environment_digest) */
     MR_DISMISSED = 145,  /* coordinator: text; the worker must not come back */
+    MR_NAMED = 146,      /* coordinator, before MR_WELCOME: the files that the commands name (named.c) */
+    MR_COMPARING = 147,  /* worker, instead of MR_BEAT while it compares those; the coordinator answers with MR_BEAT */
+    MR_UNFIT = 148,      /* worker: the text that says which of them differs; the coordinator dismisses it */
+    MR_PROBE = 149,      /* coordinator: u32 number of another worker, text its address: try to fetch from it */
+    MR_BLOCKED = 150,    /* worker: u32 that number, text the address that it dialled, text the error */
     /* The lab's calls (lab.h): one connection a call, whoever dials asks. */
     MR_LAB_REGISTER = 160,   /* worker to master: text, its address; answer: */
     MR_LAB_REGISTERED = 161, /* nothing */

@@ -44,7 +44,7 @@ int mr__script_check(const char *path, struct buf *why)
 struct search {
     const char *cwd;
     char *entered; /* the target of the last cd; NULL: none */
-    void (*each)(void *arg, const char *path);
+    script_file_fn *each;
     void *arg;
     struct buf outputs; /* redirection targets so far, each with its NUL */
 };
@@ -64,7 +64,7 @@ static void search_path(const struct search *s, const char *word)
         char *path = str_printf("%.*s/%s", (int)n, dirs, word);
         found = has_content(path);
         char *line = found ? file_first_line(path) : NULL;
-        if (line && strncmp(line, "#!", 2) == 0) s->each(s->arg, path);
+        if (line && strncmp(line, "#!", 2) == 0) s->each(s->arg, word, path);
         free(line);
         free(path);
         dirs += n + (dirs[n] == ':');
@@ -100,7 +100,7 @@ static void visit_word(const struct search *s, const char *word)
 {
     char *path = locate(s, word);
     if (strncmp(path, "/dev/std", strlen("/dev/std")) != 0 && has_content(path))
-        s->each(s->arg, path);
+        s->each(s->arg, word, path);
     else if (!strchr(word, '/'))
         search_path(s, word);
     free(path);
@@ -169,7 +169,7 @@ static void visit_command(struct search *s, const char *command, struct buf *nes
     buf_free(&word);
 }
 
-void mr__script_files(const char *command, const char *cwd, void (*each)(void *arg, const char *path), void *arg)
+void mr__script_files(const char *command, const char *cwd, script_file_fn *each, void *arg)
 {
     struct search s = {.cwd = cwd ? cwd : "", .each = each, .arg = arg};
     char *text = str_printf("%s", command);
@@ -185,7 +185,7 @@ void mr__script_files(const char *command, const char *cwd, void (*each)(void *a
     free(text);
 }
 
-static void warn_crlf(void *warnings, const char *path)
+static void warn_crlf(void *warnings, const char *word, const char *path)
 {
     const char *suffix = strrchr(path, '.');
     char *line = suffix && strcmp(suffix, ".sh") == 0 ? file_first_line(path) : NULL;

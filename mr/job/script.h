@@ -8,9 +8,11 @@
  * faults as "not found". Returns 0, or -ENOEXEC and `why`. */
 int mr__script_check(const char *path, struct buf *why);
 
+typedef void script_file_fn(void *arg, const char *word, const char *path);
+
 /* Calls `each` with every non-empty regular file that a word of `command` names, either relative to `cwd` or as a
  * script in PATH. Targets of output redirections are left out. Variables and patterns are not expanded. */
-void mr__script_files(const char *command, const char *cwd, void (*each)(void *arg, const char *path), void *arg);
+void mr__script_files(const char *command, const char *cwd, script_file_fn *each, void *arg);
 
 /* Adds a warning (warning.h) for each shell script of the command that has CRLF line ends. */
 void mr__script_warn(const char *command, const char *cwd, struct buf *warnings);

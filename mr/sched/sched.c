@@ -15,6 +15,8 @@
 
 #include <stdlib.h>
 
+#include "mr/sched/witness.h"
+
 #define TICK_NS  (1 * NS_PER_S) /* while a backup may become due */
 #define NOBODY   UINT32_MAX
 #define LOOK_MAX 128u
@@ -41,6 +43,7 @@ struct task {
     uint64_t digest;                /* of a map task's last output, which reduce tasks may have read; 0: none */
     struct attempt run[2];
     uint64_t weight;
+    struct witnesses witnesses; /* of a map task that has skipped records and is not done */
 };
 
 struct worker {
@@ -62,6 +65,8 @@ struct sched {
     size_t workers_n, workers_cap;
     uint32_t running; /* tasks with an attempt */
     uint64_t now, steps;
+    struct machines machines;
+    uint64_t company_end;
     struct sched_facts facts;
     struct sched_effect *out;
     size_t out_n, out_cap;
@@ -79,6 +84,7 @@ struct sched *sched_new(const struct sched_config *config, uint64_t now)
     s->config = *config;
     s->now = now;
     s->grace_end = UINT64_MAX;
+    s->company_end = now + config->company_ns;
     for (enum sched_phase p = SCHED_MAP; p <= SCHED_REDUCE; p++) {
         list_init(&s->idle[p]);
         s->tasks[p] = xcalloc(phase_size(s, p) + 1, sizeof *s->tasks[p]);
@@ -97,10 +103,14 @@ void sched_free(struct sched *s)
 {
     if (!s) return;
     for (enum sched_phase p = SCHED_MAP; p <= SCHED_REDUCE; p++) {
-        for (uint32_t i = 0; i < phase_size(s, p); i++) free(s->tasks[p][i].failed_at);
+        for (uint32_t i = 0; i < phase_size(s, p); i++) {
+            free(s->tasks[p][i].failed_at);
+            free(s->tasks[p][i].witnesses.v);
+        }
         free(s->tasks[p]);
     }
     free(s->workers);
+    free(s->machines.v);
     free(s->out);
     free(s);
 }
@@ -258,6 +268,13 @@ static void count_loss(struct sched *s, struct task *t, uint32_t worker, uint32_
     give_up_if(s, t, t->losses >= s->config.losses, worker, attempt);
 }
 
+/* Its program may have started. */
+static void lose_started(struct sched *s, struct task *t, uint32_t worker, uint32_t attempt)
+{
+    count_loss(s, t, worker, attempt);
+    give_up_if(s, t, s->config.once[phase_of(s, t)], worker, attempt);
+}
+
 /* A map task's output is gone, and a reduce task still has to read it: after the last one the job is over. */
 static void revoke(struct sched *s, struct task *t)
 {
@@ -271,7 +288,7 @@ static void revoke(struct sched *s, struct task *t)
     to_idle(s, t);
     if (t->done_by == NOBODY) return; /* an earlier coordinator's */
     emit(s, SCHED_REVOKE, t->done_by, t, t->done_attempt);
-    count_loss(s, t, t->done_by, t->done_attempt);
+    lose_started(s, t, t->done_by, t->done_attempt);
 }
 
 static void remove_worker(struct sched *s, struct worker *w)
@@ -285,7 +302,7 @@ static void remove_worker(struct sched *s, struct worker *w)
         check(a);
         uint32_t no = a->no;
         end_attempt(s, t, a);
-        count_loss(s, t, id, no);
+        lose_started(s, t, id, no);
     }
     for (uint32_t i = 0; i < s->config.maps && !s->config.shared; i++) {
         struct task *m = &s->tasks[SCHED_MAP][i];
@@ -361,6 +378,80 @@ bool sched_runs(const struct sched *s, const struct sched_event *e)
     return a && a->no == e->attempt;
 }
 
+/* How near to w the task has failed: 0 not on its machine, 1 there, 2 at w itself. */
+static int has_failed_at(const struct task *t, const struct worker *w)
+{
+    int near = 0;
+    for (uint32_t i = 0; i < t->failed_at_n && near < 2; i++)
+        if (t->failed_at[i].machine == w->machine) near = t->failed_at[i].worker == w->id ? 2 : 1;
+    return near;
+}
+
+/* ---- skipped records ---- */
+
+static bool is_new_witness(const struct sched *s, const struct task *t, const struct worker *w)
+{
+    return !mr__witness_heard(&t->witnesses, w->machine) && !mr__machine_is_broken(&s->machines, w->machine) &&
+           !has_failed_at(t, w);
+}
+
+static bool is_credible(const struct sched *s, const struct task *t, const struct worker *w)
+{
+    return mr__witness_is_credible(&t->witnesses, &s->machines, w->machine);
+}
+
+static bool any_worker(const struct sched *s, const struct task *t,
+                       bool (*is)(const struct sched *s, const struct task *t, const struct worker *w))
+{
+    for (size_t i = 0; i < s->workers_n; i++)
+        if (is(s, t, &s->workers[i])) return true;
+    return false;
+}
+
+static bool needs_witness(const struct sched *s, const struct task *t)
+{
+    if (mr__witnesses_suffice(&t->witnesses, &s->machines)) return false;
+    return s->now < s->company_end || any_worker(s, t, is_new_witness);
+}
+
+static void distrust(struct sched *s, const struct task *t, uint32_t machine)
+{
+    for (size_t i = 0; i < s->workers_n; i++) {
+        if (s->workers[i].machine != machine) continue;
+        emit(s, SCHED_DISTRUST, s->workers[i].id, t, 0);
+        return;
+    }
+}
+
+static void failed(struct sched *s, struct task *t, struct attempt *a)
+{
+    uint32_t worker = a->worker, no = a->no;
+    s->facts.failed++;
+    t->failures++;
+    remember_failure(t, find_worker(s, worker));
+    end_attempt(s, t, a);
+    give_up_if(s, t, t->failures >= s->config.attempts, worker, no);
+}
+
+/* An attempt that skipped records counts only when the other machines have had their say. */
+static void finished(struct sched *s, struct task *t, struct attempt *a, const struct sched_event *e)
+{
+    const struct worker *w = find_worker(s, e->worker);
+    if (e->has_pairs) mr__machine_produced(&s->machines, w->machine);
+    if (e->skipped || t->witnesses.n) mr__witness_add(&t->witnesses, w->machine, e->skipped);
+    for (uint32_t machine; mr__witness_convict(&t->witnesses, &s->machines, &machine);) distrust(s, t, machine);
+    if (e->skipped && needs_witness(s, t)) {
+        end_attempt(s, t, a);
+    } else if (!e->skipped || is_credible(s, t, w)) {
+        t->witnesses.n = 0;
+        done(s, t, a, e->digest);
+    } else if (any_worker(s, t, is_credible)) {
+        end_attempt(s, t, a);
+    } else {
+        failed(s, t, a);
+    }
+}
+
 /* The three ways in which a worker says that an attempt is over. */
 static void ended(struct sched *s, const struct sched_event *e)
 {
@@ -370,13 +461,9 @@ static void ended(struct sched *s, const struct sched_event *e)
     if (!sched_runs(s, e)) {
         s->facts.dropped++;
     } else if (e->kind == SCHED_DONE) {
-        done(s, t, a, e->digest);
+        finished(s, t, a, e);
     } else if (e->kind == SCHED_FAILED) {
-        s->facts.failed++;
-        t->failures++;
-        remember_failure(t, find_worker(s, e->worker));
-        end_attempt(s, t, a);
-        give_up_if(s, t, t->failures >= s->config.attempts, e->worker, e->attempt);
+        failed(s, t, a);
     } else {
         end_attempt(s, t, a);
         count_loss(s, t, e->worker, e->attempt);
@@ -410,7 +497,8 @@ static void held(struct sched *s, const struct sched_event *e, bool joined_worke
 {
     struct task *t = e->task < s->config.maps ? &s->tasks[SCHED_MAP][e->task] : NULL;
     bool moved = t && t->state == DONE && t->done_attempt == e->attempt && t->done_by != e->worker;
-    if (!t || !joined_worker || (t->state == DONE && !moved)) {
+    bool unconfirmed = t && e->skipped && ((t->state != DONE && t->state != AWAITED) || t->done_attempt != e->attempt);
+    if (!t || !joined_worker || (t->state == DONE && !moved) || unconfirmed) {
         s->facts.dropped++;
         return;
     }
@@ -496,15 +584,6 @@ static uint64_t patience(const struct sched *s, enum sched_phase p, const struct
     return max_u64(s->config.backup_ns, ns < 1e18 ? (uint64_t)ns : (uint64_t)1e18);
 }
 
-/* How near to w the task has failed: 0 not on its machine, 1 there, 2 at w itself. */
-static int has_failed_at(const struct task *t, const struct worker *w)
-{
-    int near = 0;
-    for (uint32_t i = 0; i < t->failed_at_n && near < 2; i++)
-        if (t->failed_at[i].machine == w->machine) near = t->failed_at[i].worker == w->id ? 2 : 1;
-    return near;
-}
-
 /* The one attempt that is behind the most, if any: slow for its weight, not only heavy. w is to make a backup of it. */
 static struct task *straggler(struct sched *s, enum sched_phase p, const struct worker *w)
 {
@@ -546,6 +625,8 @@ static void assign(struct sched *s, struct worker *w, struct task *t)
 /* It may be the worker that is sick, or its machine: what failed there goes to all others first. */
 static bool may_take(const struct sched *s, const struct worker *w, const struct task *t)
 {
+    if (t->witnesses.n && needs_witness(s, t)) return is_new_witness(s, t, w);
+    if (t->witnesses.n && any_worker(s, t, is_credible)) return is_credible(s, t, w);
     int near = has_failed_at(t, w);
     bool other = false;
     for (size_t i = 0; i < s->workers_n && near && !other; i++)
@@ -606,6 +687,7 @@ uint64_t sched_deadline(const struct sched *s)
     if (s->facts.over) return at;
     for (size_t i = 0; i < s->workers_n; i++) at = min_u64(at, s->workers[i].heard + s->config.silence_ns);
     if (s->workers_n) at = min_u64(at, s->now + s->config.silence_ns / 4);
+    if (s->now < s->company_end) at = min_u64(at, s->company_end);
     if (s->awaited) at = min_u64(at, s->grace_end);
     if (s->config.backup_ns && s->running) at = min_u64(at, s->now + TICK_NS);
     return at;

@@ -26,6 +26,8 @@ struct sched_config {
     uint64_t grace_ns;             /* so long map outputs are awaited, restored ones and those of workers that have left,
                                     * before their tasks run again */
     bool shared;                   /* map outputs lie where all can reach them: they stay when their worker leaves */
+    bool once[2];                  /* by phase: a task must not start again, so the job is given up if it is lost */
+    uint64_t company_ns;           /* for this long, further machines may join that can check skipped records */
 };
 
 enum sched_event_kind {
@@ -50,6 +52,8 @@ struct sched_event {
     uint32_t map, output;          /* a map task, and its attempt */
     uint32_t machine;              /* of a new worker: any number, the same for all that may be sick together */
     uint64_t digest;               /* of a map output (DONE, HELD): the same for the same pairs */
+    uint64_t skipped;              /* the same: records on which a user's mapper failed (witness.h) */
+    bool has_pairs;                /* the same: it is not empty */
 };
 
 enum sched_effect_kind {
@@ -60,6 +64,7 @@ enum sched_effect_kind {
     SCHED_REVOKE,                  /* the map task has no output any more */
     SCHED_ANEW,                    /* the map task's output is another one than reduce tasks have read: none of those is
                                     * done any more */
+    SCHED_DISTRUST,                /* worker: its machine skipped records of the task that another machine could map */
     SCHED_FINISH,                  /* every task is done: publish. Last effect ever */
     SCHED_GIVE_UP,                 /* the task failed too often. Last effect ever */
 };

@@ -163,21 +163,27 @@ static void end(struct fetch *f, int err, enum fetch_fault fault)
     conn_close(f->conn);
 }
 
-static void ask(struct fetch *f)
+int mr__fetch_ask(struct conn *c, const char *job, struct fetch_output output, uint32_t parts, uint32_t part)
 {
     struct buf b = {0};
+    put_slice16(&b, slice_str(job));
+    put_u32(&b, output.map);
+    put_u32(&b, output.attempt);
+    put_u32(&b, parts);
+    put_u32(&b, part);
+    struct slice s = buf_slice(&b);
+    int rc = conn_send(c, MR_FETCH, &s, 1);
+    buf_free(&b);
+    return rc;
+}
+
+static void ask(struct fetch *f)
+{
     if (f->at == f->o.n) {
         end(f, 0, FETCH_PEER);
         return;
     }
-    put_slice16(&b, slice_str(f->job));
-    put_u32(&b, f->o.v[f->at].map);
-    put_u32(&b, f->o.v[f->at].attempt);
-    put_u32(&b, f->o.parts);
-    put_u32(&b, f->o.part);
-    struct slice s = buf_slice(&b);
-    int rc = conn_send(f->conn, MR_FETCH, &s, 1);
-    buf_free(&b);
+    int rc = mr__fetch_ask(f->conn, f->job, f->o.v[f->at], f->o.parts, f->o.part);
     if (rc < 0) end(f, rc, FETCH_PEER);
 }
 

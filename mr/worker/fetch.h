@@ -18,6 +18,9 @@ struct fetch_output {
     uint32_t map, attempt;
 };
 
+/* Sends the request for one partition of a map output. */
+int mr__fetch_ask(struct conn *c, const char *job, struct fetch_output output, uint32_t parts, uint32_t part);
+
 enum fetch_fault {
     FETCH_OUTPUT,                      /* this one output is not to be had */
     FETCH_PEER,                        /* the other side cannot be reached: nor are those behind it */

@@ -6,6 +6,7 @@
 
 #include "mr/job/chain.h"
 #include "mr/job/jobdir.h"
+#include "mr/key.h"
 #include "mr/util.h"
 #include "mr/worker/session.h"
 
@@ -95,6 +96,7 @@ static int work_on(const struct worker_setup *setup, const char *path, bool *dis
     int code = MR_EXIT_OK;
     char *place = !path ? NULL : mr__chain_is(path) ? await_stage(path, false, &code) : str_printf("%s", path);
     for (bool more = place || !path; more; more = place != NULL) {
+        if (path && !setup->launched && !mr__job_key_find(path)) mr__job_key_forget();
         code = mr__worker_session(setup, &place);
         /* A job that is still live has failed or was stopped, and so has its chain. */
         bool follows = code == MR_EXIT_OK && place && !setup->settings.single_job && state_of(place, NULL) != JOB_LIVE;
@@ -138,8 +140,19 @@ int mr__worker_follow(const struct worker_setup *setup)
     return code;
 }
 
+static int use_key_on_stdin(void)
+{
+    struct buf pem = {0};
+    int rc = file_read("/proc/self/fd/0", MIB, &pem);
+    if (rc == 0) rc = mr__job_key_use(buf_slice(&pem));
+    if (rc < 0) mr__say("cannot read the job's key: %s", err_text(rc));
+    buf_free(&pem);
+    return rc;
+}
+
 int mr_run_workers(const struct mr_worker_options *options, const struct mr_worker_settings *settings)
 {
+    if (settings->key_on_stdin && use_key_on_stdin() < 0) return MR_EXIT_FAILED;
     struct worker_setup setup = {.options = *options, .settings = *settings};
     return settings->slots > 1 ? mr__worker_supervise(&setup) : mr__worker_follow(&setup);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "mr/worker/fetch.h"
 #include "mr/util.h"
 #include "mr/worker/worker.h"
@@ -60,13 +61,12 @@ static char *get_text(struct reader *r)
     return mr__str(r->bad ? (struct slice){0} : s);
 }
 
-/* ":port" is at the machine that we know the coordinator by. */
-static char *get_addr(struct reader *r, const char *coordinator)
+char *mr__gather_address(struct reader *r, const char *coordinator)
 {
     char *addr = get_text(r);
-    const char *colon = strrchr(coordinator, ':');
-    if (addr[0] != ':' || !colon) return addr;
-    char *full = str_printf("%.*s%s", (int)(colon - coordinator), coordinator, addr);
+    struct slice host = address_host_part(coordinator);
+    if (addr[0] != ':' || !coordinator[host.n]) return addr;
+    char *full = str_printf("%.*s%s", (int)host.n, coordinator, addr);
     free(addr);
     return full;
 }
@@ -83,7 +83,7 @@ static void get_holders(struct reader *r, struct gather *g)
         h->gather = g;
         h->host = get_text(r);
         h->dir = get_text(r);
-        h->addr = get_addr(r, g->o.coordinator);
+        h->addr = mr__gather_address(r, g->o.coordinator);
     }
 }
 

@@ -134,7 +134,7 @@ static void answer_adoptions(struct worker *w)
 void mr__worker_tell(struct worker *w)
 {
     struct buf b = {0};
-    if (!w->welcome) return;
+    if (!w->welcome || !w->fit) return;
     for (; w->told < w->held_n && conn_queued(w->conn) < QUEUE_MAX; w->told++) {
         const struct held *h = &w->held[w->told];
         buf_clear(&b);

@@ -13,6 +13,7 @@
 #include "mr/job/environment.h"
 #include "mr/job/jobdir.h"
 #include "mr/job/jobfile.h"
+#include "mr/key.h"
 #include "mr/util.h"
 #include "mr/worker/locate.h"
 #include "mr/worker/session.h"
@@ -57,7 +58,7 @@ static bool use_identity(const char *path)
     return usable && setenv(IO_IDENTITY_ENV, path, 1) == 0;
 }
 
-/* Private keys never travel, so a machine uses an identity of its own. */
+/* The private key of an identity never travels, so a machine uses one of its own. */
 static bool choose_identity(const char *coordinators, const char *directory, mr_identity_fn *identity_of_mount)
 {
     if (!*coordinators) return unsetenv(IO_IDENTITY_ENV) == 0;
@@ -71,17 +72,32 @@ static bool choose_identity(const char *coordinators, const char *directory, mr_
 }
 
 /* Returns false if stdin ends first, which means that the job is over. */
-static bool receive_environment(void)
+static bool receive_block(struct buf *block)
 {
     uint8_t length[sizeof(uint32_t)];
-    struct buf block = {0};
-    char **entries = NULL;
     if (file_read_all(0, length, sizeof length) < 0 || load_u32(length) > ENVIRONMENT_MAX) return false;
-    if (file_read_all(0, buf_extend(&block, load_u32(length)), load_u32(length)) == 0)
-        entries = mr__environment_import(buf_slice(&block));
-    buf_free(&block);
+    return file_read_all(0, buf_extend(block, load_u32(length)), load_u32(length)) == 0;
+}
+
+static bool receive_secrets(bool needs_key)
+{
+    struct buf block = {0}, key = {0};
+    char **entries = receive_block(&block) && receive_block(&key) ? mr__environment_import(buf_slice(&block)) : NULL;
     if (entries) environ = entries;
-    return entries != NULL;
+    int rc = entries && needs_key ? mr__job_key_use(buf_slice(&key)) : 0;
+    if (rc < 0) mr__worker_report("cannot keep the job's key: %s", err_text(rc));
+    buf_free(&block);
+    buf_free(&key);
+    return entries && rc == 0;
+}
+
+static bool find_key(const char *directory)
+{
+    if (mr__job_key_find(directory)) return true;
+    if (is_live(directory))
+        mr__worker_report("cannot read the job's key in %s; run the workers as the job's user, or use --identity",
+                          directory);
+    return false;
 }
 
 static uint32_t usable_cpus(void)
@@ -106,12 +122,14 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
         .launched = true,
         .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
     };
+    bool keyed = strcmp(arguments[LAUNCHED_IDENTITY], MR_LAUNCHED_KEY) == 0;
     char *directory = mr__locate_job(arguments[LAUNCHED_JOB]);
     if (directory && may_write(directory) && has_input(arguments, directory) &&
-        choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount)) {
+        (keyed ? setup.watches_stdin || find_key(directory)
+               : choose_identity(arguments[LAUNCHED_IDENTITY], directory, identity_of_mount))) {
         mr__worker_report(MR_REPORT_READY);
         setup.options.job = directory;
-        if (!setup.watches_stdin || receive_environment()) mr__worker_supervise(&setup);
+        if (!setup.watches_stdin || receive_secrets(keyed)) mr__worker_supervise(&setup);
     }
     free(directory);
     return MR_EXIT_OK;

@@ -14,6 +14,12 @@
 #define SEEK_NS (NS_PER_S / 4)
 #define ROUNDS  3u /* A launched worker tries each address this often before it gives up. */
 
+#define FIRST_DIAL_NS (2 * NS_PER_S)
+#define LATER_DIAL_NS (10 * NS_PER_S)
+#define COMPLAIN_NS   (6 * NS_PER_S)     /* without a connection, while the job runs */
+#define ABSENT_NS     (1500 * NS_PER_MS) /* the same when it has ended */
+#define WATCH_NS      (NS_PER_S / 2)
+
 static uint64_t silence_ns(const struct worker *w) { return w->known ? 8 * w->job.beat_ns : SILENCE_NS; }
 
 void mr__worker_stop(struct worker *w, int code)
@@ -37,6 +43,7 @@ void mr__worker_beat(struct timer *t)
     put_u64(&b, w->bytes);
     put_u64(&b, w->reduce ? w->weight : 0);
     if (w->beats) mr__worker_send(w, MR_BEAT, &b);
+    if (w->comparison) mr__worker_send(w, MR_COMPARING, &(struct buf){0});
     buf_free(&b);
     w->bytes = 0;
     worker_arm(w, t, worker_now(w) + w->job.beat_ns);
@@ -133,6 +140,7 @@ static int take_welcome(struct worker *w, struct slice payload)
         mr__worker_stop(w, MR_EXIT_FAILED);
         return 0;
     }
+    mr__worker_compare(w);
     settle_environment(w);
     mr__worker_adopt_all(w);
     mr__worker_tell(w);
@@ -150,16 +158,20 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
     } else if (type == MR_REFUSED && w->known) {
         conn_close(c); /* it publishes, or has another job now: the job's directory will say */
     } else if (type == MR_REFUSED || type == MR_DISMISSED) {
-        mr__say("the coordinator refuses this worker: %.*s", (int)payload.n, payload.p);
+        if (type == MR_REFUSED || !w->setup->launched) /* The coordinator has warned of a dismissal itself. */
+            mr__say("the coordinator refuses this worker: %.*s", (int)payload.n, payload.p);
         mr__worker_stop(w, MR_EXIT_FAILED);
     } else if (type == MR_ENVIRONMENT) {
         rc = take_environment(w, payload);
+    } else if (type == MR_NAMED) {
+        rc = w->welcome || w->named.n ? -EBADMSG : mr__named_decode(payload, &w->named);
     } else if (type == MR_WELCOME) {
         rc = take_welcome(w, payload);
     } else {
         rc = w->welcome ? mr__worker_take_task(w, type, payload) : -EBADMSG;
     }
     if (rc == 0) return;
+    mr__worker_stop_comparing(w);
     mr__say("the coordinator at %s sent an invalid message (type %u)", c->peer, type);
     conn_close(c);
 }
@@ -168,6 +180,8 @@ static void on_open(struct conn *c)
 {
     struct worker *w = c->arg;
     struct buf b = {0};
+    w->reached = true;
+    worker_arm(w, &w->silence, worker_now(w) + silence_ns(w));
     put_u32(&b, MR_PROTOCOL);
     put_u32(&b, (uint32_t)getpid());
     put_slice16(&b, slice_str(w->host));
@@ -223,6 +237,8 @@ static void on_closed(struct conn *c, int err)
     w->environment = NULL;
     w->welcome = w->beats = false;
     w->told = 0;
+    mr__worker_stop_comparing(w);
+    mr__worker_end_probes(w);
     for (size_t i = 0; i < w->adoptions_n; i++) w->adoptions[i].asked = 0;
     clock_disarm(io_clock(w->loop), &w->silence);
     if (w->stopped) return;
@@ -236,10 +252,17 @@ static void on_closed(struct conn *c, int err)
     worker_arm(w, &w->seek, worker_now(w) + SEEK_NS);
 }
 
+/* A firewall does not reply, so a launched worker moves on to the coordinator's next address soon. */
+static uint64_t dial_ns(const struct worker *w)
+{
+    if (w->reached || !w->setup->launched) return silence_ns(w);
+    return worker_now(w) < w->began + COMPLAIN_NS ? FIRST_DIAL_NS : LATER_DIAL_NS;
+}
+
 void mr__worker_dial(struct worker *w)
 {
     static const struct conn_cb cb = {.open = on_open, .frame = on_frame, .drained = on_drained, .closed = on_closed};
-    worker_arm(w, &w->silence, worker_now(w) + silence_ns(w));
+    worker_arm(w, &w->silence, worker_now(w) + dial_ns(w));
     w->conn = net_dial(io_net(w->loop), w->coordinator, &cb, w);
     conn_patient(w->conn); /* mr__worker_silent() says when it is gone */
 }
@@ -268,14 +291,43 @@ static bool gives_up(const struct worker *w, const struct addresses *list)
     return worker_now(w) >= w->seek_until; /* also where a dead one's address is all that there is */
 }
 
-static void explain_giving_up(const struct worker *w, const struct addresses *list, bool has_address)
+static void complain(struct worker *w)
+{
+    if (w->complained) return;
+    w->complained = true;
+    mr__say("cannot reach the coordinator at %s: %s; if it is running, open that port in its firewall, and fix the "
+            "job's ports with --ports",
+            w->coordinator, err_text(w->last_error ? w->last_error : -ETIMEDOUT));
+}
+
+static bool has_dialled_for(const struct worker *w, uint64_t ns)
+{
+    return !w->reached && w->coordinator && w->place && !w->setup->settings.wait && worker_now(w) >= w->began + ns;
+}
+
+void mr__worker_explain_absence(struct worker *w)
+{
+    if (w->setup->launched && has_dialled_for(w, ABSENT_NS)) complain(w);
+}
+
+void mr__worker_watch_dialling(struct timer *t)
+{
+    struct worker *w = t->arg;
+    struct job_look look;
+    if (w->reached || !w->place) return;
+    if (mr__worker_job_ended(w, mr__jobdir_look(w->place, &look), &look)) mr__worker_stop(w, MR_EXIT_OK);
+    mr__look_free(&look);
+    if (has_dialled_for(w, COMPLAIN_NS)) complain(w);
+    worker_arm(w, t, worker_now(w) + WATCH_NS);
+}
+
+static void explain_giving_up(struct worker *w, const struct addresses *list, bool has_address)
 {
     if (has_address && list->count == 0)
         mr__say("the coordinator of the job %s cannot be reached from this machine: it runs without --listen",
                 w->place);
     else if (list->count && !w->known)
-        mr__say("cannot reach the coordinator at %s: %s; if it is running, check the firewall and --listen",
-                w->coordinator, err_text(w->last_error));
+        complain(w);
     else
         mr__say("the job %s has no coordinator; start one with mr run --resume", w->place);
 }

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "mr/job/address.h"
 #include "mr/job/launched.h"
 #include "mr/job/warning.h"
@@ -52,9 +53,9 @@ void mr__worker_report(const char *format, ...)
 /* With --listen HOST:PORT, the slots use consecutive ports. */
 static char *listen_address(const char *listen, uint32_t slot)
 {
-    const char *colon = strrchr(listen, ':');
-    if (!colon || strncmp(listen, "unix:", strlen("unix:")) == 0) return str_printf("%s.%u", listen, slot);
-    return str_printf("%.*s:%lu", (int)(colon - listen), listen, strtoul(colon + 1, NULL, 10) + slot);
+    struct address tcp;
+    if (!address_parse(listen, &tcp)) return str_printf("%s.%u", listen, slot);
+    return str_printf("%.*s:%lu", (int)address_host_part(listen).n, listen, strtoul(tcp.port, NULL, 10) + slot);
 }
 
 static __attribute__((noreturn)) void run_slot(const struct supervisor *s, uint32_t slot, pid_t parent)

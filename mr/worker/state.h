@@ -1,9 +1,10 @@
-/* state.h - the state of a worker's session, which worker.c, link.c, tasks.c and held.c share. */
+/* state.h - the state of a worker's session, which worker.c and the files below share. */
 #ifndef QFS_MR_WORKER_STATE_H
 #define QFS_MR_WORKER_STATE_H
 
 #include "mr/job/jobdir.h"
 #include "mr/job/jobfile.h"
+#include "mr/job/named.h"
 #include "mr/job/owner.h"
 #include "mr/job/address.h"
 #include "mr/worker/estate.h"
@@ -34,12 +35,19 @@ struct worker {
     const struct worker_setup *setup;
     const struct mr_worker_options *o;
     struct io_loop *loop;
-    bool needs_revocations; /* it uses TLS and knows no cluster yet */
-    struct conn *conn;      /* to the coordinator; NULL: none */
-    char *coordinator;      /* its address */
-    unsigned misses;        /* connections that ended without a welcome; it selects the next address to try */
-    int last_error;         /* of the last one */
-    char **environment;     /* the job's, if it was sent on this connection */
+    bool needs_revocations;        /* it uses TLS and knows no cluster yet */
+    struct conn *conn;             /* to the coordinator; NULL: none */
+    char *coordinator;             /* its address */
+    unsigned misses;               /* connections that ended without a welcome; it selects the next address to try */
+    int last_error;                /* of the last one */
+    char **environment;            /* the job's, if it was sent on this connection */
+    struct named_files named;      /* the coordinator's, until they are compared */
+    struct comparison *comparison; /* NULL: none is running */
+    bool fit;                      /* on this connection: this machine has those files */
+    struct list probes;
+    uint64_t began;  /* the session */
+    bool reached;    /* a connection to a coordinator has opened */
+    bool complained; /* that none has */
     char *host, *dir, *addr;
     int code;
     char **dirs; /* our own, and those taken over */
@@ -62,7 +70,7 @@ struct worker {
     struct gather *gather; /* of the reduce task at hand, before it runs */
     struct task *reduce;   /* while it runs: its fetched files are to be removed */
     uint32_t no, attempt;  /* of the gather */
-    struct timer beat, touch, seek, silence, adopt;
+    struct timer beat, touch, seek, silence, adopt, unreached;
     uint64_t seek_until; /* 0: not looking */
     uint64_t bytes;      /* read since the last beat */
     uint64_t weight;     /* of the reduce task at hand, once it is known */
@@ -81,6 +89,20 @@ void mr__worker_dial(struct worker *w);
 void mr__worker_network_warning(void *arg, enum trace_level level, const char *text);
 struct addresses mr__worker_addresses(const struct worker *w, const struct job_look *look);
 bool mr__worker_job_ended(const struct worker *w, int rc, const struct job_look *l);
+
+/* Runs until a coordinator is reached. It reports a long wait, and ends the session if the job is over. */
+void mr__worker_watch_dialling(struct timer *t);
+/* Reports a coordinator that was dialled in vain, before the session ends. */
+void mr__worker_explain_absence(struct worker *w);
+
+/* compare.c */
+/* Sets w->fit at once if the coordinator named no files, and otherwise when they have been compared. */
+void mr__worker_compare(struct worker *w);
+void mr__worker_stop_comparing(struct worker *w);
+
+/* probe.c */
+int mr__worker_take_probe(struct worker *w, struct slice payload);
+void mr__worker_end_probes(struct worker *w);
 
 /* tasks.c */
 void mr__worker_forget_reduce(struct worker *w);

@@ -114,6 +114,8 @@ int mr__worker_take_task(struct worker *w, uint8_t type, struct slice payload)
         return take_cancel(w, payload);
     case MR_ADOPT:
         return mr__worker_take_adopt(w, payload);
+    case MR_PROBE:
+        return mr__worker_take_probe(w, payload);
     case MR_BEAT:
         return payload.n == 0 ? 0 : -EBADMSG;
     default:

@@ -12,6 +12,8 @@
  * beside its own when it joins, and where the coordinator says. It reads them bit by bit, beside all else.
  *
  * This file starts and ends a session; state.h lists the other parts. */
+#include "base/address.h"
+#include "mr/job/ports.h"
 #include "mr/worker/state.h"
 
 #include <signal.h>
@@ -23,8 +25,6 @@
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
-
-#define PORT_TRIES 64
 
 /* The same files under the same names: this boot, this user, this mount namespace. */
 char *mr__this_host(void)
@@ -40,9 +40,9 @@ char *mr__this_host(void)
 /* Where other machines fetch from. A coordinator at a unix socket is on this machine, and so are all its workers. */
 static int listen_for_fetches(struct worker *w, struct buf *why)
 {
-    bool local = w->coordinator && strncmp(w->coordinator, "unix:", 5) == 0;
+    bool local = w->coordinator && address_is_local(w->coordinator);
     struct net *n = io_net(w->loop);
-    int rc = -EADDRINUSE;
+    int rc;
 
     if (w->o->listen) {
         w->addr = str_printf("%s", w->o->listen);
@@ -54,15 +54,12 @@ static int listen_for_fetches(struct worker *w, struct buf *why)
         w->addr = str_printf("unix:%s/fetch", w->dir);
         return net_listen(n, w->addr, mr__fetch_accept, &w->server);
     }
-    for (int i = 0; i < PORT_TRIES && rc == -EADDRINUSE; i++) {
-        unsigned port = 20000 + (unsigned)(io_random() % 40000);
-        char *any = str_printf("*:%u", port);
-        rc = net_listen(n, any, mr__fetch_accept, &w->server);
-        free(any);
-        if (rc == 0) w->addr = str_printf(":%u", port);
-    }
-    if (rc < 0) buf_printf(why, "cannot listen on any port: %s", err_text(rc));
-    return rc;
+    struct mr_ports ports = w->setup->settings.ports;
+    if (!ports.first && w->place) ports = mr__ports_of_job(w->place);
+    int port = mr__ports_listen(n, ports, mr__fetch_accept, &w->server, why);
+    if (port < 0) return port;
+    w->addr = str_printf(":%d", port);
+    return 0;
 }
 
 static void on_signal(void *arg, int signum)
@@ -95,6 +92,9 @@ static void worker_free(struct worker *w)
     clock_disarm(io_clock(w->loop), &w->seek);
     clock_disarm(io_clock(w->loop), &w->silence);
     clock_disarm(io_clock(w->loop), &w->adopt);
+    clock_disarm(io_clock(w->loop), &w->unreached);
+    mr__worker_stop_comparing(w);
+    mr__worker_end_probes(w);
     io_loop_free(w->loop);
     mr__worker_forget_reduce(w);
     while (w->adoptions_n) mr__worker_forget_adoption(w, w->adoptions_n - 1);
@@ -154,11 +154,13 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
 
     static const struct trace warnings = {.level = TRACE_INFO, .line = mr__worker_network_warning};
     w.loop = mr__loop_new();
+    list_init(&w.probes);
     io_loop_trace(w.loop, &warnings);
     w.server.clock = io_clock(w.loop);
     w.seek = (struct timer){.fire = mr__worker_seek, .arg = &w};
     w.silence = (struct timer){.fire = mr__worker_silent, .arg = &w};
     w.adopt = (struct timer){.fire = mr__worker_adopt_some, .arg = &w};
+    w.unreached = (struct timer){.fire = mr__worker_watch_dialling, .arg = &w};
     w.host = o->host ? str_printf("%s", o->host) : mr__this_host();
     find_coordinator(&w);
     prepare_tls(&w);
@@ -172,12 +174,15 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
     } else {
         io_on_signal(w.loop, SIGINT, on_signal, &w);
         io_on_signal(w.loop, SIGTERM, on_signal, &w);
-        w.seek_until = worker_now(&w) + ORPHAN * SILENCE_NS;
+        w.began = worker_now(&w);
+        w.seek_until = w.began + ORPHAN * SILENCE_NS;
+        worker_arm(&w, &w.unreached, w.began + NS_PER_S);
         if (w.coordinator)
             mr__worker_dial(&w);
         else
             mr__worker_seek(&w.seek);
         if (!w.stopped) io_loop_run(w.loop);
+        mr__worker_explain_absence(&w);
     }
     buf_free(&why);
     worker_free(&w);

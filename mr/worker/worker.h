@@ -46,6 +46,8 @@ struct gather_options {
 };
 /* The payload of MR_TASK_REDUCE. NULL: it makes no sense. *no and *attempt are the task's. */
 struct gather *mr__gather_start(const struct gather_options *o, struct slice payload, uint32_t *no, uint32_t *attempt);
+/* Reads a worker's address. ":port" is at the machine that we know the coordinator by. free() it. */
+char *mr__gather_address(struct reader *r, const char *coordinator);
 void mr__gather_cancel(struct gather *g);
 /* Removes the files that were fetched for a task. */
 void mr__gather_clean(const char *dir, const struct task *t);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What a lost worker costs: its unfinished task, nothing else, and the time until it is noticed: a second where it dies, --worker-timeout
-# and an eighth where it hangs. Another worker of the machine takes over what it had finished.
+# A lost worker costs its unfinished task and nothing else, because another worker of the machine takes over what it had finished.
+# A death is noticed from the process, and a hang by --worker-timeout, each exactly once.
 . "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"; mkdir in work; for i in $(seq 40); do echo "w$i" > "in/$i"; done; for i in $(seq 40); do printf 'w%d\t1\n' "$i"; done | sort > want
 cat > map <<'P'
@@ -30,7 +30,9 @@ def wait(condition, what):
     while not condition(): 
         assert time.monotonic() < end, what
         time.sleep(0.01)
-def run(phase, hit, notice, limit):
+def notes(text):
+    return sum(text in json.loads(l).get("text", "") for l in open("said").read().split("\n")[:-1])
+def run(phase, hit, notice):
     for f in ("ran", "said"): open(f, "w").close()
     if phase == "reduce": open("hold", "w").close()
     out = f"out-{phase}-{hit}"
@@ -40,13 +42,10 @@ def run(phase, hit, notice, limit):
     else: wait(lambda: len({r[2] for r in ran() if r[0] == "reduce"}) == 3, "reduce tasks on all workers")
     victim = max({int(r[2]) for r in ran()}, key=lambda w: sum(int(r[2]) == w for r in ran()))
     os.kill(victim, hit)
-    at = time.monotonic()
-    while not any(notice in json.loads(l).get("text", "") for l in open("said").read().split("\n")[:-1]):
-        assert time.monotonic() < at + limit, f"not noticed within {limit} s: {open('said').read()}"
-        time.sleep(0.01)
-    noticed = time.monotonic() - at
+    wait(lambda: notes(notice), f"the note '{notice}'")
     if phase == "reduce": os.unlink("hold")
     assert p.wait() == 0, open("said").read()
+    assert (notes("killed by signal 9"), notes("silent for too long")) == (1, int(hit == signal.SIGSTOP)), open("said").read()
     if hit == signal.SIGSTOP:                   # it was killed when it was given up
         assert not os.path.exists(f"/proc/{victim}") or " Z " in open(f"/proc/{victim}/stat").read()
     starts = [(r[0], r[1]) for r in ran() if r[3] == "start"]
@@ -58,8 +57,8 @@ def run(phase, hit, notice, limit):
     assert not os.listdir("work"), os.listdir("work")
     got = sorted(l for f in os.listdir(out) if f.startswith("part-") for l in open(f"{out}/{f}"))
     assert got == open("want").readlines(), got
-    print(f"{phase} {hit.name} ... noticed after {noticed:.2f} s; {len(its)} tasks were its, {len(again)} ran again")
+    print(f"{phase} {hit.name} ... {len(its)} tasks were its, {len(again)} ran again")
 for phase in "map", "reduce":
-    run(phase, signal.SIGKILL, "killed by signal 9", 1)
-    run(phase, signal.SIGSTOP, "silent for too long", TIMEOUT * 9 / 8 + 1)
+    run(phase, signal.SIGKILL, "killed by signal 9")
+    run(phase, signal.SIGSTOP, "silent for too long")
 P

@@ -16,18 +16,18 @@ for n in 2 3 4 5; do on $n "/usr/sbin/sshd -f $WORK/sshd_config -E $D/log/sshd$n
 for n in $(seq 12); do echo "line$n" >"in/$n"; done
 run="timeout 100 '$QFS' mr run --workdir $WORK/work --worker-timeout 20"
 
-say "without TLS the job warns, and the environment travels through ssh"
+say "the environment and a key for the job travel through ssh"
 cat >report <<END
 #!/bin/sh
 who=\$(hostname)-\$PPID; $(meeting 3)
 echo "\$(hostname):\$UNIT:\${#LARGE}"
 END
 chmod +x report
-expect 0 "warning: .*without TLS" on 1 "UNIT=\"it's-metres\" LARGE=\$(printf %0100000d 0) $run --hosts host2:1,root@host3:2 \
+expect 0 "3 parts" on 1 "UNIT=\"it's-metres\" LARGE=\$(printf %0100000d 0) $run --hosts host2:1,root@host3:2 \
     --map ./report --reduce cat --reducers 3 --input in --output plain"
 [ "$(cut -f1 plain/part-* | sort -u | tr '\n' ' ')" = "host2:it's-metres:100000 host3:it's-metres:100000 " ] ||
     die "wrong output: $(cat plain/part-*)"
-[ "$(grep -c warning <<<"$said")" = 1 ] || die "there are further warnings: $said"
+refute grep warning <<<"$said"
 refute grep -r UNIT= .plain.mr-*
 
 say "Ctrl-C and SIGKILL leave no process"

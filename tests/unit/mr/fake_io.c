@@ -36,6 +36,8 @@ void io_tls_writers_only(struct io_loop *l) {}
 const char *io_identity_path(void) { return NULL; }
 bool io_tls_reload(struct io_loop *l) { return false; }
 void io_on_free(struct io_loop *l, void (*fn)(void *arg), void *arg) { check(!"only TLS uses this"); }
+int io_ca_init(const char *dir, int64_t lifetime, struct buf *why) { return -ENOSYS; }
+int io_ca_issue(const struct io_cert_request *request, struct identity *out, struct buf *why) { return -ENOSYS; }
 uint64_t io_random(void) { return 4711; }
 
 void io_on_signal(struct io_loop *l, int signum, void (*fired)(void *arg, int signum), void *arg)

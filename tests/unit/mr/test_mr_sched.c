@@ -339,6 +339,97 @@ static void one_of_two_attempts_fails(void **state)
     sched_free(s);
 }
 
+static void a_command_starts_once(void **state)
+{
+    struct sched_config c = plain;
+    c.once[SCHED_MAP] = true;
+    for (int finished = 0; finished < 2; finished++) {
+        c.maps = 1;
+        begin(&c);
+        give(SCHED_JOINED, 1, 0, 0, 0);
+        give(SCHED_JOINED, 2, 0, 0, 0);
+        if (finished) give(SCHED_DONE, 1, SCHED_MAP, 0, 0);
+        size_t n = give(SCHED_LEFT, 1, 0, 0, 0);
+        expect(n - 1, SCHED_GIVE_UP, 1, SCHED_MAP, 0, 0);
+        sched_free(s);
+    }
+}
+
+static void join_from(uint32_t machine)
+{
+    sched_step(s, &(struct sched_event){.kind = SCHED_JOINED, .worker = machine, .machine = machine}, now);
+}
+
+/* The worker finishes map task 0, of which `skipped` records fail. It has ten. */
+static size_t skip_records(uint32_t worker, uint32_t attempt, uint64_t skipped)
+{
+    struct sched_event e = {
+        .kind = SCHED_DONE, .worker = worker, .attempt = attempt, .skipped = skipped, .has_pairs = skipped < 10};
+    return sched_step(s, &e, now);
+}
+
+static void begin_on_machines(uint32_t machines, uint64_t company_ns)
+{
+    struct sched_config c = plain;
+    c.maps = 1;
+    c.company_ns = company_ns;
+    begin(&c);
+    for (uint32_t machine = 1; machine <= machines; machine++) join_from(machine);
+}
+
+static void two_machines_confirm_bad_records(void **state)
+{
+    begin_on_machines(3, 0);
+    assert_int_equal(skip_records(1, 0, 2), 1);
+    expect(0, SCHED_ASSIGN, 2, SCHED_MAP, 0, 1);
+    /* The output that was not accepted does not come back through an adoption. */
+    assert_int_equal(sched_step(s, &(struct sched_event){.kind = SCHED_HELD, .worker = 1, .skipped = 2}, now), 0);
+    skip_records(2, 1, 2);
+    expect(0, SCHED_COMMIT, 2, SCHED_MAP, 0, 1);
+    assert_int_equal(sched_facts(s).failed, 0);
+    sched_free(s);
+
+    begin_on_machines(1, 0);
+    skip_records(1, 0, 2);
+    expect(0, SCHED_COMMIT, 1, SCHED_MAP, 0, 0);
+    sched_free(s);
+}
+
+static void broken_machines_do_not_confirm_each_other(void **state)
+{
+    begin_on_machines(2, 5 * S);
+    skip_records(1, 0, 10);
+    assert_int_equal(skip_records(2, 1, 10), 0); /* The job waits for further machines. */
+    join_from(3);
+    expect(0, SCHED_ASSIGN, 3, SCHED_MAP, 0, 2);
+    skip_records(3, 2, 0);
+    expect(0, SCHED_DISTRUST, 1, SCHED_MAP, 0, 0);
+    expect(1, SCHED_DISTRUST, 2, SCHED_MAP, 0, 0);
+    expect(2, SCHED_COMMIT, 3, SCHED_MAP, 0, 2);
+    sched_free(s);
+}
+
+static void the_machine_that_skips_least_decides(void **state)
+{
+    begin_on_machines(2, 0);
+    skip_records(1, 0, 1);
+    skip_records(2, 1, 4);
+    expect(0, SCHED_DISTRUST, 2, SCHED_MAP, 0, 0);
+    expect(1, SCHED_ASSIGN, 1, SCHED_MAP, 0, 2);
+    skip_records(1, 2, 1);
+    expect(0, SCHED_COMMIT, 1, SCHED_MAP, 0, 2);
+    sched_free(s);
+
+    begin_on_machines(2, 0);
+    skip_records(1, 0, 1);
+    give(SCHED_LEFT, 1, 0, 0, 0);
+    skip_records(2, 1, 4);
+    skip_records(2, 2, 4);
+    assert_int_equal(skip_records(2, 3, 4), 1);
+    expect(0, SCHED_GIVE_UP, 2, SCHED_MAP, 0, 3);
+    sched_free(s);
+}
+
 /* Worker 1 may not have again what failed there while worker 2 could take it; but that one hangs. */
 static void who_may_take_nothing_makes_backups(void **state)
 {
@@ -899,6 +990,9 @@ static void carry_out(struct model *m, const struct sched_effect *e, const struc
     struct model_worker *w;
     assert_false(m->finished || m->gave_up);
     switch (e->kind) {
+    case SCHED_DISTRUST:
+        fail_msg("no task of this model skips records");
+        break;
     case SCHED_ASSIGN:
         if (e->phase == SCHED_MAP && m->was_done[e->task]) {
             again++;
@@ -1322,6 +1416,10 @@ int main(void)
         cmocka_unit_test(own_sleep_is_nobodys_silence),
         cmocka_unit_test(backup_attempt),
         cmocka_unit_test(one_of_two_attempts_fails),
+        cmocka_unit_test(a_command_starts_once),
+        cmocka_unit_test(two_machines_confirm_bad_records),
+        cmocka_unit_test(broken_machines_do_not_confirm_each_other),
+        cmocka_unit_test(the_machine_that_skips_least_decides),
         cmocka_unit_test(who_may_take_nothing_makes_backups),
         cmocka_unit_test(backups_of_the_sick),
         cmocka_unit_test(slow_for_its_weight),

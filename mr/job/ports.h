@@ -1,0 +1,19 @@
+/* ports.h - the range of TCP ports on which the processes of a job listen. */
+#ifndef QFS_MR_JOB_PORTS_H
+#define QFS_MR_JOB_PORTS_H
+
+#include "base/base.h"
+#include "mr/settings.h"
+
+/* Listens on a free port of the range, on all interfaces. Returns the port, or a negative error and `why`. */
+int mr__ports_listen(struct net *net, struct mr_ports ports, void (*accept)(void *arg, struct conn *c), void *arg,
+                     struct buf *why);
+
+/* Returns FIRST-LAST, which the caller frees. */
+char *mr__ports_text(struct mr_ports ports);
+
+/* A coordinator stores a range that is not the default in the directory of its epoch, where workers find it. */
+int mr__ports_store(const char *epoch_directory, struct mr_ports ports);
+struct mr_ports mr__ports_of_job(const char *job_directory);
+
+#endif

@@ -1,0 +1,129 @@
+#!/usr/bin/env bash
+# A job on several hosts is private, does not depend on the host, and names a firewall that is in its way.
+# shellcheck source=tests/real/lib/machines.sh
+. "$TOP/tests/real/lib/machines.sh"
+[ -x /usr/sbin/sshd ] || skip "this case needs openssh-server"
+command -v nft >/dev/null || skip "this case needs nftables"
+make_machines 2
+
+mkdir /run/sshd in work home/.ssh
+for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
+printf '%s\n' "HostKey $WORK/host-key" "AuthorizedKeysFile $WORK/user-key.pub" "StrictModes no" "PidFile none" \
+    "KexAlgorithms curve25519-sha256" >sshd_config
+echo "host2 $(cat host-key.pub)" >known_hosts
+printf '%s\n' "IdentityFile $WORK/user-key" "UserKnownHostsFile $WORK/known_hosts" "RemoteCommand tmux new -A" \
+    "RequestTTY force" >/etc/ssh/ssh_config
+on 2 "/usr/sbin/sshd -f $WORK/sshd_config -E $D/log/sshd2"
+for n in $(seq 6); do seq 3 >"in/$n"; done
+run="timeout 100 '$QFS' mr run --workdir $WORK/work --worker-timeout 20 --input in --output out --replace"
+both="--workers 1 --hosts host2:1"
+# This mapper waits until both hosts have run it.
+printf '%s\n' "who=\$(hostname); $(meeting 2)" cat >together
+# start OPTIONS: runs a job in the background, and sets $job.
+start() {
+    rm -f go
+    on 1 "$run $*" >"$D/log/job" 2>&1 &
+    job=$!
+}
+# finish LINES: lets the job end, and checks the number of lines in its output.
+finish() {
+    touch go
+    wait "$job" || die "the job failed: $(cat "$D/log/job")"
+    [ "$(cat out/part-* | wc -l)" = "$1" ] || die "wrong output: $(cat out/part-* "$D/log/job")"
+}
+held="until [ -e $WORK/go ]; do sleep 0.1; done"
+has_workers() { grep -qs " $1 worker" .out.mr-*/now/progress; }
+
+say "without an identity, every port of the job is in its range and needs the job's key"
+start "$both --ports 7200-7201 --reducers 2 --reduce cat --map '$held; sh together; printenv QUORUMFS_IDENTITY || :'"
+until_ok 60 has_workers 2
+ports() { on "$1" "ss -Hltn 'not sport 22'" | awk '{ sub(/.*:/, "", $4); print $4 }' | sort -u | xargs; }
+[ "$(ports 1)" = "7200 7201" ] && [[ $(ports 2) = 720[01] ]] || die "other ports are open: $(ports 1); $(ports 2)"
+for address in host1:7200 host1:7201 "host2:$(ports 2)"; do
+    expect 1 "a TLS certificate is required" on 2 "'$QFS' mr worker $address --workdir $WORK/work"
+done
+refute grep -rl "PRIVATE KEY" .out.mr-* work
+finish 18
+refute grep "without TLS" "$D/log/job"
+expect 1 "needs a free port for each worker" on 1 "$run --app wc --hosts host2:1 --ports 22-22 --listen host1:7070"
+
+say "with --listen, the same user can add a worker by hand"
+start "--hosts localhost:1 --listen host1:7070 --reducers 0 --map 'sh together'"
+until_ok 60 has_workers 1
+[ "$(stat -c %a .out.mr-*/now/key)" = 600 ] || die "others can read the key"
+on 2 "'$QFS' mr worker out --workdir $WORK/work"
+finish 18
+refute test -e "$(echo .out.mr-*)/now/key"
+
+say "a host with another version of a named file is refused"
+for n in 1 2; do on $n "echo 'cat \$1 >/dev/null; cat' >private/map.sh; truncate -s 17M private/table"; done
+named="$both --reducers 0 --map 'echo >>$WORK/log; cat log >/dev/null; $held; sh private/map.sh private/table"
+echo "a log that grows" >log
+start "$named | sh together'"
+finish 18
+refute grep warning "$D/log/job"
+on 2 "printf x | dd of=private/table bs=1 seek=9000000 conv=notrunc status=none"
+start "$named'"
+logged job "host host2 was refused: its .*private/table differs"
+finish 18
+on 2 "rm private/map.sh"
+expect 1 "host host2 was refused: the job names the file private/map.sh" \
+    on 1 "$run --hosts host2:1 --reducers 0 --map 'sh private/map.sh'"
+
+say "--skip-bad leaves out no record that another host can map"
+cat >fragile <<END
+who=\$(hostname); $(meeting 2)
+while read -r line; do [ "\$line" != 2 ] && [ -e private/map.sh ] && echo "\$line" || exit 1; done
+END
+start "$both --reducers 0 --skip-bad 100 --map 'sh fragile'"
+finish 12
+logged job "on host2 the mapper failed on records that another host could map"
+[ "$(cut -f2 out/_skipped | sort -u)" = 2 ] || die "good records were skipped: $(cat out/_skipped)"
+
+say "with --attempts 1, a command whose worker dies does not start again"
+expect 1 "lets its command start only once" on 1 "$run --workers 1 --attempts 1 --reducers 0 \
+    --map 'echo >>starts; kill -9 \$(ps -o ppid= \$PPID); sleep 654'"
+[ "$(wc -l <starts)" = 1 ] || die "the command started again"
+
+say "a firewall is named with host and port, and the job finishes"
+firewall() {
+    for n in 1 2; do
+        on $n "nft flush ruleset; nft -f -" <<<"table inet f { chain i { type filter hook input priority 0; policy drop
+            iif lo accept; ct state established accept; tcp dport { $1 } accept; }; }"
+    done
+}
+firewall 22
+start "$both --ports 7200-7209 --reducers 0 --map '$held; cat'"
+logged job "host host2: cannot reach the coordinator at (host1|10.78.0.1):720[0-9]: .*firewall"
+finish 18
+firewall "22, 7070"
+start "$both --listen 10.78.0.1:7070 --ports 7200-7209 --reducers 4 --reduce cat --map '$held; cat'"
+logged job "host host[12]: host[12] cannot connect to its worker at 10.78.0.[12]:720[0-9]: .*firewall"
+finish 18
+
+say "on a cluster made by init, --hosts cluster finds the names that ssh knows, and uses TLS and the same file names"
+firewall "22, 7100, 7200-7209"
+on 1 "'$QFS' init --dir $WORK/private/q --address 10.78.0.1:7100" >/dev/null
+token=$(on 1 "'$QFS' token create -C $WORK/private/q")
+on 2 "'$QFS' join --dir $WORK/private/r --address 10.78.0.2:7100 $token" >/dev/null
+on 1 "cp -r in together private/q/mnt"
+cluster="cd private/q/mnt; $run --hosts cluster:1 --ports 7200-7209 --reducers 2 --reduce 'cut -f1' \
+    --map 'sh together >/dev/null; cat \$MR_INPUT_PATH >/dev/null && dirname \$MR_INPUT_FILE'"
+check_cluster() {
+    expect 0 "2 parts" on 1 "$1 $cluster"
+    refute grep -i warning <<<"$said"
+    [ "$(on 1 'sort -u private/q/mnt/out/part-*')" = "$WORK/private/q/mnt/in" ] || die "the input has several names"
+}
+check_cluster ""
+# Now ssh knows the host only under an alias, and the user has no identity.
+sed -i s/^host2/10.78.0.2/ known_hosts
+sed -i '/^IdentityFile/d' /etc/ssh/ssh_config
+printf '%s\n' "Host second" "  HostName 10.78.0.2" "  IdentityFile $WORK/user-key" >home/.ssh/config
+check_cluster "export QUORUMFS_IDENTITY=;"
+for prefix in "" "mv private/q/tls/mount.pem private;"; do
+    expect 0 "1 part" on 1 "$prefix cd private/q/mnt; $run --app wc --launcher env"
+    refute grep -i warning <<<"$said"
+done
+on 2 "'$QFS' down --dir $WORK/private/r" >/dev/null
+on 1 "mv private/mount.pem private/q/tls; '$QFS' down --dir $WORK/private/q" >/dev/null
+until_ok 30 no_job_processes
