@@ -106,11 +106,7 @@ class Restart(Served):
     def test_a_possible_loss_under_a_lock_fences(self):
         locked, guarded, dirty = self.open("locked"), self.open("guarded"), self.open("dirty")
         fcntl.flock(locked, fcntl.LOCK_EX)
-        wait_until(lambda: os.write(dirty, b".") and self.stat("exclusive_leases"))
-        with frozen_nodes():
-            os.write(dirty, b"at risk")
-            self.assertGreater(self.stat("uncommitted_bytes"), 0)
-            self.crash()
+        self.crash_after(lambda: os.write(dirty, b"at risk"))
         for _ in range(2):
             self.assert_fails(errno.EIO, os.write, guarded, b"x")
             self.assert_fails(errno.EIO, os.unlink, self.top / "guarded")
@@ -119,28 +115,22 @@ class Restart(Served):
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_every_sync_of_a_lost_rename_fails(self):
-        def rename_is_local():
-            before = self.stat("local_changes")
-            os.rename(self.top / "dir/a", self.top / "dir/b")
-            os.rename(self.top / "dir/b", self.top / "dir/a")
-            return self.stat("local_changes") == before + 2
+        def rename():
+            name, = os.listdir(self.top / "dir")
+            os.rename(self.top / "dir" / name, self.top / "dir" / f"{int(name) + 1}")
 
         for name in "dir", "clean":
             (self.top / name).mkdir()
-        (self.top / "dir/a").touch()
+        (self.top / "dir/0").touch()
         handles = [self.open("dir", os.O_RDONLY) for _ in range(2)]
+        os.fsync(handles[0])
         for reopens in False, True:
-            wait_until(rename_is_local)
-            with frozen_nodes():
-                self.assertTrue(rename_is_local())
-                self.crash()
+            self.crash_after(rename)
             self.assert_fails(errno.EIO, os.fsync, self.open("clean", os.O_RDONLY))
             os.fsync(self.open("clean", os.O_RDONLY))
             for fd in [self.open("dir", os.O_RDONLY)] if reopens else handles:
                 self.assert_fails(errno.EIO, os.fsync, fd)
                 os.fsync(fd)
-            with contextlib.suppress(FileNotFoundError):
-                os.rename(self.top / "dir/b", self.top / "dir/a")
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_possible_loss_is_reported(self):
@@ -148,11 +138,7 @@ class Restart(Served):
         for fd in clean, dirty:
             os.write(fd, b"stored")
             os.fsync(fd)
-        wait_until(lambda: os.write(dirty, b".") and self.stat("exclusive_leases"))
-        with frozen_nodes():
-            os.write(dirty, b"at risk")
-            self.assertGreater(self.stat("uncommitted_bytes"), 0)
-            self.crash()
+        self.crash_after(lambda: os.write(dirty, b"at risk"))
         self.assertIn("may be lost", self.log())
         self.assert_fails(errno.EIO, os.fsync, clean)
         self.assert_fails(errno.EIO, os.fsync, dirty)
@@ -164,14 +150,14 @@ class Restart(Served):
     def test_a_partly_committed_file_replaces_nothing(self):
         good, temporary = self.top / "good", self.top / "temporary"
         good.write_bytes(b"good")
-        fd = os.open(temporary, os.O_WRONLY | os.O_CREAT)
-        os.fsync(fd)
-        wait_until(lambda: os.write(fd, b".") and self.stat("exclusive_leases"))
-        with frozen_nodes():
-            os.write(fd, b"at risk")
-            os.close(fd)
-            self.assertGreater(self.stat("uncommitted_bytes"), 0)
-            self.crash()
+        temporary.touch()
+        subprocess.check_call(["sync", temporary])
+
+        def append():
+            with open(temporary, "ab") as file:
+                file.write(b"at risk")
+
+        self.crash_after(append)
         for event in lambda: None, self.crash, lambda: self.upgrade().check_returncode(), self.crash:
             event()
             self.assert_fails(errno.EIO, os.rename, temporary, good)
@@ -187,13 +173,8 @@ class Restart(Served):
 
     @unittest.skipUnless(WRITEBACK, "needs write-back")
     def test_a_file_that_was_cut_by_name_replaces_nothing(self):
-        fd = self.open("temporary")
-        wait_until(lambda: os.write(fd, b".") and self.stat("exclusive_leases"))
-        os.fsync(fd)
-        with frozen_nodes():
-            os.truncate(self.top / "temporary", 0)
-            self.assertGreater(self.stat("uncommitted_bytes"), 0)
-            self.crash()
+        os.fsync(self.open("temporary"))
+        self.crash_after(lambda: os.truncate(self.top / "temporary", 0))
         self.assert_fails(errno.EIO, os.rename, self.top / "temporary", self.top / "good")
 
     def test_appends_under_load(self):

@@ -6,6 +6,7 @@ import json
 import os
 import signal
 import subprocess
+import threading
 import time
 import unittest
 from pathlib import Path
@@ -52,15 +53,25 @@ def free_bytes(path):
 
 
 @contextlib.contextmanager
-def frozen_nodes():
+def frozen_nodes(seconds=90):
+    """Yields an event that is set if the nodes were thawed early, because a call in the block needed them."""
     pids = [int(lock.read_text()) for lock in CLUSTER.glob("n*/lock")]
+    thawed = threading.Event()
+
+    def thaw():
+        thawed.set()
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+    deadline = threading.Timer(seconds, thaw)
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
-        yield
+        deadline.start()
+        yield thawed
     finally:
-        for pid in pids:
-            os.kill(pid, signal.SIGCONT)
+        deadline.cancel()
+        thaw()
 
 
 class Served(unittest.TestCase):
@@ -120,6 +131,20 @@ class Served(unittest.TestCase):
         restarts = self.stat("restarts")
         self.kill()
         self.assertEqual(self.stat("restarts"), restarts + 1)
+
+    def crash_after(self, change):
+        """Repeats the change until it has returned without being committed, and then crashes the mount."""
+        for _ in range(20):
+            for _ in range(3):
+                change()  # These bring the leases.
+            with frozen_nodes(2) as thawed:
+                change()
+                if self.stat("uncommitted_bytes") and not thawed.is_set():
+                    self.kill()
+                    break
+        else:
+            self.fail("the change was never made locally")
+        self.assertGreater(self.stat("restarts"), 0)
 
     def upgrade(self):
         return subprocess.run([QFS, "mount", "--upgrade", self.top], capture_output=True, text=True, timeout=90)
