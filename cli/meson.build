@@ -51,6 +51,7 @@ cli_sources = files(
   'verify.c',
   'volume/driver.c',
   'volume/plugin.c',
+  'volume/protocol.c',
   'volume/volume.c',
   'volume/volumes.c',
 )

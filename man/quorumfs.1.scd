@@ -279,9 +279,10 @@ subcommands but *list* need the role admin.
 
 ## volume-plugin
 
-*volume-plugin* _DIR_ [*--socket* _PATH_] [*--timeout* _TIME_]
+*volume-plugin* _DIR_ [*--socket* _PATH_] [*--state* _DIR_] [*--timeout* _TIME_]
 	Serve the volume plugin protocol of Docker, Swarm and Podman, by default at
-	/run/docker/plugins/quorumfs.sock. Each volume is a directory in _DIR_, which is inside a mount.
+	/run/docker/plugins/quorumfs.sock. Each volume is a directory in _DIR_, which is inside a mount. The plugin notes
+	the volumes that this host has used in the directory of *--state*, by default /var/lib/quorumfs-volume-plugin.
 
 ## snapshot
 

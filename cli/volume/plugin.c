@@ -1,24 +1,28 @@
-/* plugin.c - `quorumfs volume-plugin`: serves driver.h over HTTP on a unix socket, one call at a time. */
-#include <limits.h>
-#include <poll.h>
+/* plugin.c - `quorumfs volume-plugin`: serves protocol.h over HTTP on a unix socket, with a thread for each
+ * connection. */
+#include <libgen.h>
+#include <signal.h>
 #include <stdlib.h>
-#include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "cluster/identity.h"
 #include "monitor/libmicrohttpd.h"
+#include "base/format.h"
 #include "cli/options.h"
-#include "cli/volume/driver.h"
+#include "util/file.h"
+#include "cli/volume/protocol.h"
 
 #define DEFAULT_SOCKET "/run/docker/plugins/quorumfs.sock"
+#define DEFAULT_STATE  "/var/lib/quorumfs-volume-plugin"
+#define INHERITED_FD   3 /* see sd_listen_fds(3) */
 #define TIMEOUT_MS     20000u
 #define BODY_MAX       ((size_t)64 * KIB)
 #define IDLE_SECONDS   120u
 
 struct args {
-    struct driver driver;
+    struct protocol protocol;
     const char *socket;
 };
 
@@ -26,8 +30,11 @@ struct args {
 
 static const struct option_row options[] = {
     {"--socket PATH", OPTION_PATH, FIELD(socket), "where to listen (default " DEFAULT_SOCKET ")"},
+    {"--state DIR", OPTION_PATH, FIELD(protocol.state),
+     "where to note the volumes that this host has seen (default " DEFAULT_STATE ")"},
     OPTION_IDENTITY,
-    {"--timeout TIME", OPTION_TIME, FIELD(driver.timeout_ms), "how long to wait for the cluster (default 20s)"},
+    {"--timeout TIME", OPTION_TIME, FIELD(protocol.driver.timeout_ms),
+     "how long to wait for the cluster (default 20s)"},
     {0},
 };
 
@@ -57,18 +64,18 @@ static enum MHD_Result respond(struct MHD_Connection *c, unsigned status, json_t
     return result;
 }
 
-static enum MHD_Result answer(const struct driver *driver, struct MHD_Connection *c, const char *call,
+static enum MHD_Result answer(struct protocol *protocol, struct MHD_Connection *c, const char *call,
                               const struct buf *body)
 {
     json_t *request = body->n ? json_loadb((const char *)body->p, body->n, 0, NULL) : NULL;
-    json_t *reply = driver_call(driver, call, request);
+    json_t *reply = protocol_call(protocol, call, request);
     json_decref(request);
     if (!reply) return respond(c, MHD_HTTP_NOT_FOUND, json_pack("{ss}", "Err", "unknown call"));
     return respond(c, json_object_get(reply, "Err") ? MHD_HTTP_INTERNAL_SERVER_ERROR : MHD_HTTP_OK, reply);
 }
 
 /* The library calls this for the headers, for each part of the body, and at the end. */
-static enum MHD_Result on_request(void *driver, struct MHD_Connection *c, const char *path, const char *method,
+static enum MHD_Result on_request(void *protocol, struct MHD_Connection *c, const char *path, const char *method,
                                   const char *version, const char *upload, size_t *upload_size, void **state)
 {
     struct buf *body = *state;
@@ -78,7 +85,7 @@ static enum MHD_Result on_request(void *driver, struct MHD_Connection *c, const 
         *state = xcalloc(1, sizeof *body);
         return MHD_YES;
     }
-    if (*upload_size == 0) return answer(driver, c, path, body);
+    if (*upload_size == 0) return answer(protocol, c, path, body);
     if (body->n + *upload_size > BODY_MAX) return MHD_NO;
     buf_append(body, upload, *upload_size);
     *upload_size = 0;
@@ -92,15 +99,6 @@ static void on_completed(void *arg, struct MHD_Connection *c, void **state, enum
 }
 
 /* ---- the socket ---- */
-
-static void make_parents(const char *path)
-{
-    char dir[PATH_MAX];
-    for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
-        snprintf(dir, sizeof dir, "%.*s", (int)(slash - path), path);
-        mkdir(dir, 0755);
-    }
-}
 
 static bool is_abandoned(const struct sockaddr_un *address)
 {
@@ -117,7 +115,9 @@ static int listen_at(const char *path)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (strlen(path) >= sizeof address.sun_path) return -ENAMETOOLONG;
     memcpy(address.sun_path, path, strlen(path));
-    make_parents(path);
+    char *copy = str_printf("%s", path);
+    file_make_directories(dirname(copy), 0755, 0755);
+    free(copy);
     if (is_abandoned(&address)) unlink(path);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -errno;
@@ -128,44 +128,43 @@ static int listen_at(const char *path)
     return err ? err : fd;
 }
 
-static void run_until_signal(struct MHD_Daemon *daemon)
+/* systemd keeps the socket open while the plugin restarts, because Docker overlooks a plugin that has none. */
+static bool inherits_socket(const char *path)
+{
+    struct sockaddr_un address = {0};
+    socklen_t length = sizeof address - 1;
+    const char *owner = getenv("LISTEN_PID");
+    return owner && strtol(owner, NULL, 10) == getpid() &&
+           getsockname(INHERITED_FD, (struct sockaddr *)&address, &length) == 0 && address.sun_family == AF_UNIX &&
+           strcmp(address.sun_path, path) == 0;
+}
+
+/* It does not wait for the calls in progress, which can take minutes. The engine repeats them. */
+static int serve(struct args *a)
 {
     sigset_t signals;
+    int received;
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
     sigprocmask(SIG_BLOCK, &signals, NULL);
-    struct pollfd fds[] = {
-        {.fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN},
-        {.fd = microhttpd.get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, .events = POLLIN},
-    };
-    check(fds[0].fd >= 0);
-    while (!fds[0].revents) {
-        MHD_UNSIGNED_LONG_LONG ms;
-        microhttpd.run(daemon);
-        poll(fds, 2, microhttpd.get_timeout(daemon, &ms) == MHD_YES ? (int)ms : -1);
-    }
-    close(fds[0].fd);
-}
-
-static int serve(struct args *a)
-{
-    int fd = listen_at(a->socket);
+    json_object_seed(0);
+    bool inherited = inherits_socket(a->socket);
+    int fd = inherited ? INHERITED_FD : listen_at(a->socket);
     if (fd < 0) return fail(EXIT_FAILED, "cannot listen at %s: %s", a->socket, err_text(fd));
-    struct MHD_Daemon *daemon = microhttpd.start_daemon(
-        MHD_USE_EPOLL, 0, NULL, NULL, on_request, &a->driver, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED,
-        on_completed, NULL, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_END);
-    if (daemon) {
-        run_until_signal(daemon);
-        microhttpd.stop_daemon(daemon);
-    }
-    unlink(a->socket);
-    return daemon ? EXIT_OK : fail(EXIT_FAILED, "libmicrohttpd failed to start");
+    struct MHD_Daemon *daemon =
+        microhttpd.start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION, 0, NULL, NULL, on_request,
+                                &a->protocol, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
+                                NULL, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_END);
+    if (daemon) sigwait(&signals, &received);
+    if (!inherited) unlink(a->socket);
+    if (!daemon) return fail(EXIT_FAILED, "libmicrohttpd failed to start");
+    _exit(EXIT_OK);
 }
 
 int cmd_volume_plugin(int argc, char **argv)
 {
-    struct args a = {.driver.timeout_ms = TIMEOUT_MS, .socket = DEFAULT_SOCKET};
+    struct args a = {.protocol = {.driver.timeout_ms = TIMEOUT_MS, .state = DEFAULT_STATE}, .socket = DEFAULT_SOCKET};
     struct parsed_line parsed;
     struct identity self;
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
@@ -176,7 +175,7 @@ int cmd_volume_plugin(int argc, char **argv)
         return usage_error("volume-plugin", "DIR must be an absolute path in UTF-8, such as /mnt/quorumfs/volumes");
     json_decref(text);
     for (size_t n = strlen(directory); n > 1 && directory[n - 1] == '/'; n--) directory[n - 1] = '\0';
-    a.driver.directory = directory;
+    a.protocol.driver.directory = directory;
     code = cli_identity(&self);
     if (code) return code;
     const char *problem = microhttpd_load();

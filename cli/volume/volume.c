@@ -147,7 +147,7 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
     else if (!path[0])
         return fail(EXIT_FAILED, "the root of the cluster cannot be a volume; name a directory in it");
     else if (parsed->verb == CREATE)
-        err = volumes_create(v, path, a->limit);
+        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit});
     else if (parsed->verb == SET)
         err = set(v, path, a->limit, limits_given(parsed));
     else

@@ -34,6 +34,12 @@ int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino)
     return err;
 }
 
+int volumes_find(struct volumes *v, const char *path, struct fs_attr *out)
+{
+    *out = (struct fs_attr){.ino = FS_ROOT_INO};
+    return kv_path_walk(call_for_walk, v, slice_str(path), KV_PATH_FIND, out);
+}
+
 int volumes_fetch(struct volumes *v, struct buf *entries)
 {
     struct kv_op op = {.code = KV_VOLUME_LIST};
@@ -64,16 +70,26 @@ int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, st
 int volumes_call_at(struct volumes *v, const char *path, struct kv_op op)
 {
     const char *slash = strrchr(path, '/');
-    int err = volumes_walk(v, slice_of(path, (size_t)(slash - path)), op.code == KV_VOLUME_CREATE, &op.ino);
+    int err = volumes_walk(v, slice_of(path, (size_t)(slash - path)), false, &op.ino);
     op.name = slice_str(slash + 1);
     return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 
-int volumes_create(struct volumes *v, const char *path, struct fs_amount limit)
+int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings)
 {
-    const struct kv_op op = {
-        .code = KV_VOLUME_CREATE, .len = limit.bytes, .off = limit.files, .uid = geteuid(), .gid = getegid()};
-    return volumes_call_at(v, path, op);
+    struct slice above = slice_str(path), name = kv_path_last(&above);
+    uint64_t parent;
+    int err = volumes_walk(v, above, false, &parent);
+    if (err == -ENOENT) err = volumes_walk(v, above, true, &parent);
+    if (err) return err;
+    struct kv_op op = {.code = KV_VOLUME_CREATE,
+                       .ino = parent,
+                       .name = name,
+                       .len = settings->limit.bytes,
+                       .off = settings->limit.files,
+                       .uid = geteuid(),
+                       .gid = getegid()};
+    return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 
 const char *volumes_explain(int err)
@@ -95,7 +111,7 @@ const char *volumes_explain(int err)
     case -EROFS:
         return "permission denied: this needs an identity with the role admin";
     case -EOPNOTSUPP:
-        return "volumes need release 0.3.0; upgrade and start all nodes first";
+        return "volumes need release 0.3.0, and those without snapshots 0.4.0; upgrade and start all nodes first";
     case -ETIMEDOUT:
         return "no answer from the cluster in time; check it with `quorumfs status`";
     default:

@@ -3,7 +3,7 @@
 # Podman creates, mounts and removes volumes through the plugin, which hands out no path without a working mount.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"
-needs podman runc curl
+needs podman runc curl systemd-socket-activate
 isolate
 up
 SOCKET=/run/docker/plugins/quorumfs.sock
@@ -17,7 +17,7 @@ engine() {
         --runtime runc --cgroup-manager cgroupfs --events-backend none volume "$@"
 }
 call() { curl -s --unix-socket "$SOCKET" -d "${2:-}" "http://plugin/$1"; }
-"$QFS" volume-plugin "$P/volumes/" &
+"$QFS" volume-plugin "$P/volumes/" --state "$WORK/state" &
 plugin=$!
 until_ok 20 call Plugin.Activate
 expect 1 'in use' q volume-plugin "$P/volumes"
@@ -62,3 +62,17 @@ expect 0 '^\{"Volumes":\[\]\}$' call VolumeDriver.List
 kill "$plugin"
 wait "$plugin"
 refute test -e "$SOCKET"
+
+say "an engine that starts without a quorum gets the paths that it has used, through a socket of systemd"
+systemd-socket-activate --listen "$SOCKET" "$QFS" volume-plugin "$P/volumes" --state "$WORK/state" --timeout 2s &
+plugin=$!
+until_ok 20 call Plugin.Activate
+until_ok 60 sh -c "curl -sf --unix-socket $SOCKET -d '{\"Name\": \"used\"}' http://plugin/VolumeDriver.Create"
+kill -STOP "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+call Plugin.Activate
+expect 0 "\"Mountpoint\":\"$P/volumes/used\"" call VolumeDriver.Mount '{"Name": "used"}'
+expect 0 '^\{"Err":.*answer' call VolumeDriver.Mount '{"Name": "unused"}'
+kill -CONT "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+kill "$plugin"
+wait "$plugin"
+test -S "$SOCKET"

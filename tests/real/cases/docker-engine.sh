@@ -1,0 +1,69 @@
+#!/usr/bin/env bash
+# limit: 240
+# Debian's dockerd never takes a local volume for one of the cluster, whether the quorum or the mount is missing.
+# `docker cp` stands in for a program; docker-containers.sh runs real ones.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/admin.sh
+. "$TOP/tests/real/lib/admin.sh"
+isolate --net --pid --fork --kill-child --mount-proc
+# shellcheck source=tests/real/lib/docker.sh
+. "$TOP/tests/real/lib/docker.sh"
+shadow /etc /opt
+mount --bind -o ro /proc/sys /proc/sys
+cd "$WORK"
+up --no-mount >/dev/null
+second_mount
+start_plugin --timeout 2s
+launch_engine
+until_ok 60 docker version
+mkdir image
+tar -C image -c . | docker import - empty >/dev/null
+echo text >file
+create() { docker create --network none "$@" empty program; }
+# A loaded machine can exceed the short timeout, so the steps that need the cluster are repeated.
+store() { until_ok 60 docker cp file "$1:/data/"; }
+# refused CONTAINER PATTERN: the client does not print the plugin's error, but the engine logs it.
+refused() {
+    expect 1 . docker cp file "$1:/data/"
+    grep -q "VolumeDriver.Mount: .*$2" docker.log || die "no '$2' in the log of the engine: $(tail -n 5 docker.log)"
+}
+
+say "options"
+until_ok 60 docker volume create --driver quorumfs --opt size=10M --opt uid=1234 --opt gid=99 --opt mode=2770 data
+expect 0 '^1234 99 2770$' stat -c '%u %g %a' "$P/volumes/data"
+scratch=$(create --mount type=volume,source=scratch,target=/data,volume-driver=quorumfs)
+store "$scratch"
+for option in uid=ann gid=-1 mode=999 mode=17777; do
+    expect 1 "the option ${option%=*} needs" docker volume create --driver quorumfs --opt "$option" bad
+done
+refute test -e "$P/volumes/bad"
+create --volume ordinary:/data >/dev/null
+expect 0 '^local$' driver_of ordinary
+
+say "without a quorum"
+q volume create -C "$D" /volumes/elsewhere
+kill -STOP "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+first_use=$(create --volume elsewhere:/data)
+refused "$first_use" answer
+anonymous=$(create --volume /data)
+expect 0 '^local$' docker inspect --format '{{(index .Mounts 0).Driver}}' "$anonymous"
+kill -CONT "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+store "$first_use"
+cmp file "$P/volumes/elsewhere/file"
+
+say "without the mount"
+umount "$P"
+known=$(create --volume data:/data)
+refused "$known" 'is not mounted'
+[ -z "$(ls -A "$P")" ] || die "something was written under the mount point"
+second_mount
+store "$known"
+cmp file "$P/volumes/data/file"
+
+say "a directory that is not a volume"
+mkdir -p "$P/volumes/plain/data"
+refused "$(create --volume plain:/data)" 'not a volume'
+
+for name in data elsewhere plain; do expect 0 '^quorumfs$' driver_of $name; done
+stop_engine_and_plugin
