@@ -23,7 +23,8 @@ static char *missing_text(uint64_t bytes, uint64_t seconds)
     if (!seconds) return str_printf("lacks %s%s of file data", size, plain);
     uint64_t unit = seconds >= 3 * HOUR_S ? HOUR_S : seconds >= 2 * MINUTE_S ? MINUTE_S : 1;
     const char *name = unit == HOUR_S ? "h" : unit == MINUTE_S ? "min" : "s";
-    return str_printf("lacks %s%s of file data, about %" PRIu64 " %s left", size, plain, (seconds + unit / 2) / unit, name);
+    return str_printf("lacks %s%s of file data, about %" PRIu64 " %s left", size, plain, (seconds + unit / 2) / unit,
+                      name);
 }
 
 char *catch_up_text(const struct node_facts *n)

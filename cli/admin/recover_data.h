@@ -10,9 +10,10 @@ struct recover_data {
     struct io_loop *loop;
     struct log *target, *sources[RAFT_PEERS_MAX];
     unsigned nsources;
-    bool copy;             /* otherwise the bytes are only counted */
-    const int *log_error;  /* is set when a log fails; that also stops the loop */
-    uint64_t found, absent; /* the result: bytes of the target's checkpoint that it lacks, and a source has or none has */
+    bool copy;            /* otherwise the bytes are only counted */
+    const int *log_error; /* is set when a log fails; that also stops the loop */
+    uint64_t found,
+        absent; /* the result: bytes of the target's checkpoint that it lacks, and a source has or none has */
 };
 
 /* Returns 0 once the copied data is durable, or a negative error. */

@@ -332,8 +332,11 @@ int64_t node_change(struct node *n, const struct node_change *change, struct buf
     for (uint32_t i = 0; i < want.n; i++) want.m[i] = member_at(n, &want, i);
     int64_t err = edit(&want, change, why);
     if (err) return err;
-    if (change->what == NODE_CHANGE_REMOVE) node__refill_give_up(n, change->id);
+    /* Otherwise a dead member could never be removed once every other one waits for data that only it may have. */
+    bool gives_up = change->what == NODE_CHANGE_REMOVE && node__refill_waits_only_for(n, change->id);
+    if (gives_up) node__step(n, &(struct raft_event){.kind = RAFT_EV_FILLED, .now = clock_now(n->clock), .ok = true});
     enum raft_verdict v = propose(n, &want, false, &who, &index);
+    if (gives_up) node__step(n, &(struct raft_event){.kind = RAFT_EV_FILLED, .now = clock_now(n->clock)});
     if (v != RAFT_CHANGE_TAKEN) return explain(n, v, who, why);
     n->change_lost = 0;
     return (int64_t)index;

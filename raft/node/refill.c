@@ -15,7 +15,8 @@
 #define YIELD_MAX_NS  (10 * NS_PER_S)
 #define POLL_NS       (100 * NS_PER_MS)
 #define RECOUNT_NS    (5 * NS_PER_S)
-#define RECOUNT_SHARE 20u /* repeated counts take at most this fraction of the time */
+#define RECOUNT_SHARE 20u            /* repeated counts take at most this fraction of the time */
+#define SILENCE_NS    (3 * NS_PER_S) /* a member may be connecting or restarting, so a shorter wait is not reported */
 #define LOST_RETRY_NS (3600 * NS_PER_S)
 #define LOST_RANGES   1024u
 
@@ -30,7 +31,10 @@ static void set_filled(struct node *n, bool filled)
     node__step(n, &ev);
 }
 
-static void set_missing(struct node *n, uint64_t bytes) { node_own_report(n)->missing_bytes = n->refill.missing = bytes; }
+static void set_missing(struct node *n, uint64_t bytes)
+{
+    node_own_report(n)->missing_bytes = n->refill.missing = bytes;
+}
 
 /* The entries that the node had at its start may since have been truncated. */
 static bool reached_goal(const struct node *n)
@@ -120,6 +124,8 @@ static void stored(struct log_store *s, int err)
     r->pass.no_space |= err != 0;
     if (err) return;
     r->pass_bytes += bytes;
+    r->last = (struct refill_outcome){.lost_bytes = r->last.lost_bytes}; /* it is no longer stuck */
+    r->waiting_since = 0;
     r->fetched_bytes += bytes;
     set_missing(n, r->missing - min_u64(r->missing, bytes));
 }
@@ -217,6 +223,8 @@ static void summarize(struct node *n)
 static void report(struct node *n)
 {
     struct refill *r = &n->refill;
+    if (!r->pass.waiting_bytes || !r->waiting_since) r->waiting_since = r->pass.waiting_bytes ? now(n) : 0;
+    if (now(n) < r->waiting_since + SILENCE_NS) r->pass.waiting_bytes = r->pass.silent.n = 0;
     if (r->pass.waiting_bytes && !r->last.waiting_bytes && !r->filled)
         node__silent_warn(n, &r->pass.silent, r->pass.waiting_bytes);
     if (r->pass.no_space && !r->last.no_space)
@@ -358,7 +366,7 @@ void node__refill_begin(struct node *n, uint64_t missing)
     r->timer.arg = n;
     enter(n, REFILL_PAUSE);
     r->goal = max_u64(log_last(n->log), raft_known_commit(n->core));
-    r->count_at = r->fetch_at = r->backoff_ns = 0;
+    r->count_at = r->fetch_at = r->backoff_ns = r->waiting_since = 0;
     r->last = (struct refill_outcome){0};
     r->announced = false;
     if (!r->fetched_bytes) r->begun_at = now(n);
@@ -386,12 +394,12 @@ void node__refill_wake(struct node *n)
     step_at(n, 0);
 }
 
-void node__refill_give_up(struct node *n, uint64_t id)
+bool node__refill_waits_only_for(struct node *n, uint64_t id)
 {
     const struct refill *r = &n->refill;
     const struct peer *p = node__peer(n, id);
     bool only = r->last.silent.n == 1 && r->last.silent.ids[0] == id && !r->last.no_space;
-    if (!r->filled && only && p && !p->up) set_filled(n, true);
+    return !r->filled && only && p && !p->up && any_peer_up(n);
 }
 
 bool node__refilling(const struct node *n) { return !n->refill.filled && n->refill.phase == REFILL_FETCH; }

@@ -60,6 +60,7 @@ struct refill {
     struct ranges lost;   /* the first of the lost ranges */
     struct refill_outcome pass, last;
     uint64_t pass_bytes;
+    uint64_t waiting_since; /* for silent members, without any progress; 0: it is not waiting */
 
     uint32_t requests, nstores;
     uint64_t request_bytes, store_bytes;
@@ -79,8 +80,8 @@ void node__refill_begin(struct node *n, uint64_t missing);
 void node__refill_free(struct node *n);
 /* A member has connected or left, so a refill that waits for one tries again. */
 void node__refill_wake(struct node *n);
-/* Stops waiting for a member that the operator removes, if the refill waits for nothing else. */
-void node__refill_give_up(struct node *n, uint64_t id);
+/* Returns true if the node has all that the others have, except for this member, which is unreachable. */
+bool node__refill_waits_only_for(struct node *n, uint64_t id);
 bool node__refilling(const struct node *n); /* it is fetching data that it is not yet excused from having */
 void node__refill_status(const struct node *n, struct node_status *out);
 

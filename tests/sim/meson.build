@@ -8,6 +8,9 @@ foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow',
     suite: name == 'space' ? ['sim', 'slow'] : 'unit', timeout: 600)
 endforeach
 
+test('sim-rebuild', executable('test_sim_rebuild', 'test_sim_rebuild.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: ['unit', 'slow'], timeout: 600)
+
 foreach name : ['locks', 'lock_faults']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'lock_rig.c', dependencies: [sim_cluster_dep, cmocka]),

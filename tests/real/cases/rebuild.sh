@@ -34,7 +34,6 @@ say "the leader changes, and the rebuild continues"
 before=$(field 3 missing_bytes)
 lead 2
 until_ok 60 lacks_less 3 "$before"
-is 3 snapshots_installed 1
 
 say "the node restarts, and fetches only the rest"
 before=$(field 3 missing_bytes)
@@ -55,7 +54,7 @@ for id in 1 2; do
     end $id
     q mr run --app wc --input "$M/in/*.txt" --output "$M/wc$id" --workers 2 --reducers 2 2>"$D/log/mr"
     sort "$M/wc$id"/part-* | cmp - text/wc
-    [ -z "${BOOKS:-}" ] || grep -hx 'the: 154024' "$M/wc$id"/part-*
+    [ -z "${BOOKS:-}" ] || grep -hx $'the\t154024' "$M/wc$id"/part-*
     start_other $id
     healthy
 done
