@@ -8,6 +8,8 @@ int cmd_init(int argc, char **argv);
 int cmd_join(int argc, char **argv);
 int cmd_token(int argc, char **argv);
 int cmd_leave(int argc, char **argv);
+int cmd_address(int argc, char **argv);
+int cmd_service(int argc, char **argv);
 int cmd_up(int argc, char **argv);
 int cmd_down(int argc, char **argv);
 int cmd_status(int argc, char **argv);

@@ -41,6 +41,8 @@ static const struct command commands[] = {
     {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
     {.name = "Change the members"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
+    {"address", cmd_address, "change this machine's address: address HOST[:PORT]"},
+    {"service", cmd_service, "suspend or resume this machine's node and mount"},
     {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
     {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
     {.name = "Test"},

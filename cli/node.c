@@ -4,6 +4,7 @@
 #include "monitor/monitor.h"
 #include "cli/options.h"
 #include "io/authority.h"
+#include "cluster/address.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,6 +60,8 @@ static const struct option_row options[] = {
      "form the cluster immediately; use it only for the very first start. Otherwise an empty node waits 5 s for members "
      "that know it, or indefinitely if LIST names only itself."},
     {"--join LIST", OPTION_TEXT, FIELD(join), "addresses of a running cluster; wait there for `quorumfs member add N=ADDR`"},
+    {"--advertise ADDR", OPTION_TEXT, FIELD(advertise),
+     "with --join: tell the members that this node has moved to ADDR, and look for them also at the ID=ADDR entries of the list"},
     {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},
     {"--ca DIR", OPTION_PATH, FIELD(ca), "admit machines and renew certificates with the CA in DIR, and renew the *.pem files there"},
     {"--validate", OPTION_ON, FIELD(validate), "only check the options, the identity and the CA, and exit"},
@@ -107,6 +110,9 @@ static int check_options(const struct node_args *a)
         return usage_error("node", "--id, --data and --listen are needed, and --cluster or --join for the first start");
     if (a->members && a->join) return usage_error("node", "use --cluster to form a cluster or --join to join one, not both");
     if (a->join && a->config.node.form_ms == 0) return usage_error("node", "--new forms a cluster; omit it with --join");
+    if (a->advertise && !a->join) return usage_error("node", "--advertise needs --join");
+    const char *fault = a->advertise ? address_fault(a->advertise, false) : NULL;
+    if (fault) return usage_error("node", "the address given to --advertise is not valid: %s", fault);
     if (strlen(a->config.listen) >= ADDR_MAX) return usage_error("node", "the address given to --listen is too long");
     uint32_t heartbeat = node->heartbeat_ms ? node->heartbeat_ms : 100, election = node->election_ms ? node->election_ms : 300;
     if (election < 2 * heartbeat)
@@ -135,11 +141,23 @@ static int check_ca(const char *dir)
     return code;
 }
 
+static void list_moved(struct node_args *a)
+{
+    struct node_config *node = &a->config.node;
+    struct raft_member *own = &node->members[node->nmembers++];
+    own->id = node->id;
+    snprintf(own->addr, ADDR_MAX, "%s", a->advertise);
+    memcpy(node->addr, own->addr, ADDR_MAX);
+    for (unsigned i = 0; !a->cluster.guessed && i < a->cluster.n && node->nmembers < RAFT_PEERS_MAX; i++)
+        if (a->cluster.members[i].id != node->id) node->members[node->nmembers++] = a->cluster.members[i];
+}
+
 static int parse_members(struct node_args *a)
 {
     struct node_config *node = &a->config.node;
     node->join = a->join != NULL;
     int code = a->members || a->join ? cluster_parse("node", a->members ? a->members : a->join, &a->cluster) : EXIT_OK;
+    if (!code && a->advertise) list_moved(a);
     if (code || !a->members) return code;
     if (!is_member(&a->cluster, node->id))
         return fail(EXIT_FAILED, "node %llu is not a member in --cluster %s; to add it to that cluster, start it with --join "

@@ -8,9 +8,11 @@
 #include "cluster/renewal.h"
 #include "io/authority.h"
 #include "kv/enroll.h"
+#include "cluster/address.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
 #define CLIENT_FILES_MIN 64
+#define ADDRESS_CHECK_NS (60 * NS_PER_S)
 #define JOIN_PROBE_NS    (10 * NS_PER_S)
 
 struct process {
@@ -21,6 +23,8 @@ struct process {
     struct renewal *renewal;
     struct trace trace;
     struct kv_status_call probes[RAFT_PEERS_MAX];
+    struct timer address_check;
+    bool address_missing;
     int code;
     bool stopping;
 };
@@ -106,6 +110,22 @@ static void announce(struct process *p)
                    p->config.listen);
 }
 
+/* A node that listens on all interfaces would otherwise only find that nobody connects to it. */
+static void check_address(struct timer *t)
+{
+    struct process *p = t->arg;
+    struct raft_member own;
+    struct clock *clock = io_clock(p->loop);
+    bool missing = node_member(kv_server_node(p->server), p->config.node.id, &own) && address_is_missing(own.addr);
+    if (missing && !p->address_missing)
+        trace_warn(&p->trace,
+                   "this machine does not have the address %s, at which the members look for it; unless that is "
+                   "forwarded here, run `quorumfs address NEW_ADDRESS`",
+                   own.addr);
+    p->address_missing = missing;
+    clock_arm(clock, t, clock_now(clock) + ADDRESS_CHECK_NS);
+}
+
 static void probe_done(struct kv_status_call *call, int err, struct slice text) {}
 
 /* A joining node only waits to be dialled. Dialling the cluster once makes the network layer log wrong addresses and
@@ -135,7 +155,10 @@ static void serve(struct process *p)
     struct authority *authority = load_authority(p);
     if (authority) kv_server_use_authority(p->server, authority);
     p->renewal = renewal_start(p->loop, &(struct renewal_config){p->args->ca, &p->trace, list_members, reload, p});
+    p->address_check = (struct timer){.fire = check_address, .arg = p};
+    if (p->args->ca) check_address(&p->address_check);
     io_loop_run(p->loop);
+    clock_disarm(io_clock(p->loop), &p->address_check);
     renewal_stop(p->renewal);
     p->renewal = NULL;
     monitor_stop(monitor);
@@ -153,6 +176,9 @@ static void open_and_serve(struct process *p, struct buf *why)
         p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
     else
         serve(p);
+    if (p->code && p->args->ca && address_is_missing(p->config.listen))
+        fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
+             p->config.listen);
     io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
     kv_server_free(p->server);
 }

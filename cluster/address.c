@@ -2,6 +2,8 @@
 #include "cluster/address.h"
 
 #include <arpa/inet.h>
+#include <netdb.h>
+#include <unistd.h>
 
 #include "cluster/cluster.h"
 #include "kv/path.h"
@@ -38,6 +40,29 @@ const char *address_fault(const char *addr, bool wildcard)
         return "it does not end with a port from 1 to 65535";
     snprintf(host, sizeof host, "%.*s", (int)(colon - addr), addr);
     return host_fault(host, wildcard);
+}
+
+int address_try_listen(const char *addr)
+{
+    struct address a;
+    struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM}, *found = NULL;
+    if (!address_parse(addr, &a) || getaddrinfo(a.host[0] ? a.host : "0.0.0.0", a.port, &hints, &found) != 0) return -EINVAL;
+    int on = 1, fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+                 bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    int err = bound ? 0 : -errno;
+    if (fd >= 0) close(fd);
+    freeaddrinfo(found);
+    return err;
+}
+
+/* Port 0 cannot get in the way of a node that is starting. */
+bool address_is_missing(const char *addr)
+{
+    struct address a;
+    char any_port[ADDR_MAX];
+    return address_parse(addr, &a) && address_format(a.host, "0", any_port, sizeof any_port) &&
+           address_try_listen(any_port) == -EADDRNOTAVAIL;
 }
 
 const char *address_path_suffix(const char *spec)

@@ -7,6 +7,7 @@
 #include "cluster/catch_up.h"
 #include "cluster/diagnose.h"
 #include "kv/status_keys.h"
+#include "base/format.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -226,6 +227,23 @@ int admin_promote(struct admin *j, uint64_t id)
     int code = await_data(j, id);
     if (code) return code;
     return ask(j, KV_ADMIN_PROMOTE, id, NULL, "has caught up and votes");
+}
+
+int admin_move(struct admin *j, uint64_t id, const char *addr)
+{
+    struct buf why = {0};
+    int err = ask_leader(j, KV_ADMIN_MOVE, id, addr, &why), code = EXIT_OK;
+    if (err == 0 || err == -EALREADY) {
+        buf_clear(&why);
+        buf_printf(&why, "is now at %s", addr);
+        say(j, id, buf_slice(&why));
+    } else {
+        code = fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED,
+                    "the cluster has not recorded the address of node %llu: %.*s", (unsigned long long)id, (int)why.n,
+                    (const char *)why.p);
+    }
+    buf_free(&why);
+    return code;
 }
 
 int admin_add(struct admin *j, uint64_t id, const char *addr)

@@ -25,6 +25,7 @@ int admin_find_leader(struct admin *j);
 
 /* The changes need a successful admin_find_leader(). */
 int admin_add(struct admin *j, uint64_t id, const char *addr);
+int admin_move(struct admin *j, uint64_t id, const char *addr);
 int admin_promote(struct admin *j, uint64_t id);
 int admin_remove(struct admin *j, uint64_t id);
 int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr);

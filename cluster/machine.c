@@ -8,6 +8,7 @@
 #include "cluster/identity.h"
 #include "cluster/files.h"
 #include "util/file.h"
+#include "util/text.h"
 
 #define HEADER "quorumfs machine 1\n"
 
@@ -27,6 +28,27 @@ struct machine_path machine_identity(const char *dir, enum role role)
 }
 
 bool machine_exists(const char *dir) { return access(machine_path(dir, "machine").text, F_OK) == 0; }
+
+const char *machine_subject(const struct machine *m) { return m->system ? "this machine" : m->dir; }
+
+struct machine_path machine_option(const struct machine *m)
+{
+    struct machine_path option = {""};
+    struct buf quoted = {0};
+    text_shell_quote(&quoted, m->dir);
+    if (!m->system) snprintf(option.text, sizeof option.text, " --dir %.*s", (int)quoted.n, (char *)quoted.p);
+    buf_free(&quoted);
+    return option;
+}
+
+struct machine_path machine_lost_address(const struct machine *m)
+{
+    struct machine_path message;
+    snprintf(message.text, sizeof message.text,
+             "this machine no longer has the address of node %" PRIu64 ", %s; restore it, or run `quorumfs address "
+             "NEW_ADDRESS%.3000s`", m->node.id, m->node.addr, machine_option(m).text);
+    return message;
+}
 
 /* ---- the settings ---- */
 
@@ -48,6 +70,8 @@ int machine_save(struct machine *m, enum machine_stage stage)
     fprintf(to, "address %s\nlisten %s\ndata %s\nmount %s\nwriteback %d\n", m->node.addr, m->listen, m->data, m->mount,
             m->writeback);
     fprintf(to, "owns_tls %d\n", m->owns_tls);
+    fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http, m->first_dir,
+            m->data_given, m->http_given, m->has_moved, m->is_copy);
     print_bytes(to, "token", m->token, sizeof m->token);
     print_bytes(to, "nonce", m->nonce, sizeof m->nonce);
     check(fclose(to) == 0);
@@ -79,6 +103,13 @@ static bool parse(struct slice text, struct machine *m)
     status_value(text, "stage", stage, sizeof stage);
     for (enum machine_stage s = STAGE_STARTED; s <= STAGE_LEFT; s++)
         if (strcmp(stage, stage_names[s]) == 0) m->stage = s;
+    /* Release 0.3.0 does not write these. */
+    status_value(text, "http", m->http, sizeof m->http);
+    status_value(text, "first_dir", m->first_dir, sizeof m->first_dir);
+    parse_flag(text, "data_given", &m->data_given);
+    parse_flag(text, "http_given", &m->http_given);
+    parse_flag(text, "has_moved", &m->has_moved);
+    parse_flag(text, "is_copy", &m->is_copy);
     return m->stage != STAGE_NONE && status_value(text, "role", role, sizeof role) &&
            identity_role_parse(role, &m->role) && status_value(text, "id", id, sizeof id) &&
            parse_u64(id, &m->node.id) && status_value(text, "address", m->node.addr, sizeof m->node.addr) &&

@@ -1,9 +1,10 @@
 /* machine.h - what `quorumfs init` or `join` has set up on this machine. Its directory is /etc/quorumfs or the one
  * given to --dir, and holds:
  *
- *   machine   the settings, and how far the set-up has come
- *   cluster   the addresses of the members, which the mount keeps up to date
- *   tls/      the identities, and on a node the CA
+ *   machine     the settings, and how far the set-up has come
+ *   cluster     the addresses of the members, which the mount keeps up to date
+ *   machine-id  a copy of /etc/machine-id, by which a clone is recognized
+ *   tls/        the identities, and on a node the CA
  *
  * Functions that return an exit code have printed the error. */
 #ifndef QFS_CLUSTER_MACHINE_H
@@ -39,7 +40,12 @@ struct machine {
     uint8_t token[TOKEN_ID_BYTES], nonce[KV_ENROLL_NONCE_BYTES];
     struct raft_member node;                                /* id 0: none, or none yet */
     char listen[ADDR_MAX], data[PATH_MAX], mount[PATH_MAX]; /* an empty `mount` means DIR/mnt */
+    char http[ADDR_MAX];                                    /* "" if the node serves no HTTP */
+    char first_dir[PATH_MAX];                               /* `dir` at the set-up, to recognize a copy of it */
     bool writeback;
+    bool data_given, http_given; /* by an option, which then takes precedence over node.conf */
+    bool has_moved;              /* `quorumfs address` has run, so the node announces its address */
+    bool is_copy;                /* `leave` has found a clone, whose membership and identities are the original's */
 };
 
 struct machine_path {
@@ -47,6 +53,12 @@ struct machine_path {
 };
 struct machine_path machine_path(const char *dir, const char *name);
 struct machine_path machine_identity(const char *dir, enum role role);
+
+/* These are for messages. The subject is "this machine" or the directory, and the option is "" or " --dir DIR". */
+const char *machine_subject(const struct machine *m);
+struct machine_path machine_option(const struct machine *m);
+/* Says that the node's address is no longer one of this machine's, and what to do. */
+struct machine_path machine_lost_address(const struct machine *m);
 
 /* Reads the settings in `dir`, or in MACHINE_SYSTEM_DIR if that is NULL. Without a file, the stage is STAGE_NONE. */
 int machine_load(const char *dir, struct machine *out);

@@ -104,6 +104,17 @@ bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX])
 
 bool mount_record_find_loss(const char *dir, char path[PATH_MAX]) { return find(dir, "lost.", is_stale, path); }
 
+void mount_record_signal_all(const char *dir, int signum)
+{
+    char path[PATH_MAX];
+    DIR *entries = opendir(dir);
+    for (const struct dirent *e; entries && (e = readdir(entries));) {
+        pid_t pid = snprintf(path, sizeof path, "%s/%s", dir, e->d_name) < PATH_MAX ? pidfile_holder(path) : 0;
+        if (pid > 1) kill(pid, signum);
+    }
+    if (entries) closedir(entries);
+}
+
 bool mount_record_is_writeback(const char *path)
 {
     char *options = file_read_text(path);

@@ -35,6 +35,8 @@ char *mount_record_read(const char *dir, dev_t device);
 bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX]);
 /* Finds a record that mount_record_leave_loss() has left. */
 bool mount_record_find_loss(const char *dir, char path[PATH_MAX]);
+/* Sends a signal to every process that has a record in `dir`. */
+void mount_record_signal_all(const char *dir, int signum);
 bool mount_record_is_writeback(const char *path);
 
 /* To have a write-back mount commit its changes, a command clears the modification time of the record and sends this

@@ -49,15 +49,24 @@ static void reload(void *arg)
 void mount_upkeep_start(struct mount_upkeep *u, struct io_loop *loop, struct kv_client *client,
                         const struct cluster *cluster, const struct trace *trace)
 {
-    *u = (struct mount_upkeep){.loop = loop, .trace = trace, .cluster = *cluster};
+    *u = (struct mount_upkeep){.loop = loop, .client = client, .trace = trace, .cluster = *cluster};
     kv_client_on_members(client, on_members, u);
     u->identities = machine_path(cluster->dir, MACHINE_TLS);
     const char *dir = cluster->dir[0] && machine_exists(cluster->dir) ? u->identities.text : NULL;
     u->renewal = renewal_start(loop, &(struct renewal_config){dir, trace, list_members, reload, u});
 }
 
+/* `quorumfs address` writes the new addresses to the directory when none of the old ones may work. */
+static void reload_members(struct mount_upkeep *u)
+{
+    struct cluster stored;
+    if (!u->cluster.dir[0] || !machine_exists(u->cluster.dir) || cluster_load(u->cluster.dir, &stored) != 0) return;
+    for (unsigned i = 0; i < stored.n; i++) kv_client_add_address(u->client, stored.members[i].addr);
+}
+
 void mount_upkeep_reload(struct mount_upkeep *u)
 {
+    reload_members(u);
     reload(u);
     renewal_check(u->renewal);
 }

@@ -8,6 +8,7 @@
 
 struct mount_upkeep {
     struct io_loop *loop;
+    struct kv_client *client;
     const struct trace *trace;
     struct cluster cluster; /* with the members that the leader reported last */
     struct machine_path identities;

@@ -60,5 +60,7 @@ void kv_server_use_authority(struct kv_server *s, struct authority *authority);
 /* Calls `changed` with the members whenever a leader reports them, which it does at least when they change. */
 typedef void kv_members_fn(void *arg, const struct raft_member *members, uint32_t n);
 void kv_client_on_members(struct kv_client *c, kv_members_fn *changed, void *arg);
+/* Adds an address to those that the client tries when it has no connection. */
+void kv_client_add_address(struct kv_client *c, const char *addr);
 
 #endif

@@ -287,6 +287,7 @@ enum kv_admin_what {
     KV_ADMIN_REMOVE = NODE_CHANGE_REMOVE,
     KV_ADMIN_TRANSFER = 4,                      /* leadership to id; 0: to whoever has most */
     KV_ADMIN_SCRUB = 5,                         /* any node: node_scrub() with id as the rate; the text is its result */
+    KV_ADMIN_MOVE = NODE_CHANGE_MOVE,           /* member id is now at member_addr */
 };
 #define KV_ADMIN_WAIT_MAX_MS (3600u * 1000)
 struct kv_admin_call {

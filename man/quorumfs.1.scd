@@ -46,10 +46,17 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 
 Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It
 prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
-and the Debian package. It can be repeated after an interruption, and never overwrites a cluster.
+and the Debian package. It never overwrites a cluster. It can be repeated after an interruption, or
+to correct *--address*, *--data* or *--http*.
 
 *--address* _HOST_[:_PORT_]
 	Where the other machines reach this one. The default is its IP address and port 7100.
+
+*--data* _DIR_
+	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
+
+*--http* _HOST_:_PORT_
+	Serve /metrics, /health and the status page there. The value off stops that.
 
 *--mount* _DIR_
 	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
@@ -62,10 +69,10 @@ and the Debian package. It can be repeated after an interruption, and never over
 
 ## join
 
-*join* _TOKEN_
-	Add this machine to a cluster, like *init* and with its options *--address*, *--mount*,
-	*--writeback* and *--dir*. If _TOKEN_ is -, it is read from standard input. The second node stays a
-	learner until the third has joined.
+*join* [_TOKEN_]
+	Add this machine to a cluster, like *init* and with its options *--address*, *--data*, *--http*,
+	*--mount*, *--writeback* and *--dir*. If _TOKEN_ is -, it is read from standard input. A repeated
+	command needs no token. The second node stays a learner until the third has joined.
 
 ## token
 
@@ -80,8 +87,33 @@ and the Debian package. It can be repeated after an interruption, and never over
 Undoes *init* or *join*: it unmounts, removes the node from the cluster, and deletes the machine's
 identities and settings. The data directory is kept.
 
+It changes nothing if the cluster would lose its majority. On a clone of a member, it leaves the
+membership of the original alone.
+
 *--force*
 	Leave even if the mount is in use, the cluster cannot be reached, or this is its last node.
+
+## address
+
+*address* [_HOST_[:_PORT_]]
+	Change the address of this machine's node, and restart the node. The port stays the same unless
+	one is given. Without an argument, print the address, and fail if the machine has lost it.
+
+*--peer* _HOST_[:_PORT_]
+	The new address of another member. It is needed if no address that this machine knows is still
+	valid, also on a machine that only mounts.
+
+*--dir* _DIR_
+	The directory that was given to *init* or *join*.
+
+## service
+
+*service suspend*
+	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.
+	Removing the package does this.
+
+*service resume*
+	Undo that, and restore settings that a purge has deleted. Installing the package does this.
 
 ## up
 
@@ -143,6 +175,10 @@ reloads its identity.
 
 *--join* _ADDR_,...
 	Members of a running cluster. The node waits for *member add*.
+
+*--advertise* _ADDR_
+	With *--join*: tell the members that this node has moved to _ADDR_, and look for them also at the
+	_ID_=_ADDR_ entries of that list. *address* sets this option.
 
 *--new*
 	Form the cluster without first waiting for members that may already hold data. Use it only for the

@@ -88,7 +88,7 @@ struct node_config {
     uint64_t id;
     /* The members a new cluster is formed with, or some of the existing ones (this node not among them: it waits to be
      * added). Once the log tells a configuration, only their addresses matter. May be empty then, or with `join`.
-     * Numbers differ and are not 0. */
+     * Numbers differ and are not 0. With `join`, a list that has this node at `addr` means that its address has changed. */
     struct raft_member members[RAFT_PEERS_MAX];
     uint32_t nmembers;
     bool join;                                  /* forms no cluster: waits to be added to one */
@@ -164,7 +164,7 @@ void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */
 /* Changes of the configuration, by the leader, one at a time. node_change: the log index of its (first) entry, or a
  * negative error with a text in `why`: QE_NOT_LEADER; QE_BUSY and -EAGAIN (a learner lags): try again later; -EALREADY:
  * it is so; else it will not do. It is complete when node_change_done(index), asked from applied() on. */
-enum node_change_what { NODE_CHANGE_ADD = 1, NODE_CHANGE_PROMOTE = 2, NODE_CHANGE_REMOVE = 3 };
+enum node_change_what { NODE_CHANGE_ADD = 1, NODE_CHANGE_PROMOTE = 2, NODE_CHANGE_REMOVE = 3, NODE_CHANGE_MOVE = 6 };
 struct node_change {
     enum node_change_what what;
     uint64_t id;

@@ -1,12 +1,8 @@
-/* host.c - the address of a machine's node, and what both kinds of host share. */
+/* host.c - what both kinds of host share. */
 #include "setup/host.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <inttypes.h>
-#include <net/if.h>
-#include <netdb.h>
-#include <netinet/in.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cluster/address.h"
@@ -14,17 +10,35 @@
 #include "setup/up.h"
 #include "kv/status_keys.h"
 
-#define DEFAULT_PORT "7100"
-#define SYSTEM_LOCK  "/run/quorumfs-setup.pid"
-#define ASK_MS       2000
+#define SYSTEM_LOCK "/run/quorumfs-setup.pid"
+#define ASK_MS      2000
+#define POLL_MS     50
+#define NEW_NODE_MS 30000
+#define LOADING_MS  600000 /* a node replies only once it has read its data */
+#define UNREACHED_S 3      /* for a node that replies locally to reply at its address too */
 
 int host_lock(const struct machine *m)
 {
     if (!m->system) return up_lock(m->dir);
     pid_t holder = 0;
     int lock = pidfile_lock(SYSTEM_LOCK, &holder);
-    if (lock == QE_BUSY) return fail(lock, "another `quorumfs init`, `join` or `leave` is running (pid %d)", holder);
+    if (lock == QE_BUSY)
+        return fail(lock, "another `quorumfs init`, `join`, `address` or `leave` is running (pid %d)", holder);
     return lock < 0 ? fail(lock, "cannot write " SYSTEM_LOCK ": %s", err_text(lock)) : lock;
+}
+
+int host_open(const char *command, const char *dir, struct machine *m, int *lock)
+{
+    int code = !dir && machine_exists(MACHINE_SYSTEM_DIR) ? system_check(command) : EXIT_OK;
+    if (!code) code = machine_load(dir, m);
+    *lock = -1;
+    if (code || m->stage == STAGE_NONE) return code;
+    *lock = host_lock(m);
+    if (*lock < 0) return EXIT_FAILED;
+    code = machine_load(dir, m); /* Another command may have finished just before the lock was taken. */
+    if (!code) code = host_of(m)->load(m);
+    if (code) close(*lock);
+    return code;
 }
 
 int host_select_identity(const struct machine *m)
@@ -39,149 +53,97 @@ struct machine_path host_mount_point(const struct machine *m)
     return point;
 }
 
-bool host_peers(const struct machine *m, char out[HOST_PEERS_BYTES])
+/* A node that has moved gets the ids too, and tries these addresses besides those in its log. */
+bool host_members(const struct machine *m, char out[HOST_MEMBERS_BYTES])
 {
     struct cluster cluster;
     size_t used = 0;
-    out[0] = '\0';
-    if (cluster_load(m->dir, &cluster) != 0) return false;
-    for (const struct raft_member *p = cluster.members; p < cluster.members + cluster.n; p++)
-        if (p->id != m->node.id) used += (size_t)snprintf(out + used, ADDR_MAX + 1, "%s%s", used ? "," : "", p->addr);
-    return used > 0;
-}
-
-int host_ask_node(struct io_loop *loop, const struct machine *m)
-{
-    struct buf status = {0};
-    char text[32];
-    uint64_t id = 0;
-    int err = cli_node_status(loop, m->node.addr, ASK_MS, &status);
-    if (!err &&
-        !(status_value(buf_slice(&status), STATUS_ID, text, sizeof text) && parse_u64(text, &id) && id == m->node.id))
-        err = -EADDRINUSE;
-    buf_free(&status);
-    return err;
-}
-
-int host_node_silent(const struct machine *m, int err, const char *log)
-{
-    return fail(EXIT_FAILED,
-                "node %" PRIu64 " does not reply at %s: %s. If that is not an address of this machine, repeat the "
-                "command with the right --address. Otherwise see %s",
-                m->node.id, m->node.addr, err_text(err), log);
-}
-
-/* ---- choosing the address ---- */
-
-static void default_route_interface(char out[IF_NAMESIZE + 1])
-{
-    char line[256], name[IF_NAMESIZE + 1], destination[16], mask[16];
-    FILE *routes = fopen("/proc/net/route", "re");
-    out[0] = '\0';
-    while (routes && !out[0] && fgets(line, sizeof line, routes))
-        if (sscanf(line, "%16s %15s %*s %*s %*s %*s %*s %15s", name, destination, mask) == 3 &&
-            strcmp(destination, "00000000") == 0 && strcmp(mask, "00000000") == 0)
-            memcpy(out, name, sizeof name);
-    if (routes) fclose(routes);
-}
-
-static bool is_reachable(const struct ifaddrs *a, int family)
-{
-    if (!a->ifa_addr || a->ifa_addr->sa_family != family || !(a->ifa_flags & IFF_UP) || a->ifa_flags & IFF_LOOPBACK)
-        return false;
-    return family == AF_INET || !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(void *)a->ifa_addr)->sin6_addr);
-}
-
-/* Returns the number of candidates and writes the first. An address of the preferred interface is the only one. */
-static unsigned find_host(const struct ifaddrs *all, int family, const char *preferred, char host[NI_MAXHOST])
-{
-    unsigned found = 0;
-    for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
-        if (!is_reachable(a, family)) continue;
-        bool best = strcmp(a->ifa_name, preferred) == 0;
-        socklen_t size = family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
-        if (best || found++ == 0) check(getnameinfo(a->ifa_addr, size, host, NI_MAXHOST, NULL, 0, NI_NUMERICHOST) == 0);
-        if (best) return 1;
+    if ((m->founder && !m->has_moved) || cluster_load(m->dir, &cluster) != 0) cluster.n = 0;
+    for (const struct raft_member *p = cluster.members; p < cluster.members + cluster.n; p++) {
+        if (p->id == m->node.id) continue;
+        if (used) out[used++] = ',';
+        if (m->has_moved) used += (size_t)snprintf(out + used, HOST_MEMBERS_BYTES - used, "%" PRIu64 "=", p->id);
+        used += (size_t)snprintf(out + used, HOST_MEMBERS_BYTES - used, "%s", p->addr);
     }
-    return found;
+    if (!used) snprintf(out, HOST_MEMBERS_BYTES, "%" PRIu64 "=%s", m->node.id, m->node.addr);
+    return used || m->has_moved;
 }
 
-/* An address rather than the host name, which other machines often cannot resolve. */
-static int guess_address(const char *command, struct machine *m)
-{
-    char host[NI_MAXHOST] = "127.0.0.1", preferred[IF_NAMESIZE + 1];
-    struct ifaddrs *all = NULL;
-    if (getifaddrs(&all) != 0) return usage_error(command, "cannot list this machine's addresses; give --address");
-    default_route_interface(preferred);
-    unsigned found = find_host(all, AF_INET, preferred, host);
-    if (!found) found = find_host(all, AF_INET6, preferred, host);
-    freeifaddrs(all);
-    if (found > 1)
-        return usage_error(command,
-                           "this machine has several addresses; choose the one that the others reach with "
-                           "--address, such as --address %s",
-                           host);
-    if (!found && m->system) return usage_error(command, "this machine has no network address; give --address");
-    snprintf(m->node.addr, ADDR_MAX, strchr(host, ':') ? "[%.64s]:" DEFAULT_PORT : "%.64s:" DEFAULT_PORT, host);
-    return EXIT_OK;
-}
+/* ---- waiting for the node ---- */
 
-/* Returns 0 or a negative errno. A name counts as -EADDRNOTAVAIL. */
-static int try_listen(const char *addr)
+int host_ask_node(struct io_loop *loop, const char *addr, uint64_t id, uint64_t *process)
 {
-    char host[ADDR_MAX];
-    const char *colon = strrchr(addr, ':');
-    int brackets = addr[0] == '[', on = 1;
-    snprintf(host, sizeof host, "%.*s", (int)(colon - addr) - 2 * brackets, addr + brackets);
-    struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM}, *found = NULL;
-    if (getaddrinfo(strcmp(host, "*") == 0 ? "0.0.0.0" : host, colon + 1, &hints, &found) != 0) return -EADDRNOTAVAIL;
-    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-                 bind(fd, found->ai_addr, found->ai_addrlen) == 0;
-    int err = bound ? 0 : -errno;
-    if (fd >= 0) close(fd);
-    freeaddrinfo(found);
+    struct node_facts n = {0};
+    int err = cli_node_status(loop, addr, ASK_MS, &n.text);
+    n.answered = !err;
+    if (!err && facts_number(&n, STATUS_ID) != id) err = -EADDRINUSE;
+    *process = facts_number(&n, STATUS_PROCESS);
+    buf_free(&n.text);
     return err;
 }
 
-static int parse_address(const char *command, const char *given, char out[ADDR_MAX])
+void host_local_address(const struct machine *m, char out[ADDR_MAX])
 {
-    struct in6_addr v6;
-    const char *colon = strrchr(given, ':');
-    int length = 0;
-    if (inet_pton(AF_INET6, given, &v6) == 1)
-        length = snprintf(out, ADDR_MAX, "[%s]:" DEFAULT_PORT, given);
+    struct address a;
+    if (address_is_wildcard(m->listen) && address_parse(m->listen, &a))
+        check(address_format(strchr(a.host, ':') ? "::1" : "127.0.0.1", a.port, out, ADDR_MAX));
     else
-        length = snprintf(out, ADDR_MAX, colon && !strchr(colon, ']') ? "%s" : "%s:" DEFAULT_PORT, given);
-    const char *fault = length >= ADDR_MAX ? "it is too long" : address_fault(out, false);
-    if (!fault && address_is_local(out)) fault = "other machines cannot reach a unix socket";
-    if (!fault && (strncmp(out, "0.0.0.0:", strlen("0.0.0.0:")) == 0 || strncmp(out, "[::]:", strlen("[::]:")) == 0))
-        fault = "it must name this machine as the others reach it";
-    if (!fault && strpbrk(out, "'\"\\$` \n")) fault = "it contains a quote or a space";
-    return fault ? usage_error(command, "--address needs HOST or HOST:PORT, not '%s': %s", given, fault) : EXIT_OK;
+        memcpy(out, m->listen, ADDR_MAX);
 }
 
-/* The node listens only on an address that was given and that this machine has. A name or a forwarded address may stand
- * for any interface. */
-int host_choose_address(const char *command, const char *given, struct machine *m)
+static int unreached(const struct machine *m, int err)
 {
+    return fail(EXIT_FAILED, "node %" PRIu64 " is running, but does not reply at %s: %s. %s", m->node.id, m->node.addr,
+                err_text(err),
+                address_is_missing(m->node.addr) ? "This machine does not have that address; give one that it has"
+                                                 : "Check that the address leads to this machine, or give another one");
+}
+
+int host_await_node(const struct machine *m, const struct node_wait *wait)
+{
+    char local[ADDR_MAX];
+    uint64_t process = 0;
+    uint64_t timeout_ms = wait->timeout_ms ? wait->timeout_ms : m->stage < STAGE_MEMBER ? NEW_NODE_MS : LOADING_MS;
+    time_t end = time(NULL) + (time_t)(timeout_ms / 1000), running_since = 0;
+    struct io_loop *loop = io_loop_new();
     int code = EXIT_OK;
-    if (given)
-        code = parse_address(command, given, m->node.addr);
-    else if (m->founder)
-        code = guess_address(command, m);
-    else
-        snprintf(m->node.addr, ADDR_MAX, ":" DEFAULT_PORT);
-    if (code) return code;
-    bool exact = given && (try_listen(m->node.addr) != -EADDRNOTAVAIL || strncmp(given, "localhost", 9) == 0);
-    snprintf(m->listen, sizeof m->listen, exact ? "%s" : "*%.8s", exact ? m->node.addr : strrchr(m->node.addr, ':'));
-    return EXIT_OK;
+    host_local_address(m, local);
+    for (; !code; pause_ms(POLL_MS)) {
+        code = wait->poll(loop, wait->arg);
+        int err = code ? 0 : host_ask_node(loop, m->node.addr, m->node.id, &process);
+        if (!err) break;
+        if (!running_since && host_ask_node(loop, local, m->node.id, &process) == 0)
+            running_since = time(NULL);
+        else if (running_since && time(NULL) > running_since + UNREACHED_S)
+            code = unreached(m, err);
+        else if (time(NULL) > end)
+            code = fail(EXIT_FAILED, "node %" PRIu64 " does not reply at %s: %s; see %s", m->node.id, m->node.addr,
+                        err_text(err), wait->log);
+    }
+    io_loop_free(loop);
+    return code;
 }
 
-int host_check_port(const struct machine *m)
+/* ---- changing the settings ---- */
+
+static int restart_with(struct machine *m, bool other_data)
 {
-    int err = try_listen(m->listen);
-    if (!err || err == -EADDRNOTAVAIL) return EXIT_OK;
-    return fail(EXIT_FAILED, "cannot listen on %s: %s; choose another port with --address HOST:PORT", m->listen,
-                err_text(err));
+    int code = other_data ? host_of(m)->place_data(m) : EXIT_OK;
+    if (!code) code = machine_save(m, m->stage);
+    return code ? code : host_of(m)->start_node(m, true);
+}
+
+int host_reconfigure(struct machine *m, const struct machine *changed)
+{
+    struct machine next = *changed;
+    bool other_data = strcmp(m->data, changed->data) != 0;
+    int code = host_of(m)->stop_node(m);
+    if (code) return code;
+    code = restart_with(&next, other_data);
+    if (!code) *m = next;
+    if (code && host_of(m)->stop_node(&next) == EXIT_OK) {
+        fail(code, "restoring the previous settings");
+        restart_with(m, other_data);
+    }
+    return code;
 }

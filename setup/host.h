@@ -5,18 +5,24 @@
 
 #include "cluster/machine.h"
 
-#define HOST_START_MS    30000 /* for a new node to reply */
-#define HOST_PEERS_BYTES (RAFT_PEERS_MAX * (ADDR_MAX + 1))
+#define HOST_MEMBERS_BYTES (RAFT_PEERS_MAX * (ADDR_MAX + 24))
 
 struct host {
+    /* Updates `m` with the settings that are in force, which the administrator may have edited. */
+    int (*load)(struct machine *m);
     /* Refuses a machine that holds a cluster which was set up in another way. */
-    int (*check_unused)(struct machine *m);
-    /* Refuses a mount point that cannot be used. */
+    int (*check_unused)(const struct machine *m);
+    /* Writes the data directory and the HTTP address that apply without --data and --http. Each may be "". */
+    int (*defaults)(char data[PATH_MAX], char http[ADDR_MAX]);
+    /* These refuse a data directory or a mount point that cannot be used. */
+    int (*check_data)(const char *path);
     int (*check_mount)(const struct machine *m);
-    /* Chooses an empty data directory, once the node's id is known. */
+    /* Makes m->data the node's data directory, once the node's id is known. */
     int (*place_data)(struct machine *m);
-    /* Configures the node for the machine's stage, and returns once it replies. */
+    /* Configures the node for the machine's stage, and returns once it replies. With `restart`, the settings have
+     * changed. */
     int (*start_node)(const struct machine *m, bool restart);
+    int (*stop_node)(const struct machine *m);
     int (*mount)(const struct machine *m);
     /* Returns once the mount has stored its changes. With `force` it gives up on them after a time. */
     int (*unmount)(const struct machine *m, bool force);
@@ -33,23 +39,34 @@ int system_check(const char *command);
 
 /* ---- host.c ---- */
 
+/* Loads and locks the machine in `dir`, or the one that systemd runs if that is NULL. If the result is 0, the caller
+ * closes `lock`. A machine that was never set up has the stage STAGE_NONE, and is not locked. */
+int host_open(const char *command, const char *dir, struct machine *m, int *lock);
 /* Keeps other commands from working on this machine. Returns the descriptor that holds the lock, or a negative error.
  */
 int host_lock(const struct machine *m);
 /* Makes this process use the machine's strongest identity, whatever the environment says. */
 int host_select_identity(const struct machine *m);
 struct machine_path host_mount_point(const struct machine *m);
-/* Formats the addresses of all members except this machine's node, or returns false if there are none. */
-bool host_peers(const struct machine *m, char out[HOST_PEERS_BYTES]);
-/* Returns 0 if the machine's node replies at its address, or an error. */
-int host_ask_node(struct io_loop *loop, const struct machine *m);
-/* Prints why the node does not reply. `log` says where to read more. */
-int host_node_silent(const struct machine *m, int err, const char *log);
+/* Formats the members for the node's command line. Returns true if they are for --join, and false for --cluster. */
+bool host_members(const struct machine *m, char out[HOST_MEMBERS_BYTES]);
 
-/* Sets m->node.addr and m->listen from --address, which may be NULL. The host of a joining node may stay empty, for the
- * leader to fill in. */
-int host_choose_address(const char *command, const char *given, struct machine *m);
-/* Refuses an address on which the node could not listen. */
-int host_check_port(const struct machine *m);
+/* Asks the node at `addr`. Returns 0 and the number that identifies its process, or an error if it does not reply or
+ * has another id. */
+int host_ask_node(struct io_loop *loop, const char *addr, uint64_t id, uint64_t *process);
+/* Writes the address at which this machine reaches its own node, whatever address the other machines use. */
+void host_local_address(const struct machine *m, char out[ADDR_MAX]);
+
+struct node_wait {
+    int (*poll)(struct io_loop *loop, void *arg); /* fails once the node has exited */
+    void *arg;
+    uint64_t timeout_ms; /* 0 selects a default that fits the machine's stage */
+    const char *log;     /* where the user can read the node's messages */
+};
+/* Waits until the machine's node replies at its address. */
+int host_await_node(const struct machine *m, const struct node_wait *wait);
+/* Restarts the node with the settings of `changed`, and copies them to `m`. If the node does not start with them, the
+ * settings of `m` are restored. */
+int host_reconfigure(struct machine *m, const struct machine *changed);
 
 #endif

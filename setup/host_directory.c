@@ -2,7 +2,7 @@
  * with one data directory. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/identity.h"
@@ -12,79 +12,82 @@
 #include "setup/up.h"
 #include "mount/mount.h"
 #include "setup/starter.h"
+#include "cluster/address.h"
+#include "setup/clone.h"
+#include "setup/data.h"
+#include "util/file.h"
 
 #define NODE_STOP_MS 10000
-#define POLL_MS      50
 
-static struct machine_path node_path(const struct machine *m, const char *prefix, const char *suffix)
+/* DIR/nID is the data directory, or a link to it. It decides over m->data, so that DIR can be moved. */
+static int load(struct machine *m)
 {
-    char name[NAME_MAX];
-    snprintf(name, sizeof name, "%sn%" PRIu64 "%s", prefix, m->node.id, suffix);
-    return machine_path(m->dir, name);
+    char resolved[PATH_MAX];
+    if (m->node.id && realpath(starter_data(m->dir, m->node.id).text, resolved)) memcpy(m->data, resolved, sizeof resolved);
+    return EXIT_OK;
 }
 
-static int check_unused(struct machine *m)
+static int check_unused(const struct machine *m)
 {
-    if (access(machine_path(m->dir, "cluster").text, F_OK) != 0) return EXIT_OK;
+    if (m->owns_tls || access(machine_path(m->dir, "cluster").text, F_OK) != 0) return EXIT_OK;
     return fail(EXIT_FAILED, "%s already holds a cluster, which was left unchanged; choose another directory", m->dir);
 }
 
+static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
+{
+    data[0] = http[0] = '\0';
+    return EXIT_OK;
+}
+
+static int check_data(const char *path) { return EXIT_OK; }
+
 static int check_mount(const struct machine *m) { return EXIT_OK; }
 
-/* The data of an earlier membership may have the same id. */
+/* An earlier membership may have had the same id. */
+static int vacate(const char *path)
+{
+    struct stat st;
+    if (lstat(path, &st) != 0 || (S_ISLNK(st.st_mode) ? unlink(path) : rmdir(path)) == 0) return 0;
+    return data_rename_aside(path);
+}
+
 static int place_data(struct machine *m)
 {
-    struct machine_path data = node_path(m, "", ""), aside = data;
-    char suffix[32];
-    for (unsigned n = 1; access(aside.text, F_OK) == 0; n++) {
-        snprintf(suffix, sizeof suffix, ".old%u", n);
-        aside = node_path(m, "", suffix);
-    }
-    if (strcmp(data.text, aside.text) != 0) {
-        if (rename(data.text, aside.text) != 0)
-            return fail(EXIT_FAILED, "cannot rename %s: %s", data.text, err_text(-errno));
-        printf("the earlier data is now in %s\n", aside.text);
-    }
-    return snprintf(m->data, sizeof m->data, "%s", data.text) < PATH_MAX ? EXIT_OK
-                                                                         : fail(EXIT_FAILED, "the path is too long");
+    struct machine_path own = starter_data(m->dir, m->node.id);
+    bool inside = !m->data[0] || strcmp(m->data, own.text) == 0;
+    if (inside && snprintf(m->data, sizeof m->data, "%s", own.text) >= PATH_MAX) return fail(EXIT_FAILED, "the path is too long");
+    struct stat st;
+    bool in_place = inside && m->stage > STAGE_STARTED && lstat(own.text, &st) == 0 && S_ISDIR(st.st_mode);
+    int err = in_place ? 0 : vacate(own.text);
+    if (!err && !inside) err = file_make_directories(m->data, 0755, 0700);
+    if (!err && !inside) err = symlink(m->data, own.text) == 0 ? file_sync_directory(m->dir) : -errno;
+    return err ? fail(EXIT_FAILED, "cannot make %s the data directory: %s", m->data, err_text(err)) : EXIT_OK;
 }
 
 static int stop_node(const struct machine *m)
 {
-    if (!m->node.id || pidfile_stop(node_path(m, "", "/lock").text, NODE_STOP_MS)) return EXIT_OK;
+    if (!m->node.id || pidfile_stop(starter_lock(m->dir, m->node.id).text, NODE_STOP_MS)) return EXIT_OK;
     return fail(EXIT_FAILED, "node %" PRIu64 " does not stop", m->node.id);
 }
 
+static int poll_node(struct io_loop *loop, void *starter) { return starter_poll(loop, starter); }
+
 static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
 {
-    char members[HOST_PEERS_BYTES];
+    char members[HOST_MEMBERS_BYTES];
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS), identity = machine_identity(m->dir, ROLE_NODE);
-    struct starter s = {.dir = m->dir,
-                        .id = m->node.id,
-                        .listen = m->listen,
-                        .members = members,
-                        .joins = !m->founder && host_peers(m, members),
-                        .forms = m->founder && m->stage == STAGE_ENROLLED,
-                        .identity = identity.text,
-                        .ca = tls.text,
-                        .http = http};
-    if (!s.joins) snprintf(members, sizeof members, "%" PRIu64 "=%s", m->node.id, m->node.addr);
+    struct machine_path log = starter_log(m->dir, m->node.id);
+    struct starter s = {.dir = m->dir, .id = m->node.id, .listen = m->listen, .advertise = m->has_moved ? m->node.addr : NULL,
+                        .members = members, .joins = host_members(m, members), .forms = m->founder && m->stage == STAGE_ENROLLED,
+                        .identity = identity.text, .ca = tls.text, .http = http[0] ? http : NULL};
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
-    struct io_loop *loop = io_loop_new();
-    for (time_t end = time(NULL) + (time_t)(wait_ms / 1000); !code; pause_ms(POLL_MS)) {
-        code = starter_poll(loop, &s);
-        int err = code ? 0 : host_ask_node(loop, m);
-        if (!err) break;
-        if (time(NULL) > end) code = host_node_silent(m, err, starter_log(m->dir, m->node.id).text);
-    }
-    io_loop_free(loop);
-    return code;
+    return code ? code : host_await_node(m, &(struct node_wait){poll_node, &s, wait_ms, log.text});
 }
 
 static int start_node(const struct machine *m, bool restart)
 {
     int code = restart ? stop_node(m) : EXIT_OK;
-    return code ? code : run_node(m, NULL, HOST_START_MS);
+    return code ? code : run_node(m, m->http, 0);
 }
 
 static int run_mount(const struct machine *m, bool writeback, uint64_t wait_ms)
@@ -100,14 +103,27 @@ static int start_mount(const struct machine *m) { return run_mount(m, m->writeba
 
 static int unmount(const struct machine *m, bool force) { return up_stop_mounts(m->dir, UP_WAIT_MS, force); }
 
-const struct host directory_host = {check_unused, check_mount, place_data, start_node, start_mount, unmount, stop_node};
+/* In a copy of the directory, a link leads to the data of the original's node. */
+static int remove_all(const struct machine *m)
+{
+    struct stat st;
+    struct machine_path own = starter_data(m->dir, m->node.id);
+    bool linked = lstat(own.text, &st) == 0 && S_ISLNK(st.st_mode);
+    bool shared = linked && m->is_copy && strcmp(m->first_dir, m->dir) != 0;
+    int code = shared ? EXIT_OK : stop_node(m);
+    return code || !linked ? code : files_remove(own.text);
+}
+
+const struct host directory_host = {.load = load, .check_unused = check_unused, .defaults = defaults, .check_data = check_data,
+    .check_mount = check_mount, .place_data = place_data, .start_node = start_node, .stop_node = stop_node, .mount = start_mount,
+    .unmount = unmount, .remove = remove_all};
 
 /* ---- `up` and `down` ---- */
 
 static int load_local(const char *dir, struct machine *m)
 {
     int code = machine_load(dir, m);
-    if (code || !m->system) return code;
+    if (code || !m->system) return code ? code : load(m);
     return fail(EXIT_FAILED, "systemd runs this machine's node and mount; use systemctl with quorumfs and %s",
                 host_mount_point(m).text);
 }
@@ -123,8 +139,11 @@ int setup_up(const char *dir, const struct setup_up *options)
                     m.founder ? "init" : "join");
     if (options->http && !m.node.id) return fail(EXIT_USAGE, "--http needs a node, and %s only mounts", m.dir);
     code = host_select_identity(&m);
+    if (!code && m.node.id) code = clone_refuse_running(&m, m.node.addr);
     if (!code && options->http) code = stop_node(&m); /* The node serves the port. */
-    if (!code && m.node.id) code = run_node(&m, options->http, options->wait_ms);
+    if (code) return code;
+    if (m.node.id) code = run_node(&m, options->http ? options->http : m.http, options->wait_ms);
+    if (code && address_is_missing(m.node.addr)) fail(code, "%s", machine_lost_address(&m).text);
     if (!code && m.node.id) printf("node %" PRIu64 " is running at %s\n", m.node.id, m.node.addr);
     if (code || options->no_mount) return code;
     code = run_mount(&m, m.writeback || options->writeback, options->wait_ms);

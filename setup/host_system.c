@@ -5,12 +5,10 @@
 #include <linux/fs.h>
 #include <mntent.h>
 #include <pwd.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,28 +17,17 @@
 #include "setup/host.h"
 #include "setup/up.h"
 #include "mount/mount.h"
+#include "base/format.h"
+#include "setup/config_block.h"
+#include "setup/data.h"
+#include "setup/setup.h"
+#include "setup/systemd.h"
 
 #define USER         "quorumfs"
-#define UNIT         "quorumfs.service"
 #define NODE_CONF    MACHINE_SYSTEM_DIR "/node.conf"
 #define FSTAB        "/etc/fstab"
+#define SUSPENDED    MACHINE_SYSTEM_DIR "/suspended" /* holds the block of FSTAB while the machine is suspended */
 #define DEFAULT_DATA "/var/lib/quorumfs"
-#define BLOCK_BEGIN  "# BEGIN quorumfs init or join; `quorumfs leave` removes these lines.\n"
-#define BLOCK_END    "# END quorumfs init or join\n"
-#define POLL_MS      100
-
-/* `object` may be NULL. systemctl prints its own reason. */
-static int systemctl(const char *verb, const char *object)
-{
-    const char *argv[] = {"systemctl", "--quiet", verb, object, NULL};
-    pid_t pid = 0;
-    int status = 0;
-    int err = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
-    if (err) return fail(EXIT_FAILED, "cannot run systemctl: %s", err_text(-err));
-    if (waitpid(pid, &status, 0) == pid && status == 0) return EXIT_OK;
-    return fail(EXIT_FAILED, "`systemctl %s%s%s` failed; correct the cause and repeat the command", verb,
-                object ? " " : "", object ? object : "");
-}
 
 int system_check(const char *command)
 {
@@ -48,69 +35,95 @@ int system_check(const char *command)
     if (access("/run/systemd/system", F_OK) != 0)
         return fail(EXIT_FAILED, "this machine does not run systemd; use `quorumfs %s --dir DIR`", command);
     if (getpwnam(USER) && access("/usr/libexec/quorumfs/run-node", X_OK) == 0) return EXIT_OK;
-    return fail(EXIT_FAILED, UNIT " is not installed; install the Debian package, or use --dir DIR");
+    return fail(EXIT_FAILED, SYSTEMD_UNIT " is not installed; install the Debian package, or use --dir DIR");
 }
 
-/* ---- the block in a configuration file ---- */
+/* ---- the configuration files ---- */
 
-static void remove_block(char *text)
-{
-    char *begin = strstr(text, BLOCK_BEGIN), *end = begin ? strstr(begin, BLOCK_END) : NULL;
-    if (end) memmove(begin, end + strlen(BLOCK_END), strlen(end + strlen(BLOCK_END)) + 1);
-}
-
-/* Replaces the block, which always comes last. NULL only removes it. */
+/* NULL only removes the block. */
 static int write_block(const char *path, const char *lines)
 {
-    char *text = NULL, *whole = NULL;
+    char *text = NULL;
     int code = files_read(path, &text);
-    if (!code && (lines || strstr(text, BLOCK_BEGIN))) {
-        remove_block(text);
-        const char *newline = text[0] && text[strlen(text) - 1] != '\n' ? "\n" : "";
-        check(!lines || asprintf(&whole, "%s%s" BLOCK_BEGIN "%s" BLOCK_END, text, newline, lines) > 0);
-        code = files_write(path, slice_str(whole ? whole : text), 0644);
-    }
-    free(whole);
+    char *changed = config_block_replace(text, lines);
+    if (!code && strcmp(text, changed) != 0) code = files_write(path, slice_str(changed), 0644);
+    free(changed);
     free(text);
     return code;
 }
 
-/* Leaves `value` as it is unless the administrator has assigned the setting. */
-static int read_setting(const char *name, char value[PATH_MAX])
+/* Reads a file without its block. The caller frees the text, also after a failure. */
+static int read_outside_block(const char *path, char **text)
 {
-    char *text = NULL, *save = NULL;
-    int code = files_read(NODE_CONF, &text);
-    remove_block(text);
-    for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
-        line += strspn(line, " \t");
-        if (strncmp(line, name, strlen(name)) != 0 || line[strlen(name)] != '=') continue;
-        line += strlen(name) + 1;
-        bool quoted = *line == '"' || *line == '\'';
-        snprintf(value, PATH_MAX, "%.*s", (int)strcspn(line + quoted, quoted ? "\"'" : " \t"), line + quoted);
-    }
-    free(text);
+    char *whole = NULL;
+    int code = files_read(path, &whole);
+    *text = config_block_replace(whole, NULL);
+    free(whole);
     return code;
+}
+
+/* Leaves `out` as it is, and returns false, unless the text assigns the setting. */
+static bool take_setting(const char *text, const char *name, char *out, size_t size)
+{
+    char *value = config_setting(text, name);
+    bool found = value != NULL;
+    if (found) snprintf(out, size, "%s", value);
+    free(value);
+    return found;
+}
+
+static bool has_id(const char *text)
+{
+    char id[32];
+    return take_setting(text, "ID", id, sizeof id) && id[0];
 }
 
 /* ---- the node ---- */
 
-static bool holds_data(const char *dir) { return access(machine_path(dir, "meta").text, F_OK) == 0; }
-
-/* The data that `leave` has kept stays where it is, and the new node gets a subdirectory. */
-static int check_unused(struct machine *m)
+static int load(struct machine *m)
 {
-    char id[PATH_MAX] = "", base[PATH_MAX] = DEFAULT_DATA;
-    if (m->role != ROLE_NODE) return EXIT_OK;
-    int code = read_setting("ID", id);
-    if (!code) code = read_setting("DATA", base);
-    if (code) return code;
-    if (id[0])
-        return fail(EXIT_FAILED, NODE_CONF " already configures node %s of a cluster, which was left unchanged", id);
-    if (holds_data(base) && !m->has_left)
-        return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
-                    base);
-    snprintf(m->data, sizeof m->data, "%s", base);
-    for (unsigned n = 2; holds_data(m->data); n++) snprintf(m->data, sizeof m->data, "%.4000s/data%u", base, n);
+    char *text = NULL;
+    int code = files_read(NODE_CONF, &text);
+    if (m->node.id && m->stage >= STAGE_MEMBER && m->stage <= STAGE_DONE && has_id(text)) {
+        take_setting(text, "DATA", m->data, sizeof m->data);
+        take_setting(text, "LISTEN", m->listen, sizeof m->listen);
+        take_setting(text, "HTTP", m->http, sizeof m->http);
+    }
+    free(text);
+    return code;
+}
+
+static int check_unused(const struct machine *m)
+{
+    char *text = NULL, id[32] = "";
+    int code = read_outside_block(NODE_CONF, &text);
+    take_setting(text, "ID", id, sizeof id);
+    free(text);
+    if (code || !id[0] || m->role != ROLE_NODE) return code;
+    return fail(EXIT_FAILED, NODE_CONF " already configures node %s of a cluster, which was left unchanged", id);
+}
+
+static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
+{
+    char *text = NULL;
+    int code = read_outside_block(NODE_CONF, &text);
+    if (!take_setting(text, "DATA", data, PATH_MAX) || !data[0]) snprintf(data, PATH_MAX, DEFAULT_DATA);
+    if (!take_setting(text, "HTTP", http, ADDR_MAX)) http[0] = '\0';
+    free(text);
+    return code;
+}
+
+/* In a private /tmp the node would even start, and lose its data whenever it stops. */
+static int check_data(const char *path)
+{
+    static const struct {
+        const char *dir, *property;
+    } closed[] = {{"/home", "ProtectHome"}, {"/root", "ProtectHome"}, {"/run/user", "ProtectHome"}, {"/tmp", "PrivateTmp"},
+                  {"/var/tmp", "PrivateTmp"}, {"/dev", "PrivateDevices"}};
+    for (size_t i = 0; i < sizeof closed / sizeof *closed; i++)
+        if (data_is_within(path, closed[i].dir) && systemd_unit_is(closed[i].property, "|yes|read-only|tmpfs|"))
+            return fail(EXIT_FAILED, SYSTEMD_UNIT " cannot use the data directory %s, because it has %s set; choose one "
+                        "outside %s, such as /srv/quorumfs", path, closed[i].property, closed[i].dir);
     return EXIT_OK;
 }
 
@@ -133,50 +146,67 @@ static int place_data(struct machine *m)
     return code;
 }
 
+/* Without --http, a setting outside the block stays in force. */
 static int configure_node(const struct machine *m)
 {
-    char members[HOST_PEERS_BYTES], *lines = NULL;
-    bool joins = !m->founder && host_peers(m, members);
-    if (!joins) snprintf(members, sizeof members, "%" PRIu64 "=%s", m->node.id, m->node.addr);
-    check(asprintf(&lines,
-                   "ID=%" PRIu64 "\nCLUSTER='%s'\nJOIN='%s'\nLISTEN='%s'\nDATA='%s'\nIDENTITY=%s\nCA=%s/" MACHINE_TLS
-                   "\n%s",
-                   m->node.id, joins ? "" : members, joins ? members : "", m->listen, m->data,
-                   machine_identity(m->dir, ROLE_NODE).text, m->dir,
-                   m->founder && m->stage == STAGE_ENROLLED ? "OPTIONS=\"$OPTIONS --new\"\n" : "") > 0);
-    int code = write_block(NODE_CONF, lines);
-    free(lines);
-    return code;
+    char members[HOST_MEMBERS_BYTES], data[PATH_MAX], http[ADDR_MAX];
+    struct buf lines = {0};
+    bool joins = host_members(m, members);
+    int code = defaults(data, http);
+    buf_printf(&lines, "ID=%" PRIu64 "\nCLUSTER='%s'\nJOIN='%s'\nLISTEN='%s'\nDATA='%s'\nIDENTITY=%s\nCA=%s/" MACHINE_TLS "\n",
+               m->node.id, joins ? "" : members, joins ? members : "", m->listen, m->data,
+               machine_identity(m->dir, ROLE_NODE).text, m->dir);
+    if (m->http_given || strcmp(m->http, http) != 0) buf_printf(&lines, "HTTP='%s'\n", m->http);
+    if (m->has_moved) buf_printf(&lines, "OPTIONS=\"$OPTIONS --advertise %s\"\n", m->node.addr);
+    if (m->founder && m->stage == STAGE_ENROLLED) buf_printf(&lines, "OPTIONS=\"$OPTIONS --new\"\n");
+    if (!code) code = write_block(NODE_CONF, (char *)lines.p);
+    buf_free(&lines);
+    return code ? code : systemd_control("daemon-reload", NULL); /* The generator reads DATA. */
 }
 
-/* The settings of a finished machine belong to its administrator. */
+static int poll_node(struct io_loop *loop, void *started)
+{
+    if (!systemd_unit_is("SubState", "|auto-restart|failed|dead|")) return EXIT_OK;
+    fail(EXIT_FAILED, "the node exited during start-up; correct the cause and repeat the command. Its journal ends with:");
+    systemd_print_log(*(time_t *)started);
+    return EXIT_FAILED;
+}
+
+/* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge. */
 static int start_node(const struct machine *m, bool restart)
 {
-    int code = m->stage == STAGE_DONE ? EXIT_OK : configure_node(m);
-    if (!code) code = systemctl("enable", UNIT);
-    if (!code) code = systemctl(restart ? "restart" : "start", UNIT);
-    struct io_loop *loop = io_loop_new();
-    for (time_t end = time(NULL) + HOST_START_MS / 1000; !code; pause_ms(POLL_MS)) {
-        int err = host_ask_node(loop, m);
-        if (!err) break;
-        if (time(NULL) > end) code = host_node_silent(m, err, "`journalctl -u quorumfs`");
-    }
-    io_loop_free(loop);
-    return code;
+    char *text = NULL;
+    time_t started = time(NULL);
+    int code = files_read(NODE_CONF, &text);
+    if (!code && (restart || m->stage != STAGE_DONE || !has_id(text))) code = configure_node(m);
+    free(text);
+    if (!code) code = systemd_control("enable", SYSTEMD_UNIT);
+    restart |= systemd_unit_is("SubState", "|auto-restart|");
+    if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
+    return code ? code : host_await_node(m, &(struct node_wait){poll_node, &started, .log = "`journalctl -u quorumfs`"});
 }
 
+static int stop_node(const struct machine *m) { return systemd_control("stop", SYSTEMD_UNIT); }
+
 /* ---- the mount ---- */
+
+/* Returns true if the table has an entry for the mount point or, if that is NULL, for any quorumfs mount. */
+static bool has_entry(char *text, const char *point)
+{
+    bool found = false;
+    FILE *table = text[0] ? fmemopen(text, strlen(text), "r") : NULL;
+    for (const struct mntent *e; !found && table && (e = getmntent(table));)
+        found = point ? strcmp(e->mnt_dir, point) == 0 : strstr(e->mnt_type, "quorumfs") != NULL;
+    if (table) fclose(table);
+    return found;
+}
 
 static int check_mount(const struct machine *m)
 {
     char *text = NULL;
-    int code = files_read(FSTAB, &text);
-    remove_block(text);
-    FILE *table = text[0] ? fmemopen(text, strlen(text), "r") : NULL;
-    for (const struct mntent *entry; !code && table && (entry = getmntent(table));)
-        if (strcmp(entry->mnt_dir, m->mount) == 0)
-            code = fail(EXIT_FAILED, FSTAB " already has an entry for %s; choose another --mount", m->mount);
-    if (table) fclose(table);
+    int code = read_outside_block(FSTAB, &text);
+    if (!code && has_entry(text, m->mount))
+        code = fail(EXIT_FAILED, FSTAB " already has an entry for %s; choose another --mount", m->mount);
     free(text);
     return code;
 }
@@ -205,24 +235,27 @@ static int protect(const char *point)
 /* The entry needs no `nofail`, because mounting does not wait for the cluster. */
 static int configure_mount(const struct machine *m)
 {
-    char *line = NULL;
-    size_t length = 0;
-    FILE *to = open_memstream(&line, &length);
-    check(to);
-    fputs(MACHINE_SYSTEM_DIR " ", to);
-    for (const char *c = m->mount; *c; c++) fprintf(to, strchr(" \t\\", *c) ? "\\%03o" : "%c", *c);
-    fprintf(to, " quorumfs _netdev,nowait%s 0 0\n", m->writeback ? ",writeback" : "");
-    check(fclose(to) == 0);
-    int code = write_block(FSTAB, line);
-    free(line);
-    return code ? code : systemctl("daemon-reload", NULL);
+    char *saved = NULL;
+    struct buf line = {0};
+    int code = files_read(SUSPENDED, &saved);
+    buf_printf(&line, MACHINE_SYSTEM_DIR " ");
+    for (const char *c = m->mount; *c; c++) buf_printf(&line, strchr(" \t\\", *c) ? "\\%03o" : "%c", *c);
+    buf_printf(&line, " quorumfs _netdev,nowait%s 0 0\n", m->writeback ? ",writeback" : "");
+    if (!code) code = write_block(FSTAB, saved[0] ? saved : (char *)line.p);
+    buf_free(&line);
+    free(saved);
+    return code ? code : systemd_control("daemon-reload", NULL);
 }
 
 static int start_mount(const struct machine *m)
 {
-    int code = mount_is_at(m->mount) ? EXIT_OK : protect(m->mount);
-    if (!code && m->stage != STAGE_DONE) code = configure_mount(m);
-    return code ? code : systemctl("start", m->mount);
+    char *text = NULL;
+    int code = files_read(FSTAB, &text);
+    if (!code && !mount_is_at(m->mount)) code = protect(m->mount);
+    if (!code && (m->stage != STAGE_DONE || !has_entry(text, m->mount))) code = configure_mount(m);
+    free(text);
+    if (!code) code = files_remove(SUSPENDED);
+    return code ? code : systemd_control("start", m->mount);
 }
 
 static int unmount(const struct machine *m, bool force)
@@ -238,16 +271,101 @@ static int unmount(const struct machine *m, bool force)
     return code;
 }
 
-static int remove_all(const struct machine *m)
+/* Leaves nothing that starts at boot, or that fails without the package. */
+static int deactivate(const struct machine *m)
 {
-    bool ran_node = m->node.id != 0;
     int code = write_block(FSTAB, NULL);
-    if (!code && ran_node) code = systemctl("disable", UNIT);
-    if (!code && ran_node) code = systemctl("stop", UNIT);
-    if (!code) code = write_block(NODE_CONF, NULL);
-    if (!code) code = systemctl("daemon-reload", NULL);
+    if (!code && m->node.id) code = systemd_control("disable", SYSTEMD_UNIT);
+    if (!code && m->node.id) code = stop_node(m);
+    if (!code) code = systemd_control("daemon-reload", NULL);
     if (!code) set_immutable(m->mount, false);
     return code;
 }
 
-const struct host system_host = {check_unused, check_mount, place_data, start_node, start_mount, unmount, remove_all};
+static int remove_all(const struct machine *m)
+{
+    int code = deactivate(m);
+    if (!code) code = write_block(NODE_CONF, NULL);
+    if (!code) code = files_remove(SUSPENDED);
+    return code ? code : systemd_control("daemon-reload", NULL);
+}
+
+const struct host system_host = {.load = load, .check_unused = check_unused, .defaults = defaults, .check_data = check_data,
+    .check_mount = check_mount, .place_data = place_data, .start_node = start_node, .stop_node = stop_node, .mount = start_mount,
+    .unmount = unmount, .remove = remove_all};
+
+/* ---- suspending, for the removal of the package ---- */
+
+static bool is_set_up(const struct machine *m) { return m->stage >= STAGE_ENROLLED && m->stage < STAGE_LEFT; }
+
+static int save_block(void)
+{
+    char *text = NULL;
+    int code = files_read(FSTAB, &text);
+    char *lines = config_block_lines(text);
+    if (!code && (lines || access(SUSPENDED, F_OK) != 0)) code = files_write(SUSPENDED, slice_str(lines ? lines : ""), 0644);
+    free(lines);
+    free(text);
+    return code;
+}
+
+static void warn_of_own_entries(void)
+{
+    char *text = NULL;
+    if (read_outside_block(FSTAB, &text) == EXIT_OK && has_entry(text, NULL))
+        fail(EXIT_OK, "warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
+    free(text);
+}
+
+/* Saving the machine keeps the edits of node.conf that a purge would lose. The mount point is removed, so that no
+ * program writes to the local disk in its place. */
+static int suspend(struct machine *m)
+{
+    if (m->node.id)
+        fail(EXIT_OK,
+             "warning: this machine is still a member of its cluster, as node %" PRIu64 ", and the cluster survives fewer "
+             "failures while that node is stopped. Its data stays in %s. To return, install the package again or run "
+             "`quorumfs service resume`. Otherwise run `quorumfs member remove %" PRIu64 " --revoke` on another member",
+             m->node.id, m->data, m->node.id);
+    int code = machine_save(m, m->stage);
+    if (!code) code = save_block();
+    if (!code) code = unmount(m, false);
+    if (!code) code = deactivate(m);
+    if (!code) rmdir(m->mount);
+    return code;
+}
+
+int setup_suspend(void)
+{
+    struct machine m;
+    int lock = -1, code = host_open("service", NULL, &m, &lock);
+    if (code) return code;
+    warn_of_own_entries();
+    if (is_set_up(&m)) code = suspend(&m);
+    if (lock >= 0) close(lock);
+    return code;
+}
+
+/* The mount does not need this machine's node, so it is started even if the node fails. */
+static int resume(const struct machine *m)
+{
+    if (m->stage != STAGE_DONE)
+        return fail(EXIT_FAILED, "`quorumfs %s` was interrupted; repeat it",
+                    m->stage == STAGE_LEAVING ? "leave" : m->founder ? "init" : "join");
+    int code = host_select_identity(m);
+    if (!code && m->node.id) code = start_node(m, false);
+    if (!code && m->node.id) printf("node %" PRIu64 " is running at %s\n", m->node.id, m->node.addr);
+    if (start_mount(m) != EXIT_OK) return EXIT_FAILED;
+    printf("mounted at %s\n", m->mount);
+    return code;
+}
+
+int setup_resume(void)
+{
+    struct machine m;
+    int lock = -1, code = host_open("service", NULL, &m, &lock);
+    if (code) return code;
+    if (is_set_up(&m)) code = resume(&m);
+    if (lock >= 0) close(lock);
+    return code;
+}

@@ -7,20 +7,57 @@
 #include "cluster/files.h"
 #include "setup/membership.h"
 #include "setup/setup.h"
-#include "setup/up.h"
+#include "setup/clone.h"
+#include "mount/mount.h"
+
+static bool may_be_member(const struct machine *m)
+{
+    return m->node.id && m->stage >= STAGE_ENROLLED && !(m->founder && m->stage == STAGE_ENROLLED);
+}
+
+/* The node is asked at the address that the cluster has, because the original may have moved since it was copied. */
+static int check_copy(struct machine *m, bool force)
+{
+    char addr[ADDR_MAX];
+    int code = membership_address(m, addr);
+    if (code && !force) return code;
+    enum clone_verdict verdict = clone_examine(m, addr);
+    m->is_copy = verdict != CLONE_ORIGINAL;
+    if (verdict != CLONE_UNSURE || force) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "this machine does not run node %" PRIu64 " at its address %s, so it may be a clone, and nothing was changed. "
+                "If it is the original, run `quorumfs address` first. With --force it leaves, and node %" PRIu64 " stays a member",
+                m->node.id, addr, m->node.id);
+}
+
+static void explain_copy(const struct machine *m)
+{
+    if (m->node.id)
+        printf("%s is treated as a copy of node %" PRIu64 ", which stays a member. If the original no longer exists, run "
+               "`quorumfs member remove %" PRIu64 " --revoke` on a member\n", machine_subject(m), m->node.id, m->node.id);
+    else
+        printf("%s is a copy of another machine, whose identities stay valid\n", machine_subject(m));
+}
 
 /* The mount goes first, because a write-back mount may need this node to store its last changes. */
 static int withdraw(struct machine *m, bool force)
 {
-    bool ask = m->node.id && m->stage >= STAGE_ENROLLED && !(m->founder && m->stage == STAGE_ENROLLED);
+    int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force) : EXIT_OK;
+    if (code) return code;
+    bool ask = may_be_member(m) && !m->is_copy;
     int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
     if (refusal && !force) return refusal;
-    int code = m->stage >= STAGE_MEMBER ? host_of(m)->unmount(m, force) : EXIT_OK;
+    bool mounted = mount_is_at(host_mount_point(m).text);
+    if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
     if (code) return code;
     if (ask && !refusal) refusal = membership_exit(m);
-    if (refusal && !force) return refusal;
+    if (refusal && !force) {
+        if (mounted) host_of(m)->mount(m);
+        return refusal;
+    }
     if (refusal)
         fail(EXIT_OK, "warning: leaving anyway; node %" PRIu64 " was not removed from the members", m->node.id);
+    if (m->is_copy) explain_copy(m);
     return machine_save(m, STAGE_LEAVING);
 }
 
@@ -30,22 +67,20 @@ static int leave(struct machine *m, bool force)
     if (!code) code = host_of(m)->remove(m);
     if (!code && m->owns_tls) code = identities_remove(m);
     if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
-    m->has_left = true;
+    if (!code) code = clone_unbind(m);
+    m->has_left |= m->node.id != 0;
     return code ? code : machine_save(m, STAGE_LEFT);
 }
 
 int setup_leave(const char *dir, bool force)
 {
     struct machine m;
-    int code = !dir && machine_exists(MACHINE_SYSTEM_DIR) ? system_check("leave") : EXIT_OK;
-    if (!code) code = machine_load(dir, &m);
+    int lock = -1, code = host_open("leave", dir, &m, &lock);
     if (code) return code;
     if (m.stage == STAGE_NONE)
         return fail(EXIT_FAILED,
                     "%s was not set up by `quorumfs init` or `join`; to remove a node, use `quorumfs member remove`",
-                    dir ? m.dir : "this machine");
-    int lock = host_lock(&m);
-    if (lock < 0) return EXIT_FAILED;
+                    machine_subject(&m));
     if (m.stage != STAGE_LEFT) code = leave(&m, force);
     close(lock);
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");

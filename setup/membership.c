@@ -8,6 +8,7 @@
 #include "cluster/admin.h"
 #include "cluster/catch_up.h"
 #include "kv/status_keys.h"
+#include "setup/host.h"
 
 #define POLL_MS    200
 #define PROMOTE_MS 3600000 /* the other learner may still be catching up */
@@ -156,6 +157,44 @@ static bool is_only_voter(const struct machine *m, struct cluster_facts *f)
     return own && own->votes && f->voters == 1;
 }
 
+int membership_address(const struct machine *m, char out[ADDR_MAX])
+{
+    struct cluster cluster;
+    struct cluster_facts f;
+    memcpy(out, m->node.addr, ADDR_MAX);
+    if (!m->node.id) return EXIT_OK;
+    if (m->founder && m->stage == STAGE_ENROLLED) return host_select_identity(m);
+    int code = cluster_parse("leave", m->dir, &cluster);
+    if (code) return code;
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, &f);
+    io_loop_free(loop);
+    const struct node_facts *own = find_member(&f, m->node.id);
+    if (own) memcpy(out, own->member.addr, ADDR_MAX);
+    facts_free(&f);
+    return EXIT_OK;
+}
+
+bool membership_survives_exit(const struct cluster_facts *f, uint64_t id)
+{
+    unsigned voters = 0, available = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->votes || n->member.id == id) continue;
+        voters++;
+        available += n->answered && !n->stranger && !n->fenced && facts_is(n, STATUS_STANDING, "voter");
+    }
+    return available > voters / 2;
+}
+
+static int refuse_losing_majority(const struct cluster_facts *f, bool forced)
+{
+    char *missing = facts_missing(f);
+    fail(EXIT_FAILED, "the cluster would lose its majority without this node (%s)%s", missing,
+         forced ? "" : ". Nothing was changed; start the missing nodes, or remove them with `quorumfs member remove`");
+    free(missing);
+    return EXIT_FAILED;
+}
+
 int membership_check_exit(const struct machine *m, bool forced)
 {
     struct admin a;
@@ -166,6 +205,8 @@ int membership_check_exit(const struct machine *m, bool forced)
     else if (!code && is_only_voter(m, &a.f) && !other_learner(&a.f, m->node.id))
         code = fail(EXIT_FAILED, "no other node is running, so leaving would end the cluster%s",
                     forced ? "" : "; to do that, use --force");
+    else if (!code && !is_only_voter(m, &a.f) && !membership_survives_exit(&a.f, m->node.id))
+        code = refuse_losing_majority(&a.f, forced);
     admin_close(&a);
     return code;
 }

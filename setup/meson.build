@@ -1,4 +1,7 @@
 setup_sources = files(
+  'clone.c',
+  'config_block.c',
+  'data.c',
   'down.c',
   'host.c',
   'host_directory.c',
@@ -6,8 +9,12 @@ setup_sources = files(
   'identities.c',
   'leave.c',
   'membership.c',
+  'network.c',
+  'readdress.c',
+  'settings.c',
   'setup.c',
   'starter.c',
+  'systemd.c',
   'up.c',
 )
 setup_deps = [monitor_dep, mount_dep]

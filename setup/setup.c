@@ -4,7 +4,6 @@
  * the stages of machine.h, and a repeated command continues at the stage that was recorded last. */
 #include "setup/setup.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -16,61 +15,27 @@
 #include "setup/membership.h"
 #include "setup/up.h"
 #include "mount/mount.h"
+#include "setup/clone.h"
+#include "setup/data.h"
+#include "setup/network.h"
+#include "setup/settings.h"
 
 #define MOUNT_ASK_MS 60000
 #define SCHEDULE_MS  60000
 #define FIRST_TOKENS 2
 
-struct setup {
-    struct setup_request request;
-    struct machine machine;
-    bool readdressed; /* the node may be running with another address */
-};
-
 /* ---- checks ---- */
-
-static bool is_empty(const char *path)
-{
-    DIR *dir = opendir(path);
-    bool empty = dir != NULL;
-    for (const struct dirent *e; empty && (e = readdir(dir));)
-        empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0;
-    if (dir) closedir(dir);
-    return empty;
-}
-
-static int check_path(const struct setup *s, const char *path)
-{
-    if (!strpbrk(path, "\n,")) return EXIT_OK;
-    return usage_error(s->request.command, "the path '%s' must not contain a comma or a line break", path);
-}
-
-static int choose_mount(struct setup *s)
-{
-    struct machine *m = &s->machine;
-    const char *given = s->request.mount ? s->request.mount : m->system ? SYSTEM_MOUNT : NULL;
-    struct machine_path wanted = given ? (struct machine_path){0} : machine_path(m->dir, "mnt");
-    if (given) snprintf(wanted.text, sizeof wanted.text, "%s", given);
-    int code = check_path(s, wanted.text);
-    if (!code && !mount_is_at(wanted.text)) code = files_make_directory(wanted.text, 0755);
-    char *point = code ? NULL : mount_point(wanted.text);
-    if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));
-    if (mount_is_at(point) || !is_empty(point) || strcmp(point, m->dir) == 0)
-        code =
-            fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
-    snprintf(m->mount, sizeof m->mount, "%s", given ? point : "");
-    free(point);
-    return code ? code : host_of(m)->check_mount(m);
-}
 
 static int check_role(const struct setup *s)
 {
+    const struct setup_request *r = &s->request;
     enum role role = s->machine.role;
-    if (s->request.address && role != ROLE_NODE)
-        return usage_error(s->request.command, "--address does not apply: with the role %s, this machine runs no node",
+    const char *option = r->address ? "--address" : r->data ? "--data" : r->http ? "--http" : NULL;
+    if (option && role != ROLE_NODE)
+        return usage_error(r->command, "%s does not apply: with the role %s, this machine runs no node", option,
                            identity_role_name(role));
-    if (s->request.writeback && role == ROLE_READ_ONLY)
-        return usage_error(s->request.command, "--writeback does not apply to a read-only token");
+    if (r->writeback && role == ROLE_READ_ONLY)
+        return usage_error(r->command, "--writeback does not apply to a read-only token");
     if (access("/dev/fuse", R_OK | W_OK) == 0) return EXIT_OK;
     return fail(EXIT_FAILED, "mounting needs /dev/fuse: %s; load the module fuse, or give the container the device",
                 err_text(-errno));
@@ -83,6 +48,7 @@ static int begin(struct setup *s)
     bool repeated = earlier.stage == STAGE_STARTED;
     *m = (struct machine){.system = earlier.system, .has_left = earlier.has_left, .founder = s->request.founder};
     memcpy(m->dir, earlier.dir, sizeof m->dir);
+    memcpy(m->first_dir, earlier.dir, sizeof m->dir);
     m->role = s->request.founder ? ROLE_NODE : s->request.token.grant.role;
     m->writeback = s->request.writeback;
     m->owns_tls = repeated && earlier.owns_tls;
@@ -94,11 +60,9 @@ static int begin(struct setup *s)
     if (!code && !m->owns_tls && identities_exist(m))
         code = fail(EXIT_FAILED, "%s already holds a CA or identities, which were left unchanged; move them away first",
                     tls.text);
-    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     if (!code) code = host_of(m)->check_unused(m);
-    if (!code && m->role == ROLE_NODE) code = host_choose_address(s->request.command, s->request.address, m);
-    if (!code && m->role == ROLE_NODE) code = host_check_port(m);
-    if (!code) code = choose_mount(s);
+    if (!code) code = settings_choose(s);
+    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     return code ? code : machine_save(m, STAGE_STARTED);
 }
 
@@ -108,27 +72,9 @@ static bool is_repetition(const struct setup *s)
     const struct machine *m = &s->machine;
     struct cluster known;
     if (m->founder || s->request.founder) return m->founder == s->request.founder;
-    if (memcmp(m->token, s->request.token.grant.id, sizeof m->token) == 0) return true;
+    if (!s->request.has_token || memcmp(m->token, s->request.token.grant.id, sizeof m->token) == 0) return true;
     return m->stage < STAGE_DONE && m->role == s->request.token.grant.role && cluster_load(m->dir, &known) == 0 &&
            machine_shares_address(&known, &s->request.members);
-}
-
-static int refuse_change(const struct setup *s, const char *option)
-{
-    return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged",
-                s->machine.system ? "this machine" : s->machine.dir, option);
-}
-
-/* A node's address can be corrected until the cluster has reached it. */
-static int resume_address(struct setup *s)
-{
-    struct machine *m = &s->machine, changed = *m;
-    int code = host_choose_address(s->request.command, s->request.address, &changed);
-    if (code || strcmp(changed.node.addr, m->node.addr) == 0) return code;
-    if (m->stage > STAGE_ENROLLED) return refuse_change(s, "--address");
-    *m = changed;
-    s->readdressed = true;
-    return machine_save(m, m->stage);
 }
 
 static int resume(struct setup *s)
@@ -136,15 +82,14 @@ static int resume(struct setup *s)
     struct machine *m = &s->machine;
     if (m->stage == STAGE_LEAVING) return fail(EXIT_FAILED, "`quorumfs leave` was interrupted; repeat it first");
     if (!is_repetition(s))
-        return fail(EXIT_FAILED, "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave` first",
-                    m->system ? "this machine" : m->dir);
-    char *point = s->request.mount ? mount_point(s->request.mount) : NULL;
-    bool other_mount = s->request.mount && (!point || strcmp(point, host_mount_point(m).text) != 0);
-    free(point);
-    if (other_mount) return refuse_change(s, "--mount");
-    if (s->request.writeback && !m->writeback) return refuse_change(s, "--writeback");
+        return fail(EXIT_FAILED,
+                    "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave%s` first",
+                    machine_subject(m), machine_option(m).text);
     int code = check_role(s);
-    return code || !s->request.address ? code : resume_address(s);
+    if (!code) code = host_of(m)->load(m);
+    if (!code) code = host_select_identity(m);
+    if (!code && m->node.id && m->stage >= STAGE_MEMBER) code = clone_refuse_running(m, m->node.addr);
+    return code ? code : settings_correct(s);
 }
 
 /* ---- the stages ---- */
@@ -154,7 +99,9 @@ static int enroll(struct setup *s)
     struct machine *m = &s->machine;
     int code = m->founder ? identities_create(m) : identities_request(m, &s->request.token, &s->request.members);
     if (m->founder) m->node.id = 1;
+    if (!code && m->data[0]) code = data_make_empty(m->data);
     if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
+    if (!code) code = clone_bind(m);
     return code ? code : machine_save(m, STAGE_ENROLLED);
 }
 
@@ -198,13 +145,15 @@ static int form_cluster(const struct machine *m)
 static int run_node(struct setup *s)
 {
     struct machine *m = &s->machine;
-    int code = host_of(m)->start_node(m, s->readdressed);
+    int code = host_of(m)->start_node(m, s->restart);
     if (!code && m->stage == STAGE_ENROLLED) {
         code = m->founder ? form_cluster(m) : membership_enter(m);
         if (!code) code = machine_save(m, STAGE_MEMBER);
         if (!code && m->founder) code = host_of(m)->start_node(m, false);
     }
     if (!code) printf("node %" PRIu64 ": running at %s, with its data in %s\n", m->node.id, m->node.addr, m->data);
+    if (!code && m->http[0]) printf("status page: http://%s/\n", m->http);
+    if (!code && s->guessed) network_name_choice(m);
     fflush(stdout);
     return code || m->founder ? code : membership_promote(m);
 }
@@ -235,31 +184,56 @@ static int invite(const struct machine *m)
     return code;
 }
 
+static bool is_new(const struct machine *m) { return m->stage <= STAGE_STARTED || m->stage == STAGE_LEFT; }
+
 static int run_stages(struct setup *s)
 {
     struct machine *m = &s->machine;
-    int code = m->stage <= STAGE_STARTED || m->stage == STAGE_LEFT ? begin(s) : resume(s);
+    int code = is_new(m) ? begin(s) : resume(s);
     if (!code && m->stage == STAGE_STARTED) code = enroll(s);
-    if (!code) code = host_select_identity(m);
+    if (code) return code;
+    s->refused = false;
+    code = host_select_identity(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
     if (!code) code = run_mount(m);
     return code || !m->founder ? code : invite(m);
 }
 
-int setup_run(const struct setup_request *request)
+static int run_locked(struct setup *s)
 {
-    struct setup *s = &(struct setup){.request = *request};
     struct machine *m = &s->machine;
-    int code = s->request.dir ? check_path(s, s->request.dir) : system_check(s->request.command);
-    if (!code) code = files_make_directory(s->request.dir ? s->request.dir : MACHINE_SYSTEM_DIR, 0755);
-    if (!code) code = machine_load(s->request.dir, m);
-    if (!code && s->request.dir && m->system)
-        code = usage_error(s->request.command, "%s is for the systemd service; choose another --dir", m->dir);
-    if (code) return code;
+    struct machine_path lock_file = machine_path(m->dir, "up.pid");
+    bool had_lock_file = m->system || access(lock_file.text, F_OK) == 0;
     int lock = host_lock(m);
     if (lock < 0) return EXIT_FAILED;
-    code = machine_load(s->request.dir, m); /* Another command may have finished just before the lock was taken. */
+    int code = machine_load(s->request.dir, m); /* Another command may have finished just before the lock was taken. */
     if (!code) code = run_stages(s);
+    if (s->refused && !had_lock_file) unlink(lock_file.text);
     close(lock);
+    return code;
+}
+
+static int check_tokenless(const struct setup_request *r)
+{
+    struct machine m;
+    bool exists = machine_exists(r->dir ? r->dir : MACHINE_SYSTEM_DIR);
+    int code = exists ? machine_load(r->dir, &m) : EXIT_OK;
+    if (code || (exists && !is_new(&m))) return code;
+    return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member");
+}
+
+int setup_run(const struct setup_request *request)
+{
+    struct setup s = {.request = *request, .refused = true};
+    const char *dir = request->dir;
+    int code = request->founder || request->has_token ? EXIT_OK : check_tokenless(request);
+    if (!code) code = settings_check_syntax(request);
+    if (!code && !dir) code = system_check(request->command);
+    if (!code) code = settings_make_directory(&s, dir ? dir : MACHINE_SYSTEM_DIR, 0755);
+    if (!code) code = machine_load(dir, &s.machine);
+    if (!code && dir && s.machine.system)
+        code = usage_error(request->command, "%s is for the systemd service; choose another --dir", s.machine.dir);
+    if (!code) code = run_locked(&s);
+    settings_finish(&s);
     return code;
 }

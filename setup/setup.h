@@ -11,9 +11,10 @@
 /* The arguments of `quorumfs init` or `join`. An option that was not given is NULL. */
 struct setup_request {
     const char *command;
-    const char *address, *mount, *dir;
+    const char *address, *mount, *dir, *data, *http;
     bool writeback;
     bool founder;           /* the command is `init` */
+    bool has_token;         /* without one, `join` only repeats an earlier `join` */
     struct token token;     /* of `join` */
     struct cluster members; /* in the token */
 };
@@ -21,6 +22,16 @@ struct setup_request {
 int setup_run(const struct setup_request *request);
 /* `dir` is NULL for the machine that systemd runs. */
 int setup_leave(const char *dir, bool force);
+/* These work on the machine that systemd runs, and do nothing unless it was set up. */
+int setup_suspend(void);
+int setup_resume(void);
+
+struct address_request {
+    const char *dir, *address; /* each may be NULL */
+    const char *const *peers;
+    size_t peer_count;
+};
+int setup_address(const struct address_request *request);
 
 struct setup_up {
     const char *http; /* may be NULL */

@@ -52,6 +52,7 @@ static int spawn(struct io_loop *loop, struct starter *s)
     add_option(&a, "--id", id);
     add_option(&a, "--data", data.text);
     add_option(&a, "--listen", s->listen);
+    add_option(&a, "--advertise", s->advertise);
     add_option(&a, "--identity", s->identity);
     add_option(&a, "--ca", s->ca);
     add_option(&a, s->joins ? "--join" : "--cluster", s->members);

@@ -10,7 +10,7 @@ struct starter {
     const char *listen;
     const char *members;              /* for --cluster, or with `joins` for --join */
     bool joins, forms;                /* `forms` adds --new */
-    const char *identity, *ca, *http; /* each may be NULL */
+    const char *advertise, *identity, *ca, *http; /* each may be NULL */
 
     bool started, exited; /* the process of this starter, as opposed to one that ran before */
     off_t log_start;      /* where its output begins */

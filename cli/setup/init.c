@@ -8,6 +8,8 @@
 static const struct option_row options[] = {
     {"--address HOST[:PORT]", OPTION_PATH, FIELD(address),
      "where the other machines reach this one (default: its IP address, and port 7100)"},
+    {"--data DIR", OPTION_PATH, FIELD(data), "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"},
+    {"--http ADDRESS", OPTION_PATH, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
     {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
     {"--writeback", OPTION_ON, FIELD(writeback),
      "mount in write-back mode, where changes are durable only after fsync"},
@@ -50,8 +52,8 @@ int cmd_join(int argc, char **argv)
     char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
     int code = options_parse(&join_line, argc, argv, &s, &parsed);
     if (code) return code;
-    if (!parsed.count)
-        return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member");
+    s.has_token = parsed.count > 0;
+    if (!s.has_token) return setup_run(&s);
     bool piped = strcmp(parsed.operands[0], "-") == 0;
     if (piped && !fgets(line, sizeof line, stdin)) return usage_error("join", "stdin holds no token");
     const char *fault = token_parse(piped ? line : parsed.operands[0], &s.token, &s.members);

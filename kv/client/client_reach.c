@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "kv/client/client.h"
+#include "kv/enroll.h"
 
 #define DIAL_FACTOR_MAX 4u
 
@@ -88,4 +89,15 @@ const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION
         for (unsigned i = 0; i < r->n; i++) append(out, r->attempts[i].addr, err_text(r->attempts[i].err));
     }
     return out;
+}
+
+/* When the list is full, the address that was learned first goes. */
+void kv_client_add_address(struct kv_client *c, const char *addr)
+{
+    check(strlen(addr) < ADDR_MAX);
+    for (uint32_t i = 0; i < c->naddrs; i++)
+        if (strcmp(c->addrs[i].addr, addr) == 0) return;
+    if (c->naddrs == KV_ADDRS_MAX) memmove(c->addrs, c->addrs + 1, --c->naddrs * sizeof *c->addrs);
+    c->addrs[c->naddrs] = (struct raft_member){0};
+    memcpy(c->addrs[c->naddrs++].addr, addr, strlen(addr) + 1);
 }

@@ -27,6 +27,13 @@ static const char *listed_addr(const struct node *n, uint64_t id)
     return NULL;
 }
 
+/* This node has moved, and its list tells where the other members were at that time. */
+bool node__has_moved(const struct node *n)
+{
+    const char *listed = listed_addr(n, n->cfg.id);
+    return n->cfg.join && listed && strcmp(listed, n->cfg.addr) == 0;
+}
+
 /* Where others reach this node. Of two addresses it is the one that it listens at. */
 const char *node__own_addr(const struct node *n)
 {
@@ -83,7 +90,9 @@ void node__peers_fit(struct node *n)
     }
     for (uint32_t i = 0; i < ms->n; i++) {
         struct raft_member m = ms->m[i];
-        const char *listed = listed_addr(n, m.id), *other = listed && strcmp(listed, m.addr) != 0 ? listed : "";
+        const struct peer *known = node__peer(n, m.id);
+        const char *listed = node__has_moved(n) && known && known->said[0] ? NULL : listed_addr(n, m.id);
+        const char *other = listed && strcmp(listed, m.addr) != 0 ? listed : "";
         if (other[0] && !ms->told[i]) {
             other = ms->m[i].addr;
             memcpy(m.addr, listed, strlen(listed) + 1);
@@ -312,6 +321,15 @@ static int64_t edit(struct raft_members *want, const struct node_change *c, stru
         if (want->n == RAFT_PEERS_MAX) return refuse(why, -EINVAL, "a cluster has at most %d members", RAFT_PEERS_MAX);
         raft_members_add(want, c->id, c->addr, RAFT_LEARNER);
         want->told[want->n - 1] = true;
+        break;
+    case NODE_CHANGE_MOVE:
+        for (uint32_t i = 0; i < want->n; i++) {
+            if (i != (uint32_t)at && strcmp(want->m[i].addr, c->addr) == 0)
+                return refuse(why, -EEXIST, "%s is the address of node %llu; change that one first", c->addr,
+                              (unsigned long long)want->m[i].id);
+            want->told[i] = true;
+        }
+        memcpy(want->m[at].addr, c->addr, sizeof c->addr);
         break;
     case NODE_CHANGE_PROMOTE:
         want->seat[at] = want->next[at] = RAFT_VOTING;

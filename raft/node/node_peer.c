@@ -419,7 +419,7 @@ static void oust(struct peer *p, const struct conn *newer)
 /* That is its second address where nobody knows another. */
 static void says_where(struct peer *p, const char *addr)
 {
-    bool free = !p->addrs[1][0] || strcmp(p->addrs[1], p->said) == 0;
+    bool free = !p->addrs[1][0] || strcmp(p->addrs[1], p->said) == 0 || node__has_moved(p->node);
     if (free && addr[0] && strcmp(p->addrs[0], addr) != 0) snprintf(p->addrs[1], ADDR_MAX, "%s", addr);
     snprintf(p->said, ADDR_MAX, "%s", addr);
 }

@@ -254,6 +254,7 @@ void node__send_relay_hello(struct peer *p, struct conn *c);
 /* node_members.c */
 struct raft_members node__first_members(const struct node *n);
 const char *node__own_addr(const struct node *n);
+bool node__has_moved(const struct node *n);
 const char *node__hello_addr(const struct node *n);
 void node__peers_fit(struct node *n);
 struct blob *node__members_entry(const struct raft_members *ms, uint64_t cluster);

@@ -38,7 +38,7 @@ say "neither command overwrites a cluster"
 before=$(cksum a/tls/*)
 expect 0 "quorumfs join" q init --dir a
 expect 1 "already belongs to a cluster" q join "${tokens[0]}" --dir a
-expect 1 "already set up without this --address" q init --dir a --address "$(addr 9)"
+expect 1 "already set up without this --mount" q init --dir a --mount elsewhere
 [ "$before" = "$(cksum a/tls/*)" ] || die "the identities changed"
 mkdir local
 printf 'quorumfs cluster 1\n1 unix:n1.sock\n' >local/cluster

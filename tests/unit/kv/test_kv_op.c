@@ -332,7 +332,9 @@ static void admin_frames_round_trip(void **state)
         {{KV_ADMIN_REMOVE, 0, 0, ""}, QE_FRAME},            /* whom? */
         {{KV_ADMIN_TRANSFER, 0, 0, ""}, 0},                 /* to anyone */
         {{(enum kv_admin_what)0, 4, 0, "host:1"}, QE_FRAME},
-        {{(enum kv_admin_what)(KV_ADMIN_SCRUB + 1), 4, 0, "host:1"}, QE_FRAME},
+        {{KV_ADMIN_MOVE, 0, 0, "host:1"}, QE_FRAME},
+        {{KV_ADMIN_MOVE, 4, 0, ""}, QE_FRAME},
+        {{(enum kv_admin_what)(KV_ADMIN_MOVE + 1), 4, 0, "host:1"}, QE_FRAME},
     };
     struct buf b = {0};
     struct kv__admin_ask a;
