@@ -295,6 +295,75 @@ static void old_cluster_fetches_first(uint64_t seed)
 
 static bool waits_for_member(void *arg) { return status_of(arg).nwaits; }
 
+static bool refills_conclusively(void *arg)
+{
+    const struct node *n = ((struct sim_server *)arg)->node;
+    return scene_refills(arg) && n->applied >= n->refill.goal;
+}
+
+/* Two rebuilding servers reach only each other. What the other lacks is not deleted, so the first keeps waiting. */
+static void wait_beside(uint64_t seed, bool other_has_metadata)
+{
+    struct sim_options o = scene_short_log(seed, "absent is not deleted", 5, 5);
+    struct sim_cluster *c = start(&o);
+    put_values(c, 'v', VALUES);
+    struct sim_server *s = follower(c, 1), *other = follower(c, 2);
+    set_link(c, 96 * KIB);
+    sim_server_end(c, other->at, SIM_KILLED);
+    await(scene_wipe(c, s->at), refills_conclusively, "refills");
+    scene_wipe(c, other->at);
+    if (other_has_metadata) await(other, scene_has_installed, "installs a snapshot");
+    uint8_t sides[SIM_SERVERS_MAX] = {0};
+    sides[s->at] = sides[other->at] = 1;
+    sim_split(c, sides);
+    await(s, waits_for_member, "waits for the members that have the data");
+    assert_false(status_of(s).filled);
+    sim_join(c);
+    set_link(c, 0);
+    must_complete(s);
+    sim_cluster_free(c);
+}
+
+static void absent_is_not_deleted(uint64_t seed)
+{
+    wait_beside(seed, false);
+    wait_beside(seed, true);
+}
+
+static bool pulls(void *arg) { return ((struct sim_server *)arg)->node->in.pulling; }
+
+/* While a voter of an old cluster pulls its data, the first half of each value is overwritten and freed. */
+static void pull_gets_surviving_halves(uint64_t seed)
+{
+    char key[16];
+    struct sim_options o = scene_short_log(seed, "a pull gets the surviving halves", 3, 3);
+    o.node.level = LEVEL_0_3;
+    o.node.log.compact_live_percent = 90;
+    o.node.log.compact_slack_bytes = 1;
+    o.node.checkpoint_bytes = KIB;
+    o.node.checkpoint_eager = true;
+    struct sim_cluster *c = start(&o);
+    struct sim_server *s = follower(c, 1);
+    sim_server_end(c, s->at, SIM_KILLED);
+    put_values(c, 'v', 3 * VALUES);
+    set_link(c, 512 * KIB);
+    sim_server_start(c, s->at);
+    await(s, pulls, "pulls");
+    for (unsigned i = 2 * VALUES; i < 2 * VALUES + 12; i++) {
+        struct fs fs = {.map = kv_server_map(leader(c)->kv)};
+        struct fs_attr attr;
+        snprintf(key, sizeof key, "v%u", i);
+        assert_int_equal(fs_lookup(&fs, FS_ROOT_INO, slice_str(key), &attr), 0);
+        struct kv_op write = {.code = KV_WRITE, .ino = attr.ino, .data = slice_of(value, VALUE_BYTES / 2)};
+        assert_int_equal(scene_ask(c, &write), 0);
+    }
+    uint64_t gone = 0;
+    for (; s->node->in.active; sim_sleep(c, 1)) gone = s->node->in.gone;
+    assert_true(gone > 0);
+    sim_check_copy(s, "acknowledges a snapshot");
+    sim_cluster_free(c);
+}
+
 static void corrupt_all_segments(struct sim_server *s)
 {
     char name[DISK_NAME_MAX];
@@ -404,6 +473,8 @@ static void repairs_log_a_summary(uint64_t seed)
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(fetches_from_all_members, 1)
 SCENARIO(resumes, 4)
+SCENARIO(absent_is_not_deleted, 1)
+SCENARIO(pull_gets_surviving_halves, 1)
 SCENARIO(every_fault, 1)
 SCENARIO(keeps_what_it_acknowledged, 4)
 SCENARIO(removal_waits, 4)
@@ -420,6 +491,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fetches_from_all_members),
         cmocka_unit_test(test_resumes),
+        cmocka_unit_test(test_absent_is_not_deleted),
+        cmocka_unit_test(test_pull_gets_surviving_halves),
         cmocka_unit_test(test_keeps_what_it_acknowledged),
         cmocka_unit_test(test_removal_waits),
         cmocka_unit_test(test_incomplete_voter_serves),

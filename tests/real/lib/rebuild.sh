@@ -2,6 +2,7 @@
 # rebuild.sh - for cases that interrupt a rebuild. Source it instead of lib.sh. A slow link keeps the rebuild running.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"
+# shellcheck disable=SC2034 # the cases use it
 options=(--election 2s --checkpoint 2M --trail 64K --segment 1M)
 ip link set lo mtu 1500
 
