@@ -1,6 +1,8 @@
 /* main.c - the one program: picks the subcommand. Started as mount.quorumfs (by mount(8) and fstab) it is `quorumfs
  * mount`. */
-#include "cli/cli.h"
+#include "base/format.h"
+#include "cli/help_text.h"
+#include "cli/options.h"
 #include "cluster/identity.h"
 
 #include <fcntl.h>
@@ -52,14 +54,28 @@ static const struct command commands[] = {
 
 static void print_help(FILE *to)
 {
-    fprintf(to, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
-                "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n");
+    struct buf text = {0};
+    buf_printf(&text, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
+                      "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++) {
-        if (c->run) fprintf(to, "  %-13s %s\n", c->name, c->what);
-        else fprintf(to, "\n%s:\n", c->name);
+        buf_printf(&text, c->run ? "  %-13s " : "\n%s:\n", c->name);
+        if (c->run) help_wrap(&text, slice_str(c->what), 16);
     }
-    fprintf(to, "\nA command that connects to a cluster takes its TLS identity from --identity FILE or " IO_IDENTITY_ENV ".\n");
-    fprintf(to, "\nTo get started:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
+    buf_printf(&text, "\nA command that connects to a cluster takes its TLS identity from --identity FILE\n"
+                      "or " IO_IDENTITY_ENV ".\n\nTo get started:  quorumfs up --dir ~/qfs  &&  cd ~/qfs/mnt\n");
+    fputs((const char *)text.p, to);
+    buf_free(&text);
+}
+
+static int refuse_command(const char *word)
+{
+    struct buf names = {0};
+    char hint[64];
+    for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++)
+        if (c->run) buf_printf(&names, "%s ", c->name);
+    options_word_suggestion((const char *)names.p, "", slice_str(word), hint, sizeof hint);
+    buf_free(&names);
+    return fail(EXIT_USAGE, "unknown command '%s'%s\nTry: quorumfs --help", word, hint);
 }
 
 static const struct command *find_command(const char *name)
@@ -76,9 +92,18 @@ static int run_help(char **words)
         return EXIT_OK;
     }
     const struct command *command = find_command(words[0]);
-    if (!command) return fail(EXIT_USAGE, "unknown command '%s'; `quorumfs --help` lists the commands", words[0]);
-    if (words[1]) return usage_error(words[0], "unexpected argument '%s'", words[1]);
-    return command->run(2, (char *[]){words[0], "--help", NULL});
+    if (!command) return refuse_command(words[0]);
+    char *argv[5] = {words[0]}, path[64];
+    int argc = 1;
+    snprintf(path, sizeof path, "%s", words[0]);
+    for (; words[argc]; argc++) {
+        if (argc == 3 || words[argc][0] == '-' || !options_example(path, words[argc]))
+            return usage_error(words[0], "unexpected argument '%s'", words[argc]);
+        argv[argc] = words[argc];
+        snprintf(path + strlen(path), sizeof path - strlen(path), " %s", words[argc]);
+    }
+    argv[argc++] = "--help";
+    return command->run(argc, argv);
 }
 
 /* Who started us may have closed them; no file of ours may get their numbers and be written to as if it were stderr. */
@@ -114,7 +139,5 @@ int main(int argc, char **argv)
     if (command) return command->run(argc - 1, argv + 1);
     /* Without an installed helper, mount.fuse3 runs "quorumfs CLUSTER MOUNTPOINT -o OPTIONS". */
     if (argc == 5 && strpbrk(argv[1], ":/") && !strcmp(argv[3], "-o")) return cmd_mount_helper(argc, argv);
-    fprintf(stderr, "quorumfs: unknown command '%s'\n\n", argv[1]);
-    print_help(stderr);
-    return EXIT_USAGE;
+    return refuse_command(argv[1]);
 }

@@ -15,6 +15,8 @@ cli_sources = files(
   'backup/resolve.c',
   'backup/snapshot.c',
   'backup/undelete.c',
+  'examples.c',
+  'help_text.c',
   'kv/kv.c',
   'kv/kv_keys.c',
   'kv/kv_list.c',

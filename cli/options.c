@@ -5,6 +5,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/format.h"
+#include "cli/help_text.h"
+
 enum { FOUND_OPERAND = 1, FOUND_HELP = 'h', FOUND_ROW = 256 };
 
 #define PHRASE_MAX 256
@@ -176,6 +179,16 @@ static int next_option(const struct parser *p, int argc, char **argv, int at)
 
 /* ---- parsing ---- */
 
+static const char *suggest_option(const struct parser *p, const char *word, char phrase[PHRASE_MAX])
+{
+    struct buf names = {0};
+    for (const struct option *o = p->longs; o->name; o++) buf_printf(&names, "%s ", o->name);
+    word += strspn(word, "-");
+    options_word_suggestion((const char *)names.p, "--", slice_of(word, strcspn(word, "=")), phrase, PHRASE_MAX);
+    buf_free(&names);
+    return phrase;
+}
+
 static int refuse_option(const struct parser *p, void *args, const char *word)
 {
     const char *command = p->line->name;
@@ -193,7 +206,8 @@ static int refuse_option(const struct parser *p, void *args, const char *word)
         return usage_error(command, "'%.*s' is ambiguous; use %s", length, word,
                            options_word_choices(matches, phrase, sizeof phrase));
     const char *advice = p->line->advise ? p->line->advise(args, word) : NULL;
-    return usage_error(command, "there is no option '%s'%s%s", word, advice ? "; " : "", advice ? advice : "");
+    if (advice) return usage_error(command, "there is no option '%s'; %s", word, advice);
+    return usage_error(command, "there is no option '%s'%s", word, suggest_option(p, word, phrase));
 }
 
 static int take_option(const struct parser *p, unsigned index, void *args, struct parsed_line *out)
@@ -206,6 +220,14 @@ static int take_option(const struct parser *p, unsigned index, void *args, struc
     return code || !p->line->observe ? code : p->line->observe(args, row, value);
 }
 
+/* A command that picks its subcommand itself passes that as argv[0]. */
+static const char *verb_so_far(const struct parsed_line *parsed, const char *argv0)
+{
+    const struct command_line *line = parsed->line;
+    const char *word = line->verbs && parsed->count ? parsed->operands[0] : argv0;
+    return help_describes(line->name, line->usage, word) ? word : NULL;
+}
+
 static int take_words(const struct parser *p, int argc, char **argv, void *args, struct parsed_line *out)
 {
     const struct command_line *line = p->line;
@@ -213,7 +235,7 @@ static int take_words(const struct parser *p, int argc, char **argv, void *args,
     optind = 0;
     for (int at = 1, found; !code && (found = next_option(p, argc, argv, at)) != -1; at = optind) {
         if (found == FOUND_HELP) {
-            options_help(line);
+            options_help_verb(line, verb_so_far(out, argv[0]));
             exit(EXIT_OK);
         } else if (found == FOUND_OPERAND) {
             out->operands[out->count++] = optarg;
@@ -231,11 +253,13 @@ static int take_words(const struct parser *p, int argc, char **argv, void *args,
 static int take_verb(struct parsed_line *out)
 {
     const struct command_line *line = out->line;
-    char verbs[PHRASE_MAX];
+    char verbs[PHRASE_MAX], hint[PHRASE_MAX];
     options_word_choices(line->verbs, verbs, sizeof verbs);
     if (!out->count) return usage_error(line->name, "expected a subcommand: %s", verbs);
     int position = options_word_position(line->verbs, out->operands[0]);
-    if (position < 0) return usage_error(line->name, "unknown subcommand '%s'; use %s", out->operands[0], verbs);
+    if (position < 0)
+        return usage_error(line->name, "unknown subcommand '%s'; use %s%s", out->operands[0], verbs,
+                           options_word_suggestion(line->verbs, "", slice_str(out->operands[0]), hint, sizeof hint));
     out->verb = (unsigned)position;
     out->verb_name = *out->operands++;
     out->count--;
@@ -247,7 +271,7 @@ int options_check_verb(const struct parsed_line *parsed, const char *verb)
     const struct command_line *line = parsed->line;
     for (const struct option_row *row = line->options; row->name; row++) {
         bool given = parsed->given[row - line->options];
-        bool applies = !row->verbs || (verb && options_word_position(row->verbs, verb) >= 0);
+        bool applies = option_applies(row, verb);
         if (row->kind == OPTION_NOTE) continue;
         struct option_name name = option_name(row);
         if (given && !applies && verb) return usage_error(line->name, "%s does not apply to %s", name.spelling, verb);

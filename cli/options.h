@@ -54,13 +54,19 @@ void option_list_add(struct option_list *list, const char *value);
 
 /* Rows that many commands share. main() handles --identity. */
 #define OPTION_CLUSTER_HELP                                                                                            \
-    "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, or the cluster that holds the "    \
-    "current directory)"
+    "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, the cluster that holds the "       \
+    "current directory, or the one that this machine has joined)"
 /* clang-format off */
 #define OPTION_CLUSTER(where)     {"-C, --cluster CLUSTER", OPTION_TEXT, where, OPTION_CLUSTER_HELP}
 #define OPTION_CLUSTER_DIR(where) {"--dir DIR", OPTION_TEXT, where, "the same as -C DIR"}
 #define OPTION_IDENTITY \
     {"--identity FILE", OPTION_NOTE, .help = "connect with this TLS identity (default: $" IO_IDENTITY_ENV ")"}
+/* The arguments are the field, and optionally the .verbs of both rows. */
+#define OPTION_CLUSTER_ROWS(...) \
+    {"-C, --cluster CLUSTER", OPTION_TEXT, .help = OPTION_CLUSTER_HELP, __VA_ARGS__}, \
+    {"--dir DIR", OPTION_TEXT, .help = "the same as -C DIR", __VA_ARGS__}
+/* The options of every command that connects to a cluster. */
+#define OPTION_CLIENT(where) OPTION_CLUSTER_ROWS(where), OPTION_IDENTITY
 #define OPTION_HEADING(text) {text, .kind = OPTION_NOTE}
 /* clang-format on */
 
@@ -109,7 +115,14 @@ struct option_name {
 };
 struct option_name option_name(const struct option_row *row);
 void options_help(const struct command_line *line);
+/* Shows only what concerns the subcommand `verb`, or everything if it is NULL. */
+void options_help_verb(const struct command_line *line, const char *verb);
 void options_help_rows(const struct option_row *rows);
+
+/* ---- examples.c ---- */
+
+/* Returns the words after "quorumfs" in an example of the command, or NULL. `verb` may be NULL. */
+const char *options_example(const char *command, const char *verb);
 
 /* ---- options_words.c ---- */
 
@@ -117,6 +130,10 @@ void options_help_rows(const struct option_row *rows);
 int options_word_position(const char *list, const char *word);
 /* Formats such a list as "a, b or c". */
 const char *options_word_choices(const char *list, char *out, size_t size);
+/* Returns "; did you mean 'PREFIXWORD'?" if `word` resembles a word of the list, and otherwise "". */
+const char *options_word_suggestion(const char *list, const char *prefix, struct slice word, char *out, size_t size);
+/* Returns true if the row belongs to the subcommand. */
+bool option_applies(const struct option_row *row, const char *verb);
 /* Returns the long options that a command had in the nth release (0 is the oldest that had it), or NULL. */
 const char *options_released(const char *command, unsigned nth);
 

@@ -1,7 +1,8 @@
 /* options_help.c - reads the names in an option table and prints it as --help. */
+#include "base/format.h"
+#include "cli/help_text.h"
 #include "cli/options.h"
 
-#define LINE_WIDTH     100
 #define NAME_WIDTH_MAX 22
 
 struct option_name option_name(const struct option_row *row)
@@ -19,38 +20,59 @@ struct option_name option_name(const struct option_row *row)
     return name;
 }
 
-/* The cursor is at column `indent`. */
-static void print_wrapped(const char *text, int indent)
+static bool is_shown(const struct option_row *row, const char *verb)
 {
-    for (int column = indent; *text; text += strspn(text, " ")) {
-        int length = (int)strcspn(text, " ");
-        if (column > indent && column + 1 + length > LINE_WIDTH) column = printf("\n%*s", indent, "") - 1;
-        column += printf("%s%.*s", column > indent ? " " : "", length, text);
-        text += length;
+    return row->help && (!verb || option_applies(row, verb));
+}
+
+static void put_rows(struct buf *out, const struct option_row *rows, const char *verb)
+{
+    size_t width = 0;
+    const char *heading = NULL;
+    bool first = true;
+    for (const struct option_row *row = rows; row->name; row++)
+        if (is_shown(row, verb) && strlen(row->name) <= NAME_WIDTH_MAX) width = max_u64(width, strlen(row->name));
+    for (const struct option_row *row = rows; row->name; row++) {
+        if (row->kind == OPTION_NOTE && !row->help) heading = row->name;
+        if (!is_shown(row, verb)) continue;
+        if (heading && !first) put_u8(out, '\n');
+        if (heading) help_wrap(out, slice_str(heading), 0);
+        heading = NULL;
+        first = false;
+        buf_printf(out, "  %-*s", (int)width, row->name);
+        if (strlen(row->name) > width) buf_printf(out, "\n%*s", (int)width + 2, "");
+        buf_printf(out, "  ");
+        help_wrap(out, slice_str(row->help), width + 4);
     }
-    putchar('\n');
+}
+
+static void print_and_free(struct buf *text)
+{
+    if (text->n) fwrite(text->p, 1, text->n, stdout);
+    buf_free(text);
 }
 
 void options_help_rows(const struct option_row *rows)
 {
-    int width = 0;
-    for (const struct option_row *row = rows; row->name; row++) {
-        int length = (int)strlen(row->name);
-        if (row->help && length > width && length <= NAME_WIDTH_MAX) width = length;
-    }
-    for (const struct option_row *row = rows; row->name; row++) {
-        if (row->kind == OPTION_NOTE && !row->help) printf("%s%s\n", row == rows ? "" : "\n", row->name);
-        if (!row->help) continue;
-        if (printf("  %-*s", width, row->name) > width + 2) printf("\n%*s", width + 2, "");
-        fputs("  ", stdout);
-        print_wrapped(row->help, width + 4);
-    }
+    struct buf text = {0};
+    put_rows(&text, rows, NULL);
+    print_and_free(&text);
 }
 
-void options_help(const struct command_line *line)
+void options_help_verb(const struct command_line *line, const char *verb)
 {
-    printf("%s\n", line->usage);
-    options_help_rows(line->options);
-    if (line->notes) printf("\n%s", line->notes);
+    struct buf text = {0};
+    help_layout(&text, line->name, line->usage, verb);
+    put_u8(&text, '\n');
+    put_rows(&text, line->options, verb);
+    if (line->notes) {
+        put_u8(&text, '\n');
+        help_layout(&text, line->name, line->notes, NULL);
+    }
+    print_and_free(&text);
     if (line->more_help) line->more_help();
+    const char *example = options_example(line->name, verb);
+    if (example) printf("\nExample:\n  $ quorumfs %s\n", example);
 }
+
+void options_help(const struct command_line *line) { options_help_verb(line, NULL); }

@@ -1,4 +1,5 @@
 /* options_words.c - lists of words, and the option names of earlier releases. */
+#include "cli/help_text.h"
 #include "cli/options.h"
 
 /* Scripts may abbreviate these names, so the list of a release never changes. The oldest list comes first. */
@@ -39,6 +40,25 @@ static const struct {
     {"verify", "time timeout processes only atomic-reads json"},
     {"sim", "seed runs faults lab test trace figures list"},
     {"sim", "seed runs faults lab test trace figures list mounts"},
+    /* 0.3.0 */
+    {"init", "address mount writeback dir"},
+    {"join", "address mount writeback dir"},
+    {"token", "role volume ttl cluster dir"},
+    {"leave", "dir force"},
+    {"node", "id data listen cluster no-defrag scrub-interval scrub-rate heartbeat election no-lease-reads "
+             "checkpoint eager trail join http segment trace new ca validate"},
+    {"cert", "ca name role out days serial cluster timeout volume if-due"},
+    {"mount", "log pidfile trace upgrade"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful "
+           "columns csv-escape record-lines task-records output-header hosts launcher slots wait"},
+    {"volume", "size files json cluster timeout"},
+    {"volume-plugin", "socket timeout"},
+    {"snapshot", "cluster json hourly daily weekly every keep off path timeout"},
+    {"undelete", "cluster list from to timeout"},
+    {"backup", "cluster dir path timeout stall-timeout verify quiet snapshot since"},
 };
 
 const char *options_released(const char *command, unsigned nth)
@@ -68,4 +88,17 @@ const char *options_word_choices(const char *list, char *out, size_t size)
         list += length + (list[length] == ' ');
     }
     return out;
+}
+
+const char *options_word_suggestion(const char *list, const char *prefix, struct slice word, char *out, size_t size)
+{
+    struct slice nearest = help_nearest(list, word);
+    out[0] = '\0';
+    if (nearest.n) snprintf(out, size, "; did you mean '%s%.*s'?", prefix, (int)nearest.n, (const char *)nearest.p);
+    return out;
+}
+
+bool option_applies(const struct option_row *row, const char *verb)
+{
+    return !row->verbs || (verb && options_word_position(row->verbs, verb) >= 0);
 }

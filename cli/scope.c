@@ -159,8 +159,7 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
     if (join(path, hint, mount->bound)) return EXIT_FAILED;
     if (!err) err = look_up(s, path, &ino);
     if ((!err || err == -ENOENT || err == -ENOTDIR) && wanted && (err || ino != wanted)) err = path_of(s, wanted, path);
-    if (err == -ETIMEDOUT)
-        return fail(EXIT_UNREACHABLE, "no answer from the cluster in time (quorumfs status shows its members)");
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err)
         return fail(EXIT_FAILED, "cannot find the directory of the cluster that is mounted at %s: %s", mount->point,
                     err_text(err));

@@ -19,6 +19,9 @@ enum {
     EXIT_GONE = 6,        /* watch: events of that revision are no longer kept */
 };
 
+/* The message that goes with EXIT_UNREACHABLE. */
+#define NO_ANSWER_TEXT "no answer from the cluster in time (`quorumfs status` shows its members)"
+
 /* Prints "quorumfs: text" to stderr and returns `code`. */
 __attribute__((format(printf, 2, 3))) int fail(int code, const char *fmt, ...);
 /* The same, with a hint at --help. Returns EXIT_USAGE. */

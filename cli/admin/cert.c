@@ -155,7 +155,7 @@ static int call_failed(int err)
         return fail(EXIT_FAILED,
                     "the cluster still uses the formats of 0.1.0; upgrade and start all of its nodes first");
     case -ETIMEDOUT:
-        return fail(EXIT_UNREACHABLE, "no answer from the cluster in time; it is safe to repeat the command");
+        return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "; it is safe to repeat the command");
     default:
         return fail(EXIT_FAILED, "%s", err_text(err));
     }
@@ -265,7 +265,7 @@ static const struct option_row options[] = {
      .verbs = "revoke"},
     {"--if-due", OPTION_ON, FIELD(if_due), "renew only if two thirds of the certificate's life have passed",
      .verbs = "renew"},
-    {"-C, --cluster CLUSTER", OPTION_TEXT, FIELD(cluster), OPTION_CLUSTER_HELP, .verbs = "renew revoke list"},
+    OPTION_CLUSTER_ROWS(FIELD(cluster), .verbs = "renew revoke list"),
     {"--identity FILE", OPTION_NOTE, .help = "the identity with which to connect; revoke needs the role admin"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 10s)",
      .verbs = "renew revoke list"},

@@ -24,8 +24,7 @@ struct locks_args {
 #define FIELD(member) OPTION_FIELD(struct locks_args, member)
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 10s)"},
     {0},

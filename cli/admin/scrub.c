@@ -201,8 +201,7 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
 #define FIELD(member) OPTION_FIELD(struct run, member)
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(cluster)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(cluster)),
     {"--node ID", OPTION_NUMBER, FIELD(only), "scrub only this member", .min = 1, .once = true},
     {"--rate SIZE", OPTION_SIZE, FIELD(rate), "the bytes that each member reads per second (default: its own setting)",
      .min = 1 << 20},

@@ -19,9 +19,7 @@ struct status_args {
 #define FIELD(member) OPTION_FIELD(struct status_args, member)
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_CLUSTER_DIR(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
     {"--check", OPTION_ON, FIELD(verdict), "print a one-line verdict, and exit with 1 if the cluster is degraded"},
     {0},

@@ -50,9 +50,7 @@ struct command {
 enum { OFFLINE = 1 }; /* the tag of the options that --verify can use */
 
 static const struct option_row backup_options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    {"--dir DIR", OPTION_TEXT, FIELD(spec)},
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--path DIR", OPTION_PATH, FIELD(dir), "archive only the contents of this directory of the cluster", .once = true},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},
     {"--snapshot NAME", OPTION_TEXT, FIELD(snapshot), "archive this named snapshot instead of the current tree",
@@ -68,9 +66,7 @@ static const struct option_row backup_options[] = {
 };
 
 static const struct option_row restore_options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    {"--dir DIR", OPTION_TEXT, FIELD(spec)},
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--to DIR", OPTION_PATH, FIELD(dir), "restore into this directory of the cluster, which must be empty or absent",
      .once = true},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms), TIMEOUT_HELP},

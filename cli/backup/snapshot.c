@@ -38,8 +38,7 @@ struct command {
     OPTION_NUMBER, FIELD(schedule.keep[kind]), .max = KV_SNAPSHOTS_PER_KIND, .verbs = "schedule", .tag = 1
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--json", OPTION_ON, FIELD(json), "print JSON; `diff` prints one object on each line", .verbs = "list diff"},
     {"--hourly N", KEEP(KV_SNAPSHOT_HOURLY), .help = "take a snapshot every hour and keep the newest N"},
     {"--daily N", KEEP(KV_SNAPSHOT_DAILY), .help = "the same every day at 00:00 UTC"},

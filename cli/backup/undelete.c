@@ -38,8 +38,7 @@ struct command {
 #define FIELD(member) OPTION_FIELD(struct command, member)
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--list", OPTION_ON, FIELD(list), "show the distinct versions, each with the newest snapshot that has it"},
     {"--from NAME", OPTION_TEXT, FIELD(from), "restore from this snapshot", .once = true},
     {"--to PATH", OPTION_PATH, FIELD(to), "restore under this path instead", .once = true},

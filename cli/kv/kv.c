@@ -127,7 +127,7 @@ int kv_explain(struct slice key, int status, bool changed)
     case QE_SESSION:
         return fail(EXIT_UNREACHABLE, "%.*s: %s", n, k, err_text(status));
     case -ETIMEDOUT:
-        return fail(EXIT_UNREACHABLE, "no answer from the cluster in time%s (quorumfs status shows its members)",
+        return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "%s",
                     changed ? "; the change may or may not have happened" : "");
     default:
         return fail(EXIT_FAILED, "%.*s: %s", n, k, err_text(status));
@@ -240,9 +240,7 @@ static int run_delete(struct cli_client *c, const struct kv_args *a, int argc, c
 #define FIELD(member) OPTION_FIELD(struct kv_args, member)
 
 static const struct option_row options[] = {
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_CLUSTER_DIR(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for a reply (default: 30s; 0 waits forever)"},
     {"--json", OPTION_ON, FIELD(json), "print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64"},
     {"--absent", OPTION_ON, FIELD(absent), "put, cas: only if the key does not exist", .verbs = "put cas"},

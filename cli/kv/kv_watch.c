@@ -85,7 +85,7 @@ static void out_of_patience(struct timer *t)
 {
     struct watcher *w = t->arg;
     cli_print_refusal(w->client);
-    stop(w, fail(EXIT_UNREACHABLE, "no answer from the cluster in time (quorumfs status shows its members)"));
+    stop(w, fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT));
 }
 
 static int watch(struct cli_client *c, const struct kv_args *a, struct slice key)

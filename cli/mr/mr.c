@@ -278,7 +278,11 @@ int cmd_mr(int argc, char **argv)
     for (size_t i = 0; i < sizeof subs / sizeof *subs; i++)
         if (strcmp(argv[1], subs[i].name) == 0) of = subs[i].of;
     if (of == OF_RUN && is_chain(argc, argv)) return run_chain(argc - 1, argv + 1);
-    if (!of) return usage_error("mr", "unknown subcommand '%s'", argv[1]);
+    char hint[64];
+    if (!of)
+        return usage_error("mr", "unknown subcommand '%s'%s", argv[1],
+                           options_word_suggestion("run coordinator worker task status cancel lab", "", slice_str(argv[1]),
+                                                   hint, sizeof hint));
     int code = mr_args_parse(&a, argv[1], argc - 1, argv + 1);
     if (code == 0 && of == OF_WORKER)
         code = run_worker(&a);

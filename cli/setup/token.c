@@ -24,9 +24,7 @@ static const struct option_row options[] = {
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write"},
     {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
      .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000)},
-    OPTION_CLUSTER(FIELD(cluster)),
-    OPTION_CLUSTER_DIR(FIELD(cluster)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(cluster)),
     {0},
 };
 

@@ -41,8 +41,7 @@ static const struct option_row options[] = {
     {"--files N", OPTION_NUMBER, FIELD(limit.files), "the limit on files and directories; 0 means none",
      .max = FS_SIZE_MAX, .verbs = "create set"},
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},
-    OPTION_CLUSTER(FIELD(spec)),
-    OPTION_IDENTITY,
+    OPTION_CLIENT(FIELD(spec)),
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)"},
     {0},
 };

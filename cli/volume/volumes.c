@@ -113,7 +113,7 @@ const char *volumes_explain(int err)
     case -EOPNOTSUPP:
         return "volumes need release 0.3.0, and those without snapshots 0.4.0; upgrade and start all nodes first";
     case -ETIMEDOUT:
-        return "no answer from the cluster in time; check it with `quorumfs status`";
+        return NO_ANSWER_TEXT;
     default:
         return err_text(err);
     }

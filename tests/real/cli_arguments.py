@@ -1,4 +1,5 @@
 """Every subcommand refuses a stray argument and each option that does not apply to it, before it changes anything."""
+import functools
 import os
 import re
 import subprocess
@@ -86,6 +87,15 @@ def run(line, cwd=None):
     return subprocess.run([QFS, *words], cwd=cwd, input="", capture_output=True, text=True, timeout=20)
 
 
+@functools.cache
+def commands_and_subcommands():
+    found = re.findall(r"^  ([a-z][a-z-]*) ", run("--help").stdout, re.M)
+    for command in found:
+        pattern = r"^  ([a-z]+) \[?[-A-Z]" if command == "kv" else rf"^(?:usage:)? +quorumfs {command} ([a-z]+)\b"
+        found += sorted({f"{command} {verb}" for verb in re.findall(pattern, run(f"{command} -h").stdout, re.M)})
+    return found
+
+
 class Arguments(unittest.TestCase):
     def check_refused(self, line, status, message):
         with self.subTest(line), tempfile.TemporaryDirectory(dir=os.environ["WORK"]) as scratch:
@@ -121,6 +131,38 @@ class Arguments(unittest.TestCase):
                 for option in re.findall(r"^  (--[a-z-]*timeout) TIME", text, re.M):
                     self.check_refused(f"{command} {option} x", 2, f"{option} needs a time such as 10s, not 'x'")
 
+    def test_help_fits_a_terminal_and_has_an_example(self):
+        self.assertLessEqual(max(map(len, run("--help").stdout.splitlines())), 80)
+        for command in commands_and_subcommands():
+            with self.subTest(command):
+                text = run(f"{command} --help").stdout
+                self.assertEqual([line for line in text.splitlines() if len(line) > 80], [])
+                self.assertEqual(run(f"help {command}").stdout, text)
+                example = re.search(r"^Example:\n  \$ quorumfs (.*)", text, re.M)[1]
+                self.assertTrue(f"{example} ".startswith(f"{command} "), example)
+                self.assertIn("there is no option '--bogus'", run(f"{example} --bogus").stderr)
+
+    def test_help_shows_one_subcommand(self):
+        for command, own, other in (("mr status", "--all", "--reducers"), ("kv get", "get KEY", "--absent"),
+                                    ("snapshot diff", "--path", "--hourly"), ("cert show", "cert show", "revoke ")):
+            text = run(f"{command} --help").stdout
+            self.assertIn(own, text)
+            self.assertIn(other, run(f"{command.split()[0]} --help").stdout)
+            self.assertNotRegex(text, rf"(?m)^ +(quorumfs \w+ )?{other}")
+
+    def test_a_mistyped_word_gets_a_suggestion(self):
+        for line, meant in (("stauts", "status"), ("help snapshots", "snapshot"), ("snap", "snapshot"),
+                            ("snapshot craete", "create"), ("status --jsno", "--json"), ("mr stats j", "status")):
+            self.check_refused(line, 2, f"did you mean '{meant}'?")
+        for line in "frobnicate", "x", "status --bogus", "a" * 5000:
+            self.assertNotIn("did you mean", run(line).stderr)
+
+    def test_every_client_takes_the_common_options(self):
+        clients = [command for command in commands_and_subcommands() if "-C, --cluster" in run(f"{command} -h").stdout]
+        self.assertGreater(len(clients), 30)
+        for command in clients:
+            self.check_refused(f"{command} --dir d --cluster d -C d --bogus", 2, "no option '--bogus'")
+
     def test_abbreviations_of_earlier_releases_keep_their_meaning(self):
         source = (Path(__file__).resolve().parents[2] / "cli/options_words.c").read_text()
         releases = re.findall(r'\{"([a-z ]+)",\s*((?:"[a-z -]+"\s*)+)\}', source)
@@ -133,6 +175,7 @@ class Arguments(unittest.TestCase):
                           if sum(other.startswith(name[:n]) for other in [*names, "help"]) == 1)
                 expected[command, next(unique, name)] = name
         del expected["transfer", "l"]  # transfer has always refused --learner
+        del expected["mr", "output-h"]  # Its value is optional, so no form of it is an error.
         for (command, prefix), name in expected.items():
             command = "mr run" if command == "mr" else command
             # One of the two forms is an error that names the option, and --bogus stops the other.

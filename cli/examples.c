@@ -1,0 +1,82 @@
+/* examples.c - the example that --help shows for each command and subcommand. */
+#include "cli/options.h"
+
+/* Each row holds the words after "quorumfs". The first row of a command is also the example for the whole command. */
+static const char *const examples[] = {
+    "address 192.0.2.7",
+    "backup --path /projects projects.tar.zst",
+    "cert issue --ca ca --name alice --role read-write --out alice.pem",
+    "cert init --ca ca",
+    "cert list",
+    "cert renew alice.pem",
+    "cert revoke alice.pem",
+    "cert show alice.pem",
+    "down --dir ~/qfs",
+    "init --address host1",
+    "join TOKEN --mount /mnt/shared",
+    "kv put config/mode active",
+    "kv append log/today started",
+    "kv cas config/mode active standby",
+    "kv delete config/mode",
+    "kv get config/mode",
+    "kv list config/",
+    "kv txn script.txt",
+    "kv watch config/",
+    "leave",
+    "locks --json",
+    "member list",
+    "member add 4=host4:7100",
+    "member promote 4",
+    "member remove 3",
+    "member replace 3 4=host4:7100",
+    "mount -o writeback host1:7100,host2:7100,host3:7100 /mnt/shared",
+    "mr run --app wc --input books --output counts",
+    "mr cancel counts",
+    "mr coordinator --listen :7200 --app wc --input in --output out",
+    "mr status counts",
+    "mr task --only map:0 --app wc --input books",
+    "mr worker counts --slots 4",
+    "mr lab sequential --app wc a.txt b.txt",
+    "mr lab clean a.txt b.txt",
+    "mr lab master unix:master.sock --app wc a.txt b.txt",
+    "mr lab worker unix:master.sock unix:worker.sock",
+    "node --id 1 --data data --listen :7100 --cluster 1=host1:7100",
+    "recover --from-survivor data --address host1:7100",
+    "restore --to /restored projects.tar.zst",
+    "scrub --rate 50M",
+    "sim --seed 1 --runs 100",
+    "snapshot create before-upgrade",
+    "snapshot delete before-upgrade",
+    "snapshot diff before-upgrade --path /projects",
+    "snapshot list",
+    "snapshot schedule --hourly 24 --daily 7",
+    "stats /mnt/quorumfs",
+    "status --check",
+    "token create --role read-only",
+    "transfer 2",
+    "undelete /mnt/quorumfs/report.txt",
+    "up --dir ~/qfs",
+    "verify /mnt/a /mnt/b",
+    "volume create /teams/web --size 100G",
+    "volume delete /teams/web",
+    "volume list",
+    "volume set /teams/web --size 200G",
+    "volume-plugin /mnt/quorumfs/volumes",
+};
+
+/* Returns the text after `words` and a space, or NULL if the text starts otherwise. */
+static const char *after_words(const char *text, const char *words)
+{
+    size_t length = strlen(words);
+    if (strncmp(text, words, length) != 0 || (text[length] && text[length] != ' ')) return NULL;
+    return text + length + (text[length] == ' ');
+}
+
+const char *options_example(const char *command, const char *verb)
+{
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+        const char *rest = after_words(examples[i], command);
+        if (rest && (!verb || after_words(rest, verb))) return examples[i];
+    }
+    return NULL;
+}
