@@ -1,7 +1,7 @@
 /* lost.c - which files have lost bytes: those that no member of the cluster has any more (raft/node_fetch.c).
  *
  * For people only: the log says once which parts of which files, the status as long as it is so. Nothing depends on it; who
- * reads such a part asks all members anew. Known here are reads that failed and what a snapshot was installed without: up to
+ * reads such a part asks all members anew. Known here are reads that failed and what a refill could not fetch: up to
  * KV_LOST_MAX parts, those of a file that touch being one, and that there are more. A restart forgets them. Once a minute
  * all are read again, one a second: a copy that has turned up is taken, and what can be read is lost no longer. */
 #include "kv/server/server.h"
