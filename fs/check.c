@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "fs/extent.h"
+#include "fs/hidden.h"
 #include "fs/history.h"
 #include "fs/payload.h"
 #include "fs/quota.h"
@@ -238,6 +239,26 @@ static int check_snapshots(struct checker *c)
     return 0;
 }
 
+static int check_hidden(struct checker *c)
+{
+    struct omap_iter it;
+    struct key k;
+    struct inode n;
+    uint64_t unowned = 0;
+    omap_seek(&it, c->fs->map, fs__key_id(&k, ROW_HIDDEN, 0));
+    for (; it.valid && fs__key_of_kind(omap_iter_key(&it), ROW_HIDDEN); omap_next(&it)) unowned++;
+    omap_seek(&it, c->fs->map, fs__key_id(&k, ROW_INODE, 0));
+    for (; unowned && it.valid && fs__key_of_kind(omap_iter_key(&it), ROW_INODE); omap_next(&it)) {
+        struct slice row;
+        if (fs__inode_get(c->fs->map, fs__key_get_id(omap_iter_key(&it)), &n) || !fs__is_regular(&n)) continue;
+        if (!omap_get(c->fs->map, fs__key_id(&k, ROW_HIDDEN, n.contents), &row)) continue;
+        if (n.a.nlink && !fs__volume_excluded(c->fs->map, n.volume))
+            return wrong(c, "file %llu has a name, but it is hidden from snapshots", INO(n.a.ino));
+        unowned--;
+    }
+    return unowned ? wrong(c, "hidden extents belong to no file") : 0;
+}
+
 static bool is_mount_row(const struct checker *c, struct slice value)
 {
     struct reader r = reader_of(value);
@@ -376,6 +397,7 @@ int fs_check(const struct fs *fs, struct buf *why)
     if (!err) err = check_payload(&c);
     if (!err) err = check_counters(&c);
     if (!err) err = check_snapshots(&c);
+    if (!err) err = check_hidden(&c);
     uint64_t ino = err ? 0 : fs__quota_check(fs);
     if (ino) err = wrong(&c, "inode %llu contradicts the accounting of its volume", INO(ino));
     buf_free(&c.named);

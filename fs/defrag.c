@@ -1,5 +1,6 @@
 /* defrag.c - see defrag.h. */
 #include "fs/data.h"
+#include "fs/history.h"
 #include "fs/payload.h"
 
 enum {
@@ -36,6 +37,14 @@ static bool is_neighbour(const struct extent *last, const struct extent *e)
     return e->len >= PAGE && e->loc.index == last->loc.index && e->loc.off >= end && e->loc.off - end <= NEIGHBOUR_GAP;
 }
 
+static bool is_in_snapshot(const struct fs *fs, uint64_t contents, const struct extent *e)
+{
+    struct key k;
+    if (!fs->newest.id) return false;
+    if (fs__history_showing(fs, fs__key_pair(&k, ROW_EXTENT, contents, e->off))) return true;
+    return fs__extent_in_log(e) && fs__payload_references(fs->map, e->loc, e->len) >= REFERENCE_SAVED;
+}
+
 static bool continues(const struct fs_run *run, const struct extent *e)
 {
     return is_small(e) && e->off == run->off + run->len && run->len + e->len <= FS_RUN_BYTES_MAX &&
@@ -48,7 +57,9 @@ bool fs_next_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run 
     struct extent last;
     if (!first_extent(fs, ino, off, &it, &last)) return false;
     *run = (struct fs_run){.off = last.off, .len = last.len, .extents = 1, .fragments = 1, .newest = last.loc.index};
+    run->in_snapshot = is_in_snapshot(fs, it.contents, &last);
     for (struct extent e; is_small(&last) && fs__extent_next(&it, &e) > 0 && continues(run, &e); last = e) {
+        if (is_in_snapshot(fs, it.contents, &e) != run->in_snapshot) break;
         run->len += e.len;
         run->extents++;
         run->fragments += !is_neighbour(&last, &e);
@@ -63,8 +74,7 @@ bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *ru
     struct extent e;
     bool found = first_extent(fs, ino, run->off, &it, &e);
     for (; found && e.off<run->off + run->len; found = fs__extent_next(&it, &e)> 0)
-        if (fs__extent_in_log(&e) && (e.loc.index <= fs->newest.index || fs__payload_shared(fs->map, e.loc, e.len)))
-            return true;
+        if (fs__extent_in_log(&e) && fs__payload_references(fs->map, e.loc, e.len) > 1) return true;
     return false;
 }
 
@@ -99,6 +109,8 @@ int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t
     if (!fingerprint || fingerprint != fs_fingerprint(fs, ino, off, len)) return -ESTALE;
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, off, off + len);
+    for (size_t i = 0; !err && fs->level >= LEVEL_0_4 && i < d.plan.old.n; i++)
+        if (is_in_snapshot(fs, d.inode.contents, &d.plan.old.v[i])) err = -ESTALE;
     if (!err) err = fs__plan_add(&d.plan, fs->map, &(struct extent){.off = off, .len = len, .loc = loc}, false);
     if (!err) err = fs__data_store_extents(&d, fs);
     fs__plan_free(&d.plan);

@@ -1,6 +1,7 @@
 /* defrag.h - finds fragmented ranges and replaces each by one extent. Included by fs.h.
  *
- * A run is a sequence of small data extents without a hole or a reservation between them. */
+ * A run is a sequence of small data extents without a hole or a reservation between them. Snapshots have either
+ * all of them or none. */
 #ifndef QFS_FS_DEFRAG_H
 #define QFS_FS_DEFRAG_H
 
@@ -17,6 +18,7 @@ struct fs_run {
     uint32_t extents;
     uint32_t fragments; /* Extents of at least a page that follow each other in one log entry count as one. */
     uint64_t newest;    /* the highest log index among the extents */
+    bool in_snapshot;   /* After a rewrite, a snapshot would retain the old copy. */
 };
 
 /* Returns the lowest inode number that is in use and at least `from`, or 0. */
@@ -32,7 +34,8 @@ bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *ru
  * immutable, so equal fingerprints mean equal contents. */
 uint64_t fs_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len);
 /* Points a range at the copy of its contents that the log holds at `loc`. Times, version, mode and size stay as they
- * are, and inode flags do not prevent it. Returns -ESTALE if the range no longer has that fingerprint. */
+ * are, and inode flags do not prevent it. Returns -ESTALE if the range no longer has that fingerprint or, from
+ * LEVEL_0_4, if a snapshot has any of it. */
 int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t fingerprint, struct fs_loc loc);
 
 #endif

@@ -34,4 +34,7 @@ void fs__dir_lose(struct inode *dir, const struct inode *child);
 /* 1 if `ino` is the directory `dir` or one above it, 0 if not, or an error. */
 int fs__is_above(const struct omap *map, uint64_t ino, const struct inode *dir);
 
+/* Takes the next name off a path; the path is empty afterwards if it was the last one. */
+struct slice fs__take_name(struct slice *path);
+
 #endif

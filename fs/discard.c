@@ -2,6 +2,7 @@
 #include "fs/discard.h"
 
 #include "fs/extent.h"
+#include "fs/hidden.h"
 #include "fs/payload.h"
 #include "fs/varint.h"
 
@@ -9,6 +10,7 @@ bool fs__discard_decode(struct slice key, struct slice row, struct discard *out)
 {
     struct reader in = reader_of(row);
     out->lo = varint_get(&in);
+    out->hidden_from = reader_left(&in) ? (uint32_t)min_u64(varint_get(&in), HIDDEN_FROM_NONE) : 0;
     return fs__key_second(key, &out->hi) && reader_done(&in) && out->lo > 0 && out->lo < out->hi &&
            out->hi <= FS_SIZE_MAX;
 }
@@ -21,15 +23,16 @@ struct discard fs__discard_next(const struct omap *map, uint64_t contents, uint6
     bool found = omap_seek(&it, map, fs__key_pair(&k, ROW_DISCARD, contents, off + 1)) &&
                  fs__key_of(omap_iter_key(&it), ROW_DISCARD, contents) &&
                  fs__discard_decode(omap_iter_key(&it), omap_iter_value(&it), &range);
-    return found ? range : (struct discard){UINT64_MAX, UINT64_MAX};
+    return found ? range : (struct discard){.lo = UINT64_MAX, .hi = UINT64_MAX};
 }
 
 static void put_range(struct omap *map, uint64_t contents, struct discard range)
 {
-    uint8_t row[VARINT_MAX];
+    uint8_t row[2 * VARINT_MAX];
     struct key k;
     if (range.lo >= range.hi) return;
     size_t length = (size_t)(varint_put(row, range.lo) - row);
+    if (range.hidden_from) length = (size_t)(varint_put(row + length, range.hidden_from) - row);
     omap_put(map, fs__key_pair(&k, ROW_DISCARD, contents, range.hi), slice_of(row, length));
 }
 
@@ -45,8 +48,9 @@ void fs__discard_add(struct fs *fs, uint64_t contents, struct discard range)
     check(fs->extended && range.lo > 0 && range.lo < range.hi);
     for (struct discard old; (old = fs__discard_next(fs->map, contents, range.lo)).lo < range.hi;) {
         delete_range(fs, contents, old);
-        range = (struct discard){min_u64(old.lo, range.lo), max_u64(old.hi, range.hi)};
+        range = (struct discard){.lo = min_u64(old.lo, range.lo), .hi = max_u64(old.hi, range.hi)};
     }
+    range.hidden_from = fs->level >= LEVEL_0_4 ? fs__hidden_from_now(fs, contents) : 0;
     put_range(fs->map, contents, range);
 }
 
@@ -71,10 +75,10 @@ void fs__discard_reuse(struct fs *fs, uint64_t contents, uint64_t off)
     if (off == 0) return;
     struct discard range = fs__discard_next(fs->map, contents, off);
     if (off < range.lo) return;
-    free_first_row(fs, contents, (struct discard){off, off + 1});
+    free_first_row(fs, contents, (struct discard){.lo = off, .hi = off + 1});
     delete_range(fs, contents, range);
-    put_range(fs->map, contents, (struct discard){range.lo, off});
-    put_range(fs->map, contents, (struct discard){off + 1, range.hi});
+    put_range(fs->map, contents, (struct discard){range.lo, off, range.hidden_from});
+    put_range(fs->map, contents, (struct discard){off + 1, range.hi, range.hidden_from});
 }
 
 static bool first_range(const struct omap *map, uint64_t *contents, struct discard *range)

@@ -11,6 +11,7 @@
 /* The offsets [lo, hi). */
 struct discard {
     uint64_t lo, hi;
+    uint32_t hidden_from; /* see fs/hidden.h; 0: the range was discarded before LEVEL_0_4 */
 };
 
 /* Returns false if the row is damaged. */

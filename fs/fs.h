@@ -100,6 +100,14 @@ struct fs {
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
+    /* While the leader tries a change out, this returns the unlinked files of a volume that are really open: see
+     * fs/quota.h. Otherwise it is NULL. */
+    struct fs_amount (*open_unlinked)(void *arg, uint64_t volume);
+    void *open_unlinked_arg;
+    struct omap *gaps;                /* see struct fs_view; may be NULL; not replicated */
+    uint64_t orphaned_bytes;          /* of all files so far that mounts had to release; not replicated */
+    enum format_level level;          /* whose rules are in force; 0 in a partial copy or a view */
+    bool view;                        /* the map is that of a struct fs_view, on which each step costs more */
     uint64_t swept_bytes;             /* that deleted snapshots have released so far; not replicated */
     bool first_rules;                 /* of the first version: few bytes that are written are an extent of their own, in the
                                        * log, and a key that is put belongs to ctx->uid */
@@ -133,6 +141,7 @@ int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
 /* SEEK_DATA/SEEK_HOLE: the offset, or ENXIO. With `more` it looks at no more than FS_SEEK_MAX extents: *more says that there is no
  * hole before the offset, which is the place to go on from. */
 #define FS_SEEK_MAX 65536u
+static inline uint32_t fs_seek_max(const struct fs *fs) { return fs->view ? FS_VIEW_EXTENTS : FS_SEEK_MAX; }
 int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
 /* The same, but a 4 KiB block with any data counts as data, because GNU tar needs aligned holes. `more` is required. */
 int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more);
@@ -199,7 +208,7 @@ int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t
                  struct fs_attr *out);
 /* Shares the extents of [off, off + len) of one file with another; returns the bytes "copied": fewer where either side
  * has more than 16,384 extents there (one step's worth while fs_sweep has work), or this entry of the log has done enough.
- * `ino` may have the tag of a snapshot. */
+ * `ino` may have the tag of a snapshot; from LEVEL_0_4, one call then copies at most FS_VIEW_EXTENTS. */
 int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, uint64_t to_ino,
                       uint64_t to_off, uint64_t len, struct fs_attr *out);
 /* flags: XATTR_CREATE 1, XATTR_REPLACE 2. ENOSPC: one more than FS_XATTR_MAX. */
@@ -225,6 +234,8 @@ bool fs_unswept(const struct fs *fs);                       /* does anything wai
  * Symbolic links are not followed: ENOTDIR on the way, ELOOP at the end; EINVAL for devices and the like. */
 /* What is at the key, of any type. */
 int fs_walk(const struct fs *fs, struct slice key, struct fs_attr *out);
+/* The same below a directory. An empty path names the directory itself. */
+int fs_walk_from(const struct fs *fs, uint64_t dir, struct slice path, struct fs_attr *out);
 /* Whole-file replacement, of the contents of the same inode; a new file has mode 0644 and the owner of its directory. Parent directories are made, and
  * marked as made so. */
 int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,

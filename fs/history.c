@@ -2,6 +2,7 @@
 #include "fs/history.h"
 
 #include "fs/extent.h"
+#include "fs/hidden.h"
 #include "fs/payload.h"
 
 /* A saved key ends with a zero byte and a big-endian id. Names contain no zero byte, so saved keys keep their order. */
@@ -58,7 +59,16 @@ static bool needs_saving(void *ctx, struct slice key)
     return fs__history_covers(key) && fs__key_get_id(key) < fs->newest.next_ino;
 }
 
-static void save(struct fs *fs, struct slice key, const struct slice *value)
+/* Returns the id of the newest snapshot that can show a row which needs saving, or 0. */
+static uint32_t newest_showing(const struct fs *fs, struct slice key)
+{
+    struct fs_snapshot snapshot;
+    uint32_t bound = fs__hidden_from(fs, key);
+    if (bound > fs->newest.id) return fs->newest.id;
+    return fs__snapshot_at_most(fs, bound - 1, &snapshot) && fs__key_get_id(key) < snapshot.next_ino ? snapshot.id : 0;
+}
+
+static void save(struct fs *fs, struct slice key, const struct slice *value, uint32_t id)
 {
     struct saved_key k;
     struct extent e;
@@ -68,7 +78,7 @@ static void save(struct fs *fs, struct slice key, const struct slice *value)
         put_u8(&row, 1);
         put_bytes(&row, *value);
     }
-    omap_put(fs->map, fs__saved_key(&k, key, fs->newest.id), buf_slice(&row));
+    omap_put(fs->map, fs__saved_key(&k, key, id), buf_slice(&row));
     buf_free(&row);
     if (refers) fs__payload_adjust(fs, e.loc, e.len, REFERENCE_SAVED);
     fs->freed++;
@@ -80,14 +90,16 @@ static void before_change(void *ctx, struct slice key, const struct slice *repla
     struct saved_key k;
     struct saved_row saved, later;
     struct slice current;
-    if (fs__saved_find(fs->map, key, fs->newest.id, &saved)) {
+    uint32_t id = newest_showing(fs, key);
+    if (id == 0) return;
+    if (fs__saved_find(fs->map, key, id, &saved)) {
         /* A name that comes and goes between two snapshots must leave nothing behind. */
         if (!replacement && !saved.present && !fs__saved_find(fs->map, key, saved.id + 1, &later))
             omap_del(fs->map, fs__saved_key(&k, key, saved.id));
     } else if (omap_get(fs->map, key, &current)) {
-        if (!replacement || !slice_eq(current, *replacement)) save(fs, key, &current);
+        if (!replacement || !slice_eq(current, *replacement)) save(fs, key, &current, id);
     } else if (replacement) {
-        save(fs, key, NULL);
+        save(fs, key, NULL, id);
     }
 }
 
@@ -97,12 +109,18 @@ void fs__history_attach(struct fs *fs)
     omap_observe(fs->map, fs->newest.id ? &observer : NULL);
 }
 
-void fs__history_preserve(struct fs *fs, struct slice key)
+uint32_t fs__history_showing(const struct fs *fs, struct slice key)
 {
     struct saved_row saved;
+    uint32_t id = fs->newest.id && needs_saving((void *)fs, key) ? newest_showing(fs, key) : 0;
+    return id && !fs__saved_find(fs->map, key, id, &saved) ? id : 0;
+}
+
+void fs__history_preserve(struct fs *fs, struct slice key)
+{
     struct slice current;
-    if (!fs->newest.id || !needs_saving(fs, key) || fs__saved_find(fs->map, key, fs->newest.id, &saved)) return;
-    if (omap_get(fs->map, key, &current)) save(fs, key, &current);
+    uint32_t id = fs__history_showing(fs, key);
+    if (id && omap_get(fs->map, key, &current)) save(fs, key, &current, id);
 }
 
 /* ---- sweeping ---- */

@@ -2,8 +2,9 @@
  *
  * Before a row changes for the first time since the newest snapshot, its value is saved under its key and that
  * snapshot's id. Snapshot s therefore sees the key's first saved row with an id of at least s, or else the current row.
- * Rows of inodes that are newer than a snapshot are invisible to it and need no saving. A saved extent holds its own
- * payload reference, so that checkpoints, compaction and repair treat its data like any other. */
+ * Rows of inodes that are newer than a snapshot are invisible to it and need no saving, and neither do those of
+ * fs/hidden.h. A saved extent holds its own payload reference, so that checkpoints, compaction and repair treat its
+ * data like any other. */
 #ifndef QFS_FS_HISTORY_H
 #define QFS_FS_HISTORY_H
 
@@ -46,6 +47,8 @@ bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struc
 
 /* Makes all changes of fs->map save their rows, or stops that if fs->newest says that there is no snapshot. */
 void fs__history_attach(struct fs *fs);
+/* Returns the id of the newest snapshot that shows the current row with this key, or 0. */
+uint32_t fs__history_showing(const struct fs *fs, struct slice key);
 /* Saves a row ahead of its change. An extent must be saved before its payload loses the reference. */
 void fs__history_preserve(struct fs *fs, struct slice key);
 /* Drops saved rows that no snapshot needs, until fs->freed reaches fs__step(). */

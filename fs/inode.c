@@ -42,7 +42,7 @@ static bool sensible(const struct inode *n, uint8_t flags)
     return fs__is_dir(n) ? n->a.nlink >= 2 : !n->implicit;
 }
 
-static int inode_decode(struct slice row, uint64_t ino, struct inode *n)
+int fs__inode_decode(struct slice row, uint64_t ino, struct inode *n)
 {
     struct reader r = reader_of(row);
     *n = (struct inode){.a.ino = ino, .contents = ino};
@@ -79,7 +79,7 @@ int fs__inode_get(const struct omap *map, uint64_t ino, struct inode *out)
     struct slice row;
     struct omap_spot spot;
     if (!omap_get_at(map, fs__key_id(&k, ROW_INODE, ino), &row, &spot)) return -ENOENT;
-    int err = inode_decode(row, ino, out);
+    int err = fs__inode_decode(row, ino, out);
     out->spot = spot;
     return err;
 }

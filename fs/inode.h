@@ -33,6 +33,7 @@ struct counters {
 
 /* 0, -ENOENT or -EUCLEAN. */
 int fs__inode_get(const struct omap *map, uint64_t ino, struct inode *out);
+int fs__inode_decode(struct slice row, uint64_t ino, struct inode *n);   /* 0 or -EUCLEAN */
 void fs__inode_put(struct omap *map, const struct inode *n);
 int fs__counters_get(const struct omap *map, struct counters *out);      /* 0 or -EUCLEAN */
 void fs__counters_put(struct omap *map, const struct counters *c);

@@ -6,12 +6,13 @@
  *
  *   key                      value                                             what it is
  *   ----------------------------------------------------------------------------------------------------------------
- *   Q | ino                  see fs/volume.c                                   volume
+ *   A | contents             first snapshot that lacks them                    hidden extents: see fs/hidden.h
+ *   Q | ino                  see fs/volume_row.c                               volume
  *   T                        see fs/snapshot.c                                 totals of all snapshots
  *   T | id                   see fs/snapshot.c                                 snapshot
  *   U | key | 0 | u32 id     empty (absent); or u8 1, value                    a row as snapshots see it: fs/history.h
  *   V | 0 | name             u32 id                                            the row `T`, found by name
- *   W | contents | end       start                                             discarded extent rows: see fs/discard.h
+ *   W | contents | end       start[, first snapshot that lacks them]           discarded extent rows: see fs/discard.h
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry

@@ -6,6 +6,8 @@ fs_sources = files(
   'dirent.c',
   'discard.c',
   'extent.c',
+  'follow.c',
+  'hidden.c',
   'history.c',
   'inode.c',
   'key.c',
@@ -30,7 +32,9 @@ fs_sources = files(
   'snapshot.c',
   'view.c',
   'volume.c',
+  'volume_row.c',
   'xattr.c',
+  'yield.c',
 )
 fs_lib = static_library('qfs_fs', fs_sources, include_directories: root, dependencies: [base_dep])
 fs_dep = declare_dependency(link_with: fs_lib, include_directories: root, dependencies: [base_dep])

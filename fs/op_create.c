@@ -3,6 +3,7 @@
 
 #include "fs/acl.h"
 #include "fs/create.h"
+#include "fs/hidden.h"
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/session.h"
@@ -144,6 +145,7 @@ int fs_tmpfile(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, uint32_
     fs__inode_put(fs->map, &c.child);
     fs__counters_put(fs->map, &c.counters);
     fs__orphan_hold(fs->map, ctx->session, c.child.a.ino);
+    fs__hide(fs, c.child.contents);
     fs__attr_out(&c.child, out);
     return 0;
 }
@@ -164,8 +166,11 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (n.a.nlink == 0 && !n.linkable) return -ENOENT;
     if (n.a.nlink >= FS_LINK_MAX) return -EMLINK;
     err = fs__dir_may_gain(&dir, &n);
+    if (!err && n.linkable && fs->level >= LEVEL_0_4)
+        err = fs__quota_create(fs, ctx, &dir, name, (struct fs_amount){n.a.blocks * BLOCK_BYTES, 1});
     if (err) return err;
     if (n.linkable && !fs__orphan_adopt(fs->map, ctx->session, ino)) return -ENOENT;
+    if (n.linkable && !fs__volume_excluded(fs->map, n.volume)) fs__hidden_forget(fs, n.contents);
     n.linkable = false;
     fs__dirent_put(fs->map, parent, name, &n);
     fs__dir_gain(&dir, &n);

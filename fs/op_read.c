@@ -67,7 +67,7 @@ int64_t fs_seek(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool
     if (got < 0) return got;
     if (!hole) return got == 0 || max_u64(off, e.off) >= n.a.size ? -ENXIO : (int64_t)max_u64(off, e.off);
     for (unsigned seen = 0; got > 0 && e.off <= off && !e.reserved; got = fs__extent_next(&i, &e)) {
-        if (more && seen++ == FS_SEEK_MAX) {
+        if (more && seen++ == fs_seek_max(fs)) {
             *more = true;
             break;
         }
@@ -107,7 +107,7 @@ int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hol
     int got = fs__extent_first(&i, fs->map, n.contents, block_start(off), &e);
     for (unsigned seen = 0; got > 0 && block_start(e.off) <= off && off < n.a.size; got = fs__extent_next(&i, &e)) {
         if (e.reserved) continue;
-        *more = seen++ == FS_SEEK_MAX;
+        *more = seen++ == fs_seek_max(fs);
         if (*more) break;
         off = block_start(fs__extent_end(&e) + SEEK_BLOCK - 1);
     }

@@ -48,6 +48,7 @@ static int64_t copy_range(struct fs *fs, const struct fs_ctx *ctx, const struct 
         uint64_t end, to_end;
         unsigned most = fs_unswept(fs) ? fs__step(fs) : PIECES_MAX;     /* copies must not outrun fs_sweep */
         unsigned max = fs->freed > most ? PIECES_LATE : most;
+        if (from->view && fs->level >= LEVEL_0_4) max = fs->freed > FS_VIEW_EXTENTS ? PIECES_LATE : FS_VIEW_EXTENTS;
         err = fs__extent_reach(from->map, source.contents, off, off + len, max, &end);
         if (!err) err = fs__extent_reach(fs->map, d.inode.contents, to_off, to_off + len, max, &to_end);
         if (err) return err;
@@ -72,8 +73,10 @@ int64_t fs_copy_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uin
     struct fs_snapshot snapshot;
     struct fs_view view;
     if (!fs_snapshot_tagged(fs, ino, &snapshot)) return copy_range(fs, ctx, fs, ino, off, to_ino, to_off, len, out);
-    fs_view_open(&view, fs, &snapshot, NULL);
-    int64_t copied = copy_range(fs, ctx, &(struct fs){.map = view.map}, fs_untagged(ino), off, to_ino, to_off, len, out);
+    fs_view_open(&view, fs, &snapshot, fs->level >= LEVEL_0_4 ? fs->gaps : NULL);
+    fs_view_unbound(&view);
+    const struct fs past = {.map = view.map, .view = true};
+    int64_t copied = copy_range(fs, ctx, &past, fs_untagged(ino), off, to_ino, to_off, len, out);
     fs_view_close(&view);
     return copied;
 }

@@ -14,8 +14,7 @@
 #define DIR_MODE (S_IFDIR | 0777u)
 #define KEY_UMASK 022u
 
-/* Takes the next name off a path; the path is empty afterwards if it was the last one. */
-static struct slice take_name(struct slice *path)
+struct slice fs__take_name(struct slice *path)
 {
     const uint8_t *slash = path->n ? memchr(path->p, '/', path->n) : NULL;
     struct slice name = slash ? slice_of(path->p, (size_t)(slash - path->p)) : *path;
@@ -29,7 +28,7 @@ static int key_check(struct slice key)
     if (key.n > FS_KEY_MAX) return -ENAMETOOLONG;
     if (key.n == 0 || key.p[key.n - 1] == '/') return -EINVAL;
     while (key.n) {
-        struct slice name = take_name(&key);
+        struct slice name = fs__take_name(&key);
         int err = fs__name_check(name);
         if (err) return err;
         if (fs__is_dot(name) || fs__is_dotdot(name)) return -EINVAL;
@@ -54,7 +53,7 @@ static int locate(struct spot *s, const struct omap *map, struct slice key)
     s->rest = key;
     while (!err) {
         struct dirent e;
-        s->name = take_name(&s->rest);
+        s->name = fs__take_name(&s->rest);
         err = fs__dirent_get(map, s->dir, s->name, &e);
         s->exists = err == 0;
         if (err == -ENOENT) return 0;
@@ -97,14 +96,14 @@ static void make_parents(struct fs *fs, const struct fs_ctx *ctx, struct spot *s
         c.child.implicit = true;
         fs__creation_store(&c, fs);
         *dir = c.child;
-        s->name = take_name(&s->rest);
+        s->name = fs__take_name(&s->rest);
     }
 }
 
 static uint64_t missing_names(const struct spot *s)
 {
     uint64_t count = 1;
-    for (struct slice rest = s->rest; rest.n; take_name(&rest)) count++;
+    for (struct slice rest = s->rest; rest.n; fs__take_name(&rest)) count++;
     return count;
 }
 

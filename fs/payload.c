@@ -98,16 +98,24 @@ int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, b
     return must_live && pos < hi ? -EUCLEAN : 0;
 }
 
-bool fs__payload_shared(const struct omap *map, struct fs_loc loc, uint32_t len)
+void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, run_fn *emit, void *ctx)
 {
     uint64_t hi = (uint64_t)loc.off + len;
-    bool shared = false;
     struct runs rows;
     runs_init(&rows);
     int err = runs_load(map, loc.index, loc.off, hi, &rows);
-    for (size_t i = 0; !err && i < rows.n; i++) shared |= rows.v[i].refs > 1 && rows.v[i].lo < hi && rows.v[i].hi > loc.off;
+    for (size_t i = 0; !err && i < rows.n; i++)
+        if (rows.v[i].lo < hi && rows.v[i].hi > loc.off) emit(ctx, &rows.v[i]);
     runs_free(&rows);
-    return shared;
+}
+
+static void note_references(void *most, const struct run *run) { *(uint64_t *)most = max_u64(*(uint64_t *)most, run->refs); }
+
+uint64_t fs__payload_references(const struct omap *map, struct fs_loc loc, uint32_t len)
+{
+    uint64_t most = 0;
+    fs__payload_runs(map, loc, len, note_references, &most);
+    return most;
 }
 
 /* What one change is about, while the new runs are computed. */

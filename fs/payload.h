@@ -19,8 +19,11 @@ int fs__run_decode(struct slice key, struct slice row, struct run *out);
 /* Can the references to these bytes be changed? -EINVAL if an entry cannot have them, -EUCLEAN if the rows around them
  * are damaged or, with must_live, there is a byte among them that nobody refers to. */
 int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, bool must_live);
-/* Returns whether any of these bytes has more than one reference. */
-bool fs__payload_shared(const struct omap *map, struct fs_loc loc, uint32_t len);
+/* Reports the whole of each run that overlaps these bytes. */
+typedef void run_fn(void *ctx, const struct run *run);
+void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, run_fn *emit, void *ctx);
+/* Returns the highest `refs` among these bytes. */
+uint64_t fs__payload_references(const struct omap *map, struct fs_loc loc, uint32_t len);
 /* One reference more (+1) or less (-1) to each of these bytes, after a successful fs__payload_check. For a saved
  * extent, `step` is REFERENCE_SAVED with that sign. */
 void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step);

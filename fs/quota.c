@@ -1,8 +1,6 @@
 /* quota.c - see quota.h. */
 #include "fs/quota.h"
 
-#include "fs/dirent.h"
-
 /* ---- accounting ---- */
 
 /* `sign` is 1 or -1. */
@@ -54,6 +52,15 @@ static bool is_rescue_area(const struct omap *map, uint64_t volume, uint64_t ino
     return false;
 }
 
+/* A file always counts against its own growth. */
+static struct fs_amount open_unlinked(const struct fs *fs, const struct inode *at)
+{
+    struct fs_amount open = {0};
+    if (fs->open_unlinked) open = fs->open_unlinked(fs->open_unlinked_arg, at->volume);
+    if (at->a.nlink == 0) open.bytes = max_u64(open.bytes, at->a.blocks * BLOCK_BYTES);
+    return open;
+}
+
 /* `name` is the new entry if `at` is a directory. */
 static int admit(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *at, struct slice name,
                  struct fs_amount more)
@@ -61,6 +68,8 @@ static int admit(const struct fs *fs, const struct fs_ctx *ctx, const struct ino
     struct fs_volume volume;
     bool named = fs__is_dir(at) ? name.n > 0 : at->a.nlink > 0;
     if (!at->volume || ctx->overdraws || !fs_volume_get(fs, at->volume, &volume)) return 0;
+    if (has_space(&volume, more, named)) return 0;
+    if (fs->level >= LEVEL_0_4) volume.unlinked = open_unlinked(fs, at);
     if (has_space(&volume, more, named)) return 0;
     if (!is_rescue_area(fs->map, volume.id, at->a.ino, name)) return -EDQUOT;
     if (volume.limit.bytes) volume.limit.bytes += FS_RESCUE_BYTES;

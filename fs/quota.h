@@ -1,7 +1,9 @@
 /* quota.h - counts what each volume uses, and enforces its limits. See volume.h.
  *
- * A deleted file stays until every mount has released it, which can take 20 s. Its space is available to named files at
- * once, as long as the volume stays within twice its limit. */
+ * A deleted file stays until every mount has released it. Its space is available to named files at once, as long as
+ * the volume stays within twice its limit. Only the leader can learn which of these files are really open. From
+ * LEVEL_0_4 they therefore count only while it tries a change out (fs.open_unlinked), and not when the change is
+ * applied. */
 #ifndef QFS_FS_QUOTA_H
 #define QFS_FS_QUOTA_H
 

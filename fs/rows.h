@@ -9,6 +9,9 @@
 
 /* clang-format off */
 #define ROW_KINDS(X) \
+    X(HIDDEN, 'A') /* fs/hidden.h */ \
+    X(SNAPSHOT_HOLD, 'B') /* kv/store/holds.h */ \
+    X(SILENT_WRITER, 'C') /* kv/store/silent.h */ \
     X(REVOKED, 'D') /* kv/store/revoked.c */ \
     X(INTERRUPTED, 'F') /* kv/store/interrupted.c */ \
     X(LEASE, 'G') /* kv/store/lease_table.c */ \
@@ -20,7 +23,7 @@
     X(LOCK_WANTED, 'M') /* kv/lock/rows.h */ \
     X(LOCK_NOTICE, 'N') /* kv/lock/rows.h */ \
     X(LOCK_WAITING, 'O') /* kv/lock/rows.h */ \
-    X(VOLUME, 'Q') /* fs/volume.c */ \
+    X(VOLUME, 'Q') /* fs/volume_row.c */ \
     X(CONFINEMENT, 'R') /* kv/store/confine.c */ \
     X(PREPARING, 'S') /* kv/store/pins.c */ \
     X(SNAPSHOT, 'T') /* fs/snapshot.c */ \
@@ -43,6 +46,7 @@
     X(OWING, 'q') /* fs/key.c */ \
     X(REPLY, 'r') /* kv/store/session.c */ \
     X(SESSION, 's') /* kv/store/session.c */ \
+    X(VOLUME_ALIAS, 'v') /* kv/store/alias.h */ \
     X(EXTENT, 'x') /* fs/key.c */
 /* clang-format on */
 

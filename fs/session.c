@@ -12,6 +12,7 @@
  * leaves its contents to a new file of that kind. A session that owes for very many files and ends keeps the rest
  * of its debts, without being registered: fs_sweep() answers for them, too. */
 #include "fs/data.h"
+#include "fs/hidden.h"
 #include "fs/history.h"
 #include "fs/quota.h"
 #include "fs/session.h"
@@ -35,6 +36,7 @@ static void drop_xattrs(struct fs *fs, uint64_t ino)
 void fs__funeral_apply(struct funeral *f, struct fs *fs, struct inode *n, struct counters *c)
 {
     fs__plan_apply(&f->plan, fs, n, c);
+    if (fs__is_regular(n)) fs__hidden_forget(fs, n->contents);
     fs->freed++;
     if (n->a.has_xattr) drop_xattrs(fs, n->a.ino);
     struct key k;
@@ -132,6 +134,7 @@ void fs__leave_contents(struct fs *fs, struct inode *n, struct counters *c)
     fs__inode_put(fs->map, &old);
     fs__counters_put(fs->map, c);
     owe(fs->map, 0, old.a.ino);
+    fs__hidden_move(fs, n->contents, old.a.ino);
     n->contents = old.a.ino;
     n->a.blocks = 0;
     n->allocation = (struct allocation){0};
@@ -160,6 +163,8 @@ void fs__unname_apply(struct unname *u, struct fs *fs, const struct fs_ctx *ctx,
     u->inode->a.nlink--;
     fs__touch_attr(u->inode, ctx->now);
     fs__inode_put(fs->map, u->inode);
+    if (u->nameless) fs__hide(fs, u->inode->contents);
+    if (u->asks) fs->orphaned_bytes += u->inode->a.blocks * BLOCK_BYTES;
     if (u->asks) owe_all(fs->map, ctx, held, u->inode);
     else if (u->nameless) owe(fs->map, 0, u->inode->a.ino);
 }
@@ -287,4 +292,23 @@ uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t
         if (fs__key_second(omap_iter_key(&it), &ino) && ino > after) inos[n++] = ino;
     }
     return n;
+}
+
+bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t volume, struct omap *seen, uint32_t *budget,
+                         struct fs_amount *sum)
+{
+    struct omap_iter it;
+    for (bool ok = fs__seek_rows(&it, fs->map, ROW_OWING, session); ok; ok = fs__next_row(&it, ROW_OWING, session)) {
+        struct slice number = fs__key_tail(omap_iter_key(&it)), none;
+        struct inode n;
+        uint64_t ino;
+        if (*budget == 0) return false;
+        --*budget;
+        if (!fs__key_second(omap_iter_key(&it), &ino) || omap_get(seen, number, &none)) continue;
+        if (fs__inode_get(fs->map, ino, &n) || (volume && n.volume != volume)) continue;
+        omap_put(seen, number, (struct slice){0});
+        sum->bytes += n.a.blocks * BLOCK_BYTES;
+        sum->files++;
+    }
+    return true;
 }

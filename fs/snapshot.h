@@ -74,13 +74,34 @@ struct fs_view {
     /* The remaining fields are private. */
     const struct omap *rows;
     struct omap *gaps;
-    uint32_t id, budget;
-    uint64_t next_ino;
+    struct buf *trail; /* receives the gaps that the view passes; may be NULL */
+    uint32_t id;
+    uint64_t budget, next_ino;
+    bool hides; /* see fs/hidden.h */
 };
 /* `gaps` is NULL, or a map that all views of `fs` share and that is not replicated. The view must keep its address, and
  * it is valid until the next change of `fs`. */
 void fs_view_open(struct fs_view *view, const struct fs *fs, const struct fs_snapshot *snapshot, struct omap *gaps);
 void fs_view_close(struct fs_view *view);
+/* Lets the view use its gaps without ever giving up, so that its results do not depend on them. */
+void fs_view_unbound(struct fs_view *view);
+
+/* One seek, scan or copy passes at most this many extents of a snapshot. */
+#define FS_VIEW_EXTENTS 512u
+
+/* Every replica executes fs_copy_range() in one step. The leader therefore finds the gaps in the source beforehand and
+ * passes them on, which changes only the time that the copy takes. The first function appends them to `out`, if there
+ * are any. It returns false if it has given up and must be called again. */
+bool fs_copy_gaps_find(const struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct buf *out);
+void fs_copy_gaps_add(struct fs *fs, struct slice gaps);
+
+/* Finds the place of a current path in the view `past`. That is the same path below the nearest of its directories that
+ * the snapshot has, wherever that directory was then. It never leads into the history of another volume. Returns 0 or
+ * an error of fs_walk(). */
+struct fs_attr;
+int fs_follow(const struct fs *fs, const struct fs *past, struct slice key, struct fs_attr *out);
+/* The same for a directory. Returns false unless its place holds a directory. */
+bool fs_follow_directory(const struct fs *fs, const struct fs *past, uint64_t dir, struct fs_attr *out);
 
 /* Data that only snapshots refer to is reported as one pseudo file for each log entry, at its offsets in the entry. */
 #define FS_INO_RETAINED (UINT64_C(1) << 63)

@@ -1,6 +1,8 @@
 /* view.c - the rows of one snapshot, presented as a read-only map. See snapshot.h and history.h.
  *
  * A search stays among the rows of one kind and inode, which is all that reading a filesystem needs. */
+#include "fs/extent.h"
+#include "fs/hidden.h"
 #include "fs/history.h"
 
 enum {
@@ -14,14 +16,30 @@ static bool is_visible(const struct fs_view *view, struct slice key)
     return fs__history_covers(key) && fs__key_get_id(key) < view->next_ino;
 }
 
+/* The root of a volume without snapshots has saved entries only from the time before it became one. */
+static bool has_current_rows(const struct fs_view *view, struct slice key)
+{
+    return !view->hides || key.p[0] != ROW_ENTRY || !fs__volume_excluded(view->rows, fs__key_get_id(key));
+}
+
+/* The other rows of such an inode are not saved, so it must be out of reach even by its number. */
+static bool is_hidden_inode(const struct fs_view *view, struct slice key, struct slice value)
+{
+    struct inode n;
+    if (!view->hides || key.p[0] != ROW_INODE || fs__inode_decode(value, fs__key_get_id(key), &n)) return false;
+    return n.a.nlink == 0 || (n.volume != n.a.ino && fs__volume_excluded(view->rows, n.volume));
+}
+
 static bool view_get(void *ctx, struct slice key, struct slice *value)
 {
     const struct fs_view *view = ctx;
     struct saved_row saved;
     if (!is_visible(view, key)) return false;
-    if (!fs__saved_find(view->rows, key, view->id, &saved)) return omap_get(view->rows, key, value);
-    *value = saved.value;
-    return saved.present;
+    if (fs__saved_find(view->rows, key, view->id, &saved))
+        *value = saved.value;
+    else
+        saved.present = has_current_rows(view, key) && omap_get(view->rows, key, value);
+    return saved.present && !is_hidden_inode(view, key, *value);
 }
 
 /* ---- the next key that has a current or a saved row ---- */
@@ -53,11 +71,11 @@ static bool saved_neighbour(const struct omap *rows, struct slice from, struct o
     return true;
 }
 
-static bool neighbour(const struct omap *rows, struct slice from, struct omap_direction to, struct slice *key)
+static bool neighbour(const struct fs_view *view, struct slice from, struct omap_direction to, struct slice *key)
 {
     struct slice saved;
-    bool found = current_neighbour(rows, from, to, key);
-    if (saved_neighbour(rows, from, to, &saved) && (!found || (slice_cmp(saved, *key) < 0) == to.forward)) {
+    bool found = has_current_rows(view, from) && current_neighbour(view->rows, from, to, key);
+    if (saved_neighbour(view->rows, from, to, &saved) && (!found || (slice_cmp(saved, *key) < 0) == to.forward)) {
         *key = saved;
         found = true;
     }
@@ -112,28 +130,38 @@ static bool view_step(void *ctx, struct slice from, struct omap_direction to, st
     struct slice start = {0};
     struct gap gap;
     uint64_t skipped = 0;
-    bool found = false;
+    bool found = false, jumped = false;
     if (!is_visible(view, from)) return false;
-    while (!view->exhausted && neighbour(view->rows, from, to, key)) {
+    while (!view->exhausted && neighbour(view, from, to, key)) {
         found = view_get(view, *key, value);
         if (found) break;
         if (!start.n) start = *key;
         from = *key;
         to.inclusive = false;
-        if (gap_before(view, from, &gap) && slice_cmp(from, gap.last) <= 0)
+        if (gap_before(view, from, &gap) && slice_cmp(from, gap.last) <= 0) {
             from = to.forward ? gap.last : gap.first;
-        else if (++skipped >= GAP_ROWS_MIN && view->gaps)
+            jumped = true;
+        } else if (++skipped >= GAP_ROWS_MIN && view->gaps) {
             view->exhausted = --view->budget == 0;
+        }
     }
-    if (skipped >= GAP_ROWS_MIN && view->gaps)
-        remember_gap(view, to.forward ? (struct gap){start, from} : (struct gap){from, start});
+    gap = to.forward ? (struct gap){start, from} : (struct gap){from, start};
+    if (view->trail && (jumped || skipped >= GAP_ROWS_MIN)) {
+        put_slice16(view->trail, gap.first);
+        put_slice16(view->trail, gap.last);
+    }
+    if (skipped >= GAP_ROWS_MIN && view->gaps) remember_gap(view, gap);
     return found;
 }
 
 void fs_view_open(struct fs_view *view, const struct fs *fs, const struct fs_snapshot *snapshot, struct omap *gaps)
 {
-    *view = (struct fs_view){
-        .rows = fs->map, .gaps = gaps, .id = snapshot->id, .budget = SKIP_BUDGET, .next_ino = snapshot->next_ino};
+    *view = (struct fs_view){.rows = fs->map,
+                             .gaps = gaps,
+                             .id = snapshot->id,
+                             .budget = SKIP_BUDGET,
+                             .next_ino = snapshot->next_ino,
+                             .hides = fs->level >= LEVEL_0_4};
     view->map = omap_new_view(&(struct omap_source){.ctx = view, .get = view_get, .step = view_step});
 }
 
@@ -141,4 +169,45 @@ void fs_view_close(struct fs_view *view)
 {
     omap_free(view->map);
     view->map = NULL;
+}
+
+void fs_view_unbound(struct fs_view *view) { view->budget = UINT64_MAX; }
+
+/* ---- passing gaps to other replicas ---- */
+
+bool fs_copy_gaps_find(const struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct buf *out)
+{
+    struct fs_snapshot snapshot;
+    struct fs_view view;
+    struct inode source;
+    uint64_t reach;
+    if (!fs_snapshot_tagged(fs, ino, &snapshot)) return true;
+    fs_view_open(&view, fs, &snapshot, fs->gaps);
+    view.trail = out;
+    put_u32(out, snapshot.id);
+    size_t empty = out->n;
+    if (fs__regular_get(view.map, fs_untagged(ino), &source) == 0 && off < source.a.size)
+        fs__extent_reach(view.map, source.contents, off, off + min_u64(len, source.a.size - off), FS_VIEW_EXTENTS,
+                         &reach);
+    fs_view_close(&view);
+    if (out->n == empty) out->n -= sizeof snapshot.id;
+    return !view.exhausted;
+}
+
+static bool is_well_formed(struct gap gap)
+{
+    return fs__history_covers(gap.first) && fs__history_covers(gap.last) && slice_cmp(gap.first, gap.last) <= 0 &&
+           fs__key_of(gap.last, gap.first.p[0], fs__key_get_id(gap.first));
+}
+
+void fs_copy_gaps_add(struct fs *fs, struct slice gaps)
+{
+    struct fs_snapshot snapshot;
+    struct reader in = reader_of(gaps);
+    if (!fs->gaps || !fs_snapshot_get(fs, get_u32(&in), &snapshot)) return;
+    while (reader_left(&in) && !in.bad) {
+        struct gap gap = {.first = get_slice16(&in)};
+        gap.last = get_slice16(&in);
+        if (!in.bad && is_well_formed(gap)) remember_gap(&(struct fs_view){.gaps = fs->gaps, .id = snapshot.id}, gap);
+    }
 }

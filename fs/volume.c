@@ -1,63 +1,12 @@
-/* volume.c - see volume.h. A volume's row holds the bytes and files of its limit, its use and its unlinked files. */
+/* volume.c - finds volumes by path, and creates, changes and deletes them. See volume.h. */
 #include "fs/dirent.h"
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/remove.h"
-#include "fs/varint.h"
 
-#define ROOT_MODE (S_IFDIR | 0755u)
-
-/* ---- rows ---- */
-
-static struct fs_amount get_amount(struct reader *in)
-{
-    struct fs_amount amount = {.bytes = varint_get(in)};
-    amount.files = varint_get(in);
-    return amount;
-}
-
-static uint8_t *put_amount(uint8_t *p, struct fs_amount amount)
-{
-    return varint_put(varint_put(p, amount.bytes), amount.files);
-}
-
-void fs__volume_put(struct omap *map, const struct fs_volume *volume)
-{
-    struct key k;
-    uint8_t row[6 * VARINT_MAX];
-    uint8_t *end = put_amount(put_amount(put_amount(row, volume->limit), volume->used), volume->unlinked);
-    omap_put(map, fs__key_id(&k, ROW_VOLUME, volume->id), slice_of(row, (size_t)(end - row)));
-}
-
-bool fs_volume_get(const struct fs *fs, uint64_t id, struct fs_volume *out)
-{
-    struct key k;
-    struct slice row;
-    if (!id || !omap_get(fs->map, fs__key_id(&k, ROW_VOLUME, id), &row)) return false;
-    struct reader in = reader_of(row);
-    out->id = id;
-    out->limit = get_amount(&in);
-    out->used = get_amount(&in);
-    out->unlinked = get_amount(&in);
-    return reader_done(&in);
-}
-
-bool fs_volume_next(const struct fs *fs, uint64_t after, struct fs_volume *out)
-{
-    struct key k;
-    struct omap_iter it;
-    if (after == UINT64_MAX || !omap_seek(&it, fs->map, fs__key_id(&k, ROW_VOLUME, after + 1))) return false;
-    struct slice key = omap_iter_key(&it);
-    return key.p[0] == ROW_VOLUME && fs__key_is_id(key) && fs_volume_get(fs, fs__key_get_id(key), out);
-}
+#define ROOT_UMASK 022u
 
 /* ---- finding ---- */
-
-uint64_t fs_volume_of(const struct fs *fs, uint64_t ino)
-{
-    struct inode n;
-    return fs__inode_get(fs->map, ino, &n) ? 0 : n.volume;
-}
 
 uint64_t fs_volume_at(const struct fs *fs, struct slice key)
 {
@@ -99,24 +48,39 @@ static int may_become_root(const struct inode *n)
     return n->a.size ? -ENOTEMPTY : fs__may_modify(n);
 }
 
+/* As with mkdir(2), a default ACL replaces the umask. */
+static int make_root(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name)
+{
+    struct fs_ctx maker = *ctx;
+    uint32_t mode = S_IFDIR | ACCESSPERMS;
+    if (fs->level >= LEVEL_0_4)
+        maker.caller.umask |= ROOT_UMASK;
+    else
+        mode &= ~ROOT_UMASK;
+    return fs_mknod(fs, &maker, parent, name, mode, 0, (struct slice){0}, NULL);
+}
+
 int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name,
-                     struct fs_amount limit, struct fs_attr *out)
+                     const struct fs_volume *settings, struct fs_attr *out)
 {
     struct inode dir, root;
     if (fs_volume_of(fs, parent)) return -EXDEV;
-    int err = is_valid(limit) ? load_parent(fs, parent, name, &dir) : -EINVAL;
+    int err = is_valid(settings->limit) ? load_parent(fs, parent, name, &dir) : -EINVAL;
     if (err) return err;
     err = fs__child_get(fs->map, parent, name, &root);
     if (!err) err = may_become_root(&root);
     if ((!err || err == -ENOENT) && has_too_many(fs)) return -EMLINK;
-    if (err == -ENOENT) err = fs_mknod(fs, ctx, parent, name, ROOT_MODE, 0, (struct slice){0}, NULL);
+    if (err == -ENOENT) err = make_root(fs, ctx, parent, name);
     if (err) return err;
     check(fs__child_get(fs->map, parent, name, &root) == 0);
     root.volume = root.a.ino;
     root.implicit = false;
     fs__touch_attr(&root, ctx->now);
     fs__inode_put(fs->map, &root);
-    fs__volume_put(fs->map, &(struct fs_volume){.id = root.volume, .limit = limit});
+    fs__volume_put(fs->map, &(struct fs_volume){.id = root.volume,
+                                                .limit = settings->limit,
+                                                .no_snapshots = settings->no_snapshots,
+                                                .predecessor = settings->predecessor});
     fs__attr_out(&root, out);
     return 0;
 }

@@ -27,6 +27,8 @@ struct fs_volume {
     struct fs_amount limit;    /* 0: none */
     struct fs_amount used;     /* by files that have a name */
     struct fs_amount unlinked; /* by files that a mount may still have open */
+    bool no_snapshots;         /* Snapshots show it as an empty directory. */
+    uint64_t predecessor;      /* the deleted volume that it was restored from, or 0 */
 };
 
 /* Returns the volume of an inode, or 0 if it is in none or does not exist. */
@@ -34,19 +36,25 @@ uint64_t fs_volume_of(const struct fs *fs, uint64_t ino);
 /* Both return false if there is no such volume. */
 bool fs_volume_get(const struct fs *fs, uint64_t id, struct fs_volume *out);
 bool fs_volume_next(const struct fs *fs, uint64_t after, struct fs_volume *out);
+/* Returns whether what a snapshot has in the volume `past` belongs to the history of the volume `id`. */
+bool fs_volume_owns(const struct fs *fs, uint64_t id, uint64_t past);
 /* Returns the volume whose root has this key, or 0. */
 uint64_t fs_volume_at(const struct fs *fs, struct slice key);
-/* Appends the key of the volume's root. Returns 0 or an error of fs_path(). */
+/* Appends the key of the volume's root, or of any other directory but the root. Returns 0 or an error of fs_path(). */
 int fs_volume_key(const struct fs *fs, uint64_t id, struct buf *out);
 
-/* Makes a new or empty directory a volume. Fails with EEXIST if it is one, with EXDEV if `parent` is in one, with
- * EMLINK if there are too many, and with ENOTEMPTY or ENOTDIR. */
+/* Makes a new or empty directory a volume, with the limit and the options of `settings`. Fails with EEXIST if it is
+ * one, with EXDEV if `parent` is in one, with EMLINK if there are too many, and with ENOTEMPTY or ENOTDIR. */
 int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name,
-                     struct fs_amount limit, struct fs_attr *out);
+                     const struct fs_volume *settings, struct fs_attr *out);
 /* Both fail with ENODEV if the directory is not a volume. rmdir and rename refuse to remove one with EBUSY. */
 int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit);
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
 
+/* Adds the unlinked files that a session holds to *sum, but only those of `volume` unless that is 0. `seen` collects
+ * their numbers, so that each counts once. Returns false if *budget, a number of files to examine, has run out. */
+bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t volume, struct omap *seen, uint32_t *budget,
+                         struct fs_amount *sum);
 /* From now on, a mount session gets orphan references only to files of this volume. */
 void fs_session_confine(struct fs *fs, uint64_t session, uint64_t volume);
 

@@ -9,8 +9,11 @@
  * client reports a removal elsewhere. The client learns of those only every 20 s, so a round that released something is
  * followed by others at growing intervals.
  *
- * The inode of a LOOKUP or CREATE is unknown until its reply. A round therefore releases nothing until those requests
- * have ended that were in flight when it finished listing. */
+ * The leader also starts a round when it needs the space.
+ *
+ * The inode of a LOOKUP is unknown until its reply. A round therefore releases nothing until those requests have ended
+ * that were in flight when it finished listing. A CREATE may itself be waiting for the round, so it is repeated instead
+ * if it finds an existing file after a release. */
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -92,6 +95,7 @@ void mount__owed_go_on(struct mount *m)
     if (o->give.n == 0) return round_end(m);
     o->call = (struct kv_call){.op = {.code = KV_RELEASE, .data = buf_slice(&o->give)}, .done = on_given, .arg = m};
     o->calling = true;
+    o->releases++;
     mount__call(m, &o->call);
 }
 

@@ -29,6 +29,7 @@ struct owed {
     bool running, again, calling;
     struct kv_call call;
     uint64_t after, barrier;
+    uint64_t releases;                /* how many have been sent */
     struct buf give;                  /* u64 inos this round gives an answer for */
 };
 

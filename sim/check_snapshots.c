@@ -2,7 +2,9 @@
  *
  * The comparison runs on the reference store. Its digest is compared with that of every server, so the result holds for
  * the servers too, whatever restarts and installations they went through. */
+#include "fs/hidden.h"
 #include "fs/history.h"
+#include "fs/inode.h"
 #include "sim/witness.h"
 
 struct oracle {
@@ -16,43 +18,43 @@ static bool same_row(const struct omap_iter *seen, const struct omap_iter *expec
            slice_eq(omap_iter_value(seen), omap_iter_value(expected));
 }
 
-/* Compares the rows of one kind and inode, and moves `expected` past them. */
-static bool same_rows(const struct omap *view, struct omap_iter *expected)
+/* No path of the snapshot leads to these rows, so it need not keep them. */
+static bool is_hidden(const struct oracle *oracle, struct slice key)
 {
-    struct omap_iter seen;
-    int kind = omap_iter_key(expected).p[0];
-    uint64_t id = fs__key_get_id(omap_iter_key(expected));
-    fs__seek_rows(&seen, view, kind, id);
-    do {
-        if (!same_row(&seen, expected)) return false;
-        omap_next(&seen);
-    } while (fs__next_row(expected, kind, id));
-    return !seen.valid;
+    struct inode n;
+    if (key.p[0] == ROW_INODE && fs__inode_get(oracle->root, fs__key_get_id(key), &n) == 0 && n.a.nlink == 0)
+        return true;
+    return fs__hidden_from(&(struct fs){.map = oracle->root, .level = LEVEL_0_4}, key) <= oracle->id;
 }
 
-/* Inodes that have no rows of some kind in the oracle must have none in the view. */
-static bool same_absences(const struct omap *view, const struct omap *root, uint64_t ino)
+/* Moves to the first row of this kind and inode that is not hidden, from the current one on. */
+static bool skip_hidden(const struct oracle *oracle, struct omap_iter *it, int kind, uint64_t id)
 {
-    static const char kinds[] = {ROW_DISCARD, ROW_XATTR, ROW_ENTRY, ROW_INODE, ROW_TARGET, ROW_EXTENT};
-    struct omap_iter it;
-    for (size_t i = 0; i < sizeof kinds; i++)
-        if (fs__seek_rows(&it, view, kinds[i], ino) && !fs__seek_rows(&it, root, kinds[i], ino)) return false;
-    return true;
+    while (it->valid && fs__key_of(omap_iter_key(it), kind, id)) {
+        if (!is_hidden(oracle, omap_iter_key(it))) return true;
+        omap_next(it);
+    }
+    return false;
+}
+
+static bool same_rows(const struct omap *view, const struct oracle *oracle, int kind, uint64_t id)
+{
+    struct omap_iter seen, expected;
+    fs__seek_rows(&seen, view, kind, id);
+    fs__seek_rows(&expected, oracle->root, kind, id);
+    for (; skip_hidden(oracle, &expected, kind, id); omap_next(&seen), omap_next(&expected))
+        if (!skip_hidden(oracle, &seen, kind, id) || !same_row(&seen, &expected)) return false;
+    return !skip_hidden(oracle, &seen, kind, id);
 }
 
 static void compare(struct witness *w, const struct oracle *oracle, const struct fs_snapshot *snapshot)
 {
     struct fs_view view;
-    struct omap_iter it;
+    static const char kinds[] = {ROW_DISCARD, ROW_XATTR, ROW_ENTRY, ROW_INODE, ROW_TARGET, ROW_EXTENT};
     bool same = true;
     fs_view_open(&view, &w->store->fs, snapshot, NULL);
-    for (omap_seek(&it, oracle->root, slice_of("", 1)); it.valid && same;) {
-        if (fs__history_covers(omap_iter_key(&it)))
-            same = same_rows(view.map, &it);
-        else
-            omap_next(&it);
-    }
-    for (uint64_t ino = 1; same && ino <= snapshot->next_ino; ino++) same = same_absences(view.map, oracle->root, ino);
+    for (uint64_t ino = 1; same && ino <= snapshot->next_ino; ino++)
+        for (size_t i = 0; same && i < sizeof kinds; i++) same = same_rows(view.map, oracle, kinds[i], ino);
     fs_view_close(&view);
     if (!same)
         sim_fail(w->cluster, "at index %llu, snapshot %u differs from the state at its creation",

@@ -55,11 +55,31 @@ void catalog_free(struct catalog *catalog)
     buf_free(&catalog->encoded);
 }
 
+static void warn_of_silent_mounts(struct slice names)
+{
+    for (struct reader in = reader_of(names); reader_left(&in) && !in.bad;) {
+        struct slice name = get_slice16(&in);
+        char text[UINT8_MAX + 1] = "";
+        for (size_t i = 0; i < min_u64(name.n, UINT8_MAX); i++) text[i] = (char)(name.p[i] < ' ' ? '?' : name.p[i]);
+        fail(0,
+             "warning: the write-back mount '%s' does not respond, so the snapshot may lack its latest changes; "
+             "create another one when that mount is back",
+             text);
+    }
+}
+
 int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *name, struct kv_reply *reply)
 {
-    const struct kv_op create = {.code = KV_SNAPSHOT_CREATE, .name = slice_str(name)};
+    struct buf silent = {0};
     int err = cli_call(client, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, timeout_ms, reply, NULL);
-    return err ? err : cli_call(client, &create, timeout_ms, reply, NULL);
+    if (err) return err;
+    const struct kv_op create = {.code =
+                                     kv_client_level(client->kv) >= LEVEL_0_4 ? KV_SNAPSHOT_TAKE : KV_SNAPSHOT_CREATE,
+                                 .name = slice_str(name)};
+    err = cli_call(client, &create, timeout_ms, reply, &silent);
+    if (!err) warn_of_silent_mounts(buf_slice(&silent));
+    buf_free(&silent);
+    return err;
 }
 
 int catalog_create_failed(int err, const char *name)

@@ -91,6 +91,17 @@ bool kv_snapshot_next(struct reader *in, struct fs_snapshot *out)
     return !in->bad;
 }
 
+struct kv_op kv_op_snapshot_hold(uint64_t id) { return (struct kv_op){.code = KV_SNAPSHOT_HOLD, .off = id}; }
+
+struct kv_op kv_op_snapshot_unhold(uint64_t id)
+{
+    return (struct kv_op){.code = KV_SNAPSHOT_HOLD, .off = id, .flags = KV_HOLD_END};
+}
+
+struct kv_op kv_op_snapshot_due(uint64_t now_s) { return (struct kv_op){.code = KV_SNAPSHOT_DUE, .off = now_s}; }
+
+struct kv_op kv_op_snapshot_expire(uint32_t id) { return (struct kv_op){.code = KV_SNAPSHOT_DUE, .off2 = id}; }
+
 bool kv_reads_snapshot(const struct kv_op *op)
 {
     return kv_kind_of(op->code) == KV_KIND_FILE_QUERY && fs_tag_of(op->ino);

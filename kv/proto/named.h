@@ -49,6 +49,16 @@ void kv_snapshot_encode(const struct fs_snapshot *snapshot, struct buf *out);
 bool kv_snapshot_next(struct reader *in, struct fs_snapshot *out);
 
 struct kv_op;
+/* While a session holds a snapshot, neither the schedule nor a full disk deletes it. Holding fails with -ESTALE if the
+ * snapshot has been deleted. An inode number with the snapshot's tag may stand for the id. */
+enum { KV_HOLD_END = 1 };
+struct kv_op kv_op_snapshot_hold(uint64_t id);
+struct kv_op kv_op_snapshot_unhold(uint64_t id);
+/* The schedule runs at this time, in seconds since 1970. */
+struct kv_op kv_op_snapshot_due(uint64_t now_s);
+/* Deletes a scheduled snapshot because the disks are full. */
+struct kv_op kv_op_snapshot_expire(uint32_t id);
+
 /* Returns whether the operation is a filesystem query about an inode of a snapshot. */
 bool kv_reads_snapshot(const struct kv_op *op);
 /* Returns -EROFS or -EXDEV if the operation would change a snapshot, and otherwise 0. */

@@ -199,11 +199,20 @@ enum kv_space {
     X(SNAPSHOT_SCHEDULE, 123, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_DATA, 0) \
     /* Runs the schedule at time OFF, or expires snapshot OFF2. */ \
     X(SNAPSHOT_DUE, 124, CHANGE, 0_3, ADMIN, LEADER, NEVER, A_OFF | A_OFF2, 0) \
+    /* Keeps snapshot OFF from the schedule until the session ends, or until FLAGS is KV_HOLD_END. */ \
+    X(SNAPSHOT_HOLD, 140, CHANGE, 0_4, READER, CLIENT, NEVER, A_OFF | A_FLAGS, 0) \
+    /* As SNAPSHOT_CREATE. The reply's DATA names the mounts whose changes it may lack, each as a text16. */ \
+    X(SNAPSHOT_TAKE, 142, CHANGE, 0_4, WRITER, CLIENT, NEVER, A_NAME, R_OFF | R_DATA) \
+    /* See fs_copy_gaps_add(). */ \
+    X(SNAPSHOT_GAPS, 143, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_DATA, 0) \
     /* See fs_snapshots_retire(). */ \
     X(SNAPSHOT_RETIRE, 125, CHANGE, 0_3, ADMIN, LEADER, NEVER, 0, 0) \
     \
     /* -- Volumes (kv/proto/volume.h). LEN and OFF are the limits on bytes and files. -- */ \
     X(VOLUME_CREATE, 93, CHANGE, 0_3, ADMIN, CLIENT, ALWAYS, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR) \
+    /* The same with options: FLAGS may be KV_VOLUME_NO_SNAPSHOTS, and INO2 is the predecessor. */ \
+    X(VOLUME_CREATE_WITH, 141, CHANGE, 0_4, ADMIN, CLIENT, ALWAYS, \
+      A_INO | A_NAME | A_LEN | A_OFF | A_OWNER | A_FLAGS | A_INO2, R_ATTR) \
     /* FLAGS selects the limits to change. */ \
     X(VOLUME_SET, 94, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_INO | A_LEN | A_OFF | A_FLAGS, 0) \
     X(VOLUME_DELETE, 95, CHANGE, 0_3, ADMIN, CLIENT, NEVER, A_INO | A_NAME, 0) \

@@ -21,6 +21,8 @@
  * and files as two decimal numbers and a space. Named snapshots do not keep limits, so they report the current ones, or
  * an empty value if the volume has been deleted. */
 #define KV_SNAPSHOT_VOLUME_XATTR "trusted.quorumfs.volume"
+/* This empty attribute follows it if the volume is excluded from named snapshots. */
+#define KV_SNAPSHOT_EXCLUDED_XATTR "trusted.quorumfs.no-snapshots"
 
 /* A scan visits a directory before its entries, and those in byte order. Each object is one OBJECT record, its XATTR
  * and RANGE records, and an END record. A page can end anywhere in that sequence. */

@@ -1,6 +1,25 @@
 /* volume.c - see volume.h. */
 #include "kv/proto/volume.h"
 
+#include "kv/proto/ops.h"
+
+#define ID_NO_SNAPSHOTS (UINT64_C(1) << 63)
+
+struct kv_op kv_op_volume_create(uint64_t parent, struct slice name, const struct fs_volume *settings, uint32_t uid,
+                                 uint32_t gid)
+{
+    return (struct kv_op){.code = settings->no_snapshots || settings->predecessor ? KV_VOLUME_CREATE_WITH
+                                                                                  : KV_VOLUME_CREATE,
+                          .ino = parent,
+                          .name = name,
+                          .len = settings->limit.bytes,
+                          .off = settings->limit.files,
+                          .uid = uid,
+                          .gid = gid,
+                          .flags = settings->no_snapshots ? KV_VOLUME_NO_SNAPSHOTS : 0,
+                          .ino2 = settings->predecessor};
+}
+
 static void put_amount(struct buf *out, struct fs_amount amount)
 {
     put_u64(out, amount.bytes);
@@ -16,7 +35,7 @@ static struct fs_amount get_amount(struct reader *in)
 
 void kv_volume_encode(const struct kv_volume *entry, struct buf *out)
 {
-    put_u64(out, entry->volume.id);
+    put_u64(out, entry->volume.id | (entry->volume.no_snapshots ? ID_NO_SNAPSHOTS : 0));
     put_amount(out, entry->volume.limit);
     put_amount(out, entry->volume.used);
     put_amount(out, entry->volume.unlinked);
@@ -26,7 +45,8 @@ void kv_volume_encode(const struct kv_volume *entry, struct buf *out)
 bool kv_volume_next(struct reader *in, struct kv_volume *out)
 {
     if (in->bad || reader_left(in) == 0) return false;
-    out->volume.id = get_u64(in);
+    uint64_t id = get_u64(in);
+    out->volume = (struct fs_volume){.id = id & ~ID_NO_SNAPSHOTS, .no_snapshots = id & ID_NO_SNAPSHOTS};
     out->volume.limit = get_amount(in);
     out->volume.used = get_amount(in);
     out->volume.unlinked = get_amount(in);

@@ -6,7 +6,18 @@
 
 /* VOLUME_SET: the limits to change. Without any, it waits until every write-back mount obeys the current limits. */
 enum { KV_VOLUME_BYTES = 1, KV_VOLUME_FILES = 2 };
-enum { KV_VOLUME_ONLY_ONE = 1 }; /* VOLUME_LIST */
+/* VOLUME_LIST */
+enum {
+    KV_VOLUME_ONLY_ONE = 1,
+    KV_VOLUME_OPTIONS = 2, /* The caller can decode `no_snapshots`. */
+    KV_VOLUME_OWN = 4,     /* A confined caller gets its own volume, wherever that is now. */
+};
+enum { KV_VOLUME_NO_SNAPSHOTS = 1 }; /* VOLUME_CREATE_WITH */
+
+/* Creates a volume with the limit and the options of `settings`. Only options need LEVEL_0_4. */
+struct kv_op;
+struct kv_op kv_op_volume_create(uint64_t parent, struct slice name, const struct fs_volume *settings, uint32_t uid,
+                                 uint32_t gid);
 
 /* An element of the reply to VOLUME_LIST. An empty reply ends the list. */
 struct kv_volume {

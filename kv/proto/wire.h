@@ -26,6 +26,7 @@ enum {
                                  * `revision` on events are there */
     KV_FRAME_WATCH_STOP,        /* u64 watch: the client is done with it */
     KV_FRAME_REPLY_UPDATE,      /* u32 length, kv_reply.update, then as KV_FRAME_REPLY */
+    KV_FRAME_RELEASE_NOW = 79,  /* nothing; from version 7: the mount is to release the deleted files that it does not use */
     KV_FRAME_ADMIN = 80,        /* u8 what, u64 id, u32 wait in ms, text address; no HELLO needed */
     KV_FRAME_ADMIN_RESP,        /* i32 status, u64 leader (0: unknown), text its address, text for people */
     KV_FRAME_ENROLL = 90,       /* kv_enroll_request_encode(); no HELLO needed */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "kv/lock/table.h"
+#include "kv/store/alias.h"
 #include "kv/store/confine.h"
 #include "kv/store/revoked.h"
 
@@ -183,15 +184,16 @@ bool kv__access_session(const struct kv__conn *c, uint64_t session)
 
 uint64_t kv__access_volume(const struct kv__conn *c)
 {
-    return kv__confined(c) ? fs_volume_at(&c->server->store->fs, volume_of(c)) : 0;
+    return kv__confined(c) ? kv__alias_find(&c->server->store->fs, volume_of(c)) : 0;
 }
 
-int kv__access_query(const struct kv__query *q)
+int kv__access_query(struct kv__query *q)
 {
     const struct kv__store *store = q->server->store;
     struct kv__confinement confinement = {0};
     if (!kv__confined(q->conn) || kv_is_change(q->op.code)) return 0;
     if (!kv__confinement_load(store, q->call.session, &confinement)) confinement.volume = kv__access_volume(q->conn);
+    if (q->op.code == KV_VOLUME_LIST && q->op.flags & KV_VOLUME_OWN) q->op.ino = confinement.volume - 1;
     int err = kv__confine(store, &confinement, &q->op);
     /* A follower may be out of date, so the client has to ask the leader. */
     return err && kv__any_node_op(q->op.code) ? -EAGAIN : err;
@@ -199,8 +201,12 @@ int kv__access_query(const struct kv__query *q)
 
 int kv__access_watch(const struct kv__conn *c, struct slice key)
 {
+    struct buf root = {0};
     if (!kv__confined(c)) return 0;
-    return kv__key_within(volume_of(c), key) && kv__access_volume(c) ? 0 : -EACCES;
+    bool within =
+        fs_volume_key(&c->server->store->fs, kv__access_volume(c), &root) == 0 && kv__key_within(buf_slice(&root), key);
+    buf_free(&root);
+    return within ? 0 : -EACCES;
 }
 
 /* The keys of such lines have the form KIND.NUMBER. */

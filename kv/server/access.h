@@ -24,7 +24,7 @@ bool kv__access_session(const struct kv__conn *c, uint64_t session);
 
 /* What a confined identity may see (kv/store/confine.h). The first two return 0 or an error. */
 static inline bool kv__confined(const struct kv__conn *c) { return c->conn->identity.volume[0]; }
-int kv__access_query(const struct kv__query *q);
+int kv__access_query(struct kv__query *q);
 int kv__access_watch(const struct kv__conn *c, struct slice key);
 /* Returns the volume that now has the path of a confined identity, or 0. */
 uint64_t kv__access_volume(const struct kv__conn *c);

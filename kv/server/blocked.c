@@ -63,6 +63,8 @@ bool kv__blocked_take_query(struct kv__query *q)
     struct kv__conn *c = q->conn;
     if (q->op.code == KV_LEASE_POLL) {
         if (kv__leases_poll(q)) return true;
+    } else if (q->op.code == KV_LEASE_WAIT && !q->poll_until && clock_now(q->server->clock) < c->applicant.retry_at) {
+        q->poll_until = c->applicant.retry_at; /* The change was refused to make way for a RELEASE: see admit.h. */
     } else if (q->applied || !conflicts(q, NULL)) {
         if (q->op.code != KV_LEASE_WAIT) return false;
         kv__query_answer(q, &(struct kv_reply){.index = q->server->store->as_of});
@@ -104,6 +106,16 @@ void kv__blocked_clear(struct kv__conn *c)
 
 /* ---- reviews ---- */
 
+static int admit_again(struct kv__query *q, uint64_t now)
+{
+    struct kv__conn *c = q->conn;
+    int verdict = KV__ADMIT_WAIT;
+    if (now >= c->applicant.retry_at)
+        verdict = kv__admit(c, q->call.session, &q->op, kv__space_admit(c->server, &q->op, q->nbytes));
+    if (verdict == KV__ADMIT_WAIT) review_by(c->server, c->applicant.retry_at);
+    return verdict;
+}
+
 static void review_changes(struct kv__conn *c, uint64_t now)
 {
     uint64_t successor = 0; /* of the change that was proposed last */
@@ -113,8 +125,8 @@ static void review_changes(struct kv__conn *c, uint64_t now)
         struct kv__query *q = query_of(link);
         stopped |= conflicts(q, kv__leases_recall);
         stopped = stopped || (q->call.seq != successor && behind_barrier(c->server->store, &q->call));
-        int refusal = !stopped && q->awaits_space ? kv__space_admit(c->server, &q->op, q->nbytes) : 0;
-        stopped = stopped || (refusal && kv__snapshots_make_space(c->server, &q->op));
+        int refusal = !stopped && q->awaits_space ? admit_again(q, now) : 0;
+        stopped = stopped || refusal == KV__ADMIT_WAIT;
         if (stopped) continue;
         successor = q->call.seq + 1;
         if (refusal)
@@ -127,7 +139,7 @@ static void review_changes(struct kv__conn *c, uint64_t now)
 
 static bool must_wait(const struct kv__query *q, uint64_t now)
 {
-    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall);
+    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall) || now < q->poll_until;
     return now < q->poll_until && !kv__leases_have_recalls(q->server, q->op.off);
 }
 
@@ -138,7 +150,7 @@ static void review_queries(struct kv__conn *c, bool polls, uint64_t now, struct 
         struct kv__query *q = query_of(link);
         if (polls != (q->op.code == KV_LEASE_POLL)) continue;
         if (must_wait(q, now)) {
-            review_by(c->server, polls ? q->poll_until : now + REVIEW_NS);
+            review_by(c->server, polls || now < q->poll_until ? q->poll_until : now + REVIEW_NS);
             continue;
         }
         c->blocked.nqueries--;

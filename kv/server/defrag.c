@@ -168,7 +168,9 @@ static uint32_t examine_run(struct kv_server *s)
     }
     d->at.off = run.off + run.len;
     if (!is_fragmented(s, &run)) return run.extents;
-    if (run.newest > d->settled && !is_eager(s))
+    if (run.in_snapshot)
+        d->skipped = true;
+    else if (run.newest > d->settled && !is_eager(s))
         enqueue(s, d->at.ino);
     else if (may_copy(s, d->at.ino, &run))
         start_rewrite(s, d->at.ino, &run);
@@ -193,6 +195,10 @@ void kv__defrag_tick(struct kv_server *s)
     d->settled = d->sampled;
     d->sampled = s->store->applied;
     if (d->queue_from == UINT64_MAX) d->queue_from = 0;
+    if (d->skipped && !s->store->fs.newest.id) {
+        d->skipped = false;
+        d->scan_wanted = true;
+    }
     if (d->scan_wanted && !d->scan_from) {
         d->scan_wanted = false;
         d->scan_from = FS_ROOT_INO;

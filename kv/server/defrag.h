@@ -25,6 +25,7 @@ struct kv__defrag {
     uint64_t queue_from;  /* the position of the current pass over the queue */
     uint64_t scan_from;   /* the position of the scan over all files; 0: none is running */
     bool scan_wanted;
+    bool skipped;           /* A run was left alone because a snapshot has it. */
     struct fs_extent_at at; /* ino 0: between files */
     unsigned ticks;
     uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */

@@ -235,12 +235,13 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     int refusal = kv__space_admit(s, op, bytes.n);
     if (refusal == -ENOSPC && node_hand_over(s->node)) return kv__send_redirect(c, call->id);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
-    if (refusal && kv__snapshots_make_space(s, op)) {
+    refusal = kv__admit(c, call->session, op, refusal);
+    if (refusal == KV__ADMIT_WAIT) {
         if (!q) q = kv__query_new(c, call, bytes);
         q->awaits_space = true;
         kv__blocked_add_change(q);
     } else if (refusal) kv__propose_refusal(s, c, call, op->code, refusal, q);
-    else if (kv__blocked_ahead(c, call)) kv__blocked_add_change(q ? q : kv__query_new(c, call, bytes));
+    else if (kv__blocked_ahead(c, call) && !kv__admit_overtakes(c, op)) kv__blocked_add_change(q ? q : kv__query_new(c, call, bytes));
     else kv__propose(s, c, call, op, bytes, q);
 }
 
@@ -270,6 +271,7 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
 
 static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
+    kv__orphans_note_call(c, op);
     int denied = kv__access_op(c, op);
     enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);

@@ -118,6 +118,7 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
 {
     struct kv_server *s = arg;
     node_live_add(s->node, index, delta);
+    if (delta < 0) kv__admit_note_death(s, (uint64_t)-delta);
 }
 
 /* ---- time ---- */
@@ -145,6 +146,8 @@ static void tick_fired(struct timer *t)
     kv__propose_tick(s);
     kv__defrag_tick(s);
     kv__snapshots_tick(s);
+    kv__orphans_tick(s);
+    kv__admit_tick(s);
     node_check_space(s->node);
 }
 
@@ -254,6 +257,8 @@ void kv_server_free(struct kv_server *s)
     node_free(node);
     kv__propose_free(s);
     kv__defrag_free(s);
+    kv__snapshots_free(s);
+    kv__admit_free(s);
     kv__query_free_all(s);
     kv__leases_free(s);
     kv__lost_free(s);

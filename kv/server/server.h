@@ -8,10 +8,12 @@
 #ifndef QFS_KV_SERVER_H
 #define QFS_KV_SERVER_H
 
+#include "kv/server/admit.h"
 #include "kv/server/bulk.h"
 #include "kv/server/defrag.h"
 #include "kv/server/group.h"
 #include "kv/server/leases.h"
+#include "kv/server/orphans.h"
 #include "kv/server/snapshots.h"
 #include "kv/server/traffic.h"
 #include "kv/proto/txn.h"
@@ -66,6 +68,8 @@ struct kv__conn {
     struct list held;                       /* queries that wait for room */
     struct list absent;                     /* and for a member that may have their bytes, until the next tick */
     struct kv__blocked blocked;             /* calls that wait for a lease */
+    struct kv__applicant applicant;
+    struct kv__releaser releaser;
     struct list watches, watch_link;        /* server.watching, if there are watches */
     uint32_t nwatches;
     bool releasing;
@@ -207,6 +211,8 @@ struct kv_server {
     struct kv__traffic traffic;
     struct kv__lost lost;
     struct kv__expiry expiry;
+    struct kv__admission admission;
+    uint64_t orphaned_bytes;                /* fs.orphaned_bytes when the mounts were last asked to release files */
     struct kv__leases leases;
     struct list admins;                     /* requests of admin.c that wait */
     struct timer admin_timer;

@@ -1,12 +1,15 @@
 /* snapshots.c - see snapshots.h. */
 #include <inttypes.h>
 
+#include "fs/yield.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
 #define CONFIRM_NS (3 * NS_PER_S)
-#define RECLAIM_NS (10 * NS_PER_S)
+#define RECLAIM_NS (KV_REUSE_TICKS * KV_TICK_NS)
+#define PAUSE_NS   (2 * NS_PER_MS) /* between the steps of a survey */
+#define FRESH_NS   (10 * NS_PER_S) /* A survey is used for this long. */
 #define EXPLAIN_NS (60 * NS_PER_S)
 
 static bool is_confirmed(struct kv__expiry *e, uint64_t now)
@@ -34,7 +37,8 @@ static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals
 {
     struct kv__expiry *e = &s->expiry;
     struct fs_snapshot snapshot;
-    if (e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot)) return true;
+    bool exists = e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot);
+    if (exists && kv__named_expirable(s->store, &snapshot)) return true;
     e->deleting = 0;
     return (totals->sweeping && (totals->retained || unawaited_bytes(s))) || now < e->reclaim_until;
 }
@@ -44,46 +48,118 @@ static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals
     if (totals->retained == 0 || (s->expiry.explained_at && now - s->expiry.explained_at < EXPLAIN_NS)) return;
     s->expiry.explained_at = now;
     trace_warn(s->trace,
-               "the disks are full, and manual snapshots retain %" PRIu64 " bytes; see `quorumfs snapshot list`",
+               "the disks are full, and snapshots retain %" PRIu64 " bytes, but deleting scheduled ones would not free "
+               "enough; see `quorumfs snapshot list`",
                totals->retained);
 }
 
-/* Returns true while space may become free. */
-static bool expire_oldest(struct kv_server *s)
+/* ---- which snapshots free how much ---- */
+
+static void survey_step(struct timer *timer)
 {
+    struct kv_server *s = timer->arg;
     struct kv__expiry *e = &s->expiry;
-    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
-    uint64_t now = clock_now(s->clock);
-    if (node_reclaiming(s->node, kv__flow_bytes(s) + kv__leases_credit(s))) return true;
-    bool confirmed = is_confirmed(e, now);
-    if (awaits_deletion(s, &totals, now)) return true;
-    uint32_t oldest = totals.retained ? kv__named_oldest_scheduled(s->store) : 0;
-    if (!oldest) explain(s, &totals, now);
-    if (!oldest || !confirmed) return oldest != 0;
-    if (node_hand_over(s->node)) return true; /* Only this node's disk lacks the space. */
-    trace_warn(s->trace, "the disks are full: deleting the oldest scheduled snapshot");
-    e->deleting = oldest;
-    e->term = s->term;
-    kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off2 = oldest});
-    return true;
+    e->surveyed = fs_yield_step(e->survey, &s->store->fs);
+    e->surveyed_at = clock_now(s->clock);
+    if (!e->surveyed) clock_arm(s->clock, timer, e->surveyed_at + PAUSE_NS);
 }
 
-bool kv__snapshots_make_space(struct kv_server *s, const struct kv_op *op)
+void kv__snapshots_free(struct kv_server *s)
 {
-    note_sweep(s);
-    /* A reservation that cannot fit in any case must not cost the history. */
-    uint64_t most = kv__space_available(s) + fs_snapshot_totals(&s->store->fs).retained + unawaited_bytes(s);
-    bool hopeless = op->code == KV_FALLOCATE && op->len > most && clock_now(s->clock) >= s->expiry.reclaim_until;
-    return !hopeless && expire_oldest(s);
+    if (s->expiry.survey) clock_disarm(s->clock, &s->expiry.timer);
+    fs_yield_free(s->expiry.survey);
+    s->expiry.survey = NULL;
 }
+
+/* A running backup keeps the data of all entries up to this index. */
+static uint64_t pinned_index(const struct kv__pins *pins)
+{
+    for (unsigned i = pins->n; i-- > 0;)
+        if (pins->v[i].session) return pins->v[i].index;
+    return 0;
+}
+
+static bool is_outdated(const struct kv_server *s, uint64_t retained)
+{
+    const struct kv__expiry *e = &s->expiry;
+    uint64_t change = max_u64(retained, e->retained) - min_u64(retained, e->retained);
+    return change >= node_room_step(s->node) / 2 || e->swept_bytes != s->store->fs.swept_bytes ||
+           e->pinned != pinned_index(&s->store->pins);
+}
+
+/* Returns true if a complete survey describes the present state. Otherwise one is running. */
+static bool survey(struct kv_server *s, uint64_t retained)
+{
+    struct kv__expiry *e = &s->expiry;
+    if (e->survey && e->surveyed && is_outdated(s, retained)) kv__snapshots_free(s);
+    if (e->survey) return e->surveyed;
+    e->retained = retained;
+    e->swept_bytes = s->store->fs.swept_bytes;
+    e->pinned = pinned_index(&s->store->pins);
+    e->survey = fs_yield_new(&s->store->fs, e->pinned);
+    e->timer = (struct timer){.fire = survey_step, .arg = s};
+    survey_step(&e->timer);
+    return e->surveyed;
+}
+
+/* ---- making space ---- */
+
+static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
+{
+    return kv__named_expirable(store, snapshot);
+}
+
+static void expire(struct kv_server *s, struct slice ids)
+{
+    struct fs_snapshot snapshot;
+    s->expiry.term = s->term;
+    for (struct reader in = reader_of(ids); reader_left(&in);) {
+        check(fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot));
+        trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
+                   (const char *)snapshot.name.p);
+        const struct kv_op op = kv_op_snapshot_expire(snapshot.id);
+        s->expiry.deleting = snapshot.id;
+        kv__propose_own(s, &op);
+    }
+    kv__snapshots_free(s);
+}
+
+bool kv__snapshots_may_help(struct kv_server *s)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    note_sweep(s);
+    return totals.retained || awaits_deletion(s, &totals, clock_now(s->clock));
+}
+
+bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    uint64_t now = clock_now(s->clock);
+    struct buf ids = {0};
+    note_sweep(s);
+    bool hopeless = bytes > totals.retained + unawaited_bytes(s);
+    if (!hopeless && awaits_deletion(s, &totals, now)) return true;
+    if (!hopeless && !survey(s, totals.retained)) return true;
+    bool helps = !hopeless && fs_yield_choose(s->expiry.survey, &s->store->fs, bytes, is_expirable, s->store, &ids);
+    if (!helps) explain(s, &totals, now);
+    /* If the leader can hand over, only its own disk lacks the space. */
+    if (helps && is_confirmed(&s->expiry, now) && !node_hand_over(s->node)) expire(s, buf_slice(&ids));
+    buf_free(&ids);
+    return helps;
+}
+
+/* ---- once a second ---- */
 
 void kv__snapshots_tick(struct kv_server *s)
 {
     int64_t wall = clock_wall(s->clock);
     note_sweep(s); /* A follower may lead before the space is back. */
+    if (!s->leading || clock_now(s->clock) - s->expiry.surveyed_at > FRESH_NS) kv__snapshots_free(s);
     if (!s->leading || s->store->level < LEVEL_0_3) return;
-    if (s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node)) expire_oldest(s);
+    bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
+    if (is_short && is_confirmed(&s->expiry, clock_now(s->clock))) node_hand_over(s->node);
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
-    if (wall > 0 && kv__named_due(s->store, (uint64_t)wall / NS_PER_S))
-        kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_DUE, .off = (uint64_t)wall / NS_PER_S});
+    if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
+    const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);
+    kv__propose_own(s, &due);
 }

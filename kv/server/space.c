@@ -74,6 +74,13 @@ static bool reservation_fits(struct kv_server *s, const struct kv_op *op, uint64
     return promised + held_back(s, fs_reserved(fs) + bytes) <= node_room(s->node);
 }
 
+uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
+{
+    const struct fs *fs = &s->store->fs;
+    uint64_t needed = 2 * op->data.n + held_back(s, fs_reserved(fs) + bytes_to_reserve(fs, op));
+    return needed - min_u64(needed, node_room(s->node));
+}
+
 static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
 {
     struct fs_attr attr;

@@ -12,6 +12,9 @@ uint64_t kv__space_available(struct kv_server *s);
 /* Returns the bytes that df reports as available. A reservation of that size is granted. */
 uint64_t kv__space_offered(struct kv_server *s);
 
+/* Returns how much more free space a refused change needs, not counting the changes in flight. */
+uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op);
+
 /* Returns -ENOSPC if the change must be refused, otherwise 0. `bytes` is its encoded size. */
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes);
 

@@ -210,6 +210,7 @@ void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struc
         if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);
         break;
     case KV_DELETE: kv__changes_key(st, KV_EVENT_DELETE, op->name, NULL); break;
+    case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_CREATE: kv__history_place(&st->history, attr->ino); break;
     case KV_VOLUME_DELETE: kv__history_unplace(&st->history, b->volume); break;
     default: break;

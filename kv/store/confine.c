@@ -2,7 +2,9 @@
 #include "kv/store/confine.h"
 
 #include "kv/lock/rows.h"
+#include "kv/store/alias.h"
 #include "kv/store/interrupted.h"
+#include "kv/store/named.h"
 #include "kv/store/store.h"
 
 #define OVERDRAFT_MAX (2 * KV_LEASE_CREDIT)
@@ -40,14 +42,15 @@ bool kv__confinement_load(const struct kv__store *st, uint64_t session, struct k
     out->volume = get_u64(&in);
     out->overdraft = get_u64(&in);
     out->key = get_bytes(&in, reader_left(&in));
-    if (!out->volume) out->volume = fs_volume_at(&st->fs, out->key);
+    if (!out->volume) out->volume = kv__alias_find(&st->fs, out->key);
     return true;
 }
 
 void kv__confinement_add(struct kv__store *st, uint64_t session, bool mount, struct slice key)
 {
-    const struct kv__confinement c = {.session = session, .volume = fs_volume_at(&st->fs, key), .key = key};
+    const struct kv__confinement c = {.session = session, .volume = kv__alias_find(&st->fs, key), .key = key};
     save(st, &c);
+    if (c.volume) kv__alias_add(&st->fs, c.volume);
     if (mount && c.volume) fs_session_confine(&st->fs, session, c.volume);
 }
 
@@ -78,7 +81,8 @@ struct check {
 static int check_in_tree(const struct check *k, const struct fs *tree, uint64_t ino)
 {
     struct fs_attr attr;
-    if (fs_volume_of(tree, ino) == k->c->volume) return 0;
+    uint64_t volume = fs_volume_of(tree, ino);
+    if (volume == k->c->volume || (tree->view && fs_volume_owns(k->fs, k->c->volume, volume))) return 0;
     return fs_getattr(tree, ino, &attr) == -ENOENT ? -ENOENT : -EACCES;
 }
 
@@ -89,7 +93,7 @@ static int check_inode(const struct check *k, uint64_t ino)
     if (!fs_tag_of(ino) || fs_tag_of(ino) == FS_TAG_LIST) return check_in_tree(k, k->fs, fs_untagged(ino));
     if (!fs_snapshot_tagged(k->fs, ino, &snapshot)) return -ESTALE;
     fs_view_open(&view, k->fs, &snapshot, NULL);
-    int err = check_in_tree(k, &(struct fs){.map = view.map}, fs_untagged(ino));
+    int err = check_in_tree(k, &(struct fs){.map = view.map, .view = true}, fs_untagged(ino));
     fs_view_close(&view);
     return err;
 }
@@ -180,10 +184,30 @@ static int check_wait(const struct check *k, const struct kv_op *op)
 
 /* ---- backups ---- */
 
+/* A snapshot may be older than the volume, or have another one in its place. It then simply lacks the caller's path. */
+static int check_named_scan(const struct check *k, const struct fs *past, const struct kv_op *op)
+{
+    struct fs_volume own = {0};
+    struct fs_attr start;
+    struct buf root = {0};
+    fs_volume_get(k->fs, k->c->volume, &own);
+    if (op->data.n) {
+        bool within = kv__scan_within(past, op, k->c->volume);
+        return within || (own.predecessor && kv__scan_within(past, op, own.predecessor)) ? 0 : -EACCES;
+    }
+    bool found = kv__named_locate(k->fs, past, op->name, &start) == 0;
+    if (found ? check_in_tree(k, past, start.ino) == 0 : kv__scan_within(past, op, k->c->volume)) return 0;
+    bool is_own = fs_volume_key(k->fs, k->c->volume, &root) == 0 &&
+                  (slice_eq(buf_slice(&root), op->name) || kv__key_within(buf_slice(&root), op->name));
+    buf_free(&root);
+    return is_own ? -ENOENT : -EACCES;
+}
+
 static int check_tree(const struct check *k, const struct fs *tree, const struct kv_op *op)
 {
     struct kv_file_range range;
     int err = 0;
+    if (op->code == KV_SNAPSHOT_SCAN && tree->view) return check_named_scan(k, tree, op);
     if (op->code == KV_SNAPSHOT_SCAN) return kv__scan_within(tree, op, k->c->volume) ? 0 : -EACCES;
     for (struct reader in = reader_of(op->data); !err && kv_file_range_next(&in, &range);)
         err = check_in_tree(k, tree, range.ino);
@@ -201,7 +225,7 @@ static int check_backup(const struct check *k, const struct kv_op *op)
     }
     if (!fs_snapshot_get(k->fs, op->off & ~KV_SNAPSHOT_NAMED, &snapshot)) return -ESTALE;
     fs_view_open(&view, k->fs, &snapshot, NULL);
-    int err = check_tree(k, &(struct fs){.map = view.map}, op);
+    int err = check_tree(k, &(struct fs){.map = view.map, .view = true}, op);
     fs_view_close(&view);
     return err;
 }
@@ -232,6 +256,7 @@ static enum rule rule_of(enum kv_code code)
         [KV_LEASE_OPEN] = SESSION, [KV_LEASE_ACQUIRE] = SESSION, [KV_LEASE_STREAM] = SESSION, [KV_LEASE_POLL] = SESSION,
         [KV_STATFS] = ALLOWED, [KV_SNAPSHOT_PREPARE] = ALLOWED, [KV_SNAPSHOT_OPEN] = ALLOWED,
         [KV_VOLUME_PREPARE] = ALLOWED, [KV_VOLUME_PIN] = ALLOWED, [KV_SNAPSHOT_LIST] = ALLOWED,
+        [KV_SNAPSHOT_HOLD] = ALLOWED,
         [KV_OWED] = OWN, [KV_LOCK_POLL] = OWN,
         [KV_READLINK] = INODE, [KV_READDIR] = INODE, [KV_READ] = INODE, [KV_READ_AT] = INODE, [KV_READ_PROBE] = INODE,
         [KV_SEEK] = INODE, [KV_GETXATTR] = INODE, [KV_LISTXATTR] = INODE, [KV_VOLUME_STATFS] = INODE,

@@ -167,9 +167,12 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_VOLUME_PIN:
     case KV_SNAPSHOT_OPEN: err = kv__pins_exec(st, op); break;
     case KV_SNAPSHOT_CREATE:
+    case KV_SNAPSHOT_TAKE:
+    case KV_SNAPSHOT_HOLD:
     case KV_SNAPSHOT_DELETE:
     case KV_SNAPSHOT_SCHEDULE: err = kv__named_exec(st, op, index, r); break;
     case KV_VOLUME_CREATE:
+    case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_SET:
     case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;

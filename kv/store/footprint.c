@@ -115,6 +115,7 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
     case KV_UNLINK:
     case KV_RMDIR:
     case KV_VOLUME_CREATE:
+    case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_DELETE:
     case KV_RENAME:
         /* The loop check of a rename also reads the parent links of ancestors. No holder changes those locally. */

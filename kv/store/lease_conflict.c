@@ -123,7 +123,8 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     kv_footprint(&st->fs, op, check_inode, &s);
     if (op->code == KV_READDIR) check_readdir(&s, op);
     if (op->code == KV_LIST) check_list(&s, op);
-    if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE) check_snapshot(&s, kv__pins_volume(st, session, op));
+    if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE || op->code == KV_SNAPSHOT_TAKE)
+        check_snapshot(&s, kv__pins_volume(st, session, op));
     if (op->code == KV_VOLUME_SET && !op->flags) check_volume(&s, op->ino);
     return s.found;
 }

@@ -6,6 +6,7 @@
 #include "kv/lock/rows.h"
 #include "kv/store/confine.h"
 #include "kv/store/interrupted.h"
+#include "kv/store/silent.h"
 #include "kv/store/volumes.h"
 
 #define POSITION_BITS        10u /* An epoch is named after the log index and batch position of its LEASE_OPEN. */
@@ -42,6 +43,7 @@ static void open_epoch(struct run *r, uint64_t epoch, bool writeback)
     r->holder.epoch = epoch;
     r->holder.writeback = writeback;
     r->st->leases.present = true;
+    kv__silent_remove(r->st, r->holder.session);
 }
 
 /* Whether the file has no name and is no longer kept for the current session. */
@@ -192,6 +194,7 @@ static void interrupt(struct kv__store *st, const struct kv__holder *holder)
     struct kv__confinement c = {0};
     kv__confinement_load(st, holder->session, &c);
     if (st->level >= LEVEL_0_3 && holder->writeback) kv__interrupted_add(st->map, holder, c.volume, st->applied);
+    if (holder->epoch && holder->exclusive) kv__silent_add(st, holder->session);
 }
 
 int kv__lease_position(const struct kv__store *st, uint64_t stream, uint64_t *chunks)
@@ -248,6 +251,7 @@ static int resume(struct run *r, const struct kv_op *op, uint64_t epoch)
 static void note_rescue(struct kv__store *st, const struct kv_op *op)
 {
     kv__interrupted_delete(st->map, op->off);
+    kv__silent_remove(st, st->cur.id);
     kv__writeback_count(st->map, (struct kv__writeback_totals){.rescued_changes = op->len, .rescued_files = op->off2});
 }
 
@@ -342,6 +346,7 @@ static void end_holder(struct kv__store *st, uint64_t session)
     struct kv__holder holder;
     bool closed_by_client = st->record->session == session;
     kv__barrier_delete(st->map, session);
+    if (closed_by_client) kv__silent_remove(st, session);
     if (!kv__holder_load(st->map, session, &holder)) return;
     if (!closed_by_client) interrupt(st, &holder);
     end_epoch(st, &holder);

@@ -3,7 +3,8 @@
 
 #include <stdio.h>
 
-#include "kv/store/store.h"
+#include "kv/store/holds.h"
+#include "kv/store/silent.h"
 
 enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, NAME_BYTES = 80 };
 #define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
@@ -98,13 +99,18 @@ static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t 
     if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
     int err = fs_snapshot_create(&st->fs, &snapshot);
     reply->off = snapshot.id;
+    if (op->code == KV_SNAPSHOT_TAKE) {
+        buf_clear(&st->draft);
+        kv__silent_list(st, &st->draft);
+        reply->data = buf_slice(&st->draft);
+    }
     return err;
 }
 
 static int delete_snapshot(struct kv__store *st, uint32_t id)
 {
-    omap_free(st->snapshot_gaps);
-    st->snapshot_gaps = omap_new();
+    omap_free(st->fs.gaps);
+    st->fs.gaps = omap_new();
     return fs_snapshot_delete(&st->fs, id);
 }
 
@@ -134,7 +140,15 @@ static void keep_newest(struct kv__store *st, unsigned kind, uint32_t keep)
 {
     uint32_t count = count_kind(&st->fs, kind);
     for (struct fs_snapshot s = {0}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
-        if (s.kind == kind && delete_snapshot(st, s.id) == 0) count--;
+        if (s.kind == kind && (kv__is_held(st->map, s.id) || delete_snapshot(st, s.id) == 0)) count--;
+}
+
+/* The snapshots of a kind that is no longer scheduled stay. */
+static void delete_surplus(struct kv__store *st)
+{
+    struct kv_schedule schedule = load_row(st->map).schedule;
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (schedule.keep[kind]) keep_newest(st, kind, schedule.keep[kind]);
 }
 
 static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
@@ -153,42 +167,61 @@ static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
     }
 }
 
-/* The snapshots of a kind that is no longer scheduled stay. */
 static int set_schedule(struct kv__store *st, struct slice encoded)
 {
     struct schedule_row row = load_row(st->map);
     struct reader in = reader_of(encoded);
     if (!kv_schedule_decode(&in, &row.schedule) || !reader_done(&in)) return -EINVAL;
     save_row(st->map, &row);
-    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
-        if (row.schedule.keep[kind]) keep_newest(st, kind, row.schedule.keep[kind]);
+    delete_surplus(st);
     return 0;
 }
 
-uint32_t kv__named_oldest_scheduled(const struct kv__store *st)
+bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot)
 {
-    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);)
-        if (s.kind != KV_SNAPSHOT_MANUAL) return s.id;
-    return 0;
+    return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
 }
 
 static void expire(struct kv__store *st, uint64_t id)
 {
     struct schedule_row row = load_row(st->map);
     struct fs_snapshot snapshot;
-    if (!fs_snapshot_get(&st->fs, id, &snapshot) || snapshot.kind == KV_SNAPSHOT_MANUAL) return;
+    if (!fs_snapshot_get(&st->fs, id, &snapshot) || !kv__named_expirable(st, &snapshot)) return;
     delete_snapshot(st, snapshot.id);
     row.expired++;
     row.expired_at = st->wall;
     save_row(st->map, &row);
 }
 
+/* ---- holds ---- */
+
+static int set_hold(struct kv__store *st, const struct kv_op *op)
+{
+    struct fs_snapshot snapshot;
+    if (op->flags & ~(uint32_t)KV_HOLD_END) return -EINVAL;
+    bool found = (fs_tag_of(op->off) ? fs_snapshot_tagged : fs_snapshot_get)(&st->fs, op->off, &snapshot);
+    if (!found) return op->flags & KV_HOLD_END ? 0 : -ESTALE;
+    if (!(op->flags & KV_HOLD_END))
+        kv__hold_add(st->map, snapshot.id, st->cur.id);
+    else if (kv__hold_remove(st->map, snapshot.id, st->cur.id))
+        delete_surplus(st);
+    return 0;
+}
+
+void kv__named_session_ends(struct kv__store *st, uint64_t session)
+{
+    if (kv__holds_remove(st->map, session)) delete_surplus(st);
+}
+
 int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
 {
     struct fs_snapshot snapshot;
-    if (st->level < LEVEL_0_3) return -EOPNOTSUPP;
+    if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
     switch (op->code) {
+    case KV_SNAPSHOT_HOLD:
+        return set_hold(st, op);
     case KV_SNAPSHOT_CREATE:
+    case KV_SNAPSHOT_TAKE:
         return create_manual(st, op, index, reply);
     case KV_SNAPSHOT_DELETE:
         return fs_snapshot_named(&st->fs, op->name, &snapshot) ? delete_snapshot(st, snapshot.id) : -ENOENT;

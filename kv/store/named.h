@@ -14,17 +14,24 @@
 struct kv__store;
 struct kv__result;
 
-/* Executes SNAPSHOT_CREATE, SNAPSHOT_DELETE, SNAPSHOT_SCHEDULE or SNAPSHOT_DUE. */
+/* Executes an operation that creates, deletes, holds or schedules snapshots. */
 int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply);
 /* Returns whether a SNAPSHOT_DUE with this time, in seconds since 1970, has work to do. */
 bool kv__named_due(const struct kv__store *st, uint64_t now_s);
-/* Returns the id of the oldest scheduled snapshot, or 0. */
-uint32_t kv__named_oldest_scheduled(const struct kv__store *st);
+/* Returns whether a snapshot may be deleted because the disks are full. */
+bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot);
+/* Ends the session's holds, and deletes the snapshots that have outlived their schedule because of them. */
+void kv__named_session_ends(struct kv__store *st, uint64_t session);
 struct kv_snapshot_summary kv__named_summary(const struct kv__store *st);
 
 /* named_query.c */
 /* Returns whether kv__named_query() answers the operation. */
 bool kv__named_answers(const struct kv_op *op);
+/* Finds a key of the form [DIR/].snapshots/NAME/PATH, as a mount of DIR would. The inode number has the snapshot's tag.
+ */
+int kv__named_walk(const struct kv__store *st, struct slice key, struct fs_attr *out);
+/* Finds the start of a SNAPSHOT_SCAN in the tree of a named snapshot. A path that the snapshot lacks is followed. */
+int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out);
 /* Sets res->more if the query has to be repeated; see struct fs_view. */
 int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 

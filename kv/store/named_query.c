@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "kv/path.h"
 #include "kv/store/query.h"
 
 #define LIST_MODE (S_IFDIR | 0555)
@@ -30,14 +31,14 @@ static int list_snapshots(const struct kv__store *st, const struct kv_op *op, st
 
 /* ---- the directory of snapshots ---- */
 
-/* Finds a directory as it was in a snapshot. */
+/* Finds a directory as it was in a snapshot, or the one that it has replaced. */
 static bool directory_in(const struct fs *fs, const struct fs_snapshot *snapshot, uint64_t dir, struct fs_attr *attr)
 {
     struct fs_view view;
     fs_view_open(&view, fs, snapshot, NULL);
-    bool found = fs_getattr(&(struct fs){.map = view.map}, dir, attr) == 0 && S_ISDIR(attr->mode);
+    bool found = fs_follow_directory(fs, &(struct fs){.map = view.map}, dir, attr);
     fs_view_close(&view);
-    attr->ino = dir | fs_snapshot_tag(snapshot->id);
+    if (found) attr->ino |= fs_snapshot_tag(snapshot->id);
     return found;
 }
 
@@ -95,6 +96,39 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
     }
 }
 
+/* ---- paths ---- */
+
+int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out)
+{
+    int err = path.n ? fs_walk(past, path, out) : fs_getattr(past, FS_ROOT_INO, out);
+    return err == -ENOENT && fs_follow(fs, past, path, out) == 0 ? 0 : err;
+}
+
+/* A confined identity may name any key below its volume, so the result must belong to that volume. */
+static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest, struct fs_attr *out)
+{
+    struct fs_snapshot snapshot;
+    struct fs_view view;
+    if (!fs_snapshot_named(fs, kv_path_next(&rest), &snapshot)) return -ENOENT;
+    fs_view_open(&view, fs, &snapshot, NULL);
+    const struct fs past = {.map = view.map};
+    uint64_t volume = fs_volume_of(fs, dir);
+    int err = fs_follow_directory(fs, &past, dir, out) ? fs_walk_from(&past, out->ino, rest, out) : -ENOENT;
+    if (!err && volume && !fs_volume_owns(fs, volume, fs_volume_of(&past, out->ino))) err = -ENOENT;
+    fs_view_close(&view);
+    if (!err) out->ino |= fs_snapshot_tag(snapshot.id);
+    return err;
+}
+
+int kv__named_walk(const struct kv__store *st, struct slice key, struct fs_attr *out)
+{
+    struct slice name;
+    uint64_t dir = FS_ROOT_INO;
+    for (uint64_t child; (child = fs_child(&st->fs, dir, name = kv_path_next(&key), NULL));) dir = child;
+    if (st->level < LEVEL_0_3 || !slice_eq(name, slice_str(KV_SNAPSHOTS_NAME))) return -ENOENT;
+    return key.n ? walk_in_snapshot(&st->fs, dir, key, out) : -EISDIR;
+}
+
 /* ---- the contents of a snapshot ---- */
 
 static void tag_entries(struct kv__result *res, uint64_t tag)
@@ -135,8 +169,8 @@ int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct k
     bool found = scans ? fs_snapshot_get(&st->fs, op->off & ~KV_SNAPSHOT_NAMED, &snapshot)
                        : fs_snapshot_tagged(&st->fs, op->ino, &snapshot);
     if (!found) return -ESTALE;
-    fs_view_open(&view, &st->fs, &snapshot, st->snapshot_gaps);
-    const struct fs tree = {.map = view.map, .extended = true};
+    fs_view_open(&view, &st->fs, &snapshot, st->fs.gaps);
+    const struct fs tree = {.map = view.map, .extended = true, .view = true};
     int err = scans ? kv__tree_query(st, &tree, op, res) : query_inode(st, &tree, op, res);
     fs_view_close(&view);
     if (!view.exhausted) return err;

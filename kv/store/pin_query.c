@@ -6,11 +6,16 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "kv/store/named.h"
+
+/* Each row of a named snapshot takes several searches, so its pages are smaller. */
+#define NAMED_PAGE_MAX (128ULL * KIB)
+
 struct scan {
     const struct fs *fs;
-    const struct fs *limits; /* has the rows of the volumes */
+    const struct fs *limits; /* has the volumes and the current paths; `fs` itself for a pinned tree */
     struct buf *out;
-    uint32_t extents_left; /* The page ends when it has visited FS_SEEK_MAX extents. */
+    uint32_t extents_left; /* The page ends when it has visited fs_seek_max() extents. */
     bool finished;
     struct fs_attr attr; /* the current object */
     /* The cursor consists of attr.ino and the following fields. */
@@ -64,12 +69,14 @@ static int next_object(struct scan *s)
 static void emit_volume(struct scan *s)
 {
     char text[2 * sizeof "18446744073709551615"] = "";
-    struct fs_volume v;
+    struct fs_volume v = {0};
     if (fs_volume_get(s->limits, s->attr.ino, &v))
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, v.limit.bytes, v.limit.files);
     const struct kv_scan_record record = {
         .kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_VOLUME_XATTR), .value = slice_str(text)};
+    const struct kv_scan_record excluded = {.kind = KV_SCAN_XATTR, .name = slice_str(KV_SNAPSHOT_EXCLUDED_XATTR)};
     kv_scan_record_encode(&record, s->out);
+    if (v.no_snapshots) kv_scan_record_encode(&excluded, s->out);
 }
 
 static int emit_object(struct scan *s)
@@ -96,8 +103,9 @@ static int emit_xattr(struct scan *s)
         s->next = KV_SCAN_RANGE;
         return 0;
     }
-    if (!S_ISDIR(s->attr.mode) || !slice_eq(record.name, slice_str(KV_SNAPSHOT_VOLUME_XATTR)))
-        kv_scan_record_encode(&record, s->out);
+    bool reserved = slice_eq(record.name, slice_str(KV_SNAPSHOT_VOLUME_XATTR)) ||
+                    slice_eq(record.name, slice_str(KV_SNAPSHOT_EXCLUDED_XATTR));
+    if (!S_ISDIR(s->attr.mode) || !reserved) kv_scan_record_encode(&record, s->out);
     buf_clear(&s->xattr);
     put_bytes(&s->xattr, record.name);
     return 0;
@@ -157,7 +165,7 @@ static int resume(struct scan *s, struct slice cursor)
 /* A backup of 0.2.0 relies on the refusal to start at a file. */
 static int start_at(struct scan *s, struct slice dir, bool any_type)
 {
-    int err = dir.n ? fs_walk(s->fs, dir, &s->attr) : fs_getattr(s->fs, FS_ROOT_INO, &s->attr);
+    int err = kv__named_locate(s->limits, s->fs, dir, &s->attr);
     if (err) return err;
     s->next = KV_SCAN_OBJECT;
     return any_type || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
@@ -166,10 +174,11 @@ static int start_at(struct scan *s, struct slice dir, bool any_type)
 static int scan_page(const struct kv__store *st, const struct fs *fs, const struct kv_op *op, struct buf *out)
 {
     const struct fs *limits = op->off & KV_SNAPSHOT_NAMED ? &st->fs : fs;
-    struct scan s = {.fs = fs, .limits = limits, .out = out, .extents_left = FS_SEEK_MAX};
+    struct scan s = {.fs = fs, .limits = limits, .out = out, .extents_left = fs_seek_max(fs)};
+    uint64_t bytes = min_u64(op->len, fs->view ? NAMED_PAGE_MAX : KV_PAGE_MAX);
     bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
     int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name, any_type);
-    while (!err && !s.finished && out->n <= min_u64(op->len, KV_PAGE_MAX) && s.extents_left) err = emit_next(&s);
+    while (!err && !s.finished && out->n <= bytes && s.extents_left) err = emit_next(&s);
     if (!err && !s.finished) emit_cursor(&s);
     buf_free(&s.path);
     buf_free(&s.xattr);

@@ -92,12 +92,22 @@ int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, s
     return kv__query_range(&st->fs, ino, 0, len, res);
 }
 
+static int get_from_snapshot(const struct kv__store *st, struct kv__result *res)
+{
+    const struct fs_attr attr = res->reply.attr;
+    int err = kv__named_query(st, &(struct kv_op){.code = KV_READ, .ino = attr.ino, .len = attr.size}, res);
+    res->reply.attr = attr;
+    return err;
+}
+
 static int get(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     int err = fs_walk(&st->fs, op->name, &res->reply.attr);
+    if (err == -ENOENT) err = kv__named_walk(st, op->name, &res->reply.attr);
     if (err) return err;
     if ((res->reply.attr.mode & 0170000) == 0040000) return -EISDIR;
     if (res->reply.attr.size > KV_DATA_MAX) return -EFBIG;
+    if (fs_tag_of(res->reply.attr.ino)) return get_from_snapshot(st, res);
     return kv__query_range(&st->fs, res->reply.attr.ino, 0, (uint32_t)res->reply.attr.size, res);
 }
 

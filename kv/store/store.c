@@ -69,7 +69,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     st->map = omap_new();
     st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st};
     st->level = LEVEL_0_1;
-    st->snapshot_gaps = omap_new();
+    st->fs.gaps = omap_new();
     fs_format(&st->fs, 0);
     kv__history_init(&st->history);
     return st;
@@ -80,7 +80,7 @@ void kv__store_free(struct kv__store *st)
     if (!st) return;
     kv__restore_cancel(st);
     kv__pins_clear(st);
-    omap_free(st->snapshot_gaps);
+    omap_free(st->fs.gaps);
     omap_free(st->map);
     buf_free(&st->scratch);
     buf_free(&st->draft);
@@ -98,7 +98,7 @@ uint64_t kv__store_digest(const struct kv__store *st) { return omap_digest(st->m
 
 void kv__store_set_level(struct kv__store *st, enum format_level level)
 {
-    st->level = level;
+    st->level = st->fs.level = level;
     st->fs.extended = level >= LEVEL_0_2;
 }
 
@@ -155,6 +155,7 @@ static void session_ends(struct kv__store *st)
     kv__session_drop(st->map, s);
     kv__lease_session_ends(st, s->id);
     kv__pins_session_ends(st, s->id);
+    kv__named_session_ends(st, s->id);
     kv__confinement_delete(st, s->id);
     st->sessions--;
     if (s->mount) {
@@ -317,6 +318,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_SNAPSHOT_DUE:
         kv__named_exec(st, &op, index, &reply);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_SNAPSHOT_GAPS:
+        fs_copy_gaps_add(&st->fs, op.data);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_SNAPSHOT_RETIRE:

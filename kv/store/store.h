@@ -53,7 +53,6 @@ struct kv__store {
     struct kv__restore *restore;
     struct kv__lease_state leases;
     struct kv__pins pins;
-    struct omap *snapshot_gaps;             /* see struct fs_view; not part of the state */
     const struct kv__record *record;        /* the one being applied */
     const struct kv_lease_record *streamed; /* gives the change being executed its time and inode number; usually NULL */
 };

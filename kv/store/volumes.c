@@ -1,6 +1,8 @@
 /* volumes.c - see volumes.h. */
 #include "kv/store/volumes.h"
 
+#include "kv/store/alias.h"
+
 static int set_limits(struct fs *fs, const struct kv_op *op)
 {
     struct fs_volume volume;
@@ -11,12 +13,31 @@ static int set_limits(struct fs *fs, const struct kv_op *op)
     return fs_volume_set(fs, volume.id, volume.limit);
 }
 
+static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op, struct fs_attr *root)
+{
+    struct fs_volume other;
+    const struct fs_volume settings = {.limit = {.bytes = op->len, .files = op->off},
+                                       .no_snapshots = op->flags & KV_VOLUME_NO_SNAPSHOTS,
+                                       .predecessor = fs_volume_get(fs, op->ino2, &other) ? 0 : op->ino2};
+    if (op->flags & ~(uint32_t)KV_VOLUME_NO_SNAPSHOTS) return -EINVAL;
+    int err = fs_volume_create(fs, ctx, op->ino, op->name, &settings, root);
+    if (!err) kv__alias_add(fs, root->ino);
+    return err;
+}
+
+static int remove_volume(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op)
+{
+    uint64_t volume = fs_child(fs, op->ino, op->name, NULL);
+    int err = fs_volume_delete(fs, ctx, op->ino, op->name);
+    if (!err) kv__alias_remove(fs, volume);
+    return err;
+}
+
 int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply)
 {
-    if (st->level < LEVEL_0_3) return -EOPNOTSUPP;
+    if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
     if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
-    if (op->code == KV_VOLUME_DELETE) return fs_volume_delete(&st->fs, ctx, op->ino, op->name);
-    return fs_volume_create(&st->fs, ctx, op->ino, op->name, (struct fs_amount){op->len, op->off}, &reply->attr);
+    return op->code == KV_VOLUME_DELETE ? remove_volume(&st->fs, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
 }
 
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
@@ -27,6 +48,7 @@ int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct 
         buf_clear(&key);
         fs_volume_key(&st->fs, entry.volume.id, &key);
         entry.key = buf_slice(&key);
+        if (!(op->flags & KV_VOLUME_OPTIONS)) entry.volume.no_snapshots = false;
         kv_volume_encode(&entry, &res->data);
         if (op->flags & KV_VOLUME_ONLY_ONE) break;
     }

@@ -182,11 +182,22 @@ static void finish_created(struct request *r, const struct kv_reply *reply)
     if (!mount__reply_create(r, &reply->attr)) handle_close(m, h);
 }
 
+/* The file that a CREATE has found may have been deleted and released since: see owed.c. */
+static void create_again(struct request *r)
+{
+    struct reader key = reader_of(buf_slice(&r->dentry[0]));
+    r->call.op.ino = get_u64(&key);
+    r->call.op.name = get_bytes(&key, reader_left(&key));
+    r->serial = r->m->owed.releases;
+    mount__send(r);
+}
+
 static void finish_create(struct request *r, const struct kv_reply *reply)
 {
     struct mount *m = r->m;
     bool unnamed = r->call.op.code == KV_TMPFILE, is_new = unnamed || reply->off == 1;
     if (reply->status < 0) return mount__reply_err(r, reply->status);
+    if (!is_new && r->serial != m->owed.releases) return create_again(r);
     r->node = mount__node_get(m, reply->attr.ino);
     if (unnamed) r->node->owed = true;
     node_open(m, r->node);
@@ -214,7 +225,7 @@ void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     r->call.op.gid = ctx->gid;
     r->call.op.flags = fi->flags & O_EXCL ? 1 : 0;
     if (!unnamed) mount__dentry_key(&r->dentry[0], parent, name);
-    mount__owed_hold(r);
+    r->serial = r->m->owed.releases;
     mount__send(r);
 }
 

@@ -1,0 +1,42 @@
+/* admit.h - decides whether a change runs now, waits for space, or is refused. Included by server.h.
+ *
+ * A change that does not fit waits only for space that is on its way, in this order:
+ *
+ *   1. deleted files that mounts have not released yet (orphans.h). This also applies to a volume's quota.
+ *   2. data that has died in the last few seconds, and that the logs have not reused yet.
+ *   3. scheduled snapshots (snapshots.h).
+ *
+ * A waiting change holds up the later changes of its session, but in step 1 a mount must be able to send its RELEASE.
+ * A lease holder therefore gets QE_LEASED and sends the change again, and other mounts' RELEASE may overtake. */
+#ifndef QFS_KV_SERVER_ADMIT_H
+#define QFS_KV_SERVER_ADMIT_H
+
+#include "kv/kv.h"
+
+struct kv_server;
+struct kv__conn;
+
+#define KV_REUSE_TICKS 10u /* The logs have this long to reuse freed space. */
+
+struct kv__admission {
+    struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
+    uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
+    unsigned tick;
+};
+
+/* The state of one connection. */
+struct kv__applicant {
+    uint64_t retry_at;   /* when its waiting change is to be considered again */
+    uint64_t refused_at; /* when a change last waited for mounts in vain, or 0 */
+};
+
+enum { KV__ADMIT_WAIT = 1 };
+/* Completes the decision of kv__space_admit(), whose result is `refusal`. Returns 0, an error, or KV__ADMIT_WAIT. */
+int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int refusal);
+/* Returns whether the change need not wait for earlier ones of its connection that wait for space. */
+bool kv__admit_overtakes(const struct kv__conn *c, const struct kv_op *op);
+void kv__admit_note_death(struct kv_server *s, uint64_t bytes);
+void kv__admit_tick(struct kv_server *s);
+void kv__admit_free(struct kv_server *s);
+
+#endif

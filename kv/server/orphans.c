@@ -1,0 +1,64 @@
+/* orphans.c - see orphans.h. */
+#include "kv/server/server.h"
+
+#define SILENT_NS    (500 * NS_PER_MS)
+#define NOTABLE_SIZE ((uint64_t)8 * MIB)
+
+enum { COUNTED_MAX = 4096 };
+
+void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op)
+{
+    c->releaser.primary = true;
+    if (op->code == KV_OWED) c->releaser.asked_at = 0;
+}
+
+static bool can_be_asked(const struct kv__conn *c)
+{
+    uint64_t ino;
+    return c->conn && c->releaser.primary && c->session && fs_owed(&c->server->store->fs, c->session, 0, &ino, 1);
+}
+
+struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t volume)
+{
+    struct kv_server *s = caller->server;
+    struct kv__orphans orphans = {0};
+    struct omap *seen = omap_new();
+    uint64_t now = clock_now(s->clock);
+    uint32_t budget = COUNTED_MAX;
+    /* The caller comes first, so that the files of other sessions cannot hide its own. */
+    if (caller->session)
+        orphans.uncounted = !fs_session_holdings(&s->store->fs, caller->session, volume, seen, &budget, &orphans.held);
+    orphans.awaited = caller->releaser.asked_at && now - caller->releaser.asked_at < SILENT_NS;
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c == caller || !can_be_asked(c) || (c->releaser.asked_at && now - c->releaser.asked_at >= SILENT_NS))
+            continue;
+        orphans.awaited |= c->releaser.asked_at != 0;
+        orphans.uncounted |= !fs_session_holdings(&s->store->fs, c->session, volume, seen, &budget, &orphans.held);
+    }
+    omap_free(seen);
+    return orphans;
+}
+
+/* A mount of an older release cannot be asked. It counts as silent until its next round. */
+void kv__orphans_ask(struct kv_server *s)
+{
+    s->orphaned_bytes = s->store->fs.orphaned_bytes;
+    list_for_each(link, &s->conns)
+    {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (!can_be_asked(c) || c->releaser.asked_at) continue;
+        c->releaser.asked_at = max_u64(clock_now(s->clock), 1);
+        /* A failure must not close the connection here, because callers walk the list of connections too. */
+        if (c->version >= kv_version_of(LEVEL_0_4) && conn_send(c->conn, KV_FRAME_RELEASE_NOW, NULL, 0) == 0) {
+            c->offered += FRAME_HEADER_BYTES;
+            kv__flow_sent(c);
+        }
+    }
+}
+
+void kv__orphans_tick(struct kv_server *s)
+{
+    if (s->leading && s->store->fs.orphaned_bytes - s->orphaned_bytes >= NOTABLE_SIZE) kv__orphans_ask(s);
+}

@@ -1,0 +1,34 @@
+/* orphans.h - the leader's requests to mounts to release deleted files. Included by server.h.
+ *
+ * A mount learns of its orphan references only every 20 s by itself. The leader sends KV_FRAME_RELEASE_NOW when it
+ * needs their space, and the mount replies by listing them with KV_OWED. A mount that does not is *silent*. Its files
+ * may be open, so they keep their disk space, but they do not count against a quota. None of this is replicated. */
+#ifndef QFS_KV_SERVER_ORPHANS_H
+#define QFS_KV_SERVER_ORPHANS_H
+
+#include "kv/kv.h"
+
+struct kv_server;
+struct kv__conn;
+
+/* The state of one connection. */
+struct kv__releaser {
+    bool primary;      /* Its client sends it the calls for the leader, and not only reads from any node. */
+    uint64_t asked_at; /* the time of the request that it has not replied to, or 0 */
+};
+
+struct kv__orphans {
+    struct fs_amount held; /* by sessions that are not silent */
+    bool uncounted;        /* They hold more files than the leader has examined. */
+    bool awaited;          /* One of them has not replied to the last request yet. */
+};
+
+/* Call this for each call that only the leader serves. */
+void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
+/* Counts the unlinked files of one volume, or all of them if `volume` is 0. The caller is never silent. */
+struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t volume);
+void kv__orphans_ask(struct kv_server *s);
+/* Asks once much data has been deleted, so that `df` follows. */
+void kv__orphans_tick(struct kv_server *s);
+
+#endif
