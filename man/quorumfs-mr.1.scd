@@ -69,7 +69,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
 
 *--replace*
-	Atomically replace an earlier job's output or an empty directory.
+	Atomically replace an earlier job's output or an empty directory, and keep who may access it. A volume
+	or mount point is refused.
 
 *--force*
 	With *--replace*, replace any directory. With *--resume*, also keep the finished jobs of a chain
@@ -129,7 +130,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Give each map task _N_ records instead.
 
 *--attempts* _N_
-	Fail the job after this many failures of one task. The default is 4.
+	Fail the job after this many failures of one task. The default is 4. With 1, a command is not started
+	again when its worker is slow or lost.
 
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
@@ -138,7 +140,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Drop a worker that is silent for this long. The default is 10.
 
 *--skip-bad* _N_
-	Skip up to _N_ records on which the mapper fails.
+	Skip up to _N_ records on which the mapper fails, or whose value sum cannot read.
 
 *--stateful*
 	The mapper may need any earlier record. *--skip-bad* then checks every bad
@@ -202,6 +204,74 @@ A _JOB_ is a job directory, the job's output path, or its id.
 
 *--compress gzip*|*zstd*
 	Compress the output parts.
+
+# INPUT
+
+## Files and splits
+
+Directories and patterns skip names that begin with . or \_ at every level, and the job's own output.
+Within a directory, symbolic links are followed only to files. Each file is read once, even through links
+or two mounts. An empty input causes a warning.
+
+With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
+format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.
+With *--record-lines* or *--record-size*, an incomplete last record fails the job.
+
+A record belongs to the split that holds its first byte. Files that are compressed, need an encoding
+conversion or contain pairs cannot be split, and *--task-records* refuses a compressed or converted file
+that needs several tasks.
+
+In a job with more than 48 files, up to 1,024 consecutive small files share a map task. The mapper still
+starts once for each file and sees that file's name. Each file counts as at least 4 KiB of the split
+size, so a smaller *--split-size* gives more tasks.
+
+## Text
+
+- LF, CRLF and CR all end a line. A missing final newline is added.
+- A byte order mark is removed, and selects UTF-8, UTF-16 or UTF-32. One on a later line is kept, with a
+  warning.
+- *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte
+  sequence that cannot be converted fails the job.
+- Invalid UTF-8 passes through with a warning that names the file.
+- *--raw-input* turns all of this off. Only LF ends a line, and a CR is data.
+
+Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or
+with *--encoding*. Offsets refer to the file itself, or to the decoded text if it was compressed or in
+another encoding. A message about a record beyond the first 64 MiB of a file may give its offset instead
+of its line.
+
+## Compression
+
+Archives and other known formats, such as zip, snappy, lz4 and ORC, are refused. Damaged data fails the
+job, while extra bytes after a gzip or bzip2 stream cause a warning. An xz dictionary must fit into
+*--memory*, and a zstd window into *--memory* rounded down to a power of two.
+
+Binary data may begin with any bytes, so it is decompressed only if the name ends in .gz or .zst, in
+.deflate except for whole files, or with *--raw-input* in .bz2 or .xz.
+
+## CSV and headers
+
+CSV is never split inside a quoted field. To find the boundaries, the coordinator reads each large file
+once while planning. The default separator is a comma. Commands receive records with their quotes, while
+sort and identity remove the quotes from the fields that they use. Every byte inside quotes is kept,
+including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. The
+mapper identity joins several *--key-fields* with TABs.
+
+*--header* applies to CSV and to plain lines. A file whose header differs from the first file's fails a
+job that uses sort or identity or copies the header, and causes a warning otherwise. With the mappers sort
+and identity, *--sort-key* also takes _NAME_[,_NAME_][:_OPTS_]. With *--output-header*, a command's first
+line is dropped if it repeats that header.
+
+## The search for bad records
+
+The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
+earlier records to accept later ones, so a task's first 16 finds, each new kind of error and a sample of
+the rest are checked from the start of the split. If a check fails, or with *--stateful*, all are checked,
+which takes quadratic time. A failure that does not repeat skips nothing.
+
+Records that a command or shared object fails on are skipped when two hosts agree that have both produced
+pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
+*--launcher*, such a task waits for further hosts during the first ten seconds of the job.
 
 # EXIT STATUS
 

@@ -7,11 +7,9 @@
 python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
-text = text[text.index("## Five worked examples"):]
-text = text[:text.index("\n## ", 5)]
-examples = re.findall(r"^### (\d)\. .*?^```sh\n(.*?)^```\n.*?^```text\n(.*?)^```$", text, re.M | re.S)
-assert [e[0] for e in examples] == list("12345"), [e[0] for e in examples]
-for n, script, want in examples:
+examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
+assert len(examples) == 7 and text.index("```sh") < 400, len(examples)
+for n, (script, want) in enumerate(examples, 1):
     assert "quorumfs mr run" in script and want.strip()
     open(f"{sys.argv[2]}/{n}.sh", "w").write(script)
     open(f"{sys.argv[2]}/{n}.want", "w").write(want)
@@ -25,7 +23,7 @@ run() {
     cd "$WORK"
 }
 up
-for n in 1 2 3 4 5; do run $n "$M/$n"; echo "example $n ... ok"; done
+for n in 1 2 3 4 5 6 7; do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
 sed -i 's/^\(quorumfs mr run\) /\1 --local /' "$WORK"/?.sh
-for n in 1 2 3 4 5; do grep -q 'mr run --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
+for n in 1 2 3 4 5 6 7; do grep -q 'mr run --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
