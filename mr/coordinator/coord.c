@@ -211,8 +211,8 @@ static void give_up(struct coord *c, const struct sched_effect *e)
         buf_printf(why, "map task %u skips records on %s, where the mapper also fails on good ones, and no other host "
                         "can run it; repair that host and resume the job", e->task, c->result_from);
     else if (!r && mr__run_starts_once(c->run, e->phase))
-        buf_printf(why, "%s task %u was lost with its worker, and --attempts 1 lets its command start only once; "
-                        "--resume starts it again", map ? "map" : "reduce", e->task);
+        buf_printf(why, "%s task %u was lost with its worker too often: --attempts 1 lets its command start only "
+                        "once; --resume starts it again", map ? "map" : "reduce", e->task);
     else if (r)
         buf_printf(why, "%s task %u repeatedly failed to get its input: %.*s", map ? "map" : "reduce", e->task,
                    (int)r->why.n, r->why.p);

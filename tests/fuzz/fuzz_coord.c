@@ -107,7 +107,7 @@ static void far_frame(struct conn *c, uint8_t type, struct slice payload)
     else if (type == MR_ADOPT)
         take_adopt(p, payload);
     else
-        check((type > MR_HELLO && type < MR_FETCH) || type == MR_ENVIRONMENT || type == MR_DISMISSED);
+        check((type > MR_HELLO && type < MR_FETCH) || type == MR_ENVIRONMENT || type == MR_DISMISSED || type == MR_NAMED || type == MR_PROBE);
 }
 
 static void dial(struct far *p)
