@@ -1,20 +1,31 @@
 /* authority.c - see authority.h. */
 #include "base/authority.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
-enum { GRANT_VERSION = 1, GRANT_CONFINED = 2 }; /* The second form ends with a volume. */
+/* The second form ends with a volume, and the third with a member. */
+enum { GRANT_PLAIN = 1, GRANT_CONFINED = 2, GRANT_REPLACING = 3 };
 
 #define ORIGIN_DIGITS  32
 #define CHECKED_DIGITS (ORIGIN_DIGITS + 4) /* the origin and a random part; a checksum of them follows */
 
+static uint8_t form_of(const struct token_grant *grant)
+{
+    return grant->replaces ? GRANT_REPLACING : grant->volume[0] ? GRANT_CONFINED : GRANT_PLAIN;
+}
+
 void token_grant_encode(const struct token_grant *grant, struct buf *out)
 {
-    put_u8(out, grant->volume[0] ? GRANT_CONFINED : GRANT_VERSION);
+    check(!grant->replaces || !grant->volume[0]);
+    put_u8(out, form_of(grant));
     buf_append(out, grant->id, sizeof grant->id);
     put_u8(out, (uint8_t)grant->role);
     put_i64(out, grant->expires);
     if (grant->volume[0]) put_slice16(out, slice_str(grant->volume));
+    if (!grant->replaces) return;
+    put_u64(out, grant->replaces);
+    put_u8(out, grant->replaces_learner);
 }
 
 bool token_grant_decode(struct reader *r, struct token_grant *out)
@@ -24,14 +35,17 @@ bool token_grant_decode(struct reader *r, struct token_grant *out)
     uint8_t role = get_u8(r);
     out->expires = get_i64(r);
     struct slice volume = version == GRANT_CONFINED ? get_slice16(r) : slice_str("");
-    if (r->bad || version != (volume.n ? GRANT_CONFINED : GRANT_VERSION)) return false;
+    out->replaces = version == GRANT_REPLACING ? get_u64(r) : 0;
+    uint8_t learner = version == GRANT_REPLACING ? get_u8(r) : 0;
+    out->replaces_learner = learner;
+    if (r->bad || learner > 1 || (out->replaces && role != ROLE_NODE)) return false;
     if (role < ROLE_READ_ONLY || role > ROLE_NODE) return false;
     if (volume.n > IDENTITY_VOLUME_MAX || memchr(volume.p, 0, volume.n)) return false;
     memcpy(out->volume, volume.p, volume.n);
     out->volume[volume.n] = '\0';
     memcpy(out->id, id.p, id.n);
     out->role = (enum role)role;
-    return true;
+    return version == form_of(out);
 }
 
 void token_encode(const struct token *token, struct buf *out)
@@ -82,11 +96,27 @@ void serial_origin(const char *serial, char out[IDENTITY_SERIAL_MAX + 1])
         memcpy(out, serial, IDENTITY_SERIAL_MAX);
 }
 
-bool serial_renew(const char *serial, uint16_t random, char out[IDENTITY_SERIAL_MAX + 1])
+/* X.509 allows 159 bits, so only the serial numbers that quorumfs chooses can be extended. */
+static void renewal_prefix(const char *origin, char out[IDENTITY_SERIAL_MAX + 1])
 {
-    serial_origin(serial, out);
-    if (strlen(out) != (size_t)ORIGIN_DIGITS || out[0] > '7') return false; /* X.509 allows 159 bits */
+    size_t n = strlen(origin);
+    if (n == ORIGIN_DIGITS && origin[0] <= '7')
+        memcpy(out, origin, n + 1);
+    else
+        snprintf(out, IDENTITY_SERIAL_MAX + 1, "%016" PRIX64 "%016" PRIX64,
+                 hash64(1, origin, n) >> 2 | UINT64_C(1) << 62, hash64(2, origin, n));
+}
+
+void serial_renew(const char *origin, uint16_t random, char out[IDENTITY_SERIAL_MAX + 1])
+{
+    renewal_prefix(origin, out);
     snprintf(out + ORIGIN_DIGITS, 5, "%04X", random);
     append_checksum(out);
-    return true;
+}
+
+bool identity_listed(const struct identity *id, bool (*listed)(const void *list, const char *serial), const void *list)
+{
+    char prefix[IDENTITY_SERIAL_MAX + 1];
+    renewal_prefix(id->origin.serial, prefix);
+    return listed(list, id->serial) || listed(list, id->origin.serial) || listed(list, prefix);
 }

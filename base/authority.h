@@ -7,7 +7,7 @@
 
 #include "base/base.h"
 
-#define TOKEN_ID_BYTES       16
+#define TOKEN_ID_BYTES       IDENTITY_ID_BYTES
 #define TOKEN_SECRET_BYTES   16
 #define TOKEN_IDENTITIES_MAX 3
 
@@ -17,6 +17,8 @@ struct token_grant {
     enum role role;
     int64_t expires;                      /* in seconds since 1970 */
     char volume[IDENTITY_VOLUME_MAX + 1]; /* as in struct identity */
+    uint64_t replaces;                    /* the member whose place the new node takes, or 0 */
+    bool replaces_learner;
 };
 
 struct token {
@@ -34,11 +36,12 @@ unsigned token_identities(enum role role, enum role out[TOKEN_IDENTITIES_MAX]);
 /* The serial number of one of them. It follows from the token, so one record is enough to revoke them all. */
 void token_serial(const uint8_t id[TOKEN_ID_BYTES], enum role role, char out[IDENTITY_SERIAL_MAX + 1]);
 
-/* The serial number of a renewed certificate starts with that of the first one, its origin. Revoking the origin
- * therefore revokes every renewal. A certificate that was not renewed is its own origin. */
+/* The serial number of a renewed certificate starts with that of the first one, or with a hash of it if quorumfs did not
+ * choose it. serial_origin() returns that prefix, or the whole serial number of a certificate that was not renewed. */
 void serial_origin(const char *serial, char out[IDENTITY_SERIAL_MAX + 1]);
-/* Returns false if the serial number of the origin is not one that quorumfs chose. */
-bool serial_renew(const char *serial, uint16_t random, char out[IDENTITY_SERIAL_MAX + 1]);
+void serial_renew(const char *origin, uint16_t random, char out[IDENTITY_SERIAL_MAX + 1]);
+/* Returns true if a list of revoked serial numbers covers the identity. */
+bool identity_listed(const struct identity *id, bool (*listed)(const void *list, const char *serial), const void *list);
 
 typedef void authority_accept_fn(void *arg, struct conn *c, const struct token_grant *grant);
 
@@ -49,9 +52,9 @@ struct authority {
     void (*listen)(struct authority *a, authority_accept_fn *accept, void *arg);
     /* Chooses the id and the secret for the other fields of the grant. */
     void (*mint)(struct authority *a, struct token *token);
-    /* Ignores subject->expires. */
+    /* Ignores subject->expires. An origin without a serial number makes this certificate the first one. */
     int (*issue)(struct authority *a, const struct identity *subject, struct slice request, struct buf *pem);
-    /* Repeats the subject and the lifetime of the peer's certificate. Returns -ENOKEY if another CA issued that, and
+    /* Repeats the subject, origin and lifetime of the peer's certificate. Returns -ENOKEY if another CA issued that, and
      * -EKEYEXPIRED if the CA expires too soon to extend it. */
     int (*renew)(struct authority *a, struct conn *peer, struct slice request, struct buf *pem);
     /* Appends the CA's key and certificate in PEM. */

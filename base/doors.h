@@ -128,7 +128,7 @@ struct conn_cb {
                                                             * failed dial; c is gone afterwards */
 };
 
-typedef bool net_revoked_fn(void *arg, const char *serial);
+typedef bool net_revoked_fn(void *arg, const struct identity *peer);
 
 struct net;
 struct net_ops {

@@ -1,6 +1,7 @@
 /* node.c - the options of `quorumfs node`. */
 #include "cli/node.h"
 #include "cluster/identity.h"
+#include "cluster/reissue.h"
 #include "monitor/monitor.h"
 #include "cli/options.h"
 #include "io/authority.h"
@@ -124,6 +125,10 @@ static int check_identity(const struct node_args *a)
 {
     struct identity self;
     if (address_is_local(a->config.listen)) return cli_identity_unused();
+    if (a->ca && io_identity_path() && !a->validate) {
+        reissue_file(io_identity_path(), a->ca, NULL);
+        reissue_directory(a->ca, NULL);
+    }
     int code = cli_identity(&self);
     if (code || self.role == ROLE_NODE || self.role == ROLE_UNRESTRICTED) return code;
     return fail(EXIT_FAILED, "the identity %s has the role %s, but a node needs the role node", io_identity_path(),

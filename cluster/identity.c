@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cluster/address.h"
+#include "cluster/reissue.h"
 
 #define OPTION           "--identity"
 #define EXPIRY_WARNING_S (INT64_C(30) * 24 * 3600)
@@ -29,9 +30,11 @@ static int export_path(const char *path)
 static int adopt(const char *path)
 {
     struct buf why = {0};
+    reissue_machine_file(path);
     int code = io_identity_check(path, &current, &why)
                    ? fail(EXIT_FAILED, "cannot use the identity %s: %s", path, (char *)why.p)
                    : export_path(path);
+    if (!code && why.n) fail(EXIT_OK, "warning: the identity %s cannot connect yet: %s", path, (char *)why.p);
     buf_free(&why);
     return code;
 }
@@ -103,7 +106,10 @@ int cli_identity_option(int *argc, char **argv)
     *argc = kept;
     if (!path) return EXIT_OK;
     if (kept > 1 && never_connects(argv[1])) return usage_error(argv[1], OPTION " does not apply to this command");
-    return path[0] ? cli_identity_select(path) : fail(EXIT_USAGE, OPTION " needs the name of an identity file");
+    if (!path[0]) return fail(EXIT_USAGE, OPTION " needs the name of an identity file");
+    named = true;
+    /* A node checks the file later, because its CA may have to reissue it first. */
+    return kept > 1 && strcmp(argv[1], "node") == 0 ? export_path(path) : adopt(path);
 }
 
 bool cli_expires_soon(int64_t expires) { return expires && expires < time(NULL) + EXPIRY_WARNING_S; }

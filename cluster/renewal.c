@@ -13,19 +13,76 @@
 #include "cluster/identity.h"
 #include "cluster/enroll.h"
 #include "cluster/machine.h"
+#include "cluster/reissue.h"
 #include "io/authority.h"
+#include "kv/status_keys.h"
 
-#define CHECK_MAX_S   60 /* the wall clock may jump, and files may be replaced */
+#define CHECK_MAX_S   60 /* files may be replaced */
+#define CLOCK_WATCH_S 2  /* how often to look for a step of the wall clock */
+#define CLOCK_SKEW_S  300 /* clocks that differ by no more than this agree */
 #define RETRY_FIRST_S 2
 #define RETRY_MAX_S   3600
 #define RETRY_SHARE   8 /* a retry waits for at most this fraction of the remaining life */
 
 static int64_t due_time(struct io_validity v) { return v.starts + (v.ends - v.starts) * 2 / 3; }
 
-static bool file_is_due(const char *path)
+static bool file_is_due(const char *path, int64_t now)
 {
     struct io_validity v;
-    return io_identity_validity(path, &v) && time(NULL) >= due_time(v);
+    return io_identity_validity(path, &v) && now >= due_time(v);
+}
+
+/* ---- the cluster's time ---- */
+
+/* Returns by how many seconds a node's clock is ahead of this machine's. Releases before 0.3.0 do not report it. */
+static int64_t clock_offset(const struct node_facts *n)
+{
+    int64_t clock = (int64_t)(facts_number(n, STATUS_CLOCK) & INT64_MAX);
+    return clock ? clock - n->asked_at : 0;
+}
+
+static bool has_offset(const struct node_facts *n, int64_t offset)
+{
+    return n->answered && !n->stranger && n->is_member && llabs(clock_offset(n) - offset) <= CLOCK_SKEW_S;
+}
+
+/* Returns false unless the clocks of a majority of the voters agree. */
+static bool majority_offset(const struct cluster_facts *f, int64_t *offset)
+{
+    for (const struct node_facts *candidate = f->nodes; candidate < f->nodes + f->n; candidate++) {
+        unsigned agreeing = 0;
+        *offset = clock_offset(candidate);
+        for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+            agreeing += n->votes && has_offset(n, *offset);
+        if (candidate->answered && agreeing > f->voters / 2) return true;
+    }
+    return false;
+}
+
+/* A node dates a certificate by its own clock, so only those that agree with the majority are left in `cluster`. An
+ * automatic renewal also needs that majority, and must be due by its clock. */
+static int choose_signers(const char *path, bool automatic, struct cluster *cluster)
+{
+    struct cluster_facts f;
+    struct io_loop *loop = io_loop_new();
+    int64_t offset = 0;
+    int code = EXIT_OK;
+    facts_ask(loop, cluster, &f);
+    io_loop_free(loop);
+    bool agreed = majority_offset(&f, &offset);
+    if (agreed) cluster->n = 0;
+    for (const struct node_facts *n = f.nodes; agreed && n < f.nodes + f.n && cluster->n < RAFT_PEERS_MAX; n++)
+        if (has_offset(n, offset)) cluster->members[cluster->n++] = n->member;
+    if (automatic && !agreed && identity_error(f.nodes[0].err))
+        code = fail(EXIT_FAILED, "cannot renew the certificate: %s", err_text(f.nodes[0].err));
+    else if (automatic && !agreed)
+        code = fail(EXIT_UNREACHABLE, "cannot renew the certificate: no majority of the voters replies with the same "
+                                      "time; run `quorumfs status`");
+    else if (automatic && offset < -CLOCK_SKEW_S && !file_is_due(path, time(NULL) + offset))
+        code = fail(EXIT_FAILED, "%s was not renewed: this machine's clock is %lld s ahead of the cluster's; correct it",
+                    path, -(long long)offset);
+    facts_free(&f);
+    return code;
 }
 
 /* ---- one renewal ---- */
@@ -78,7 +135,9 @@ int renewal_run(const char *path, const char *spec, bool only_if_due, uint64_t t
     if (!path) return usage_error("cert", "renew needs a FILE");
     int lock = open(path, O_RDONLY | O_CLOEXEC);
     if (lock >= 0) flock(lock, LOCK_EX);
-    if (!only_if_due || file_is_due(path)) code = renew(path, &cluster, timeout_ms);
+    bool wanted = !only_if_due || file_is_due(path, time(NULL));
+    if (wanted) code = choose_signers(path, only_if_due, &cluster);
+    if (wanted && !code) code = renew(path, &cluster, timeout_ms);
     if (lock >= 0) close(lock);
     return code;
 }
@@ -88,7 +147,8 @@ int renewal_run(const char *path, const char *spec, bool only_if_due, uint64_t t
 struct renewal {
     struct renewal_config config;
     struct io_loop *loop;
-    struct timer timer;
+    struct timer timer, clock_watch;
+    int64_t boot_time; /* the wall clock minus the monotonic clock, in seconds */
     struct buf due; /* the NUL-terminated paths that this round has yet to renew */
     struct io_child *child;
     int output;       /* of the child */
@@ -199,10 +259,32 @@ static void renew_next(struct renewal *r)
     wake_at(r, now);
 }
 
+/* Another process may have reissued the file already, so the certificate in use decides about the reload. */
+static void replace_invalid(struct renewal *r)
+{
+    struct io_validity v;
+    int64_t now = time(NULL);
+    if (r->config.dir) reissue_directory(r->config.dir, r->config.trace);
+    if (!io_tls_validity(r->loop, &v) || (v.starts <= now && now < v.ends)) return;
+    if (r->config.dir) reissue_file(io_identity_path(), r->config.dir, r->config.trace);
+    if (io_identity_validity(io_identity_path(), &v)) r->config.reload(r->config.arg);
+}
+
+static void watch_clock(struct timer *t)
+{
+    struct renewal *r = t->arg;
+    struct clock *clock = io_clock(r->loop);
+    int64_t boot_time = time(NULL) - (int64_t)(clock_now(clock) / NS_PER_S);
+    if (llabs(boot_time - r->boot_time) > CLOCK_WATCH_S) renewal_check(r);
+    r->boot_time = boot_time;
+    clock_arm(clock, t, clock_now(clock) + CLOCK_WATCH_S * NS_PER_S);
+}
+
 static void on_timer(struct timer *t)
 {
     struct renewal *r = t->arg;
     if (r->child) return;
+    replace_invalid(r);
     find_due(r);
     int64_t now = time(NULL);
     if (!r->due.n) {
@@ -220,6 +302,8 @@ struct renewal *renewal_start(struct io_loop *loop, const struct renewal_config 
     if (!io_identity_path()) return NULL;
     struct renewal *r = xmalloc(sizeof *r);
     *r = (struct renewal){.config = *config, .loop = loop, .timer = {.fire = on_timer, .arg = r}};
+    r->clock_watch = (struct timer){.fire = watch_clock, .arg = r};
+    watch_clock(&r->clock_watch);
     renewal_check(r);
     return r;
 }
@@ -239,6 +323,7 @@ void renewal_stop(struct renewal *r)
         close(r->output);
     }
     clock_disarm(io_clock(r->loop), &r->timer);
+    clock_disarm(io_clock(r->loop), &r->clock_watch);
     buf_free(&r->due);
     free(r);
 }

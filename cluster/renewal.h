@@ -1,7 +1,8 @@
 /* renewal.h - renews certificates when two thirds of their life have passed.
  *
  * A renewal connects with the identity that it renews, so a revoked identity is refused. A long-running process
- * therefore starts `quorumfs cert renew` for each file, and then reloads its own identity. */
+ * therefore starts `quorumfs cert renew` for each file, and then reloads its own identity. Files that
+ * are not valid now are left to reissue.h. */
 #ifndef QFS_CLUSTER_RENEWAL_H
 #define QFS_CLUSTER_RENEWAL_H
 

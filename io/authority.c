@@ -81,7 +81,7 @@ static int sign_request(const struct io__signer *ca, const struct identity *subj
     X509 *cert = cert_for(request, lifetime);
     if (cert && subject->serial[0])
         check(BN_hex2bn(&serial, subject->serial) && BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)));
-    bool valid = cert && io__certify(cert, ca, subject->name, subject->role, subject->volume);
+    bool valid = cert && io__certify(cert, ca, subject);
     if (valid) {
         io__pem_cert(cert, pem);
         io__pem_cert(ca->cert, pem);
@@ -97,6 +97,14 @@ static int issue(struct authority *base, const struct identity *subject, struct 
     return sign_request(&of(base)->ca, subject, IO_CERT_LIFETIME_S, request, pem);
 }
 
+int io__sign_successor(const struct io__signer *ca, const struct identity *old, struct io_validity validity,
+                       struct slice request, struct buf *pem)
+{
+    struct identity subject = *old;
+    serial_renew(old->origin.serial, (uint16_t)io_random(), subject.serial);
+    return sign_request(ca, &subject, io__cert_lifetime(validity), request, pem);
+}
+
 static int renew(struct authority *base, struct conn *peer, struct slice request, struct buf *pem)
 {
     const struct io__signer *ca = &of(base)->ca;
@@ -107,9 +115,7 @@ static int renew(struct authority *base, struct conn *peer, struct slice request
     if (!ours) return -ENOKEY;
     struct io_validity validity = io__cert_validity(old);
     if (io__cert_validity(ca->cert).ends <= validity.ends) return -EKEYEXPIRED;
-    struct identity subject = peer->identity;
-    if (!serial_renew(peer->identity.serial, (uint16_t)io_random(), subject.serial)) subject.serial[0] = '\0';
-    return sign_request(ca, &subject, io__cert_lifetime(validity), request, pem);
+    return io__sign_successor(ca, &peer->identity, validity, request, pem);
 }
 
 /* ---- the CA ---- */

@@ -187,9 +187,21 @@ static bool add_role(X509 *cert, enum role role, const char *volume)
            X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "OU", V_ASN1_UTF8STRING, text, -1, -1, 0);
 }
 
-bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role, const char *volume)
+static void add_origin(X509 *cert, struct identity_origin origin)
 {
-    if (!add_role(cert, role, volume) || !identity_name_valid(name) || !add_name(cert, "CN", name)) return false;
+    struct timespec now;
+    if (!origin.serial[0]) {
+        check(io__cert_serial(cert, origin.serial) && clock_gettime(CLOCK_REALTIME, &now) == 0);
+        origin.issued_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / (int64_t)NS_PER_MS;
+    }
+    io__origin_add(cert, &origin);
+}
+
+bool io__certify(X509 *cert, const struct io__signer *ca, const struct identity *subject)
+{
+    if (!identity_name_valid(subject->name)) return false;
+    if (!add_role(cert, subject->role, subject->volume) || !add_name(cert, "CN", subject->name)) return false;
+    add_origin(cert, subject->origin);
     if (ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0)
         check(X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)));
     add_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");
@@ -214,11 +226,21 @@ static int store(const struct io_cert_request *request, struct pem pem, const ch
     return err;
 }
 
+static bool certify_request(X509 *cert, const struct io__signer *ca, const struct io_cert_request *request)
+{
+    struct identity subject = {.role = request->role};
+    if (!identity_name_valid(request->name)) return false;
+    snprintf(subject.name, sizeof subject.name, "%s", request->name);
+    snprintf(subject.volume, sizeof subject.volume, "%s", request->volume ? request->volume : "");
+    memcpy(subject.origin.machine, request->machine, sizeof request->machine);
+    return io__certify(cert, ca, &subject);
+}
+
 int io_ca_issue(const struct io_cert_request *request, struct identity *out, struct buf *why)
 {
     struct io__signer ca = {0}, subject = signer_new(request->lifetime);
     int err = io__ca_load(request->ca, &ca, why);
-    if (!err && !io__certify(subject.cert, &ca, request->name, request->role, request->volume ? request->volume : ""))
+    if (!err && !certify_request(subject.cert, &ca, request))
         err = io__identity_fail(why, "the name must be 1 to %d bytes of UTF-8 without control characters",
                                 IDENTITY_NAME_MAX);
     if (!err) {

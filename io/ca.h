@@ -27,16 +27,25 @@ EVP_PKEY *io__key_new(void);
 X509 *io__cert_new(EVP_PKEY *key, int64_t lifetime);
 /* The inverse: the lifetime that gives a validity of this length, which includes the time before the issue. */
 int64_t io__cert_lifetime(struct io_validity validity);
-/* Adds the subject and signs. Returns false if the name is not valid. */
-bool io__certify(X509 *cert, const struct io__signer *ca, const char *name, enum role role, const char *volume);
+/* Adds the subject and its origin, and signs. Returns false if the name is not valid. */
+bool io__certify(X509 *cert, const struct io__signer *ca, const struct identity *subject);
+
+/* ---- origin.c ---- */
+void io__origin_add(X509 *cert, const struct identity_origin *origin);
+/* Sets id->origin, given id->serial. Returns false if the extension is malformed. */
+bool io__origin_read(const X509 *cert, struct identity *id);
 
 /* ---- identity.c ---- */
 struct io_validity io__cert_validity(const X509 *cert);
+bool io__cert_serial(const X509 *cert, char out[IDENTITY_SERIAL_MAX + 1]);
 
 /* ---- authority.c ---- */
 /* These append PEM blocks. */
 void io__pem_key(const EVP_PKEY *key, struct buf *out);
 void io__pem_cert(const X509 *cert, struct buf *out);
+/* Signs a request with the subject, the origin and the lifetime of an earlier certificate. */
+int io__sign_successor(const struct io__signer *ca, const struct identity *old, struct io_validity validity,
+                       struct slice request, struct buf *pem);
 void io__authority_free(struct io__authority *a);
 void io__token_secret(const struct io__authority *a, struct token *token);
 

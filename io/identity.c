@@ -60,7 +60,7 @@ static bool read_role(const X509_NAME *subject, struct identity *out)
     return valid && found == 1;
 }
 
-static bool read_serial(const X509 *cert, char out[SERIAL_SLOT])
+bool io__cert_serial(const X509 *cert, char out[SERIAL_SLOT])
 {
     BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
     char *hex = number ? BN_bn2hex(number) : NULL;
@@ -90,7 +90,7 @@ bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
         if (expires < out->expires) out->expires = expires;
     }
     return subject_text(subject, X509_NAME_get_index_by_NID(subject, NID_commonName, -1), out->name) &&
-           read_serial(cert, out->serial) && read_role(subject, out);
+           io__cert_serial(cert, out->serial) && read_role(subject, out) && io__origin_read(cert, out);
 }
 
 const char *io_date(int64_t seconds, char out[IO_DATE_MAX])
@@ -137,12 +137,26 @@ static int find_issuer(X509 **issuer, X509_STORE_CTX *ctx, X509 *cert)
     return *issuer != NULL;
 }
 
-static int verify(struct io__identity *id, struct buf *why)
+static bool verify_chain(X509_STORE_CTX *ctx, const struct io__identity *id, bool dates)
+{
+    X509_STORE_CTX_cleanup(ctx);
+    check(X509_STORE_CTX_init(ctx, id->trusted, id->cert, NULL));
+    if (!dates) X509_STORE_CTX_set_flags(ctx, X509_V_FLAG_NO_CHECK_TIME);
+    return X509_verify_cert(ctx) == 1;
+}
+
+static int verify(struct io__identity *id, enum io__verify mode, struct buf *why)
 {
     int err = 0;
     X509_STORE_CTX *ctx = X509_STORE_CTX_new();
-    check(ctx && X509_STORE_CTX_init(ctx, id->trusted, id->cert, NULL));
-    if (X509_verify_cert(ctx) != 1)
+    check(ctx);
+    bool valid = verify_chain(ctx, id, mode != IO_VERIFY_NO_DATES);
+    if (!valid && mode == IO_VERIFY_EARLY && X509_STORE_CTX_get_error(ctx) == X509_V_ERR_CERT_NOT_YET_VALID &&
+        X509_STORE_CTX_get_error_depth(ctx) > 0) {
+        explain_invalid(ctx, why);
+        valid = verify_chain(ctx, id, false);
+    }
+    if (!valid)
         err = explain_invalid(ctx, why);
     else if (!io__cert_describe(id->cert, X509_STORE_CTX_get0_chain(ctx), &id->self))
         err = io__identity_fail(why, "the certificate's subject needs CN=NAME and one OU=" IO_ROLE_PREFIX
@@ -225,7 +239,7 @@ static int parse_revoked(struct io__identity *id, char *text, struct buf *why)
 }
 
 /* Frees the text. */
-static int parse(char *text, struct io__identity **out, struct buf *why)
+static int parse(char *text, enum io__verify mode, struct io__identity **out, struct buf *why)
 {
     size_t length = strlen(text);
     struct io__identity *id = xcalloc(1, sizeof *id);
@@ -234,7 +248,7 @@ static int parse(char *text, struct io__identity **out, struct buf *why)
     check(id->trusted && X509_STORE_set_flags(id->trusted, X509_V_FLAG_PARTIAL_CHAIN));
     int err = parse_pem(id, text, why);
     if (!err) err = parse_revoked(id, text, why);
-    if (!err) err = verify(id, why);
+    if (!err) err = verify(id, mode, why);
     free_text(text, length);
     if (err)
         io__identity_free(id);
@@ -243,15 +257,15 @@ static int parse(char *text, struct io__identity **out, struct buf *why)
     return err;
 }
 
-int io__identity_load(const char *path, struct io__identity **out, struct buf *why)
+int io__identity_read(const char *path, enum io__verify mode, struct io__identity **out, struct buf *why)
 {
     char *text = read_text(path, why);
-    return text ? parse(text, out, why) : QE_IDENTITY;
+    return text ? parse(text, mode, out, why) : QE_IDENTITY;
 }
 
 int io__identity_parse(struct slice text, struct io__identity **out, struct buf *why)
 {
-    return parse(memcpy(xcalloc(1, text.n + 1), text.p, text.n), out, why);
+    return parse(memcpy(xcalloc(1, text.n + 1), text.p, text.n), IO_VERIFY_ALL, out, why);
 }
 
 void io__identity_free(struct io__identity *id)
@@ -264,8 +278,9 @@ void io__identity_free(struct io__identity *id)
     free(id);
 }
 
-bool io__identity_revokes(const struct io__identity *id, const char *serial)
+bool io__identity_revokes(const void *identity, const char *serial)
 {
+    const struct io__identity *id = identity;
     for (size_t at = 0; at < id->revoked.n; at += SERIAL_SLOT)
         if (strcmp((const char *)id->revoked.p + at, serial) == 0) return true;
     return false;

@@ -1,4 +1,5 @@
 /* identity_key.c - creates a key on the machine that will use it, and writes its identity file. */
+#include "base/format.h"
 #include "io/ca.h"
 #include "util/file.h"
 
@@ -39,7 +40,7 @@ static void inherit(const char *path, struct buf *text)
 {
     struct io__identity *old = NULL;
     struct buf ignored = {0};
-    int err = io__identity_load(path, &old, &ignored);
+    int err = io__identity_read(path, IO_VERIFY_NO_DATES, &old, &ignored);
     buf_free(&ignored);
     if (err) return;
     STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(old->trusted);
@@ -69,11 +70,48 @@ int io_identity_install(const char *path, const struct io_key *key, struct slice
     return err;
 }
 
+static bool is_valid_now(const X509 *cert)
+{
+    return X509_cmp_timeframe(NULL, X509_get0_notBefore(cert), X509_get0_notAfter(cert)) == 0;
+}
+
+static int reissue(const char *path, const struct io__identity *old, const struct io__signer *ca, struct buf *why)
+{
+    char starts[IO_DATE_MAX], ends[IO_DATE_MAX];
+    struct buf request = {0}, pem = {0};
+    struct io_validity validity = io__cert_validity(old->cert);
+    struct io_key *key = io_key_new(&request);
+    int err = io__sign_successor(ca, &old->self, validity, buf_slice(&request), &pem)
+                  ? io__identity_fail(why, "its subject cannot be signed")
+                  : io_identity_install(path, key, buf_slice(&pem), why);
+    buf_free(&request);
+    buf_free(&pem);
+    io_key_free(key);
+    if (err) return err;
+    buf_clear(why);
+    buf_printf(why, "it was valid only from %s to %s", io_date(validity.starts, starts), io_date(validity.ends, ends));
+    return 1;
+}
+
+int io_identity_reissue(const char *path, const char *ca_dir, struct buf *why)
+{
+    struct io__identity *old = NULL;
+    struct io__signer ca = {0};
+    bool needed = io__identity_read(path, IO_VERIFY_NO_DATES, &old, why) == 0 && !is_valid_now(old->cert);
+    bool possible =
+        needed && io__ca_load(ca_dir, &ca, why) == 0 && is_valid_now(ca.cert) && X509_verify(old->cert, ca.key) == 1;
+    int result = possible ? reissue(path, old, &ca, why) : 0;
+    ERR_clear_error();
+    io__signer_free(&ca);
+    io__identity_free(old);
+    return result;
+}
+
 bool io_identity_validity(const char *path, struct io_validity *out)
 {
     struct io__identity *id = NULL;
     struct buf ignored = {0};
-    bool valid = io__identity_load(path, &id, &ignored) == 0;
+    bool valid = io__identity_read(path, IO_VERIFY_ALL, &id, &ignored) == 0;
     if (valid) *out = io__cert_validity(id->cert);
     io__identity_free(id);
     buf_free(&ignored);

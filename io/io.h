@@ -50,7 +50,7 @@ void io_tls_writers_only(struct io_loop *l);
 /* Reads the identity file again, logs the result and disconnects peers that are no longer trusted. Returns false if the
  * loop does not use TLS. */
 bool io_tls_reload(struct io_loop *l);
-/* Checks that the file is a complete identity that is valid now. */
+/* Checks that the file is a complete identity that is valid now. A clock from before its CA only leaves a warning in `why`. */
 int io_identity_check(const char *path, struct identity *out, struct buf *why);
 /* Describes the first certificate with a role in a PEM file, without verifying it. */
 int io_cert_read(const char *path, struct identity *out, struct buf *why);
@@ -61,6 +61,7 @@ struct io_cert_request {
     enum role role;
     int64_t lifetime;                   /* in seconds; a certificate never outlives its CA */
     const char *volume;                 /* as in struct identity; may be NULL */
+    uint8_t machine[IDENTITY_ID_BYTES]; /* as in struct identity_origin */
 };
 /* Neither function replaces an existing file. */
 int io_ca_init(const char *dir, int64_t lifetime, struct buf *why);

@@ -17,6 +17,7 @@ io_sources = files(
   'loop.c',
   'memory.c',
   'net.c',
+  'origin.c',
   'process.c',
   'resolve.c',
   'signal.c',

@@ -13,18 +13,12 @@ static struct io__net *net_of(struct net *base) { return container_of(base, stru
 
 /* ---- peers ---- */
 
-static bool is_revoked(const struct io__tls *tls, const char *serial)
-{
-    return io__identity_revokes(tls->identity, serial) || (tls->revoked && tls->revoked(tls->revoked_arg, serial));
-}
-
 int io__tls_authorize(const struct io__conn *c)
 {
     const struct io__tls *tls = &c->net->tls;
     const struct identity *peer = &c->base.identity;
-    char origin[IDENTITY_SERIAL_MAX + 1];
-    serial_origin(peer->serial, origin);
-    if (is_revoked(tls, peer->serial) || is_revoked(tls, origin)) return QE_PEER_REVOKED;
+    if (identity_listed(peer, io__identity_revokes, tls->identity)) return QE_PEER_REVOKED;
+    if (tls->revoked && tls->revoked(tls->revoked_arg, peer)) return QE_PEER_REVOKED;
     if (tls->writers_only) return peer->role == ROLE_READ_ONLY || peer->volume[0] ? QE_PEER_ROLE : 0;
     return c->tls->accept || peer->role == ROLE_NODE ? 0 : QE_PEER_ROLE;
 }
@@ -136,7 +130,7 @@ static SSL_CTX *context_new(const struct io__identity *id, struct buf *why)
 int io_identity_check(const char *path, struct identity *out, struct buf *why)
 {
     struct io__identity *id = NULL;
-    int err = io__identity_load(path, &id, why);
+    int err = io__identity_read(path, IO_VERIFY_EARLY, &id, why);
     if (err) return err;
     SSL_CTX *ctx = context_new(id, why);
     err = ctx ? 0 : QE_IDENTITY;
@@ -151,7 +145,7 @@ static int load(struct io__tls *tls, struct buf *why)
 {
     struct io__identity *id = NULL;
     SSL_CTX *ctx = NULL;
-    int err = io__identity_load(tls->path, &id, why);
+    int err = io__identity_read(tls->path, tls->identity ? IO_VERIFY_ALL : IO_VERIFY_EARLY, &id, why);
     if (err) return err;
     if (tls->identity && tls->identity->self.role != id->self.role)
         io__identity_fail(why, "its role is %s, but this process was started as %s", identity_role_name(id->self.role),

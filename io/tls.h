@@ -42,11 +42,15 @@ struct io__tls_conn {
 /* ---- identity.c ---- */
 /* Replaces `why` with a NUL-terminated message and returns QE_IDENTITY. */
 __attribute__((format(printf, 2, 3))) int io__identity_fail(struct buf *why, const char *fmt, ...);
+/* A machine may boot with a clock from before the creation of its CA. IO_VERIFY_EARLY lets a process start then, with a
+ * warning in `why`. Its connections fail until the clock is corrected. */
+enum io__verify { IO_VERIFY_ALL, IO_VERIFY_EARLY, IO_VERIFY_NO_DATES };
 /* Reads and verifies an identity file. Returns 0, or QE_IDENTITY with a message in `why`. */
-int io__identity_load(const char *path, struct io__identity **out, struct buf *why);
+int io__identity_read(const char *path, enum io__verify mode, struct io__identity **out, struct buf *why);
 int io__identity_parse(struct slice text, struct io__identity **out, struct buf *why);
 void io__identity_free(struct io__identity *id);
-bool io__identity_revokes(const struct io__identity *id, const char *serial);
+/* `identity` is a struct io__identity. */
+bool io__identity_revokes(const void *identity, const char *serial);
 /* Returns false unless the certificate has a valid name and exactly one role. `chain` may be NULL. */
 bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out);
 

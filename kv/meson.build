@@ -43,6 +43,7 @@ kv_sources = files(
   'server/join.c',
   'server/locks.c',
   'server/lost.c',
+  'server/machines.c',
   'server/orphans.c',
   'server/propose.c',
   'server/serve.c',

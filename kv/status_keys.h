@@ -29,6 +29,7 @@
 #define STATUS_FORMAT_LEVEL          "format_level"
 #define STATUS_FORMAT_SUPPORTED      "format_supported"
 #define STATUS_FORMATS               "formats"
+#define STATUS_HOST_PREFIX           "host." /* followed by the id of a member */
 #define STATUS_ID                    "id"
 #define STATUS_LAST                  "last"
 #define STATUS_LATE_CHANGES          "late_changes"

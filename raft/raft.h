@@ -177,6 +177,9 @@ uint64_t node_members_index(const struct node *n);
 /* The configuration in effect, with the addresses in use. */
 uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MAX]);
 
+/* Returns the identity with which this node last reached a member, or NULL while it is not connected to it. */
+const struct identity *node_member_identity(struct node *n, uint64_t id);
+
 /* What each member sends to the others once a second, from node_check_space(). A new field is also listed in node_report.c. */
 struct node_report {
     uint64_t missing_bytes;             /* live data that the member lacks */

@@ -175,14 +175,12 @@ static int revoke_all(const struct args *a, const struct cluster *cluster, struc
 {
     struct cli_client client;
     struct identity self;
-    char own[IDENTITY_SERIAL_MAX + 1];
     int code = cli_identity(&self);
     if (code) return code;
-    serial_origin(self.serial, own);
     for (size_t i = 0; i < n; i++) {
         struct identity given = targets[i];
-        serial_origin(given.serial, targets[i].serial);
-        if (strcmp(targets[i].serial, own) == 0)
+        serial_origin(given.origin.serial[0] ? given.origin.serial : given.serial, targets[i].serial);
+        if (strcmp(targets[i].serial, self.origin.serial) == 0)
             return fail(EXIT_FAILED, "an identity cannot revoke itself; connect with another admin identity");
     }
     cli_client_open(&client, cluster, "cert revoke");

@@ -2,6 +2,7 @@
 #include "cli/options.h"
 #include "cluster/address.h"
 #include "cluster/admin.h"
+#include "cluster/member_name.h"
 #include "kv/status_keys.h"
 
 #include <jansson.h>
@@ -101,15 +102,16 @@ static int run(struct admin *j, const char *verb, int argc, char **argv)
     if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
         return usage_error("member", "add needs ID=ADDR, such as 4=host4:7100");
-    if (replaces && (argc != 2 || !parse_id(argv[0], &old) || !parse_new(argv[1], &id, addr)))
+    if (replaces && (argc != 2 || !member_text_valid(argv[0]) || !parse_new(argv[1], &id, addr)))
         return usage_error("member", "replace needs OLD and NEW=ADDR, such as 3 4=host4:7100");
-    if ((promotes || removes) && (argc != 1 || !parse_id(argv[0], &id)))
-        return usage_error("member", "%s needs the number of a member", verb);
-    if (transfers && argc && !parse_id(argv[0], &id))
-        return usage_error("transfer", "'%s' is not a valid member number", argv[0]);
+    if ((promotes || removes) && (argc != 1 || !member_text_valid(argv[0])))
+        return usage_error("member", "%s needs the number of a member, or its host name", verb);
+    if (transfers && argc && !member_text_valid(argv[0]))
+        return usage_error("transfer", "'%s' is not a valid member number or host name", argv[0]);
     const char *fault = adds || replaces ? address_fault(addr, false) : NULL;
     if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
     int code = admin_find_leader(j);
+    if (!code && argc && !adds) code = member_resolve(&j->f, argv[0], replaces ? &old : &id);
     if (code) return code;
     if (lists) return list(j);
     if (adds) return admin_add(j, id, addr);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/authority.h"
 #include "cli/cli.h"
 
 #define POLL_NS    NS_PER_S
@@ -18,11 +19,16 @@ struct follower {
     bool failing;
 };
 
-static bool is_revoked(void *arg, const char *serial)
+static bool has_serial(const void *serials, const char *serial)
+{
+    struct slice name;
+    return omap_get(serials, slice_str(serial), &name);
+}
+
+static bool is_revoked(void *arg, const struct identity *peer)
 {
     const struct follower *f = arg;
-    struct slice name;
-    return omap_get(f->serials, slice_str(serial), &name);
+    return identity_listed(peer, has_serial, f->serials);
 }
 
 static void end_round(struct follower *f, int err)

@@ -234,7 +234,7 @@ void kv__access_status(const struct kv__conn *c, struct buf *text)
 
 /* ---- revocation ---- */
 
-static bool is_revoked(void *store, const char *serial) { return kv__is_revoked(store, serial); }
+static bool is_revoked(void *store, const struct identity *peer) { return kv__identity_revoked(store, peer); }
 
 void kv__access_refresh(struct kv_server *s)
 {

@@ -1,5 +1,6 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
+#include "kv/server/machines.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
@@ -221,6 +222,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     number(out, STATUS_CLOCK, (uint64_t)clock_wall(s->clock) / NS_PER_S);
     security(s, out);
     consensus(s, &st, out);
+    kv__machines_status(s, out);
     storage(&st, out);
     scrubbing(&st.scrub, out);
     kv__traffic_status(&s->traffic, out);

@@ -75,6 +75,14 @@ bool kv__joined_find(const struct kv__store *st, const uint8_t token[TOKEN_ID_BY
     return omap_get(st->map, key_of(token, key), &value) && decode(slice_of(token, TOKEN_ID_BYTES), value, out);
 }
 
+bool kv__joined_by_node(const struct kv__store *st, uint64_t node, struct kv__joined *out)
+{
+    struct omap_iter it;
+    for (seek_first(&it, st); next_row(&it, out);)
+        if (out->node == node) return true;
+    return false;
+}
+
 void kv__joined_serials(const struct kv__store *st, const char *name, struct buf *out)
 {
     struct kv__joined machine;

@@ -19,6 +19,7 @@ struct kv_op kv__join_op(const struct kv__joined *machine, struct buf *value);
 /* Executes KV_JOIN. It does nothing if the token has a row. */
 void kv__join_exec(struct kv__store *st, const struct kv_op *op);
 bool kv__joined_find(const struct kv__store *st, const uint8_t token[TOKEN_ID_BYTES], struct kv__joined *out);
+bool kv__joined_by_node(const struct kv__store *st, uint64_t node, struct kv__joined *out);
 /* Appends, as text16, the serial numbers of all identities that machines with this name have received. */
 void kv__joined_serials(const struct kv__store *st, const char *name, struct buf *out);
 

@@ -1,6 +1,8 @@
 /* revoked.c - see revoked.h. */
 #include "kv/store/revoked.h"
 
+#include "base/authority.h"
+
 #define KEY_BYTES (1 + IDENTITY_SERIAL_MAX)
 
 static struct slice key_of(struct slice serial, uint8_t key[KEY_BYTES])
@@ -24,6 +26,13 @@ bool kv__is_revoked(const struct kv__store *st, const char *serial)
     uint8_t key[KEY_BYTES];
     struct slice name;
     return omap_get(st->map, key_of(slice_str(serial), key), &name);
+}
+
+static bool has_serial(const void *store, const char *serial) { return kv__is_revoked(store, serial); }
+
+bool kv__identity_revoked(const struct kv__store *st, const struct identity *id)
+{
+    return identity_listed(id, has_serial, st);
 }
 
 int kv__revoke(struct kv__store *st, const struct kv_op *op)

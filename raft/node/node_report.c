@@ -46,3 +46,10 @@ const struct node_report *node_member_report(struct node *n, uint64_t id)
     const struct peer *p = node__peer(n, id);
     return p && p->in && clock_now(n->clock) < p->report_until ? &p->report : NULL;
 }
+
+const struct identity *node_member_identity(struct node *n, uint64_t id)
+{
+    if (id == n->cfg.id) return net_identity(n->net);
+    const struct peer *p = node__peer(n, id);
+    return p && p->up ? &p->out->identity : NULL;
+}

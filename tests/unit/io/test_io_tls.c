@@ -322,7 +322,12 @@ static void a_token_authenticates_both_sides(void **state)
     assert_false(server.open); /* The user of the port never sees such a connection. */
 }
 
-static bool is_the_revoked_serial(void *revoked, const char *serial) { return strcmp(revoked, serial) == 0; }
+static bool is_serial(const void *revoked, const char *serial) { return strcmp(revoked, serial) == 0; }
+
+static bool is_the_revoked_serial(void *revoked, const struct identity *peer)
+{
+    return identity_listed(peer, is_serial, revoked);
+}
 
 static void renew_identity(struct authority *authority)
 {

@@ -361,6 +361,8 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
     return n->cfg.nmembers;
 }
 
+const struct identity *node_member_identity(struct node *n, uint64_t id) { return NULL; }
+
 uint64_t node_members_index(const struct node *n) { return 0; }
 
 /* What a change does to the members is tested on the real node. */
