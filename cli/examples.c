@@ -53,6 +53,8 @@ static const char *const examples[] = {
     "stats /mnt/quorumfs",
     "status --check",
     "token create --role read-only",
+    "token list",
+    "token revoke 5f0c2a9e41b7",
     "transfer 2",
     "undelete /mnt/quorumfs/report.txt",
     "up --dir ~/qfs",

@@ -3,6 +3,7 @@ cli_sources = files(
   'admin/locks.c',
   'admin/member.c',
   'admin/recover.c',
+  'admin/revoke.c',
   'admin/recover_data.c',
   'admin/scrub.c',
   'admin/scrub_text.c',

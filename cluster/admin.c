@@ -73,6 +73,15 @@ int admin_find_leader(struct admin *j)
     }
 }
 
+void admin_leader_first(const struct admin *j, struct cluster *out)
+{
+    const struct node_facts *leader = &j->f.nodes[j->f.leader];
+    out->members[0] = leader->member;
+    out->n = 1;
+    for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n && out->n < RAFT_PEERS_MAX; n++)
+        if (n != leader && n->is_member && n->answered && !n->stranger) out->members[out->n++] = n->member;
+}
+
 /* Asks the leader, whoever that is by now. 0, or a negative error with a text in *why. */
 static int ask_leader(struct admin *j, enum kv_admin_what what, uint64_t id, const char *addr, struct buf *why)
 {
@@ -264,7 +273,7 @@ int admin_remove(struct admin *j, uint64_t id)
     }
     bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
     int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
-    if (!code && fragile)
+    if (!code && fragile && !j->replacing)
         fprintf(stderr,
                 "quorumfs: warning: the cluster will not survive a failure: %u of %u voters are running and it needs "
                 "%u. %s\n",

@@ -13,6 +13,7 @@ struct admin {
     uint64_t deadline;      /* by the loop's clock, for all calls together */
     bool strict;            /* the deadline holds even while a new member is making progress with its data */
     bool learner;           /* a member that is added stays a learner */
+    bool replacing;         /* a voter is about to be added, so a removal does not warn */
     bool json;              /* results are printed as JSON */
     struct cluster_facts f; /* what admin_find_leader() saw last */
 };
@@ -22,6 +23,9 @@ void admin_close(struct admin *j);
 
 /* Asks all members for their status, and waits for an election that can succeed. */
 int admin_find_leader(struct admin *j);
+
+/* Lists the members that reply, with the leader first. It needs a successful admin_find_leader(). */
+void admin_leader_first(const struct admin *j, struct cluster *out);
 
 /* The changes need a successful admin_find_leader(). */
 int admin_add(struct admin *j, uint64_t id, const char *addr);

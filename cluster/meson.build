@@ -15,6 +15,7 @@ cluster_sources = files(
   'proc.c',
   'reissue.c',
   'renewal.c',
+  'revocation.c',
   'request.c',
   'token_text.c',
   'util.c',

@@ -31,10 +31,13 @@
     X(SNAPSHOT_NAME, 'V') /* fs/key.c */ \
     X(DISCARD, 'W') /* fs/discard.h */ \
     X(SCHEDULE, 'X') /* kv/store/named.c */ \
-    X(JOINED, 'Z') /* kv/store/joined.c */ \
+    X(MACHINE, 'Z') /* kv/store/machines.h */ \
     X(XATTR, 'a') /* fs/key.c */ \
     X(NAME, 'b') /* fs/key.c */ \
+    X(TOKEN, 'c') /* kv/store/tokens.h */ \
+    X(MACHINE_ORIGIN, 'd') /* kv/store/machines.h */ \
     X(ENTRY, 'e') /* fs/key.c */ \
+    X(MACHINE_NODE, 'f') /* kv/store/machines.h */ \
     X(COUNTERS, 'g') /* fs/key.c */ \
     X(INODE, 'i') /* fs/inode.c */ \
     X(STATE, 'k') /* kv/store/store.c */ \

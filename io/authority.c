@@ -97,12 +97,12 @@ static int issue(struct authority *base, const struct identity *subject, struct 
     return sign_request(&of(base)->ca, subject, IO_CERT_LIFETIME_S, request, pem);
 }
 
-int io__sign_successor(const struct io__signer *ca, const struct identity *old, struct io_validity validity,
+int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime,
                        struct slice request, struct buf *pem)
 {
     struct identity subject = *old;
     serial_renew(old->origin.serial, (uint16_t)io_random(), subject.serial);
-    return sign_request(ca, &subject, io__cert_lifetime(validity), request, pem);
+    return sign_request(ca, &subject, lifetime, request, pem);
 }
 
 static int renew(struct authority *base, struct conn *peer, struct slice request, struct buf *pem)
@@ -115,7 +115,7 @@ static int renew(struct authority *base, struct conn *peer, struct slice request
     if (!ours) return -ENOKEY;
     struct io_validity validity = io__cert_validity(old);
     if (io__cert_validity(ca->cert).ends <= validity.ends) return -EKEYEXPIRED;
-    return io__sign_successor(ca, &peer->identity, validity, request, pem);
+    return io__sign_successor(ca, &peer->identity, io__cert_lifetime(validity), request, pem);
 }
 
 /* ---- the CA ---- */

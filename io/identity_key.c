@@ -80,8 +80,10 @@ static int reissue(const char *path, const struct io__identity *old, const struc
     char starts[IO_DATE_MAX], ends[IO_DATE_MAX];
     struct buf request = {0}, pem = {0};
     struct io_validity validity = io__cert_validity(old->cert);
+    int64_t lifetime = io__cert_lifetime(validity);
+    if (lifetime < IO_CERT_LIFETIME_S) lifetime = IO_CERT_LIFETIME_S; /* It has proved too short for an absence. */
     struct io_key *key = io_key_new(&request);
-    int err = io__sign_successor(ca, &old->self, validity, buf_slice(&request), &pem)
+    int err = io__sign_successor(ca, &old->self, lifetime, buf_slice(&request), &pem)
                   ? io__identity_fail(why, "its subject cannot be signed")
                   : io_identity_install(path, key, buf_slice(&pem), why);
     buf_free(&request);

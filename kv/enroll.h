@@ -1,20 +1,28 @@
-/* enroll.h - how machines get their identities: creating a join token, joining with it, and renewing a certificate.
+/* enroll.h - how machines get their identities: join tokens, joining, renewing a certificate, and revoking a machine.
  * Each is one request and one reply on a connection of its own. */
 #ifndef QFS_KV_ENROLL_H
 #define QFS_KV_ENROLL_H
 
 #include "base/authority.h"
 #include "kv/kv.h"
+#include "kv/proto/machine.h"
 
-#define KV_ENROLL_NONCE_BYTES 16
+#define KV_ENROLL_PAGE_BYTES (256 * KIB) /* a list ends with a page that is shorter */
 #define KV_ENROLL_SKEW_S      60 /* the largest difference between the clocks of a joining machine and the leader */
 #define KV_TOKEN_LIFE_MAX_S   (30 * 24 * 3600)
 
 enum kv_enroll_kind {
-    KV_ENROLL_TOKEN = 1, /* an admin asks any node for a token with `role` that is valid for `seconds` */
+    KV_ENROLL_TOKEN = 1, /* an admin asks the leader for a token with `role` that is valid for `seconds` */
     KV_ENROLL_JOIN,      /* the holder of a token asks the leader; `seconds` is the time on its clock */
     KV_ENROLL_RENEW,     /* any identity asks any node to sign requests[0] */
     KV_ENROLL_SERIALS,   /* an admin asks the leader for the identities of the machines called `name` */
+    /* The rest need format level 0.4.0, the leader and the role admin. A list starts after `id`. */
+    KV_ENROLL_REPLACEMENT,    /* as KV_ENROLL_TOKEN, for a node that replaces member.id */
+    KV_ENROLL_TOKENS,         /* lists the tokens that can be used */
+    KV_ENROLL_REVOKE_TOKEN,   /* `id`; -EALREADY if it has been used */
+    KV_ENROLL_MACHINES,       /* lists all machines, or that of node member.id */
+    KV_ENROLL_REVOKE_MACHINE, /* `id`; a machine that only mounts may revoke itself */
+    KV_ENROLL_KINDS,
 };
 
 struct kv_enroll_request {
@@ -23,25 +31,37 @@ struct kv_enroll_request {
     int64_t seconds;
     char name[IDENTITY_NAME_MAX + 1];
     char volume[IDENTITY_VOLUME_MAX + 2]; /* of a token: the path to which it is confined, or "" */
-    uint8_t nonce[KV_ENROLL_NONCE_BYTES]; /* a secret of the joining machine, which lets it repeat the request */
+    union {
+        uint8_t nonce[KV_ENROLL_NONCE_BYTES]; /* a secret of the joining machine, which lets it repeat the request */
+        uint8_t id[IDENTITY_ID_BYTES];        /* of a token or a machine */
+    };
     /* Of a joining node. Id 0 lets the leader choose, and ":PORT" stands for the host that the request came from. */
     struct raft_member member;
     struct slice requests[TOKEN_IDENTITIES_MAX]; /* in the order of token_identities(); an empty one is skipped */
 };
 
-/* Besides the errors of base/authority.h, `status` may be:
- *   QE_NOT_LEADER  `member` is the leader, if one is known      -EALREADY     another machine has used the token
- *   -ETIME         the clocks differ; `seconds` is the node's    -EKEYEXPIRED  the token has expired
- *   -EADDRINUSE    `member` already has the address              -EMLINK       the cluster has all the members it can
- * have -EOPNOTSUPP    the cluster uses an older format level        -EACCES       the request needs the role admin
- *   -ENOKEY        the node has no CA                            -ESRCH        the node is not a member */
+/* Besides the errors of base/authority.h and of kv__token_verdict(), `status` may be:
+ *   QE_NOT_LEADER  `member` is the leader, if one is known
+ *   -EALREADY      another machine has used the token
+ *   -EKEYEXPIRED   the token has expired
+ *   -ETIME         the clocks differ; `seconds` is the node's
+ *   -EADDRINUSE    `member` already has the address
+ *   -EMLINK        the cluster has as many members as it can
+ *   -EEXIST        `member` has already replaced the member that the token names
+ *   -ENOENT        the member to replace, or the machine to revoke, does not exist
+ *   -EOPNOTSUPP    the cluster uses an older format level
+ *   -EACCES        the request needs the role admin
+ *   -ENOKEY        the node has no CA
+ *   -ESRCH         the node is not a member */
 struct kv_enroll_reply {
     int32_t status;
     int64_t seconds;
     struct raft_member member; /* after a join, the new node */
     struct raft_member members[RAFT_PEERS_MAX];
     uint32_t nmembers;
-    struct slice data; /* TOKEN: token_encode(); JOIN of a node: the CA; SERIALS: text16 for each identity */
+    /* A new token: token_encode(). JOIN of a node: the CA. SERIALS and REVOKE_MACHINE: text16 for each identity.
+     * TOKENS and MACHINES: the records of kv/proto/machine.h. */
+    struct slice data;
     struct slice certificates[TOKEN_IDENTITIES_MAX];
 };
 

@@ -102,6 +102,7 @@ static int issue_all(struct machine *m, struct authority *authority)
         struct identity subject = {.role = k.roles[i]};
         struct buf pem = {0};
         machine_name(subject.name);
+        memcpy(subject.origin.machine, m->token, sizeof m->token);
         token_serial(m->token, subject.role, subject.serial);
         check(authority->issue(authority, &subject, buf_slice(&k.requests[i]), &pem) == 0);
         code = install(m, &k, i, buf_slice(&pem));
@@ -139,6 +140,19 @@ static int explain(int err, const struct kv_enroll_request *request, const struc
     case -EKEYEXPIRED:
         return fail(EXIT_FAILED, "the token expired on %s; get a new one with `quorumfs token create` on a member",
                     io_date(token->grant.expires, theirs));
+    case -ECANCELED:
+        return fail(EXIT_FAILED, "the token has been revoked; get a new one with `quorumfs token create` on a member");
+    case -EKEYREVOKED:
+        return fail(EXIT_FAILED, "the machine that created or used the token has left or was revoked; get a new token "
+                                 "with `quorumfs token create` on a member");
+    case -ESTALE:
+        return fail(EXIT_FAILED, "the cluster has no record of who created the token, and an identity that could have "
+                                 "was revoked; get a new one with `quorumfs token create` on a member");
+    case -EEXIST:
+        return fail(EXIT_FAILED,
+                    "node %" PRIu64 " has already replaced node %" PRIu64 "; to add a further machine, get a token "
+                    "without --replace",
+                    reply->member.id, token->grant.replaces);
     case -EKEYREJECTED:
     case QE_PEER_MISSING:
         return fail(EXIT_FAILED,
@@ -152,8 +166,8 @@ static int explain(int err, const struct kv_enroll_request *request, const struc
                     io_date(request->seconds, ours), io_date(reply->seconds, theirs));
     case -EADDRINUSE:
         return fail(EXIT_FAILED,
-                    "%s is the address of node %" PRIu64 "; choose another --address, or first run "
-                    "`quorumfs member remove %" PRIu64 "` on a member",
+                    "%s is the address of node %" PRIu64 "; choose another --address, or take that node's place "
+                    "with a token from `quorumfs token create --replace %" PRIu64 "`",
                     reply->member.addr, reply->member.id, reply->member.id);
     case -EMLINK:
         return fail(EXIT_FAILED,

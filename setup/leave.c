@@ -5,6 +5,7 @@
 #include "setup/host.h"
 #include "setup/identities.h"
 #include "cluster/files.h"
+#include "cluster/revocation.h"
 #include "setup/membership.h"
 #include "setup/setup.h"
 #include "setup/clone.h"
@@ -40,7 +41,7 @@ static void explain_copy(const struct machine *m)
 }
 
 /* The mount goes first, because a write-back mount may need this node to store its last changes. */
-static int withdraw(struct machine *m, bool force)
+static int withdraw(struct machine *m, bool force, bool *revoke)
 {
     int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force) : EXIT_OK;
     if (code) return code;
@@ -56,14 +57,27 @@ static int withdraw(struct machine *m, bool force)
         return refusal;
     }
     if (refusal)
-        fail(EXIT_OK, "warning: leaving anyway; node %" PRIu64 " was not removed from the members", m->node.id);
+        fail(EXIT_OK, "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
+                      "`quorumfs member remove %" PRIu64 " --revoke` on a member", m->node.id, m->node.id);
+    *revoke = m->stage >= STAGE_ENROLLED && (!m->node.id || (ask && !refusal));
     if (m->is_copy) explain_copy(m);
     return machine_save(m, STAGE_LEAVING);
 }
 
+/* The identities are missing if an earlier attempt has revoked and deleted them. */
+static int revoke_identities(const struct machine *m, bool force)
+{
+    struct machine_path identity = machine_identity(m->dir, m->role == ROLE_NODE ? ROLE_ADMIN : m->role);
+    if (m->is_copy || !m->owns_tls || access(identity.text, F_OK) != 0) return EXIT_OK;
+    int code = revocation_leave(m);
+    return code && !force ? fail(code, "repeat the command, or add --force to leave without the revocation") : EXIT_OK;
+}
+
 static int leave(struct machine *m, bool force)
 {
-    int code = m->stage < STAGE_LEAVING ? withdraw(m, force) : EXIT_OK;
+    bool revoke = true;
+    int code = m->stage < STAGE_LEAVING ? withdraw(m, force, &revoke) : EXIT_OK;
+    if (!code && revoke) code = revoke_identities(m, force);
     if (!code) code = host_of(m)->remove(m);
     if (!code && m->owns_tls) code = identities_remove(m);
     if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);

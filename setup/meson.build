@@ -9,6 +9,7 @@ setup_sources = files(
   'identities.c',
   'leave.c',
   'membership.c',
+  'replace.c',
   'network.c',
   'readdress.c',
   'settings.c',

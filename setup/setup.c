@@ -13,6 +13,7 @@
 #include "setup/host.h"
 #include "setup/identities.h"
 #include "setup/membership.h"
+#include "setup/replace.h"
 #include "setup/up.h"
 #include "mount/mount.h"
 #include "setup/clone.h"
@@ -146,6 +147,8 @@ static int run_node(struct setup *s)
 {
     struct machine *m = &s->machine;
     int code = host_of(m)->start_node(m, s->restart);
+    if (!code) code = replace_recall(m, &s->request.token.grant);
+    if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, &s->request.token.grant);
     if (!code && m->stage == STAGE_ENROLLED) {
         code = m->founder ? form_cluster(m) : membership_enter(m);
         if (!code) code = machine_save(m, STAGE_MEMBER);
@@ -155,7 +158,8 @@ static int run_node(struct setup *s)
     if (!code && m->http[0]) printf("status page: http://%s/\n", m->http);
     if (!code && s->guessed) network_name_choice(m);
     fflush(stdout);
-    return code || m->founder ? code : membership_promote(m);
+    if (code || m->founder) return code;
+    return s->request.token.grant.replaces ? replace_finish(m, &s->request.token.grant) : membership_promote(m);
 }
 
 static int run_mount(struct machine *m)
@@ -180,7 +184,7 @@ static int invite(const struct machine *m)
     printf("\nRun one of these commands on each of the next two machines%s. Each works once, within an hour.\n\n",
            m->system ? ", as root" : ", with --dir DIR if it has no systemd");
     for (unsigned i = 0; !code && i < FIRST_TOKENS; i++)
-        code = token_print_new(&cluster, ROLE_NODE, "", TOKEN_LIFE_MS, "    quorumfs join ");
+        code = token_print_new(&cluster, &(struct token_wish){.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS}, "    quorumfs join ");
     return code;
 }
 

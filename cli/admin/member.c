@@ -3,6 +3,7 @@
 #include "cluster/address.h"
 #include "cluster/admin.h"
 #include "cluster/member_name.h"
+#include "cluster/revocation.h"
 #include "kv/status_keys.h"
 
 #include <jansson.h>
@@ -13,7 +14,7 @@ static const char usage[] =
     "usage: quorumfs member list [--json]\n"
     "       quorumfs member add ID=ADDR [--learner]\n"
     "       quorumfs member promote ID\n"
-    "       quorumfs member remove ID\n"
+    "       quorumfs member remove ID [--revoke]\n"
     "       quorumfs member replace OLD NEW=ADDR\n"
     "\n"
     "  list      show each member, whether it is a voter or a learner, and how many entries it has\n"
@@ -30,7 +31,7 @@ static const char transfer_usage[] =
 struct member_args {
     const char *spec;
     uint64_t timeout_ms;
-    bool learner, json;
+    bool learner, json, revoke;
 };
 
 static bool parse_id(const char *text, uint64_t *id) { return parse_u64(text, id) && *id; }
@@ -91,9 +92,52 @@ static int list(struct admin *j)
     return EXIT_OK;
 }
 
+/* A machine that was removed but not revoked also counts, so that an interrupted command can be repeated, and so that the
+ * name of a dead machine does not select its replacement. */
+static int resolve_for_revocation(struct admin *j, const char *text, uint64_t timeout_ms, uint64_t *id)
+{
+    struct machine_list all = {0}, valid = {0};
+    struct enroll_result result;
+    int err = parse_id(text, id) ? 0 : machines_fetch(&j->cluster, 0, timeout_ms, &all, &result);
+    int code = err ? enroll_failed("revoke the member", err, &result) : EXIT_OK;
+    machines_keep_named(&all, text);
+    valid.v = all.v;
+    for (size_t i = 0; i < all.n; i++)
+        if (all.v[i].nmembers || (all.v[i].machine.node && (!all.v[i].revoked || all.n == 1))) valid.v[valid.n++] = all.v[i];
+    if (!code && valid.n > 1) {
+        code = fail(EXIT_FAILED, "the name '%s' is ambiguous; give the node id of one of these machines:", text);
+        machines_print(stderr, &valid);
+    } else if (!code && valid.n && !valid.v->nmembers) {
+        *id = valid.v->machine.node;
+    } else if (!code) {
+        code = member_resolve(&j->f, text, id);
+    }
+    free(all.v);
+    return code;
+}
+
+/* The removal comes first, because the old and the new voters must both confirm it. */
+static int remove_and_revoke(struct admin *j, const char *text)
+{
+    struct kv_machine_info old;
+    uint64_t id = 0;
+    admin_leader_first(j, &j->cluster);
+    int code = resolve_for_revocation(j, text, ENROLL_TIMEOUT_MS, &id);
+    if (!code) code = revocation_find_node(&j->cluster, id, ENROLL_TIMEOUT_MS, &old);
+    if (code) return code;
+    if (old.own)
+        return fail(EXIT_FAILED, "this command uses an identity of that machine; run `quorumfs leave` there, or run "
+                                 "this command on another machine");
+    const struct node_facts *n = facts_find(&j->f, id);
+    if (n && n->is_member) code = admin_remove(j, id);
+    if (!code) code = revocation_of_machine(&j->cluster, &old.machine, ENROLL_TIMEOUT_MS, j->json ? NULL : "revoked");
+    if (!code && j->json) put_json(json_pack("{sIss}", "id", (json_int_t)id, "result", "revoked"), JSON_PRESERVE_ORDER);
+    return code;
+}
+
 /* ---- the command line ---- */
 
-static int run(struct admin *j, const char *verb, int argc, char **argv)
+static int run(struct admin *j, const char *verb, bool revoke, int argc, char **argv)
 {
     uint64_t id = 0, old = 0;
     char addr[ADDR_MAX];
@@ -111,6 +155,7 @@ static int run(struct admin *j, const char *verb, int argc, char **argv)
     const char *fault = adds || replaces ? address_fault(addr, false) : NULL;
     if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
     int code = admin_find_leader(j);
+    if (!code && revoke) return remove_and_revoke(j, argv[0]);
     if (!code && argc && !adds) code = member_resolve(&j->f, argv[0], replaces ? &old : &id);
     if (code) return code;
     if (lists) return list(j);
@@ -133,11 +178,13 @@ static const struct option_row member_options[] = {
     COMMON_OPTIONS,
     {"--learner", OPTION_ON, FIELD(learner), "keep the new member as a learner, which holds all data but does not vote",
      .verbs = "add replace"},
+    {"--revoke", OPTION_ON, FIELD(revoke), "also revoke the member's machine, which ends all its access for ever", .verbs = "remove"},
     {0},
 };
 static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
 
 static const char notes[] = "The address of one running member is enough for -C.\n"
+                            "A member's host name can stand for its id.\n"
                             "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
 
 static const struct command_line member_line = {.name = "member", .usage = usage, .notes = notes, .options = member_options,
@@ -158,7 +205,7 @@ static int run_command(const struct command_line *line, int argc, char **argv)
     j.strict = a.timeout_ms != 0;
     j.learner = a.learner;
     j.json = a.json;
-    code = run(&j, line->verbs ? parsed.verb_name : line->name, parsed.count, parsed.operands);
+    code = run(&j, line->verbs ? parsed.verb_name : line->name, a.revoke, parsed.count, parsed.operands);
     admin_close(&j);
     return code;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cluster/diagnose.h"
+#include "cluster/member_name.h"
 #include "cli/options.h"
 #include "kv/status_keys.h"
 
@@ -31,7 +32,7 @@ struct target {
 };
 
 struct run {
-    const char *cluster;
+    const char *cluster, *member;
     uint64_t only, rate, timeout_ms;
     bool json;
     struct io_loop *loop;
@@ -184,6 +185,7 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
         diagnose_unreachable(stderr, f);
         return fail(EXIT_UNREACHABLE, "no member of a cluster answered at the given addresses");
     }
+    if (r->member && member_resolve(f, r->member, &r->only)) return EXIT_FAILED;
     for (struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (n->is_member && (!r->only || n->member.id == r->only))
             r->targets[r->count++] = (struct target){.loop = r->loop, .node = n};
@@ -198,11 +200,17 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
     return verdict(r);
 }
 
+static const char *take_member(void *field, const char *value)
+{
+    *(const char **)field = value;
+    return member_text_valid(value) ? NULL : "a number from 1, or a host name";
+}
+
 #define FIELD(member) OPTION_FIELD(struct run, member)
 
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(cluster)),
-    {"--node ID", OPTION_NUMBER, FIELD(only), "scrub only this member", .min = 1, .once = true},
+    {"--node ID", OPTION_CALL, FIELD(member), "scrub only the member with this id or host name", .call = take_member, .once = true},
     {"--rate SIZE", OPTION_SIZE, FIELD(rate), "the bytes that each member reads per second (default: its own setting)",
      .min = 1 << 20},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms),

@@ -1,13 +1,178 @@
-/* token.c - `quorumfs token create`. */
-#include "cluster/identity.h"
+/* token.c - `quorumfs token`: creates, lists and revokes join tokens. */
+#include <inttypes.h>
+#include <jansson.h>
+
 #include "cli/options.h"
-#include "cluster/enroll.h"
+#include "cluster/admin.h"
+#include "cluster/identity.h"
+#include "cluster/member_name.h"
+#include "cluster/revocation.h"
 
 struct token_args {
-    const char *cluster, *volume;
+    const char *spec, *volume, *replace, *operand;
     enum role role;
     uint64_t life_ms;
+    bool json;
+    struct cluster cluster;
 };
+
+/* ---- create ---- */
+
+/* Refuses now what `join` could not complete. */
+static int find_replaced(struct token_args *a, uint64_t *id)
+{
+    struct admin admin;
+    struct kv_machine_info old;
+    admin_open(&admin, &a->cluster, ENROLL_TIMEOUT_MS);
+    int code = admin_find_leader(&admin);
+    if (!code) code = member_resolve(&admin.f, a->replace, id);
+    const struct node_facts *n = code ? NULL : facts_find(&admin.f, *id);
+    if (!code && (!n || !n->is_member))
+        code = fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", *id);
+    if (!code) admin_leader_first(&admin, &a->cluster);
+    admin_close(&admin);
+    return code ? code : revocation_find_node(&a->cluster, *id, ENROLL_TIMEOUT_MS, &old);
+}
+
+static int run_create(struct token_args *a)
+{
+    struct identity subject = {.role = a->role ? a->role : a->volume ? ROLE_READ_WRITE : ROLE_NODE};
+    if (a->operand) return usage_error("token", "unexpected argument '%s'", a->operand);
+    if (a->replace && !member_text_valid(a->replace))
+        return usage_error("token", "--replace needs the number of a member, or its host name");
+    if (a->replace && (subject.role != ROLE_NODE || a->volume))
+        return usage_error("token", "--replace needs the role node, and no --volume");
+    int code = a->volume ? cli_identity_confine("token", &subject, a->volume) : EXIT_OK;
+    struct token_wish wish = {.role = subject.role, .volume = subject.volume, .life_ms = a->life_ms};
+    if (!code) code = cluster_parse("token", a->spec, &a->cluster);
+    if (!code && a->replace) code = find_replaced(a, &wish.replaces);
+    return code ? code : token_print_new(&a->cluster, &wish, "");
+}
+
+/* ---- list ---- */
+
+static bool take_token(void *arg, struct reader *page, uint8_t id[IDENTITY_ID_BYTES])
+{
+    struct kv_token_info token;
+    if (!kv_token_info_decode(page, &token)) return false;
+    memcpy(id, token.grant.id, IDENTITY_ID_BYTES);
+    buf_append(arg, &token, sizeof token);
+    return true;
+}
+
+/* Appends a struct kv_token_info for each token that can still be used. */
+static int fetch(struct token_args *a, struct buf *tokens, struct enroll_result *result)
+{
+    struct kv_enroll_request request = {.kind = KV_ENROLL_TOKENS};
+    int code = cluster_parse("token", a->spec, &a->cluster);
+    int err = code ? 0 : enroll_list(&a->cluster, &request, ENROLL_TIMEOUT_MS, take_token, tokens, result);
+    return err ? enroll_failed("list the tokens", err, result) : code;
+}
+
+static void print_table(const struct kv_token_info *tokens, size_t n)
+{
+    static const char format[] = "%-12.12s  %-10s  %-23s  %s";
+    char id[IDENTITY_ID_TEXT], date[IO_DATE_MAX];
+    printf(format, "token", "role", "expires", "created by\n");
+    for (size_t i = 0; i < n; i++) {
+        const struct token_grant *grant = &tokens[i].grant;
+        printf(format, identity_id_format(grant->id, id), identity_role_name(grant->role),
+               io_date(grant->expires, date), tokens[i].issuer.name[0] ? tokens[i].issuer.name : "-");
+        if (grant->replaces) printf(" (replaces node %" PRIu64 ")", grant->replaces);
+        if (grant->volume[0]) printf(" (confined to /%s)", grant->volume);
+        putchar('\n');
+    }
+}
+
+static void print_json(const struct kv_token_info *tokens, size_t n)
+{
+    json_t *list = json_array();
+    char id[IDENTITY_ID_TEXT];
+    for (size_t i = 0; i < n; i++) {
+        const struct token_grant *grant = &tokens[i].grant;
+        json_array_append_new(list, json_pack("{ss ss sI so? so? so?}", "id", identity_id_format(grant->id, id), "role",
+                                              identity_role_name(grant->role), "expires", (json_int_t)grant->expires,
+                                              "issuer", json_string(tokens[i].issuer.name), "replaces",
+                                              grant->replaces ? json_integer((json_int_t)grant->replaces) : NULL,
+                                              "volume", grant->volume[0] ? json_sprintf("/%s", grant->volume) : NULL));
+    }
+    put_json(json_pack("{so}", "tokens", list), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+}
+
+static int run_list(struct token_args *a)
+{
+    struct buf tokens = {0};
+    struct enroll_result result;
+    if (a->operand) return usage_error("token", "unexpected argument '%s'", a->operand);
+    int code = fetch(a, &tokens, &result);
+    if (!code) (a->json ? print_json : print_table)((void *)tokens.p, tokens.n / sizeof(struct kv_token_info));
+    buf_free(&tokens);
+    return code;
+}
+
+/* ---- revoke ---- */
+
+static int select_by_id(const char *prefix, const struct buf *tokens, uint8_t id[TOKEN_ID_BYTES])
+{
+    const struct kv_token_info *all = (const void *)tokens->p;
+    unsigned found = 0;
+    for (size_t i = 0; i < tokens->n / sizeof *all; i++) {
+        if (!enroll_id_matches(all[i].grant.id, prefix)) continue;
+        memcpy(id, all[i].grant.id, TOKEN_ID_BYTES);
+        found++;
+    }
+    if (found == 1) return EXIT_OK;
+    if (found) return fail(EXIT_FAILED, "several tokens start with %s; `quorumfs token list --json` has the whole ids", prefix);
+    return fail(EXIT_FAILED, "no valid, unused token has the id %s; see `quorumfs token list`", prefix);
+}
+
+/* A token of an earlier release is not listed, so only its addresses show that it belongs to this cluster. */
+static bool belongs_here(const struct cluster *named, const struct kv_enroll_reply *reply)
+{
+    struct cluster members = {.n = reply->nmembers};
+    memcpy(members.members, reply->members, sizeof members.members);
+    return machine_shares_address(named, &members);
+}
+
+static int select_token(struct token_args *a, uint8_t id[TOKEN_ID_BYTES])
+{
+    struct token token;
+    struct cluster named;
+    struct buf tokens = {0};
+    struct enroll_result result;
+    bool by_id = enroll_id_prefix_valid(a->operand);
+    const char *fault = by_id ? NULL : token_parse(a->operand, &token, &named);
+    if (fault) return usage_error("token", "revoke needs an id from `quorumfs token list`, or a token: %s", fault);
+    int code = fetch(a, &tokens, &result);
+    bool listed = !by_id && tokens.n && memmem(tokens.p, tokens.n, token.grant.id, TOKEN_ID_BYTES);
+    if (!code && by_id) code = select_by_id(a->operand, &tokens, id);
+    if (!code && !by_id && !listed && !belongs_here(&named, &result.reply))
+        code = fail(EXIT_FAILED, "the token names no member of this cluster; use -C %s", named.members[0].addr);
+    if (!by_id) memcpy(id, token.grant.id, TOKEN_ID_BYTES);
+    buf_free(&tokens);
+    return code;
+}
+
+static int run_revoke(struct token_args *a)
+{
+    struct kv_enroll_request request = {.kind = KV_ENROLL_REVOKE_TOKEN};
+    struct enroll_result result;
+    char id[IDENTITY_ID_TEXT];
+    if (!a->operand) return usage_error("token", "revoke needs an id from `quorumfs token list`, or a token");
+    int code = select_token(a, request.id);
+    if (code) return code;
+    int err = enroll_call(&a->cluster, &request, ENROLL_TIMEOUT_MS, &result);
+    buf_free(&result.bytes);
+    identity_id_format(request.id, id);
+    if (err == -EALREADY)
+        return fail(EXIT_FAILED, "a machine has already used the token; `quorumfs cert revoke --machine %.12s` revokes it",
+                    id);
+    if (err) return enroll_failed("revoke the token", err, &result);
+    printf("revoked the token %.12s\n", id);
+    return EXIT_OK;
+}
+
+/* ---- the command line ---- */
 
 static const char *take_role(void *role, const char *value)
 {
@@ -20,30 +185,40 @@ static const struct option_row options[] = {
     {"--role ROLE", OPTION_CALL, FIELD(role),
      "node (default) stores the data. A machine with the role read-write or read-only only mounts, and admin can also "
      "administer the cluster.",
-     .call = take_role},
-    {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write"},
+     .call = take_role, .verbs = "create"},
+    {"--replace MEMBER", OPTION_PATH, FIELD(replace),
+     "the new machine takes the place of this member, whose machine is then revoked", .verbs = "create", .once = true},
+    {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write",
+     .verbs = "create"},
     {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
-     .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000)},
-    OPTION_CLIENT(FIELD(cluster)),
+     .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000), .verbs = "create"},
+    {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},
+    OPTION_CLIENT(FIELD(spec)),
     {0},
 };
 
 static const struct command_line command_line = {
     .name = "token",
-    .usage = "usage: quorumfs token create [--role ROLE] [OPTIONS]\n"
+    .usage = "usage: quorumfs token create [--role ROLE | --replace MEMBER] [OPTIONS]\n"
+             "       quorumfs token list [--json]\n"
+             "       quorumfs token revoke (ID | TOKEN)\n"
              "\n"
-             "Prints a token with which one more machine can run `quorumfs join`. It needs the role admin.\n",
+             "  create   print a token with which one more machine can run `quorumfs join`\n"
+             "  list     show the tokens that can still be used\n"
+             "  revoke   cancel a token that has not been used\n",
+    .notes = "These commands need the role admin.\n",
     .options = options,
-    .verbs = "create",
+    .verbs = "create list revoke",
+    .operands = 1,
 };
 
 int cmd_token(int argc, char **argv)
 {
+    static int (*const verbs[])(struct token_args *a) = {run_create, run_list, run_revoke};
     struct token_args a = {.life_ms = TOKEN_LIFE_MS};
-    struct cluster cluster;
-    int code = options_parse(&command_line, argc, argv, &a, NULL);
-    struct identity subject = {.role = a.role ? a.role : a.volume ? ROLE_READ_WRITE : ROLE_NODE};
-    if (!code && a.volume) code = cli_identity_confine("token", &subject, a.volume);
-    if (!code) code = cluster_parse("token", a.cluster, &cluster);
-    return code ? code : token_print_new(&cluster, subject.role, subject.volume, a.life_ms, "");
+    struct parsed_line parsed;
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    a.operand = parsed.count ? parsed.operands[0] : NULL;
+    return verbs[parsed.verb](&a);
 }

@@ -1,15 +1,6 @@
 /* enroll.c - the wire forms of kv/enroll.h. */
 #include "kv/enroll.h"
 
-static void get_string(struct reader *r, char *out, size_t size)
-{
-    struct slice text = get_slice16(r);
-    if (text.n >= size || (text.n && memchr(text.p, 0, text.n))) r->bad = true;
-    if (r->bad) text.n = 0;
-    if (text.n) memcpy(out, text.p, text.n);
-    out[text.n] = '\0';
-}
-
 static void put_member(struct buf *out, const struct raft_member *m)
 {
     put_u64(out, m->id);
@@ -19,7 +10,7 @@ static void put_member(struct buf *out, const struct raft_member *m)
 static void get_member(struct reader *r, struct raft_member *m)
 {
     m->id = get_u64(r);
-    get_string(r, m->addr, sizeof m->addr);
+    kv_get_string(r, m->addr, sizeof m->addr);
 }
 
 void kv_enroll_request_encode(const struct kv_enroll_request *request, struct buf *out)
@@ -38,14 +29,14 @@ int kv_enroll_request_decode(struct slice in, struct kv_enroll_request *out)
 {
     struct reader r = reader_of(in);
     uint8_t kind = get_u8(&r), role = get_u8(&r);
-    if (kind < KV_ENROLL_TOKEN || kind > KV_ENROLL_SERIALS || role > ROLE_NODE) return QE_FRAME;
+    if (kind < KV_ENROLL_TOKEN || kind >= KV_ENROLL_KINDS || role > ROLE_NODE) return QE_FRAME;
     *out = (struct kv_enroll_request){.kind = kind, .role = role, .seconds = get_i64(&r)};
-    get_string(&r, out->name, sizeof out->name);
+    kv_get_string(&r, out->name, sizeof out->name);
     const uint8_t *nonce = reader_take(&r, sizeof out->nonce);
     if (nonce) memcpy(out->nonce, nonce, sizeof out->nonce);
     get_member(&r, &out->member);
     for (unsigned i = 0; i < TOKEN_IDENTITIES_MAX; i++) out->requests[i] = get_slice16(&r);
-    get_string(&r, out->volume, sizeof out->volume);
+    kv_get_string(&r, out->volume, sizeof out->volume);
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 

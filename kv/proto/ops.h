@@ -226,8 +226,13 @@ enum kv_space {
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, A_NAME | A_NAME2, 0) \
     /* Lists those after NAME, each as text16 serial and text16 name. */ \
     X(CERT_LIST, 101, QUERY, 0_2, READER, CLIENT, NEVER, A_NAME, R_DATA) \
-    /* See kv/store/joined.h. */ \
-    X(JOIN, 106, CHANGE, 0_3, ADMIN, LEADER, NEVER, A_NAME | A_DATA, 0)
+    /* See kv/store/tokens.h. */ \
+    X(JOIN, 106, CHANGE, 0_3, ADMIN, LEADER, NEVER, A_NAME | A_DATA, 0) \
+    X(TOKEN_CREATE, 160, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_OFF | A_DATA, 0) \
+    X(TOKEN_REVOKE, 161, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_NAME, 0) \
+    /* See kv/store/ownership.h. */ \
+    X(IDENTITY_SEEN, 162, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_OFF | A_DATA, 0) \
+    X(MACHINE_REVOKE, 163, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_NAME | A_OFF, 0)
 /* clang-format on */
 
 enum kv_code {

@@ -6,7 +6,7 @@
 #include "kv/lock/table.h"
 #include "kv/store/alias.h"
 #include "kv/store/confine.h"
-#include "kv/store/revoked.h"
+#include "kv/store/ownership.h"
 
 #define NONCE_TAG_MASK (UINT64_MAX << 40)
 #define TEXT_MAX       (ADDR_MAX + 128)

@@ -1,17 +1,12 @@
-/* enroll.c - creates tokens and renews certificates for clients that have an identity.
+/* enroll.c - receives the requests of clients that have an identity, and replies once their changes are applied.
  *
- * Neither needs the leader. A token is recorded only when it is used, and a certificate that a lagging node renews for
- * a revoked identity is itself revoked (serial_origin()). */
+ * Only a renewal does not need the leader. A certificate that a lagging node renews for a revoked identity has the same
+ * origin, and so is revoked too. */
 #include "kv/server/enroll.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 
-#include "kv/server/access.h"
-#include "kv/store/joined.h"
-
-int64_t kv__enroll_now(const struct kv_server *s) { return clock_wall(s->clock) / (int64_t)NS_PER_S; }
-
-bool kv__enroll_leads(const struct kv_server *s) { return s->leading && node_formats(s->node).caught_up; }
+#include "kv/server/upgrade.h"
 
 void kv__enroll_reply(struct kv_server *s, struct kv_enroll_reply *reply, struct buf *out)
 {
@@ -22,72 +17,86 @@ void kv__enroll_reply(struct kv_server *s, struct kv_enroll_reply *reply, struct
     kv_enroll_reply_encode(reply, out);
 }
 
-static bool is_member(const struct kv_server *s)
+static int renew(struct kv__enrolling *e)
 {
-    struct raft_member members[RAFT_PEERS_MAX];
-    for (uint32_t i = 0, n = node_members(s->node, members); i < n; i++)
-        if (members[i].id == s->config.node.id) return true;
-    return false;
-}
-
-static int create_token(struct kv__conn *c, const struct kv_enroll_request *request, struct buf *out)
-{
-    struct kv_server *s = c->server;
-    char action[64 + sizeof request->volume];
-    struct identity subject = {.role = request->role};
-    if (request->volume[0] && !identity_confine(&subject, request->volume)) return -EINVAL;
-    if (request->role == ROLE_UNRESTRICTED || request->seconds <= 0 || request->seconds > (int64_t)KV_TOKEN_LIFE_MAX_S)
-        return -EINVAL;
-    snprintf(action, sizeof action, "token create --role %s%s%s", identity_role_name(request->role),
-             request->volume[0] ? " --volume " : "", request->volume);
-    if (!kv__access_audit(c, action)) return -EACCES;
+    struct kv_server *s = e->conn->server;
+    struct conn *conn = e->conn->conn;
+    const struct identity *peer = &conn->identity;
     if (!s->joins) return -ENOKEY;
-    if (!is_member(s)) return -ESRCH;
-    struct token token = {.grant = {.role = request->role, .expires = kv__enroll_now(s) + request->seconds}};
-    if (subject.volume[0] && !fs_volume_at(&s->store->fs, slice_str(subject.volume)))
-        return kv__enroll_leads(s) ? -ENODEV : QE_NOT_LEADER;
-    memcpy(token.grant.volume, subject.volume, sizeof subject.volume);
-    s->joins->authority->mint(s->joins->authority, &token);
-    token_encode(&token, out);
-    return 0;
-}
-
-static int renew(struct kv__conn *c, const struct kv_enroll_request *request, struct buf *out)
-{
-    struct kv_server *s = c->server;
-    const struct identity *peer = &c->conn->identity;
-    int err = s->joins ? s->joins->authority->renew(s->joins->authority, c->conn, request->requests[0], out) : -ENOKEY;
+    int err = s->joins->authority->renew(s->joins->authority, conn, e->request.requests[0], &e->result);
     if (!err)
         trace_info(s->trace, "audit: %s (%s) at %s renewed its certificate %s", peer->name,
-                   identity_role_name(peer->role), c->conn->peer, peer->serial);
+                   identity_role_name(peer->role), conn->peer, peer->serial);
     return err;
 }
 
-static int list_serials(struct kv__conn *c, const struct kv_enroll_request *request, struct buf *out)
+/* With a level, the request needs the leader, and a cluster that has reached that level. */
+static const struct handler {
+    int (*run)(struct kv__enrolling *e);
+    enum format_level level;
+} handlers[KV_ENROLL_KINDS] = {
+    [KV_ENROLL_TOKEN] = {.run = kv__enroll_create_token},
+    [KV_ENROLL_RENEW] = {.run = renew},
+    [KV_ENROLL_SERIALS] = {kv__enroll_list_serials, LEVEL_0_1},
+    [KV_ENROLL_REPLACEMENT] = {kv__enroll_create_token, LEVEL_0_4},
+    [KV_ENROLL_TOKENS] = {kv__enroll_list_tokens, LEVEL_0_4},
+    [KV_ENROLL_REVOKE_TOKEN] = {kv__enroll_revoke_token, LEVEL_0_4},
+    [KV_ENROLL_MACHINES] = {kv__enroll_list_machines, LEVEL_0_4},
+    [KV_ENROLL_REVOKE_MACHINE] = {kv__enroll_revoke_machine, LEVEL_0_4},
+};
+
+void kv__enroll_drop(struct kv__conn *c)
 {
-    if (!kv__enroll_leads(c->server)) return QE_NOT_LEADER;
-    if (!kv__access_audit(c, "list the identities of a machine")) return -EACCES;
-    kv__joined_serials(c->server->store, request->name, out);
-    return 0;
+    struct kv__enrolling *e = c->enrolling;
+    if (!e) return;
+    c->enrolling = NULL;
+    clock_disarm(c->server->clock, &e->poll);
+    buf_free(&e->result);
+    free(e);
+}
+
+static void reply_or_wait(struct kv__enrolling *e, int status)
+{
+    struct kv__conn *c = e->conn;
+    struct kv_server *s = c->server;
+    if (status == -EINPROGRESS && s->leading && s->term == e->term) {
+        check(e->outcome);
+        clock_arm(s->clock, &e->poll, clock_now(s->clock) + KV_ENROLL_POLL_NS);
+        return;
+    }
+    struct kv_enroll_reply reply = {.status = status == -EINPROGRESS ? QE_NOT_LEADER : status};
+    if (!status) *(e->request.kind == KV_ENROLL_RENEW ? &reply.certificates[0] : &reply.data) = buf_slice(&e->result);
+    kv__enroll_reply(s, &reply, kv__out(c));
+    kv__enroll_drop(c);
+    kv__send_out(c, KV_FRAME_ENROLL_RESP);
+}
+
+static void on_poll(struct timer *t)
+{
+    struct kv__enrolling *e = t->arg;
+    reply_or_wait(e, e->outcome(e));
+}
+
+static int start(struct kv__enrolling *e)
+{
+    const struct kv_server *s = e->conn->server;
+    const struct handler *handler = &handlers[e->request.kind];
+    if (handler->level && !kv__enroll_leads(s)) return QE_NOT_LEADER;
+    return handler->level > kv__level(s) ? -EOPNOTSUPP : handler->run(e);
 }
 
 void kv__enroll(struct kv__conn *c, struct slice payload)
 {
     struct kv_enroll_request request;
-    struct kv_enroll_reply reply = {0};
-    struct buf result = {0};
-    if (kv_enroll_request_decode(payload, &request) || request.kind == KV_ENROLL_JOIN) {
+    if (c->enrolling || kv_enroll_request_decode(payload, &request) || !handlers[request.kind].run) {
         kv__conn_refuse(c, QE_FRAME, "the client sent a request that cannot be decoded");
         return;
     }
-    if (request.kind == KV_ENROLL_RENEW) {
-        reply.status = renew(c, &request, &result);
-        reply.certificates[0] = buf_slice(&result);
-    } else {
-        reply.status = (request.kind == KV_ENROLL_TOKEN ? create_token : list_serials)(c, &request, &result);
-        reply.data = buf_slice(&result);
-    }
-    kv__enroll_reply(c->server, &reply, kv__out(c));
-    kv__send_out(c, KV_FRAME_ENROLL_RESP);
-    buf_free(&result);
+    struct kv__enrolling *e = c->enrolling = xmalloc(sizeof *e);
+    *e = (struct kv__enrolling){.conn = c,
+                                .request = request,
+                                .started_ms = kv__enroll_now_ms(c->server),
+                                .term = c->server->term,
+                                .poll = {.fire = on_poll, .arg = e}};
+    reply_or_wait(e, start(e));
 }

@@ -8,10 +8,9 @@
 
 #include "kv/server/enroll.h"
 #include "kv/server/upgrade.h"
-#include "kv/store/joined.h"
+#include "kv/store/tokens.h"
 #include "base/address.h"
 
-#define POLL_NS         (20 * NS_PER_MS)
 #define CONNECTIONS_MAX 64
 
 struct join {
@@ -44,6 +43,7 @@ static int sign_requests(struct join *j, const char *name, struct buf certificat
         struct identity subject = {.role = roles[i]};
         memcpy(subject.name, name, sizeof subject.name);
         token_serial(j->grant.id, roles[i], subject.serial);
+        memcpy(subject.origin.machine, j->grant.id, sizeof j->grant.id);
         memcpy(subject.volume, j->grant.volume, sizeof subject.volume);
         struct slice request = j->request.requests[i];
         if (request.n) err = authority->issue(authority, &subject, request, &certificates[i]);
@@ -51,7 +51,7 @@ static int sign_requests(struct join *j, const char *name, struct buf certificat
     return err;
 }
 
-static void admit(struct join *j, const struct kv__joined *machine)
+static void admit(struct join *j, const struct kv_machine *machine)
 {
     struct buf certificates[TOKEN_IDENTITIES_MAX] = {0}, ca = {0};
     int err = sign_requests(j, machine->name, certificates);
@@ -69,7 +69,7 @@ static void admit(struct join *j, const struct kv__joined *machine)
     buf_free(&ca);
 }
 
-static bool same_nonce(const struct join *j, const struct kv__joined *machine)
+static bool same_nonce(const struct join *j, const struct kv_machine *machine)
 {
     uint8_t difference = 0; /* in constant time */
     for (size_t i = 0; i < sizeof machine->nonce; i++) difference |= machine->nonce[i] ^ j->request.nonce[i];
@@ -80,16 +80,19 @@ static void await_record(struct timer *t)
 {
     struct join *j = t->arg;
     struct kv_server *s = j->server;
-    struct kv__joined machine;
-    bool recorded = kv__joined_find(s->store, j->grant.id, &machine);
-    if (recorded && same_nonce(j, &machine))
+    struct kv_machine machine;
+    bool recorded = kv__token_user(s->store, j->grant.id, &machine);
+    int verdict = kv__token_verdict(s->store, j->grant.id);
+    if (verdict)
+        send_reply(j, verdict);
+    else if (recorded && same_nonce(j, &machine))
         admit(j, &machine);
     else if (recorded)
         send_reply(j, -EALREADY);
     else if (!s->leading || s->term != j->term)
         send_reply(j, QE_NOT_LEADER);
     else
-        clock_arm(s->clock, t, clock_now(s->clock) + POLL_NS);
+        clock_arm(s->clock, t, clock_now(s->clock) + KV_ENROLL_POLL_NS);
 }
 
 /* Completes an address that has no host with the one that the request came from. */
@@ -101,29 +104,43 @@ static void complete_address(struct join *j)
         address_format(peer.host, wanted.port, addr, ADDR_MAX);
 }
 
-/* Refuses a node that could not be added, before its token is spent. Sets machine->node to the lowest possible id. */
-static int place_node(struct join *j, struct kv__joined *machine)
+static bool has_replaced(const struct join *j, uint64_t node)
+{
+    struct kv_machine machine;
+    return j->grant.replaces && kv__machine_of_node(j->server->store, node, &machine) &&
+           machine.replaces == j->grant.replaces;
+}
+
+/* Refuses a node that could not be added, before its token is spent. Sets machine->node to the lowest possible id. The
+ * member that the node replaces makes way for it. */
+static int place_node(struct join *j, struct kv_machine *machine)
 {
     struct raft_member members[RAFT_PEERS_MAX];
+    const struct raft_member *old = NULL, *successor = NULL;
     uint32_t n = node_members(j->server->node, members);
     machine->node = j->request.member.id;
     if (machine->node) return 0;
-    for (uint32_t i = 0; i < n; i++) {
-        machine->node = max_u64(machine->node, members[i].id + 1);
-        if (strcmp(members[i].addr, j->request.member.addr) != 0) continue;
-        j->reply.member = members[i];
+    for (const struct raft_member *m = members; m < members + n; m++) {
+        machine->node = max_u64(machine->node, m->id + 1);
+        if (m->id == j->grant.replaces) old = m;
+        if (has_replaced(j, m->id)) successor = m;
+        if (m == old || strcmp(m->addr, j->request.member.addr) != 0) continue;
+        j->reply.member = *m;
         return -EADDRINUSE;
     }
-    return n == RAFT_PEERS_MAX ? -EMLINK : 0;
+    if (old) return 0;
+    if (successor) j->reply.member = *successor;
+    return successor ? -EEXIST : n == RAFT_PEERS_MAX ? -EMLINK : 0;
 }
 
 static int propose_record(struct join *j)
 {
-    struct kv__joined machine = {.role = j->grant.role};
+    struct kv_machine machine = {.role = j->grant.role, .replaces = j->grant.replaces};
     struct buf value = {0};
+    if (kv__level(j->server) >= LEVEL_0_4) machine.joined_ms = kv__enroll_now_ms(j->server);
     int err = j->grant.role == ROLE_NODE ? place_node(j, &machine) : 0;
     if (err) return err;
-    memcpy(machine.token, j->grant.id, sizeof machine.token);
+    memcpy(machine.id, j->grant.id, sizeof machine.id);
     memcpy(machine.nonce, j->request.nonce, sizeof machine.nonce);
     memcpy(machine.name, j->request.name, sizeof machine.name);
     struct kv_op op = kv__join_op(&machine, &value);
@@ -136,15 +153,17 @@ static int propose_record(struct join *j)
 static int begin(struct join *j)
 {
     struct kv_server *s = j->server;
-    struct kv__joined machine;
+    struct kv_machine machine;
     int64_t now = kv__enroll_now(s);
     if (!kv__enroll_leads(s)) return QE_NOT_LEADER;
-    if (kv__level(s) < LEVEL_0_3) return -EOPNOTSUPP;
+    if (kv__level(s) < (j->grant.replaces ? LEVEL_0_4 : LEVEL_0_3)) return -EOPNOTSUPP;
     if (!identity_name_valid(j->request.name)) return -EINVAL;
     if (j->request.seconds < now - KV_ENROLL_SKEW_S || j->request.seconds > now + KV_ENROLL_SKEW_S) return -ETIME;
-    bool recorded = kv__joined_find(s->store, j->grant.id, &machine);
+    bool recorded = kv__token_user(s->store, j->grant.id, &machine);
     if (recorded && !same_nonce(j, &machine)) return -EALREADY;
     if (now > j->grant.expires) return -EKEYEXPIRED;
+    int verdict = kv__token_verdict(s->store, j->grant.id);
+    if (verdict) return verdict;
     j->term = s->term;
     complete_address(j);
     return recorded ? 0 : propose_record(j);

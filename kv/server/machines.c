@@ -4,14 +4,42 @@
 #include <inttypes.h>
 
 #include "base/format.h"
+#include "kv/server/enroll.h"
 #include "kv/status_keys.h"
-#include "kv/store/joined.h"
+#include "kv/store/ownership.h"
+
+static bool records(const struct kv_server *s) { return s->store->level >= LEVEL_0_4 && kv__enroll_leads(s); }
+
+static void record(struct kv_server *s, const struct identity *id, uint64_t node)
+{
+    struct buf scratch = {0};
+    if (!kv__identity_is_new(s->store, id, node)) return;
+    struct kv_op op = kv__identity_seen_op(id, node, kv__enroll_now_ms(s), &scratch);
+    kv__propose_own(s, &op);
+    buf_free(&scratch);
+}
+
+void kv__machines_notice(struct kv__conn *c)
+{
+    if (c->noticed || !c->conn->identity.origin.serial[0] || !records(c->server)) return;
+    c->noticed = true;
+    record(c->server, &c->conn->identity, 0);
+}
+
+void kv__machines_tick(struct kv_server *s)
+{
+    struct raft_member members[RAFT_PEERS_MAX];
+    for (uint32_t i = 0, n = records(s) ? node_members(s->node, members) : 0; i < n; i++) {
+        const struct identity *id = node_member_identity(s->node, members[i].id);
+        if (id) record(s, id, members[i].id);
+    }
+}
 
 void kv__machines_status(struct kv_server *s, struct buf *out)
 {
     struct raft_member members[RAFT_PEERS_MAX];
-    struct kv__joined machine;
+    struct kv_machine machine;
     for (uint32_t i = 0, n = node_members(s->node, members); i < n; i++)
-        if (kv__joined_by_node(s->store, members[i].id, &machine))
+        if (kv__machine_of_node(s->store, members[i].id, &machine))
             buf_printf(out, STATUS_HOST_PREFIX "%" PRIu64 " %s\n", members[i].id, machine.name);
 }

@@ -15,6 +15,7 @@
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"
+#include "kv/server/machines.h"
 #include "kv/server/any_node.h"
 
 #include <stdlib.h>
@@ -41,6 +42,7 @@ static void forget(struct kv__conn *c)
     kv__query_drop_held(c);
     kv__blocked_clear(c);
     kv__watch_drop_all(c);
+    kv__enroll_drop(c);
     kv__conn_unref(c);
 }
 
@@ -324,12 +326,18 @@ static void on_admin(struct kv__conn *c, struct slice payload)
     kv__admin(c, &ask);
 }
 
+static void on_enroll(struct kv__conn *c, struct slice payload)
+{
+    if (become_client(c)) kv__enroll(c, payload);
+}
+
 static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
 {
+    kv__machines_notice(c);
     if (type == KV_FRAME_HELLO) on_hello(c, payload);
     else if (type == KV_FRAME_STATUS) send_status(c);
     else if (type == KV_FRAME_ADMIN) on_admin(c, payload);
-    else if (type == KV_FRAME_ENROLL) kv__enroll(c, payload);
+    else if (type == KV_FRAME_ENROLL) on_enroll(c, payload);
     else if (type == KV_FRAME_CALL && c->client) on_call(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);

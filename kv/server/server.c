@@ -10,6 +10,7 @@
 #include "kv/server/server.h"
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"
+#include "kv/server/machines.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -146,6 +147,7 @@ static void tick_fired(struct timer *t)
     kv__propose_tick(s);
     kv__defrag_tick(s);
     kv__snapshots_tick(s);
+    kv__machines_tick(s);
     kv__orphans_tick(s);
     kv__admit_tick(s);
     node_check_space(s->node);

@@ -73,6 +73,8 @@ struct kv__conn {
     struct list watches, watch_link;        /* server.watching, if there are watches */
     uint32_t nwatches;
     bool releasing;
+    bool noticed;                           /* machines.c has looked at its identity */
+    struct kv__enrolling *enrolling;        /* its request of enroll.c that waits for the log, or NULL */
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
     uint64_t framed, sending_at;            /* conn->moved at its last whole frame; when a partial frame last grew */

@@ -1,8 +1,6 @@
 /* revoked.c - see revoked.h. */
 #include "kv/store/revoked.h"
 
-#include "base/authority.h"
-
 #define KEY_BYTES (1 + IDENTITY_SERIAL_MAX)
 
 static struct slice key_of(struct slice serial, uint8_t key[KEY_BYTES])
@@ -28,22 +26,33 @@ bool kv__is_revoked(const struct kv__store *st, const char *serial)
     return omap_get(st->map, key_of(slice_str(serial), key), &name);
 }
 
-static bool has_serial(const void *store, const char *serial) { return kv__is_revoked(store, serial); }
-
-bool kv__identity_revoked(const struct kv__store *st, const struct identity *id)
+void kv__revoked_add(struct kv__store *st, const char *serial, const char *name)
 {
-    return identity_listed(id, has_serial, st);
+    uint8_t key[KEY_BYTES];
+    if (!kv__is_revoked(st, serial)) omap_put(st->map, key_of(slice_str(serial), key), slice_str(name));
+    st->revocations_enforced = false;
+}
+
+bool kv__revoked_any(const struct kv__store *st, bool (*matches)(const struct kv__store *st, const char *serial))
+{
+    uint8_t first[KEY_BYTES];
+    char serial[IDENTITY_SERIAL_MAX + 1];
+    struct omap_iter it;
+    for (omap_seek(&it, st->map, key_of(slice_str(""), first)); it.valid; omap_next(&it)) {
+        struct slice key = omap_iter_key(&it);
+        if (key.p[0] != ROW_REVOKED) break;
+        if (to_string(slice_sub(key, 1, key.n - 1), serial, sizeof serial) && matches(st, serial)) return true;
+    }
+    return false;
 }
 
 int kv__revoke(struct kv__store *st, const struct kv_op *op)
 {
-    uint8_t key[KEY_BYTES];
     char given[IDENTITY_SERIAL_MAX + 1], serial[IDENTITY_SERIAL_MAX + 1], name[IDENTITY_NAME_MAX + 1];
     if (!to_string(op->name, given, sizeof given) || !identity_serial_parse(given, serial)) return -EINVAL;
     if (!to_string(op->name2, name, sizeof name) || !identity_name_valid(name)) return -EINVAL;
     if (kv__is_revoked(st, serial)) return -EALREADY;
-    omap_put(st->map, key_of(slice_str(serial), key), op->name2);
-    st->revocations_enforced = false;
+    kv__revoked_add(st, serial, name);
     return 0;
 }
 

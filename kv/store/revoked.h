@@ -8,7 +8,8 @@
 /* Executes KV_CERT_REVOKE. Returns 0, -EALREADY or -EINVAL. */
 int kv__revoke(struct kv__store *st, const struct kv_op *op);
 bool kv__is_revoked(const struct kv__store *st, const char *serial);
-bool kv__identity_revoked(const struct kv__store *st, const struct identity *id);
+void kv__revoked_add(struct kv__store *st, const char *serial, const char *name);
+bool kv__revoked_any(const struct kv__store *st, bool (*matches)(const struct kv__store *st, const char *serial));
 /* Executes KV_CERT_LIST. */
 int kv__revoked_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 

@@ -10,10 +10,11 @@
  * cluster time. */
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
-#include "kv/store/joined.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
+#include "kv/store/ownership.h"
+#include "kv/store/tokens.h"
 
 #include <stdlib.h>
 
@@ -296,6 +297,16 @@ static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index
     else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
 }
 
+static void change_machines(struct kv__store *st, const struct kv_op *op)
+{
+    if (op->code == KV_JOIN) kv__join_exec(st, op);
+    else if (st->level < LEVEL_0_4) return;
+    else if (op->code == KV_TOKEN_CREATE) kv__token_create_exec(st, op);
+    else if (op->code == KV_TOKEN_REVOKE) kv__token_revoke_exec(st, op);
+    else if (op->code == KV_IDENTITY_SEEN) kv__identity_seen_exec(st, op);
+    else kv__machine_revoke_exec(st, op);
+}
+
 static int apply_record(struct kv__store *st, const struct kv__record *rec, uint64_t index, uint32_t pos,
                         const uint8_t *entry)
 {
@@ -329,7 +340,11 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_JOIN:
-        kv__join_exec(st, &op);
+    case KV_TOKEN_CREATE:
+    case KV_TOKEN_REVOKE:
+    case KV_IDENTITY_SEEN:
+    case KV_MACHINE_REVOKE:
+        change_machines(st, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

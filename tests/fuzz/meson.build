@@ -7,6 +7,8 @@ sim_disk = meson.project_source_root() / 'sim' / 'disk.c'
 fuzz_targets = {
   'wire': [[], kv_dep],
   'store': [[], kv_dep],
+  'enroll': [[], kv_dep],
+  'token': [[], cluster_dep],
   'server': [[kv_unit / 'fake.c', kv_unit / 'fake_node.c'], kv_dep],
   'client': [[kv_unit / 'fake.c'], kv_dep],
   'peer': [[kv_unit / 'fake.c', sim_disk], raft_dep],

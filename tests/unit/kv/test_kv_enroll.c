@@ -15,6 +15,7 @@ static struct fake_authority authorities[4];
 /* The next connection uses this token, or else has this role. */
 static const struct token_grant *next_grant;
 static enum role next_role;
+static char next_origin[IDENTITY_SERIAL_MAX + 1];
 
 static void listen_for_tokens(struct authority *base, authority_accept_fn *accept, void *arg)
 {
@@ -23,7 +24,11 @@ static void listen_for_tokens(struct authority *base, authority_accept_fn *accep
     a->arg = arg;
 }
 
-static void mint(struct authority *a, struct token *token) {}
+static void mint(struct authority *a, struct token *token)
+{
+    static uint8_t count;
+    token->grant.id[0] = ++count;
+}
 
 static int issue(struct authority *a, const struct identity *subject, struct slice request, struct buf *pem)
 {
@@ -37,6 +42,7 @@ static void accept_next(void *server, struct conn *conn)
 {
     struct fake_authority *a = &authorities[((struct kv_server *)server)->config.node.id];
     conn->identity.role = next_role;
+    memcpy(conn->identity.origin.serial, next_origin, sizeof next_origin);
     if (next_grant)
         a->accept(a->arg, conn, next_grant);
     else
@@ -46,6 +52,7 @@ static void accept_next(void *server, struct conn *conn)
 static int setup(void **state)
 {
     w = world_new(1);
+    next_origin[0] = '\0';
     for (unsigned id = 1; id <= 3; id++) {
         authorities[id].base = (struct authority){listen_for_tokens, mint, issue, .share = share};
         kv_server_use_authority(w->servers[id], &authorities[id].base);
@@ -173,11 +180,57 @@ static void only_an_admin_creates_tokens(void **state)
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_TOKEN, .role = ROLE_NODE, .seconds = 60};
     for (next_role = ROLE_READ_ONLY; next_role <= ROLE_NODE; next_role++)
-        assert_int_equal(ask(2, NULL, request), next_role == ROLE_ADMIN ? 0 : -EACCES);
+        assert_int_equal(ask(1, NULL, request), next_role == ROLE_ADMIN ? 0 : -EACCES);
     next_role = ROLE_ADMIN;
+    assert_int_equal(ask(2, NULL, request), QE_NOT_LEADER);
+    assert_int_equal(attempts[0].reply.data.n, 0);
     assert_int_equal(ask(1, NULL, join_as(1)), QE_FRAME);
     request.seconds = INT64_MAX;
     assert_int_equal(ask(1, NULL, request), -EINVAL);
+}
+
+static int revoke_as(const struct token_grant *own, enum role role, const struct token_grant *target)
+{
+    struct kv_enroll_request request = {.kind = KV_ENROLL_REVOKE_MACHINE};
+    memcpy(request.id, target->id, sizeof request.id);
+    next_role = role;
+    token_serial(own->id, role, next_origin);
+    return ask(1, NULL, request);
+}
+
+static void a_mount_revokes_only_a_machine_that_has_nothing_else(void **state)
+{
+    struct token_grant writer = grant_of(1, ROLE_READ_WRITE), other = grant_of(2, ROLE_READ_WRITE);
+    struct token_grant node = grant_of(3, ROLE_NODE);
+    assert_int_equal(ask(1, &writer, join_as(1)), 0);
+    assert_int_equal(ask(1, &other, join_as(2)), 0);
+    assert_int_equal(ask(1, &node, join_as(3)), 0);
+    assert_int_equal(revoke_as(&writer, ROLE_READ_WRITE, &other), -EACCES);
+    assert_int_equal(revoke_as(&node, ROLE_READ_WRITE, &node), -EACCES);
+    assert_int_equal(revoke_as(&writer, ROLE_READ_WRITE, &writer), 0);
+    assert_int_equal(ask(1, &writer, join_as(1)), -EKEYREVOKED);
+}
+
+static void a_join_loses_against_an_earlier_revocation_in_the_same_batch(void **state)
+{
+    struct token_grant grant = grant_of(1, ROLE_NODE);
+    struct kv_enroll_request revocation = {.kind = KV_ENROLL_REVOKE_TOKEN}, join = join_as(1);
+    memcpy(revocation.id, grant.id, sizeof grant.id);
+    w->c->stalled = true;
+    next_role = ROLE_ADMIN;
+    next_grant = NULL;
+    send_request(&attempts[1], 1, &revocation);
+    fake_run(&w->f, 100 * MS);
+    next_grant = &grant;
+    send_request(&attempts[0], 1, &join);
+    fake_run(&w->f, 100 * MS);
+    assert_int_equal(attempts[0].reply.status, -EINPROGRESS);
+    assert_int_equal(attempts[1].reply.status, -EINPROGRESS);
+    w->c->stalled = false;
+    fake_run(&w->f, S);
+    assert_int_equal(attempts[1].reply.status, 0);
+    assert_int_equal(attempts[0].reply.status, -ECANCELED);
+    assert_int_equal(attempts[0].reply.data.n, 0);
 }
 
 static void truncated_messages_are_refused(void **state)
@@ -202,6 +255,8 @@ int main(void)
         TEST(a_token_admits_one_machine),     TEST(a_refusal_does_not_spend_the_token),
         TEST(a_token_grants_only_its_role),   TEST(only_an_admin_creates_tokens),
         TEST(truncated_messages_are_refused),
+        TEST(a_mount_revokes_only_a_machine_that_has_nothing_else),
+        TEST(a_join_loses_against_an_earlier_revocation_in_the_same_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
