@@ -1,6 +1,8 @@
 /* Which machine owns an identity, what revoking a machine covers, and when a token ends. */
 #include "world.h"
 
+#include <stdio.h>
+
 #include "kv/store/ownership.h"
 #include "kv/store/revoked.h"
 #include "kv/store/tokens.h"
