@@ -39,7 +39,8 @@ void node__ckpt_cover(struct node *n)
 {
     uint64_t least = max_u64(n->cfg.checkpoint_bytes, (uint64_t)UNCOVERED_SEGMENTS * n->cfg.log.segment_bytes);
     if (log_uncovered(n->log) < max_u64(least, DATA_FACTOR * log_ckpt_file_bytes(n->log))) return;
-    if (!n->dead && !node_installing(n) && !n->in_wanted) node__ckpt_request(n, n->ckpt_index);
+    if (!n->dead && !n->in.active && clock_now(n->clock) >= n->in_pause_until && !n->in_wanted)
+        node__ckpt_request(n, n->ckpt_index);
 }
 
 /* ---- requesting one ---- */

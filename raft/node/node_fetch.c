@@ -111,7 +111,17 @@ void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, u
     ask_next(f);
 }
 
-void node__fetch_spread(struct node *n, struct node_range range, void (*done)(struct fetch *f, int err, struct slice bytes))
+/* Lower is better. The leader's link and disk also serve the clients. */
+static uint64_t load_of(const struct node *n, const struct peer *p, bool spare_leader)
+{
+    const uint64_t last_resort = UINT64_C(1) << 40;
+    uint64_t load = asked_of(n, p->member.id);
+    if (clock_now(n->clock) < p->avoid_until) return load + 2 * last_resort;
+    return spare_leader && p->member.id == n->leader ? load + last_resort : load;
+}
+
+void node__fetch_spread(struct node *n, struct node_range range, bool spare_leader,
+                        void (*done)(struct fetch *f, int err, struct slice bytes))
 {
     struct fetch *f = xcalloc(1, sizeof *f);
     uint64_t least = UINT64_MAX;
@@ -121,8 +131,7 @@ void node__fetch_spread(struct node *n, struct node_range range, void (*done)(st
     for (uint32_t i = 0; i < n->npeers && !raft_forsaken(n->core); i++) {
         const struct peer *p = &n->peers[i];
         if (!p->used || !p->up || !p->is_member) continue;
-        /* The leader's link and disk also serve the clients, so it gets half a share. */
-        uint64_t load = (asked_of(n, p->member.id) + range.n) * (p->member.id == n->leader ? 2 : 1);
+        uint64_t load = load_of(n, p, spare_leader);
         if (load < least) least = load, best = i;
     }
     if (least == UINT64_MAX || !ask(f, best)) ask_next(f);
@@ -199,10 +208,13 @@ void node__fetch_timeouts(struct node *n, uint64_t now)
     list_for_each_safe(l, next, &n->fetches)
     {
         struct fetch *f = container_of(l, struct fetch, link);
-        if (f->deadline <= now)
-            ask_next(f);
-        else
+        if (f->deadline > now) {
             node__slow_at(n, f->deadline);
+            continue;
+        }
+        struct peer *late = node__peer(n, f->at_peer);
+        if (late) late->avoid_until = now + FETCH_AVOID_NS;
+        ask_next(f);
     }
 }
 

@@ -31,6 +31,7 @@
 #define FETCH_WAIT_NS (10 * NS_PER_S)   /* for a member that is gone, where nothing is committed meanwhile */
 #define FETCH_NS_A_BYTE  (2 * NS_PER_US) /* and for what was asked of the peer and has not come: a line of 4 Mbit/s */
 #define MEND_AGAIN_NS (600 * NS_PER_S) /* damage that nobody could be asked about, or that there was no space to mend */
+#define FETCH_AVOID_NS (60 * NS_PER_S)
 #define REPAIR_SUMMARY_NS (10 * NS_PER_S)
 #define FETCH_BYTES_MAX (8u * MIB)
 #define FETCH_HALVES_MIN 256u           /* ranges that nobody has as a whole are halved down to this */
@@ -73,6 +74,7 @@ struct peer {
     enum format_level level;                   /* the highest that its last HELLO_ACK announced; 0 before the first */
     uint64_t greeted_at, up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
+    uint64_t avoid_until;               /* a fetch from it has timed out, so a refill prefers others */
     uint64_t ousted_at;                 /* see oust() */
     uint32_t ousted;
     struct timer redial;
@@ -283,8 +285,9 @@ void node__snap_timeouts(struct node *n, uint64_t now);
 /* node_fetch.c */
 void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, uint32_t len,
                  void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
-/* Asks the least busy member first. */
-void node__fetch_spread(struct node *n, struct node_range range, void (*done)(struct fetch *f, int err, struct slice bytes));
+/* Asks the least busy member first; with `spare_leader`, the leader only if no other one answers. */
+void node__fetch_spread(struct node *n, struct node_range range, bool spare_leader,
+                        void (*done)(struct fetch *f, int err, struct slice bytes));
 void node__fetch_frame(struct node *n, struct conn *c, struct slice payload);
 void node__fetch_resp(struct node *n, struct peer *p, struct slice payload);
 void node__fetch_peer_down(struct node *n, uint64_t id);

@@ -7,11 +7,12 @@
 #define STEP_ENTRIES  4096u
 #define STEP_GAP_NS   (2 * NS_PER_MS)
 #define REQUEST_BYTES (4u * MIB) /* each stored request costs a piece in memory, so a range is rarely split */
-#define WINDOW_IDLE   (8u * MIB)
-#define WINDOW_BUSY   (1u * MIB)
+#define WINDOW_BYTES  (8u * MIB)
+#define BURST_BYTES   (1u * MIB)
 #define STORE_BYTES   (16u * MIB)
 #define BUSY_NS       (200 * NS_PER_MS)
-#define YIELD_FACTOR  4u /* a node whose log lags pauses for this many times the duration of each request */
+#define YIELD_FACTOR  4u /* the longest pause after a burst, as a multiple of its duration */
+#define YIELD_WEIGHT  2u /* the pause lasts as long as fetching this many times the new log would */
 #define YIELD_MAX_NS  (10 * NS_PER_S)
 #define POLL_NS       (100 * NS_PER_MS)
 #define RECOUNT_NS    (5 * NS_PER_S)
@@ -158,6 +159,19 @@ static void not_received(struct refill *r, const struct fetch *f, int err)
     }
 }
 
+static bool lags(const struct node *n) { return n->leader && raft_known_commit(n->core) > log_last(n->log); }
+
+/* The pause grows with the clients' writes. A node whose log lags takes the longest, or it would need another snapshot.
+ */
+static void end_burst(struct node *n)
+{
+    struct refill *r = &n->refill;
+    uint64_t took = min_u64(now(n) - r->burst.begun_at, YIELD_MAX_NS), most = YIELD_FACTOR * r->burst.bytes;
+    uint64_t owed = lags(n) ? most : min_u64(YIELD_WEIGHT * (log_logged(n->log) - r->burst.logged), most);
+    r->burst.logged = log_logged(n->log);
+    r->burst.next_at = now(n) + min_u64(took * owed / r->burst.bytes, YIELD_MAX_NS);
+}
+
 /* This may run inside node__fetch_spread(), so it leaves further requests to the timer. */
 static void received(struct fetch *f, int err, struct slice bytes)
 {
@@ -165,7 +179,7 @@ static void received(struct fetch *f, int err, struct slice bytes)
     struct refill *r = &n->refill;
     r->requests--;
     r->request_bytes -= f->n;
-    r->yield_until = now(n) + min_u64(YIELD_FACTOR * (now(n) - r->requested_at), YIELD_MAX_NS);
+    if (!r->requests) end_burst(n);
     step_at(n, 0);
     if (r->phase != REFILL_FETCH) return;
     if (err)
@@ -174,19 +188,30 @@ static void received(struct fetch *f, int err, struct slice bytes)
         store(n, f, bytes);
 }
 
-/* The log comes first: a node that falls too far behind needs another snapshot, and its clients may be waiting. */
-static bool window_allows(struct node *n, uint32_t bytes)
+static bool is_busy(struct node *n)
 {
     struct refill *r = &n->refill;
     if (r->seen_applied != n->applied) r->busy_until = now(n) + BUSY_NS;
     r->seen_applied = n->applied;
+    return now(n) < r->busy_until || lags(n);
+}
+
+/* An idle cluster gets a sliding window, and a busy one bursts with pauses. */
+static bool window_allows(struct node *n, uint32_t bytes)
+{
+    struct refill *r = &n->refill;
     if (r->requests == REFILL_REQUESTS || r->requests + r->nstores == REFILL_STORES || r->store_bytes >= STORE_BYTES)
         return false;
-    if (n->leader && raft_known_commit(n->core) > log_last(n->log)) {
-        if (!r->requests && now(n) < r->yield_until) step_at(n, r->yield_until);
-        return !r->requests && now(n) >= r->yield_until;
+    bool busy = is_busy(n);
+    if (busy && r->requests) return r->burst.bytes + bytes <= BURST_BYTES;
+    if (busy && now(n) < r->burst.next_at) {
+        step_at(n, r->burst.next_at);
+        return false;
     }
-    return !r->requests || r->request_bytes + bytes <= (now(n) < r->busy_until ? WINDOW_BUSY : WINDOW_IDLE);
+    if (r->requests && r->request_bytes + bytes > WINDOW_BYTES) return false;
+    r->burst.begun_at = now(n);
+    r->burst.bytes = r->request_bytes;
+    return true;
 }
 
 static bool has_queued(const struct refill *r) { return r->halves.n || r->queue_at < r->queue.n; }
@@ -203,8 +228,8 @@ static void request_queued(struct node *n)
             r->queue_at++;
         r->requests++;
         r->request_bytes += next.n;
-        r->requested_at = now(n);
-        node__fetch_spread(n, next, received);
+        r->burst.bytes += next.n;
+        node__fetch_spread(n, next, is_busy(n), received);
     }
 }
 

@@ -17,7 +17,7 @@
  * and a leader does not count the node as a copy. A member that does not reply has denied nothing, so the node waits
  * for it. Lost ranges are requested again at growing intervals, in case a copy reappears.
  *
- * Memory is bounded by the windows below and by the ranges of one entry. */
+ * Memory is bounded by the request window, the pending stores and the ranges of one entry. */
 #ifndef QFS_RAFT_NODE_REFILL_H
 #define QFS_RAFT_NODE_REFILL_H
 
@@ -67,7 +67,10 @@ struct refill {
     struct log_store stores[REFILL_STORES]; /* a slot is free while its `done` is NULL */
 
     uint64_t seen_applied, busy_until; /* clients count as active for a moment after each applied entry */
-    uint64_t requested_at, yield_until;
+    struct {
+        uint64_t begun_at, bytes, next_at;
+        uint64_t logged; /* log_logged() at the end of the previous one */
+    } burst;
     uint64_t begun_at, fetched_bytes; /* since the last summary in the log */
     bool announced;
 };

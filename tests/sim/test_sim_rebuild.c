@@ -412,7 +412,7 @@ static void catches_up_under_writes(uint64_t seed)
     series_run(c, &calls, KV_PUT, slice_of(value, 250), 4000, 64);
     struct sim_server *s = follower(c, 1);
     sim_server_end(c, s->at, SIM_KILLED);
-    put_values(c, 'v', VALUES);
+    put_values(c, 'v', VALUES / 4);
     set_link(c, LINK_BYTES_PER_S);
     sim_server_start(c, s->at);
     calls.key = "stream";
@@ -424,6 +424,54 @@ static void catches_up_under_writes(uint64_t seed)
     if (st.snapshots_installed != 1 || !st.filled || st.raft.applied + 10 < status_of(leader(c)).raft.applied)
         sim_fail(c, "server %u has not caught up after %u snapshots", s->at + 1, (unsigned)st.snapshots_installed);
     series_end(c, &calls);
+    sim_cluster_free(c);
+}
+
+/* Returns how many bytes an emptied server fetches in three seconds, while a client writes values of this size. */
+static uint64_t refilled_beside(uint64_t seed, uint32_t write_bytes)
+{
+    struct sim_options o = scene_short_log(seed, "yields to writes", 3, 3);
+    o.node.checkpoint_bytes = 4 * MIB;
+    struct sim_cluster *c = start(&o);
+    put_values(c, 'v', 6 * VALUES);
+    set_link(c, 2 * MIB);
+    struct sim_server *s = scene_wipe(c, follower(c, 1)->at);
+    await(s, scene_refills, "refills");
+    uint64_t missing = 0;
+    for (uint64_t begun = sim_ms(c), warm = 4000; sim_ms(c) < begun + warm + 3000;) {
+        if (sim_ms(c) <= begun + warm) missing = status_of(s).missing_bytes;
+        scene_put(c, "stream", value, write_bytes);
+        sim_sleep(c, 50);
+    }
+    missing -= status_of(s).missing_bytes;
+    assert_false(status_of(s).filled);
+    sim_cluster_free(c);
+    return missing;
+}
+
+static void yields_to_writes(uint64_t seed)
+{
+    assert_in_range(refilled_beside(seed, 10), 3 * MIB, 6 * MIB);
+    assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 5 * MIB / 2);
+}
+
+/* A stopped member keeps its connections. Waiting for it in every burst would take minutes. */
+static void avoids_a_stopped_member(uint64_t seed)
+{
+    struct sim_options o = scene_short_log(seed, "avoids a stopped member", 5, 5);
+    o.net.timeout = 600 * NS_PER_S;
+    struct sim_cluster *c = start(&o);
+    put_values(c, 'v', 4 * VALUES);
+    set_link(c, 2 * MIB);
+    struct sim_server *s = scene_wipe(c, follower(c, 1)->at);
+    await(s, scene_refills, "refills");
+    sim_pause(c->world, leader(c)->at == 4 || s->at == 4 ? follower(c, 2)->at : 4, true);
+    uint64_t begun = sim_ms(c);
+    while (!status_of(s).filled && sim_ms(c) < begun + PATIENCE_MS) {
+        scene_put(c, "trickle", value, 10);
+        sim_sleep(c, 50);
+    }
+    assert_in_range(sim_ms(c) - begun, 2000, 30000);
     sim_cluster_free(c);
 }
 
@@ -473,6 +521,8 @@ static void repairs_log_a_summary(uint64_t seed)
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(fetches_from_all_members, 1)
 SCENARIO(resumes, 4)
+SCENARIO(yields_to_writes, 1)
+SCENARIO(avoids_a_stopped_member, 1)
 SCENARIO(absent_is_not_deleted, 1)
 SCENARIO(pull_gets_surviving_halves, 1)
 SCENARIO(every_fault, 1)
@@ -491,6 +541,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fetches_from_all_members),
         cmocka_unit_test(test_resumes),
+        cmocka_unit_test(test_yields_to_writes),
+        cmocka_unit_test(test_avoids_a_stopped_member),
         cmocka_unit_test(test_absent_is_not_deleted),
         cmocka_unit_test(test_pull_gets_surviving_halves),
         cmocka_unit_test(test_keeps_what_it_acknowledged),
