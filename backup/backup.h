@@ -57,9 +57,9 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
 /* Copies what is missing at `to` from the path `from` of job->snapshot. Repeating it completes an interrupted call. */
 int backup_undelete(struct backup_job *job, const char *from, const char *to);
 /* Reports what backup_replace() would change now, unless `report` is NULL. Fails if something would stop it. */
-int backup_replace_check(struct backup_job *job, const char *from, const char *to, backup_diff_fn *report, void *ctx);
-/* Makes `to` equal to the path `from` of job->snapshot. job->since is a snapshot of the present state. */
-int backup_replace(struct backup_job *job, const char *from, const char *to);
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx);
+/* Makes a path equal to job->snapshot. job->since is a snapshot of the present state. */
+int backup_replace(struct backup_job *job, const char *path);
 
 /* Looks up a path in a snapshot, or in the current tree if that is NULL. `link` may be NULL; it gets the target of a
  * symbolic link. A result of -ENOENT does not make the job fail. */
@@ -72,7 +72,7 @@ uint32_t backup_unfinished(struct backup_job *job, const struct fs_snapshot *sna
 struct backup_count {
     uint64_t missing, compared;
 };
-int backup_count_missing(struct backup_job *job, const char *older_path, const char *path, struct backup_count *out);
+int backup_count_missing(struct backup_job *job, const char *path, struct backup_count *out);
 /* Keeps the schedule from deleting a snapshot until the client is closed. */
 int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot);
 

@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/volumes.h"
+
 /* The value of UNFINISHED_XATTR is the id of the snapshot, followed by this if the copy has created the directory. */
 #define CREATED_SUFFIX " created"
 
@@ -106,6 +108,8 @@ static void complete_directory(struct backup__copier *c, const struct backup__me
 {
     struct backup__directory *dir = backup__copier_current(c);
     if (has_space_for_mark(member)) set_mark(c, dir, true);
+    if (c->revives_volumes && backup__member_is_volume(member) && backup__pipeline_drain(&c->pipeline) == 0)
+        backup__volumes_revive(c->job, member, &c->shown, backup__inode_number(dir->inode));
     backup__inode_restore(dir->inode, member, false);
     dir->sets_mtime = true;
     c->job->progress.entries++;
@@ -118,7 +122,7 @@ void backup__copier_enter(struct backup__copier *c, const struct backup__member 
     bool completes = mark.created || backup__copier_is_bare(c, &member->attr, dir);
     if (completes) backup__copier_begin_change(c);
     push(c, inode, member)->marked = mark.snapshot != 0;
-    if (completes) backup__inode_reset(inode);
+    if (completes) backup__inode_reset(inode, S_IFDIR);
     if (completes) complete_directory(c, member);
     if (c->stack.n != c->top) return;
     c->resuming = mark.snapshot != 0;
@@ -167,10 +171,10 @@ static void copy_directory(struct backup__copier *c, const struct backup__member
 {
     push(c, create(c, member, name, 0), member)->is_new = true;
     complete_directory(c, member);
-    if (backup__member_is_volume(member))
+    if (backup__member_is_volume(member) && !c->revives_volumes)
         backup__warn(c->job,
-                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get a volume, create one and "
-                                 "name it with --to",
+                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "
+                                 "the directory and use --replace",
                      backup__text(&c->shown));
 }
 
@@ -215,11 +219,14 @@ static bool copy_parent(struct backup__copier *c, struct slice name, const struc
     struct backup__scan scan;
     struct backup__tree tree = c->tree;
     tree.optional = true;
-    backup__scan_open(&scan, c->job, tree, &c->shown);
+    struct buf key = {0};
+    kv_path_normalize(backup__text(&c->shown), &key);
+    backup__scan_open(&scan, c->job, tree, &key);
     bool exists = backup__scan_next(&scan) && S_ISDIR(scan.member.attr.mode);
     if (exists && found) backup__copier_enter(c, &scan.member, found);
     if (exists && !found) copy_directory(c, &scan.member, name);
     backup__scan_close(&scan);
+    buf_free(&key);
     return exists;
 }
 
@@ -233,7 +240,7 @@ static void open_parents(struct backup__copier *c)
     while (path.n && !c->job->err) {
         struct fs_attr attr = {0};
         struct slice name = kv_path_next(&path);
-        if (c->shown.n) put_u8(&c->shown, '/');
+        put_u8(&c->shown, '/');
         put_bytes(&c->shown, name);
         bool exists = backup__copier_look_up(c, name, &attr) == 0;
         bool may_be_ours = exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->job->snapshot->time &&
@@ -245,7 +252,7 @@ static void open_parents(struct backup__copier *c)
             backup_fail(c->job, -ENOENT,
                         "the cluster has no directory " PATH_FORMAT
                         "; --to needs a path in an existing directory of a mount",
-                        backup__text(&c->shown));
+                        backup__text(&c->shown) + 1);
     }
 }
 

@@ -27,9 +27,10 @@ struct backup__copier {
     struct backup_job *job;
     struct backup__pipeline pipeline;
     struct buf from, to;
-    struct omap *copies; /* from an inode with several names to the number of its copy */
-    bool resuming;       /* An earlier copy into the top directory has not finished. */
-    struct buf shown;    /* the path in the current tree of the object being copied */
+    struct omap *copies;  /* from an inode with several names to the number of its copy */
+    bool resuming;        /* An earlier copy into the top directory has not finished. */
+    bool revives_volumes; /* Otherwise a deleted volume becomes a plain directory. */
+    struct buf shown;     /* the path in the current tree of the object being copied */
     /* The remaining fields are private. */
     struct backup__tree tree;
     struct buf stack;   /* struct backup__directory, from the root down to the current one */

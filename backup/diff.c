@@ -39,7 +39,7 @@ int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report,
     if (err)
         backup__read_failed(job, err, &path);
     else
-        backup__scan_both(job, trees, (struct buf *[]){&path, &path}, compare, &(struct comparison){report, ctx});
+        backup__scan_both(job, trees, &path, compare, &(struct comparison){report, ctx});
     buf_free(&path);
     return job->err;
 }

@@ -82,9 +82,9 @@ int backup__increment_plan(struct backup__increment *plan, struct backup_job *jo
     *plan = (struct backup__increment){.paths = omap_new(), .linked = omap_new()};
     add_number(plan->paths, hash_path(slice_str("")));
     /* The first pass may have passed other names of a file before it found the new one. */
-    if (backup__scan_both(job, trees, (struct buf *[]){dir, dir}, compare, plan) == 0 && omap_count(plan->linked)) {
+    if (backup__scan_both(job, trees, dir, compare, plan) == 0 && omap_count(plan->linked)) {
         plan->removed.n = plan->bytes = 0;
-        backup__scan_both(job, trees, (struct buf *[]){dir, dir}, compare, plan);
+        backup__scan_both(job, trees, dir, compare, plan);
     }
     reverse_entries(&plan->removed);
     return job->err;

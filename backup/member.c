@@ -46,13 +46,17 @@ bool backup__member_has_xattr(const struct backup__member *member, const char *n
 
 bool backup__member_is_mark(const struct backup__member *member, struct slice name)
 {
-    static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, UNFINISHED_XATTR};
+    static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, KV_SNAPSHOT_EXCLUDED_XATTR,
+                                        UNFINISHED_XATTR};
     for (size_t i = 0; S_ISDIR(member->attr.mode) && i < sizeof marks / sizeof *marks; i++)
         if (slice_eq(name, slice_str(marks[i]))) return true;
     return false;
 }
 
-bool backup__member_is_excluded(const struct backup__member *member) { return false; /* EXCLHOOK */ }
+bool backup__member_is_excluded(const struct backup__member *member)
+{
+    return backup__member_is_volume(member) && backup__member_has_xattr(member, KV_SNAPSHOT_EXCLUDED_XATTR);
+}
 
 bool backup__member_is_volume(const struct backup__member *member)
 {

@@ -156,9 +156,10 @@ static void drop_inherited(struct backup__inode *inode, bool flags, bool acls, e
     submit(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_XATTR_ACL_DEFAULT)}, NULL, order);
 }
 
-void backup__inode_reset(struct backup__inode *inode)
+void backup__inode_reset(struct backup__inode *inode, uint32_t mode)
 {
-    if (kv_client_extended(inode->pipeline->job->kv)) drop_inherited(inode, true, true, IN_TURN);
+    if (kv_client_extended(inode->pipeline->job->kv))
+        drop_inherited(inode, S_ISDIR(mode) || S_ISREG(mode), true, IN_TURN);
 }
 
 /* The name depends only on the file's own, so a later attempt finds and removes what an earlier one has left. */

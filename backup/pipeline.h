@@ -54,8 +54,8 @@ void backup__inode_change(struct backup__inode *inode, const struct kv_op *op);
 void backup__inode_conclude(struct backup__inode *dir, const struct kv_op *op);
 /* Submits inode flags. Protecting ones are deferred, as in backup__inode_restore(). */
 void backup__inode_set_flags(struct backup__inode *inode, uint8_t flags);
-/* Removes the ACLs and flags of a directory that existed before its member was read. */
-void backup__inode_reset(struct backup__inode *inode);
+/* Removes the ACLs and flags of an inode that existed before its member was read. */
+void backup__inode_reset(struct backup__inode *inode, uint32_t mode);
 void backup__inode_release(struct backup__inode *inode);
 
 /* Makes the job fail because of a request about `path`. */

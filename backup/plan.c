@@ -184,10 +184,10 @@ static void visit(void *ctx, struct backup__member *wanted, struct backup__membe
 }
 
 int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const struct fs_snapshot *present,
-                      struct buf *from, struct buf *to, backup_diff_fn *report, void *ctx)
+                      struct buf *path, backup_diff_fn *report, void *ctx)
 {
     struct backup__tree trees[2];
-    struct planner p = {.job = job, .plan = plan, .top = to, .report = report, .ctx = ctx, .kept = omap_new()};
+    struct planner p = {.job = job, .plan = plan, .top = path, .report = report, .ctx = ctx, .kept = omap_new()};
     *plan = (struct backup__plan){.links = omap_new()};
     p.tags[0] = fs_snapshot_tag(job->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
@@ -196,9 +196,9 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     if (!present) trees[1].handle |= KV_SCAN_ANY_TYPE;
     trees[1].optional = true;
     if (err)
-        backup__read_failed(job, err, to);
+        backup__read_failed(job, err, path);
     else
-        backup__scan_both(job, trees, (struct buf *[]){from, to}, visit, &p);
+        backup__scan_both(job, trees, path, visit, &p);
     if (p.remedy) backup_fail(job, -EPERM, PATH_FORMAT " %s", backup__text(&p.obstacle), p.remedy);
     plan->steps = (struct backup__step *)p.steps.p;
     plan->count = p.steps.n / sizeof *plan->steps;

@@ -29,10 +29,10 @@ struct backup__plan {
     struct omap *links;      /* from an inode of the snapshot that has hard links to the current inode that is kept */
 };
 
-/* Compares the path `from` of job->snapshot with the path `to` of `present`, or of the current tree if that is NULL.
+/* Compares a path in job->snapshot with that in `present`, or in the current tree if that is NULL.
  * `report` may be NULL. Fails if a volume or a protected inode is in the way. The caller frees the plan in any case. */
 int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const struct fs_snapshot *present,
-                      struct buf *from, struct buf *to, backup_diff_fn *report, void *ctx);
+                      struct buf *path, backup_diff_fn *report, void *ctx);
 void backup__plan_free(struct backup__plan *plan);
 
 #endif

@@ -74,7 +74,7 @@ static void set_attributes(struct backup__copier *c, const struct backup__member
 {
     struct backup__inode *inode = backup__inode_existing(&c->pipeline, step->ino, buf_slice(&c->shown));
     backup__copier_begin_change(c);
-    if (S_ISDIR(member->attr.mode) || S_ISREG(member->attr.mode)) backup__inode_reset(inode);
+    backup__inode_reset(inode, member->attr.mode);
     for (struct reader in = reader_of(buf_slice(&step->surplus_xattrs)); reader_left(&in);)
         backup__inode_change(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = get_slice32(&in)});
     backup__inode_restore(inode, member, false);
@@ -118,23 +118,24 @@ static void replace_object(struct backup__copier *c, struct backup__member *memb
     }
 }
 
-int backup_replace_check(struct backup_job *job, const char *from, const char *to, backup_diff_fn *report, void *ctx)
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx)
 {
     struct replacement r = {0};
-    if (backup__copier_open(&r.copier, job, from, to) == 0)
-        backup__plan_make(&r.plan, job, NULL, &r.copier.from, &r.copier.to, report, ctx);
+    if (backup__copier_open(&r.copier, job, path, path) == 0)
+        backup__plan_make(&r.plan, job, NULL, &r.copier.to, report, ctx);
     backup__plan_free(&r.plan);
     return backup__copier_close(&r.copier);
 }
 
-int backup_replace(struct backup_job *job, const char *from, const char *to)
+int backup_replace(struct backup_job *job, const char *path)
 {
     struct replacement r = {0};
-    if (backup__copier_open(&r.copier, job, from, to) == 0 &&
-        backup__plan_make(&r.plan, job, job->since, &r.copier.from, &r.copier.to, NULL, NULL) == 0) {
+    if (backup__copier_open(&r.copier, job, path, path) == 0 &&
+        backup__plan_make(&r.plan, job, job->since, &r.copier.to, NULL, NULL) == 0) {
         omap_free(r.copier.copies);
         r.copier.copies = r.plan.links;
         r.plan.links = NULL;
+        r.copier.revives_volumes = true;
         backup__copier_run(&r.copier, replace_object);
     }
     backup__copier_close(&r.copier);

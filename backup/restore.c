@@ -250,7 +250,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
         if (r->job->base_id) forget_attributes(r);
         if (!backup__member_is_volume(member) && backup__volumes_forget(&r->volumes, path))
             backup__warn(r->job, "the target stays a volume without limits, although the newest backup has none there");
-        backup__inode_reset(current(r)->inode);
+        backup__inode_reset(current(r)->inode, S_IFDIR);
         restore_inode(r, current(r)->inode);
     }
 }

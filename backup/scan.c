@@ -127,16 +127,16 @@ static int compare_paths(const struct buf *a, const struct buf *b)
     return (a->n > b->n) - (a->n < b->n);
 }
 
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *const paths[2],
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
                       backup__pair_fn *visit, void *ctx)
 {
     struct backup__scan older, newer;
-    backup__scan_open(&older, job, trees[0], paths[0]);
-    backup__scan_open(&newer, job, trees[1], paths[1]);
+    backup__scan_open(&older, job, trees[0], path);
+    backup__scan_open(&newer, job, trees[1], path);
     bool has_older = backup__scan_next(&older), has_newer = backup__scan_next(&newer);
     if (!has_older && !has_newer)
         backup_fail(job, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
-                    backup__text(paths[1]));
+                    backup__text(path));
     while ((has_older || has_newer) && !job->err) {
         int order = !has_older ? 1 : !has_newer ? -1 : compare_paths(&older.member.path, &newer.member.path);
         visit(ctx, order <= 0 ? &older.member : NULL, order >= 0 ? &newer.member : NULL);

@@ -36,9 +36,9 @@ bool backup__scan_next(struct backup__scan *scan);
 void backup__scan_close(struct backup__scan *scan);
 
 /* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL.
- * At least one of the trees must have its path. */
+ * At least one of the trees must have `path`. */
 typedef void backup__pair_fn(void *ctx, struct backup__member *older, struct backup__member *newer);
-int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *const paths[2],
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
                       backup__pair_fn *visit, void *ctx);
 /* Returns whether an object has neither been replaced nor changed. */
 bool backup__unchanged(const struct fs_attr *older, const struct fs_attr *newer);

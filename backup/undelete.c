@@ -21,6 +21,7 @@ static void complete(struct backup__copier *c, const struct backup__member *memb
                      bool bare)
 {
     struct backup__inode *inode = backup__inode_existing(&c->pipeline, found->ino, buf_slice(&c->shown));
+    if (bare) backup__inode_reset(inode, found->mode);
     if (bare)
         backup__inode_restore(inode, member, false);
     else

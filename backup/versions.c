@@ -54,19 +54,27 @@ static void count_pair(void *ctx, struct backup__member *older, struct backup__m
     count->missing += !newer;
 }
 
-int backup_count_missing(struct backup_job *job, const char *older_path, const char *path, struct backup_count *out)
+int backup_count_missing(struct backup_job *job, const char *path, struct backup_count *out)
 {
     struct backup__tree trees[2];
-    struct buf older = {0}, newer = {0};
+    struct buf key = {0};
     *out = (struct backup_count){0};
     job->action = "compare";
     backup__tree_open(job, job->since, &trees[0]);
     backup__tree_open(job, job->snapshot, &trees[1]);
-    if (backup__path_argument(job, older_path, &older) == 0 && backup__path_argument(job, path, &newer) == 0)
-        backup__scan_both(job, trees, (struct buf *[]){&older, &newer}, count_pair, out);
-    buf_free(&older);
-    buf_free(&newer);
+    if (backup__path_argument(job, path, &key) == 0) backup__scan_both(job, trees, &key, count_pair, out);
+    buf_free(&key);
     return job->err;
 }
 
-int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot) { return job->err; /* HOLDHOOK */ }
+/* A cluster before 0.4.0 has no holds, so the job runs without one. */
+int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot)
+{
+    struct kv_reply reply;
+    const struct kv_op hold = kv_op_snapshot_hold(snapshot->id);
+    int err = kv_client_level(job->kv) >= LEVEL_0_4 ? backup__call(job, &hold, &reply) : 0;
+    if (err)
+        backup_fail(job, err, "cannot use the snapshot '%.*s': %s", (int)snapshot->name.n,
+                    (const char *)snapshot->name.p, err == -ESTALE ? "it has just been deleted" : err_text(err));
+    return job->err;
+}

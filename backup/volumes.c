@@ -66,11 +66,12 @@ static const char *explain(int err)
 }
 
 /* `path` is the absolute path of the directory `ino`. Returns whether it has become a volume. */
-static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struct fs_amount limit)
+static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struct fs_amount limit,
+                   struct fs_volume options)
 {
     struct kv_reply reply;
     struct fs_amount existing;
-    struct slice parent = buf_slice(path);
+    struct slice parent = slice_str(backup__text(path));
     if (is_volume(job, ino, &existing)) {
         if (existing.bytes != limit.bytes || existing.files != limit.files)
             backup__warn(job, PATH_FORMAT " is a volume already and keeps its limits; the backup has others",
@@ -78,7 +79,12 @@ static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struc
         return false;
     }
     int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &reply);
-    const struct kv_op op = {.code = KV_VOLUME_CREATE, .ino = reply.attr.ino, .name = kv_path_last(&parent)};
+    if (options.no_snapshots && kv_client_level(job->kv) == LEVEL_0_3)
+        backup__warn(job,
+                     "snapshots will include the volume " PATH_FORMAT ", because leaving it out needs release 0.4.0",
+                     backup__text(path));
+    if (kv_client_level(job->kv) < LEVEL_0_4) options = (struct fs_volume){0};
+    const struct kv_op op = kv_op_volume_create(reply.attr.ino, kv_path_last(&parent), &options, 0, 0);
     if (!err) err = ino == FS_ROOT_INO ? -EINVAL : backup__call(job, &op, &reply);
     if (explain(err))
         backup__warn(job, PATH_FORMAT " is restored as a plain directory without its limits, not as a volume: %s",
@@ -103,12 +109,23 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
     put_bytes(&path, buf_slice(volumes->target));
     if (volumes->target->n && member->path.n) put_u8(&path, '/');
     put_bytes(&path, buf_slice(&member->path));
-    if (is_new && create(volumes->job, &path, ino, volume.limit)) volume.id = ino;
+    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member)};
+    if (is_new && create(volumes->job, &path, ino, volume.limit, options)) volume.id = ino;
     if (is_new && volume.id && !has_limits)
         backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
                      backup__text(&path));
     omap_put(volumes->found, key, slice_of(&volume, sizeof volume));
     buf_free(&path);
+}
+
+void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path, uint64_t ino)
+{
+    struct fs_amount limit;
+    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member),
+                                      .predecessor = member->attr.ino};
+    if (!is_volume(job, ino, &limit) && create(job, path, ino, limit, options))
+        backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
+                     backup__text(path));
 }
 
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)

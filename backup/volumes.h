@@ -16,6 +16,9 @@ struct backup__volumes {
 /* Makes the directory `ino` a volume, or notes new limits for one. The member is a volume, no change is in flight, and
  * a directory that is not yet a volume must still be empty. */
 void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino);
+/* Makes the empty directory `ino`, at the absolute `path`, the successor of a snapshot's volume. */
+void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path,
+                            uint64_t ino);
 /* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path);
 void backup__volumes_set_limits(struct backup__volumes *volumes);

@@ -77,7 +77,6 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
     char below[PATH_MAX];
     uint64_t top;
     int err = look_up(s, volume, &top);
-    top |= fs_tag_of(ino);
     out[0] = '\0';
     for (struct kv_reply parent; !err && ino != top; ino = parent.attr.ino) {
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
@@ -287,14 +286,4 @@ int scope_refuse_snapshots(struct scope *s, const char *path)
                 "cannot create %s: " KV_SNAPSHOTS_NAME " is the read-only directory of the snapshots; "
                 "choose another name",
                 normal);
-}
-
-bool scope_earlier_path(struct scope *s, const struct fs_snapshot *snapshot, const char *path, char out[PATH_MAX])
-{
-    char earlier[PATH_MAX];
-    uint64_t ino;
-    const char *root = s->last.point[0] ? s->last.path : "";
-    if (!root[0] || cli_identity_volume()[0] || !kv_path_contains(slice_str(root), slice_str(path))) return false;
-    if (look_up(s, root, &ino) || path_of(s, ino | fs_snapshot_tag(snapshot->id), earlier)) return false;
-    return strcmp(earlier, root) != 0 && join(out, earlier, path + strlen(root)) == 0;
 }

@@ -45,7 +45,5 @@ int scope_directory(struct scope *s, const char *given, bool exists, char out[PA
 int scope_split_snapshot(struct scope *s, const char *path, char name[FS_NAME_MAX + 1], char out[PATH_MAX]);
 /* Fails if creating the path would hide that directory. */
 int scope_refuse_snapshots(struct scope *s, const char *path);
-/* Returns true if that mount's directory had another path in the snapshot, and stores what `path` was then. */
-bool scope_earlier_path(struct scope *s, const struct fs_snapshot *snapshot, const char *path, char out[PATH_MAX]);
 
 #endif

@@ -302,7 +302,8 @@ A volume is a directory with its own accounting. Beyond a limit, calls fail with
 subcommands but *list* need the role admin.
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_]
-	Make a new or empty directory a volume, or change its limits. 0 means no limit.
+	Make a new or empty directory a volume, or change its limits. 0 means no limit. With
+	*--no-snapshots*, *create* makes a volume whose contents snapshots leave out.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_.

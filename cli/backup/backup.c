@@ -121,16 +121,13 @@ static int find_snapshots(struct command *c)
 /* A path in .snapshots selects the snapshot. */
 static int locate_source(struct command *c, const char *path)
 {
-    char earlier[PATH_MAX];
     int code = scope_split_snapshot(&c->scope, path, c->snapshot_in_path, c->path);
     if (code) return code;
     if (c->snapshot_in_path[0] && c->snapshot && strcmp(c->snapshot, c->snapshot_in_path) != 0)
         return usage_error(c->name, "--path is in another snapshot than --snapshot names");
     if (c->snapshot_in_path[0]) c->snapshot = c->snapshot_in_path;
     if (!c->snapshot) return c->since ? since_needs_snapshot(c) : 0;
-    code = find_snapshots(c);
-    if (!code && scope_earlier_path(&c->scope, c->job.snapshot, c->path, earlier)) memcpy(c->path, earlier, PATH_MAX);
-    return code;
+    return find_snapshots(c);
 }
 
 static int connect_and_locate(struct command *c, bool restores)

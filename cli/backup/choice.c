@@ -8,16 +8,6 @@
 #define COMPARED_MAX 1000000u /* No further snapshot is compared after this many entries. */
 #define NOTES_MAX    3u
 
-int choice_find(const struct resolver *r, const char *path, const struct fs_snapshot *snapshot, char source[PATH_MAX],
-                struct fs_attr *out)
-{
-    snprintf(source, PATH_MAX, "%s", path);
-    int err = backup_find(r->job, snapshot, source, out, NULL);
-    if (err == -ENOENT && scope_earlier_path(r->scope, snapshot, path, source))
-        err = backup_find(r->job, snapshot, source, out, NULL);
-    return err;
-}
-
 int choice_not_found(const struct resolver *r, const struct choice *choice)
 {
     if (r->job->err) return catalog_job_failed(r->job, r->client);
@@ -39,7 +29,7 @@ static bool is_saved_state(const struct fs_snapshot *s)
 static bool take(const struct resolver *r, struct choice *choice, const struct fs_snapshot *s)
 {
     choice->snapshot = s;
-    return choice_find(r, choice->path, s, choice->source, &choice->attr) == 0;
+    return backup_find(r->job, s, choice->path, &choice->attr, NULL) == 0;
 }
 
 /* Returns the snapshot of an interrupted run, or NULL. */
@@ -84,13 +74,13 @@ void choice_mention_older(const struct resolver *r, const struct choice *choice)
     unsigned notes = 0;
     size_t i = (size_t)(choice->snapshot - r->catalog->snapshots);
     if (!S_ISDIR(choice->attr.mode)) return;
+    job->snapshot = choice->snapshot;
     for (; i > 0 && compared < COMPARED_MAX && notes < NOTES_MAX && !job->err; i--) {
-        char source[PATH_MAX];
         struct fs_attr attr;
         struct backup_count count;
         const struct fs_snapshot *s = job->since = &r->catalog->snapshots[i - 1];
-        if (choice_find(r, choice->path, s, source, &attr) || !S_ISDIR(attr.mode)) continue;
-        if (backup_count_missing(job, source, choice->source, &count) == -ESTALE) { /* It has just been deleted. */
+        if (backup_find(job, s, choice->path, &attr, NULL) || !S_ISDIR(attr.mode)) continue;
+        if (backup_count_missing(job, choice->path, &count) == -ESTALE) { /* It has just been deleted. */
             job->err = 0;
             continue;
         }

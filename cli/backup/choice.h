@@ -14,13 +14,9 @@ struct choice {
     char from[FS_NAME_MAX + 1]; /* the name of the snapshot; "": the newest suitable one */
 
     const struct fs_snapshot *snapshot;
-    char source[PATH_MAX]; /* `path` in that snapshot; it differs after a rename above a sub-directory mount */
     struct fs_attr attr;
 };
 
-/* Looks for the path in one snapshot. Returns 0, -ENOENT, or the error of the job. */
-int choice_find(const struct resolver *r, const char *path, const struct fs_snapshot *snapshot, char source[PATH_MAX],
-                struct fs_attr *out);
 /* With `replaces`, the states that earlier replacements have saved are used only by name. */
 int choice_make(const struct resolver *r, struct choice *choice, bool replaces);
 /* Explains that no snapshot has been found. */

@@ -84,8 +84,7 @@ static int list_versions(struct command *c, struct choice *choice)
     struct fs_attr attr, shown = {0};
     for (size_t i = c->catalog.count; i-- > 0 && !c->job.err;) {
         const struct fs_snapshot *s = &c->catalog.snapshots[i];
-        if (choice_find(&c->resolver, choice->path, s, choice->source, &attr) || is_same_version(&attr, &shown))
-            continue;
+        if (backup_find(&c->job, s, choice->path, &attr, NULL) || is_same_version(&attr, &shown)) continue;
         if (!shown.ino && c->count > 1) {
             kv_print_word(slice_str(choice->path), false);
             puts(":");
@@ -123,7 +122,7 @@ static int restore(struct command *c, struct choice *choice, bool *restored)
     int code = choose(c, choice);
     if (code) return code;
     start(c, choice);
-    if (backup_undelete(&c->job, choice->source, choice->target)) {
+    if (backup_undelete(&c->job, choice->path, choice->target)) {
         code = catalog_job_failed(job, &c->client);
         return job->changed ? fail(code, "%s is incomplete; repeat the command to complete it", choice->target) : code;
     }
@@ -193,7 +192,7 @@ static int check_replacement(struct command *c, size_t at, const char *given)
     if (c->dry_run)
         fail(0, "the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
              (const char *)name.p);
-    if (backup_replace_check(&c->job, choice->source, choice->target, c->dry_run ? print_change : NULL, choice))
+    if (backup_replace_check(&c->job, choice->path, c->dry_run ? print_change : NULL, choice))
         return catalog_job_failed(&c->job, &c->client);
     return 0;
 }
@@ -223,7 +222,7 @@ static int replace(struct command *c, const struct choice *choice)
 {
     struct slice name = choice->snapshot->name, saved = c->job.since->name;
     start(c, choice);
-    if (backup_replace(&c->job, choice->source, choice->target))
+    if (backup_replace(&c->job, choice->path))
         return fail(catalog_job_failed(&c->job, &c->client),
                     "%s is incomplete; repeat the command with --from %.*s to complete it, or with --from %.*s to "
                     "undo it",
@@ -245,6 +244,8 @@ static int replace_all(struct command *c, char **paths)
     if (code || c->dry_run) return code;
     code = save_present(c, &saved);
     for (size_t i = 0; i < c->count && !code; i++) code = replace(c, &c->choices[i]);
+    for (size_t i = 0; i < c->count && !code; i++)
+        if (!c->choices[i].from[0]) choice_mention_older(&c->resolver, &c->choices[i]);
     catalog_free(&saved);
     return code;
 }

@@ -74,6 +74,7 @@ static int find(struct call *c, struct fs_volume *out)
 
 struct settings {
     struct fs_volume volume;
+    bool names_snapshots;
     struct kv_op attributes; /* a SETATTR of the volume's root */
 };
 
@@ -108,8 +109,14 @@ static const char *parse_option(const char *key, const char *text, struct settin
         s->attributes.flags |= FS_SET_GID;
         return parse_id(text, &s->attributes.gid) ? NULL : "a numeric group id";
     }
-    s->attributes.flags |= FS_SET_MODE;
-    return parse_mode(text, &s->attributes.mode) ? NULL : "an octal mode such as 0770";
+    if (strcmp(key, "mode") == 0) {
+        s->attributes.flags |= FS_SET_MODE;
+        return parse_mode(text, &s->attributes.mode) ? NULL : "an octal mode such as 0770";
+    }
+    check(strcmp(key, "snapshots") == 0);
+    s->names_snapshots = true;
+    s->volume.no_snapshots = options_word_position("false no off 0", text) >= 0;
+    return s->volume.no_snapshots || options_word_position("true yes on 1", text) >= 0 ? NULL : "true or false";
 }
 
 static json_t *parse_options(const json_t *options, struct settings *s)
@@ -120,8 +127,8 @@ static json_t *parse_options(const json_t *options, struct settings *s)
     json_object_foreach((json_t *)options, key, value)
     {
         const char *text = json_is_string(value) ? json_string_value(value) : "";
-        if (options_word_position("size files uid gid mode", key) < 0)
-            return driver_error("unknown option '%s'; the options are size, files, uid, gid and mode", key);
+        if (options_word_position("size files uid gid mode snapshots", key) < 0)
+            return driver_error("unknown option '%s'; the options are size, files, uid, gid, mode and snapshots", key);
         const char *needed = parse_option(key, text, s);
         if (needed) return driver_error("the option %s needs %s, not '%s'", key, needed, text);
     }
@@ -158,6 +165,8 @@ static json_t *create(struct call *c)
     if ((limit->bytes && limit->bytes != existing.limit.bytes) ||
         (limit->files && limit->files != existing.limit.files))
         return driver_error("volume %s exists with other limits; `quorumfs volume set` changes them", c->name);
+    if (s.names_snapshots && s.volume.no_snapshots != existing.no_snapshots)
+        return driver_error("volume %s exists with another value of snapshots, which cannot be changed", c->name);
     return json_object();
 }
 
@@ -197,9 +206,9 @@ static json_t *get(struct call *c)
     struct fs_volume v;
     int err = find(c, &v);
     if (err) return failure(c, err);
-    return json_pack("{s{ss so s{sI sI sI sI}}}", "Volume", "Name", c->name, "Mountpoint", local_path(c, c->name),
+    return json_pack("{s{ss so s{sI sI sI sI sb}}}", "Volume", "Name", c->name, "Mountpoint", local_path(c, c->name),
                      "Status", "bytes", (json_int_t)v.used.bytes, "max_bytes", (json_int_t)v.limit.bytes, "files",
-                     (json_int_t)v.used.files, "max_files", (json_int_t)v.limit.files);
+                     (json_int_t)v.used.files, "max_files", (json_int_t)v.limit.files, "snapshots", !v.no_snapshots);
 }
 
 static json_t *list(struct call *c)

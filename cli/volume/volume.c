@@ -12,7 +12,7 @@
 #define TIMEOUT_MS 30000u /* longer than the revocation of a silent mount's leases */
 #define COLUMNS    "%10s  %10s  %10s  %10s  "
 
-static const char usage[] = "usage: quorumfs volume create PATH [--size SIZE] [--files N]\n"
+static const char usage[] = "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--no-snapshots]\n"
                             "       quorumfs volume set PATH [--size SIZE] [--files N]\n"
                             "       quorumfs volume list [PATH] [--json]\n"
                             "       quorumfs volume delete PATH\n"
@@ -30,7 +30,7 @@ struct args {
     const char *spec;
     struct fs_amount limit;
     uint64_t timeout_ms;
-    bool json;
+    bool json, no_snapshots;
 };
 
 #define FIELD(member) OPTION_FIELD(struct args, member)
@@ -40,6 +40,8 @@ static const struct option_row options[] = {
      .max = FS_SIZE_MAX, .verbs = "create set"},
     {"--files N", OPTION_NUMBER, FIELD(limit.files), "the limit on files and directories; 0 means none",
      .max = FS_SIZE_MAX, .verbs = "create set"},
+    {"--no-snapshots", OPTION_ON, FIELD(no_snapshots), "keep the volume's contents out of snapshots",
+     .verbs = "create"},
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},
     OPTION_CLIENT(FIELD(spec)),
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)"},
@@ -59,7 +61,7 @@ static void print_row(const struct fs_volume *v, struct slice path)
     printf(COLUMNS, size_text(v->used.bytes, used), v->limit.bytes ? size_text(v->limit.bytes, size) : "-", files,
            v->limit.files ? max_files : "-");
     kv_print_word(path, false);
-    putchar('\n');
+    puts(v->no_snapshots ? "  (no snapshots)" : "");
 }
 
 static json_t *limit_json(uint64_t limit) { return limit ? json_integer((json_int_t)limit) : json_null(); }
@@ -68,10 +70,11 @@ static json_t *row_json(const struct fs_volume *v, struct slice path)
 {
     json_t *text = json_stringn((const char *)path.p, path.n);
     char *coded = text ? NULL : base64_of(path);
-    json_t *row = json_pack("{so sI sI so sI so sI}", text ? "path" : "path_base64", text ? text : json_string(coded),
-                            "id", (json_int_t)v->id, "bytes", (json_int_t)v->used.bytes, "max_bytes",
-                            limit_json(v->limit.bytes), "files", (json_int_t)v->used.files, "max_files",
-                            limit_json(v->limit.files), "unlinked_bytes", (json_int_t)v->unlinked.bytes);
+    json_t *row =
+        json_pack("{so sI sI so sI so sI sb}", text ? "path" : "path_base64", text ? text : json_string(coded), "id",
+                  (json_int_t)v->id, "bytes", (json_int_t)v->used.bytes, "max_bytes", limit_json(v->limit.bytes),
+                  "files", (json_int_t)v->used.files, "max_files", limit_json(v->limit.files), "unlinked_bytes",
+                  (json_int_t)v->unlinked.bytes, "snapshots", !v->no_snapshots);
     free(coded);
     return row;
 }
@@ -146,7 +149,7 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
     else if (!path[0])
         return fail(EXIT_FAILED, "the root of the cluster cannot be a volume; name a directory in it");
     else if (parsed->verb == CREATE)
-        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit});
+        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit, .no_snapshots = a->no_snapshots});
     else if (parsed->verb == SET)
         err = set(v, path, a->limit, limits_given(parsed));
     else

@@ -42,7 +42,7 @@ int volumes_find(struct volumes *v, const char *path, struct fs_attr *out)
 
 int volumes_fetch(struct volumes *v, struct buf *entries)
 {
-    struct kv_op op = {.code = KV_VOLUME_LIST};
+    struct kv_op op = {.code = KV_VOLUME_LIST, .flags = KV_VOLUME_OPTIONS};
     for (;;) {
         struct kv_reply reply;
         size_t start = entries->n;
@@ -60,7 +60,7 @@ int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, st
     uint64_t ino;
     int err = volumes_walk(v, slice_str(path), false, &ino);
     if (err) return err;
-    const struct kv_op op = {.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_ONLY_ONE};
+    const struct kv_op op = {.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_ONLY_ONE | KV_VOLUME_OPTIONS};
     err = cli_call(&v->client, &op, v->timeout_ms, &reply, entry);
     if (err < 0) return err;
     struct reader in = reader_of(buf_slice(entry));
@@ -80,15 +80,11 @@ int volumes_create(struct volumes *v, const char *path, const struct fs_volume *
     struct slice above = slice_str(path), name = kv_path_last(&above);
     uint64_t parent;
     int err = volumes_walk(v, above, false, &parent);
+    if ((!err || err == -ENOENT) && settings->no_snapshots && above.n && kv_client_level(v->client.kv) < LEVEL_0_4)
+        return -EOPNOTSUPP;
     if (err == -ENOENT) err = volumes_walk(v, above, true, &parent);
     if (err) return err;
-    struct kv_op op = {.code = KV_VOLUME_CREATE,
-                       .ino = parent,
-                       .name = name,
-                       .len = settings->limit.bytes,
-                       .off = settings->limit.files,
-                       .uid = geteuid(),
-                       .gid = getegid()};
+    const struct kv_op op = kv_op_volume_create(parent, name, settings, geteuid(), getegid());
     return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 

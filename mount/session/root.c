@@ -33,6 +33,24 @@ void mount__root_init(struct mount *m, const struct mount_options *o)
     list_init(&m->root.waiters);
 }
 
+static void on_held(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct mount *m = call->arg;
+    m->root.holding = false;
+    if (reply->status < 0 && reply->status != -EINTR && reply->status != QE_SESSION && !m->stopping)
+        trace_warn(m->trace, "mount: cannot protect the snapshot %s from its schedule: %s", m->root.route.snapshot,
+                   err_text(reply->status));
+}
+
+void mount__root_keep_snapshot(struct mount *m)
+{
+    struct mount_root *root = &m->root;
+    if (!fs_tag_of(root->ino) || root->holding) return;
+    root->holding = true;
+    root->hold = (struct kv_call){.op = kv_op_snapshot_hold(root->ino), .done = on_held, .arg = m};
+    kv_call(m->client, &root->hold);
+}
+
 /* After a failure, the next request starts another search. */
 static void end_search(struct mount *m, int status)
 {
@@ -65,6 +83,7 @@ static void descend(struct mount *m, uint64_t directory)
     if (!mount_route_next(&root->remaining, directory, &root->call.op)) {
         m->ledger.head->root = root->ino = directory;
         cache_set_root(m->cache, directory);
+        mount__root_keep_snapshot(m);
         return end_search(m, 0);
     }
     mount__call(m, &root->call);
@@ -79,7 +98,7 @@ static void on_lookup(struct kv_call *call, const struct kv_reply *reply)
 
 void mount__root_find(struct mount *m)
 {
-    if (m->root.ino) return;
+    if (m->root.ino) return mount__root_keep_snapshot(m); /* It has been taken over. */
     if (m->root.searching) return;
     m->root.searching = true;
     m->root.remaining = m->root.route;
@@ -109,4 +128,5 @@ void mount__root_translate(const struct mount_root *root, void *request, size_t 
 void mount__root_free(struct mount *m)
 {
     if (m->root.searching) mount__call_cancel(m, &m->root.call);
+    if (m->root.holding) kv_cancel(m->client, &m->root.hold);
 }

@@ -12,9 +12,9 @@ struct mount_root {
     uint64_t ino;     /* 0 until the cluster has answered */
     const char *path; /* NULL if the whole current tree is mounted */
     struct mount_route route, remaining;
-    bool searching;
+    bool searching, holding;
     int logged_error;
-    struct kv_call call;
+    struct kv_call call, hold;
     struct list waiters;
 };
 
@@ -31,6 +31,8 @@ static inline uint64_t mount__shown_inode(const struct mount_root *root, uint64_
 }
 
 void mount__root_init(struct mount *m, const struct mount_options *o);
+/* Keeps the schedule from deleting the mounted snapshot, if there is one, until the session ends. */
+void mount__root_keep_snapshot(struct mount *m);
 /* Starts to look for the directory, unless it is known or a search is running. */
 void mount__root_find(struct mount *m);
 /* Returns true if the request has been parked because the directory is not known yet. It is then sent or failed later.

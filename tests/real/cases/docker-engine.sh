@@ -32,9 +32,10 @@ refused() {
 say "options"
 until_ok 60 docker volume create --driver quorumfs --opt size=10M --opt uid=1234 --opt gid=99 --opt mode=2770 data
 expect 0 '^1234 99 2770$' stat -c '%u %g %a' "$P/volumes/data"
-scratch=$(create --mount type=volume,source=scratch,target=/data,volume-driver=quorumfs)
+scratch=$(create --mount type=volume,source=scratch,target=/data,volume-driver=quorumfs,volume-opt=snapshots=false)
 store "$scratch"
-for option in uid=ann gid=-1 mode=999 mode=17777; do
+expect 0 '/volumes/scratch +\(no snapshots\)' q volume list -C "$D"
+for option in uid=ann gid=-1 mode=999 mode=17777 snapshots=maybe; do
     expect 1 "the option ${option%=*} needs" docker volume create --driver quorumfs --opt "$option" bad
 done
 refute test -e "$P/volumes/bad"

@@ -38,6 +38,7 @@ say "a directory of a snapshot"
 show snapshot=mon,subdir=/dir
 diff <(inodes "$M/dir") <(inodes "$B")
 expect 0 '^old$' cat "$B/a"
+expect 0 '^old$' q kv get "$B/a"
 q backup -q --path "$B" - | tar -xO a | grep -qx old
 (cd "$B" && q backup -q - | tar -xO a | grep -qx old)
 expect 1 'read-only directory' q kv put "$B/a" changed
@@ -45,5 +46,28 @@ umount "$B"
 expect 1 "no snapshot named 'typo'" show snapshot=typo
 expect 1 "has the directory /none" show snapshot=mon,subdir=/none
 expect 2 "the name of a snapshot" show snapshot=..
+
+say "the schedule spares a snapshot that is mounted, also after a crash of the mount, or being backed up"
+scheduled() { find "$M/.snapshots" -maxdepth 1 -name 'every-*' -printf '%f\n' | sort; }
+newest() { scheduled | tail -n 1 | grep .; }
+rotates_twice() {
+    local name
+    for _ in 1 2; do
+        name=$(newest)
+        until_ok 30 sh -c "ls '$M/.snapshots' | grep ^every- | tail -n 1 | grep -vx $name"
+    done
+}
+head -c 20M /dev/zero >"$M/big"
+q snapshot schedule --every 1s --keep 2 >/dev/null
+until_ok 30 newest
+show_newest() { held=$(newest) && show "snapshot=$held"; }
+until_ok 30 show_newest
+kill -9 "$(cat b.pid)"
+until_ok 30 sh -c "'$QFS' stats --json --once '$B' | grep -q '\"restarts\": *1'"
+q backup -q --snapshot "$(newest)" - | { read -rn 1 -d '' && rotates_twice && rotates_twice && cat >/dev/null; }
+[ "${PIPESTATUS[0]}" = 0 ] || die "the backup has lost its snapshot"
+expect 0 '^new$' cat "$B/dir/a"
+umount "$B"
+until_ok 30 test ! -e "$M/.snapshots/$held"
 cd /
 down >/dev/null

@@ -166,5 +166,42 @@ snap meanwhile
 q volume set /v --files 0
 expect 0 "made /v equal to the snapshot 'good'" q undelete --replace "$M/v"
 same "$S/good/v" "$M/v"
+q volume create /tight --size 1M
+head -c 900k /dev/urandom >"$M/tight/f"
+snap tight
+head -c 900k /dev/urandom >"$M/tight/f"
+q undelete --replace /tight
+same "$S/tight/tight" "$M/tight"
+
+say "the space of a deleted file and of a killed restore is available at once"
+q volume set /tight --size 4M
+rm "$M/tight/f"
+"$QFS" restore -q --to /tight - <input &
+restore=$!
+exec 8>input
+head -c 3M source.tar >&8
+holds_data() { q volume list --json /tight | grep -q '"unlinked_bytes": [2-9][0-9]\{6\}'; }
+until_ok 30 holds_data
+kill -9 $restore
+exec 8>&-
+q volume set /tight --size 1M
+q undelete --from tight /tight/f
+cmp "$S/tight/tight/f" "$M/tight/f"
+
+say "--replace brings a deleted volume back, and spares one that snapshots leave out"
+q volume create /site/data
+q volume create /site/cache --no-snapshots
+echo data | tee "$M/site/data/f" >"$M/site/cache/f"
+snap site
+rm "$M/site/data/f"
+q volume delete /site/data
+expect 0 "'/site/cache' stays as it is" q undelete --replace /site
+expect 1 "snapshots leave out" q undelete --replace /site/cache
+cmp "$M"/site/{data,cache}/f
+expect 0 "the volume 'cache' is empty in this backup" q backup -q --path /site --snapshot site x.tar
+q backup -q --path /site - | q restore -q --to /copy -
+cmp "$M"/{site,copy}/cache/f
+[ "$(q volume list | grep -E '/(site|copy)/' | cut -d/ -f2- | xargs)" = \
+    "copy/cache (no snapshots) copy/data site/cache (no snapshots) site/data" ] || die "the volumes are wrong: $(q volume list)"
 cd /
 down >/dev/null

@@ -22,6 +22,7 @@ say "without its volume, an identity has no access"
 as admin kv put teams/db/secret hidden --timeout 60s
 expect 1 'confined to the volume /teams/web' as web kv put key value
 expect 1 'role admin' as writer volume create /teams/web
+as admin snapshot create early
 as admin volume create /teams/web --size 100M
 as admin volume create $LONG
 
@@ -61,6 +62,14 @@ cmp random "$M/file"
 rm -r "$M/dir" "$M/lock"
 expect 0 '^ *100M$' df -h --output=size "$M"
 (cd "$M" && expect 0 '^value$' q kv get key --identity "$WORK/web.pem")
+rm "$M/key"
+expect 0 ' before$' as web undelete --list "$M/key"
+expect 0 'restored /teams/web ' as web undelete "$M"
+expect 0 '^D /teams/web/file$' as web undelete --replace --dry-run "$M"
+expect 1 'confined identity cannot' as web undelete --replace "$M"
+umount "$M"
+mount_at -o identity="$WORK/web.pem",snapshot=before "$C" "$M"
+expect 0 '^value$' cat "$M/key"
 umount "$M"
 
 say "a token confines a machine, and so does its renewed certificate"

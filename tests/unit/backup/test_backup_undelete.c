@@ -3,6 +3,8 @@
 #include "tests/unit/kv/world.h"
 
 #include <inttypes.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 
 #include "backup/backup.h"
@@ -91,6 +93,21 @@ static void label(uint64_t ino, const char *name)
     change((struct kv_op){.code = KV_SETXATTR, .ino = ino, .name = slice_str(name), .data = slice_str("value")});
 }
 
+static void give_default_acl(uint64_t dir)
+{
+    static const uint16_t tags[] = {ACL_USER_OBJ, ACL_USER, ACL_GROUP_OBJ, ACL_MASK, ACL_OTHER};
+    struct buf acl = {0};
+    put_u32(&acl, POSIX_ACL_XATTR_VERSION);
+    for (size_t i = 0; i < sizeof tags / sizeof *tags; i++) {
+        put_u16(&acl, tags[i]);
+        put_u16(&acl, ACL_READ | ACL_WRITE | ACL_EXECUTE);
+        put_u32(&acl, tags[i] == ACL_USER ? OWNER : UINT32_MAX);
+    }
+    change((struct kv_op){
+        .code = KV_SETXATTR, .ino = dir, .name = slice_str(FS_XATTR_ACL_DEFAULT), .data = buf_slice(&acl)});
+    buf_free(&acl);
+}
+
 static void protect(uint64_t ino, uint8_t flags)
 {
     change((struct kv_op){.code = KV_SETFLAGS, .ino = ino, .flags = flags, .mode = FS_FLAGS_ALL});
@@ -121,6 +138,7 @@ static void build_tree(void)
     make(sub, "empty", S_IFDIR | 0711);
     make(sub, "fifo", S_IFIFO | 0664);
     make(top, "symlink", S_IFLNK);
+    give_default_acl(sub); /* Its entries have no ACL, so their copies must drop the inherited one. */
     change((struct kv_op){.code = KV_LINK, .ino = linked, .ino2 = sub, .name = slice_str("second")});
     protect(make_file(top, "protected"), FS_FLAG_IMMUTABLE);
 }
@@ -213,7 +231,7 @@ static int run_job(const struct fs_snapshot *snapshot, bool replaces, unsigned c
     struct backup_job job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = snapshot, .since = &present};
     rig.job = &job;
     rig.changes_left = changes;
-    int err = (replaces ? backup_replace : backup_undelete)(&job, "/above/t", "/above/t");
+    int err = replaces ? backup_replace(&job, "/above/t") : backup_undelete(&job, "/above/t", "/above/t");
     if (err && err != -EINTR) fail_msg("%s", job.message);
     rig.job = NULL;
     fake_run(&rig.world->f, 50 * MS);
