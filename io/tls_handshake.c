@@ -81,8 +81,10 @@ int io__tls_error(const struct io__conn *c)
         return QE_PEER_MISSING;
     case SSL_R_WRONG_VERSION_NUMBER:
         return c->state == IO_CONN_HANDSHAKE ? QE_PEER_MISSING : QE_TLS;
+    case SSL_R_UNEXPECTED_EOF_WHILE_READING: /* A peer that was killed has not violated the protocol. */
+        return -ECONNRESET;
     default:
-        return err || c->state == IO_CONN_HANDSHAKE ? QE_TLS : -ECONNRESET;
+        return err && ERR_GET_LIB(err) != ERR_LIB_SYS ? QE_TLS : -ECONNRESET;
     }
 }
 

@@ -192,6 +192,36 @@ static void idle_connections_make_room_for_clients(void **state)
     close(newer);
 }
 
+/* The peer either resets the connection or closes it in order, in both cases without a reply to the first message. */
+static void a_peer_that_dies_in_the_handshake_is_not_blamed_for_tls(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    for (int reset = 0; reset < 2; reset++) {
+        char name[32];
+        struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+        socklen_t size = sizeof at;
+        int listener = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(bind(listener, (struct sockaddr *)&at, size), 0);
+        assert_int_equal(listen(listener, 1), 0);
+        assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
+        snprintf(name, sizeof name, "127.0.0.1:%u", ntohs(at.sin_port));
+        client = (struct end){0};
+        client.conn = net_dial(io_net(loop), name, &callbacks, &client);
+        struct io_watch *watch = io_watch_readable(loop, listener, stop_loop, NULL);
+        io_loop_run(loop);
+        io_watch_stop(watch);
+        int fd = accept(listener, NULL, NULL);
+        watch = io_watch_readable(loop, fd, stop_loop, NULL);
+        io_loop_run(loop);
+        io_watch_stop(watch);
+        assert_int_equal(reset ? close(fd) : shutdown(fd, SHUT_WR), 0);
+        run_until(loop, client.closed);
+        assert_int_equal(client.err, -ECONNRESET);
+        if (!reset) close(fd);
+        close(listener);
+    }
+}
+
 static void a_server_must_be_a_node(void **state)
 {
     listen_as(ROLE_ADMIN, HOUR_S);
@@ -373,6 +403,7 @@ int main(void)
         TEST(a_damaged_record_closes_the_connection),
         TEST(handshakes_are_bounded_in_time),
         TEST(idle_connections_make_room_for_clients),
+        TEST(a_peer_that_dies_in_the_handshake_is_not_blamed_for_tls),
         TEST(a_server_must_be_a_node),
         TEST(expiry_closes_the_connection),
         TEST(a_reload_closes_only_untrusted_connections),
