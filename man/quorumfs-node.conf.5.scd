@@ -39,7 +39,8 @@ spaces. An unknown name is an error. Restart the service after a change.
 
 *DATA*
 	The data directory, which the user quorumfs must own. The default is /var/lib/quorumfs. It must not
-	be under /home, /tmp, /var/tmp, /usr or /etc.
+	be under /home, /tmp, /var/tmp, /usr or /etc. The service waits until its filesystem is mounted; run
+	*systemctl daemon-reload* after a change.
 
 *HTTP*
 	The address for /metrics, /health and the status page. They are off by default.
