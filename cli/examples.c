@@ -44,6 +44,8 @@ static const char *const examples[] = {
     "recover --from-survivor data --address host1:7100",
     "restore --to /restored projects.tar.zst",
     "scrub --rate 50M",
+    "service resume",
+    "service suspend",
     "sim --seed 1 --runs 100",
     "snapshot create before-upgrade",
     "snapshot delete before-upgrade",

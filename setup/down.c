@@ -14,6 +14,7 @@
 #include "setup/setup.h"
 #include "setup/up.h"
 #include "mount/mount.h"
+#include "cluster/words.h"
 
 #define OPEN_FILES_MS 3000
 #define MOUNT_EXIT_MS 3000
@@ -166,7 +167,7 @@ static int stop_nodes(const struct cluster *cluster)
         if (!pidfile_stop(locks[i], NODE_STOP_MS))
             code = fail(EXIT_FAILED, "node %" PRIu64 " (pid %d) does not stop", cluster->members[i].id,
                         pidfile_holder(locks[i]));
-    if (!code) printf("stopped %u nodes; the data stays in %s\n", stopped, cluster->dir);
+    if (!code) printf("stopped %s; the data stays in %s\n", counted(stopped, "node", "nodes").text, cluster->dir);
     return code;
 }
 

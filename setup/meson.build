@@ -12,6 +12,7 @@ setup_sources = files(
   'replace.c',
   'network.c',
   'readdress.c',
+  'recovered.c',
   'settings.c',
   'setup.c',
   'starter.c',

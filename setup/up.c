@@ -19,6 +19,7 @@
 #include "cluster/files.h"
 #include "setup/starter.h"
 #include "util/file.h"
+#include "cluster/words.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -99,8 +100,8 @@ static int prepare(struct up_args *a, char *dir, int *lock, struct cluster *clus
     if (err) return fail(EXIT_FAILED, "%s/cluster is damaged (%s)", dir, err_text(err));
     if (a->nodes && a->nodes != cluster->n)
         return fail(EXIT_USAGE,
-                    "the cluster in %s has %u nodes, not %llu: omit --nodes or choose another directory", dir,
-                    cluster->n, (unsigned long long)a->nodes);
+                    "the cluster in %s has %s, not %llu: omit --nodes or choose another directory", dir,
+                    counted(cluster->n, "node", "nodes").text, (unsigned long long)a->nodes);
     static const char *const subs[] = {"log", "mnt"};
     for (size_t i = 0; i < 2; i++) {
         char path[4200];
@@ -323,7 +324,7 @@ int up_run(const struct up_args *args)
     if (code) return code;
     unsigned now = 0;
     for (unsigned i = 0; i < cluster.n; i++) now += nodes.starters[i].started;
-    printf("%u nodes are running (%u of them started now)", cluster.n, now);
+    printf("%s running (%u%s started now)", counted(cluster.n, "node is", "nodes are").text, now, cluster.n > 1 ? " of them" : "");
     if (!a.no_mount) printf("; mounted at %s/mnt", dir);
     if (a.http) printf("; status page at http://%s/", a.http);
     printf("\n");

@@ -8,6 +8,7 @@ foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr', 'verify', 'backup'
   subdir('unit' / d)
 endforeach
 subdir('unit/cli')
+subdir('unit/setup')
 subdir('sim')
 subdir('lab')
 subdir('fuzz')

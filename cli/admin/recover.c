@@ -10,6 +10,8 @@
 #include "cluster/address.h"
 #include "cli/admin/recover_data.h"
 #include "cli/options.h"
+#include "cluster/words.h"
+#include "setup/recovered.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +19,7 @@
 #include <unistd.h>
 
 static const char usage[] =
-    "usage: quorumfs recover --from-survivor DIR [--from-survivor DIR ...] --address ADDR [--yes]\n"
+    "usage: quorumfs recover --from-survivor DIR [--from-survivor DIR ...] [--address ADDR] [--yes]\n"
     "\n"
     "Turns the most up-to-date of the given data directories into a new cluster with one member.\n"
     "Use it only if a majority of the voters is permanently lost; restoring a majority instead loses no data.\n";
@@ -37,6 +39,7 @@ struct recovery {
     struct copy copies[RAFT_PEERS_MAX];
     unsigned n;
     const char *address;
+    struct machine machine;             /* supplies the address if none was given */
     bool yes;
     uint64_t index;                     /* of the new configuration */
     bool entry_durable, hard_durable;
@@ -122,7 +125,7 @@ static void show(const struct copy *c)
     printf("%s: node %llu of cluster %016llx, entries up to %llu (term %llu), checkpoint at %llu, %s%s\n", c->dir,
            (unsigned long long)c->node, (unsigned long long)c->rec.cluster_id, (unsigned long long)last_of(c),
            (unsigned long long)c->last_term, (unsigned long long)c->rec.raft.snapshot_index,
-           raft_standing_name(c->rec.raft.hard.standing),
+           c->rec.raft.hard.standing == RAFT_VOTER ? "intact" : raft_standing_name(c->rec.raft.hard.standing),
            c->rec.damaged ? ", DAMAGED: later entries are lost" : "");
     if (c->ckpt_err) printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(c->ckpt_err));
 }
@@ -162,7 +165,6 @@ static void show_loss(const struct copy *best)
 /* The chosen copy gets the file data that it lacks, before the others are given up. */
 static int complete_data(struct recovery *r, const struct copy *best)
 {
-    char size[SIZE_TEXT_MAX];
     struct recover_data d = {.loop = r->loop, .target = best->log, .copy = r->yes, .log_error = &r->err};
     for (const struct copy *c = r->copies; c < r->copies + r->n; c++)
         if (c != best && c->log && c->rec.cluster_id) d.sources[d.nsources++] = c->log;
@@ -171,11 +173,11 @@ static int complete_data(struct recovery *r, const struct copy *best)
         return fail(EXIT_FAILED, "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat "
                     "the command", best->dir, err_text(err));
     if (d.found)
-        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", size_text(d.found, size),
+        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,
                r->yes ? "was" : "will be");
     if (d.absent)
         printf("%s of file data that its checkpoint refers to is in none of these copies. Unless that data was deleted later,\n"
-               "reading it will fail. If another member's directory still exists, name it too.\n", size_text(d.absent, size));
+               "reading it will fail. If another member's directory still exists, name it too.\n", sized(d.absent).text);
     return EXIT_OK;
 }
 
@@ -202,15 +204,23 @@ static int write_new(struct recovery *r, struct copy *c)
     blob_unref(e.data);
     while (!r->err && !(r->entry_durable && r->hard_durable)) io_loop_run(r->loop);
     if (r->err) return fail(EXIT_FAILED, "%s: %s failed: %s", c->dir, r->err_what, err_text(r->err));
+    struct machine m;
+    if (recovered_find_machine(c->dir, &m)) {
+        printf("\n%s is now cluster %016llx with node %llu as its only member.\n", c->dir, (unsigned long long)cluster,
+               (unsigned long long)c->node);
+        return recovered_continue(&m, r->address);
+    }
     printf("\n%s is now cluster %016llx with node %llu as its only member. Start it:\n"
            "  quorumfs node --id %llu --data %s --listen %s\n"
            "Keep the other copies until it has started and you have checked your files. Then add the other nodes again, each with an\n"
            "EMPTY data directory:\n"
            "  quorumfs node --id N --data DIR --listen ADDR --join %s\n"
            "  quorumfs member add N=ADDR -C %s\n"
-           "Mount again; mounts of the old cluster are refused, as are its members.\n",
+           "Mount again; mounts of the old cluster are refused, as are its members.\n"
+           "If the cluster uses TLS, give each command its --identity. If `init` or `join` made node %llu, instead put this\n"
+           "directory back on that machine and repeat the command there.\n",
            c->dir, (unsigned long long)cluster, (unsigned long long)c->node, (unsigned long long)c->node, c->dir,
-           r->address, r->address, r->address);
+           r->address, r->address, r->address, (unsigned long long)c->node);
     return EXIT_OK;
 }
 
@@ -235,6 +245,9 @@ static int recover(struct recovery *r)
     if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
     if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
     show_loss(best);
+    if (!r->address && recovered_find_machine(best->dir, &r->machine)) r->address = r->machine.node.addr;
+    if (!r->address && r->yes)
+        return fail(EXIT_FAILED, "%s is not this machine's data directory; repeat the command on its machine, or give --address", best->dir);
     if (complete_data(r, best)) return EXIT_FAILED;
     if (r->yes) return write_new(r, best);
     fflush(stdout);
@@ -254,7 +267,7 @@ static const char *take_survivor(void *args, const char *dir)
 static const struct option_row options[] = {
     {"--from-survivor DIR", OPTION_CALL, .help = "data directory of a surviving member, which must be stopped; list every survivor",
      .call = take_survivor},
-    {"--address ADDR", OPTION_TEXT, FIELD(address), "where the new cluster's member will listen (HOST:PORT or unix:/PATH)"},
+    {"--address ADDR", OPTION_TEXT, FIELD(address), "where the new cluster's member will listen (HOST:PORT or unix:/PATH); not needed on a machine made by `init` or `join`"},
     {"--yes", OPTION_ON, FIELD(yes), "perform the recovery; otherwise only show each copy and what may be lost"},
     {0},
 };
@@ -266,8 +279,10 @@ int cmd_recover(int argc, char **argv)
 {
     struct recovery r = {0};
     if (options_parse(&command_line, argc, argv, &r, NULL)) return EXIT_USAGE;
-    if (!r.n || !r.address) return usage_error("recover", "--from-survivor and --address are required");
-    const char *fault = address_fault(r.address, true);
+    bool own = false;
+    for (unsigned i = 0; i < r.n && !own; i++) own = recovered_find_machine(r.copies[i].dir, &r.machine);
+    if (!r.n || (!r.address && !own)) return usage_error("recover", "--from-survivor and --address are required");
+    const char *fault = r.address ? address_fault(r.address, true) : NULL;
     if (fault) return usage_error("recover", "'%s' is not a valid address (HOST:PORT or unix:/PATH): %s", r.address, fault);
     r.loop = io_loop_new();
     io_trace_fd(&r.trace, STDERR_FILENO, TRACE_ERROR);
@@ -276,6 +291,7 @@ int cmd_recover(int argc, char **argv)
     for (unsigned i = 0; i < r.n; i++) { /* first the disk: its thread may still write from the log's buffers */
         if (r.copies[i].disk) io_disk_close(r.copies[i].disk);
         if (r.copies[i].log) log_close(r.copies[i].log);
+        if (r.copies[i].disk) recovered_restore_owner(r.copies[i].dir);
     }
     io_loop_free(r.loop);
     return code;

@@ -6,10 +6,13 @@
 #include "cluster/diagnose.h"
 #include "cli/admin/scrub.h"
 #include "kv/status_keys.h"
+#include "cluster/address.h"
+#include "cluster/machine.h"
 
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 struct status_args {
     const char *spec;
@@ -181,6 +184,18 @@ static void print_verdict(const struct cluster_facts *f, const json_t *problems)
     putchar('\n');
 }
 
+/* Only this machine can tell why its node does not reply. */
+static bool add_lost_address(json_t *problems, const struct cluster *cluster, struct cluster_facts *f)
+{
+    struct machine m;
+    if (!cluster->dir[0] || access(machine_path(cluster->dir, "machine").text, R_OK) != 0) return false;
+    if (machine_load(cluster->dir, &m) != EXIT_OK || m.stage != STAGE_DONE || !m.node.id) return false;
+    const struct node_facts *own = facts_find(f, m.node.id);
+    bool lost = own && !own->answered && address_is_missing(m.node.addr);
+    if (lost) json_array_append_new(problems, json_string(machine_lost_address(&m).text));
+    return lost;
+}
+
 int cmd_status(int argc, char **argv)
 {
     struct status_args a = {0};
@@ -194,6 +209,7 @@ int cmd_status(int argc, char **argv)
     io_loop_free(loop);
     bool healthy = health_has_quorum(&f);
     json_t *problems = health_problems(&f);
+    bool lost_address = add_lost_address(problems, &cluster, &f);
     bool degraded = json_array_size(problems) > 0;
     if (a.json) {
         print_json(&f, problems);
@@ -204,8 +220,9 @@ int cmd_status(int argc, char **argv)
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
-        if (!healthy && !health_outage(&f)) print_missing(&f);
-        else if (degraded) print_verdict(&f, problems);
+        bool leaderless = !healthy && !health_outage(&f);
+        if (leaderless) print_missing(&f);
+        if (leaderless ? lost_address : degraded) print_verdict(&f, problems);
         print_needs(&f);
         diagnose_warnings(stdout, &f);
     }

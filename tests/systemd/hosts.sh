@@ -1,10 +1,16 @@
 # shellcheck shell=bash
-# hosts.sh - three containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
+# hosts.sh - up to four containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
 # namespace. It needs CACHE (see prepare) and WORK.
 
 say() { echo "--- $*"; }
 die() { echo "FAILED: $*" >&2; exit 1; }
 must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
+# expect CODE PATTERN COMMAND... leaves the output in $said.
+expect() {
+    local code=0
+    said=$("${@:3}" 2>&1) || code=$?
+    if [ $code != "$1" ] || ! grep -Eq -- "$2" <<<"$said"; then die "expected exit code $1 and '$2' from '${*:3}', but got $code and: $said"; fi
+}
 # eventually COMMAND...
 eventually() {
     local end=$((SECONDS + 180))
@@ -32,20 +38,23 @@ on() {
     timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/sbin:/usr/bin bash -ec "cd /srv; $2"
 }
 
-# Gives host N a fresh copy of the root directory.
+layers=()
+# create N [ORIGINAL] gives host N a fresh copy of the root directory, or a copy of the disk of another host.
 create() {
     local root=$WORK/host$1 layer
     if mountpoint -q "$root"; then umount "$root"; fi
     layer=$(mktemp -d "$WORK/layer.XXXXXX")
     mkdir -p "$root" "$layer/upper" "$layer/work"
+    [ -z "${2:-}" ] || cp -a "${layers[$2]}/upper" "$layer"
+    layers[$1]=$layer
     mount -t overlay overlay -o "lowerdir=$CACHE/root,upperdir=$layer/upper,workdir=$layer/work" "$root"
     echo "host$1" >"$root/etc/hostname"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
-    { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3; } >"$root/etc/hosts"
+    { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3 4 4; } >"$root/etc/hosts"
     printf '[Match]\nName=host0\n[Network]\nAddress=10.78.0.%d/24\nLinkLocalAddressing=no\n' "$1" \
         >"$root/etc/systemd/network/10-host0.network"
     systemctl --quiet --root "$root" enable systemd-networkd.service
-    cp "$CACHE"/{old,new}.deb "$root/srv"
+    cp "$CACHE"/*.deb "$root/srv"
 }
 
 start_container() {

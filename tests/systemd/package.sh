@@ -1,0 +1,20 @@
+# shellcheck shell=bash disable=SC2016
+# package.sh - removes and purges the package on a member. `run` sources it on a healthy cluster of host1 to host3.
+
+say "removing the package warns, and leaves nothing that fails at boot"
+on 3 "sed -i 's/_netdev,nowait/&,noatime/' /etc/fstab"
+expect 0 "still a member of its cluster, as node 3" on 3 "dpkg -r quorumfs"
+on 3 "test ! -e /mnt/quorumfs; test -f /var/lib/quorumfs/meta"
+expect 1 "^0$" on 3 "grep -c quorumfs /etc/fstab"
+power_off 3
+boot 3
+expect 1 "^0$" on 3 "systemctl --failed --no-legend | grep -c quorumfs"
+
+say "installing it again resumes, also after a purge"
+on 3 "dpkg -i new.deb >/dev/null; grep -x shared /mnt/quorumfs/file; grep nowait,noatime /etc/fstab"
+healthy 3
+on 2 "dpkg --purge quorumfs >/dev/null; test ! -e /etc/quorumfs/node.conf"
+on 2 "dpkg -i new.deb >/dev/null; grep -x shared /mnt/quorumfs/file; systemctl is-enabled quorumfs"
+healthy 2
+serves_http 2
+on 2 "test -f /data/quorumfs/meta; test ! -e /var/lib/quorumfs/meta"
