@@ -3,3 +3,4 @@ executable('bench_store', 'bench_store.c', dependencies: kv_dep, include_directo
 executable('fsops', 'fsops.c', dependencies: base_dep, include_directories: root)
 executable('delay', 'delay.c', include_directories: root)
 executable('populate', 'populate.c', dependencies: cluster_dep, include_directories: root)
+executable('inflate', 'inflate.c', dependencies: cluster_dep, include_directories: root)

@@ -11,6 +11,8 @@ bench capacity 0.002
 bytes=$(awk -F '|' '/^\| Map/ { print $5 + 0 }' table)
 ((bytes > 100 && bytes <= 300)) || die "a file of 100 bytes takes $bytes bytes in the map"
 if [ "$TIER" = long ]; then
+    bench terabytes 0.002 --rows start,compaction,writes,cp
+    [ "$(awk -F '|' '/written per byte/ && $5 + 0 >= 1 && $5 + 0 <= 1.25' table | wc -l)" = 1 ] || die "write amplification"
     bench fragments 0.02
     [ "$(awk -F '|' '/settled/ && $6 + 0 >= 1 && $6 + 0 <= 2' table | wc -l)" = 2 ] || die "read amplification"
     for suite in tls backup locks; do
