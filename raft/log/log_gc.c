@@ -11,6 +11,7 @@
 
 #define CHUNK_BYTES (1u * MIB)
 #define FUTILE_MAX  64u                 /* even the fullest victims free six segments */
+#define FUTILE_FAILURE 16u              /* an attempt that found no space, and is repeated a second later */
 #define TIGHT_NS    (60 * NS_PER_S)     /* a snapshot that had no room comes again */
 
 void raft__gc_wake(struct log *log)
@@ -68,20 +69,20 @@ uint64_t log_referenced(const struct log *log) { return log->referenced; }
 
 static bool may_compact(const struct log *log)
 {
-    return !raft__installing(log) && !log->gc.sweeping && clock_now(log->clock) >= log->gc.retry_at;
+    return !raft__installing(log) && !log->gc.sweeping;
 }
 
 bool log_reclaiming(const struct log *log)
 {
     const struct gc *g = &log->gc;
     if (!g->ready || log->failed || !may_compact(log) || g->futile >= FUTILE_MAX) return false;
-    return (g->victim != SEG_NONE && !g->bad) || raft__victim_next(log);
+    return g->victim != SEG_NONE || raft__victim_next(log);
 }
 
 static void choose(struct log *log)
 {
     struct gc *g = &log->gc;
-    struct seg *best = may_compact(log) ? raft__victim_next(log) : NULL;
+    struct seg *best = may_compact(log) && clock_now(log->clock) >= g->retry_at ? raft__victim_next(log) : NULL;
     if (!best) return;
     raft__seg_sort_runs(best);
     g->victim = best->slot;
@@ -340,7 +341,7 @@ static void finish(struct log *log)
     g->nmoved = g->moved_at = 0;
     g->victim = SEG_NONE;
     if (!g->bad) log->compactions++;
-    g->futile += g->futile < FUTILE_MAX;
+    if (g->futile < FUTILE_MAX) g->futile += g->bad ? FUTILE_FAILURE : 1;
     if (slot != SEG_NONE && log->seg[slot]) raft__seg_touch(log, log->seg[slot]);
 }
 

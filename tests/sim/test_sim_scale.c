@@ -44,6 +44,15 @@ static void put_many(struct sim_cluster *c, char prefix, unsigned count, uint32_
     for (unsigned i = 0; i < count; i++) assert_int_equal(change(c, KV_PUT, prefix, i, bytes), 0);
 }
 
+static void put_concurrently(struct sim_cluster *c, unsigned count, uint32_t bytes, unsigned width)
+{
+    struct series series;
+    series_begin(c, &series);
+    series_run(c, &series, KV_PUT, slice_of(value, bytes), count, width);
+    assert_int_equal(series.refused, 0);
+    series_end(c, &series);
+}
+
 /* Returns the number of values that were stored before the first refusal. */
 static unsigned fill(struct sim_cluster *c, char prefix)
 {
@@ -85,17 +94,25 @@ static void deleted_space_shows_in_df(void **state)
     assert_in_range(node_room(c->servers[0].node), deleted / 4 * 3, 2 * deleted);
 }
 
-/* The disks are slow, so the writer is faster than compaction and has to wait for it. */
+/* Compaction starts late and the disks are slow, so the writer has to wait for it. */
 static void refill_after_deleting(struct sim_cluster *c, bool leader_is_small)
 {
     unsigned leader = (unsigned)sim_leader(c);
     for (unsigned i = 0; i < c->opt.n; i++)
         if ((i == leader) == leader_is_small) sim_disk_capacity(c->servers[i].disk, 14 * MIB);
+    for (unsigned i = 0; i < c->opt.n; i++)
+        c->servers[i].node->log->cfg.compact_live_percent = 30; /* Padding alone takes a quarter of each segment. */
     unsigned stored = fill(c, 'a');
-    for (unsigned i = 0; i < c->opt.n; i++) sim_disk_slow(c->servers[i].disk, 60);
+    for (unsigned i = 0; i < c->opt.n; i++) c->servers[i].node->log->gc.retry_at = sim_now(c->world) + 3600 * NS_PER_S;
     unsigned deleted = delete_some(c, 'a', stored, 2, 5);
     assert_true(deleted > 100);
-    assert_in_range(fill(c, 'b'), deleted / 4 * 3, 2 * deleted);
+    for (unsigned i = 0; i < c->opt.n; i++) {
+        sim_disk_slow(c->servers[i].disk, 200);
+        c->servers[i].node->log->gc.retry_at = 0;
+        raft__gc_wake(c->servers[i].node->log);
+    }
+    sim_sleep(c, 1100); /* Members report once a second. */
+    put_concurrently(c, deleted / 4 * 3, VALUE, 7);
 }
 
 static void deleted_space_is_writable(void **state) { refill_after_deleting(start(state, 1), true); }
@@ -130,21 +147,12 @@ static void df_follows_a_majority_of_large_disks(void **state)
 
 /* ---- costs ---- */
 
-static void put_small_keys(struct sim_cluster *c, unsigned count, uint32_t bytes)
-{
-    struct series series;
-    series_begin(c, &series);
-    series_run(c, &series, KV_PUT, slice_of(value, bytes), count, 64);
-    assert_int_equal(series.refused, 0);
-    series_end(c, &series);
-}
-
 static void checkpoints_of_a_large_map_add_little_to_writes(void **state)
 {
     enum { WRITES = 70 };
     struct sim_cluster *c = start(state, 1);
     struct node *node = c->servers[0].node;
-    put_small_keys(c, 1500, 200);
+    put_concurrently(c, 1500, 200, 64);
     uint64_t before = stats(c->servers).bytes_written, checkpoints = 0, index = node->ckpt_index;
     for (unsigned i = 0; i < WRITES; i++) {
         assert_int_equal(change(c, KV_PUT, 'a', i, sizeof value), 0);
@@ -159,7 +167,7 @@ static void commands_are_not_left_to_replay(void **state)
 {
     struct sim_cluster *c = start(state, 1);
     for (unsigned round = 0; round < 6; round++) {
-        put_small_keys(c, 1000, 200);
+        put_concurrently(c, 1000, 200, 64);
         sim_sleep(c, 100);
         assert_in_range(stats(c->servers).log_bytes, 0, log_ckpt_file_bytes(c->servers[0].node->log));
     }
