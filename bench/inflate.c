@@ -95,7 +95,8 @@ static uint64_t add_file(struct inflation *in, const struct fs_ctx *ctx, uint64_
     struct fs_attr attr;
     bool created;
     snprintf(name, sizeof name, "absent-%" PRIu64, number);
-    require(fs_create(&in->store->fs, ctx, FS_ROOT_INO, slice_str(name), S_IFREG | S_IRUSR, true, &attr, &created), name);
+    require(fs_create(&in->store->fs, ctx, FS_ROOT_INO, slice_str(name), S_IFREG | S_IRUSR, true, &attr, &created),
+            name);
     return attr.ino;
 }
 
@@ -114,7 +115,8 @@ static void add_extents(struct inflation *in, uint64_t first_index, uint64_t cou
                               .seg = segment->slot,
                               .pos = page * PAGE_DATA + BATCH_HEAD + RECORD_HEAD};
         uint64_t off = i % EXTENTS_PER_FILE * EXTENT_BYTES;
-        require(fs_write(&in->store->fs, &ctx, ino, off, false, slice_of(zeros, sizeof zeros), loc, NULL, NULL), "write");
+        require(fs_write(&in->store->fs, &ctx, ino, off, false, slice_of(zeros, sizeof zeros), loc, NULL, NULL),
+                "write");
         raft__place_put(in->log, &in->log->staged, loc.index, &piece, 1, SEG_NONE);
     }
 }

@@ -94,7 +94,7 @@ groups:
           summary: The scrub of node {{ $labels.node }} is stuck or too slow for its interval.
       - alert: QuorumfsScrubTooSlow
         expr: quorumfs_scrub_estimate_seconds > quorumfs_scrub_interval_seconds
-        for: 1h
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: A scrub of node {{ $labels.node }} cannot finish within its interval. Raise --scrub-rate or --scrub-interval.

@@ -18,9 +18,11 @@ tests:
       - {series: 'quorumfs_disk_available_bytes', values: 50+0x30 5+0x30}
       - {series: 'quorumfs_repairs_total', values: 0+0x30 1+0x30}
       - {series: 'quorumfs_scrub_due_timestamp_seconds', values: 0+0x30 -90000+0x30}
+      - {series: 'quorumfs_scrub_interval_seconds', values: 600+0x30 600+0x30}
+      - {series: 'quorumfs_scrub_estimate_seconds', values: 500+0x30 700+0x30}
       - {series: 'quorumfs_scrub_last_unrepaired_ranges', values: 0+0x30 1+0x30}
       - {series: 'quorumfs_lost_ranges', values: 0+0x30 1+0x30}
       - {series: 'quorumfs_certificate_expiry_timestamp_seconds', values: 9000000+0x30 90000+0x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 15}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 16}]}
