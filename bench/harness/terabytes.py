@@ -86,7 +86,8 @@ class Lone(Observed):
 
     def measure_start(self) -> dict[str, str]:
         seconds = self.restart("--eager", "--trail", "1M")
-        resident, settled, before = 1024 * proc_number(self.nodes[1], "status", "RssAnon"), self.cpu(), self.loop_seconds()
+        resident = 1024 * proc_number(self.nodes[1], "status", "RssAnon")
+        settled, before = self.cpu(), self.loop_seconds()
         for _ in range(STATUS_CALLS):
             self.member_status()
         return {
