@@ -8,7 +8,11 @@
 #include "kv/status_keys.h"
 #include "kv/store/ownership.h"
 
-static bool records(const struct kv_server *s) { return s->store->level >= LEVEL_0_4 && kv__enroll_leads(s); }
+/* In a cluster that has no data yet, a row must not raise the format level before all members are known to support it. */
+static bool records(const struct kv_server *s)
+{
+    return kv__enroll_leads(s) && level_max(s->store->level, node_formats(s->node).supported) >= LEVEL_0_4;
+}
 
 static void record(struct kv_server *s, const struct identity *id, uint64_t node)
 {

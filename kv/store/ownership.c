@@ -63,7 +63,7 @@ bool kv__identity_revoked(const struct kv__store *st, const struct identity *id)
 bool kv__identity_is_new(const struct kv__store *st, const struct identity *id, uint64_t node)
 {
     struct kv_machine owner, runner;
-    if (st->level < LEVEL_0_4 || !id->origin.serial[0] || !identity_name_valid(id->name)) return false;
+    if (!id->origin.serial[0] || !identity_name_valid(id->name)) return false;
     bool known = kv__machine_of_origin(st, id->origin.serial, &owner) &&
                  (!node || (kv__machine_of_node(st, node, &runner) && !memcmp(owner.id, runner.id, sizeof owner.id)));
     return !known && !kv__identity_revoked(st, id);

@@ -37,7 +37,7 @@ say "a clock from before the CA replaces nothing, and the node waits for the rig
 halt m3
 before=$(serials)
 set_clock -9000
-shifted node --id 3 --data m3/n3 --listen "$(addr 3)" --identity m3/tls/node.pem --ca m3/tls 2>m3/log/early.log &
+LD_PRELOAD=$WORK/clock.so "$QFS" node --id 3 --data m3/n3 --listen "$(addr 3)" --identity m3/tls/node.pem --ca m3/tls 2>m3/log/early.log &
 log early "cannot connect yet: .*check this machine's clock"
 log early "started"
 set_clock 0
