@@ -95,12 +95,10 @@ void fs_view_unbound(struct fs_view *view);
 bool fs_copy_gaps_find(const struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct buf *out);
 void fs_copy_gaps_add(struct fs *fs, struct slice gaps);
 
-/* Finds the place of a current path in the view `past`. That is the same path below the nearest of its directories that
- * the snapshot has, wherever that directory was then. It never leads into the history of another volume. Returns 0 or
- * an error of fs_walk(). */
+/* Finds a current directory in the view `past`. If the snapshot lacks it, the result is the directory that was in its
+ * place, as before a restore: it has the same path below the nearest ancestor that the snapshot has. That one must not
+ * belong to the history of another volume. */
 struct fs_attr;
-int fs_follow(const struct fs *fs, const struct fs *past, struct slice key, struct fs_attr *out);
-/* The same for a directory. Returns false unless its place holds a directory. */
 bool fs_follow_directory(const struct fs *fs, const struct fs *past, uint64_t dir, struct fs_attr *out);
 
 /* Data that only snapshots refer to is reported as one pseudo file for each log entry, at its offsets in the entry. */

@@ -30,7 +30,8 @@ bool kv__named_answers(const struct kv_op *op);
 /* Finds a key of the form [DIR/].snapshots/NAME/PATH, as a mount of DIR would. The inode number has the snapshot's tag.
  */
 int kv__named_walk(const struct kv__store *st, struct slice key, struct fs_attr *out);
-/* Finds the start of a SNAPSHOT_SCAN in the tree of a named snapshot. A path that the snapshot lacks is followed. */
+/* Finds the start of a SNAPSHOT_SCAN in the tree of a named snapshot. If the snapshot lacks a path that now leads
+ * into a volume, the search continues wherever that volume was. */
 int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out);
 /* Sets res->more if the query has to be repeated; see struct fs_view. */
 int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);

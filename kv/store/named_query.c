@@ -101,7 +101,12 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
 int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out)
 {
     int err = path.n ? fs_walk(past, path, out) : fs_getattr(past, FS_ROOT_INO, out);
-    return err == -ENOENT && fs_follow(fs, past, path, out) == 0 ? 0 : err;
+    for (uint64_t dir = FS_ROOT_INO; err == -ENOENT && dir && path.n;) {
+        dir = fs_child(fs, dir, kv_path_next(&path), NULL);
+        if (!dir || fs_volume_of(fs, dir) != dir) continue;
+        return fs_follow_directory(fs, past, dir, out) ? fs_walk_from(past, out->ino, path, out) : err;
+    }
+    return err;
 }
 
 /* A confined identity may name any key below its volume, so the result must belong to that volume. */
