@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "fs/discard.h"
 #include "fs/history.h"
+#include "fs/yield.h"
 
-enum { KEPT_MAX = 6, SEEDS = 40, STEPS = 400, NAMES = 6, DATA_MAX = 900 };
+enum { KEPT_MAX = 6, SEEDS = 40, STEPS = 400, NAMES = 6, DATA_MAX = 900, MOUNT = 7, FILE_BYTES = 1000 };
 
 struct kept {
     uint32_t id;
@@ -17,6 +19,7 @@ static struct world *start(void)
 {
     struct world *w = world_new();
     w->fs.extended = true;
+    w->fs.level = LEVEL_NEWEST;
     return w;
 }
 
@@ -30,6 +33,11 @@ static uint32_t take(struct world *w, const char *name)
 static void sweep(struct world *w)
 {
     while (fs_unswept(&w->fs)) fs_sweep(&w->fs);
+}
+
+static void release_all(struct world *w)
+{
+    for (uint64_t ino; fs_owed(&w->fs, MOUNT, 0, &ino, 1);) fs_release(&w->fs, &(struct fs_ctx){.session = MOUNT}, ino);
 }
 
 static void open_view(struct fs_view *view, const struct world *w, uint32_t id, struct omap *gaps)
@@ -126,6 +134,8 @@ static void run_seed(uint64_t seed)
     struct prng rng;
     unsigned count = 0;
     prng_seed(&rng, seed);
+    if (seed % 4 == 0) w->fs.level = LEVEL_0_3;
+    if (seed % 2) fs_session_add(&w->fs, MOUNT);
     for (unsigned step = 0; step < STEPS || count; step++) {
         char name[16];
         snprintf(name, sizeof name, "s%u", step);
@@ -141,6 +151,7 @@ static void run_seed(uint64_t seed)
             *victim = kept[--count];
         }
         if (prng_chance(&rng, 20)) fs_sweep(&w->fs);
+        if (prng_chance(&rng, 5)) release_all(w);
         if (count && prng_chance(&rng, 10)) expect_equal(w, &kept[prng_below(&rng, count)], gaps);
         if (prng_chance(&rng, 3)) world_check(w);
     }
@@ -260,6 +271,304 @@ static void test_tags_are_reused_only_when_free(void **state)
     world_free(w);
 }
 
+/* ---- a snapshot retains only what it can show ---- */
+
+static uint64_t retained(const struct world *w) { return fs_snapshot_totals(&w->fs).retained; }
+
+static uint64_t filled(struct world *w, uint64_t dir, const char *name, size_t bytes)
+{
+    static const uint8_t data[100 * FILE_BYTES] = {1};
+    uint64_t file = world_file(w, dir, name);
+    assert_int_equal(world_write(w, file, 0, data, bytes), 0);
+    return file;
+}
+
+static void remove_file(struct world *w, uint64_t dir, const char *name)
+{
+    assert_int_equal(fs_unlink(&w->fs, &w->ctx, dir, S(name), false), 0);
+}
+
+static void drop(struct world *w, uint32_t id)
+{
+    assert_int_equal(fs_snapshot_delete(&w->fs, id), 0);
+    sweep(w);
+}
+
+static int attributes_in(const struct world *w, uint32_t id, uint64_t ino)
+{
+    struct fs_view view;
+    struct fs_attr attr;
+    open_view(&view, w, id, NULL);
+    int err = fs_getattr(&(struct fs){.map = view.map}, ino, &attr);
+    fs_view_close(&view);
+    return err;
+}
+
+static void test_a_file_deleted_earlier_is_not_retained(void **state)
+{
+    for (enum format_level level = LEVEL_0_3; level <= LEVEL_0_4; level++) {
+        struct world *w = start();
+        w->fs.level = level;
+        fs_session_add(&w->fs, MOUNT);
+        uint64_t file = filled(w, FS_ROOT_INO, "f", FILE_BYTES);
+        const struct kept showing = {.root = omap_snapshot(w->fs.map), .id = take(w, "showing")};
+        remove_file(w, FS_ROOT_INO, "f");
+        uint32_t lacking = take(w, "lacking");
+        release_all(w);
+        assert_int_equal(retained(w), FILE_BYTES);
+        expect_equal(w, &showing, NULL);
+        assert_int_equal(attributes_in(w, lacking, file), level == LEVEL_0_4 ? -ENOENT : 0);
+        drop(w, showing.id);
+        assert_int_equal(retained(w), level == LEVEL_0_4 ? 0 : FILE_BYTES);
+        world_check(w);
+        omap_free(showing.root);
+        world_free(w);
+    }
+}
+
+static void test_a_temporary_file_is_retained_only_once_it_has_a_name(void **state)
+{
+    static const uint8_t data[FILE_BYTES];
+    struct world *w = start();
+    struct fs_attr closed, linked;
+    w->ctx.session = MOUNT;
+    assert_int_equal(fs_tmpfile(&w->fs, &w->ctx, FS_ROOT_INO, 0600, false, &closed), 0);
+    assert_int_equal(fs_tmpfile(&w->fs, &w->ctx, FS_ROOT_INO, 0600, false, &linked), 0);
+    assert_int_equal(world_write(w, closed.ino, 0, data, FILE_BYTES), 0);
+    assert_int_equal(world_write(w, linked.ino, 0, data, FILE_BYTES / 2), 0);
+    assert_int_equal(fs_link(&w->fs, &w->ctx, linked.ino, FS_ROOT_INO, S("f"), NULL), 0);
+    take(w, "s");
+    release_all(w);
+    assert_int_equal(retained(w), 0);
+    remove_file(w, FS_ROOT_INO, "f");
+    assert_int_equal(retained(w), FILE_BYTES / 2);
+    world_check(w);
+    world_free(w);
+}
+
+static uint64_t fragmented(struct world *w, uint64_t dir, const char *name, unsigned extents)
+{
+    static const uint8_t data[FILE_BYTES];
+    uint64_t file = world_file(w, dir, name);
+    for (uint64_t i = 0; i < extents; i++) assert_int_equal(world_write(w, file, i * FILE_BYTES, data, FILE_BYTES), 0);
+    return file;
+}
+
+/* As in an entry that has done much already, the removed extents are left to the sweep. */
+static void truncate_lazily(struct world *w, uint64_t file, uint64_t size)
+{
+    w->fs.freed = 100000;
+    assert_int_equal(fs_setattr(&w->fs, &w->ctx, file, FS_SET_SIZE, &(struct fs_attr){.size = size}, NULL), 0);
+    assert_true(fs_unswept(&w->fs));
+}
+
+static void test_extents_that_wait_for_the_sweep_are_not_retained(void **state)
+{
+    struct world *w = start();
+    uint64_t emptied = fragmented(w, FS_ROOT_INO, "emptied", 40), cut = fragmented(w, FS_ROOT_INO, "cut", 40);
+    truncate_lazily(w, emptied, 0);
+    truncate_lazily(w, cut, 20ULL * FILE_BYTES);
+    assert_true(fs__discard_pending(w->fs.map));
+    take(w, "s");
+    sweep(w);
+    assert_int_equal(retained(w), 0);
+    assert_int_equal(w->live_bytes, 20 * FILE_BYTES);
+    world_check(w);
+    world_free(w);
+}
+
+static void test_defragmentation_leaves_alone_what_a_snapshot_has(void **state)
+{
+    static const uint8_t data[4 * FILE_BYTES];
+    struct world *w = start();
+    struct fs_run old, new;
+    uint64_t file = fragmented(w, FS_ROOT_INO, "f", 4);
+    take(w, "s");
+    for (uint64_t i = 4; i < 8; i++) assert_int_equal(world_write(w, file, i * FILE_BYTES, data, FILE_BYTES), 0);
+    assert_true(fs_next_run(&w->fs, file, 0, &old) && old.in_snapshot && old.extents == 4);
+    assert_true(fs_next_run(&w->fs, file, old.len, &new) && !new.in_snapshot &&new.extents == 4);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct fs_run *run = i ? &new : &old;
+        uint64_t fingerprint = fs_fingerprint(&w->fs, file, run->off, run->len);
+        struct fs_loc copy = world_log(w, slice_of(data, run->len));
+        assert_int_equal(fs_rewrite(&w->fs, file, run->off, run->len, fingerprint, copy), i ? 0 : -ESTALE);
+    }
+    assert_int_equal(retained(w), 0);
+    world_free(w);
+}
+
+static uint64_t make_volume(struct world *w, uint64_t dir, const char *name, struct fs_volume settings)
+{
+    struct fs_attr root;
+    assert_int_equal(fs_volume_create(&w->fs, &w->ctx, dir, S(name), &settings, &root), 0);
+    return root.ino;
+}
+
+static void expect_names(const struct world *w, uint32_t id, uint64_t dir, const char *expected)
+{
+    struct fs_view view;
+    struct buf names = {0};
+    open_view(&view, w, id, NULL);
+    assert_int_equal(fs_readdir(&(struct fs){.map = view.map}, dir, S(""), append_name, &names), 1);
+    assert_true(slice_eq(buf_slice(&names), S(expected)));
+    fs_view_close(&view);
+    buf_free(&names);
+}
+
+static void test_an_excluded_volume_is_empty_and_retains_nothing(void **state)
+{
+    static const uint8_t data[FILE_BYTES];
+    struct world *w = start();
+    uint64_t root = world_dir(w, FS_ROOT_INO, "cache");
+    filled(w, root, "earlier", FILE_BYTES);
+    uint32_t before = take(w, "before");
+    remove_file(w, root, "earlier");
+    assert_int_equal(make_volume(w, FS_ROOT_INO, "cache", (struct fs_volume){.no_snapshots = true}), root);
+    uint64_t dir = world_dir(w, root, "dir"), file = fragmented(w, dir, "f", 40);
+    truncate_lazily(w, file, 0);
+    sweep(w);
+    assert_int_equal(world_write(w, file, 0, data, FILE_BYTES), 0);
+    filled(w, root, "plain", FILE_BYTES);
+    uint32_t after = take(w, "after");
+    world_file(w, root, "later");
+    expect_names(w, before, root, "earlier");
+    expect_names(w, after, root, "");
+    assert_int_equal(attributes_in(w, after, dir), -ENOENT);
+    assert_int_equal(attributes_in(w, after, file), -ENOENT);
+    world_check(w);
+    remove_file(w, dir, "f");
+    remove_file(w, root, "plain");
+    assert_int_equal(retained(w), FILE_BYTES);
+    drop(w, before);
+    assert_int_equal(w->live_bytes, 0);
+    world_check(w);
+    world_free(w);
+}
+
+/* ---- following a directory ---- */
+
+static uint64_t followed(const struct world *w, uint32_t id, uint64_t dir)
+{
+    struct fs_view view;
+    struct fs_attr attr;
+    open_view(&view, w, id, NULL);
+    bool found = fs_follow_directory(&w->fs, &(struct fs){.map = view.map}, dir, &attr);
+    fs_view_close(&view);
+    return found ? attr.ino : 0;
+}
+
+static void test_a_directory_is_followed_across_renames_and_restores(void **state)
+{
+    struct world *w = start();
+    uint64_t teams = world_dir(w, FS_ROOT_INO, "teams"), site = world_dir(w, teams, "site");
+    uint64_t restored = make_volume(w, teams, "restored", (struct fs_volume){0});
+    make_volume(w, teams, "reused", (struct fs_volume){0});
+    uint32_t id = take(w, "s");
+    assert_int_equal(fs_rename(&w->fs, &w->ctx, FS_ROOT_INO, S("teams"), FS_ROOT_INO, S("groups"), 0, false), 0);
+    assert_int_equal(followed(w, id, site), site);
+    assert_int_equal(fs_rmdir(&w->fs, &w->ctx, teams, S("site")), 0);
+    assert_int_equal(followed(w, id, world_dir(w, teams, "site")), site);
+    assert_int_equal(followed(w, id, world_dir(w, teams, "new")), 0);
+    assert_int_equal(fs_volume_delete(&w->fs, &w->ctx, teams, S("restored")), 0);
+    assert_int_equal(fs_volume_delete(&w->fs, &w->ctx, teams, S("reused")), 0);
+    assert_int_equal(followed(w, id, make_volume(w, teams, "restored", (struct fs_volume){.predecessor = restored})),
+                     restored);
+    assert_int_equal(followed(w, id, make_volume(w, teams, "reused", (struct fs_volume){0})), 0);
+    world_free(w);
+}
+
+/* ---- copying ---- */
+
+static void test_a_copy_passes_newer_rows_by_their_gaps(void **state)
+{
+    enum { NEWER = 20000, STRIDE = 4096 };
+    struct world *w = start();
+    struct omap *leader = omap_new(), *follower = omap_new();
+    struct buf gaps = {0};
+    unsigned attempts = 1;
+    uint64_t file = filled(w, FS_ROOT_INO, "image", FILE_BYTES), size = (uint64_t)(NEWER + 1) * STRIDE;
+    assert_int_equal(fs_setattr(&w->fs, &w->ctx, file, FS_SET_SIZE, &(struct fs_attr){.size = size}, NULL), 0);
+    uint64_t source = file | fs_snapshot_tag(take(w, "s")), copy = world_file(w, FS_ROOT_INO, "copy");
+    for (uint64_t i = 1; i <= NEWER; i++) assert_int_equal(world_write(w, file, i * STRIDE, "x", 1), 0);
+    for (w->fs.gaps = leader; !fs_copy_gaps_find(&w->fs, source, 0, size, &gaps); attempts++) buf_clear(&gaps);
+    assert_int_equal(attempts, 3);
+
+    w->fs.gaps = follower;
+    fs_copy_gaps_add(&w->fs, buf_slice(&gaps));
+    assert_true(fs_copy_gaps_find(&w->fs, source, 0, size, &gaps));
+    w->fs.freed = 0;
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, source, 0, copy, 0, size, NULL), size);
+    assert_int_equal(fs_seek(&w->fs, copy, FILE_BYTES, false, NULL), -ENXIO);
+    assert_int_equal(fs_seek(&w->fs, copy, 0, true, NULL), FILE_BYTES);
+    omap_free(leader);
+    omap_free(follower);
+    buf_free(&gaps);
+    world_free(w);
+}
+
+static void test_a_copy_takes_a_bounded_number_of_extents(void **state)
+{
+    struct world *w = start();
+    uint64_t file = fragmented(w, FS_ROOT_INO, "f", FS_VIEW_EXTENTS + 1);
+    uint64_t source = file | fs_snapshot_tag(take(w, "s")), copy = world_file(w, FS_ROOT_INO, "copy");
+    w->fs.freed = 0;
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, source, 0, copy, 0, FS_SIZE_MAX, NULL),
+                     FS_VIEW_EXTENTS * FILE_BYTES);
+    world_free(w);
+}
+
+/* ---- which snapshots free how much ---- */
+
+static bool is_not(void *kept, const struct fs_snapshot *snapshot) { return snapshot->id != *(uint32_t *)kept; }
+
+/* Returns the chosen ids as the digits of a number, newest first. */
+static unsigned chosen(const struct world *w, uint64_t files, uint32_t kept, uint64_t pinned)
+{
+    struct fs_yield *survey = fs_yield_new(&w->fs, pinned);
+    struct buf ids = {0};
+    unsigned digits = 0;
+    while (!fs_yield_step(survey, &w->fs)) continue;
+    fs_yield_choose(survey, &w->fs, files * FILE_BYTES, is_not, &kept, &ids);
+    for (struct reader in = reader_of(buf_slice(&ids)); reader_left(&in);) digits = 10 * digits + get_u32(&in);
+    fs_yield_free(survey);
+    buf_free(&ids);
+    return digits;
+}
+
+static void test_only_snapshots_that_free_enough_are_chosen(void **state)
+{
+    struct world *w = start();
+    world_log(w, S("a real log has no entry 0"));
+    filled(w, FS_ROOT_INO, "only-1", FILE_BYTES);
+    take(w, "1");
+    remove_file(w, FS_ROOT_INO, "only-1");
+    filled(w, FS_ROOT_INO, "2-and-3", 10ULL * FILE_BYTES);
+    take(w, "2");
+    take(w, "3");
+    remove_file(w, FS_ROOT_INO, "2-and-3");
+    uint64_t pinned = w->entries - 1, original = fragmented(w, FS_ROOT_INO, "4", 3000);
+    take(w, "4");
+    uint64_t copy = world_file(w, FS_ROOT_INO, "5");
+    w->fs.freed = 0;
+    assert_int_equal(fs_copy_range(&w->fs, &w->ctx, original, 0, copy, 0, FS_SIZE_MAX, NULL), 3000 * FILE_BYTES);
+    remove_file(w, FS_ROOT_INO, "4");
+    take(w, "5");
+    remove_file(w, FS_ROOT_INO, "5");
+    take(w, "6");
+    sweep(w);
+
+    assert_int_equal(chosen(w, 1, 0, 0), 1);
+    assert_int_equal(chosen(w, 10, 0, 0), 32);
+    assert_int_equal(chosen(w, 11, 0, 0), 321);
+    assert_int_equal(chosen(w, 12, 0, 0), 54);
+    assert_int_equal(chosen(w, 3011, 0, 0), 54321);
+    assert_int_equal(chosen(w, 3012, 0, 0), 0);
+    assert_int_equal(chosen(w, 10, 3, 0), 54);
+    assert_int_equal(chosen(w, 12, 5, 0), 0);
+    assert_int_equal(chosen(w, 1, 0, pinned), 54);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +577,15 @@ int main(void)
         cmocka_unit_test(test_temporary_files_leave_no_rows),
         cmocka_unit_test(test_long_runs_of_newer_rows_take_bounded_steps),
         cmocka_unit_test(test_tags_are_reused_only_when_free),
+        cmocka_unit_test(test_a_file_deleted_earlier_is_not_retained),
+        cmocka_unit_test(test_a_temporary_file_is_retained_only_once_it_has_a_name),
+        cmocka_unit_test(test_extents_that_wait_for_the_sweep_are_not_retained),
+        cmocka_unit_test(test_defragmentation_leaves_alone_what_a_snapshot_has),
+        cmocka_unit_test(test_an_excluded_volume_is_empty_and_retains_nothing),
+        cmocka_unit_test(test_a_directory_is_followed_across_renames_and_restores),
+        cmocka_unit_test(test_a_copy_passes_newer_rows_by_their_gaps),
+        cmocka_unit_test(test_a_copy_takes_a_bounded_number_of_extents),
+        cmocka_unit_test(test_only_snapshots_that_free_enough_are_chosen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
