@@ -304,6 +304,30 @@ static void probe_failed(struct process *p, int err)
     }
 }
 
+static void subscribed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct process *p = call->arg;
+    if (p->signalled) return;
+    p->succession->ledger->inotify.cursor.revision = reply->index + 1;
+    if (!daemon_awaited())
+        p->code = EXIT_FAILED;
+    else if (reply->status == -EOPNOTSUPP)
+        report(p, EXIT_FAILED, "-o inotify needs release 0.4.0 on all nodes; upgrade them or omit the option");
+    else if (reply->status < 0)
+        probe_failed(p, reply->status);
+    else
+        start_serving(p);
+    if (p->code) io_loop_stop(p->loop);
+}
+
+/* The subscription precedes the mount, so that a program misses no change after its first call. */
+static void subscribe(struct process *p)
+{
+    p->probe.op = (struct kv_op){.code = KV_FEED_SUBSCRIBE};
+    p->probe.done = subscribed;
+    kv_call(p->client, &p->probe);
+}
+
 static void probe_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct process *p = call->arg;
@@ -314,6 +338,8 @@ static void probe_done(struct kv_call *call, const struct kv_reply *reply)
         probe_failed(p, reply->status < 0 ? reply->status : -ENOTDIR);
     else if (mount_route_next(&p->unprobed, reply->attr.ino, &p->probe.op))
         kv_call(p->client, &p->probe);
+    else if (p->args->config.mount.inotify)
+        subscribe(p);
     else
         start_serving(p);
     if (p->code) io_loop_stop(p->loop);

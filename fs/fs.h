@@ -257,6 +257,8 @@ int fs_path(const struct fs *fs, uint64_t dir, struct slice name, struct buf *ou
 /* All keys of a regular file (several where it has hard links), until emit returns false; those that are longer than
  * a key can be are left out. 0 or an error. */
 int fs_keys(const struct fs *fs, uint64_t ino, bool (*emit)(void *ctx, struct slice key), void *ctx);
+/* The directory entries that refer to an inode, until emit returns false. */
+void fs_names(const struct fs *fs, uint64_t ino, bool (*emit)(void *ctx, uint64_t dir, struct slice name), void *ctx);
 
 /* ---- payload of the log that files refer to: ascending, joined, each byte once ---- */
 void fs_live_ranges(const struct fs *fs, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),

@@ -68,3 +68,12 @@ int fs_keys(const struct fs *fs, uint64_t ino, bool (*emit)(void *ctx, struct sl
     }
     return 0;
 }
+
+void fs_names(const struct fs *fs, uint64_t ino, bool (*emit)(void *ctx, uint64_t dir, struct slice name), void *ctx)
+{
+    struct omap_iter it;
+    struct slice name;
+    uint64_t dir;
+    for (bool ok = fs__seek_rows(&it, fs->map, ROW_NAME, ino); ok; ok = fs__next_row(&it, ROW_NAME, ino))
+        if (!fs__key_link_parts(omap_iter_key(&it), &dir, &name) || !emit(ctx, dir, name)) return;
+}

@@ -50,6 +50,8 @@
     X(REPLY, 'r') /* kv/store/session.c */ \
     X(SESSION, 's') /* kv/store/session.c */ \
     X(VOLUME_ALIAS, 'v') /* kv/store/alias.h */ \
+    X(FEED_READER, 't') /* kv/store/feed.h */ \
+    X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
     X(EXTENT, 'x') /* fs/key.c */
 /* clang-format on */
 

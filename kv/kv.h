@@ -9,6 +9,7 @@
 #define QFS_KV_H
 
 #include "fs/fs.h"
+#include "kv/proto/feed.h"
 #include "kv/proto/lease.h"
 #include "kv/proto/make.h"
 #include "kv/proto/named.h"
@@ -197,6 +198,8 @@ int64_t kv_client_leader_time(const struct kv_client *c);
 bool kv_client_extended(const struct kv_client *c);
 /* Returns the highest level that a leader has reported. Operations of higher levels fail with -EOPNOTSUPP. */
 enum format_level kv_client_level(const struct kv_client *c);
+/* Returns true if the leader has reported that a session subscribes to the change feed. */
+bool kv_client_feed_wanted(const struct kv_client *c);
 /* Returns true if the client reaches the cluster through a unix socket. */
 bool kv_client_is_local(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */

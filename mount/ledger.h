@@ -20,6 +20,8 @@ enum slot_kind {
     SLOT_CHANGED, /* an inode with an uncommitted change of its names, entries or attributes */
     SLOT_LOCK_OWNER,
     SLOT_LOCK_RANGE,
+    SLOT_CLOSE_HINT, /* a file whose close has not been committed to the change feed */
+    SLOT_HELPER,     /* the inotify helper of a crashed process: `target` is the process and `pid` the thread */
 };
 
 struct slot {
@@ -47,7 +49,7 @@ struct slot {
         uint8_t lock_kind, lock_type;
     };
     uint8_t loss_unreported; /* the next fsync through this handle must fail */
-    uint8_t unused;
+    uint8_t writable;
 };
 
 struct ledger {

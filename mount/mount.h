@@ -23,6 +23,7 @@ struct mount_options {
     bool allow_other;                  /* the default as root */
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
     bool writeback;                    /* changes return before they are committed */
+    bool inotify;                      /* programs get inotify events for the changes of other sessions */
     uint64_t cache_bytes;              /* 0: no cache and no leases */
     struct cache_allocator cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */

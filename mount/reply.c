@@ -36,7 +36,7 @@ static struct timespec time_of(int64_t ns)
  * file that they are about to fill. Readers see the smaller size, so that a buffered read after a seek stays cheap. */
 static blksize_t io_size(const struct fs_attr *a) { return S_ISREG(a->mode) && a->size == 0 ? MOUNT_IO_MAX : IO_SIZE; }
 
-static struct stat stat_of(const struct mount *m, const struct fs_attr *a)
+struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
 {
     return (struct stat){.st_ino = mount__shown_inode(&m->root, mount__inode_of(a->ino)), .st_mode = a->mode,
                          .st_nlink = a->nlink,
@@ -53,7 +53,7 @@ static struct fuse_entry_param entry_of(const struct request *r, const struct fs
     n->lookups++;
     mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
     struct timeouts t = mount__timeouts(r, a);
-    return (struct fuse_entry_param){.ino = a->ino, .attr = stat_of(r->m, a), .attr_timeout = t.attr, .entry_timeout = t.entry};
+    return (struct fuse_entry_param){.ino = a->ino, .attr = mount__stat_of(r->m, a), .attr_timeout = t.attr, .entry_timeout = t.entry};
 }
 
 /* ---- of requests ---- */
@@ -75,7 +75,7 @@ void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 
 void mount__reply_attr(struct request *r, const struct fs_attr *attr)
 {
-    struct stat st = stat_of(r->m, attr);
+    struct stat st = mount__stat_of(r->m, attr);
     double timeout = mount__timeouts(r, attr).attr;
     if (r->statx) {
         struct statx_reply out = statx_reply_of(&st, time_of(attr->btime), timeout);

@@ -92,6 +92,7 @@ void mount__send(struct request *r)
 {
     struct mount *m = r->m;
     if (mount__root_hold(r) || mount__fence_send(r)) return;
+    if (kv_is_change(r->call.op.code) && r->call.op.code != KV_RELEASE) mount__hints_before_change(m, r->call.op.code);
     r->phase = REQUEST_CALL;
     mount__caller_describe(r);
     r->call.done = on_done;

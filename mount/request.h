@@ -99,6 +99,7 @@ void mount__reply_xattr(struct request *r, struct slice value); /* r->size: the 
 void mount__reply_ioctl(struct request *r, struct slice out);
 void mount__reply_lseek(struct request *r, uint64_t off);
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
+struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a);
 void mount__answer_err(fuse_req_t req, int status);
 void mount__answer_none(fuse_req_t req);
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);

@@ -14,6 +14,15 @@
 #define MOUNT_RESTARTS_MAX   10u
 #define MOUNT_LEDGER_MEMBERS 9u
 
+/* The state of -o inotify (inotify.h). */
+struct inotify_ledger {
+    struct kv_feed_cursor cursor; /* of the first change that has not been replayed */
+    uint64_t events, missed, gaps;
+    int32_t process, helper_thread;
+    uint32_t gap;            /* has yet to be signalled */
+    uint32_t closes_pending; /* the queue waits for pauses, which a successor would miss */
+};
+
 struct mount_ledger {
     char magic[8];
     uint32_t version;
@@ -36,6 +45,8 @@ struct mount_ledger {
     char members[MOUNT_LEDGER_MEMBERS][256]; /* addresses; the unused ones are empty */
     struct kv_published client;
     uint8_t request[64]; /* the start of the request that is being dispatched; the kernel writes it here */
+    struct inotify_ledger inotify;
+    uint64_t nodes_incomplete; /* in an upgrade: nodes.incomplete */
 };
 
 /* Returns the descriptor of an empty ledger. */

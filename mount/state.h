@@ -2,6 +2,7 @@
 #ifndef QFS_MOUNT_STATE_H
 #define QFS_MOUNT_STATE_H
 
+#include "mount/inotify.h"
 #include "mount/kernel/kernel.h"
 #include "mount/ledger.h"
 #include "mount/ops/offsets.h"
@@ -67,6 +68,9 @@ struct mount {
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;
+    bool replays_changes;             /* -o inotify */
+    struct inotify *inotify;
+    struct close_hints hints;
     struct moves moves;
     struct dir_offsets offsets;
     struct buf scratch;               /* directory replies are built here */

@@ -113,6 +113,10 @@ static json_t *describe(const struct mount *m)
     set_count(root, "late_changes", cache.late_changes);
     set_count(root, "rescued_changes", cache.rescued_changes);
     set_count(root, "rescued_files", cache.rescued_files);
+    json_object_set_new(root, "inotify", json_boolean(m->replays_changes));
+    set_count(root, "inotify_events", m->ledger.head->inotify.events);
+    set_count(root, "inotify_missed", m->ledger.head->inotify.missed);
+    set_count(root, "inotify_gaps", m->ledger.head->inotify.gaps);
     json_object_set_new(root, "operations", describe_operations(&m->stats, uptime_ms));
     return root;
 }

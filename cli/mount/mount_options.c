@@ -47,6 +47,7 @@ static const struct option_row options[] = {
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
     {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
     {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
+    {"inotify", OPTION_ON, FIELD(mount.inotify), "report the changes of other machines to inotify (root only)"},
     {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
      "cache memory (default: 1/8 of RAM or of the cgroup's limit, at most 2G); 0: no cache"},
     {"readfrom=NODE", OPTION_CHOICE, FIELD(read_from), "the source of file data: nearest (default) or leader",
@@ -183,6 +184,9 @@ int mount_config_finish(struct mount_config *config)
     o->dev |= is_allowed("dev", config->allowed.dev, config->denied.dev);
     if (geteuid() != 0 && (o->suid || o->dev || o->nosymfollow))
         return usage_error("mount", "only root can use the options suid, dev and nosymfollow");
+    if (o->inotify && (o->readonly || geteuid() != 0))
+        return usage_error("mount", "-o inotify needs a writable mount made by root; for read-only access, add a "
+                                    "read-only bind mount");
     if (config->nowait && (config->retry_in_background || is_given(config, find_row("wait"))))
         return usage_error("mount", "-o nowait cannot be combined with wait or bg; omit one of them");
     if (config->retry_in_background && !is_given(config, find_row("wait"))) config->wait_ms = BACKGROUND_WAIT_MS;

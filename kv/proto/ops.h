@@ -160,6 +160,10 @@ enum kv_space {
     X(LOCK_POLL, 74, QUERY, 0_2, READER, CLIENT, NEVER, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA) \
     /* Starts at record OFF of file INO. The reply's OFF is 1 at the end. */ \
     X(LOCK_LIST, 75, QUERY, 0_2, READER, CLIENT, NEVER, A_INO | A_OFF, R_OFF | R_DATA) \
+    /* The change feed (feed.h). The DATA of FEED_CLOSED has the u64 inodes that writers have closed. */ \
+    X(FEED_SUBSCRIBE, 181, CHANGE, 0_4, READER, CLIENT, NEVER, 0, 0) \
+    X(FEED_CLOSED, 182, CHANGE, 0_4, WRITER, CLIENT, NEVER, A_DATA, 0) \
+    X(FEED_POLL, 183, QUERY, 0_4, READER, CLIENT, NEVER, A_INO | A_OFF | A_LEN | A_OFF2, R_OFF | R_DATA) \
     \
     /* -- Inode leases (kv/proto/lease.h). OFF is the lease epoch. -- */ \
     X(LEASE_OPEN, 80, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_FLAGS, R_OFF) \

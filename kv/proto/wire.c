@@ -49,6 +49,7 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out)
     enum format_level known = (enum format_level)(LEVEL_0_1 + a->version - KV_VERSION_LEGACY);
     if (a->version == kv_version_of(LEVEL_0_2)) put_u8(out, a->level >= LEVEL_0_2);
     else if (a->version > KV_VERSION_LEGACY) put_u8(out, (uint8_t)level_min(level_max(a->level, LEVEL_0_1), known));
+    if (a->version >= kv_version_of(LEVEL_0_4)) put_u8(out, a->feed_wanted);
 }
 
 int kv__ack_decode(struct slice in, struct kv__ack *a)
@@ -68,6 +69,7 @@ int kv__ack_decode(struct slice in, struct kv__ack *a)
     }
     a->level = a->version > KV_VERSION_LEGACY ? get_u8(&r) : LEVEL_0_1;
     if (a->version == kv_version_of(LEVEL_0_2)) a->level += LEVEL_0_1;
+    a->feed_wanted = a->version >= kv_version_of(LEVEL_0_4) && get_u8(&r);
     if (a->level < LEVEL_0_1 || a->level > LEVEL_NEWEST || kv_version_of(a->level) > max_u64(a->version, KV_VERSION_LEGACY))
         return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;

@@ -51,6 +51,7 @@ struct kv__ack {
     uint32_t n;
     struct raft_member members[RAFT_PEERS_MAX];
     enum format_level level;           /* that the cluster uses, as far as the version can express it */
+    bool feed_wanted;                  /* a session subscribes to the change feed; since protocol 7 */
 };
 
 struct kv__call {

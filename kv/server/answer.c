@@ -9,6 +9,7 @@
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
 #include "kv/server/access.h"
 #include "kv/server/any_node.h"
+#include "kv/server/feed.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -219,6 +220,7 @@ static void execute(struct kv__query *q, bool lease)
         return;
     }
     if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &s->res.reply)) return;
+    if (q->op.code == KV_FEED_POLL && kv__feed_park(q, &s->res.reply)) return;
     if (seeks_on(q, &s->res)) {
         q->resumed = true;
         kv__flow_took(q->conn, kv__named_answers(&q->op) ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);

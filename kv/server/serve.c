@@ -138,6 +138,7 @@ static void send_ack(struct kv__conn *c)
         .version = c->version, .cluster = node_cluster(s->node), .node = s->config.node.id, .leader = s->leader};
     a.n = node_members(s->node, a.members);
     a.level = c->known_level = kv__level(s);
+    a.feed_wanted = s->store->feed.subscribed;
     kv__ack_encode(&a, kv__out(c));
     kv__send_out(c, KV_FRAME_HELLO_ACK);
 }
@@ -145,10 +146,11 @@ static void send_ack(struct kv__conn *c)
 /* A client that stays connected would else know only who was a member when it came. */
 void kv__tell_members(struct kv_server *s)
 {
-    bool changed = node_members_index(s->node) != s->members_index;
+    bool changed = node_members_index(s->node) != s->members_index || s->store->feed.subscribed != s->announced_feed;
     enum format_level level = kv__level(s);
     if (!changed && level == s->announced_level) return;
     s->announced_level = level;
+    s->announced_feed = s->store->feed.subscribed;
     s->members_index = node_members_index(s->node);
     list_for_each_safe(l, next, &s->conns)
     {

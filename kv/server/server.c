@@ -6,6 +6,7 @@
  * Failures: what the disk or the state's digest makes impossible comes as fatal() and stops the process. A leader
  * that is deposed sends all who wait to the new one. Recovery that fails is reported by kv_server_new with a text for
  * the user. */
+#include "kv/server/feed.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/access.h"
@@ -49,6 +50,7 @@ static void sm_applied(void *arg, uint64_t index)
     kv__blocked_applied(s);
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
     kv__locks_wake(s);
+    kv__feed_wake(s);
     unpin(s);
     kv__flow_turn(s);
 }

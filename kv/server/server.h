@@ -207,6 +207,7 @@ struct kv_server {
     struct timer watch_timer;
     uint64_t watch_wait;                    /* until those whose connections are full are looked at again */
     uint64_t members_index;                 /* of the configuration that clients were told */
+    bool announced_feed;                           /* all clients were sent that the feed has a subscriber */
     enum format_level announced_level;             /* the last that all clients were sent */
     struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
     struct kv__defrag defrag;

@@ -176,6 +176,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_VOLUME_SET:
     case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
+    case KV_FEED_SUBSCRIBE:
+    case KV_FEED_CLOSED: err = kv__feed_exec(st, op); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;
     default: break;
     }
@@ -186,9 +188,12 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
 bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry, struct kv_reply *r)
 {
     struct kv__before before;
+    struct buf entries = {0};
     kv__changes_before(st, op, &before);
+    kv__feed_before(st, op, &entries);
     bool decided = kv__exec_unwatched(st, op, index, entry, r);
     if (decided && r->status >= 0) kv__changes_after(st, op, r, &before);
+    kv__feed_after(st, op, decided && r->status >= 0 ? r : NULL, &entries);
     buf_free(&before.keys);
     return decided;
 }

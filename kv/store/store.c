@@ -73,6 +73,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     st->fs.gaps = omap_new();
     fs_format(&st->fs, 0);
     kv__history_init(&st->history);
+    kv__history_init(&st->feed.ring);
     return st;
 }
 
@@ -85,9 +86,11 @@ void kv__store_free(struct kv__store *st)
     omap_free(st->map);
     buf_free(&st->scratch);
     buf_free(&st->draft);
+    buf_free(&st->feed.record);
     buf_free(&st->held);
     buf_free(&st->leases.touched);
     kv__history_free(&st->history);
+    kv__history_free(&st->feed.ring);
     free(st);
 }
 
@@ -125,6 +128,7 @@ void kv__store_load_state(struct kv__store *st)
     st->mounts = st->born ? load_u64(row.p + 24) : 0;
     fs_snapshots_load(&st->fs);
     kv__lease_recount(st);
+    kv__feed_load(st);
     st->cur.id = 0;
 }
 
@@ -156,6 +160,7 @@ static void session_ends(struct kv__store *st)
     kv__session_drop(st->map, s);
     kv__lease_session_ends(st, s->id);
     kv__pins_session_ends(st, s->id);
+    kv__feed_session_ends(st, s->id);
     kv__named_session_ends(st, s->id);
     kv__confinement_delete(st, s->id);
     st->sessions--;
@@ -382,6 +387,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     st->cluster = max_u64(cluster, st->cluster);
     if (!st->born) be_born(st);
     kv__history_open(&st->history, index);
+    kv__history_open(&st->feed.ring, index);
     st->fs.freed = 0;
     for (uint32_t pos = 0; pos < n && !err; pos++) {
         struct kv__record rec;
@@ -398,5 +404,6 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     kv__store_tell_live(st);
     st->applied = st->as_of = index;
     kv__history_close(&st->history);
+    kv__history_close(&st->feed.ring);
     return err;
 }

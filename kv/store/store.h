@@ -3,6 +3,7 @@
 #ifndef QFS_KV_STORE_H
 #define QFS_KV_STORE_H
 
+#include "kv/store/feed.h"
 #include "kv/store/history.h"
 #include "kv/store/lease_exec.h"
 #include "kv/store/pins.h"
@@ -50,6 +51,7 @@ struct kv__store {
     bool holding;
     struct buf held;            /* what was not yet said to cb.live: u64 index, i64 delta each */
     struct kv__history history; /* what happened to keys lately; not part of the state */
+    struct kv__feed feed;
     struct kv__restore *restore;
     struct kv__lease_state leases;
     struct kv__pins pins;

@@ -20,7 +20,7 @@ uint64_t mount__alias_under(struct mount *m, uint64_t id, uint64_t parent)
 
 uint64_t mount__alias_unused(struct mount *m, uint64_t id)
 {
-    for (uint64_t serial = 1; serial <= UINT64_MAX >> ALIAS_SHIFT; serial++) {
+    for (uint64_t serial = 1; serial < ALIAS_STAND_IN; serial++) {
         uint64_t alias = serial << ALIAS_SHIFT | mount__inode_of(id);
         if (!mount__node_find(m, alias)) return alias;
     }

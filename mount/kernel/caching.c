@@ -144,6 +144,7 @@ void mount__note_change(const struct request *r, const struct kv_reply *reply)
     struct ledger *ledger = &r->m->ledger;
     struct slot *file = mount__slot_find(ledger, r->fi.fh);
     ledger->head->changed = cache_last_change(r->m->cache);
+    if (file) file->writable = true; /* The ledger of release 0.3.0 does not say. */
     if (file)
         file->change = ledger->head->changed;
     else if (op->code == KV_SETATTR && op->flags & FS_SET_SIZE)
@@ -199,6 +200,8 @@ void mount_drain(struct mount *m, struct kv_call *call)
 {
     unsigned long long bytes = cache_stats(m->cache).uncommitted_bytes;
     if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
+    mount__inotify_stop(m);
+    mount__hints_stop(m);
     cache_retire(m->cache);
     cache_sync(m->cache, call);
 }

@@ -15,7 +15,8 @@ struct request;
 
 /* ---- inodes that the kernel knows (node.c) ---- */
 
-#define ALIAS_SHIFT 56u /* alias.c */
+#define ALIAS_SHIFT    56u  /* alias.c */
+#define ALIAS_STAND_IN 255u /* This serial number is for the stand-ins of inotify.h. */
 
 /* The inode number of a node id, which may be an alias. */
 static inline uint64_t mount__inode_of(uint64_t id) { return id & ((UINT64_C(1) << ALIAS_SHIFT) - 1); }
@@ -32,6 +33,7 @@ struct node {
     struct fs_attr attr;   /* as last reported to the kernel */
     int64_t checked_ctime; /* in the last GETATTR reply */
     bool acl_read;         /* the kernel has been given an ACL or a capability */
+    bool executed;         /* one of the `opens` is for execve(2); only with -o inotify */
     struct pages pages;    /* of a regular file */
     struct overwritten overwritten;
     unsigned overwrites;        /* changes in flight that bypass the pages (mapped.c) */
@@ -51,6 +53,7 @@ struct nodes {
     struct list idle;
     size_t nidle;
     size_t idle_max;
+    bool incomplete; /* the kernel may hold inodes and names that these tables lack */
     struct dentries dentries;
 };
 
@@ -74,6 +77,8 @@ struct notice {
     uint64_t fills, version; /* for pages__dropped() */
     struct request *request; /* waits for the notice; NULL if there is none or it was cancelled */
     void (*resume)(struct request *r);
+    int (*run)(const void *arg); /* if not NULL: other work that can wait for this mount; returns the status */
+    const void *arg;
     void (*done)(struct mount *m, const struct notice *notice);
     int status;
 };
@@ -133,7 +138,7 @@ void mount__moved_note_use(const struct request *r); /* of each new request */
 /* alias.c */
 /* The node id that the kernel has for the directory under this parent, or else the inode number. */
 uint64_t mount__alias_under(struct mount *m, uint64_t id, uint64_t parent);
-uint64_t mount__alias_unused(struct mount *m, uint64_t id); /* `id` if all 255 aliases are in use */
+uint64_t mount__alias_unused(struct mount *m, uint64_t id); /* `id` if all aliases are in use */
 /* Whether the kernel has more than one inode for the directory, or may get a second one soon. */
 bool mount__alias_possible(struct mount *m, uint64_t id);
 /* These translate a request's node ids before its call and after it. The result is `reply` or `copy`. */

@@ -45,6 +45,7 @@ static void raise_size(int device, const struct notice *n)
 /* Pages are dropped first. A larger size would expose the zeros that pad the old last page. */
 static void deliver(int device, struct notice *n)
 {
+    if (n->run) n->status = n->run(n->arg);
     if (n->name[0]) n->status = drop_name(device, n);
     if (n->drop) n->status = drop_pages(device, n);
     if (n->size) raise_size(device, n);

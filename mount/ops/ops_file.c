@@ -152,7 +152,9 @@ void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    handle_close(fuse_req_userdata(req), mount__handle_of(req, fi));
+    struct mount *m = fuse_req_userdata(req);
+    if (mount__slot_of(req, fi)->writable) mount__hints_closed(m, ino);
+    handle_close(m, mount__handle_of(req, fi));
     mount__answer_err(req, 0);
 }
 

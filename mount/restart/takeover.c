@@ -157,6 +157,7 @@ static void recover(struct mount *m)
     if (fenced || lost) mount__fence_lose_locks(m, "the file locks were lost in the crash");
     reset_change_numbers(&m->ledger);
     distrust_pages(m);
+    m->nodes.incomplete = true;
     kv_locks_reclaim(m->locks.client);
 }
 
@@ -174,6 +175,7 @@ static void load_saved_state(struct mount *m, uint32_t version)
     struct reader in = reader_of(buf_slice(&saved));
     mount__state_load(m, version, &in);
     mount__held_renew(m);
+    m->nodes.incomplete |= l->head->nodes_incomplete != 0;
     m->upgrade.replaying = true;
     while (reader_left(&in) && !in.bad) mount__replay(m, get_slice32(&in));
     m->upgrade.replaying = false;

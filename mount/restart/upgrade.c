@@ -122,6 +122,7 @@ int mount_upgrade_save(struct mount *m)
     list_for_each(l, &m->active) put_slice32(&saved, buf_slice(&container_of(l, struct request, link)->data));
     errno = ENOMEM; /* for a short write */
     int err = pwrite(m->ledger.fd, saved.p, saved.n, mount__ledger_end(&m->ledger)) == (ssize_t)saved.n ? 0 : -errno;
+    head->nodes_incomplete = m->nodes.incomplete;
     head->saved_size = saved.n;
     head->device_fd = mount_fd(m);
     head->guard_fd = m->notifier.guard.loop_alive;

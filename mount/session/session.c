@@ -92,7 +92,8 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__ledger_open(&m->ledger, o->ledger_fd);
     m->taken_over = m->ledger.head->device != 0;
     if (m->taken_over) m->point = strdup(o->mountpoint);
-    int err = m->taken_over ? 0 : mount__place_prepare(o, &m->point, why);
+    int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
+    if (!err && !m->taken_over) err = mount__place_prepare(o, &m->point, why);
     if (err) goto out;
     fuse_says.text = &said;
     fuse_says.trace = o->trace;
@@ -111,6 +112,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->clock = clock;
     m->trace = o->trace;
     m->strict = o->strict;
+    m->replays_changes = o->inotify;
     m->locks.shared_only = o->shared_locks_only;
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
@@ -144,6 +146,8 @@ void mount_start(struct mount *m, struct kv_client *client)
         mount__take_over(m);
     }
     mount__root_find(m);
+    mount__hints_start(m);
+    if (m->replays_changes) mount__inotify_start(m);
 }
 
 /* ---- running ---- */
@@ -167,7 +171,7 @@ bool mount_ready(struct mount *m)
         int n = fuse_session_receive_buf(m->se, &m->in);
         if (n == -EAGAIN || n == -EINTR) break;
         if (n < 0) trace_error(m->trace, "mount: reading requests: %s", err_text(n));
-        if (n > 0) fuse_session_process_buf(m->se, &m->in);
+        if (n > 0 && !(m->inotify && mount__inotify_intercept(m))) fuse_session_process_buf(m->se, &m->in);
         mount__request_dispatched(&m->ledger);
         m->dead = n <= 0 || fuse_session_exited(m->se);
         if (m->inited && !m->tuned) on_inited(m);
@@ -205,6 +209,8 @@ static void cancel_all(struct mount *m)
 void mount_free(struct mount *m)
 {
     m->ledger.head->ending = true;
+    mount__inotify_stop(m);
+    mount__hints_stop(m);
     cancel_all(m);
     mount__root_free(m);
     mount__locks_free(m);
@@ -212,6 +218,7 @@ void mount_free(struct mount *m)
     if (!m->dead) mount__place_unmount(m->point, m->device, true);
     if (m->unmounting) pthread_join(m->unmounter, NULL);
     mount__notify_free(m);
+    mount__inotify_free(m);
     mount__dirs_free(m);
     mount__handles_free(m);
     if (m->cache) cache_free(m->cache);

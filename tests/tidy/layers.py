@@ -50,6 +50,7 @@ SUBFOLDERS = {
     "kv/client": ". proto",
     "kv/server": ". lock proto store",
     "mount/caller": ".",
+    "mount/inotify": ". kernel",
     "mount/kernel": ". caller ops/ops.h",
     "mount/ops": ". caller kernel",
     "mount/restart": ". kernel ops",

@@ -298,6 +298,7 @@ bool kv_client_position(const struct kv_client *c, struct kv_position *out) { re
 void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { abort(); }
 void kv_client_continue(struct kv_client *c, const struct kv_position *position) { abort(); }
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
+bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return (struct kv_read_stats){0}; }
 

@@ -1,0 +1,339 @@
+/* events.c - follows the change feed, finds out what the kernel holds, and has each change replayed in turn.
+ *
+ * The position in the feed is in the ledger, so a successor continues there. It can repeat the change that was being
+ * replayed. If the nodes no longer have the position, the mount signals a gap. */
+#include "mount/inotify/replay.h"
+
+#include <linux/fuse.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define POLL_NS       (10 * NS_PER_MS) /* between two polls, so that a busy cluster sends changes in batches */
+#define RETRY_NS      (250 * NS_PER_MS)
+#define BACKLOG_BYTES (16 * KIB) /* A reply of this size may have more changes after it. */
+#define ATTEMPTS_MAX  4U
+
+struct inotify {
+    struct mount *m;
+    struct inotify_ledger *state;
+    struct timer timer;
+    bool stopped, advancing;
+    bool signalled; /* the queue has the events for a gap */
+    struct kv_call call; /* a poll, a subscription or a lookup */
+    bool calling;
+    int logged_error;
+    uint64_t poll_at;
+    struct kv_feed_cursor polled_to;
+    struct change_queue queue;
+    enum { IDLE, LOOKING, REPLAYING } phase; /* of `change` */
+    struct kv_change change;
+    struct kernel_view view;
+    struct name_record records[2];
+    unsigned names_seen, attempts;
+    struct replay_plan plan;
+    unsigned steps_given, steps_counted;
+    struct replay replay;
+};
+
+static void advance(void *arg);
+
+static void send_call(struct inotify *in, struct kv_op op, void (*done)(struct kv_call *, const struct kv_reply *))
+{
+    in->calling = true;
+    in->call = (struct kv_call){.op = op, .done = done, .arg = in};
+    if (op.code == KV_LOOKUP)
+        mount__call(in->m, &in->call);
+    else
+        kv_call(in->m->client, &in->call);
+}
+
+/* A crash between the stores repeats changes instead of skipping them. */
+static void move_cursor(struct inotify *in, struct kv_feed_cursor to)
+{
+    volatile struct kv_feed_cursor *cursor = &in->state->cursor;
+    if (cursor->revision != to.revision) cursor->position = 0;
+    cursor->revision = to.revision;
+    cursor->position = to.position;
+}
+
+/* ---- what the kernel holds ---- */
+
+/* The mount's tables miss inodes after a crash, and once they have reached their limit. The kernel then has to be
+ * asked, by an invalidation that fails for an unknown inode. */
+static bool kernel_holds(struct inotify *in, uint64_t id)
+{
+    struct mount *m = in->m;
+    const struct node *n = mount__node_find(m, id);
+    if (!id || id == m->root.ino || (n && n->lookups)) return id != 0;
+    if (!m->nodes.incomplete || id == FUSE_ROOT_ID || fuse_lowlevel_notify_inval_inode(m->se, id, -1, 0) != 0)
+        return false;
+    mount__node_get(m, id)->lookups = 1;
+    return true;
+}
+
+static uint64_t held_directory(struct inotify *in, uint64_t ino)
+{
+    if (!ino || kernel_holds(in, ino)) return ino;
+    for (const struct node *n = mount__node_bucket(in->m, ino); n; n = n->next)
+        if (mount__inode_of(n->ino) == ino && n->lookups) return n->ino;
+    return 0;
+}
+
+static struct name_view *view_of(struct inotify *in, unsigned side) { return side ? &in->view.to : &in->view.at; }
+
+static void on_looked_up(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct inotify *in = call->arg;
+    struct name_view *view = view_of(in, in->names_seen - 1);
+    uint64_t truth = reply->status < 0 ? 0 : reply->attr.ino;
+    char name[FS_NAME_MAX + 1];
+    in->calling = false;
+    if (in->stopped) return;
+    if (!view->bound && kernel_holds(in, truth)) view->bound = truth;
+    view->current = truth ? mount__inode_of(view->bound) == truth : reply->status != -ENOENT;
+    /* An inode that has not been looked up since the crash is still where it was. */
+    if (!view->bound && view == &in->view.at && in->change.kind != KV_CHANGE_CREATED &&
+        kernel_holds(in, in->change.ino) && !mount__dentry_locate(&in->m->nodes.dentries, in->change.ino, name))
+        view->bound = in->change.ino;
+    advance(in);
+}
+
+/* Only a name that the kernel may hold is looked up, so most changes need no request and recall no lease. */
+static void look_at_name(struct inotify *in, unsigned side)
+{
+    const struct kv_entry_name *entry = side ? &in->change.to : &in->change.at;
+    struct name_view *view = view_of(in, side);
+    struct name_record *record = &in->records[side];
+    *view = (struct name_view){.dir = held_directory(in, entry->dir)};
+    buf_clear(&record->key);
+    if (!view->dir) return;
+    put_u64(&record->key, view->dir);
+    put_bytes(&record->key, entry->name);
+    record->node = mount__dentry_get(&in->m->nodes.dentries, buf_slice(&record->key));
+    if (kernel_holds(in, record->node)) view->bound = record->node;
+    const struct node *n = mount__node_find(in->m, record->node);
+    record->lookups = n ? n->lookups : 0;
+    if (view->bound ? plan__needs_truth(&in->change, view->bound) : in->m->nodes.incomplete)
+        send_call(in, (struct kv_op){.code = KV_LOOKUP, .ino = entry->dir, .name = entry->name}, on_looked_up);
+}
+
+/* ---- one change ---- */
+
+static void begin_attempt(struct inotify *in)
+{
+    in->phase = LOOKING;
+    in->names_seen = in->steps_given = in->steps_counted = 0;
+    in->attempts++;
+}
+
+static void look(struct inotify *in)
+{
+    if (in->names_seen < 2) return look_at_name(in, in->names_seen++);
+    in->view.holds_inode = kernel_holds(in, in->change.ino);
+    in->view.holds_replaced = kernel_holds(in, in->change.replaced);
+    if (S_ISDIR(in->change.type) && !in->view.holds_inode && held_directory(in, in->change.ino)) {
+        in->change.ino = held_directory(in, in->change.ino);
+        in->view.holds_inode = true;
+    }
+    in->plan = plan__change(&in->change, &in->view);
+    in->phase = REPLAYING;
+}
+
+/* ESTALE and ENOENT mean that the kernel has dropped the inode, so nobody watches it. */
+static void count_step(struct inotify *in)
+{
+    int result = in->replay.result;
+    in->steps_counted++;
+    if (result == EAGAIN && in->attempts < ATTEMPTS_MAX) return begin_attempt(in);
+    in->state->events += !result;
+    if (!result || result == ESTALE || result == ENOENT) return;
+    in->state->missed++;
+    if (in->m->debug)
+        trace_debug(in->m->trace, "inotify: missed a change of inode %llu: %s", (unsigned long long)in->change.ino,
+                    err_text(-result));
+}
+
+/* Returns false if it has to wait for the helper. */
+static bool replay(struct inotify *in)
+{
+    if (in->replay.step) return false;
+    if (in->steps_counted < in->steps_given) {
+        count_step(in);
+    } else if (in->steps_given == in->plan.count) {
+        if (in->change.next.revision) move_cursor(in, in->change.next);
+        in->phase = IDLE;
+    } else {
+        if (!replay__offer(&in->replay, &in->plan.steps[in->steps_given], in->records)) return false;
+        in->steps_given++;
+    }
+    return true;
+}
+
+/* ---- the feed ---- */
+
+static void add_directory(struct inotify *in, uint64_t id)
+{
+    queue__add(&in->queue, &(struct kv_change){.kind = KV_CHANGE_ATTRIBUTES, .ino = id, .type = S_IFDIR});
+}
+
+static void signal_gap(struct inotify *in)
+{
+    const struct mount *m = in->m;
+    in->state->gaps++;
+    trace_warn(m->trace, "inotify: some changes were missed; the watched directories get IN_ATTRIB");
+    queue__distrust_hints(&in->queue);
+    add_directory(in, m->root.ino);
+    for (size_t i = 0; i < m->nodes.nbuckets; i++)
+        for (const struct node *n = m->nodes.buckets[i]; n; n = n->next)
+            if (n->lookups && S_ISDIR(n->attr.mode) && n->ino != m->root.ino) add_directory(in, n->ino);
+}
+
+static void retry_later(struct inotify *in, int err)
+{
+    if (err != in->logged_error)
+        trace_warn(in->m->trace, "inotify: cannot follow the changes: %s",
+                   err == -EOPNOTSUPP ? "that needs release 0.4.0 on all nodes" : err_text(err));
+    in->logged_error = err;
+    in->poll_at = clock_now(in->m->clock) + RETRY_NS;
+}
+
+static void on_subscribed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct inotify *in = call->arg;
+    in->calling = false;
+    if (in->stopped) return;
+    if (reply->status < 0) {
+        in->state->gap = true;
+        retry_later(in, reply->status);
+    } else {
+        in->polled_to = (struct kv_feed_cursor){reply->index + 1, 0};
+    }
+    advance(in);
+}
+
+static void on_polled(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct inotify *in = call->arg;
+    struct reader data = reader_of(reply->data);
+    in->calling = false;
+    if (in->stopped) return;
+    if (reply->status == QE_GONE) {
+        in->state->gap = true;
+        in->polled_to.revision = 0;
+    } else if (reply->status < 0) {
+        retry_later(in, reply->status);
+    } else {
+        bool complete = reply->data.n < BACKLOG_BYTES;
+        in->polled_to.revision = get_u64(&data);
+        in->polled_to.position = get_u64(&data);
+        if (!queue__fill(&in->queue, get_bytes(&data, reader_left(&data)), complete, clock_now(in->m->clock)))
+            in->state->gap = true;
+        in->state->closes_pending |= in->queue.unhinted != 0;
+        if (in->state->gap) signal_gap(in);
+        in->signalled = in->state->gap;
+        in->logged_error = 0;
+        if (!complete) in->poll_at = 0;
+    }
+    advance(in);
+}
+
+/* Runs when all received changes have been replayed. */
+static void poll_feed(struct inotify *in)
+{
+    struct mount *m = in->m;
+    uint64_t now = clock_now(m->clock), session = kv_client_session(m->client);
+    move_cursor(in, in->polled_to);
+    in->state->closes_pending = in->queue.unhinted != 0;
+    if (in->signalled) in->state->gap = false;
+    in->signalled = false;
+    if (now < in->poll_at) return clock_arm(m->clock, &in->timer, in->poll_at);
+    in->poll_at = now + POLL_NS;
+    if (!in->polled_to.revision)
+        send_call(in, (struct kv_op){.code = KV_FEED_SUBSCRIBE}, on_subscribed);
+    else if (session && m->root.ino)
+        send_call(in, kv_op_feed_poll(session, m->root.ino, in->polled_to), on_polled);
+    else
+        clock_arm(m->clock, &in->timer, now + RETRY_NS);
+}
+
+/* Returns whether another step may be possible. For an upgrade, the replay stops between two changes. */
+static bool step(struct inotify *in)
+{
+    if (in->stopped || in->calling) return false;
+    if (in->m->upgrade.phase != UPGRADE_NONE && in->phase == IDLE) {
+        clock_arm(in->m->clock, &in->timer, clock_now(in->m->clock) + RETRY_NS);
+        return false;
+    }
+    if (in->phase == REPLAYING) return replay(in);
+    if (in->phase == LOOKING) {
+        look(in);
+    } else if (queue__next(&in->queue, &in->change)) {
+        in->attempts = 0;
+        begin_attempt(in);
+    } else {
+        poll_feed(in);
+        return false;
+    }
+    return true;
+}
+
+/* A lookup can complete inside step(). */
+static void advance(void *arg)
+{
+    struct inotify *in = arg;
+    if (in->advancing) return;
+    in->advancing = true;
+    while (step(in)) continue;
+    in->advancing = false;
+}
+
+static void on_timer(struct timer *timer) { advance(timer->arg); }
+
+/* ---- the interface ---- */
+
+int mount__inotify_check(const struct mount_options *o, struct buf *why)
+{
+    if (o->readonly) {
+        mount__say(why, "-o inotify needs a writable mount and identity; give programs a read-only bind mount instead");
+        return -EROFS;
+    }
+    if (helper__permitted()) return 0;
+    mount__say(why, "-o inotify needs Linux 5.12, and root with the capabilities SYS_ADMIN and DAC_READ_SEARCH");
+    return -EPERM;
+}
+
+void mount__inotify_start(struct mount *m)
+{
+    struct inotify *in = m->inotify = xcalloc(1, sizeof *in);
+    in->m = m;
+    in->state = &m->ledger.head->inotify;
+    in->state->gap |= in->state->closes_pending;
+    in->polled_to = in->state->cursor;
+    in->timer = (struct timer){.fire = on_timer, .arg = in};
+    queue__init(&in->queue);
+    replay__init(&in->replay, m, advance, in);
+    advance(in);
+}
+
+bool mount__inotify_intercept(struct mount *m) { return replay__intercept(&m->inotify->replay, m->in.mem); }
+
+void mount__inotify_stop(struct mount *m)
+{
+    struct inotify *in = m->inotify;
+    if (!in || in->stopped) return;
+    in->stopped = true;
+    clock_disarm(m->clock, &in->timer);
+    if (in->calling && in->call.op.code == KV_LOOKUP) mount__call_cancel(m, &in->call);
+    if (in->calling) kv_cancel(m->client, &in->call);
+    replay__stop(&in->replay);
+}
+
+void mount__inotify_free(struct mount *m)
+{
+    struct inotify *in = m->inotify;
+    if (!in) return;
+    replay__free(&in->replay);
+    queue__free(&in->queue);
+    for (unsigned side = 0; side < 2; side++) buf_free(&in->records[side].key);
+    free(in);
+}

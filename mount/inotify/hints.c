@@ -1,0 +1,100 @@
+/* hints.c - reports which files writers have closed, while some mount subscribes to the change feed.
+ *
+ * No call waits for a hint. Hints are sent in batches, after the changes that precede them, and they stay in the ledger
+ * until they are committed. An empty batch announces that this session sends hints, so that a watching mount does not
+ * take a pause in its writes for a close. */
+#include "mount/state.h"
+
+#define BATCH_NS (25 * NS_PER_MS)
+
+static void send_batch(struct mount *m);
+
+static void schedule(struct mount *m)
+{
+    struct close_hints *h = &m->hints;
+    if (h->calling || h->stopped || !h->slots.n) return;
+    if (clock_now(m->clock) >= h->not_before)
+        send_batch(m);
+    else
+        clock_arm(m->clock, &h->timer, h->not_before);
+}
+
+static void on_timer(struct timer *timer) { schedule(timer->arg); }
+
+/* A hint fails if the session has ended, and that event makes the watching mounts infer the close. */
+static void on_sent(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct mount *m = call->arg;
+    struct close_hints *h = &m->hints;
+    size_t bytes = h->sent * sizeof(uint64_t);
+    for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) mount__slot_free(&m->ledger, load_u64(h->slots.p + at));
+    h->slots.n -= bytes;
+    memmove(h->slots.p, h->slots.p + bytes, h->slots.n);
+    h->calling = false;
+    if (h->sent == KV_FEED_CLOSED_MAX) h->not_before = 0;
+    schedule(m);
+}
+
+static void send_batch(struct mount *m)
+{
+    struct close_hints *h = &m->hints;
+    uint64_t inos[KV_FEED_CLOSED_MAX];
+    check(!h->calling && h->slots.n);
+    h->sent = min_u64(h->slots.n / sizeof(uint64_t), KV_FEED_CLOSED_MAX);
+    for (size_t i = 0; i < h->sent; i++)
+        inos[i] = mount__slot(&m->ledger, load_u64(h->slots.p + i * sizeof(uint64_t)))->target;
+    h->calling = true;
+    h->not_before = clock_now(m->clock) + BATCH_NS;
+    h->call = (struct kv_call){
+        .op = {.code = KV_FEED_CLOSED, .data = slice_of(inos, h->sent * sizeof *inos)}, .done = on_sent, .arg = m};
+    mount__call(m, &h->call);
+}
+
+void mount__hints_closed(struct mount *m, uint64_t ino)
+{
+    if (!kv_client_feed_wanted(m->client) || m->hints.stopped) return;
+    put_u64(&m->hints.slots, mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_CLOSE_HINT, .target = ino}, NULL));
+    schedule(m);
+}
+
+static void on_announced(struct kv_call *call, const struct kv_reply *reply)
+{
+    ((struct close_hints *)call->arg)->announcing = false;
+}
+
+/* The announcement bypasses the cache, so that later write-back changes cannot overtake it. Waiting hints go before a
+ * rename or removal, so that they carry the name under which the file was written. */
+void mount__hints_before_change(struct mount *m, enum kv_code code)
+{
+    struct close_hints *h = &m->hints;
+    uint64_t session = kv_client_feed_wanted(m->client) ? kv_client_session(m->client) : 0;
+    if (h->stopped || h->announcing) return;
+    bool announces = session && session != h->announced_session;
+    h->announced_session = session;
+    if (announces) {
+        h->announcing = true;
+        h->announcement = (struct kv_call){.op.code = KV_FEED_CLOSED, .done = on_announced, .arg = h};
+        kv_call(m->client, &h->announcement);
+    }
+    if ((code == KV_RENAME || code == KV_UNLINK) && !m->cache_config.writeback && h->slots.n && !h->calling)
+        send_batch(m);
+}
+
+void mount__hints_start(struct mount *m)
+{
+    struct close_hints *h = &m->hints;
+    h->timer = (struct timer){.fire = on_timer, .arg = m};
+    for (uint32_t i = 0; i < m->ledger.count; i++)
+        if (m->ledger.slots[i].kind == SLOT_CLOSE_HINT) put_u64(&h->slots, mount__slot_id(&m->ledger, i));
+    schedule(m);
+}
+
+void mount__hints_stop(struct mount *m)
+{
+    struct close_hints *h = &m->hints;
+    h->stopped = true;
+    clock_disarm(m->clock, &h->timer);
+    if (h->calling) mount__call_cancel(m, &h->call);
+    if (h->announcing) kv_cancel(m->client, &h->announcement);
+    buf_free(&h->slots);
+}

@@ -1,0 +1,389 @@
+/* replies.c - starts the helper, gives it orders and replies to its requests. inotify.h lists the invariants. */
+#include "mount/inotify/replay.h"
+
+#include <linux/fuse.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define IDLE_NS       (50 * NS_PER_MS)
+#define RUN_NS        NS_PER_S /* The helper's copy of the mount delays the end of the process after an unmount. */
+#define OPEN_FOR_EXEC 0x20     /* in the flags of an OPEN */
+/* The kernel keeps an entry if its revalidation fails with this error. */
+#define REFUSED ENOMEM
+
+static struct inotify_ledger *ledger_of(const struct replay *r) { return &r->m->ledger.head->inotify; }
+
+static void reply(const struct replay *r, uint64_t unique, int err, const void *body, size_t size)
+{
+    struct fuse_out_header header = {.len = (uint32_t)(sizeof header + size), .error = -err, .unique = unique};
+    const struct iovec iov[] = {{&header, sizeof header}, {(void *)body, size}};
+    if (writev(mount_fd(r->m), iov, 2) < 0 && errno != ENOENT && errno != ENODEV)
+        trace_warn(r->m->trace, "inotify: cannot reply to the kernel: %s", err_text(-errno));
+}
+
+static void reply_status(const struct replay *r, uint64_t unique, int err) { reply(r, unique, err, NULL, 0); }
+
+/* ---- attributes ---- */
+
+/* All timeouts are 0. */
+static void reply_inode(const struct replay *r, uint64_t unique, uint32_t opcode, const struct fs_attr *attr)
+{
+    const struct stat st = mount__stat_of(r->m, attr);
+    const struct fuse_attr out = {.ino = st.st_ino,
+                                  .size = (uint64_t)st.st_size,
+                                  .blocks = (uint64_t)st.st_blocks,
+                                  .atime = (uint64_t)st.st_atim.tv_sec,
+                                  .mtime = (uint64_t)st.st_mtim.tv_sec,
+                                  .ctime = (uint64_t)st.st_ctim.tv_sec,
+                                  .atimensec = (uint32_t)st.st_atim.tv_nsec,
+                                  .mtimensec = (uint32_t)st.st_mtim.tv_nsec,
+                                  .ctimensec = (uint32_t)st.st_ctim.tv_nsec,
+                                  .mode = st.st_mode,
+                                  .nlink = (uint32_t)st.st_nlink,
+                                  .uid = st.st_uid,
+                                  .gid = st.st_gid,
+                                  .rdev = (uint32_t)st.st_rdev,
+                                  .blksize = (uint32_t)st.st_blksize};
+    if (opcode == FUSE_GETATTR || opcode == FUSE_SETATTR)
+        reply(r, unique, 0, &(struct fuse_attr_out){.attr = out}, sizeof(struct fuse_attr_out));
+    else
+        reply(r, unique, 0, &(struct fuse_entry_out){.nodeid = attr->ino, .attr = out}, sizeof(struct fuse_entry_out));
+}
+
+static bool is_stand_in(uint64_t id) { return id >> ALIAS_SHIFT == ALIAS_STAND_IN; }
+
+/* The lowest bit of the id marks a directory, so a stand-in needs no state. */
+static uint64_t new_stand_in(struct replay *r, uint32_t type)
+{
+    return (uint64_t)ALIAS_STAND_IN << ALIAS_SHIFT | mount__inode_of(++r->stand_ins << 1 | S_ISDIR(type));
+}
+
+static void reply_stand_in(const struct replay *r, const struct fuse_in_header *request, uint64_t id)
+{
+    const struct fs_attr attr = {.ino = id, .mode = id & 1 ? S_IFDIR : S_IFREG, .nlink = 1};
+    reply_inode(r, request->unique, request->opcode, &attr);
+}
+
+/* A removed inode keeps the attributes that the kernel got last. */
+static void on_fetched(struct kv_call *call, const struct kv_reply *result)
+{
+    struct replay *r = call->arg;
+    struct mount *m = r->m;
+    const struct node *known = mount__node_find(m, r->fetch.id);
+    struct fs_attr attr = result->attr;
+    r->fetch.active = false;
+    if (result->status < 0) {
+        attr = known && known->attr.mode ? known->attr : (struct fs_attr){.mode = r->fetch.type};
+        attr.nlink = 0;
+        bool in_use = known && known->opens;
+        if (result->status != -ENOENT || !attr.mode || in_use) return reply_status(r, r->fetch.unique, REFUSED);
+    }
+    attr.ino = r->fetch.id;
+    struct node *n = mount__node_report(m, &attr);
+    if (r->fetch.opcode == FUSE_SETATTR) n->pages.oversize = false;
+    if (r->fetch.opcode == FUSE_LOOKUP) {
+        n->lookups++;
+        mount__dentry_bind(&m->nodes.dentries, buf_slice(&r->fetch.name), n);
+    }
+    reply_inode(r, r->fetch.unique, r->fetch.opcode, &attr);
+}
+
+static void fetch(struct replay *r, const struct fuse_in_header *request, uint64_t id, uint32_t type)
+{
+    if (is_stand_in(id)) return reply_stand_in(r, request, id);
+    check(!r->fetch.active); /* The helper makes one request at a time. */
+    r->fetch.active = true;
+    r->fetch.unique = request->unique;
+    r->fetch.opcode = request->opcode;
+    r->fetch.id = id;
+    r->fetch.type = type;
+    r->fetch.call =
+        (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
+    mount__call(r->m, &r->fetch.call);
+}
+
+/* The type matters only for a removed inode, and a wrong one would make the kernel discard the inode. */
+static uint32_t type_of(const struct replay *r, uint64_t id)
+{
+    const struct replay_step *step = r->step;
+    if (!step) return 0;
+    if (id == step->target.ino) return step->target.type;
+    return id == step->target.dir || id == step->destination.dir ? S_IFDIR : 0;
+}
+
+/* ---- names ---- */
+
+static bool is_target(const struct replay_target *target, uint64_t dir, struct slice name)
+{
+    return (target->dir == PLAN_HIDDEN ? is_stand_in(dir) : target->dir == dir) && slice_eq(target->name, name);
+}
+
+/* Returns false if a program has looked the name up since the plan was made, so its entry may be correct. */
+static bool may_contradict(const struct replay *r, struct slice key)
+{
+    uint64_t id = mount__dentry_get(&r->m->nodes.dentries, key);
+    const struct node *n = mount__node_find(r->m, id);
+    for (const struct name_record *record = r->records; id && record < r->records + 2; record++)
+        if (slice_eq(buf_slice(&record->key), key)) return id == record->node && (!n || n->lookups == record->lookups);
+    return !id;
+}
+
+static void look_up(struct replay *r, const struct fuse_in_header *request, const char *name)
+{
+    struct dentries *dentries = &r->m->nodes.dentries;
+    const struct replay_target *target = NULL;
+    if (strcmp(name, r->hidden_name) == 0) return reply_stand_in(r, request, r->hidden_id);
+    if (r->step && is_target(&r->step->target, request->nodeid, slice_str(name))) target = &r->step->target;
+    if (r->step && is_target(&r->step->destination, request->nodeid, slice_str(name))) target = &r->step->destination;
+    if (!target) return reply_status(r, request->unique, strcmp(name, ".") == 0 ? ENOENT : REFUSED);
+    buf_clear(&r->fetch.name);
+    if (target->dir != PLAN_HIDDEN) mount__dentry_key(&r->fetch.name, request->nodeid, name);
+    struct slice key = buf_slice(&r->fetch.name);
+    bool agrees = !key.n || (mount__dentry_get(dentries, key) == target->ino && r->step->action != REPLAY_MOVE);
+    if (!agrees && !may_contradict(r, key)) {
+        r->raced = true;
+        return reply_status(r, request->unique, REFUSED);
+    }
+    if (!agrees) mount__dentry_set(dentries, key, 0);
+    if (!target->ino) return reply_status(r, request->unique, ENOENT);
+    fetch(r, request, target->ino == PLAN_STAND_IN ? new_stand_in(r, target->type) : target->ino, target->type);
+}
+
+static void rebind(struct replay *r, const struct replay_target *target, struct node *n)
+{
+    char name[FS_NAME_MAX + 1] = "";
+    if (!target->dir || target->dir == PLAN_HIDDEN) return;
+    memcpy(name, target->name.p, target->name.n);
+    buf_clear(&r->fetch.name);
+    mount__dentry_key(&r->fetch.name, target->dir, name);
+    mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->fetch.name), n);
+}
+
+/* Follows the change that the kernel makes to its entries. */
+static void remove_name(struct replay *r, const struct fuse_in_header *request)
+{
+    if (!r->step) return reply_status(r, request->unique, REFUSED);
+    rebind(r, &r->step->target, NULL);
+    rebind(r, &r->step->destination, mount__node_find(r->m, r->step->target.ino));
+    reply_status(r, request->unique, 0);
+}
+
+/* ---- orders ---- */
+
+static void dismiss(struct replay *r)
+{
+    if (!r->order_request) return;
+    reply_status(r, r->order_request, 0);
+    r->order_request = 0;
+    clock_disarm(r->m->clock, &r->idle);
+}
+
+static void on_idle(struct timer *timer) { dismiss(timer->arg); }
+
+static void end_step(struct replay *r, int result)
+{
+    if (!r->step) return;
+    r->step = NULL;
+    r->result = result && r->raced ? EAGAIN : result;
+    struct buf opens = r->parked_opens;
+    r->parked_opens = (struct buf){0};
+    for (struct reader in = reader_of(buf_slice(&opens)); reader_left(&in);) mount__replay(r->m, get_slice32(&in));
+    buf_free(&opens);
+}
+
+static void await_order(struct replay *r, uint64_t unique, const char *result)
+{
+    uint64_t now = clock_now(r->m->clock);
+    r->order_request = unique;
+    end_step(r, (int)strtol(result, NULL, 10));
+    clock_arm(r->m->clock, &r->idle, now + IDLE_NS);
+    if (r->stopped || now >= r->started + RUN_NS) dismiss(r);
+    r->ready(r->arg);
+}
+
+static void on_helper_ended(struct mount *m, const struct notice *notice)
+{
+    struct replay *r = container_of(notice->arg, struct replay, config);
+    r->running = false;
+    r->failed = notice->status < 0;
+    if (r->failed && notice->status != r->logged_error && !m->ledger.head->ending)
+        trace_warn(m->trace, "inotify: events are dropped, because %s cannot be reached: %s", m->point,
+                   err_text(notice->status));
+    r->logged_error = notice->status;
+    end_step(r, EIO);
+    r->ready(r->arg);
+}
+
+static void describe(const struct replay *r, const struct replay_target *target, struct helper_place *out)
+{
+    bool hidden = target->dir == PLAN_HIDDEN;
+    out->node = hidden ? FUSE_ROOT_ID : mount__kernel_id(&r->m->root, target->dir ? target->dir : target->ino);
+    if (!target->dir) return;
+    snprintf(out->path, sizeof out->path, "%s%s%.*s", hidden ? r->hidden_name : "", hidden ? "/" : "",
+             (int)target->name.n, (const char *)target->name.p);
+}
+
+static bool opens_for_writing(const struct replay_step *step, uint64_t id)
+{
+    return step && step->action == REPLAY_CLOSE && step->target.ino == id;
+}
+
+/* Ends a step without the helper. */
+static bool skip(struct replay *r, int result)
+{
+    r->result = result;
+    r->failed = false;
+    return true;
+}
+
+bool replay__offer(struct replay *r, const struct replay_step *step, const struct name_record records[2])
+{
+    struct helper_order order = {.action = step->action, .directory = S_ISDIR(step->target.type)};
+    const struct node *n = mount__node_find(r->m, step->target.ino);
+    check(!r->step);
+    if (r->failed) return skip(r, EIO);
+    if (n && opens_for_writing(step, n->ino) && n->executed && n->opens) return skip(r, ETXTBSY);
+    if (!r->running) {
+        r->running = true;
+        r->started = clock_now(r->m->clock);
+        mount__notify(r->m, &(struct notice){.run = helper__run, .arg = &r->config, .done = on_helper_ended});
+    }
+    if (!r->order_request) return false;
+    r->step = step;
+    r->records = records;
+    r->raced = false;
+    describe(r, &step->target, &order.target);
+    describe(r, &step->destination, &order.destination);
+    reply(r, r->order_request, 0, &order, sizeof order);
+    r->order_request = 0;
+    clock_disarm(r->m->clock, &r->idle);
+    return true;
+}
+
+/* ---- requests ---- */
+
+/* The kernel would cache the absence of an ACL. After EACCES, it decides by the helper's capabilities. */
+static void get_attribute(struct replay *r, const struct fuse_in_header *request)
+{
+    const char *name = (const char *)(request + 1) + sizeof(struct fuse_getxattr_in);
+    if (strncmp(name, HELPER_XATTR, strlen(HELPER_XATTR)) == 0)
+        await_order(r, request->unique, name + strlen(HELPER_XATTR));
+    else
+        reply_status(r, request->unique, EACCES);
+}
+
+static void serve_helper(struct replay *r, const struct fuse_in_header *request)
+{
+    /* No slot of the ledger has the id 0. */
+    static const struct fuse_open_out handle = {.open_flags = FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | FOPEN_NOFLUSH};
+    if (r->stopped) return reply_status(r, request->unique, REFUSED);
+    switch (request->opcode) {
+    case FUSE_GETXATTR:
+        return get_attribute(r, request);
+    case FUSE_LOOKUP:
+        return look_up(r, request, (const char *)(request + 1));
+    case FUSE_GETATTR:
+    case FUSE_SETATTR:
+        return fetch(r, request, request->nodeid, type_of(r, request->nodeid));
+    case FUSE_MKNOD:
+    case FUSE_MKDIR:
+        return reply_stand_in(r, request, new_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG));
+    case FUSE_UNLINK:
+    case FUSE_RMDIR:
+    case FUSE_RENAME:
+        return remove_name(r, request);
+    case FUSE_OPEN:
+        return reply(r, request->unique, 0, &handle, sizeof handle);
+    default:
+        return reply_status(r, request->unique, REFUSED);
+    }
+}
+
+/* The helper of a crashed process can have been waiting for a kernel lock, and then makes one more request. */
+static bool is_dead_helper(struct replay *r, uint32_t thread)
+{
+    for (size_t at = 0; at < r->dead_helpers.n; at += sizeof(uint64_t)) {
+        const struct slot *slot = mount__slot(&r->m->ledger, load_u64(r->dead_helpers.p + at));
+        if (slot->pid == thread && tgkill((pid_t)slot->target, (pid_t)thread, 0) == 0) return true;
+    }
+    return false;
+}
+
+/* execve(2) would fail with ETXTBSY while the helper has the file open for writing. */
+static bool delays_execution(struct replay *r, const struct fuse_in_header *request)
+{
+    struct node *n = mount__node_get(r->m, request->nodeid);
+    bool executes = ((const struct fuse_open_in *)(request + 1))->flags & OPEN_FOR_EXEC;
+    n->executed = executes || (n->executed && n->opens);
+    if (!executes || !opens_for_writing(r->step, n->ino)) return false;
+    put_slice32(&r->parked_opens, slice_of(request, request->len));
+    return true;
+}
+
+bool replay__intercept(struct replay *r, const struct fuse_in_header *request)
+{
+    uint32_t helper = (uint32_t)__atomic_load_n(r->config.thread, __ATOMIC_SEQ_CST), opcode = request->opcode;
+    if (opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET || opcode == FUSE_INTERRUPT) return false;
+    if ((opcode == FUSE_FLUSH || opcode == FUSE_RELEASE) && load_u64((const uint8_t *)(request + 1)) == 0)
+        reply_status(r, request->unique, 0); /* of the helper's handle */
+    else if (helper && request->pid == helper)
+        serve_helper(r, request);
+    else if (is_dead_helper(r, request->pid))
+        reply_status(r, request->unique, REFUSED);
+    else if (is_stand_in(request->nodeid))
+        reply_status(r, request->unique, ESTALE);
+    else
+        return opcode == FUSE_OPEN && delays_execution(r, request);
+    return true;
+}
+
+/* ---- lifetime ---- */
+
+static void note_dead_helpers(struct replay *r)
+{
+    struct ledger *l = &r->m->ledger;
+    struct inotify_ledger *state = ledger_of(r);
+    const struct slot last = {
+        .kind = SLOT_HELPER, .target = (uint64_t)state->process, .pid = (uint32_t)state->helper_thread};
+    if (last.pid) mount__slot_new(l, last, NULL);
+    state->helper_thread = 0;
+    state->process = getpid();
+    for (uint32_t i = 0; i < l->count; i++) {
+        const struct slot *slot = &l->slots[i];
+        if (slot->kind != SLOT_HELPER) continue;
+        if (tgkill((pid_t)slot->target, (pid_t)slot->pid, 0) == 0)
+            put_u64(&r->dead_helpers, mount__slot_id(l, i));
+        else
+            mount__slot_free(l, mount__slot_id(l, i));
+    }
+}
+
+/* The serial numbers start at the time, so they differ from those of an earlier process. */
+void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), void *arg)
+{
+    *r = (struct replay){.m = m, .ready = ready, .arg = arg, .idle = {.fire = on_idle, .arg = r}};
+    r->config = (struct helper_config){m->point, m->device, &ledger_of(r)->helper_thread};
+    r->stand_ins = clock_now(m->clock);
+    r->hidden_id = new_stand_in(r, S_IFDIR);
+    snprintf(r->hidden_name, sizeof r->hidden_name, ".quorumfs-replay-%016llx",
+             (unsigned long long)hash_mix(r->stand_ins));
+    note_dead_helpers(r);
+}
+
+void replay__stop(struct replay *r)
+{
+    r->stopped = true;
+    dismiss(r);
+    if (r->fetch.active) mount__call_cancel(r->m, &r->fetch.call);
+}
+
+void replay__free(struct replay *r)
+{
+    buf_free(&r->fetch.name);
+    buf_free(&r->parked_opens);
+    buf_free(&r->dead_helpers);
+}

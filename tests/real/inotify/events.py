@@ -1,0 +1,290 @@
+"""With -o inotify, programs get events for the changes of another mount, and nothing else changes for them."""
+import contextlib
+import ctypes
+import os
+import select
+import shutil
+import signal
+import struct
+import subprocess
+import threading
+import time
+
+from served import CLUSTER, OTHER, QFS, WORK, Served, is_running, wait_until
+
+NAMES = {0x2: "MODIFY", 0x4: "ATTRIB", 0x8: "CLOSE_WRITE", 0x40: "MOVED_FROM", 0x80: "MOVED_TO", 0x100: "CREATE",
+         0x200: "DELETE", 0x400: "DELETE_SELF", 0x800: "MOVE_SELF"}
+IN_ISDIR = 0x40000000
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Watcher:
+    """Reports events as "KIND path", where the path of a directory entry ends with a slash."""
+
+    def __init__(self, top, *paths):
+        self.top, self.fd, self.paths, self.pending, self.cookies = top, libc.inotify_init1(os.O_CLOEXEC), {}, [], []
+        for path in paths:
+            watch = libc.inotify_add_watch(self.fd, bytes(top / path), sum(NAMES))
+            assert watch >= 0, os.strerror(ctypes.get_errno())
+            self.paths[watch] = path
+
+    def next(self):
+        while not self.pending:
+            assert select.select([self.fd], [], [], 60)[0], "no event has arrived"
+            data = os.read(self.fd, 65536)
+            while data:
+                watch, mask, cookie, length = struct.unpack_from("iIII", data)
+                name, data = os.fsdecode(data[16:16 + length].rstrip(b"\0")), data[16 + length:]
+                path = os.path.normpath(os.path.join(self.paths[watch], name))
+                slash = "/" if mask & IN_ISDIR and name else ""
+                self.pending += [f"{text} {path}{slash}" for bit, text in NAMES.items() if mask & bit]
+                self.cookies += [cookie] if cookie else []
+        return self.pending.pop(0)
+
+    def until(self, last):
+        """Returns the events up to this one, without immediate repetitions."""
+        events = []
+        while last not in events[-1:]:
+            event = self.next()
+            events += [event] if event not in events[-1:] else []
+        return events
+
+
+class Watched(Served):
+    def mount(self, options="inotify"):
+        super().mount(options)
+
+    def watch(self, *paths):
+        watcher = Watcher(self.top, *paths or ["."])
+        self.addCleanup(os.close, watcher.fd)
+        return watcher
+
+    def prepare(self, script):
+        """Makes files whose events have passed when this returns."""
+        watcher = self.watch()
+        self.remote(f"{script} && touch prepared && sync .")
+        watcher.until("CLOSE_WRITE prepared")
+
+    def remote(self, script):
+        subprocess.check_call(["sh", "-ec", script], cwd=self.other)
+
+    def kv(self, *arguments, **options):
+        subprocess.run([QFS, "kv", "-C", CLUSTER, *arguments], check=True, stdout=subprocess.DEVNULL, **options)
+
+    def expect(self, watcher, script, *events):
+        self.remote(script)
+        self.assertEqual(watcher.until(events[-1]), list(events))
+
+    def assert_quiet(self, watcher):
+        self.expect(watcher, "mkdir quiet", "CREATE quiet/")
+        self.expect(watcher, "rmdir quiet", "DELETE quiet/")
+
+
+class Events(Watched):
+    def test_each_kind(self):
+        self.prepare("mkdir sub unwatched && echo x >unwatched/in")
+        w = self.watch(".", "sub")
+        self.expect(w, "echo one >f", "CREATE f", "MODIFY f", "CLOSE_WRITE f")
+        self.expect(w, "chmod 600 f", "ATTRIB f")
+        self.expect(w, "setfattr -n user.a -v b f", "ATTRIB f")
+        self.expect(w, "mv f sub/g", "MOVED_FROM f", "MOVED_TO sub/g")
+        self.assertEqual(w.cookies, [w.cookies[0]] * 2)
+        self.assertEqual((self.top / "sub/g").read_text(), "one\n")
+        self.expect(w, "echo two >>sub/g", "MODIFY sub/g", "CLOSE_WRITE sub/g")
+        self.assertEqual((self.top / "sub/g").read_text(), "one\ntwo\n")
+        self.expect(w, "ln sub/g h && ln -s h s", "CREATE h", "CREATE s")
+        self.expect(w, "rm h s sub/g", "DELETE h", "DELETE s", "DELETE sub/g")
+        self.expect(w, "mv unwatched/in in", "MOVED_TO in")
+        self.expect(w, "mv in unwatched/out", "MOVED_FROM in")
+        self.expect(w, "mv sub dir", "MOVED_FROM sub/", "MOVED_TO dir/", "MOVE_SELF sub")
+        self.remote("rmdir dir")
+        self.assertCountEqual([w.next(), w.next()], ["DELETE_SELF sub", "DELETE dir/"])
+        self.assert_quiet(w)
+        self.assertEqual((self.stat("inotify_missed"), self.stat("inotify_gaps")), (0, 0))
+
+    def test_a_local_change_is_reported_once(self):
+        w = self.watch()
+        (self.top / "f").write_text("x")
+        subprocess.check_call(["sync", self.top])
+        self.assertEqual(w.until("CLOSE_WRITE f"), ["CREATE f", "MODIFY f", "CLOSE_WRITE f"])
+        self.assert_quiet(w)
+
+    def test_keys(self):
+        w = self.watch()
+        self.kv("put", f"{self.name}/k", "value")
+        self.assertEqual(w.until("CLOSE_WRITE k"), ["CREATE k", "MODIFY k", "CLOSE_WRITE k"])
+        self.kv("put", f"{self.name}/a/b/k", "value")
+        self.assertEqual(w.next(), "CREATE a/")
+        deep = self.watch("a/b")
+        self.kv("delete", f"{self.name}/a/b/k")
+        self.assertEqual(deep.until("DELETE_SELF a/b")[-2:], ["DELETE a/b/k", "DELETE_SELF a/b"])
+        self.assertEqual(w.next(), "DELETE a/")
+
+    def test_a_watched_file(self):
+        self.prepare("echo old >f")
+        w = self.watch("f")
+        self.expect(w, "echo more >>f", "MODIFY f", "CLOSE_WRITE f")
+        self.expect(w, "echo new >tmp && mv tmp f", "ATTRIB f", "DELETE_SELF f")
+
+    def test_close_write_waits_for_the_close(self):
+        """The second file's writer dies, and the pause that stands in for its close must not close the first file."""
+        w = self.watch()
+        mount = WORK / f"{self.name}.writer"
+        mount.mkdir()
+        self.addCleanup(subprocess.call, ["umount", "-q", "-f", "-l", mount])
+        subprocess.check_call([QFS, "mount", "--pidfile", f"{mount}.pid", f"{CLUSTER}:/{self.name}", mount])
+        with open(self.other / "slow", "wb", buffering=0) as slow:
+            slow.write(b"half")
+            dying = os.open(mount / "orphan", os.O_WRONLY | os.O_CREAT)
+            os.write(dying, b"x")
+            os.kill(int((WORK / f"{mount.name}.pid").read_text()), signal.SIGUSR2)
+            self.assertNotIn("CLOSE_WRITE slow", w.until("CLOSE_WRITE orphan"))
+            with contextlib.suppress(OSError):
+                os.close(dying)
+        self.assertEqual(w.next(), "CLOSE_WRITE slow")
+
+    def test_nothing_from_outside(self):
+        self.prepare("mkdir leaves")
+        w = self.watch(".", "leaves")
+        outside = f"../{self.name}.outside"
+        self.expect(w, f"mkdir {outside} && touch {outside}/secret && mv {outside}/secret in", "MOVED_TO in")
+        self.remote(f"mv leaves {outside} && touch {outside}/leaves/secret && mkdir end")
+        self.assertEqual([event for event in w.until("CREATE end/") if "secret" in event], [])
+
+
+class Continuity(Watched):
+    def test_leader_change_crash_and_upgrade(self):
+        def change_leader():
+            for node in "1", "2":
+                subprocess.check_call([QFS, "transfer", "-C", CLUSTER, node], stdout=subprocess.DEVNULL)
+
+        self.prepare("mkdir -p a/b && touch a/b/open")
+        w = self.watch("a/b")
+        fd = self.open("a/b/open", os.O_RDONLY)
+        for i, event in enumerate((change_leader, self.kill, lambda: self.upgrade().check_returncode(), self.kill)):
+            event()
+            self.remote(f"mkdir a/b/{i}")
+            self.assertLessEqual(set(w.until(f"CREATE a/b/{i}/")), {f"CREATE a/b/{i - 1}/", f"CREATE a/b/{i}/"})
+        self.expect(w, "echo x >>a/b/open", "MODIFY a/b/open", "CLOSE_WRITE a/b/open")
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "a/b/open"))
+        self.assertEqual((self.stat("restarts"), self.stat("inotify_gaps")), (2, 0))
+
+    def test_a_gap_is_signalled(self):
+        """Changes with long names in a deep directory overflow the nodes' ring while the mount is stopped."""
+        deep = "/".join(["d"] * 1500)
+        self.prepare("mkdir sub")
+        self.kv("put", f"{self.name}.deep/{deep}/k", "x")
+        w, pid = self.watch("sub"), self.pid()
+        with open(OTHER / f"{self.name}.deep/{deep}/k", "wb", buffering=0) as file:
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                for _ in range(1500):
+                    file.write(b"x")
+                os.fsync(file.fileno())
+            finally:
+                os.kill(pid, signal.SIGCONT)
+        self.assertEqual(w.next(), "ATTRIB sub")
+        self.assertEqual(self.stat("inotify_gaps"), 1)
+        self.expect(w, "mkdir sub/after", "CREATE sub/after/")
+
+    def test_crashes_and_an_unmount_during_replays_change_nothing(self):
+        """A replayed removal that reached the store would delete a name that the writer has just created again."""
+        self.watch()
+        script = "until [ -e ../$0.stop ]; do mkdir d; mv d e; test -d e; rmdir e; : >f; mv f g; rm g; done"
+        writer = self.start("sh", "-ec", script, self.name, cwd=self.other)
+        for event in self.crash, lambda: self.upgrade().check_returncode(), self.crash, self.crash:
+            count = self.stat("inotify_events")
+            wait_until(lambda: self.stat("inotify_events") > count + 20)
+            event()
+        pid = self.pid()
+        subprocess.check_call(["umount", self.top])
+        wait_until(lambda: not is_running(pid))
+        (OTHER / f"{self.name}.stop").touch()
+        self.assertEqual((writer.wait(), os.listdir(self.other)), (0, []))
+
+
+class Transparency(Watched):
+    def test_names_that_the_kernel_holds_stay_valid(self):
+        """The mount is asked for each name as soon as it exists, so many lookups precede the replay."""
+        w = self.watch()
+        for i in range(30):
+            (self.other / f"d{i}").mkdir()
+            (self.other / f"f{i}").write_text("x")
+            for name in f"d{i}", f"f{i}":
+                fd = self.open(name, os.O_RDONLY)
+                self.addCleanup(lambda fd=fd, name=name: self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"),
+                                                                          str(self.top / name)))
+        self.remote("mkdir end")
+        self.assertLessEqual({f"{kind}{i}" for kind in "df" for i in range(30)},
+                             {event.split()[1].rstrip("/") for event in w.until("CREATE end/")})
+
+    def test_readers_see_no_stand_in(self):
+        self.prepare("echo 0 >f")
+        self.watch()
+        stop = threading.Event()
+
+        def replace():
+            while not stop.is_set():
+                (self.other / "tmp").write_text("1\n")
+                os.rename(self.other / "tmp", self.other / "f")
+
+        writer = threading.Thread(target=replace)
+        writer.start()
+        try:
+            deadline, count = time.monotonic() + 60, self.stat("inotify_events")
+            while self.stat("inotify_events") < count + 300:
+                self.assertLess(time.monotonic(), deadline)
+                self.assertEqual((os.stat(self.top / "f").st_size, len((self.top / "f").read_text())), (2, 2))
+                self.assertLessEqual(set(os.listdir(self.top)), {"f", "tmp", "prepared"})
+        finally:
+            stop.set()
+            writer.join()
+
+    def test_a_new_program_runs_at_once(self):
+        self.watch()
+        for i in range(30):
+            shutil.copy("/bin/true", self.other / f"true{i}")
+            for _ in range(3):
+                subprocess.check_call([self.top / f"true{i}"])
+
+    def test_a_read_only_mount_is_refused(self):
+        result = subprocess.run([QFS, "mount", "-o", "inotify,ro", CLUSTER, self.top], capture_output=True, text=True)
+        self.assertEqual(result.returncode, 2)
+        self.assertIn("read-only bind mount", result.stderr)
+
+
+class Programs(Watched):
+    def lines(self, *command, **options):
+        child = self.start(*command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **options)
+        self.addCleanup(child.stdout.close)
+        return child, (line.strip() for line in child.stdout)
+
+    def test_inotifywait(self):
+        self.prepare("mkdir -p a/b")
+        _, lines = self.lines("inotifywait", "-mr", "-e", "close_write", "--format", "%w%f", self.top)
+        self.assertIn("Watches established.", lines)
+        self.remote("echo x >a/b/f")
+        self.assertEqual(next(lines), f"{self.top}/a/b/f")
+
+    def test_watchdog(self):
+        program = ("import sys, watchdog.events, watchdog.observers\n"
+                   "class Handler(watchdog.events.FileSystemEventHandler):\n"
+                   "    def on_moved(self, event): print(event.src_path, event.dest_path, flush=True)\n"
+                   "observer = watchdog.observers.Observer()\n"
+                   "observer.schedule(Handler(), sys.argv[1], recursive=True)\n"
+                   "observer.start(); print('ready', flush=True); observer.join()\n")
+        self.prepare("mkdir a b && touch a/f")
+        _, lines = self.lines("/usr/bin/python3", "-c", program, self.top)
+        self.assertEqual(next(lines), "ready")
+        self.remote("mv a/f b/g")
+        self.assertEqual(next(lines), f"{self.top}/a/f {self.top}/b/g")
+
+    def test_entr(self):
+        self.prepare("echo first >f")
+        child, lines = self.lines("entr", "-n", "-a", "cat", self.top / "f", stdin=subprocess.PIPE)
+        child.stdin.write(f"{self.top}/f\n")
+        child.stdin.close()
+        self.assertEqual(next(lines), "first")
+        wait_until(lambda: subprocess.call(f"grep -qs 'inotify wd' /proc/{child.pid}/fdinfo/*", shell=True) == 0)
+        self.remote("echo second >>f")
+        self.assertIn("second", lines)

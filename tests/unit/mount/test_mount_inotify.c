@@ -1,0 +1,280 @@
+/* test_mount_inotify.c - the queue and the plans of -o inotify, against a model of the cluster, the kernel and a
+ * watching program.
+ *
+ * Another mount changes a few names while local programs look them up, and the replay lags behind. No replay may
+ * disturb a correct entry of the kernel, and in the end the watcher must know exactly the names that exist. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "mount/inotify/plan.h"
+#include "mount/inotify/queue.h"
+
+enum { DIRS = 3, WATCHED_DIRS = 2, NAMES = 3, STEPS = 300, SEEDS = 500, FIRST_INO = 10 };
+
+struct entry {
+    uint64_t truth;  /* the inode in the cluster */
+    uint64_t kernel; /* the inode in the kernel's cache */
+    bool known;      /* to the watcher */
+};
+
+static struct model {
+    struct prng rng;
+    struct entry entries[DIRS + 1][NAMES]; /* by the directory's inode number */
+    bool held[FIRST_INO + STEPS];
+    uint64_t next_ino;
+    struct buf feed;
+    struct change_queue queue;
+} model;
+
+static struct {
+    unsigned real_moves, found_first, hidden_sides;
+} totals;
+
+static unsigned below(unsigned n) { return (unsigned)prng_below(&model.rng, n); }
+static uint32_t type_of(uint64_t ino) { return ino % 3 ? S_IFREG : S_IFDIR; }
+static struct entry *entry_at(uint64_t dir, struct slice name) { return &model.entries[dir][name.p[0] - 'a']; }
+
+static struct kv_entry_name draw_name(void)
+{
+    static const char letters[NAMES] = "abc";
+    uint64_t dir = 1 + below(DIRS);
+    return (struct kv_entry_name){dir, slice_of(letters + below(NAMES), 1)};
+}
+
+static void change_remotely(void)
+{
+    struct kv_change change = {.at = draw_name(), .kind = KV_CHANGE_DELETED + below(5), .removed = true};
+    struct entry *entry = entry_at(change.at.dir, change.at.name);
+    if (!entry->truth) {
+        change.kind = KV_CHANGE_CREATED;
+        entry->truth = model.next_ino++;
+    }
+    change.ino = entry->truth;
+    change.type = type_of(change.ino);
+    if (change.kind == KV_CHANGE_DELETED) entry->truth = 0;
+    if (change.kind == KV_CHANGE_MOVED) {
+        change.to = draw_name();
+        struct entry *to = entry_at(change.to.dir, change.to.name);
+        if (to == entry || (to->truth && type_of(to->truth) != change.type)) return;
+        change.replaced = to->truth;
+        change.replaced_type = change.type;
+        to->truth = change.ino;
+        entry->truth = 0;
+    }
+    kv_change_encode(&change, &model.feed);
+}
+
+/* A directory has only one entry in the kernel. */
+static void bind(struct entry *entry, uint64_t ino)
+{
+    for (unsigned dir = 1; ino && S_ISDIR(type_of(ino)) && dir <= DIRS; dir++)
+        for (unsigned i = 0; i < NAMES; i++)
+            if (model.entries[dir][i].kernel == ino) model.entries[dir][i].kernel = 0;
+    entry->kernel = ino;
+    model.held[ino] = ino != 0;
+}
+
+static void look_up_locally(void)
+{
+    const struct kv_entry_name name = draw_name();
+    struct entry *entry = entry_at(name.dir, name.name);
+    if (name.dir <= WATCHED_DIRS) bind(entry, entry->truth);
+}
+
+static struct name_view view_of(const struct kv_change *change, struct kv_entry_name name)
+{
+    if (!name.dir || name.dir > WATCHED_DIRS) return (struct name_view){0};
+    const struct entry *entry = entry_at(name.dir, name.name);
+    bool asks = entry->kernel && plan__needs_truth(change, entry->kernel);
+    return (struct name_view){name.dir, entry->kernel, asks && entry->kernel == entry->truth};
+}
+
+/* The kernel's lookup of a target. Returns the entry, or NULL if the target has none that programs can see. */
+static struct entry *resolve(const struct replay_target *target, bool removes)
+{
+    bool real = target->ino && target->ino != PLAN_STAND_IN;
+    assert_true(!real || model.held[target->ino]);
+    totals.hidden_sides += target->dir == PLAN_HIDDEN;
+    if (!target->dir || target->dir == PLAN_HIDDEN) {
+        assert_false(target->dir && real && S_ISDIR(target->type));
+        return NULL;
+    }
+    assert_in_range(target->dir, 1, WATCHED_DIRS);
+    struct entry *entry = entry_at(target->dir, target->name);
+    if (entry->kernel && entry->kernel == entry->truth) assert_true(!removes && target->ino == entry->kernel);
+    if (real && S_ISDIR(target->type)) assert_int_equal(entry->kernel, target->ino);
+    entry->kernel = real && !removes ? target->ino : 0;
+    return entry;
+}
+
+static void carry_out(const struct kv_change *change, const struct replay_step *step)
+{
+    bool removes = step->action == REPLAY_DELETE || step->action == REPLAY_MOVE;
+    struct entry *entry = resolve(&step->target, removes);
+    struct entry *to = step->action == REPLAY_MOVE ? resolve(&step->destination, true) : NULL;
+    bool announces = change->kind <= KV_CHANGE_MOVED && !removes;
+    if (announces && !step->target.dir) {
+        const struct kv_entry_name name = change->kind == KV_CHANGE_MOVED ? change->to : change->at;
+        entry = entry_at(name.dir, name.name);
+        assert_int_equal(entry->kernel, step->target.ino);
+    }
+    totals.found_first += announces && step->action != REPLAY_CREATE;
+    if (entry && (removes || announces)) entry->known = announces;
+    if (to) to->known = true;
+    if (step->action != REPLAY_MOVE || step->target.ino == PLAN_STAND_IN) return;
+    assert_non_null(to);
+    bind(to, step->target.ino);
+    totals.real_moves++;
+}
+
+static bool replay_one(void)
+{
+    struct kv_change change;
+    if (!queue__next(&model.queue, &change)) {
+        bool more = model.feed.n != 0;
+        assert_true(queue__fill(&model.queue, buf_slice(&model.feed), true, 0));
+        buf_clear(&model.feed);
+        return more;
+    }
+    const struct kernel_view view = {view_of(&change, change.at), view_of(&change, change.to), model.held[change.ino],
+                                     model.held[change.replaced]};
+    const struct replay_plan plan = plan__change(&change, &view);
+    for (unsigned i = 0; i < plan.count; i++) carry_out(&change, &plan.steps[i]);
+    return true;
+}
+
+static void test_the_watcher_converges_and_correct_entries_stay(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        model = (struct model){.next_ino = FIRST_INO};
+        prng_seed(&model.rng, seed);
+        queue__init(&model.queue);
+        for (unsigned i = 0; i < STEPS; i++) {
+            change_remotely();
+            if (below(2)) look_up_locally();
+            for (unsigned n = below(seed % 2 ? 3 : 6); n > 0; n--) replay_one();
+        }
+        while (replay_one()) continue;
+        for (unsigned dir = 1; dir <= WATCHED_DIRS; dir++)
+            for (const struct entry *entry = model.entries[dir]; entry < model.entries[dir] + NAMES; entry++)
+                assert_int_equal(entry->known, entry->truth != 0);
+        queue__free(&model.queue);
+        buf_free(&model.feed);
+    }
+    assert_true(totals.real_moves && totals.found_first && totals.hidden_sides);
+}
+
+/* ---- the queue ---- */
+
+static uint64_t now;
+
+static struct kv_change write_of(uint64_t ino, uint64_t session, bool hinted)
+{
+    return (struct kv_change){.kind = KV_CHANGE_MODIFIED,
+                              .open = true,
+                              .hinted = hinted,
+                              .session = session,
+                              .ino = ino,
+                              .type = S_IFREG,
+                              .at = {1, slice_str("a")}};
+}
+
+/* Delivers a reply after `ms`, and returns how many changes of a kind the queue yields. The last one is in *last. */
+static unsigned deliver(uint64_t ms, const struct kv_change *changes, size_t count, enum kv_change_kind kind,
+                        struct kv_change *last)
+{
+    unsigned found = 0;
+    buf_clear(&model.feed);
+    for (size_t i = 0; i < count; i++) kv_change_encode(&changes[i], &model.feed);
+    now += ms * NS_PER_MS;
+    assert_true(queue__fill(&model.queue, buf_slice(&model.feed), true, now));
+    for (struct kv_change change; queue__next(&model.queue, &change); found += change.kind == kind) *last = change;
+    return found;
+}
+
+static unsigned closes_within(unsigned seconds, struct kv_change *last)
+{
+    unsigned closes = 0;
+    while (seconds-- > 0 && !closes) closes = deliver(1000, NULL, 0, KV_CHANGE_CLOSED, last);
+    return closes;
+}
+
+static void test_repeated_writes_are_merged(void **state)
+{
+    struct kv_change last, close = write_of(5, 1, true);
+    close.kind = KV_CHANGE_CLOSED;
+    const struct kv_change changes[] = {write_of(5, 1, true), write_of(6, 1, true), write_of(5, 1, true), close,
+                                        write_of(5, 1, true)};
+    assert_int_equal(deliver(0, changes, 5, KV_CHANGE_MODIFIED, &last), 3);
+    assert_int_equal(deliver(0, changes, 1, KV_CHANGE_MODIFIED, &last), 1);
+}
+
+static void test_a_pause_closes_only_without_hints(void **state)
+{
+    struct kv_change last, move = write_of(6, 2, false);
+    move.kind = KV_CHANGE_MOVED;
+    move.to = (struct kv_entry_name){2, slice_str("moved")};
+    deliver(0, (struct kv_change[]){write_of(5, 1, true), write_of(6, 2, false), move}, 3, 0, &last);
+    assert_true(last.open);
+    assert_int_equal(deliver(60000, NULL, 0, KV_CHANGE_CLOSED, &last), 0); /* an outage */
+    assert_int_equal(closes_within(1, &last), 0);
+    assert_int_equal(closes_within(2, &last), 1);
+    assert_true(last.ino == 6 && last.at.dir == 2 && slice_eq(last.at.name, slice_str("moved")));
+    assert_int_equal(closes_within(100, &last), 0);
+    deliver(0, &(struct kv_change){.kind = KV_CHANGE_SESSION_ENDED, .session = 1}, 1, 0, &last);
+    assert_int_equal(closes_within(3, &last), 1);
+    assert_int_equal(last.ino, 5);
+}
+
+static void test_too_many_open_files_are_a_gap(void **state)
+{
+    for (uint64_t ino = 1; ino <= QUEUE_WRITTEN_MAX + 1; ino++) {
+        const struct kv_change change = write_of(ino, 1, false);
+        kv_change_encode(&change, &model.feed);
+    }
+    assert_false(queue__fill(&model.queue, buf_slice(&model.feed), true, 0));
+    assert_int_equal(omap_count(model.queue.written), QUEUE_WRITTEN_MAX);
+}
+
+static void test_a_name_that_is_a_path_is_rejected(void **state)
+{
+    static const char *const names[] = {"..", ".", "a/b", ""};
+    struct kv_change change = write_of(5, 1, true);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        change.at.name = slice_str(names[i]);
+        buf_clear(&model.feed);
+        kv_change_encode(&change, &model.feed);
+        assert_false(queue__fill(&model.queue, buf_slice(&model.feed), true, 0));
+        assert_int_equal(model.queue.changes.n, 0);
+    }
+}
+
+static int setup(void **state)
+{
+    model = (struct model){0};
+    queue__init(&model.queue);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    queue__free(&model.queue);
+    buf_free(&model.feed);
+    return 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_watcher_converges_and_correct_entries_stay),
+        cmocka_unit_test_setup_teardown(test_repeated_writes_are_merged, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_pause_closes_only_without_hints, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_too_many_open_files_are_a_gap, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_name_that_is_a_path_is_rejected, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
