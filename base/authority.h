@@ -36,8 +36,9 @@ unsigned token_identities(enum role role, enum role out[TOKEN_IDENTITIES_MAX]);
 /* The serial number of one of them. It follows from the token, so one record is enough to revoke them all. */
 void token_serial(const uint8_t id[TOKEN_ID_BYTES], enum role role, char out[IDENTITY_SERIAL_MAX + 1]);
 
-/* The serial number of a renewed certificate starts with that of the first one, or with a hash of it if quorumfs did not
- * choose it. serial_origin() returns that prefix, or the whole serial number of a certificate that was not renewed. */
+/* The serial number of a renewed certificate starts with that of the first one, or with a hash of it if quorumfs did
+ * not choose it. serial_origin() returns that prefix, or the whole serial number of a certificate that was not renewed.
+ */
 void serial_origin(const char *serial, char out[IDENTITY_SERIAL_MAX + 1]);
 void serial_renew(const char *origin, uint16_t random, char out[IDENTITY_SERIAL_MAX + 1]);
 /* Returns true if a list of revoked serial numbers covers the identity. */
@@ -54,8 +55,8 @@ struct authority {
     void (*mint)(struct authority *a, struct token *token);
     /* Ignores subject->expires. An origin without a serial number makes this certificate the first one. */
     int (*issue)(struct authority *a, const struct identity *subject, struct slice request, struct buf *pem);
-    /* Repeats the subject, origin and lifetime of the peer's certificate. Returns -ENOKEY if another CA issued that, and
-     * -EKEYEXPIRED if the CA expires too soon to extend it. */
+    /* Repeats the subject, origin and lifetime of the peer's certificate. Returns -ENOKEY if another CA issued that,
+     * and -EKEYEXPIRED if the CA expires too soon to extend it. */
     int (*renew)(struct authority *a, struct conn *peer, struct slice request, struct buf *pem);
     /* Appends the CA's key and certificate in PEM. */
     void (*share)(struct authority *a, struct buf *pem);

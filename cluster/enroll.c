@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#define ATTEMPT_MS  10000
-#define ELECTION_MS 200
+#define ATTEMPT_MS    10000
+#define ELECTION_MS   200
 #define ID_PREFIX_MIN 8 /* so that the number of a node is never taken for an id */
-#define TARGETS_MAX (2 * RAFT_PEERS_MAX)
+#define TARGETS_MAX   (2 * RAFT_PEERS_MAX)
 
 struct asking {
     struct io_loop *loop;
@@ -93,7 +93,9 @@ static int summarize(struct asking *a)
         size_t used = strlen(text);
         if (!t->err) continue;
         snprintf(text + used, KV_EXPLANATION_MAX - used, "%s%s: %s", used ? "; " : "", t->addr, reason(t->err));
-        if (t->err == -EKEYREJECTED || identity_error(t->err) || ((t->err == -ENOKEY || t->err == -EOPNOTSUPP) && !telling)) telling = t->err;
+        if (t->err == -EKEYREJECTED || identity_error(t->err) ||
+            ((t->err == -ENOKEY || t->err == -EOPNOTSUPP) && !telling))
+            telling = t->err;
     }
     if (lasting_error(a)) return lasting_error(a);
     if (a->electing) return QE_NOT_LEADER;

@@ -13,7 +13,7 @@ struct enroll_result {
     struct kv_enroll_reply reply; /* borrows from `bytes` */
     struct buf bytes;
     char explanation[KV_EXPLANATION_MAX]; /* without a final reply, the error of each address */
-    bool interrupted; /* a node closed the connection instead of replying */
+    bool interrupted;                     /* a node closed the connection instead of replying */
 };
 
 /* Asks the nodes in turn until one gives a final reply, and returns its status. It waits only for an election. Without

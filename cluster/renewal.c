@@ -17,8 +17,8 @@
 #include "io/authority.h"
 #include "kv/status_keys.h"
 
-#define CHECK_MAX_S   60 /* files may be replaced */
-#define CLOCK_WATCH_S 2  /* how often to look for a step of the wall clock */
+#define CHECK_MAX_S   60  /* files may be replaced */
+#define CLOCK_WATCH_S 2   /* how often to look for a step of the wall clock */
 #define CLOCK_SKEW_S  300 /* clocks that differ by no more than this agree */
 #define RETRY_FIRST_S 2
 #define RETRY_MAX_S   3600
@@ -79,8 +79,9 @@ static int choose_signers(const char *path, bool automatic, struct cluster *clus
         code = fail(EXIT_UNREACHABLE, "cannot renew the certificate: no majority of the voters replies with the same "
                                       "time; run `quorumfs status`");
     else if (automatic && offset < -CLOCK_SKEW_S && !file_is_due(path, time(NULL) + offset))
-        code = fail(EXIT_FAILED, "%s was not renewed: this machine's clock is %lld s ahead of the cluster's; correct it",
-                    path, -(long long)offset);
+        code =
+            fail(EXIT_FAILED, "%s was not renewed: this machine's clock is %lld s ahead of the cluster's; correct it",
+                 path, -(long long)offset);
     facts_free(&f);
     return code;
 }
@@ -149,7 +150,7 @@ struct renewal {
     struct io_loop *loop;
     struct timer timer, clock_watch;
     int64_t boot_time; /* the wall clock minus the monotonic clock, in seconds */
-    struct buf due; /* the NUL-terminated paths that this round has yet to renew */
+    struct buf due;    /* the NUL-terminated paths that this round has yet to renew */
     struct io_child *child;
     int output;       /* of the child */
     int64_t next;     /* the earliest time at which a certificate that is not due yet will be */
@@ -264,9 +265,10 @@ static void replace_invalid(struct renewal *r)
 {
     struct io_validity v;
     int64_t now = time(NULL);
-    if (r->config.dir) reissue_directory(r->config.dir, r->config.trace);
+    if (!r->config.dir) return;
+    reissue_directory(r->config.dir, r->config.trace);
     if (!io_tls_validity(r->loop, &v) || (v.starts <= now && now < v.ends)) return;
-    if (r->config.dir) reissue_file(io_identity_path(), r->config.dir, r->config.trace);
+    reissue_file(io_identity_path(), r->config.dir, r->config.trace);
     if (io_identity_validity(io_identity_path(), &v)) r->config.reload(r->config.arg);
 }
 

@@ -97,8 +97,8 @@ static int issue(struct authority *base, const struct identity *subject, struct 
     return sign_request(&of(base)->ca, subject, IO_CERT_LIFETIME_S, request, pem);
 }
 
-int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime,
-                       struct slice request, struct buf *pem)
+int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime, struct slice request,
+                       struct buf *pem)
 {
     struct identity subject = *old;
     serial_renew(old->origin.serial, (uint16_t)io_random(), subject.serial);

@@ -32,8 +32,8 @@ void io_key_free(struct io_key *key);
  * is replaced atomically, and passes on its trusted CAs and its revocations. */
 int io_identity_install(const char *path, const struct io_key *key, struct slice pem, struct buf *why);
 
-/* Gives an identity that is not valid now a new key and certificate, if the CA in `ca_dir` issued it and is valid. Returns
- * 1 with the reason in `why`, 0 if that does not apply, or an error. */
+/* Gives an identity that is not valid now a new key and certificate, if the CA in `ca_dir` issued it and is valid.
+ * Returns 1 with the reason in `why`, 0 if that does not apply, or an error. */
 int io_identity_reissue(const char *path, const char *ca_dir, struct buf *why);
 
 /* The validity of a certificate, in seconds since 1970. */

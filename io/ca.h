@@ -44,8 +44,8 @@ bool io__cert_serial(const X509 *cert, char out[IDENTITY_SERIAL_MAX + 1]);
 void io__pem_key(const EVP_PKEY *key, struct buf *out);
 void io__pem_cert(const X509 *cert, struct buf *out);
 /* Signs a request with the subject and the origin of an earlier certificate. */
-int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime,
-                       struct slice request, struct buf *pem);
+int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime, struct slice request,
+                       struct buf *pem);
 void io__authority_free(struct io__authority *a);
 void io__token_secret(const struct io__authority *a, struct token *token);
 

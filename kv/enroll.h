@@ -8,8 +8,8 @@
 #include "kv/proto/machine.h"
 
 #define KV_ENROLL_PAGE_BYTES (256 * KIB) /* a list ends with a page that is shorter */
-#define KV_ENROLL_SKEW_S      60 /* the largest difference between the clocks of a joining machine and the leader */
-#define KV_TOKEN_LIFE_MAX_S   (30 * 24 * 3600)
+#define KV_ENROLL_SKEW_S     60 /* the largest difference between the clocks of a joining machine and the leader */
+#define KV_TOKEN_LIFE_MAX_S  (30 * 24 * 3600)
 
 enum kv_enroll_kind {
     KV_ENROLL_TOKEN = 1, /* an admin asks the leader for a token with `role` that is valid for `seconds` */

@@ -104,7 +104,8 @@ static int run_revoke(struct args *a)
                               .ca = a->request.ca};
     struct cluster cluster;
     if (!!t.file + !!t.serial + !!t.machine + !!t.name != 1 || (t.ca && !t.name))
-        return usage_error("cert", "revoke needs one of FILE, --serial HEX, --machine ID, or --name NAME with an optional --ca DIR");
+        return usage_error(
+            "cert", "revoke needs one of FILE, --serial HEX, --machine ID, or --name NAME with an optional --ca DIR");
     if (t.machine && !enroll_id_prefix_valid(t.machine))
         return usage_error("cert", "--machine needs an id from `quorumfs cert list --machines`, not '%s'", t.machine);
     int code = cluster_parse("cert", a->cluster, &cluster);
@@ -146,8 +147,10 @@ static const struct option_row options[] = {
      .min = 1, .max = DAYS_MAX, .verbs = "init issue"},
     {"--serial HEX", OPTION_CALL, FIELD(serial), "the serial number of the certificate to revoke", .call = take_serial,
      .verbs = "revoke"},
-    {"--machine ID", OPTION_TEXT, FIELD(machine), "the machine to revoke, with all its identities and tokens", .verbs = "revoke", .once = true},
-    {"--machines", OPTION_ON, FIELD(machines), "list the machines that have joined or connected, with their ids", .verbs = "list"},
+    {"--machine ID", OPTION_TEXT, FIELD(machine), "the machine to revoke, with all its identities and tokens",
+     .verbs = "revoke", .once = true},
+    {"--machines", OPTION_ON, FIELD(machines), "list the machines that have joined or connected, with their ids",
+     .verbs = "list"},
     {"--if-due", OPTION_ON, FIELD(if_due), "renew only if two thirds of the certificate's life have passed",
      .verbs = "renew"},
     OPTION_CLUSTER_ROWS(FIELD(cluster), .verbs = "renew revoke list"),

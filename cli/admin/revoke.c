@@ -85,8 +85,10 @@ static int add_joined(struct revocation *r)
     size_t n = r->certificates.n / sizeof *ids;
     if (!n) return EXIT_OK;
     if (is_sibling(&ids[0], &ids[n - 1])) return warn_about_level();
-    fail(EXIT_FAILED, "the name '%s' is ambiguous, so nothing was revoked; upgrade all nodes, or give --serial for each "
-                      "identity of one of these machines:", request.name);
+    fail(EXIT_FAILED,
+         "the name '%s' is ambiguous, so nothing was revoked; upgrade all nodes, or give --serial for each "
+         "identity of one of these machines:",
+         request.name);
     for (size_t i = 0; i < n; i++)
         fprintf(stderr, " %s%s", ids[i].serial, i + 1 < n && is_sibling(&ids[i], &ids[i + 1]) ? "" : "\n");
     return EXIT_FAILED;
@@ -125,8 +127,8 @@ static int find_named(struct revocation *r)
     if (!code && t->ca) code = add_issued(r);
     if (code || r->machines.n || r->certificates.n) return code;
     if (t->ca) return fail(EXIT_FAILED, "the CA in %s has issued no certificate to '%s'", t->ca, t->name);
-    return fail(EXIT_FAILED, "no machine called '%s' has joined or connected; for a name from `cert issue`, add --ca DIR",
-                t->name);
+    return fail(EXIT_FAILED,
+                "no machine called '%s' has joined or connected; for a name from `cert issue`, add --ca DIR", t->name);
 }
 
 static int find_machine(struct revocation *r)
@@ -136,7 +138,8 @@ static int find_machine(struct revocation *r)
     int err = machines_fetch(r->cluster, 0, r->timeout_ms, &r->machines, &result);
     if (err) return enroll_failed("revoke a machine", err, &result);
     for (size_t i = 0; i < r->machines.n; i++)
-        if (enroll_id_matches(r->machines.v[i].machine.id, r->target->machine)) r->machines.v[kept++] = r->machines.v[i];
+        if (enroll_id_matches(r->machines.v[i].machine.id, r->target->machine))
+            r->machines.v[kept++] = r->machines.v[i];
     r->machines.n = kept;
     if (kept) return kept == 1 ? EXIT_OK : refuse_ambiguous(r, r->target->machine);
     return fail(EXIT_FAILED, "no machine has the id %s; see `quorumfs cert list --machines`", r->target->machine);
@@ -188,7 +191,9 @@ static int revoke_all(const struct revocation *r)
         if (ids[i].role == ROLE_NODE) node = &ids[i];
     }
     if (machine && machine->own) return refuse_self();
-    if (machine) code = revocation_of_machine(r->cluster, &machine->machine, r->timeout_ms, machine->revoked ? "already revoked" : "revoked");
+    if (machine)
+        code = revocation_of_machine(r->cluster, &machine->machine, r->timeout_ms,
+                                     machine->revoked ? "already revoked" : "revoked");
     if (code || !n) return code;
     cli_client_open(&client, r->cluster, "cert revoke");
     for (size_t i = 0; i < n && !code; i++) code = revoke_certificate(r, &client, &ids[i]);

@@ -122,7 +122,9 @@ static int select_by_id(const char *prefix, const struct buf *tokens, uint8_t id
         found++;
     }
     if (found == 1) return EXIT_OK;
-    if (found) return fail(EXIT_FAILED, "several tokens start with %s; `quorumfs token list --json` has the whole ids", prefix);
+    if (found)
+        return fail(EXIT_FAILED, "several tokens start with %s; `quorumfs token list --json` has the whole ids",
+                    prefix);
     return fail(EXIT_FAILED, "no valid, unused token has the id %s; see `quorumfs token list`", prefix);
 }
 
@@ -165,8 +167,8 @@ static int run_revoke(struct token_args *a)
     buf_free(&result.bytes);
     identity_id_format(request.id, id);
     if (err == -EALREADY)
-        return fail(EXIT_FAILED, "a machine has already used the token; `quorumfs cert revoke --machine %.12s` revokes it",
-                    id);
+        return fail(EXIT_FAILED,
+                    "a machine has already used the token; `quorumfs cert revoke --machine %.12s` revokes it", id);
     if (err) return enroll_failed("revoke the token", err, &result);
     printf("revoked the token %.12s\n", id);
     return EXIT_OK;
@@ -214,7 +216,7 @@ static const struct command_line command_line = {
 
 int cmd_token(int argc, char **argv)
 {
-    static int (*const verbs[])(struct token_args *a) = {run_create, run_list, run_revoke};
+    static int (*const verbs[])(struct token_args * a) = {run_create, run_list, run_revoke};
     struct token_args a = {.life_ms = TOKEN_LIFE_MS};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &a, &parsed);

@@ -8,7 +8,8 @@
 #include "kv/status_keys.h"
 #include "kv/store/ownership.h"
 
-/* In a cluster that has no data yet, a row must not raise the format level before all members are known to support it. */
+/* In a cluster that has no data yet, a row must not raise the format level before all members are known to support it.
+ */
 static bool records(const struct kv_server *s)
 {
     return kv__enroll_leads(s) && level_max(s->store->level, node_formats(s->node).supported) >= LEVEL_0_4;

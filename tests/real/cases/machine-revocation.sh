@@ -33,7 +33,7 @@ other=$(q token create -C m1 --role read-only)
 expect 1 "cannot revoke itself" q cert revoke -C laptop --name laptop
 halt m3
 expect 0 "^revoked .* laptop$" q cert revoke -C m1 --name laptop
-for file in laptop/tls/{admin,mount}.pem renewed.pem unused.pem; do rejected m1 $file; done
+for file in laptop/tls/{admin,mount}.pem renewed.pem unused.pem; do rejected m1 "$file"; done
 accepted m1 desktop.pem
 expect 1 "has left or was revoked" as_host again join "$own" --dir again
 halt m1

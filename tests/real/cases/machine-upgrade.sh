@@ -39,11 +39,11 @@ QFS=$OLD as_host second join "$(q token create -C m1 --role read-only)" --dir se
 q token revoke -C m1 "${tokens[2]}"
 expect 1 "token has been revoked" as_host third join "${tokens[2]}" --dir third
 q cert revoke -C m1 --name laptop
-for file in laptop/tls/{admin,mount}.pem reissued.pem; do rejected m1 $file; done
+for file in laptop/tls/{admin,mount}.pem reissued.pem; do rejected m1 "$file"; done
 expect 1 "no record of who created the token" as_host third join "${tokens[3]}" --dir third
 accepted m1 first/tls/mount.pem
 accepted m1 guest.pem
 halt m3
-join_node host3 m4 3 "$(q token create -C m1 --replace host3)"
+join_node host4 m4 4 "$(q token create -C m1 --replace host3)"
 seats_are m4 "1:voter 2:voter 4:voter"
 rejected m1 m3/tls/admin.pem

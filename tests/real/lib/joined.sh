@@ -4,6 +4,7 @@
 . "$TOP/tests/real/lib/net.sh"
 
 # as_host NAME ARGUMENT... runs quorumfs under this host name.
+# shellcheck disable=SC2016 # The inner shell expands them.
 as_host() { unshare --uts sh -c 'hostname "$0" && exec "$@"' "$1" "$QFS" "${@:2}"; }
 # join_node NAME DIR NUMBER TOKEN
 join_node() { as_host "$1" join "$4" --dir "$2" --address "$(addr "$3")"; }

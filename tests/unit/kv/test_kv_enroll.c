@@ -252,8 +252,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(a_token_admits_one_machine),     TEST(a_refusal_does_not_spend_the_token),
-        TEST(a_token_grants_only_its_role),   TEST(only_an_admin_creates_tokens),
+        TEST(a_token_admits_one_machine),
+        TEST(a_refusal_does_not_spend_the_token),
+        TEST(a_token_grants_only_its_role),
+        TEST(only_an_admin_creates_tokens),
         TEST(truncated_messages_are_refused),
         TEST(a_mount_revokes_only_a_machine_that_has_nothing_else),
         TEST(a_join_loses_against_an_earlier_revocation_in_the_same_batch),

@@ -95,10 +95,12 @@ static void a_namesake_keeps_its_identities(void **state)
 {
     for (uint8_t number = 1; number <= 4; number++) assert_true(join(number, "host", ROLE_NODE, 100L * number));
     for (uint8_t number = 1; number <= 4; number++) {
-        for (enum role role = ROLE_READ_WRITE; role <= ROLE_NODE; role++) assert_false(revoked(from_token(number, role)));
+        for (enum role role = ROLE_READ_WRITE; role <= ROLE_NODE; role++)
+            assert_false(revoked(from_token(number, role)));
         assert_false(revoked(by_hand("AA", "host", 100L * number + 1)));
         revoke_machine(id_of(number), 1000);
-        for (enum role role = ROLE_READ_WRITE; role <= ROLE_NODE; role++) assert_true(revoked(from_token(number, role)));
+        for (enum role role = ROLE_READ_WRITE; role <= ROLE_NODE; role++)
+            assert_true(revoked(from_token(number, role)));
         assert_true(revoked(by_hand("AA", "host", 100L * number + 1)));
     }
     assert_false(revoked(by_hand("AA", "other", 150)));
