@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from . import rebuilds
 from .observed import Observed, cpu_seconds, proc_number
 from .report import markdown, number
 from .system import Failure, Machine, Settings, run
 
 MIB, GIB, GB, TB = 2**20, 2**30, 10**9, 10**12
 SIZES = (0.001, 1, 10)      # TB
-ROWS = ("start", "compaction", "writes", "cp", "space")
+ROWS = ("start", "compaction", "writes", "cp", "space", "rebuild")
 BLOCK = os.urandom(MIB)
 COMPACTED_FILES = 360
 STATUS_CALLS = 20
@@ -217,5 +218,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                  for name, options in (("default", ""), ("write-back", "writeback"))]
     if "space" in args.rows:
         rows += measure_space(root / "small", settings)
+    if "rebuild" in args.rows:
+        rows += rebuilds.rows(root / "rebuild", settings)
     if rows:
         yield markdown([["Measurement", "Result"], *rows])

@@ -21,7 +21,7 @@ node "$f"
 until_ok 20 grep -q "fenced because acknowledged entries are missing" "$D/log/n$f"
 until_ok 20 grep -q "caught up to .*, voting again" "$D/log/n$f"
 grep -q "member $f lacks entry .*, which it had acknowledged" "$D/log/n$(leader)" || die "the leader says nothing"
-q transfer "$f" -C "$C"
+until_ok 20 q transfer "$f" -C "$C"        # the leader hears of it a moment later
 [ "$(q kv get key20 -C "$C")" = new ] || die "it leads without what was written"
 
 say "nodes 1 and 2 get directories of the past"
