@@ -47,14 +47,38 @@ static bool same_rows(const struct omap *view, const struct oracle *oracle, int 
     return !skip_hidden(oracle, &seen, kind, id);
 }
 
+/* Returns the lowest inode number from `from` on that has a row of this kind, or a saved one, or UINT64_MAX. */
+static uint64_t next_with_row(const struct omap *map, bool saved, int kind, uint64_t from)
+{
+    uint8_t start[2 + ORDERED_MAX] = {ROW_SAVED, (uint8_t)kind};
+    const uint8_t *prefix = saved ? start : start + 1;
+    size_t prefix_bytes = saved ? 2 : 1;
+    struct omap_iter it;
+    uint64_t ino;
+    omap_seek(&it, map, slice_of(prefix, prefix_bytes + store_ordered(start + 2, from)));
+    if (!it.valid) return UINT64_MAX;
+    struct slice key = omap_iter_key(&it);
+    if (key.n <= prefix_bytes || memcmp(key.p, prefix, prefix_bytes) != 0) return UINT64_MAX;
+    check(load_ordered(slice_sub(key, prefix_bytes, key.n - prefix_bytes), &ino));
+    return ino;
+}
+
 static void compare(struct witness *w, const struct oracle *oracle, const struct fs_snapshot *snapshot)
 {
     struct fs_view view;
     static const char kinds[] = {ROW_DISCARD, ROW_XATTR, ROW_ENTRY, ROW_INODE, ROW_TARGET, ROW_EXTENT};
     bool same = true;
     fs_view_open(&view, &w->store->fs, snapshot, NULL);
-    for (uint64_t ino = 1; same && ino <= snapshot->next_ino; ino++)
-        for (size_t i = 0; same && i < sizeof kinds; i++) same = same_rows(view.map, oracle, kinds[i], ino);
+    /* Write-back mounts reserve ranges of inode numbers, so most numbers have no rows. */
+    for (size_t i = 0; i < sizeof kinds; i++) {
+        for (uint64_t ino = 1; same; ino++) {
+            ino = min_u64(next_with_row(oracle->root, false, kinds[i], ino),
+                          min_u64(next_with_row(w->store->map, false, kinds[i], ino),
+                                  next_with_row(w->store->map, true, kinds[i], ino)));
+            if (ino > snapshot->next_ino) break;
+            same = same_rows(view.map, oracle, kinds[i], ino);
+        }
+    }
     fs_view_close(&view);
     if (!same)
         sim_fail(w->cluster, "at index %llu, snapshot %u differs from the state at its creation",

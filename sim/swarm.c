@@ -90,12 +90,13 @@ static void describe(struct sim_swarm *w)
     const struct sim_net_config *net = &w->cluster.net;
     const struct log_config *log = &w->cluster.node.log;
     snprintf(w->cluster.text, sizeof w->cluster.text,
-             "%u servers; %u clients, %u at once, think %u ms, ttl %u ms%s%s%s%s; faults (%u ms): %s; net %u us, slow %u%%, "
+             "%u servers; %u clients, %u at once, think %u ms, ttl %u ms%s%s%s%s%s; faults (%u ms): %s; net %u us, slow %u%%, "
              "reset %u ppm, corrupt %u ppm, loss %u%%, double %u%%, reorder %u%% of frames %u-%u; disk %u us; segments "
              "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes%s",
              w->cluster.n, w->load.clients, w->load.width, (unsigned)w->load.think_ms, w->load.ttl_ms,
              w->load.mounts ? ", mounts" : "", w->load.rare ? ", rare operations" : "",
-             w->load.snapshots ? ", snapshots" : "", w->load.pieces ? ", many extents" : "",
+             w->load.snapshots ? ", snapshots" : "", w->load.volumes ? ", volumes" : "",
+             w->load.pieces ? ", many extents" : "",
              (unsigned)w->pause_ms, faults, (unsigned)(net->delay_max / NS_PER_US),
              net->slow_percent, net->reset_ppm, net->corrupt_ppm, net->loss_percent, net->double_percent,
              net->reorder_percent, net->lossy_first, net->lossy_last,
@@ -130,6 +131,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->cluster.net.machine_bytes_per_s = ONE_OF(&r, 0, 0, 4, 100) * MIB;
     out->cluster.node.relay_bytes = (uint32_t)ONE_OF(&r, 0, 200, 4 * KIB);
     out->load.snapshots = seed % 3 == 0 && out->load.fs_percent;
+    out->load.volumes = seed % 5 < 2 && out->load.fs_percent;
     describe(out);
 }
 

@@ -393,6 +393,24 @@ static void snapshot_operation(struct client *c, struct call *call, struct kv_op
     }
 }
 
+/* The limits are small enough for the other operations to reach them. */
+static void volume_operation(struct client *c, struct call *call, struct kv_op *op)
+{
+    struct sim_load *l = c->load;
+    struct slice name = text(&call->name, "v%u", (unsigned)prng_below(&l->rng, 3));
+    struct fs_volume settings = {.limit.bytes = prng_below(&l->rng, 4) * 32 * KIB};
+    settings.limit.files = prng_below(&l->rng, 8);
+    settings.no_snapshots = prng_chance(&l->rng, 25);
+    unsigned what = (unsigned)prng_below(&l->rng, 100);
+    if (what < 50) {
+        *op = kv_op_volume_create(FS_ROOT_INO, name, &settings, 0, 0);
+    } else if (what < 80) {
+        *op = (struct kv_op){.code = KV_VOLUME_SET, .ino = any_dir(l), .flags = KV_VOLUME_BYTES, .len = settings.limit.bytes};
+    } else {
+        *op = (struct kv_op){.code = KV_VOLUME_DELETE, .ino = FS_ROOT_INO, .name = name};
+    }
+}
+
 /* ---- calls ---- */
 
 static void pump(struct client *c);
@@ -503,6 +521,8 @@ static void begin(struct client *c, struct call *call)
             append_token(c, call, &op);
         else if (l->opt.snapshots && prng_chance(&l->rng, 10))
             snapshot_operation(c, call, &op);
+        else if (l->opt.volumes && prng_chance(&l->rng, 3))
+            volume_operation(c, call, &op);
         else if (!prng_chance(&l->rng, l->opt.fs_percent))
             kv_operation(c, call, &op);
         else if (prng_chance(&l->rng, l->opt.read_percent))

@@ -16,6 +16,7 @@ struct sim_load_options {
     bool mounts;      /* some sessions are mounts' */
     bool single_keys; /* no transactions */
     bool snapshots; /* named snapshots are created, read, scheduled and deleted */
+    bool volumes;     /* some directories are volumes with small limits */
     bool rare;        /* also operations that are seldom asked for, values larger than a segment, calls with a deadline */
     bool pieces;      /* some files get more extents than one entry of the log may free */
 };

@@ -186,7 +186,7 @@ static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_c
         save_epoch(k, reply->off, (struct opened){.stream = reply->off, .session = record.session});
     if (code == KV_LEASE_RESUME) note_resumption(k, &op, record.session, reply->off);
     if (code == KV_LEASE_STREAM) add_chunk(k, &op);
-    if (code >= KV_SESSION_OPEN || code == KV_RELEASE) return;
+    if ((code >= KV_SESSION_OPEN && code != KV_VOLUME_CREATE) || code == KV_RELEASE) return;
     step.tick = applied_tick(k);
     if (omap_get(k->positions, number, &found)) step.event = &k->world->events[load_u64(found.p)];
     add_step(k, step);

@@ -4,9 +4,10 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#define SMALL_BYTES 400u
-#define LARGE_BYTES 12000u
-#define FAR_OFFSET  300000u
+#define SMALL_BYTES  400u
+#define LARGE_BYTES  12000u
+#define FAR_OFFSET   300000u
+#define VOLUME_BYTES (1024 * (uint64_t)MIB) /* A nearly full volume would allow no write-back. */
 
 static uint64_t below(struct actor *a, uint64_t n) { return prng_below(&a->world->rng, n); }
 static bool chance(struct actor *a, uint32_t percent) { return prng_chance(&a->world->rng, percent); }
@@ -132,6 +133,11 @@ static struct kv_op foreign_op(struct actor *a)
 struct kv_op sim__draw_op(struct actor *a)
 {
     bool change = chance(a, a->change_percent);
+    if (!a->top && a->world->in_volume) {
+        const struct fs_volume settings = {.limit.bytes = VOLUME_BYTES};
+        if (chance(a, 50)) return kv_op_volume_create(FS_ROOT_INO, slice_str(TOP_NAME), &settings, 0, 0);
+        return (struct kv_op){.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str(TOP_NAME)};
+    }
     if (!a->top) {
         return (struct kv_op){.code = chance(a, 50) ? KV_MKNOD : KV_LOOKUP,
                               .ino = FS_ROOT_INO,

@@ -174,13 +174,18 @@ static void world_free(struct world *w)
 
 void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct sim_mount_sums *mount_sums)
 {
-    const struct sim_load_options background = {
-        .clients = 2, .width = 6, .think_ms = 400, .read_percent = 30, .ttl_ms = swarm->load.ttl_ms};
+    const struct sim_load_options background = {.clients = 2,
+                                                .width = 6,
+                                                .think_ms = 400,
+                                                .read_percent = 30,
+                                                .ttl_ms = swarm->load.ttl_ms,
+                                                .snapshots = swarm->load.snapshots};
     struct sim_options options = swarm->cluster;
     /* Leases need clocks of bounded drift, which the nemesis provides only where reads use the leader's lease. */
     options.defrag = KV_DEFRAG_EAGER;
     if (swarm->faults & SIM_FAULT(DRIFT)) options.node.lease_reads = true;
     struct world w = {.cluster = sim_cluster_new(&options), .sums = mount_sums, .faults = swarm->faults != 0};
+    w.in_volume = swarm->load.volumes;
     sim_start_all(w.cluster);
     struct sim_load *load = sim_load_new(w.cluster, &background);
     populate(&w);

@@ -72,6 +72,7 @@ struct world {
     unsigned nthreads, names, known;
     uint32_t ttl_ms, rest_percent;
     bool faults, finishing;
+    bool in_volume;          /* The directory TOP_NAME is a volume. */
     bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
     struct event *events;
     size_t nevents, capacity;

@@ -15,9 +15,10 @@ l=$(leader)
 node 4 --join "$C"
 q member add 4="$(addr 4)" --learner -C "$C"
 kill -STOP "$(pid_of 4)"
-sleep 1         # the leader's patience with a silent member is an election timeout
+is_silent() { q member list -C "$C" --json | grep -q '"reachable": false'; }
+until_ok 30 is_silent
 q member promote 4 -C "$C" --timeout 60s > "$WORK/out" 2>&1 & job=$!
-sleep 2         # it has asked the leader
+until_ok 30 grep -q "requested: member promote 4" "$D/log/n$l"
 say "node $l, which leads, is gone"
 kill -STOP "$(pid_of "$l")"
 ip addr del "10.9.0.$l/32" dev lo

@@ -128,7 +128,7 @@ expect 1 'No space left' dd if=/dev/zero of="$M/fill" bs=1M count=1000
 (($(stat_of local_changes) > 20)) || die "the writes did not use write-back"
 timeout 60 sync "$M"
 second_mount
-equal "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' dd.out)"
+equal "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' <<<"$said")"
 rm "$M/fill"
 umount "$WORK/m2"
 umount "$M"

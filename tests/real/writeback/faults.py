@@ -21,10 +21,10 @@ def q(*words):
     return subprocess.run([QFS, *map(str, words)], check=True, text=True, stdout=subprocess.PIPE).stdout
 
 
-def wait_for(condition):
-    deadline = time.time() + 60
+def wait_for(condition, seconds=60):
+    deadline = time.time() + seconds
     while not condition():
-        assert time.time() < deadline, "a condition was not met within a minute"
+        assert time.time() < deadline, f"a condition was not met within {seconds} s"
         time.sleep(0.05)
 
 
@@ -163,7 +163,7 @@ def revoked():
 def expired():
     mount = Mount("expired")
     pause_with_changes([mount])
-    time.sleep(70)
+    wait_for(lambda: str(mount.point) not in q("status", "-C", CLUSTER), seconds=180)
     mount.signal(signal.SIGCONT)
     check_late(mount)
     assert "the session expired" in mount.log.read_text()
@@ -180,7 +180,7 @@ def nodes_paused():
     assert reader.is_alive(), "no recall is waiting"
     signal_nodes(signal.SIGSTOP)
     mount.signal(signal.SIGCONT)
-    time.sleep(11)
+    time.sleep(11)      # The length of the pause is the fault.
     signal_nodes(signal.SIGCONT)
     reader.join()
     assert node_logs().count("revoking all") == revocations
