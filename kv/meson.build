@@ -94,6 +94,7 @@ kv_sources = files(
   'store/tokens.c',
   'store/trial.c',
   'store/txn_exec.c',
+  'store/txn_reply.c',
   'store/volumes.c',
 )
 kv_lib = static_library('qfs_kv', kv_sources, include_directories: root, dependencies: [raft_dep, fs_dep])

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 #include "sim/watchers.h"
 #include "sim/witness.h"
 

@@ -7,7 +7,7 @@
  *   ahead of the clocks. */
 #include <stdlib.h>
 
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 #include "sim/witness.h"
 
 #define STEP_NS (2 * (int64_t)NS_PER_S) /* what kv/propose.c counts at once, at most */

@@ -16,7 +16,7 @@
 #include "kv/server/orphans.h"
 #include "kv/server/snapshots.h"
 #include "kv/server/traffic.h"
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 
 #define KV_STRANGER_NS (5 * NS_PER_S)
 #define KV_ENTRY_BYTES (1u * MIB)           /* a batch takes no more changes beyond it, */

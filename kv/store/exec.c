@@ -7,7 +7,7 @@
 #include "kv/store/changes.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 #include "kv/store/revoked.h"
 #include "kv/store/volumes.h"
 

@@ -1,7 +1,7 @@
 /* trial.c - see trial.h. */
 #include "kv/store/trial.h"
 
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 #include "kv/store/confine.h"
 
 static int try_plain(struct kv__store *st, const struct kv_op *op, const uint8_t *entry)

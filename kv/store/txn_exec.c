@@ -3,7 +3,7 @@
  *
  * Where steps follow one that changes something, the map as it was before is retained and put back if one of them
  * fails; what would have been said about payload waits until the end. */
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 
 #include "kv/store/changes.h"
 

@@ -44,7 +44,7 @@ SUBFOLDERS = {
     "raft/core": "",
     "raft/log": "core",
     "raft/node": ". core log",
-    "kv/proto": ". store/query.h",
+    "kv/proto": ".",
     "kv/lock": ".",
     "kv/store": ". lock proto",
     "kv/client": ". proto",

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "kv/proto/txn.h"
+#include "kv/store/txn.h"
 #include "world.h"
 
 #define KEYS 6u

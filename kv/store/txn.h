@@ -8,7 +8,6 @@
 
 #include "kv/store/query.h"
 
-/* kv/txn.c */
 /* A draft's reply, with gaps where bytes of the log belong: they are res->pieces. 0 or QE_FRAME. */
 int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res);
 /* The same, but a file that still has the version that was read gives its current pieces. Defragmentation may have
@@ -16,8 +15,6 @@ int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res);
 int kv__txn_reply_current(const struct kv_reply *draft, const struct kv__store *st, struct kv__result *res);
 /* The same, but those GETs say QE_GONE. */
 int kv__txn_reply_gone(const struct kv_reply *draft, struct kv__result *res);
-/* Do all conditions come from a client: none is the leader's? */
-bool kv__txn_plain(const struct kv_txn *t);
 
 /* kv/txn_exec.c: executes or leaves undecided; r->data lives until the next one. False: undecided. */
 bool kv__txn_exec(struct kv__store *st, const struct kv_op *op, const struct fs_ctx *ctx, uint64_t index,
