@@ -123,6 +123,10 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	*fsync*(2). After a long pause or disconnection they are applied late, or saved in lost+found
 	if they conflict. This excludes *sync*, *dirsync* and *cache*=0.
 
+*inotify*
+	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs
+	root and release 0.4.0 on all nodes, and it excludes *ro*.
+
 *cache*=_SIZE_
 	The memory limit of the mount's cache. The default is an eighth of the machine's memory or of
 	the cgroup's memory limit, at most 2G. The value 0 disables the cache.

@@ -30,7 +30,7 @@ class Watcher:
 
     def next(self):
         while not self.pending:
-            assert select.select([self.fd], [], [], 60)[0], "no event has arrived"
+            assert select.select([self.fd], [], [], 30)[0], "no event has arrived"
             data = os.read(self.fd, 65536)
             while data:
                 watch, mask, cookie, length = struct.unpack_from("iIII", data)
