@@ -50,7 +50,7 @@ int mr__job_key_fd(void) { return key_fd; }
 
 char *mr__job_key_store(const char *epoch_directory, struct slice pem)
 {
-    struct stat st;
+    struct stat st = {0};
     char *path = str_printf("%s/key", epoch_directory);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     int rc = fd < 0 || fstat(fd, &st) < 0 ? -errno : 0;

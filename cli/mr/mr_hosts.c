@@ -7,6 +7,7 @@
 #include "base/address.h"
 #include "cli/cli.h"
 #include "cli/mr/ssh_names.h"
+#include "cluster/member_name.h"
 
 #define HOSTS_MAX  1000U
 #define NAME_BYTES SSH_NAME_BYTES "@"
@@ -93,7 +94,8 @@ static int add_members(struct mr_settings *s, const char *directory, uint32_t sl
     facts_ask(loop, &cluster, facts);
     for (unsigned i = 0; i < facts->n; i++) {
         if (!facts->nodes[i].is_member) continue;
-        add_member(s, facts->nodes[i].member.addr, NULL, slots);
+        char name[IDENTITY_NAME_MAX + 1];
+        add_member(s, facts->nodes[i].member.addr, facts_host(facts, facts->nodes[i].member.id, name), slots);
         members++;
     }
     for (unsigned i = 0; members == 0 && i < cluster.n; i++) add_member(s, cluster.members[i].addr, NULL, slots);

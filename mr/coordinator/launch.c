@@ -227,7 +227,7 @@ static void report_end(struct launch *l, struct process *p, int status)
     char *how = p->last_line          ? str_printf("%s", p->last_line)
                 : WIFSIGNALED(status) ? str_printf("it was killed by signal %d", WTERMSIG(status))
                                       : str_printf("it exited with status %d", WEXITSTATUS(status));
-    if (p->first_failure && !p->ready)
+    if (p->host && p->first_failure && !p->ready)
         report(l, str_printf("host %s: cannot start workers: %s (its other names, such as %s, failed too)",
                              p->host->names[0], p->first_failure, host_name(p)));
     else if (p->host)

@@ -38,7 +38,7 @@ say "without an identity, every port of the job is in its range and needs the jo
 start "$both --ports 7200-7201 --reducers 2 --reduce cat --map '$held; sh together; printenv QUORUMFS_IDENTITY || :'"
 until_ok 60 has_workers 2
 ports() { on "$1" "ss -Hltn 'not sport 22'" | awk '{ sub(/.*:/, "", $4); print $4 }' | sort -u | xargs; }
-[ "$(ports 1)" = "7200 7201" ] && [[ $(ports 2) = 720[01] ]] || die "other ports are open: $(ports 1); $(ports 2)"
+[[ $(ports 1) = "7200 7201" && $(ports 2) = 720[01] ]] || die "other ports are open: $(ports 1); $(ports 2)"
 for address in host1:7200 host1:7201 "host2:$(ports 2)"; do
     expect 1 "a TLS certificate is required" on 2 "'$QFS' mr worker $address --workdir $WORK/work"
 done
@@ -82,7 +82,7 @@ logged job "on host2 the mapper failed on records that another host could map"
 
 say "with --attempts 1, a command whose worker dies does not start again"
 expect 1 "lets its command start only once" on 1 "$run --workers 1 --attempts 1 --reducers 0 \
-    --map 'echo >>starts; kill -9 \$(ps -o ppid= \$PPID); sleep 654'"
+    --map 'echo >>starts; kill -9 \$(ps -o ppid= \$PPID); exec sleep 654'"
 [ "$(wc -l <starts)" = 1 ] || die "the command started again"
 
 say "a firewall is named with host and port, and the job finishes"
@@ -114,12 +114,15 @@ check_cluster() {
     refute grep -i warning <<<"$said"
     [ "$(on 1 'sort -u private/q/mnt/out/part-*')" = "$WORK/private/q/mnt/in" ] || die "the input has several names"
 }
+# Without an identity the name comes from DNS, and with one also from the cluster.
+check_cluster "export QUORUMFS_IDENTITY=;"
+sed -i 's/ host2$/ other host2/' /etc/hosts
 check_cluster ""
-# Now ssh knows the host only under an alias, and the user has no identity.
+# Now ssh knows the host only under an alias.
 sed -i s/^host2/10.78.0.2/ known_hosts
 sed -i '/^IdentityFile/d' /etc/ssh/ssh_config
 printf '%s\n' "Host second" "  HostName 10.78.0.2" "  IdentityFile $WORK/user-key" >home/.ssh/config
-check_cluster "export QUORUMFS_IDENTITY=;"
+check_cluster ""
 for prefix in "" "mv private/q/tls/mount.pem private;"; do
     expect 0 "1 part" on 1 "$prefix cd private/q/mnt; $run --app wc --launcher env"
     refute grep -i warning <<<"$said"
