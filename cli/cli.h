@@ -34,4 +34,7 @@ int cmd_volume(int argc, char **argv);
 int cmd_volume_plugin(int argc, char **argv);
 int cmd_sim(int argc, char **argv);
 
+/* Refuses a list of mount options that a mount would refuse. NULL is accepted. Returns an exit code. */
+int mount_check_options(const char *command, const char *options, bool writeback);
+
 #endif

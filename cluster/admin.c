@@ -8,6 +8,8 @@
 #include "cluster/diagnose.h"
 #include "kv/status_keys.h"
 #include "base/format.h"
+#include "cluster/member_name.h"
+#include "cluster/words.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -170,6 +172,11 @@ static int check_candidate(struct admin *j, uint64_t id, const char *addr)
     if (identity_error(err) || err == QE_HOST) {
         code = fail(EXIT_UNREACHABLE, "cannot connect to node %llu at %s: %s", (unsigned long long)id, addr,
                     err_text(err));
+    } else if (err && facts_joined(&j->f)) {
+        code = fail(EXIT_UNREACHABLE,
+                    "node %llu does not answer at %s (%s). To add a machine, run `quorumfs token create` here and "
+                    "`quorumfs join` there",
+                    (unsigned long long)id, addr, err_text(err));
     } else if (err) {
         code = fail(EXIT_UNREACHABLE,
                     "node %llu does not answer at %s (%s). Start it first:\n"
@@ -275,10 +282,12 @@ int admin_remove(struct admin *j, uint64_t id)
     int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
     if (!code && fragile && !j->replacing)
         fprintf(stderr,
-                "quorumfs: warning: the cluster will not survive a failure: %u of %u voters are running and it needs "
+                "quorumfs: warning: the cluster will not survive a failure: %u of %s running, and it needs "
                 "%u. %s\n",
-                running, voters, voters / 2 + 1,
-                running < voters ? "Start the other voters." : "Add a voter with `quorumfs member add`.");
+                running, counted(voters, "voter is", "voters are").text, voters / 2 + 1,
+                running < voters      ? "Start the other voters."
+                : facts_joined(&j->f) ? "Add a machine with `quorumfs token create` and `quorumfs join`."
+                                      : "Add a voter with `quorumfs member add`.");
     return code;
 }
 

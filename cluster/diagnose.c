@@ -6,6 +6,8 @@
 
 #include "cluster/identity.h"
 #include "kv/status_keys.h"
+#include "cluster/member_name.h"
+#include "cluster/words.h"
 
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
 {
@@ -75,7 +77,7 @@ const char *diagnose_supported(struct slice status)
 static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
 {
     enum { WARNING_S = 7 * 24 * 3600 };
-    char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
+    char date[IO_DATE_MAX];
     uint64_t retained = facts_number(leader, STATUS_SNAPSHOT_BYTES),
              expired_at = facts_number(leader, STATUS_SNAPSHOTS_EXPIRED_AT);
     if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
@@ -87,7 +89,7 @@ static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
     /* Large writes already fail before a disk counts as full. */
     if (retained && (facts_number(leader, STATUS_DISK_FULL) || retained > facts_number(leader, STATUS_DISK_AVAIL)))
         fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
-                size_text(retained, size));
+                sized(retained).text);
 }
 
 void diagnose_warnings(FILE *to, const struct cluster_facts *f)
@@ -102,10 +104,10 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;
         if (cli_expires_soon(expires))
-            fprintf(to,
-                    "warning: the certificate of node %" PRIu64
-                    " expires on %s; replace its identity file and send it SIGHUP\n",
-                    n->member.id, io_date(expires, date));
+            fprintf(to, "warning: the certificate of node %" PRIu64 " expires on %s; %s\n", n->member.id,
+                    io_date(expires, date),
+                    facts_joined(f) ? "its log says why it has not been renewed"
+                                    : "replace its identity file and send it SIGHUP");
     }
     if (f->leader >= 0) facts_each_mount(&f->nodes[f->leader], warn_about_mount, to);
     if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))

@@ -3,6 +3,7 @@
  * do, also that of a member that was removed. */
 #include "cluster/cluster.h"
 #include "kv/status_keys.h"
+#include "cluster/words.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -54,6 +55,8 @@ void facts_each_mount(const struct node_facts *leader, void (*mount)(void *ctx, 
         struct mount_facts m = {.name = name};
         snprintf(key, sizeof key, "mount.%u", i);
         if (!status_value(text, key, name, sizeof name)) return;
+        snprintf(key, sizeof key, "mount_connected.%u", i);
+        if (facts_is(leader, key, "0")) continue; /* The session of a mount outlives a crash of its machine for a while. */
         snprintf(key, sizeof key, "mount_mode.%u", i);
         if (status_value(text, key, mode, sizeof mode)) m.mode = mode;
         snprintf(key, sizeof key, "mount_expires.%u", i);
@@ -296,7 +299,8 @@ char *facts_missing(const struct cluster_facts *f)
         fprintf(to, "all %u voters are empty but fenced, probably because one was started with an old data "
                     "directory. They hold no data, so stop them, empty their data directories and start them again", f->voters);
     } else {
-        fprintf(to, "%u of %u voters answer, %u are needed", f->sound, f->voters, f->voters / 2 + 1);
+        fprintf(to, "%u of %s, %s needed", f->sound, counted(f->voters, "voter answers", "voters answer").text,
+                counted(f->voters / 2 + 1, "is", "are").text);
         name_voters(to, f, "; missing: ", NULL);
         name_voters(to, f, "; not counted, because the disk was lost or damaged: ", "fenced");
     }

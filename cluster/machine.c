@@ -46,7 +46,8 @@ struct machine_path machine_lost_address(const struct machine *m)
     struct machine_path message;
     snprintf(message.text, sizeof message.text,
              "this machine no longer has the address of node %" PRIu64 ", %s; restore it, or run `quorumfs address "
-             "NEW_ADDRESS%.3000s`", m->node.id, m->node.addr, machine_option(m).text);
+             "NEW_ADDRESS%.3000s`",
+             m->node.id, m->node.addr, machine_option(m).text);
     return message;
 }
 
@@ -70,8 +71,9 @@ int machine_save(struct machine *m, enum machine_stage stage)
     fprintf(to, "address %s\nlisten %s\ndata %s\nmount %s\nwriteback %d\n", m->node.addr, m->listen, m->data, m->mount,
             m->writeback);
     fprintf(to, "owns_tls %d\n", m->owns_tls);
-    fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http, m->first_dir,
-            m->data_given, m->http_given, m->has_moved, m->is_copy);
+    fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http,
+            m->first_dir, m->data_given, m->http_given, m->has_moved, m->is_copy);
+    fprintf(to, "mount_options %s\n", m->mount_options);
     print_bytes(to, "token", m->token, sizeof m->token);
     print_bytes(to, "nonce", m->nonce, sizeof m->nonce);
     check(fclose(to) == 0);
@@ -106,6 +108,7 @@ static bool parse(struct slice text, struct machine *m)
     /* Release 0.3.0 does not write these. */
     status_value(text, "http", m->http, sizeof m->http);
     status_value(text, "first_dir", m->first_dir, sizeof m->first_dir);
+    status_value(text, "mount_options", m->mount_options, sizeof m->mount_options);
     parse_flag(text, "data_given", &m->data_given);
     parse_flag(text, "http_given", &m->http_given);
     parse_flag(text, "has_moved", &m->has_moved);

@@ -15,8 +15,9 @@
 #include "cluster/cluster.h"
 #include "kv/enroll.h"
 
-#define MACHINE_SYSTEM_DIR "/etc/quorumfs"
-#define MACHINE_TLS        "tls"
+#define MACHINE_SYSTEM_DIR  "/etc/quorumfs"
+#define MACHINE_OPTIONS_MAX 1024
+#define MACHINE_TLS         "tls"
 
 /* A stage is recorded once its work is durable, so a repeated command continues from it. */
 enum machine_stage {
@@ -42,6 +43,7 @@ struct machine {
     char listen[ADDR_MAX], data[PATH_MAX], mount[PATH_MAX]; /* an empty `mount` means DIR/mnt */
     char http[ADDR_MAX];                                    /* "" if the node serves no HTTP */
     char first_dir[PATH_MAX];                               /* `dir` at the set-up, to recognize a copy of it */
+    char mount_options[MACHINE_OPTIONS_MAX];                /* separated by commas */
     bool writeback;
     bool data_given, http_given; /* by an option, which then takes precedence over node.conf */
     bool has_moved;              /* `quorumfs address` has run, so the node announces its address */

@@ -18,6 +18,13 @@ const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDEN
     return NULL;
 }
 
+bool facts_joined(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (!n->stranger && facts_number(n, STATUS_TLS_CA)) return true;
+    return false;
+}
+
 static bool is_number(const char *text) { return !text[strspn(text, "0123456789")]; }
 
 bool member_text_valid(const char *text)
@@ -29,10 +36,9 @@ bool member_text_valid(const char *text)
 static bool has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name)
 {
     char host[IDENTITY_NAME_MAX + 1];
-    const char *addr = n->member.addr, *port = strrchr(addr, ':');
+    struct address a;
     if (facts_host(f, n->member.id, host) && strcasecmp(host, name) == 0) return true;
-    return port && !address_is_local(addr) && (size_t)(port - addr) == strlen(name) &&
-           strncasecmp(addr, name, strlen(name)) == 0;
+    return address_parse(n->member.addr, &a) && strcasecmp(a.host, name) == 0;
 }
 
 /* Without a name, it prints all members. */

@@ -80,6 +80,7 @@
 #define STATUS_SYNC_US_P99           "sync_us_p99"
 #define STATUS_TERM                  "term"
 #define STATUS_TLS                   "tls"
+#define STATUS_TLS_CA                "tls_ca"
 #define STATUS_TLS_EXPIRES           "tls_expires"
 #define STATUS_VERSION               "version"
 #define STATUS_WRITE_BYTES           "write_bytes"

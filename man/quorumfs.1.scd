@@ -61,6 +61,10 @@ to correct *--address*, *--data* or *--http*.
 *--mount* _DIR_
 	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
 
+*--mount-options* _LIST_
+	Further options for the mount, separated by commas. Repeating the command with another list
+	unmounts, and mounts again.
+
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8).
 
@@ -71,7 +75,8 @@ to correct *--address*, *--data* or *--http*.
 
 *join* [_TOKEN_]
 	Add this machine to a cluster, like *init* and with its options *--address*, *--data*, *--http*,
-	*--mount*, *--writeback* and *--dir*. If _TOKEN_ is -, it is read from standard input. A repeated
+	*--mount*, *--mount-options*, *--writeback* and *--dir*.
+	If _TOKEN_ is -, it is read from standard input. A repeated
 	command needs no token. The second node stays a learner until the third has joined.
 
 ## token
@@ -227,8 +232,8 @@ reloads its identity.
 
 ## status
 
-Shows the members, mounts and disk space. The exit code is 3 if the cluster cannot complete
-operations, as without a leader or a quorum.
+Shows how many failures the cluster survives, and its members, mounts and disk space. The exit code
+is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded.
@@ -291,7 +296,8 @@ majority is permanently lost, because it can lose acknowledged writes.
 	The data directory of a stopped member. Repeat the option for each survivor.
 
 *--address* _ADDR_
-	The address of the new cluster's node.
+	The address of the new cluster's node. On a machine made by *init* or *join*, the default is the
+	machine's address.
 
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.

@@ -36,6 +36,36 @@ const char *health_outage(const struct cluster_facts *f)
 
 bool health_has_quorum(const struct cluster_facts *f) { return has_majority(f) && !health_outage(f); }
 
+static bool is_working(const struct node_facts *n)
+{
+    return n->votes && !n->stranger && !n->silent && !n->fenced && !health_node_fault(n) && !catch_up_pending(n) &&
+           !facts_number(n, STATUS_MISSING_BYTES);
+}
+
+static unsigned count_working(const struct cluster_facts *f)
+{
+    unsigned working = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) working += is_working(n);
+    return working;
+}
+
+unsigned health_survives(const struct cluster_facts *f)
+{
+    unsigned working = count_working(f), majority = f->voters / 2 + 1;
+    return health_has_quorum(f) && working > majority ? working - majority : 0;
+}
+
+struct words health_summary(const struct cluster_facts *f)
+{
+    struct words w = {"the cluster is unavailable"};
+    unsigned survives = health_survives(f);
+    if (!health_has_quorum(f)) return w;
+    snprintf(w.text, sizeof w.text, "survives %.24s: %u of %.24s working",
+             survives ? counted(survives, "failure", "failures").text : "no failure", count_working(f),
+             counted(f->voters, "voter", "voters").text);
+    return w;
+}
+
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (f->leader < 0 || n == &f->nodes[f->leader]) return 0;

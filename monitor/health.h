@@ -5,11 +5,16 @@
 #include <jansson.h>
 
 #include "cluster/cluster.h"
+#include "cluster/words.h"
 
 /* Why operations hang although a majority of the voters follows a leader, or NULL. */
 const char *health_outage(const struct cluster_facts *f);
 /* Returns true if the cluster completes operations. */
 bool health_has_quorum(const struct cluster_facts *f);
+/* The number of further voters that can fail without stopping the cluster. Those that lack data do not count. */
+unsigned health_survives(const struct cluster_facts *f);
+/* The same as a phrase, such as "survives 1 failure: 3 of 3 voters working". */
+struct words health_summary(const struct cluster_facts *f);
 /* The number of committed entries that a member lacks according to the leader, or 0 without a leader. */
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n);
 /* Returns a new array with one sentence for each problem. The sentences contain no file names. */

@@ -5,6 +5,8 @@
 #include "monitor/report.h"
 #include "monitor/volume_status.h"
 #include "kv/status_keys.h"
+#include "cluster/member_name.h"
+#include "monitor/table.h"
 
 /* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
 static json_t *display_string(const char *text)
@@ -56,6 +58,8 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",
                                display_string(n->seat), "answered", answered);
     set_number(member, "id", n->member.id);
+    if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", display_string(value));
+    json_object_set_new(member, "member_role", json_string(status_role(n)));
     if (f->leader >= 0 && n->is_member) set_number(member, "lag", health_lag(f, n));
     if (!answered) return member;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
@@ -89,6 +93,8 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
     json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
                              problems, "leader", "members", members, "mounts", "mount_details");
     json_object_set_new(root, "volumes", json_array());
+    json_object_set_new(root, "summary", json_string(health_summary(f).text));
+    set_number(root, "survives", health_survives(f));
     set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {

@@ -113,16 +113,11 @@ function drawChart({ id, series, step, format }, samples) {
     ...keys.map((key, i) => element("span", `● ${series[key]} ${format(latest[key])}`, `series-${i}`)));
 }
 
-function roleOf(member) {
-  if (!member.answered) return "no answer";
-  if (member.standing !== "voter") return member.standing;
-  return { learner: "learner", "-": "not a member" }[member.seat] ?? member.role;
-}
-
 function memberRow(m, leader) {
   const row = element("tr", "", m.id === leader ? "leader" : m.answered ? "" : "down");
   const disk = m.answered ? `${bytes(m.disk_avail)} of ${bytes(m.disk_total)}` : UNKNOWN;
-  const cells = [m.id, roleOf(m), m.address, m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
+  const cells = [m.id, m.answered ? m.role : "no answer", m.member_role, m.host ?? UNKNOWN, m.address,
+    m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
     bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes), disk];
   row.append(...cells.map(text => element("td", text)));
   return row;
@@ -164,7 +159,8 @@ function setList(id, items) {
   byId(id).replaceChildren(...items.map(text => element("li", text)));
 }
 
-function drawHealth(health, problems) {
+function drawHealth(health, problems, summary = "") {
+  if (byId("summary").textContent !== summary) byId("summary").textContent = summary;
   document.title = `quorumfs: ${health}`;
   if (byId("health").textContent !== health) {
     Object.assign(byId("health"), { textContent: health, className: `badge ${health}` });
@@ -176,8 +172,8 @@ function drawHealth(health, problems) {
 function drawStatus(status) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
-  drawHealth(status.health, status.problems);
-  byId("leader").textContent = leader ? `node ${leader.id}` : "none";
+  drawHealth(status.health, status.problems, status.summary);
+  byId("leader").textContent = leader ? leader.host ?? `node ${leader.id}` : "none";
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);
   byId("snapshots").textContent = leader?.snapshots ? `${count(leader.snapshots)} (${bytes(leader.snapshot_bytes)})` : count(leader?.snapshots);

@@ -1,37 +1,56 @@
 /* table.c - see table.h. */
 #include "monitor/table.h"
 
+#include <inttypes.h>
+
 #include "cluster/diagnose.h"
 #include "kv/status_keys.h"
+#include "cluster/member_name.h"
 
-static const char *role_of(const struct node_facts *n, char *buf, size_t size)
+#define ROW "%-4s %-10s %-8s %-*s%6s %12s %12s %9s %9s %10s  %s%s\n"
+
+const char *status_role(const struct node_facts *n)
 {
-    bool votes = n->votes || !n->is_member || strcmp(n->seat, "learner") != 0;
-    return votes ? facts_value(n, STATUS_ROLE, buf, size) : "learner";
+    if (facts_is(n, STATUS_STANDING, "unformed")) return "unformed";
+    if (facts_is(n, STATUS_STANDING, "fenced")) return "fenced";
+    return !n->is_member ? "none" : n->votes ? "voter" : "learner";
+}
+
+/* The column is left out if no host name is known. */
+static int host_width(const struct cluster_facts *f)
+{
+    char host[IDENTITY_NAME_MAX + 1];
+    size_t width = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (facts_host(f, n->member.id, host)) width = max_u64(width, max_u64(strlen(host), strlen("host")) + 1);
+    return (int)width;
+}
+
+static void print_row(FILE *to, const struct cluster_facts *f, const struct node_facts *n, int width)
+{
+    char b[5][64], log[SIZE_TEXT_MAX], live[SIZE_TEXT_MAX], sync[80], name[IDENTITY_NAME_MAX + 1], id[24] = "?",
+                                                                                                   instead[48] = "";
+    const char *host = !width ? "" : !n->stranger && facts_host(f, n->member.id, name) ? name : "-";
+    if (n->member.id) snprintf(id, sizeof id, "%" PRIu64, n->member.id);
+    if (n->instead) snprintf(instead, sizeof instead, "  (node %" PRIu64 " is there)", n->instead);
+    if (!n->answered) {
+        fprintf(to, ROW, id, "no answer", "-", width, host, "-", "-", "-", "-", "-", "-", n->member.addr, instead);
+        return;
+    }
+    snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], sizeof b[0]));
+    fprintf(to, ROW, id, facts_value(n, STATUS_ROLE, b[1], sizeof b[1]), status_role(n), width, host,
+            facts_value(n, STATUS_TERM, b[2], sizeof b[2]), facts_value(n, STATUS_COMMIT, b[3], sizeof b[3]),
+            facts_value(n, STATUS_APPLIED, b[4], sizeof b[4]), size_text(facts_number(n, STATUS_LOG_DISK_BYTES), log),
+            size_text(facts_number(n, STATUS_LOG_LIVE_BYTES), live), sync, n->member.addr,
+            n->is_member ? "" : "  (no member)");
 }
 
 void status_table(FILE *to, const struct cluster_facts *f)
 {
-    fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s\n", "node", "role", "standing", "term", "commit",
-            "applied", "log", "live", "fsync p99", "address");
-    for (unsigned i = 0; i < f->n; i++) {
-        const struct node_facts *n = &f->nodes[i];
-        char b[8][64], log[32], live[32], sync[80], id[24] = "?", instead[48] = "";
-        if (n->member.id) snprintf(id, sizeof id, "%llu", (unsigned long long)n->member.id);
-        if (n->instead) snprintf(instead, sizeof instead, "  (node %llu is there)", (unsigned long long)n->instead);
-        if (!n->answered) {
-            fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s%s\n", id, "no answer", "-", "-", "-", "-", "-",
-                    "-", "-", n->member.addr, instead);
-            continue;
-        }
-        size_text(facts_number(n, STATUS_LOG_DISK_BYTES), log);
-        size_text(facts_number(n, STATUS_LOG_LIVE_BYTES), live);
-        snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], 64));
-        fprintf(to, "%-4s %-10s %-8s %6s %12s %12s %9s %9s %10s  %s%s\n", id, role_of(n, b[1], 64),
-                facts_value(n, STATUS_STANDING, b[2], 64), facts_value(n, STATUS_TERM, b[3], 64),
-                facts_value(n, STATUS_COMMIT, b[4], 64), facts_value(n, STATUS_APPLIED, b[5], 64), log, live, sync,
-                n->member.addr, n->is_member ? "" : "  (no member)");
-    }
+    int width = host_width(f);
+    fprintf(to, ROW, "node", "state", "role", width, width ? "host" : "", "term", "commit", "applied", "log", "live",
+            "fsync p99", "address", "");
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) print_row(to, f, n, width);
     diagnose_unreachable(to, f);
     facts_strangers(to, f);
 }

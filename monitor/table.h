@@ -4,7 +4,9 @@
 
 #include "cluster/cluster.h"
 
-/* A line for each node: role, term, commit and applied index, disk. */
+/* Returns "voter" or "learner", or why the node is neither now: "fenced", "unformed" or "none". */
+const char *status_role(const struct node_facts *n);
+/* A line for each node: state, role, host, term, commit and applied index, disk. */
 void status_table(FILE *to, const struct cluster_facts *f);
 
 #endif

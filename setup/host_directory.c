@@ -23,7 +23,8 @@
 static int load(struct machine *m)
 {
     char resolved[PATH_MAX];
-    if (m->node.id && realpath(starter_data(m->dir, m->node.id).text, resolved)) memcpy(m->data, resolved, sizeof resolved);
+    if (m->node.id && realpath(starter_data(m->dir, m->node.id).text, resolved))
+        memcpy(m->data, resolved, sizeof resolved);
     return EXIT_OK;
 }
 
@@ -55,7 +56,8 @@ static int place_data(struct machine *m)
 {
     struct machine_path own = starter_data(m->dir, m->node.id);
     bool inside = !m->data[0] || strcmp(m->data, own.text) == 0;
-    if (inside && snprintf(m->data, sizeof m->data, "%s", own.text) >= PATH_MAX) return fail(EXIT_FAILED, "the path is too long");
+    if (inside && snprintf(m->data, sizeof m->data, "%s", own.text) >= PATH_MAX)
+        return fail(EXIT_FAILED, "the path is too long");
     struct stat st;
     bool in_place = inside && m->stage > STAGE_STARTED && lstat(own.text, &st) == 0 && S_ISDIR(st.st_mode);
     int err = in_place ? 0 : vacate(own.text);
@@ -77,9 +79,16 @@ static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
     char members[HOST_MEMBERS_BYTES];
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS), identity = machine_identity(m->dir, ROLE_NODE);
     struct machine_path log = starter_log(m->dir, m->node.id);
-    struct starter s = {.dir = m->dir, .id = m->node.id, .listen = m->listen, .advertise = m->has_moved ? m->node.addr : NULL,
-                        .members = members, .joins = host_members(m, members), .forms = m->founder && m->stage == STAGE_ENROLLED,
-                        .identity = identity.text, .ca = tls.text, .http = http[0] ? http : NULL};
+    struct starter s = {.dir = m->dir,
+                        .id = m->node.id,
+                        .listen = m->listen,
+                        .advertise = m->has_moved ? m->node.addr : NULL,
+                        .members = members,
+                        .joins = host_members(m, members),
+                        .forms = m->founder && m->stage == STAGE_ENROLLED,
+                        .identity = identity.text,
+                        .ca = tls.text,
+                        .http = http[0] ? http : NULL};
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
     return code ? code : host_await_node(m, &(struct node_wait){poll_node, &s, wait_ms, log.text});
 }
@@ -95,7 +104,9 @@ static int run_mount(const struct machine *m, bool writeback, uint64_t wait_ms)
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
     if (!code && !mount_is_at(host_mount_point(m).text)) code = files_make_directory(host_mount_point(m).text, 0755);
     check(unsetenv(IO_IDENTITY_ENV) == 0); /* The mount finds its own identity in the directory. */
-    if (!code) code = up_start_mount(m->dir, host_mount_point(m).text, &(struct up_mount){writeback, true, wait_ms});
+    if (!code)
+        code = up_start_mount(m->dir, host_mount_point(m).text,
+                              &(struct up_mount){writeback, true, wait_ms, m->mount_options});
     return code ? code : host_select_identity(m);
 }
 
@@ -114,9 +125,17 @@ static int remove_all(const struct machine *m)
     return code || !linked ? code : files_remove(own.text);
 }
 
-const struct host directory_host = {.load = load, .check_unused = check_unused, .defaults = defaults, .check_data = check_data,
-    .check_mount = check_mount, .place_data = place_data, .start_node = start_node, .stop_node = stop_node, .mount = start_mount,
-    .unmount = unmount, .remove = remove_all};
+const struct host directory_host = {.load = load,
+                                    .check_unused = check_unused,
+                                    .defaults = defaults,
+                                    .check_data = check_data,
+                                    .check_mount = check_mount,
+                                    .place_data = place_data,
+                                    .start_node = start_node,
+                                    .stop_node = stop_node,
+                                    .mount = start_mount,
+                                    .unmount = unmount,
+                                    .remove = remove_all};
 
 /* ---- `up` and `down` ---- */
 

@@ -118,12 +118,14 @@ static int check_data(const char *path)
 {
     static const struct {
         const char *dir, *property;
-    } closed[] = {{"/home", "ProtectHome"}, {"/root", "ProtectHome"}, {"/run/user", "ProtectHome"}, {"/tmp", "PrivateTmp"},
-                  {"/var/tmp", "PrivateTmp"}, {"/dev", "PrivateDevices"}};
+    } closed[] = {{"/home", "ProtectHome"}, {"/root", "ProtectHome"},   {"/run/user", "ProtectHome"},
+                  {"/tmp", "PrivateTmp"},   {"/var/tmp", "PrivateTmp"}, {"/dev", "PrivateDevices"}};
     for (size_t i = 0; i < sizeof closed / sizeof *closed; i++)
         if (data_is_within(path, closed[i].dir) && systemd_unit_is(closed[i].property, "|yes|read-only|tmpfs|"))
-            return fail(EXIT_FAILED, SYSTEMD_UNIT " cannot use the data directory %s, because it has %s set; choose one "
-                        "outside %s, such as /srv/quorumfs", path, closed[i].property, closed[i].dir);
+            return fail(EXIT_FAILED,
+                        SYSTEMD_UNIT " cannot use the data directory %s, because it has %s set; choose one "
+                                     "outside %s, such as /srv/quorumfs",
+                        path, closed[i].property, closed[i].dir);
     return EXIT_OK;
 }
 
@@ -153,7 +155,8 @@ static int configure_node(const struct machine *m)
     struct buf lines = {0};
     bool joins = host_members(m, members);
     int code = defaults(data, http);
-    buf_printf(&lines, "ID=%" PRIu64 "\nCLUSTER='%s'\nJOIN='%s'\nLISTEN='%s'\nDATA='%s'\nIDENTITY=%s\nCA=%s/" MACHINE_TLS "\n",
+    buf_printf(&lines,
+               "ID=%" PRIu64 "\nCLUSTER='%s'\nJOIN='%s'\nLISTEN='%s'\nDATA='%s'\nIDENTITY=%s\nCA=%s/" MACHINE_TLS "\n",
                m->node.id, joins ? "" : members, joins ? members : "", m->listen, m->data,
                machine_identity(m->dir, ROLE_NODE).text, m->dir);
     if (m->http_given || strcmp(m->http, http) != 0) buf_printf(&lines, "HTTP='%s'\n", m->http);
@@ -167,7 +170,8 @@ static int configure_node(const struct machine *m)
 static int poll_node(struct io_loop *loop, void *started)
 {
     if (!systemd_unit_is("SubState", "|auto-restart|failed|dead|")) return EXIT_OK;
-    fail(EXIT_FAILED, "the node exited during start-up; correct the cause and repeat the command. Its journal ends with:");
+    fail(EXIT_FAILED,
+         "the node exited during start-up; correct the cause and repeat the command. Its journal ends with:");
     systemd_print_log(*(time_t *)started);
     return EXIT_FAILED;
 }
@@ -183,7 +187,8 @@ static int start_node(const struct machine *m, bool restart)
     if (!code) code = systemd_control("enable", SYSTEMD_UNIT);
     restart |= systemd_unit_is("SubState", "|auto-restart|");
     if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
-    return code ? code : host_await_node(m, &(struct node_wait){poll_node, &started, .log = "`journalctl -u quorumfs`"});
+    return code ? code
+                : host_await_node(m, &(struct node_wait){poll_node, &started, .log = "`journalctl -u quorumfs`"});
 }
 
 static int stop_node(const struct machine *m) { return systemd_control("stop", SYSTEMD_UNIT); }
@@ -240,8 +245,9 @@ static int configure_mount(const struct machine *m)
     int code = files_read(SUSPENDED, &saved);
     buf_printf(&line, MACHINE_SYSTEM_DIR " ");
     for (const char *c = m->mount; *c; c++) buf_printf(&line, strchr(" \t\\", *c) ? "\\%03o" : "%c", *c);
-    buf_printf(&line, " quorumfs _netdev,nowait%s 0 0\n", m->writeback ? ",writeback" : "");
-    if (!code) code = write_block(FSTAB, saved[0] ? saved : (char *)line.p);
+    buf_printf(&line, " quorumfs _netdev,nowait%s%s%s 0 0\n", m->writeback ? ",writeback" : "",
+               m->mount_options[0] ? "," : "", m->mount_options);
+    if (!code) code = write_block(FSTAB, saved[0] && m->stage == STAGE_DONE ? saved : (char *)line.p);
     buf_free(&line);
     free(saved);
     return code ? code : systemd_control("daemon-reload", NULL);
@@ -290,9 +296,17 @@ static int remove_all(const struct machine *m)
     return code ? code : systemd_control("daemon-reload", NULL);
 }
 
-const struct host system_host = {.load = load, .check_unused = check_unused, .defaults = defaults, .check_data = check_data,
-    .check_mount = check_mount, .place_data = place_data, .start_node = start_node, .stop_node = stop_node, .mount = start_mount,
-    .unmount = unmount, .remove = remove_all};
+const struct host system_host = {.load = load,
+                                 .check_unused = check_unused,
+                                 .defaults = defaults,
+                                 .check_data = check_data,
+                                 .check_mount = check_mount,
+                                 .place_data = place_data,
+                                 .start_node = start_node,
+                                 .stop_node = stop_node,
+                                 .mount = start_mount,
+                                 .unmount = unmount,
+                                 .remove = remove_all};
 
 /* ---- suspending, for the removal of the package ---- */
 
@@ -303,7 +317,8 @@ static int save_block(void)
     char *text = NULL;
     int code = files_read(FSTAB, &text);
     char *lines = config_block_lines(text);
-    if (!code && (lines || access(SUSPENDED, F_OK) != 0)) code = files_write(SUSPENDED, slice_str(lines ? lines : ""), 0644);
+    if (!code && (lines || access(SUSPENDED, F_OK) != 0))
+        code = files_write(SUSPENDED, slice_str(lines ? lines : ""), 0644);
     free(lines);
     free(text);
     return code;
@@ -313,7 +328,8 @@ static void warn_of_own_entries(void)
 {
     char *text = NULL;
     if (read_outside_block(FSTAB, &text) == EXIT_OK && has_entry(text, NULL))
-        fail(EXIT_OK, "warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
+        fail(EXIT_OK,
+             "warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
     free(text);
 }
 
@@ -323,7 +339,8 @@ static int suspend(struct machine *m)
 {
     if (m->node.id)
         fail(EXIT_OK,
-             "warning: this machine is still a member of its cluster, as node %" PRIu64 ", and the cluster survives fewer "
+             "warning: this machine is still a member of its cluster, as node %" PRIu64
+             ", and the cluster survives fewer "
              "failures while that node is stopped. Its data stays in %s. To return, install the package again or run "
              "`quorumfs service resume`. Otherwise run `quorumfs member remove %" PRIu64 " --revoke` on another member",
              m->node.id, m->data, m->node.id);
@@ -351,7 +368,9 @@ static int resume(const struct machine *m)
 {
     if (m->stage != STAGE_DONE)
         return fail(EXIT_FAILED, "`quorumfs %s` was interrupted; repeat it",
-                    m->stage == STAGE_LEAVING ? "leave" : m->founder ? "init" : "join");
+                    m->stage == STAGE_LEAVING ? "leave"
+                    : m->founder              ? "init"
+                                              : "join");
     int code = host_select_identity(m);
     if (!code && m->node.id) code = start_node(m, false);
     if (!code && m->node.id) printf("node %" PRIu64 " is running at %s\n", m->node.id, m->node.addr);

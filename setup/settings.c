@@ -66,10 +66,16 @@ static int choose_mount(struct setup *s, struct machine *m)
     if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));
     if (mount_is_at(point) || !data_is_empty(point) || access(machine_path(point, "lost+found").text, F_OK) == 0 ||
         strcmp(point, m->dir) == 0)
-        code = fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
+        code =
+            fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
     snprintf(m->mount, sizeof m->mount, "%s", given ? point : "");
     free(point);
     return code ? code : host_of(m)->check_mount(m);
+}
+
+static void take_mount_options(const struct setup_request *r, struct machine *m)
+{
+    if (r->mount_options) snprintf(m->mount_options, sizeof m->mount_options, "%s", r->mount_options);
 }
 
 /* An option takes precedence over node.conf. Once the node is a member, the settings in force are the default. */
@@ -96,6 +102,7 @@ static int prepare_new_data(struct setup *s, const struct machine *m)
 int settings_choose(struct setup *s)
 {
     struct machine *m = &s->machine;
+    take_mount_options(&s->request, m);
     if (m->role != ROLE_NODE) return choose_mount(s, m);
     s->guessed = m->founder && !s->request.address;
     int code = network_choose(s->request.command, s->request.address, m);
@@ -118,8 +125,8 @@ static int correct_mount(struct setup *s, struct machine *changed)
     const char *option = other_point ? "--mount" : r->writeback && !changed->writeback ? "--writeback" : NULL;
     if (!option) return EXIT_OK;
     if (changed->stage >= STAGE_MEMBER)
-        return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged%s", machine_subject(changed),
-                    option, changed->system ? "; edit /etc/fstab to change the mount" : "");
+        return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged%s",
+                    machine_subject(changed), option, changed->system ? "; edit /etc/fstab to change the mount" : "");
     changed->writeback |= r->writeback;
     return other_point ? choose_mount(s, changed) : EXIT_OK;
 }
@@ -160,7 +167,18 @@ static int correct_member(struct setup *s, struct machine *changed, bool other_d
     return code || !other_address ? code : readdress(m, &(struct address_request){.address = s->request.address});
 }
 
-int settings_correct(struct setup *s)
+/* The earlier stage makes the command configure the mount again, also after an interruption. */
+static int correct_mount_options(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (!s->request.mount_options || strcmp(s->request.mount_options, m->mount_options) == 0) return EXIT_OK;
+    int code = m->stage >= STAGE_MEMBER ? host_of(m)->unmount(m, false) : EXIT_OK;
+    if (code) return code;
+    take_mount_options(&s->request, m);
+    return machine_save(m, m->stage == STAGE_DONE ? STAGE_MEMBER : m->stage);
+}
+
+static int correct_locations(struct setup *s)
 {
     struct machine *m = &s->machine, changed = *m;
     int code = correct_mount(s, &changed);
@@ -171,11 +189,18 @@ int settings_correct(struct setup *s)
     bool other_data = !is_same_data(m, changed.data);
     if (!other_data) memcpy(changed.data, m->data, sizeof m->data);
     /* The node itself may hold the port. */
-    bool same_http_port = strcmp(m->http + address_host_part(m->http).n, changed.http + address_host_part(changed.http).n) == 0;
+    bool same_http_port =
+        strcmp(m->http + address_host_part(m->http).n, changed.http + address_host_part(changed.http).n) == 0;
     if (!same_http_port) code = network_check_http(changed.http);
     if (code) return code;
     if (m->stage >= STAGE_MEMBER) return correct_member(s, &changed, other_data, other_address);
     if (other_address || other_http || other_data) return correct_new_node(s, &changed, other_data);
     *m = changed;
     return machine_save(m, m->stage);
+}
+
+int settings_correct(struct setup *s)
+{
+    int code = correct_locations(s);
+    return code ? code : correct_mount_options(s);
 }

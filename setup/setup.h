@@ -11,7 +11,7 @@
 /* The arguments of `quorumfs init` or `join`. An option that was not given is NULL. */
 struct setup_request {
     const char *command;
-    const char *address, *mount, *dir, *data, *http;
+    const char *address, *mount, *dir, *data, *http, *mount_options;
     bool writeback;
     bool founder;           /* the command is `init` */
     bool has_token;         /* without one, `join` only repeats an earlier `join` */

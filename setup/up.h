@@ -35,8 +35,9 @@ int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force);
 
 struct up_mount {
     bool writeback;
-    bool nowait;      /* the cluster may be unavailable */
-    uint64_t wait_ms; /* for an earlier mount process to exit */
+    bool nowait;         /* the cluster may be unavailable */
+    uint64_t wait_ms;    /* for an earlier mount process to exit */
+    const char *options; /* further mount options; may be NULL */
 };
 /* Mounts the cluster of `dir` unless its mount is running. Returns an exit code. */
 int up_start_mount(const char *dir, const char *point, const struct up_mount *options);

@@ -51,7 +51,7 @@ static void print_list(const struct admin *j)
 {
     const struct node_facts *leader = &j->f.nodes[j->f.leader];
     char last[64];
-    printf("%-6s %-8s %-10s %14s  %s\n", "node", "seat", "state", "entries", "address");
+    printf("%-6s %-8s %-10s %14s  %s\n", "node", "role", "state", "entries", "address");
     for (unsigned i = 0; i < j->f.n; i++) {
         const struct node_facts *n = &j->f.nodes[i];
         if (!n->is_member) continue;

@@ -8,6 +8,7 @@
 #include "kv/status_keys.h"
 #include "cluster/address.h"
 #include "cluster/machine.h"
+#include "cluster/member_name.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -37,13 +38,6 @@ static const struct command_line command_line = {
     .options = options,
 };
 
-static void human_bytes(const char *digits, char *out, size_t size)
-{
-    uint64_t v;
-    char text[SIZE_TEXT_MAX];
-    snprintf(out, size, "%s", parse_u64(digits, &v) ? size_text(v, text) : digits);
-}
-
 static void print_mount(void *ctx, const struct mount_facts *m)
 {
     char date[IO_DATE_MAX];
@@ -53,24 +47,27 @@ static void print_mount(void *ctx, const struct mount_facts *m)
     putchar('\n');
 }
 
+static void count_mount(void *count, const struct mount_facts *m) { ++*(unsigned *)count; }
+
 static void print_rest(const struct node_facts *leader)
 {
-    char a[64], b[64], total[32], avail[32], used[32];
-    human_bytes(facts_value(leader, STATUS_DISK_TOTAL, a, sizeof a), total, sizeof total);
-    human_bytes(facts_value(leader, STATUS_DISK_AVAIL, a, sizeof a), avail, sizeof avail);
-    human_bytes(facts_value(leader, STATUS_BYTES, a, sizeof a), used, sizeof used);
-    printf("\nspace: %s of file data in %s files and %s directories; the leader's disk has %s free of %s\n", used,
-           facts_value(leader, STATUS_FILES, a, sizeof a), facts_value(leader, STATUS_DIRS, b, sizeof b), avail, total);
+    unsigned mounts = 0;
+    printf("\nspace: %s of file data in %s and %s; the leader's disk has %s free of %s\n", sized(facts_number(leader, STATUS_BYTES)).text,
+           counted(facts_number(leader, STATUS_FILES), "file", "files").text,
+           counted(facts_number(leader, STATUS_DIRS), "directory", "directories").text,
+           sized(facts_number(leader, STATUS_DISK_AVAIL)).text, sized(facts_number(leader, STATUS_DISK_TOTAL)).text);
     if (facts_number(leader, STATUS_SNAPSHOTS))
-        printf("snapshots: %s, which retain %s\n", facts_value(leader, STATUS_SNAPSHOTS, a, sizeof a),
-               size_text(facts_number(leader, STATUS_SNAPSHOT_BYTES), used));
+        printf("snapshots: %s %s\n", counted(facts_number(leader, STATUS_SNAPSHOTS), "that retains", "that retain").text,
+               sized(facts_number(leader, STATUS_SNAPSHOT_BYTES)).text);
     if (facts_number(leader, STATUS_BACKUPS))
-        printf("backups: %s running; deleting older data frees no space until they end\n", facts_value(leader, STATUS_BACKUPS, a, sizeof a));
+        printf("backups: %" PRIu64 " running; deleting older data frees no space meanwhile\n", facts_number(leader, STATUS_BACKUPS));
     if (facts_number(leader, STATUS_LATE_CHANGES) || facts_number(leader, STATUS_RESCUED_CHANGES))
-        printf("write-back: %llu changes applied late; %llu changes rescued, with %llu files saved in lost+found\n",
-               (unsigned long long)facts_number(leader, STATUS_LATE_CHANGES), (unsigned long long)facts_number(leader, STATUS_RESCUED_CHANGES),
-               (unsigned long long)facts_number(leader, STATUS_RESCUED_FILES));
-    printf("mounts: %s\n", facts_value(leader, STATUS_MOUNTS, a, sizeof a));
+        printf("write-back: %s applied late; %s rescued, with %s saved in lost+found\n",
+               counted(facts_number(leader, STATUS_LATE_CHANGES), "change", "changes").text,
+               counted(facts_number(leader, STATUS_RESCUED_CHANGES), "change", "changes").text,
+               counted(facts_number(leader, STATUS_RESCUED_FILES), "file", "files").text);
+    facts_each_mount(leader, count_mount, &mounts);
+    printf("mounts: %u\n", mounts);
     facts_each_mount(leader, print_mount, NULL);
 }
 
@@ -102,9 +99,8 @@ static void print_needs(const struct cluster_facts *f)
                    (unsigned long long)n->member.id, who, facts_value(n, STATUS_SNAPSHOT_WAITS_BYTES, bytes, sizeof bytes));
         uint64_t k;
         if (parse_u64(facts_value(n, STATUS_SNAPSHOT_LACKS_BYTES, bytes, sizeof bytes), &k) && k) {
-            human_bytes(bytes, more, sizeof more);
             printf("\nnode %llu needs %s more disk space for its copy of the files.\nAdd space or delete files.\n",
-                   (unsigned long long)n->member.id, more);
+                   (unsigned long long)n->member.id, sized(k).text);
         }
         if (!parse_u64(facts_value(n, STATUS_LOST_PARTS, parts, sizeof parts), &k) || !k) continue;
         if (!lost) printf("\n");
@@ -148,6 +144,8 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         json_t *m = json_object();
         json_object_set_new(m, "id", json_integer((json_int_t)n->member.id));
         json_object_set_new(m, "address", json_string(n->member.addr));
+        char host[IDENTITY_NAME_MAX + 1];
+        if (facts_host(f, n->member.id, host)) json_object_set_new(m, "host", json_string(host));
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
         if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
@@ -159,6 +157,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
                         led ? json_integer((json_int_t)f->nodes[f->leader].member.id) : json_null());
     json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
     json_object_set_new(root, "health", json_string(health_name(f, problems)));
+    json_object_set_new(root, "survives", json_integer(health_survives(f)));
     json_object_set(root, "problems", problems);
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
@@ -217,6 +216,7 @@ int cmd_status(int argc, char **argv)
         print_verdict(&f, problems);
         if (!healthy) diagnose_unreachable(stderr, &f);
     } else {
+        printf("%s\n\n", health_summary(&f).text);
         status_table(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);

@@ -8,9 +8,13 @@
 static const struct option_row options[] = {
     {"--address HOST[:PORT]", OPTION_PATH, FIELD(address),
      "where the other machines reach this one (default: its IP address, and port 7100)"},
-    {"--data DIR", OPTION_PATH, FIELD(data), "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"},
-    {"--http ADDRESS", OPTION_PATH, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
+    {"--data DIR", OPTION_PATH, FIELD(data),
+     "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"},
+    {"--http ADDRESS", OPTION_PATH, FIELD(http),
+     "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
     {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
+    {"--mount-options LIST", OPTION_TEXT, FIELD(mount_options),
+     "further options for the mount, separated by commas; see mount.quorumfs(8)"},
     {"--writeback", OPTION_ON, FIELD(writeback),
      "mount in write-back mode, where changes are durable only after fsync"},
     {"--dir DIR", OPTION_PATH, FIELD(dir),
@@ -42,6 +46,7 @@ int cmd_init(int argc, char **argv)
 {
     struct setup_request s = {.command = "init", .founder = true};
     int code = options_parse(&init_line, argc, argv, &s, NULL);
+    if (!code) code = mount_check_options(s.command, s.mount_options, s.writeback);
     return code ? code : setup_run(&s);
 }
 
@@ -51,6 +56,7 @@ int cmd_join(int argc, char **argv)
     struct parsed_line parsed;
     char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
     int code = options_parse(&join_line, argc, argv, &s, &parsed);
+    if (!code) code = mount_check_options(s.command, s.mount_options, s.writeback);
     if (code) return code;
     s.has_token = parsed.count > 0;
     if (!s.has_token) return setup_run(&s);

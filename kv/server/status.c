@@ -5,6 +5,7 @@
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
 #include "kv/status_keys.h"
+#include "base/address.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -131,6 +132,7 @@ static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t 
 static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c)
 {
     if (c && c->conn->identity.expires) line(out, "mount_expires.%u %" PRId64, n, c->conn->identity.expires);
+    if (!c) line(out, "mount_connected.%u 0", n);
     if (!c || !c->mount_mode) return;
     unsigned mode = c->mount_mode;
     line(out, "mount_mode.%u %s%s%s%s%s", n, mode & KV_MOUNT_WRITEBACK ? "write-back" : "default",
@@ -202,9 +204,10 @@ static void volumes(const struct fs *fs, struct buf *out)
 static void security(struct kv_server *s, struct buf *out)
 {
     const struct identity *self = net_identity(s->net);
-    line(out, STATUS_TLS " %s", self ? "on" : strncmp(s->config.listen, "unix:", strlen("unix:")) == 0 ? "local" : "off");
+    line(out, STATUS_TLS " %s", self ? "on" : address_is_local(s->config.listen) ? "local" : "off");
     if (!self) return;
     line(out, "tls_name %s", self->name);
+    number(out, STATUS_TLS_CA, s->joins != NULL);
     number(out, STATUS_TLS_EXPIRES, (uint64_t)self->expires);
 }
 

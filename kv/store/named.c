@@ -5,6 +5,7 @@
 
 #include "kv/store/holds.h"
 #include "kv/store/silent.h"
+#include "base/calendar.h"
 
 enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, NAME_BYTES = 80 };
 #define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
@@ -51,24 +52,12 @@ struct kv_snapshot_summary kv__named_summary(const struct kv__store *st)
 
 /* ---- names ---- */
 
-static unsigned days_in_month(unsigned year, unsigned month)
-{
-    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool leap_day = month == 1 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    return days[month] + (leap_day ? 1U : 0U);
-}
-
-/* Formats a name such as "daily-20260131-000000", in UTC. A pure folder cannot call gmtime(). */
+/* Formats a name such as "daily-20260131-000000", in UTC. */
 static size_t format_name(char name[NAME_BYTES], unsigned kind, uint64_t time_s)
 {
-    unsigned day = (unsigned)(time_s / DAY_S), second = (unsigned)(time_s % DAY_S), month = 0, year = 1970;
-    while (day >= days_in_month(year, month)) {
-        day -= days_in_month(year, month);
-        month = (month + 1) % 12;
-        year += month == 0;
-    }
-    return (size_t)snprintf(name, NAME_BYTES, "%s-%04u%02u%02u-%02u%02u%02u", kv_snapshot_kind_name(kind), year,
-                            month + 1, day + 1, second / HOUR_S, second / MINUTE_S % MINUTE_S, second % MINUTE_S);
+    struct utc t = utc_of(time_s);
+    return (size_t)snprintf(name, NAME_BYTES, "%s-%04u%02u%02u-%02u%02u%02u", kv_snapshot_kind_name(kind), t.year,
+                            t.month, t.day, t.hour, t.minute, t.second);
 }
 
 /* ---- manual snapshots ---- */

@@ -73,10 +73,12 @@ def check_failures(browser, cluster):
         os.kill(int((cluster / pidfile).read_text()), signal.SIGKILL)
 
     old = browser.wait_for("#leader", r"node (\d)")[1]
+    browser.wait_for("#summary", "^survives 1 failure")
     kill(f"n{old}/lock")
     new = browser.wait_for("#members .leader", rf"^([^{old}])\s+leader")[1]
     browser.wait_for("#members .down", rf"^{old}\s+no answer")
     browser.wait_for("#health", "^degraded$")
+    browser.wait_for("#summary", "^survives no failure")
     browser.wait_for("#problems", f"node {old} does not answer")
     kill(f"n{new}/lock")
     browser.wait_for("#health", "^unavailable$")

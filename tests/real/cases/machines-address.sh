@@ -39,6 +39,14 @@ q join "$(q token create -C m1 --role read-write)" --dir m4
 healthy m1
 expect 0 200 http 10.1.0.2:7180
 
+say "mount options are checked first, kept, and can be corrected"
+expect 2 "nonsense" q join --dir m3 --mount-options nonsense
+expect 2 "no space" q join --dir m3 --mount-options "noexec 0 0"
+q join --dir m3 --mount-options noexec
+halt m3
+q up --dir m3
+expect 0 noexec findmnt -no OPTIONS m3/mnt
+
 say "a member's data directory changes only once the data has been moved"
 expect 1 "nothing was changed. To move it, stop the node" q join --dir m2 --data moved
 refute test -e moved

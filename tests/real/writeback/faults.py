@@ -155,7 +155,7 @@ def revoked():
     changed.path.rename(good)
     top.rename(changed.point / "published")
 
-    assert "write-back: 1 changes applied late; 3 changes rescued, with 3 files" in q("status", "-C", CLUSTER)
+    assert "write-back: 1 change applied late; 3 changes rescued, with 3 files" in q("status", "-C", CLUSTER)
     assert "1 files saved in lost+found" in q("stats", changed.point)
     assert "1 changes were applied after an interruption" in q("stats", late.point)
 

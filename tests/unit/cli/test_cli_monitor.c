@@ -99,6 +99,26 @@ static void expect_verdict(const char *first, const char *second, const char *th
     facts_free(&f);
 }
 
+static void expect_summary(const char *second, const char *third, const char *summary)
+{
+    const char *lines[] = {"", second, third};
+    struct cluster cluster = {.n = 1, .members = {{.id = 1, .addr = "a:1"}}};
+    struct cluster_facts f;
+    facts_collect(&(struct facts_source){.status = voter_status, .arg = lines}, &cluster, &f);
+    struct words words = health_summary(&f);
+    assert_string_equal(words.text, summary);
+    facts_free(&f);
+}
+
+static void test_only_complete_voters_count_for_surviving(void **state)
+{
+    static const char *const faults[] = {NULL, "standing fenced", "log_blocked 1", "missing_bytes 1", "leader 0"};
+    expect_summary("", "", "survives 1 failure: 3 of 3 voters working");
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
+        expect_summary("", faults[i], "survives no failure: 2 of 3 voters working");
+    expect_summary(NULL, NULL, "the cluster is unavailable");
+}
+
 static void test_a_cluster_that_hangs_is_unavailable(void **state)
 {
     expect_verdict("", "", "log_blocked 1", "degraded", "node 3 has a full disk");
@@ -114,7 +134,8 @@ static void test_a_member_that_lacks_data_degrades_the_cluster(void **state)
 {
     expect_verdict("", "", "file_data complete\nmissing_bytes 0\nbehind_seconds 9", "ok", NULL);
     expect_verdict("missing_bytes 3221225472", "", "", "degraded", "node 1 lacks 3.0G of file data");
-    expect_verdict("", "", "missing_bytes 1\nrefill_seconds 119", "degraded", "lacks 1 bytes of file data, about 119 s left");
+    expect_verdict("", "", "missing_bytes 1\nrefill_seconds 119", "degraded",
+                   "lacks 1 byte of file data, about 119 s left");
     expect_verdict("", "", "missing_bytes 1\nrefill_seconds 600", "degraded", "about 10 min left");
     expect_verdict("", "", "missing_bytes 1\nrefill_seconds 100000", "degraded", "about 28 h left");
     expect_verdict("", "file_data checking", "", "degraded", "node 2 is checking");
@@ -179,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_rules),
+        cmocka_unit_test(test_only_complete_voters_count_for_surviving),
         cmocka_unit_test(test_a_cluster_that_hangs_is_unavailable),
         cmocka_unit_test(test_a_member_that_lacks_data_degrades_the_cluster),
         cmocka_unit_test(test_the_majority_decides_which_clock_is_wrong),
