@@ -10,12 +10,12 @@ addr() { echo "10.9.0.$1:7100"; }
 for i in 1 2 3 4; do ip addr add "10.9.0.$i/32" dev lo; done
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
-for i in 1 2 3; do node $i --cluster "$list" --new; done
+for i in 1 2 3; do node $i --cluster "$list" --new --http "10.9.0.$i:7180"; done
 l=$(leader)
 node 4 --join "$C"
 q member add 4="$(addr 4)" --learner -C "$C"
 kill -STOP "$(pid_of 4)"
-is_silent() { q member list -C "$C" --json | grep -q '"reachable": false'; }
+is_silent() { curl -s --noproxy '*' "http://10.9.0.$l:7180/metrics" | grep -q '^quorumfs_peer_up.*peer="4"} 0'; }
 until_ok 30 is_silent
 q member promote 4 -C "$C" --timeout 60s > "$WORK/out" 2>&1 & job=$!
 until_ok 30 grep -q "requested: member promote 4" "$D/log/n$l"
