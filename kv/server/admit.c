@@ -191,8 +191,11 @@ static int admit_to_disks(struct applicant *a)
     a->orphans = kv__orphans_count(a->conn, 0);
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
-    bool reuses = (died >= useful || fs_unswept(fs)) && time_waited(a) < REUSE_NS;
-    if (!releases && !reuses && !kv__snapshots_may_help(s)) return -ENOSPC;
+    bool snapshots = kv__snapshots_may_help(s);
+    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
+    bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
+    bool reuses = (died >= useful || fs_unswept(fs)) && patient;
+    if (!releases && !reuses && !snapshots) return -ENOSPC;
     int err = kv__trial(s->store, a->session, a->op);
     if (err) return err == -EDQUOT || err == -EACCES || err == -EPERM ? err : -ENOSPC;
     int verdict = releases ? await_release(a) : 0;
