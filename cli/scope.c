@@ -94,6 +94,31 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
     return err;
 }
 
+/* A directory above the volume may have been renamed since the certificate was issued. An older cluster cannot say. */
+static int find_own_volume(struct scope *s)
+{
+    const struct kv_op op = {.code = KV_VOLUME_LIST, .flags = KV_VOLUME_ONLY_ONE | KV_VOLUME_OWN};
+    struct buf data = {0};
+    struct kv_volume entry;
+    int err = cli_identity_volume()[0] ? call(s, op, NULL, &data) : -ENOENT;
+    struct reader in = reader_of(buf_slice(&data));
+    if (!err && kv_volume_next(&in, &entry) && entry.key.n && entry.key.n < PATH_MAX - 1)
+        snprintf(s->volume, PATH_MAX, "/%.*s", (int)entry.key.n, (const char *)entry.key.p);
+    buf_free(&data);
+    return err == -ETIMEDOUT ? fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT) : 0;
+}
+
+/* Replaces the certificate's volume at the start of a path by its current place. */
+static int follow_volume(const struct scope *s, char path[PATH_MAX])
+{
+    char rest[PATH_MAX];
+    const char *issued = cli_identity_volume();
+    if (!s->volume[0] || !path[0] || kv_path_contains(slice_str(s->volume), slice_str(path))) return 0;
+    if (!kv_path_contains(slice_str(issued), slice_str(path + 1))) return 0;
+    snprintf(rest, sizeof rest, "%s", path + 1 + strlen(issued));
+    return join(path, s->volume, rest);
+}
+
 /* ---- mounts ---- */
 
 static bool ask_cluster_id(struct scope *s, const struct cluster *cluster, char id[64])
@@ -163,7 +188,7 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
         return fail(EXIT_FAILED, "cannot find the directory of the cluster that is mounted at %s: %s", mount->point,
                     err_text(err));
     memcpy(s->last.point, mount->point, PATH_MAX);
-    return 0;
+    return follow_volume(s, path);
 }
 
 /* ---- the interface ---- */
@@ -188,10 +213,12 @@ int scope_open(struct scope *s, struct cli_client *client, uint64_t timeout_ms)
 {
     s->client = client;
     s->timeout_ms = timeout_ms;
-    if (!s->home.point[0]) return 0;
+    int code = find_own_volume(s);
+    if (!code) code = follow_volume(s, s->root);
+    if (code || !s->home.point[0]) return code;
     if (!s->home_named && cached_inode(s->home.point) == FS_ROOT_INO && !note_snapshot(s, &s->home)) return 0;
     if (cluster_variable() && !is_of_cluster(s, &s->home)) return 0;
-    int code = locate_point(s, &s->home, !s->home_named);
+    code = locate_point(s, &s->home, !s->home_named);
     if (code) return code;
     /* A bind mount has the scope of the mount that it was made from. */
     memcpy(s->root, s->last.path, PATH_MAX);

@@ -20,6 +20,7 @@ struct scope {
     struct cli_client *client;
     uint64_t timeout_ms;
     struct mount_entry home; /* the mount that may determine the root; its point is "" if there is none */
+    char volume[PATH_MAX];   /* where the volume of a confined identity is now, or "" */
     bool home_named;         /* by a path argument, rather than by the current directory */
     struct {
         char point[PATH_MAX], path[PATH_MAX];

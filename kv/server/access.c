@@ -195,6 +195,9 @@ int kv__access_query(struct kv__query *q)
     if (!kv__confinement_load(store, q->call.session, &confinement)) confinement.volume = kv__access_volume(q->conn);
     if (q->op.code == KV_VOLUME_LIST && q->op.flags & KV_VOLUME_OWN) q->op.ino = confinement.volume - 1;
     int err = kv__confine(store, &confinement, &q->op);
+    bool may_redirect =
+        q->op.code == KV_LOOKUP && confinement.volume && (err == -EACCES || kv__is_placeholder(q->op.ino));
+    if (may_redirect && kv__alias_redirect(&store->fs, volume_of(q->conn), confinement.volume, &q->op)) return 0;
     /* A follower may be out of date, so the client has to ask the leader. */
     return err && kv__any_node_op(q->op.code) ? -EAGAIN : err;
 }

@@ -27,6 +27,23 @@ uint64_t kv__alias_find(const struct fs *fs, struct slice key)
     return fs_child(fs, dir, kv_path_last(&key), NULL) == volume ? volume : 0;
 }
 
+bool kv__alias_redirect(const struct fs *fs, struct slice key, uint64_t volume, struct kv_op *lookup)
+{
+    uint64_t dir = FS_ROOT_INO;
+    if (kv__is_placeholder(lookup->ino) && slice_eq(lookup->name, slice_str("."))) return true;
+    for (uint64_t depth = 0; key.n; depth++) {
+        struct slice name = kv_path_next(&key);
+        bool here = (dir && lookup->ino == dir) || lookup->ino == (KV_ALIAS_PLACEHOLDER | depth);
+        if (here && slice_eq(lookup->name, name)) {
+            lookup->ino = key.n ? KV_ALIAS_PLACEHOLDER | (depth + 1) : volume;
+            lookup->name = slice_str(".");
+            return true;
+        }
+        dir = fs_child(fs, dir, name, NULL);
+    }
+    return false;
+}
+
 void kv__alias_add(struct fs *fs, uint64_t volume)
 {
     struct row_key row;

@@ -9,10 +9,19 @@
 #ifndef QFS_KV_STORE_ALIAS_H
 #define QFS_KV_STORE_ALIAS_H
 
-#include "fs/fs.h"
+#include "kv/kv.h"
+
+/* The client still looks its volume up along the key. Where that leaves the tree, it gets placeholder directories,
+ * whose inode number is this plus the depth. */
+#define KV_ALIAS_PLACEHOLDER (UINT64_C(1) << 62 | FS_TAG_LIST)
+
+static inline bool kv__is_placeholder(uint64_t ino) { return (ino & KV_ALIAS_PLACEHOLDER) == KV_ALIAS_PLACEHOLDER; }
 
 /* Returns the volume that an identity with this key is confined to, or 0. */
 uint64_t kv__alias_find(const struct fs *fs, struct slice key);
+/* Returns whether a LOOKUP that has been denied is a step along `key`. It then turns it into a lookup of "." in the
+ * next placeholder, or in the volume. */
+bool kv__alias_redirect(const struct fs *fs, struct slice key, uint64_t volume, struct kv_op *lookup);
 /* Remembers the volume's current key. */
 void kv__alias_add(struct fs *fs, uint64_t volume);
 /* Forgets the keys of a deleted volume. */

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "kv/path.h"
+#include "kv/store/alias.h"
 #include "kv/store/query.h"
 
 #define LIST_MODE (S_IFDIR | 0555)
@@ -76,6 +77,10 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
 {
     struct fs_attr *attr = &res->reply.attr, dir;
     struct fs_snapshot snapshot;
+    if (op->code == KV_LOOKUP && kv__is_placeholder(op->ino)) {
+        *attr = (struct fs_attr){.ino = op->ino, .mode = LIST_MODE, .nlink = 1};
+        return 0;
+    }
     if (fs_getattr(fs, fs_untagged(op->ino), &dir) || !S_ISDIR(dir.mode)) return -ESTALE;
     switch (op->code) {
     case KV_GETATTR:
