@@ -16,7 +16,7 @@ JOB = "--input in --output out"
 USAGE_ERRORS = {
     "init --dir d": "stray, --role=node, --force, --identity=, --mount=",
     "join token --dir d": "stray, --role=node",
-    "token create -C {c}": "stray, --role=root, --ttl=31d, --ttl=soon, --writeback",
+    "token create -C {c}": "stray, --role=root, --replace=0, --json, --ttl=31d, --ttl=soon, --writeback",
     "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
     "snapshot list -C {c}": "stray, --hourly=1, --path=d",
@@ -28,7 +28,7 @@ USAGE_ERRORS = {
     "volume create v -C {c}": "stray, --json, --size=big, --files=-1",
     "volume list -C {c}": "--size=1G",
     "volume-plugin /d": "stray, --socket=, --size=1G",
-    "scrub -C {c}": "stray, --learner, --rate=fast, --node=x, --timeout=soon",
+    "scrub -C {c}": "stray, --learner, --rate=fast, --node=0, --timeout=soon",
     "verify a b": "--learner",
     "backup f -C {c}": "stray, --to=d, --verify, --path=a --path=b, --timeout=soon",
     "backup --verify f": "stray, --path=d, --timeout=1s, --stall-timeout=1s",

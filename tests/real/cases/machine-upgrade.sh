@@ -47,3 +47,14 @@ halt m3
 join_node host4 m4 4 "$(q token create -C m1 --replace host3)"
 seats_are m4 "1:voter 2:voter 4:voter"
 rejected m1 m3/tls/admin.pem
+
+say "in a cluster that still runs 0.3.0, leave revokes and an ambiguous name is refused"
+QFS=$OLD as_host old init --dir old --address "$(addr 7)" >/dev/null
+for dir in twin1 twin2; do as_host twin join "$(q token create -C old --role admin)" --dir $dir; done
+expect 1 "ambiguous, so nothing was revoked" q cert revoke -C old --name twin
+cp -r twin1/tls copy
+expect 0 "revoked this machine" q leave --dir twin1
+for file in admin mount; do
+    rejected old copy/$file.pem
+    accepted old twin2/tls/$file.pem
+done
