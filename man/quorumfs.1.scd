@@ -216,10 +216,11 @@ reloads its identity.
 	The bytes that a scrub reads per second, at least 1M. The default is 32M.
 
 *--checkpoint* _SIZE_
-	Take a checkpoint after this much new log. The default is 64M.
+	Take a checkpoint after this much new log, or later if the checkpoint is
+	large. The default is 64M.
 
 *--eager*
-	Take the checkpoint even if it is larger than the new log.
+	Do not postpone a large checkpoint.
 
 *--trail* _SIZE_
 	The amount of log retained from before a checkpoint, for slow followers. The default is 32M.
