@@ -87,10 +87,20 @@ to correct *--address*, *--data* or *--http*.
 	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
 	machine mounts only that volume, and its default role is read-write.
 
+*token create --replace* _MEMBER_
+	Print a token whose node takes the place of a member. *join* then removes that member and revokes
+	its machine.
+
+*token list* [*--json*]
+	List the tokens that can still be used, with their ids and who created them.
+
+*token revoke* _ID_ | _TOKEN_
+	Cancel a token that has not been used. A token also ends when its creator is revoked.
+
 ## leave
 
-Undoes *init* or *join*: it unmounts, removes the node from the cluster, and deletes the machine's
-identities and settings. The data directory is kept.
+Undoes *init* or *join*: it unmounts, removes the node from the cluster, revokes the machine, and
+deletes its identities and settings. The data directory is kept.
 
 It changes nothing if the cluster would lose its majority. On a clone of a member, it leaves the
 membership of the original alone.
@@ -244,6 +254,8 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 ## member
 
+Here and in *transfer*, *scrub* and *token*, a member's host name can stand for its id.
+
 *member list* [*--json*]
 	List the members and their progress.
 
@@ -254,8 +266,9 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 *member promote* _ID_
 	Make a learner a voter.
 
-*member remove* _ID_
-	Remove a member, which may be down or the leader. This is refused while too few of the remaining voters
+*member remove* _ID_ [*--revoke*]
+	Remove a member, which may be down or the leader. With *--revoke*, also revoke its machine, even if
+	the member was removed earlier. This is refused while too few of the remaining voters
 	have all file data.
 
 *member replace* _OLD_ _NEW_=_ADDR_
@@ -415,13 +428,16 @@ subcommands but *list* need the role admin.
 	Replace the key and certificate of an identity, with the help of a node that holds its CA. The exit
 	code is 4 if none does. With *--if-due*, do so only after two thirds of the certificate's life.
 
-*cert revoke* _FILE_ | *--serial* _HEX_ | [*--ca* _DIR_] *--name* _NAME_
-	Make all nodes reject a certificate and its renewals, and close their connections. _NAME_ selects the
-	machines that joined under this host name, and the certificates that the CA in _DIR_ has issued to it.
-	This needs the role admin.
+*cert revoke* _FILE_ | *--serial* _HEX_
+	Make all nodes reject a certificate and its renewals, and close their connections. This needs the
+	role admin.
 
-*cert list*
-	Print the revoked certificates.
+*cert revoke --machine* _ID_ | [*--ca* _DIR_] *--name* _NAME_
+	Revoke a machine with all its identities and tokens. A name that several machines have had is
+	refused. *--ca* adds the certificates that the CA in _DIR_ has issued to _NAME_.
+
+*cert list* [*--machines*]
+	Print the revoked certificates, or the machines and their ids.
 
 *--timeout* _TIME_
 	How long *renew*, *revoke* and *list* wait for the cluster. The default is 10s.
