@@ -26,16 +26,20 @@ static int check_copy(struct machine *m, bool force)
     m->is_copy = verdict != CLONE_ORIGINAL;
     if (verdict != CLONE_UNSURE || force) return EXIT_OK;
     return fail(EXIT_FAILED,
-                "this machine does not run node %" PRIu64 " at its address %s, so it may be a clone, and nothing was changed. "
-                "If it is the original, run `quorumfs address` first. With --force it leaves, and node %" PRIu64 " stays a member",
+                "this machine does not run node %" PRIu64
+                " at its address %s, so it may be a clone, and nothing was changed. "
+                "If it is the original, run `quorumfs address` first. With --force it leaves, and node %" PRIu64
+                " stays a member",
                 m->node.id, addr, m->node.id);
 }
 
 static void explain_copy(const struct machine *m)
 {
     if (m->node.id)
-        printf("%s is treated as a copy of node %" PRIu64 ", which stays a member. If the original no longer exists, run "
-               "`quorumfs member remove %" PRIu64 " --revoke` on a member\n", machine_subject(m), m->node.id, m->node.id);
+        printf("%s is treated as a copy of node %" PRIu64
+               ", which stays a member. If the original no longer exists, run "
+               "`quorumfs member remove %" PRIu64 " --revoke` on a member\n",
+               machine_subject(m), m->node.id, m->node.id);
     else
         printf("%s is a copy of another machine, whose identities stay valid\n", machine_subject(m));
 }
@@ -57,8 +61,10 @@ static int withdraw(struct machine *m, bool force, bool *revoke)
         return refusal;
     }
     if (refusal)
-        fail(EXIT_OK, "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
-                      "`quorumfs member remove %" PRIu64 " --revoke` on a member", m->node.id, m->node.id);
+        fail(EXIT_OK,
+             "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
+             "`quorumfs member remove %" PRIu64 " --revoke` on a member",
+             m->node.id, m->node.id);
     *revoke = m->stage >= STAGE_ENROLLED && (!m->node.id || (ask && !refusal));
     if (m->is_copy) explain_copy(m);
     return machine_save(m, STAGE_LEAVING);

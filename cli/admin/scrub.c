@@ -210,7 +210,8 @@ static const char *take_member(void *field, const char *value)
 
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(cluster)),
-    {"--node ID", OPTION_CALL, FIELD(member), "scrub only the member with this id or host name", .call = take_member, .once = true},
+    {"--node ID", OPTION_CALL, FIELD(member), "scrub only the member with this id or host name", .call = take_member,
+     .once = true},
     {"--rate SIZE", OPTION_SIZE, FIELD(rate), "the bytes that each member reads per second (default: its own setting)",
      .min = 1 << 20},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms),
