@@ -97,7 +97,8 @@ static void far_frame(struct conn *c, uint8_t type, struct slice payload)
         else if (type == MR_ADOPTED)
             check_dir(payload, true);
         else
-            check((type == MR_BEAT && payload.n == 16) || (type == MR_DIGEST && payload.n == 8));
+            check((type == MR_BEAT && payload.n == 16) || (type == MR_DIGEST && payload.n == 8) ||
+                  type == MR_COMPARING || type == MR_UNFIT || type == MR_BLOCKED);
     } else if (who == HOLDER_1 || who == HOLDER_2) {
         check(type == MR_FETCH);
         check_fetch(payload);

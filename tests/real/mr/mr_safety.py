@@ -104,5 +104,17 @@ class Resume(JobCase):
         self.assertEqual(tool("zcat", data=parts("sorted")).decode(), "lime\t1\ncafé\t20\ncafé\t3\n")
         self.assertEqual(tool("cat", "reduced"), 4 * b"1\n", "finished reduce tasks must not run again")
 
+    def test_jobs_of_release_0_3_0(self):
+        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.3.0.tgz")
+        os.chdir("jobs")
+        write("repaired", "")
+        for job in "job", "chain", "sales":
+            self.mr("run", "--resume", job, "--local")
+        self.assertEqual(parts("job"), b"lime\t6\nfig\t1\nfig\t5\nkiwi\t4\npear\t2\nplum\t3\n")
+        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
+        self.assertEqual(sorted(parts("sales").splitlines()), [b"Oslo\t4", b"Rome\t2.5"])
+        self.assertIn(b"sales.csv\t26\t4\t", tool("cat", "sales/_skipped"))
+        self.assertEqual(tool("cat", "reduced"), 3 * b"1\n", "finished reduce tasks must not run again")
+
 
 unittest.main()
