@@ -357,6 +357,8 @@ static void pull_gets_surviving_halves(uint64_t seed)
         struct kv_op write = {.code = KV_WRITE, .ino = attr.ino, .data = slice_of(value, VALUE_BYTES / 2)};
         assert_int_equal(scene_ask(c, &write), 0);
     }
+    const struct snap_out *sent = &node__peer(leader(c)->node, s->at + 1)->snap;
+    if (!sent->active || sent->held) sim_fail(c, "the leader keeps a checkpoint that the follower already has");
     uint64_t gone = 0;
     for (; s->node->in.active; sim_sleep(c, 1)) gone = s->node->in.gone;
     assert_true(gone > 0);
