@@ -45,12 +45,14 @@ static bool is_summable(struct slice key, struct slice value)
     return mr__decimal_parse(value, &unused) || text_trim(key).n + text_trim(value).n == 0;
 }
 
-/* Most values are short integers, which need no further look. */
-static inline bool is_short_integer(struct slice value)
+/* Most values are a few digits with at most one point, and need no further look. */
+static inline bool is_plain_number(struct slice value)
 {
-    size_t digits = 0;
-    while (digits < value.n && value.p[digits] >= '0' && value.p[digits] <= '9') digits++;
-    return digits == value.n && digits > 0 && digits < MR_DECIMAL_MAX;
+    size_t points = 0;
+    if (value.n > MR_DECIMAL_MAX) return false;
+    for (size_t i = 0; i < value.n; i++)
+        if ((value.p[i] < '0' || value.p[i] > '9') && (value.p[i] != '.' || points++)) return false;
+    return value.n > points;
 }
 
 /* ---- applications ---- */
@@ -94,7 +96,7 @@ static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes 
 {
     struct mapping *m = container_of(c, struct mapping, x.pub);
     struct slice name = slice_of(key.p, key.n), number = slice_of(value.p, value.n);
-    if (is_short_integer(number) || is_summable(name, number = summand(name, number)))
+    if (is_plain_number(number) || is_summable(name, number = summand(name, number)))
         mr__collect_pair(m->x.arg, name, number);
     else
         refuse_summand(m, name, number);
@@ -295,7 +297,7 @@ struct command_output {
 
 static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
 {
-    if (is_short_integer(value) || is_summable(key, value = has_value ? summand(key, value) : value))
+    if (is_plain_number(value) || is_summable(key, value = has_value ? summand(key, value) : value))
         mr__collect_pair(o->out, key, value);
     else if (o->unsummable.n == 0)
         mr__decimal_complain(&o->unsummable, key, value);

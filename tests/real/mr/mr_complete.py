@@ -150,6 +150,10 @@ class Input(JobCase):
                 self.assertEqual(self.job(*programs, *CSV, combine, "--skip-bad=1"), b"film\t15.5\n")
                 self.assertEqual(skipped(), [[os.path.abspath("in/a.csv"), "21"]])
 
+    def test_a_point_alone_or_twice_is_no_number(self):
+        write("in/a", "k\t.\nk\t1.2.3\nk\t1.\nk\t.5\n")
+        self.assertEqual(self.job(*SUM, "--skip-bad=2"), b"k\t1.5\n")
+
     def test_many_named_columns(self):
         names = [f"c{n}" for n in range(12000)]
         write("in/wide.csv", ",".join(names + ["twin", '"twin"']) + "\n" + ",".join(names + ["x", "y"]) + "\n")
