@@ -17,6 +17,7 @@
 #include "fs/rows.h"
 #include "fs/snapshot.h"
 #include "fs/volume.h"
+#include "fs/yield.h"
 
 #define FS_ROOT_INO 1u
 #define FS_NAME_MAX 255u

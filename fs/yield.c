@@ -1,6 +1,4 @@
 /* yield.c - see yield.h. */
-#include "fs/yield.h"
-
 #include <stdlib.h>
 
 #include "fs/extent.h"

@@ -1,4 +1,4 @@
-/* yield.h - finds out which snapshots would free how much data if they were deleted.
+/* yield.h - finds out which snapshots would free how much data if they were deleted. Included by fs.h.
  *
  * Neighbouring snapshots usually share their data, so the deletion of one frees nothing. A survey therefore attributes
  * each retained byte to the span of snapshots that must all go to free it. It runs in steps while the filesystem
@@ -6,7 +6,7 @@
 #ifndef QFS_FS_YIELD_H
 #define QFS_FS_YIELD_H
 
-#include "fs/fs.h"
+#include "fs/snapshot.h"
 
 struct fs_yield;
 

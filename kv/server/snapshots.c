@@ -1,7 +1,6 @@
 /* snapshots.c - see snapshots.h. */
 #include <inttypes.h>
 
-#include "fs/yield.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
 
