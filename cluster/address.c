@@ -46,7 +46,8 @@ int address_try_listen(const char *addr)
 {
     struct address a;
     struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM}, *found = NULL;
-    if (!address_parse(addr, &a) || getaddrinfo(a.host[0] ? a.host : "0.0.0.0", a.port, &hints, &found) != 0) return -EINVAL;
+    if (!address_parse(addr, &a) || getaddrinfo(a.host[0] ? a.host : "0.0.0.0", a.port, &hints, &found) != 0)
+        return -EINVAL;
     int on = 1, fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
                  bind(fd, found->ai_addr, found->ai_addrlen) == 0;

@@ -85,7 +85,8 @@ int clone_unbind(const struct machine *m) { return files_remove(machine_path(m->
 int clone_bind(const struct machine *m)
 {
     char *own = access(TRANSIENT_ID, F_OK) == 0 ? NULL : file_read_text(SYSTEM_ID);
-    int code = own && own[0] ? files_write(machine_path(m->dir, RECORDED_ID).text, slice_str(own), 0644) : clone_unbind(m);
+    int code =
+        own && own[0] ? files_write(machine_path(m->dir, RECORDED_ID).text, slice_str(own), 0644) : clone_unbind(m);
     free(own);
     return code;
 }

@@ -11,9 +11,9 @@
 #include "setup/host.h"
 #include "util/file.h"
 
-#define MARKER       "meta" /* the file that every data directory has */
-#define INNER        "data"
-#define LOST_FOUND   "lost+found"
+#define MARKER        "meta" /* the file that every data directory has */
+#define INNER         "data"
+#define LOST_FOUND    "lost+found"
 #define DATA_PATH_MAX (PATH_MAX - 64) /* leaves space for the names of files */
 
 bool data_exists(const char *dir) { return access(machine_path(dir, MARKER).text, F_OK) == 0; }
@@ -64,7 +64,8 @@ int data_resolve(const char *command, const char *given, char out[PATH_MAX])
     if (path.n >= DATA_PATH_MAX)
         code = usage_error(command, "the path of the data directory is too long");
     else if (strpbrk((char *)path.p, "'\"\\\n\r"))
-        code = usage_error(command, "the data directory %s must not contain a quote, a backslash or a line break", path.p);
+        code =
+            usage_error(command, "the data directory %s must not contain a quote, a backslash or a line break", path.p);
     else
         memcpy(out, path.p, path.n + 1);
     buf_free(&path);
@@ -78,7 +79,8 @@ static int check_location(const struct machine *m, const char *path)
 {
     struct machine_path point = host_mount_point(m);
     if (data_is_within(path, point.text) || data_is_within(point.text, path))
-        return fail(EXIT_FAILED, "the data directory %s and the mount point %s must not contain each other", path, point.text);
+        return fail(EXIT_FAILED, "the data directory %s and the mount point %s must not contain each other", path,
+                    point.text);
     return host_of(m)->check_data(path);
 }
 
@@ -94,9 +96,11 @@ int data_check_new(const struct machine *m)
     int code = check_location(m, m->data);
     if (code) return code;
     struct machine_path dir = machine_path(m->data, is_divided(m->data) ? INNER : ".");
-    if (!data_exists(dir.text)) return !m->data_given || data_is_empty(dir.text) ? EXIT_OK : refuse_other_files(m->data);
+    if (!data_exists(dir.text))
+        return !m->data_given || data_is_empty(dir.text) ? EXIT_OK : refuse_other_files(m->data);
     if (m->has_left && !pidfile_holder(machine_path(dir.text, "lock").text)) return EXIT_OK;
-    return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first", m->data);
+    return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
+                m->data);
 }
 
 /* With a copy in both places, the node could start from the older one and forget what it has acknowledged. */
@@ -106,10 +110,11 @@ int data_check_move(const struct machine *m, const char *path)
     int code = check_location(m, path);
     if (code) return code;
     if (data_exists(m->data))
-        return fail(EXIT_FAILED,
-                    "the node's data is in %s, and nothing was changed. To move it, stop the node with `%s%s`, move the "
-                    "directory to %s, and repeat the command",
-                    m->data, m->system ? "systemctl stop quorumfs" : "quorumfs down", machine_option(m).text, path);
+        return fail(
+            EXIT_FAILED,
+            "the node's data is in %s, and nothing was changed. To move it, stop the node with `%s%s`, move the "
+            "directory to %s, and repeat the command",
+            m->data, m->system ? "systemctl stop quorumfs" : "quorumfs down", machine_option(m).text, path);
     if (data_exists(path)) return EXIT_OK;
     if (!data_is_empty(path)) return refuse_other_files(path);
     if (cluster_load(m->dir, &members) == 0 && members.n > 1) return EXIT_OK;

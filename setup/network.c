@@ -82,8 +82,10 @@ void network_name_choice(const struct machine *m)
     }
     freeifaddrs(all);
     if (others.n)
-        printf("address: chose %s, but this machine also has %s.\nIf the other machines must use one of those, repeat the "
-               "command with --address, or run `quorumfs address` later.\n", chosen.host, (char *)others.p);
+        printf(
+            "address: chose %s, but this machine also has %s.\nIf the other machines must use one of those, repeat the "
+            "command with --address, or run `quorumfs address` later.\n",
+            chosen.host, (char *)others.p);
     buf_free(&others);
 }
 
@@ -119,8 +121,10 @@ int network_choose(const char *command, const char *given, struct machine *m)
     check(address_parse(m->node.addr, &a));
     int err = given ? address_try_listen(m->node.addr) : -EINVAL;
     bool exact = (err != -EINVAL && err != -EADDRNOTAVAIL) || strncmp(a.host, "localhost", strlen("localhost")) == 0;
-    if (exact) memcpy(m->listen, m->node.addr, ADDR_MAX);
-    else check(address_format("*", a.port, m->listen, ADDR_MAX));
+    if (exact)
+        memcpy(m->listen, m->node.addr, ADDR_MAX);
+    else
+        check(address_format("*", a.port, m->listen, ADDR_MAX));
     return EXIT_OK;
 }
 

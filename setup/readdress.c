@@ -76,7 +76,8 @@ static int store_members(const struct machine *m, const struct cluster *members)
 /* A mount that knows only the old addresses reads the members again on SIGHUP. */
 static void notify_mounts(const struct machine *m)
 {
-    mount_record_signal_all(m->system ? MOUNT_RECORDS_SYSTEM : machine_path(m->dir, MOUNT_RECORDS_CLUSTER).text, SIGHUP);
+    mount_record_signal_all(m->system ? MOUNT_RECORDS_SYSTEM : machine_path(m->dir, MOUNT_RECORDS_CLUSTER).text,
+                            SIGHUP);
 }
 
 /* ---- checks ---- */
@@ -89,8 +90,10 @@ static int check_cluster(const struct machine *m, struct cluster_facts *f)
     if (!own || !own->is_member)
         return fail(EXIT_FAILED, "node %" PRIu64 " is not a member; run `quorumfs leave%s`, and join with a new token",
                     m->node.id, machine_option(m).text);
-    if (strverscmp(diagnose_supported(buf_slice(&f->nodes[f->leader].text)), level_release(LEVEL_0_4)) >= 0) return EXIT_OK;
-    return fail(EXIT_FAILED, "the leader runs an earlier release, which cannot change an address; upgrade all members first");
+    if (strverscmp(diagnose_supported(buf_slice(&f->nodes[f->leader].text)), level_release(LEVEL_0_4)) >= 0)
+        return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "the leader runs an earlier release, which cannot change an address; upgrade all members first");
 }
 
 static int check_change(const struct machine *m, const struct machine *changed, const struct cluster *members)
@@ -106,7 +109,8 @@ static int check_change(const struct machine *m, const struct machine *changed, 
                         n->member.id);
     facts_free(&f);
     /* This machine's own node may be what holds the port. */
-    bool same_port = strcmp(m->listen + address_host_part(m->listen).n, changed->listen + address_host_part(changed->listen).n) == 0;
+    bool same_port =
+        strcmp(m->listen + address_host_part(m->listen).n, changed->listen + address_host_part(changed->listen).n) == 0;
     return code || same_port ? code : network_check_port(changed);
 }
 
@@ -178,7 +182,8 @@ int readdress(struct machine *m, const struct address_request *request)
 {
     struct cluster members;
     if (!m->node.id && request->address)
-        return fail(EXIT_FAILED, "%s runs no node, so it has no address; use only --peer to tell it where the nodes are",
+        return fail(EXIT_FAILED,
+                    "%s runs no node, so it has no address; use only --peer to tell it where the nodes are",
                     machine_subject(m));
     int code = host_select_identity(m);
     if (!code) code = find_members(m, request, &members);
@@ -186,7 +191,8 @@ int readdress(struct machine *m, const struct address_request *request)
     code = store_members(m, &members);
     if (code) return code;
     notify_mounts(m);
-    for (unsigned i = 0; i < members.n; i++) printf("node %" PRIu64 ": %s\n", members.members[i].id, members.members[i].addr);
+    for (unsigned i = 0; i < members.n; i++)
+        printf("node %" PRIu64 ": %s\n", members.members[i].id, members.members[i].addr);
     return EXIT_OK;
 }
 
@@ -210,10 +216,13 @@ int setup_address(const struct address_request *request)
     int lock = -1, code = host_open("address", request->dir, &m, &lock);
     if (code) return code;
     if (m.stage == STAGE_NONE || m.stage >= STAGE_LEAVING)
-        code = fail(EXIT_FAILED, "%s has not joined a cluster with `quorumfs init` or `join`; for a node that was started by hand, see OPERATIONS.md",
+        code = fail(EXIT_FAILED,
+                    "%s has not joined a cluster with `quorumfs init` or `join`; for a node that was started by hand, "
+                    "see OPERATIONS.md",
                     machine_subject(&m));
     else if (m.stage < STAGE_MEMBER)
-        code = fail(EXIT_FAILED, "the set-up was interrupted; repeat `quorumfs %s` with --address", m.founder ? "init" : "join");
+        code = fail(EXIT_FAILED, "the set-up was interrupted; repeat `quorumfs %s` with --address",
+                    m.founder ? "init" : "join");
     else
         code = request->address || request->peer_count ? readdress(&m, request) : show(&m);
     if (lock >= 0) close(lock);

@@ -160,7 +160,10 @@ static int correct_new_node(struct setup *s, struct machine *changed, bool other
 static int correct_member(struct setup *s, struct machine *changed, bool other_data, bool other_address)
 {
     struct machine *m = &s->machine;
-    int code = other_data ? data_check_move(m, changed->data) : EXIT_OK;
+    bool new_disk = s->request.data && !other_data && !data_exists(m->data);
+    int code = other_data || new_disk ? data_check_move(m, changed->data) : EXIT_OK;
+    if (!code && new_disk) code = host_of(m)->place_data(changed);
+    s->restart = new_disk;
     changed->node = m->node;
     memcpy(changed->listen, m->listen, sizeof m->listen);
     if (!code && (other_data || strcmp(changed->http, m->http) != 0)) code = host_reconfigure(m, changed);

@@ -8,8 +8,8 @@ struct starter {
     const char *dir;
     uint64_t id;
     const char *listen;
-    const char *members;              /* for --cluster, or with `joins` for --join */
-    bool joins, forms;                /* `forms` adds --new */
+    const char *members;                          /* for --cluster, or with `joins` for --join */
+    bool joins, forms;                            /* `forms` adds --new */
     const char *advertise, *identity, *ca, *http; /* each may be NULL */
 
     bool started, exited; /* the process of this starter, as opposed to one that ran before */

@@ -24,8 +24,12 @@ static int run(const char *const *argv, int stdout_fd, int stderr_fd)
 {
     struct run r = {.loop = io_loop_new(), .status = -1};
     struct io_child *child = NULL;
-    struct io_child_options options = {.argv = (char *const *)argv, .stdin_fd = -1, .stdout_fd = stdout_fd,
-                                       .stderr_fd = stderr_fd, .exited = on_exit_of_program, .arg = &r};
+    struct io_child_options options = {.argv = (char *const *)argv,
+                                       .stdin_fd = -1,
+                                       .stdout_fd = stdout_fd,
+                                       .stderr_fd = stderr_fd,
+                                       .exited = on_exit_of_program,
+                                       .arg = &r};
     int err = io_spawn(r.loop, &options, &child);
     while (!err && r.status < 0) io_loop_run(r.loop);
     io_loop_free(r.loop);
@@ -46,8 +50,9 @@ bool systemd_unit_is(const char *property, const char *values)
     char text[64] = "|";
     int output = memfd_create("systemctl", MFD_CLOEXEC);
     if (output < 0) return false;
-    bool known = run((const char *[]){"systemctl", "show", "--value", "-p", property, SYSTEMD_UNIT, NULL}, output, -1) == 0 &&
-                 file_read_at(output, text + 1, sizeof text - 3, 0) > 0;
+    bool known =
+        run((const char *[]){"systemctl", "show", "--value", "-p", property, SYSTEMD_UNIT, NULL}, output, -1) == 0 &&
+        file_read_at(output, text + 1, sizeof text - 3, 0) > 0;
     close(output);
     text[strcspn(text, "\n")] = '|';
     return known && strstr(values, text);
@@ -58,6 +63,7 @@ void systemd_print_log(time_t since)
     char option[48];
     snprintf(option, sizeof option, "--since=@%lld", (long long)since);
     run((const char *[]){"journalctl", "--sync", NULL}, -1, -1);
-    run((const char *[]){"journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=8", option, "--unit", SYSTEMD_UNIT, NULL},
+    run((const char *[]){"journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=8", option, "--unit",
+                         SYSTEMD_UNIT, NULL},
         STDERR_FILENO, -1);
 }

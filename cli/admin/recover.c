@@ -267,7 +267,8 @@ static const char *take_survivor(void *args, const char *dir)
 static const struct option_row options[] = {
     {"--from-survivor DIR", OPTION_CALL, .help = "data directory of a surviving member, which must be stopped; list every survivor",
      .call = take_survivor},
-    {"--address ADDR", OPTION_TEXT, FIELD(address), "where the new cluster's member will listen (HOST:PORT or unix:/PATH); not needed on a machine made by `init` or `join`"},
+    {"--address ADDR", OPTION_TEXT, FIELD(address),
+     "where the new cluster's member will listen (HOST:PORT or unix:/PATH); not needed on a machine made by `init` or `join`"},
     {"--yes", OPTION_ON, FIELD(yes), "perform the recovery; otherwise only show each copy and what may be lost"},
     {0},
 };

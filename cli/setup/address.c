@@ -34,8 +34,10 @@ int cmd_address(int argc, char **argv)
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
     if (!code)
-        code = setup_address(&(struct address_request){
-            .dir = a.dir, .address = parsed.count ? parsed.operands[0] : NULL, .peers = a.peers.items, .peer_count = a.peers.count});
+        code = setup_address(&(struct address_request){.dir = a.dir,
+                                                       .address = parsed.count ? parsed.operands[0] : NULL,
+                                                       .peers = a.peers.items,
+                                                       .peer_count = a.peers.count});
     free(a.peers.items);
     return code;
 }

@@ -113,9 +113,9 @@ static void in_effect(struct raft *r)
     seat_peers(r);
     if (r->up) r->up->flags |= RAFT_UP_MEMBERS;
     raft__standing_members(r);
-    trace_info(r->config.trace, "raft %" PRIu64 ": configuration at index %" PRIu64 "%s, %u members, %s",
+    trace_info(r->config.trace, "raft %" PRIu64 ": configuration at index %" PRIu64 "%s, %u member%s, %s",
                r->config.id, r->members.index, r->members.joint ? " (joint)" : "", r->members.n,
-               raft__voter(r) ? "this node votes" : "this node has no vote");
+               r->members.n == 1 ? "" : "s", raft__voter(r) ? "this node votes" : "this node has no vote");
 }
 
 void raft__members_init(struct raft *r, const struct raft_recovered *from)

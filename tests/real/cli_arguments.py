@@ -17,6 +17,8 @@ USAGE_ERRORS = {
     "init --dir d": "stray, --role=node, --force, --identity=, --mount=",
     "join token --dir d": "stray, --role=node",
     "token create -C {c}": "stray, --role=root, --replace=0, --json, --ttl=31d, --ttl=soon, --writeback",
+    "address host --dir d": "stray, --writeback, --peer",
+    "service resume": "stray, --force",
     "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
     "snapshot list -C {c}": "stray, --hourly=1, --path=d",

@@ -2,9 +2,11 @@
 # machines.sh - a missing disk, a clone and new addresses. `run` sources it on a healthy cluster of host1 to host3.
 
 say "the node does not start without the filesystem of its data"
-on 2 "systemctl stop quorumfs data.mount; systemctl mask --quiet --runtime data.mount"
-expect 1 "data.mount is masked|dependency" on 2 "systemctl start quorumfs"
-on 2 'test -z "$(ls -A /data)"; systemctl unmask --quiet --runtime data.mount; systemctl start quorumfs; findmnt /data'
+on 2 "systemctl stop quorumfs data.mount; mkdir /run/systemd/system/data.mount.d
+    printf '[Unit]\nAssertPathExists=/missing\n' >/run/systemd/system/data.mount.d/fail.conf; systemctl daemon-reload"
+expect 1 "dependency" on 2 "systemctl start quorumfs"
+on 2 'test -z "$(ls -A /data)"; rm -r /run/systemd/system/data.mount.d; systemctl daemon-reload
+    systemctl start quorumfs; findmnt /data'
 healthy 2
 
 say "a clone does not start its node, and leaves without removing the original"

@@ -56,6 +56,12 @@ expect 0 "with its data in $WORK/moved" q join --dir m2 --data moved --http 10.1
 healthy m2
 expect 0 200 http 10.1.0.2:7181
 
+say "a member is rebuilt on a new disk at the same path"
+halt m2
+rm -r moved
+q join --dir m2 --data moved
+healthy m2
+
 say "an address that cannot work changes nothing"
 before=$(members m1)
 expect 1 "is the address of node 2" q address 10.1.0.2 --dir m3
