@@ -33,8 +33,9 @@ uint64_t kv_client_observe(struct kv_client *c, uint64_t session);
 /* Turns a client that has just been created without config.mount into the client of a mount, which continues the
  * session of a client that has stopped at `position`. Without a session it opens one. A next_seq of 0 means unknown. */
 void kv_client_continue(struct kv_client *c, const struct kv_position *position);
-/* Follows kv_client_continue() if that client has crashed. Nothing is sent before the change `barrier` has been applied,
- * so no reply can precede a change of the crashed client. If the barrier fails, the session ends and counts as lost. */
+/* Follows kv_client_continue() if that client has crashed. Nothing is sent before the change `barrier` has been
+ * applied, so no reply can precede a change of the crashed client. If the barrier fails, the session ends and counts as
+ * lost. */
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier);
 /* Returns true until the barrier has been applied or the session has ended. */
 bool kv_client_succeeding(const struct kv_client *c);

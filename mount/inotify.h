@@ -9,7 +9,7 @@
  *   replies.c  replies to the helper                      hints.c   reports this mount's closes to other mounts
  *
  * Invariants:
- *  1. No request of a helper reaches libfuse, so a replay never changes the store.
+ *  1. Only lookups and listings of a helper reach libfuse, so a replay never changes the store.
  *  2. An entry that the kernel holds and that is still correct is never denied or replaced.
  *  3. The kernel gets the current attributes of every real inode, and no reply to the helper may be cached.
  *  4. A stand-in inode is visible to the helper alone. */

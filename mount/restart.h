@@ -9,10 +9,10 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION 3u /* of all three parts */
+#define MOUNT_LEDGER_VERSION   3u /* of all three parts */
 #define MOUNT_LEDGER_PUBLISHED 3u /* the first version with the member `client` */
-#define MOUNT_RESTARTS_MAX   10u
-#define MOUNT_LEDGER_MEMBERS 9u
+#define MOUNT_RESTARTS_MAX     10u
+#define MOUNT_LEDGER_MEMBERS   9u
 
 /* The state of -o inotify (inotify.h). */
 struct inotify_ledger {

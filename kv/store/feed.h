@@ -4,8 +4,9 @@
  *   t | session    The session has subscribed.
  *   u | session    The session sends close hints. These rows exist only while there is a subscriber.
  *
- * The changes are not part of the replicated state. Every replica keeps the latest ones in a ring, so a reader continues
- * at a new leader. Each change is stored with the directories above it at that time, which decide who may see it. */
+ * The changes are not part of the replicated state. Every replica keeps the latest ones in a ring, so a reader
+ * continues at a new leader. Each change is stored with the directories above it at that time, which decide who may see
+ * it. */
 #ifndef QFS_KV_STORE_FEED_H
 #define QFS_KV_STORE_FEED_H
 

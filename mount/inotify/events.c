@@ -12,13 +12,15 @@
 #define RETRY_NS      (250 * NS_PER_MS)
 #define BACKLOG_BYTES (16 * KIB) /* A reply of this size may have more changes after it. */
 #define ATTEMPTS_MAX  4U
+#define SETTLE_NS     (20 * NS_PER_MS) /* for a program to follow a directory that has moved */
+#define YIELD_NS      NS_PER_S         /* the longest that a change waits for such programs */
 
 struct inotify {
     struct mount *m;
     struct inotify_ledger *state;
     struct timer timer;
-    bool stopped, advancing;
-    bool signalled; /* the queue has the events for a gap */
+    bool stopped, advancing, yielding;
+    bool signalled;      /* the queue has the events for a gap */
     struct kv_call call; /* a poll, a subscription or a lookup */
     bool calling;
     int logged_error;
@@ -30,6 +32,7 @@ struct inotify {
     struct kernel_view view;
     struct name_record records[2];
     unsigned names_seen, attempts;
+    uint64_t begun;
     struct replay_plan plan;
     unsigned steps_given, steps_counted;
     struct replay replay;
@@ -65,8 +68,8 @@ static bool kernel_holds(struct inotify *in, uint64_t id)
     struct mount *m = in->m;
     const struct node *n = mount__node_find(m, id);
     if (!id || id == m->root.ino || (n && n->lookups)) return id != 0;
-    if (!m->nodes.incomplete || id == FUSE_ROOT_ID || fuse_lowlevel_notify_inval_inode(m->se, id, -1, 0) != 0)
-        return false;
+    if (!m->nodes.incomplete || id == FUSE_ROOT_ID || replay__is_stand_in(id)) return false;
+    if (fuse_lowlevel_notify_inval_inode(m->se, id, -1, 0) != 0) return false;
     mount__node_get(m, id)->lookups = 1;
     return true;
 }
@@ -135,6 +138,8 @@ static void look(struct inotify *in)
         in->change.ino = held_directory(in, in->change.ino);
         in->view.holds_inode = true;
     }
+    struct name_view *at = &in->view.at;
+    if (!at->current && at->bound == in->change.ino && replay__is_elsewhere(in->m, at->bound, at->dir)) at->bound = 0;
     in->plan = plan__change(&in->change, &in->view);
     in->phase = REPLAYING;
 }
@@ -153,7 +158,40 @@ static void count_step(struct inotify *in)
                     err_text(-result));
 }
 
-/* Returns false if it has to wait for the helper. */
+/* The kernel can move a directory's entry during a lookup only while the helper holds none of its locks (moves.h). A
+ * lookup of a directory that has just been moved therefore goes first. */
+static bool must_yield(const struct inotify *in, uint64_t now)
+{
+    const struct mount *m = in->m;
+    bool moves_directory = in->change.kind == KV_CHANGE_MOVED && S_ISDIR(in->change.type) && in->view.holds_inode;
+    if (now >= in->begun + YIELD_NS) return false;
+    if (moves_directory && now < in->queue.filled_at + SETTLE_NS) return true;
+    for (const struct move_attempt *a = m->moves.attempts; a < m->moves.attempts + MOVE_ATTEMPTS_MAX; a++)
+        if (a->id && now < a->since + SETTLE_NS) return true;
+    list_for_each(l, &m->resolving)
+    {
+        const struct request *r = container_of(l, struct request, resolving);
+        if (r->call.op.code != KV_LOOKUP) continue;
+        if (r->phase == REQUEST_PARKED || (moves_directory && r->call.op.ino == in->change.to.dir)) return true;
+    }
+    return false;
+}
+
+/* The plan may be out of date after the wait, so a change that has not begun is planned again. */
+static bool yield(struct inotify *in)
+{
+    uint64_t now = clock_now(in->m->clock);
+    bool waited = in->yielding;
+    in->yielding = must_yield(in, now);
+    if (in->yielding) clock_arm(in->m->clock, &in->timer, now + MOVE_POLL_NS);
+    if (waited && !in->yielding && !in->steps_given) {
+        in->attempts--;
+        begin_attempt(in);
+    }
+    return in->yielding;
+}
+
+/* Returns false if it has to wait. */
 static bool replay(struct inotify *in)
 {
     if (in->replay.step) return false;
@@ -162,7 +200,9 @@ static bool replay(struct inotify *in)
     } else if (in->steps_given == in->plan.count) {
         if (in->change.next.revision) move_cursor(in, in->change.next);
         in->phase = IDLE;
-    } else {
+    } else if (yield(in)) {
+        return false;
+    } else if (in->phase == REPLAYING) {
         if (!replay__offer(&in->replay, &in->plan.steps[in->steps_given], in->records)) return false;
         in->steps_given++;
     }
@@ -269,6 +309,7 @@ static bool step(struct inotify *in)
         look(in);
     } else if (queue__next(&in->queue, &in->change)) {
         in->attempts = 0;
+        in->begun = clock_now(in->m->clock);
         begin_attempt(in);
     } else {
         poll_feed(in);

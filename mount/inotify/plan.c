@@ -11,6 +11,9 @@ static void add(struct replay_plan *plan, struct replay_step step)
 
 static bool is_usable(const struct name_view *name) { return name->dir && !name->current; }
 
+/* A new name that the kernel has for the same inode is kept even if it is stale, so a later move can take it along. */
+static bool can_add(const struct name_view *name, uint64_t ino) { return is_usable(name) && name->bound != ino; }
+
 static bool changes_names(const struct kv_change *change) { return change->kind <= KV_CHANGE_MOVED; }
 
 bool plan__needs_truth(const struct kv_change *change, uint64_t bound)
@@ -70,7 +73,7 @@ static void plan_deletion(struct replay_plan *plan, const struct kv_change *chan
 
 static void plan_move(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
 {
-    bool from = is_usable(&view->at), to = is_usable(&view->to);
+    bool from = is_usable(&view->at), to = can_add(&view->to, change->ino);
     bool replaces = view->holds_replaced && !S_ISDIR(change->replaced_type);
     struct replay_step step = {.action = REPLAY_MOVE,
                                .target = hidden(PLAN_STAND_IN, change->type, "old"),
@@ -96,9 +99,9 @@ struct replay_plan plan__change(const struct kv_change *change, const struct ker
                                                  [KV_CHANGE_CLOSED] = REPLAY_CLOSE};
     struct replay_plan plan = {0};
     check(change->kind >= KV_CHANGE_CREATED && change->kind <= KV_CHANGE_CLOSED);
-    if (change->kind == KV_CHANGE_CREATED && is_usable(&view->at))
-        add(&plan, (struct replay_step){.action = REPLAY_CREATE,
-                                        .target = {view->at.dir, change->at.name, 0, change->type}});
+    if (change->kind == KV_CHANGE_CREATED && can_add(&view->at, change->ino))
+        add(&plan,
+            (struct replay_step){.action = REPLAY_CREATE, .target = {view->at.dir, change->at.name, 0, change->type}});
     else if (change->kind == KV_CHANGE_CREATED)
         announce_found(&plan, change, &view->at, change->at.name);
     else if (change->kind == KV_CHANGE_DELETED)

@@ -30,7 +30,7 @@ struct replay {
     int logged_error;
     struct {
         bool active;
-        uint64_t unique, id;
+        uint64_t unique, id, parent;
         uint32_t opcode, type;
         struct buf name; /* of a lookup, as a key of dentry.c */
         struct kv_call call;
@@ -38,10 +38,14 @@ struct replay {
     struct buf parked_opens; /* requests to execute the file that the step opens for writing */
     struct buf dead_helpers; /* u64 ids of the SLOT_HELPER */
     uint64_t stand_ins;      /* a serial number */
-    uint64_t hidden_id;
+    uint64_t hidden_id, last_stand_in;
     char hidden_name[48];
 };
 
+static inline bool replay__is_stand_in(uint64_t id) { return id >> ALIAS_SHIFT == ALIAS_STAND_IN; }
+
+/* Returns true if the inode is a directory whose entry in the kernel may have another parent. */
+bool replay__is_elsewhere(struct mount *m, uint64_t id, uint64_t parent);
 void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), void *arg);
 void replay__stop(struct replay *r);
 void replay__free(struct replay *r);

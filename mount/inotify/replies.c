@@ -48,13 +48,12 @@ static void reply_inode(const struct replay *r, uint64_t unique, uint32_t opcode
                                   .gid = st.st_gid,
                                   .rdev = (uint32_t)st.st_rdev,
                                   .blksize = (uint32_t)st.st_blksize};
+    const struct fuse_entry_out entry = {.nodeid = mount__kernel_id(&r->m->root, attr->ino), .attr = out};
     if (opcode == FUSE_GETATTR || opcode == FUSE_SETATTR)
         reply(r, unique, 0, &(struct fuse_attr_out){.attr = out}, sizeof(struct fuse_attr_out));
     else
-        reply(r, unique, 0, &(struct fuse_entry_out){.nodeid = attr->ino, .attr = out}, sizeof(struct fuse_entry_out));
+        reply(r, unique, 0, &entry, sizeof entry);
 }
-
-static bool is_stand_in(uint64_t id) { return id >> ALIAS_SHIFT == ALIAS_STAND_IN; }
 
 /* The lowest bit of the id marks a directory, so a stand-in needs no state. */
 static uint64_t new_stand_in(struct replay *r, uint32_t type)
@@ -68,6 +67,12 @@ static void reply_stand_in(const struct replay *r, const struct fuse_in_header *
     reply_inode(r, request->unique, request->opcode, &attr);
 }
 
+bool replay__is_elsewhere(struct mount *m, uint64_t id, uint64_t parent)
+{
+    const struct node *n = mount__node_find(m, id);
+    return n && n->placement.parent && n->placement.parent != parent;
+}
+
 /* A removed inode keeps the attributes that the kernel got last. */
 static void on_fetched(struct kv_call *call, const struct kv_reply *result)
 {
@@ -76,6 +81,10 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
     const struct node *known = mount__node_find(m, r->fetch.id);
     struct fs_attr attr = result->attr;
     r->fetch.active = false;
+    if (r->fetch.opcode == FUSE_LOOKUP && replay__is_elsewhere(m, r->fetch.id, r->fetch.parent)) {
+        r->raced = true;
+        return reply_status(r, r->fetch.unique, REFUSED);
+    }
     if (result->status < 0) {
         attr = known && known->attr.mode ? known->attr : (struct fs_attr){.mode = r->fetch.type};
         attr.nlink = 0;
@@ -94,12 +103,13 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
 
 static void fetch(struct replay *r, const struct fuse_in_header *request, uint64_t id, uint32_t type)
 {
-    if (is_stand_in(id)) return reply_stand_in(r, request, id);
+    if (replay__is_stand_in(id)) return reply_stand_in(r, request, id);
     check(!r->fetch.active); /* The helper makes one request at a time. */
     r->fetch.active = true;
     r->fetch.unique = request->unique;
     r->fetch.opcode = request->opcode;
     r->fetch.id = id;
+    r->fetch.parent = request->nodeid;
     r->fetch.type = type;
     r->fetch.call =
         (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
@@ -119,7 +129,7 @@ static uint32_t type_of(const struct replay *r, uint64_t id)
 
 static bool is_target(const struct replay_target *target, uint64_t dir, struct slice name)
 {
-    return (target->dir == PLAN_HIDDEN ? is_stand_in(dir) : target->dir == dir) && slice_eq(target->name, name);
+    return (target->dir == PLAN_HIDDEN ? replay__is_stand_in(dir) : target->dir == dir) && slice_eq(target->name, name);
 }
 
 /* Returns false if a program has looked the name up since the plan was made, so its entry may be correct. */
@@ -127,19 +137,51 @@ static bool may_contradict(const struct replay *r, struct slice key)
 {
     uint64_t id = mount__dentry_get(&r->m->nodes.dentries, key);
     const struct node *n = mount__node_find(r->m, id);
+    if (replay__is_stand_in(id)) return true;
     for (const struct name_record *record = r->records; id && record < r->records + 2; record++)
         if (slice_eq(buf_slice(&record->key), key)) return id == record->node && (!n || n->lookups == record->lookups);
     return !id;
 }
 
-static void look_up(struct replay *r, const struct fuse_in_header *request, const char *name)
+static void on_parent(struct kv_call *call, const struct kv_reply *result)
+{
+    struct replay *r = call->arg;
+    struct fs_attr attr = result->attr;
+    r->fetch.active = false;
+    bool outside = attr.ino == FS_ROOT_INO && r->m->root.ino != FS_ROOT_INO;
+    if (result->status < 0 || outside) return reply_status(r, r->fetch.unique, ENOENT);
+    mount__node_report(r->m, &attr)->lookups++;
+    reply_inode(r, r->fetch.unique, FUSE_LOOKUP, &attr);
+}
+
+/* A watch keeps a directory's inode in the kernel, but not its entry. The kernel restores that by looking up "..",
+ * listing the parent and looking up the name. Those last two requests are served like any others. */
+static bool look_up_other(struct replay *r, const struct fuse_in_header *request, const char *name)
+{
+    if (strcmp(name, ".") == 0 || replay__is_stand_in(request->nodeid)) {
+        reply_status(r, request->unique, ENOENT);
+        return true;
+    }
+    if (strcmp(name, "..") != 0) return false;
+    const struct kv_op op = {.code = KV_LOOKUP, .ino = mount__inode_of(request->nodeid), .name = slice_str("..")};
+    check(!r->fetch.active);
+    r->fetch.active = true;
+    r->fetch.unique = request->unique;
+    r->fetch.call = (struct kv_call){.op = op, .done = on_parent, .arg = r};
+    mount__call(r->m, &r->fetch.call);
+    return true;
+}
+
+static const struct replay_target *find_target(const struct replay *r, uint64_t dir, const char *name)
+{
+    if (r->step && is_target(&r->step->target, dir, slice_str(name))) return &r->step->target;
+    return r->step && is_target(&r->step->destination, dir, slice_str(name)) ? &r->step->destination : NULL;
+}
+
+static void look_up_target(struct replay *r, const struct fuse_in_header *request, const struct replay_target *target)
 {
     struct dentries *dentries = &r->m->nodes.dentries;
-    const struct replay_target *target = NULL;
-    if (strcmp(name, r->hidden_name) == 0) return reply_stand_in(r, request, r->hidden_id);
-    if (r->step && is_target(&r->step->target, request->nodeid, slice_str(name))) target = &r->step->target;
-    if (r->step && is_target(&r->step->destination, request->nodeid, slice_str(name))) target = &r->step->destination;
-    if (!target) return reply_status(r, request->unique, strcmp(name, ".") == 0 ? ENOENT : REFUSED);
+    const char *name = (const char *)(request + 1);
     buf_clear(&r->fetch.name);
     if (target->dir != PLAN_HIDDEN) mount__dentry_key(&r->fetch.name, request->nodeid, name);
     struct slice key = buf_slice(&r->fetch.name);
@@ -150,25 +192,50 @@ static void look_up(struct replay *r, const struct fuse_in_header *request, cons
     }
     if (!agrees) mount__dentry_set(dentries, key, 0);
     if (!target->ino) return reply_status(r, request->unique, ENOENT);
-    fetch(r, request, target->ino == PLAN_STAND_IN ? new_stand_in(r, target->type) : target->ino, target->type);
+    if (target->ino == PLAN_STAND_IN) r->last_stand_in = new_stand_in(r, target->type);
+    fetch(r, request, target->ino == PLAN_STAND_IN ? r->last_stand_in : target->ino, target->type);
 }
 
-static void rebind(struct replay *r, const struct replay_target *target, struct node *n)
+static bool look_up(struct replay *r, const struct fuse_in_header *request)
 {
-    char name[FS_NAME_MAX + 1] = "";
+    const char *name = (const char *)(request + 1);
+    const struct replay_target *target = find_target(r, request->nodeid, name);
+    if (strcmp(name, r->hidden_name) == 0)
+        reply_stand_in(r, request, r->hidden_id);
+    else if (target)
+        look_up_target(r, request, target);
+    else
+        return look_up_other(r, request, name);
+    return true;
+}
+
+/* A stand-in directory is recorded, because moves.h needs to know that the kernel will discard the next reply. */
+static void rebind(struct replay *r, const struct replay_target *target, uint64_t id)
+{
+    struct dentries *dentries = &r->m->nodes.dentries;
     if (!target->dir || target->dir == PLAN_HIDDEN) return;
-    memcpy(name, target->name.p, target->name.n);
     buf_clear(&r->fetch.name);
-    mount__dentry_key(&r->fetch.name, target->dir, name);
-    mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->fetch.name), n);
+    put_u64(&r->fetch.name, target->dir);
+    put_bytes(&r->fetch.name, target->name);
+    if (replay__is_stand_in(id))
+        mount__dentry_set(dentries, buf_slice(&r->fetch.name), id & 1 ? id : 0);
+    else
+        mount__dentry_bind(dentries, buf_slice(&r->fetch.name), mount__node_find(r->m, id));
+}
+
+static void create_name(struct replay *r, const struct fuse_in_header *request)
+{
+    uint64_t id = new_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG);
+    if (r->step) rebind(r, &r->step->target, id);
+    reply_stand_in(r, request, id);
 }
 
 /* Follows the change that the kernel makes to its entries. */
 static void remove_name(struct replay *r, const struct fuse_in_header *request)
 {
     if (!r->step) return reply_status(r, request->unique, REFUSED);
-    rebind(r, &r->step->target, NULL);
-    rebind(r, &r->step->destination, mount__node_find(r->m, r->step->target.ino));
+    rebind(r, &r->step->target, 0);
+    rebind(r, &r->step->destination, r->step->target.ino == PLAN_STAND_IN ? r->last_stand_in : r->step->target.ino);
     reply_status(r, request->unique, 0);
 }
 
@@ -276,7 +343,7 @@ static void get_attribute(struct replay *r, const struct fuse_in_header *request
         reply_status(r, request->unique, EACCES);
 }
 
-static void serve_helper(struct replay *r, const struct fuse_in_header *request)
+static void reply_to_helper(struct replay *r, const struct fuse_in_header *request)
 {
     /* No slot of the ledger has the id 0. */
     static const struct fuse_open_out handle = {.open_flags = FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | FOPEN_NOFLUSH};
@@ -284,14 +351,12 @@ static void serve_helper(struct replay *r, const struct fuse_in_header *request)
     switch (request->opcode) {
     case FUSE_GETXATTR:
         return get_attribute(r, request);
-    case FUSE_LOOKUP:
-        return look_up(r, request, (const char *)(request + 1));
     case FUSE_GETATTR:
     case FUSE_SETATTR:
         return fetch(r, request, request->nodeid, type_of(r, request->nodeid));
     case FUSE_MKNOD:
     case FUSE_MKDIR:
-        return reply_stand_in(r, request, new_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG));
+        return create_name(r, request);
     case FUSE_UNLINK:
     case FUSE_RMDIR:
     case FUSE_RENAME:
@@ -301,6 +366,23 @@ static void serve_helper(struct replay *r, const struct fuse_in_header *request)
     default:
         return reply_status(r, request->unique, REFUSED);
     }
+}
+
+/* Returns false for a query that is served like a program's. */
+static bool serve_helper(struct replay *r, const struct fuse_in_header *request)
+{
+    bool lists = request->opcode == FUSE_OPENDIR || request->opcode == FUSE_READDIR;
+    if (!r->stopped && request->opcode == FUSE_LOOKUP) return look_up(r, request);
+    if (!r->stopped && lists && !replay__is_stand_in(request->nodeid)) return false;
+    reply_to_helper(r, request);
+    return true;
+}
+
+/* A sub-directory mount supports file handles only for the helper, because one could name any inode. */
+static bool decodes_handle(const struct replay *r, const struct fuse_in_header *request)
+{
+    const char *name = (const char *)(request + 1);
+    return request->opcode == FUSE_LOOKUP && r->m->root.path && (!strcmp(name, ".") || !strcmp(name, ".."));
 }
 
 /* The helper of a crashed process can have been waiting for a kernel lock, and then makes one more request. */
@@ -331,10 +413,10 @@ bool replay__intercept(struct replay *r, const struct fuse_in_header *request)
     if ((opcode == FUSE_FLUSH || opcode == FUSE_RELEASE) && load_u64((const uint8_t *)(request + 1)) == 0)
         reply_status(r, request->unique, 0); /* of the helper's handle */
     else if (helper && request->pid == helper)
-        serve_helper(r, request);
+        return serve_helper(r, request);
     else if (is_dead_helper(r, request->pid))
         reply_status(r, request->unique, REFUSED);
-    else if (is_stand_in(request->nodeid))
+    else if (replay__is_stand_in(request->nodeid) || decodes_handle(r, request))
         reply_status(r, request->unique, ESTALE);
     else
         return opcode == FUSE_OPEN && delays_execution(r, request);

@@ -138,7 +138,7 @@ void mount__node_unpin(struct mount *m, struct node *n)
 void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups)
 {
     struct node *n = mount__node_find(m, ino);
-    if (!n) return;
+    if (!n) return mount__dentry_forget(&m->nodes.dentries, ino); /* a stand-in can have a name */
     n->lookups -= min_u64(lookups, n->lookups);
     mount__node_settle(m, n);
 }

@@ -121,7 +121,7 @@ void mount__op_init(void *mount, struct fuse_conn_info *conn)
     struct mount *m = mount;
     conn->want = capabilities & conn->capable;
     /* A file handle can name any inode, also one outside the mounted directory. */
-    if (m->root.path) conn->want &= ~(unsigned)FUSE_CAP_EXPORT_SUPPORT;
+    if (m->root.path && !m->replays_changes) conn->want &= ~(unsigned)FUSE_CAP_EXPORT_SUPPORT;
     conn->max_write = MOUNT_IO_MAX;
     conn->max_read = MOUNT_IO_MAX;
     conn->max_readahead = MOUNT_IO_MAX;

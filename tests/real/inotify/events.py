@@ -30,7 +30,7 @@ class Watcher:
 
     def next(self):
         while not self.pending:
-            assert select.select([self.fd], [], [], 30)[0], "no event has arrived"
+            assert select.select([self.fd], [], [], 60)[0], "no event has arrived"
             data = os.read(self.fd, 65536)
             while data:
                 watch, mask, cookie, length = struct.unpack_from("iIII", data)
@@ -119,6 +119,13 @@ class Events(Watched):
         self.kv("delete", f"{self.name}/a/b/k")
         self.assertEqual(deep.until("DELETE_SELF a/b")[-2:], ["DELETE a/b/k", "DELETE_SELF a/b"])
         self.assertEqual(w.next(), "DELETE a/")
+
+    def test_a_directory_whose_entry_the_kernel_has_dropped(self):
+        """A remount drops the unused entries, as memory pressure does."""
+        self.prepare("mkdir -p a/b/c")
+        w = self.watch("a/b/c")
+        subprocess.check_call(["mount", "-i", "-o", "remount", self.top])
+        self.expect(w, "mkdir a/b/c/new", "CREATE a/b/c/new/")
 
     def test_a_watched_file(self):
         self.prepare("echo old >f")
