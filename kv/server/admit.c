@@ -196,8 +196,7 @@ static int admit_to_disks(struct applicant *a)
     bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
     bool reuses = (died >= useful || fs_unswept(fs)) && patient;
     if (!releases && !reuses && !snapshots) return -ENOSPC;
-    int err = kv__trial(s->store, a->session, a->op);
-    if (err) return err == -EDQUOT || err == -EACCES || err == -EPERM ? err : -ENOSPC;
+    if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
     if (verdict) return verdict;
     if (reuses || kv__snapshots_make_space(s, useful)) return KV__ADMIT_WAIT;

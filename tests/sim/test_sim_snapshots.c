@@ -174,8 +174,8 @@ static void a_change_that_fails_anyway_deletes_nothing(void **state)
     uint64_t file = write_until_full(&rig);
     assert_int_equal(rig_call(&rig.kv, kv_op_snapshot_unhold(id)), 0);
 
-    assert_int_equal(append(&rig, limited), -EDQUOT);
-    assert_int_equal(append(&rig, frozen), -EPERM);
+    assert_int_equal(append(&rig, limited), -ENOSPC);
+    assert_int_equal(append(&rig, frozen), -ENOSPC);
     assert_int_equal(append(&rig, file + 1000), -ENOSPC);
     const struct kv_op huge = {.code = KV_FALLOCATE, .ino = file, .off = 64ULL * MIB, .len = 64ULL * MIB};
     assert_int_equal(rig_call(&rig.kv, huge), -ENOSPC);
