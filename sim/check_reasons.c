@@ -1,7 +1,8 @@
 /* check_reasons.c - what the log does not explain by itself, because the leader found it out or decided it beforehand:
  * - contents that it compared (kv/cas.c, kv/txn_leader.c) were as it says at the version that it names;
  * - a compare-and-set that it refused would have been refused at some time between the question and the refusal, and it
- *   refuses nothing else, but for lack of space (workload.c knows whether any disk lacked it);
+ *   refuses nothing else, but for lack of space (workload.c knows whether any disk lacked it), or for a quota
+ *   while unlinked files counted against one;
  * - bytes that a transaction had read, and that it says are no longer kept when it is asked again, belong to no file;
  * - a session ends only when nothing was heard of its client for its time, and cluster time, which tells that, does not run
  *   ahead of the clocks. */
@@ -48,6 +49,22 @@ void sim__before_record(struct witness *w, const struct kv__record *rec)
 
 /* ---- what it refused ---- */
 
+/* Returns the highest index that had been answered when the question was asked. */
+static uint64_t answered_before(const struct witness *w, const struct sim_record *r)
+{
+    uint64_t before = 0;
+    for (const struct sim_record *x = w->history->v; x < r; x++)
+        if (x->known && x->returned < r->invoked) before = max_u64(before, x->index);
+    return before;
+}
+
+static bool unlinked_files_count(const struct fs *fs)
+{
+    for (struct fs_volume v = {0}; fs_volume_next(fs, v.id, &v);)
+        if (v.unlinked.files && (v.limit.bytes || v.limit.files)) return true;
+    return false;
+}
+
 /* Has the key changed since anything was answered before the question? */
 static bool changed_since(const struct witness *w, const struct sim_record *r, struct slice key)
 {
@@ -55,10 +72,7 @@ static bool changed_since(const struct witness *w, const struct sim_record *r, s
     struct kv__cursor at;
     struct kv_event ev;
     struct slice raw;
-    uint64_t before = 0;
-    for (const struct sim_record *x = w->history->v; x < r; x++)
-        if (x->known && x->returned < r->invoked) before = max_u64(before, x->index);
-    check(kv__history_seek(h, before + 1, 0, &at) == 0);
+    check(kv__history_seek(h, answered_before(w, r) + 1, 0, &at) == 0);
     while (kv__history_next(h, &at, &ev, &raw) == 1)
         if (slice_eq(ev.key, key)) return true;
     return false;
@@ -77,12 +91,14 @@ static int compare(struct witness *w, const struct kv_op *cas)
 /* The whole batch has been executed: only then its events are told. */
 void sim__after_batch(struct witness *w)
 {
+    if (unlinked_files_count(&w->store->fs)) w->unlinked_at = w->index;
     for (uint32_t i = 0; i < w->nrecords; i++) {
         const struct sim_record *r = sim__find(w, &w->records[i]);
         struct kv_op asked;
         int err;
         if (!r || !kv__refusal(w->records[i].op, &err) || w->found[r - w->history->v] != w->index) continue;
         if (err == -ENOSPC || kv_op_decode(buf_slice(&r->op), &asked)) continue;
+        if (err == -EDQUOT && w->unlinked_at && w->unlinked_at >= answered_before(w, r)) continue;
         if (asked.code != KV_CAS || (compare(w, &asked) != err && !changed_since(w, r, asked.name)))
             sim__wrong(w, r, "refused without a reason");
     }

@@ -11,6 +11,7 @@ struct gone;
 struct witness {
     struct sim_cluster *cluster;
     const struct sim_history *history;
+    uint64_t unlinked_at; /* the last index after which a volume with a limit had unlinked files */
     struct buf snapshots; /* check_snapshots.c */
     struct kv__store *store;
     struct sim_record **changes; /* by (session, seq) */
