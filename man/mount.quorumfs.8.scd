@@ -162,7 +162,7 @@ uses the codes of *quorumfs*(1).
 An entry in /etc/fstab:
 
 ```
-a:7100,b:7100,c:7100 /mnt/qfs quorumfs _netdev,nowait,identity=/etc/quorumfs/mount.pem 0 0
+a:7100,b:7100,c:7100 /mnt/quorumfs quorumfs _netdev,nowait,identity=/etc/quorumfs/mount.pem 0 0
 ```
 
 # SEE ALSO

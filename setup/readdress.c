@@ -218,7 +218,7 @@ int setup_address(const struct address_request *request)
     if (m.stage == STAGE_NONE || m.stage >= STAGE_LEAVING)
         code = fail(EXIT_FAILED,
                     "%s has not joined a cluster with `quorumfs init` or `join`; for a node that was started by hand, "
-                    "see OPERATIONS.md",
+                    "see MANUAL-SETUP.md",
                     machine_subject(&m));
     else if (m.stage < STAGE_MEMBER)
         code = fail(EXIT_FAILED, "the set-up was interrupted; repeat `quorumfs %s` with --address",

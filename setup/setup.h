@@ -1,5 +1,5 @@
 /* setup.h - the commands that set up a machine as part of a secured cluster. They write the files and start the
- * services that the manual recipe in docs/SECURITY.md describes. */
+ * services that the recipe in docs/MANUAL-SETUP.md describes. */
 #ifndef QFS_SETUP_SETUP_H
 #define QFS_SETUP_SETUP_H
 

@@ -119,7 +119,7 @@ static bool lacks_committed(struct raft *r, const struct raft_msg *m)
     r->leader = 0;
     trace_error(r->config.trace, "raft %" PRIu64 ": the leader, node %" PRIu64 ", lacks entries that are committed here, up to %" PRIu64
                 ": other members have lost data. This node has stopped replicating; see \"Committed entries are gone\" in "
-                "OPERATIONS.md", r->config.id, m->from, r->commit);
+                "TROUBLESHOOTING.md", r->config.id, m->from, r->commit);
     return true;
 }
 

@@ -47,7 +47,7 @@ static void borrow(struct actor *a, const struct kv_op *op, const struct fs_attr
     loan->name = op->name;
 }
 
-/* The kernel learns of its own renames only from their replies. docs/CACHING.md documents that window. */
+/* The kernel learns of its own renames only from their replies. docs/LIMITS.md documents that window. */
 static bool is_removing_names(const struct actor *a)
 {
     for (unsigned i = 0; i < THREADS_MAX; i++) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""manual.py QUORUMFS checks that the man pages and the completion cover every command and option in --help, and that
-the Debian packaging agrees with the build."""
+"""manual.py QUORUMFS checks that the man pages and the completion cover every command and option in --help, that
+the Debian packaging agrees with the build, and that the links and the index of the manual are complete."""
 import re
 import subprocess
 import sys
@@ -102,7 +102,48 @@ def check_packaging():
     require(libraries, without_apt.split(), "the output of scripts/setup without apt")
 
 
+def prose(path):
+    """Returns the text of a Markdown file without its fenced code."""
+    return re.sub(r"^```.*?^```$", "", path.read_text(), flags=re.M | re.S)
+
+
+def anchors(path):
+    """Returns the anchors that GitHub gives to the headings. It numbers repeated ones."""
+    names = [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
+             for heading in re.findall(r"^#+ (.+)$", prose(path), re.M)]
+    return {f"{name}-{names[:n].count(name)}" if name in names[:n] else name for n, name in enumerate(names)}
+
+
+def relative_links(path):
+    """Yields the text, the file and the anchor of each inline link and link definition."""
+    text = re.sub(r"`[^`]*`", "", prose(path))
+    for link in re.findall(r"\]\(([^)\s]+)", text) + re.findall(r"^\[[^\]]+\]: +(\S+)", text, re.M):
+        if not re.match(r"[a-z]+:", link):
+            name, _, anchor = link.partition("#")
+            yield link, (path.parent / name).resolve() if name else path, anchor
+
+
+def check_links():
+    links = [(path, *link) for path in sorted([*TOP.glob("*.md"), *TOP.glob("docs/**/*.md")])
+             for link in relative_links(path)]
+    assert len(links) > 100, "the links were not parsed"
+    for path, link, target, anchor in links:
+        if not target.exists():
+            problems.append(f"{path.relative_to(TOP)} links to {link}, which does not exist")
+        elif anchor and target.suffix == ".md" and anchor not in anchors(target):
+            problems.append(f"{path.relative_to(TOP)} links to {link}, but that page has no such heading")
+
+
+def check_index():
+    index = TOP / "docs/README.md"
+    pages = {*TOP.glob("docs/**/*.md"), *TOP.glob("man/*.scd"), TOP / "CONTRIBUTING.md"} - {index}
+    listed = {target for _, target, _ in relative_links(index)}
+    problems.extend(f"docs/README.md does not list {path.relative_to(TOP)}" for path in sorted(pages - listed))
+
+
 check_commands()
+check_links()
+check_index()
 check_headings()
 check_mount_options()
 check_completion_context()

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # limit: 240
-# Runs the recipe in docs/SECURITY.md on three simulated Debian machines, each with its own network, name and /etc.
+# Runs the recipe in docs/MANUAL-SETUP.md on three simulated Debian machines, each with its own network, name and /etc.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
 power_on
 
 say "the recipe"
-awk '/^```$/ { file = "" } file { print > file } /^```sh$/ { file = "step" ++n }' "$TOP/docs/SECURITY.md"
+awk '/^```$/ { file = "" } file { print > file } /^```sh$/ { file = "step" ++n }' "$TOP/docs/MANUAL-SETUP.md"
 for step in step?; do
     case $(head -1 "$step") in
     "# On host1:"*) hosts=(1) ;;
@@ -18,18 +18,21 @@ done
 logged host1 "^mounts: "
 until_ok 30 on 1 "quorumfs status -C host1:7100 --identity admin.pem | grep '^mounts: 3'"
 refute grep "warning:" "$D/log/host1"
-on 1 "echo shared >/mnt/qfs/file; chmod 600 /mnt/qfs/file"
-expect 0 "^shared$" on 3 "cat /mnt/qfs/file"
+on 1 "echo shared >/mnt/quorumfs/file; chmod 600 /mnt/quorumfs/file"
+expect 0 "^shared$" on 3 "cat /mnt/quorumfs/file"
 expect 1 "certificate is required" on 2 "quorumfs kv -C host1:7100 get file"
+
+say "the service's default directory holds the recipe's data"
+on 1 "test -s $(grep -oP "^ID=''.* DATA=\K\S+" "$TOP/packaging/run-node")/meta"
 
 say "the other machines continue when the leader's link fails"
 until_ok 30 on 1 "quorumfs transfer 1 -C host1:7100 --identity admin.pem"
 ip link set port1 down
-on 2 "echo later >>/mnt/qfs/file"
-expect 0 "^later$" on 3 "cat /mnt/qfs/file"
+on 2 "echo later >>/mnt/quorumfs/file"
+expect 0 "^later$" on 3 "cat /mnt/quorumfs/file"
 ip link set port1 up
-expect 0 "^later$" on 1 "cat /mnt/qfs/file"
-for n in 1 2 3; do on $n "umount /mnt/qfs"; done
+expect 0 "^later$" on 1 "cat /mnt/quorumfs/file"
+for n in 1 2 3; do on $n "umount /mnt/quorumfs"; done
 
 say "the same hosts files work without TLS, also for a node that joins"
 for n in 1 2 3; do
