@@ -1,6 +1,6 @@
-/* facts.c - who is in the cluster and how each node does. The nodes that a user names are asked first; those whom the
- * one with the newest configuration calls members next, and so on, until none knows a newer one: any one living address
- * will do, also that of a member that was removed. */
+/* facts.c - who is in the cluster and how each node does. The nodes that a user names are asked first; those whom the one
+ * with the newest configuration calls members next, and so on, until none knows a newer one: any one living address will
+ * do, also that of a member that was removed. */
 #include "cluster/cluster.h"
 #include "kv/status_keys.h"
 #include "cluster/words.h"
@@ -10,9 +10,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define ASK_MS   1500
-#define HOPS_MAX 16u /* from one node that knows better to the next: as many changes of members as an address is old   \
-                      */
+#define ASK_MS 1500
+#define HOPS_MAX 16u    /* from one node that knows better to the next: as many changes of members as an address is old */
 
 const char *facts_value(const struct node_facts *n, const char *key, char *buf, size_t size)
 {
@@ -57,8 +56,7 @@ void facts_each_mount(const struct node_facts *leader, void (*mount)(void *ctx, 
         snprintf(key, sizeof key, "mount.%u", i);
         if (!status_value(text, key, name, sizeof name)) return;
         snprintf(key, sizeof key, "mount_connected.%u", i);
-        if (facts_is(leader, key, "0"))
-            continue; /* The session of a mount outlives a crash of its machine for a while. */
+        if (facts_is(leader, key, "0")) continue; /* The session of a mount outlives a crash of its machine for a while. */
         snprintf(key, sizeof key, "mount_mode.%u", i);
         if (status_value(text, key, mode, sizeof mode)) m.mode = mode;
         snprintf(key, sizeof key, "mount_expires.%u", i);
@@ -94,8 +92,7 @@ static void ask(const struct facts_source *source, struct node_facts *n, const s
 }
 
 /* Whoever is at an address that the user gave. */
-static void ask_named(const struct facts_source *source, struct cluster_facts *f, const struct raft_member *m,
-                      bool guessed)
+static void ask_named(const struct facts_source *source, struct cluster_facts *f, const struct raft_member *m, bool guessed)
 {
     struct node_facts *n = take_place(f);
     if (!n) return;
@@ -117,13 +114,12 @@ static void ask_member(const struct facts_source *source, struct node_facts *n, 
 static bool is_stranger(const struct node_facts *n, const struct node_facts *to)
 {
     char a[64], b[64];
-    const char *its = facts_value(n, STATUS_CLUSTER, a, sizeof a),
-               *theirs = facts_value(to, STATUS_CLUSTER, b, sizeof b);
+    const char *its = facts_value(n, STATUS_CLUSTER, a, sizeof a), *theirs = facts_value(to, STATUS_CLUSTER, b, sizeof b);
     return its[strspn(its, "0-")] && theirs[strspn(theirs, "0-")] && strcmp(its, theirs) != 0;
 }
 
-/* The place of the node whose word counts: the leader of the highest term, else who has the newest configuration. Once
- * there was one (`who`), it is of the same cluster: at a member's address may be a node that leads another. */
+/* The place of the node whose word counts: the leader of the highest term, else who has the newest configuration. Once there was
+ * one (`who`), it is of the same cluster: at a member's address may be a node that leads another. */
 static int best_of(const struct cluster_facts *f, int who, bool leads)
 {
     char role[64];
@@ -164,7 +160,7 @@ static void take_member(const struct facts_source *source, struct cluster_facts 
     if (!parse_member(line, &m, seat, &fenced)) return;
     struct node_facts *n = facts_find(f, m.id);
     if (n && !n->answered && strcmp(n->member.addr, m.addr) != 0) ask_member(source, n, &m); /* it was moved */
-    for (unsigned i = 0; !n && i < f->n; i++)                                                /* asked already */
+    for (unsigned i = 0; !n && i < f->n; i++) /* asked already */
         if (!f->nodes[i].answered && strcmp(f->nodes[i].member.addr, m.addr) == 0) n = &f->nodes[i];
     if (!n) {
         n = take_place(f);
@@ -198,10 +194,8 @@ static void take_words(const struct facts_source *source, struct cluster_facts *
         memcpy(copy, text.p, text.n);
         copy[text.n] = 0;
         for (char *l = strtok_r(copy, "\n", &save); l; l = strtok_r(NULL, "\n", &save)) {
-            if (pass == 0)
-                take_member(source, f, l, leads);
-            else if (leads)
-                take_peer(f, l);
+            if (pass == 0) take_member(source, f, l, leads);
+            else if (leads) take_peer(f, l);
         }
         free(copy);
     }
@@ -215,8 +209,7 @@ static void forget_words(struct cluster_facts *f)
     }
 }
 
-/* Neither a member nor there: a wrong or an old address. Without a leader it may be that nobody who answers knows it.
- */
+/* Neither a member nor there: a wrong or an old address. Without a leader it may be that nobody who answers knows it. */
 static bool is_nobody(struct cluster_facts *f, const struct node_facts *n, bool led)
 {
     return !n->is_member && !n->answered && (led || (n->member.id && facts_find(f, n->member.id) != n));
@@ -247,7 +240,7 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
         if (next == who) break;
         who = next;
         forget_words(f);
-        take_words(source, f, who, leads >= 0); /* asks nodes that were not named: one may know better */
+        take_words(source, f, who, leads >= 0);   /* asks nodes that were not named: one may know better */
     }
     for (unsigned i = f->n; i-- > 0;) {
         if (!is_nobody(f, &f->nodes[i], leads >= 0)) continue;
@@ -259,10 +252,7 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
     f->leader = leads >= 0 && f->sound + f->fenced > f->voters / 2 ? who : -1;
 }
 
-static int ask_and_wait(void *loop, const char *addr, struct buf *text)
-{
-    return cli_node_status(loop, addr, ASK_MS, text);
-}
+static int ask_and_wait(void *loop, const char *addr, struct buf *text) { return cli_node_status(loop, addr, ASK_MS, text); }
 
 void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *f)
 {
@@ -303,14 +293,11 @@ char *facts_missing(const struct cluster_facts *f)
     FILE *to = open_memstream(&text, &size);
     check(to);
     if (f->empty && !f->sound && !f->fenced) {
-        fprintf(to, "%u of %u voters answer and have no data yet; a new cluster forms only when all of them run",
-                f->empty, f->voters);
+        fprintf(to, "%u of %u voters answer and have no data yet; a new cluster forms only when all of them run", f->empty, f->voters);
         name_voters(to, f, "; missing: ", NULL);
     } else if (f->fenced == f->voters && all_blank(f)) {
-        fprintf(to,
-                "all %u voters are empty but fenced, probably because one was started with an old data "
-                "directory. They hold no data, so stop them, empty their data directories and start them again",
-                f->voters);
+        fprintf(to, "all %u voters are empty but fenced, probably because one was started with an old data "
+                    "directory. They hold no data, so stop them, empty their data directories and start them again", f->voters);
     } else {
         fprintf(to, "%u of %s, %s needed", f->sound, counted(f->voters, "voter answers", "voters answer").text,
                 counted(f->voters / 2 + 1, "is", "are").text);
