@@ -40,6 +40,7 @@ static void refresh(struct admin *j)
 static int no_leader(const struct admin *j)
 {
     diagnose_unreachable(stderr, &j->f);
+    if (diagnose_revocation(stderr, "quorumfs: ", &j->f)) return EXIT_UNREACHABLE;
     if (diagnose_partial_view(stderr, "quorumfs: ", &j->f)) return EXIT_UNREACHABLE;
     if (j->f.voters == 0)
         return fail(EXIT_UNREACHABLE, "no member of the cluster answers at %s%s", j->cluster.members[0].addr,
@@ -265,7 +266,7 @@ int admin_move(struct admin *j, uint64_t id, const char *addr)
 int admin_add(struct admin *j, uint64_t id, const char *addr)
 {
     int code = is_member(j, id) ? EXIT_OK : check_candidate(j, id, addr);
-    if (!code) code = ask(j, KV_ADMIN_ADD, id, addr, "added as a learner");
+    if (!code && !(j->replacing && is_member(j, id))) code = ask(j, KV_ADMIN_ADD, id, addr, "added as a learner");
     if (code || j->learner || is_voter(j, id)) return code;
     return admin_promote(j, id);
 }

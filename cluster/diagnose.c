@@ -15,6 +15,23 @@ void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
         if (n->err) fprintf(to, "cannot connect to %s: %s\n", n->member.addr, err_text(n->err));
 }
 
+bool diagnose_is_revoked(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->err == QE_CERT_REVOKED) return true;
+    return false;
+}
+
+bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f)
+{
+    if (!diagnose_is_revoked(f)) return false;
+    fprintf(to,
+            "%sthe cluster has revoked this identity. Use another one, or if this whole machine was replaced or "
+            "revoked, run `quorumfs leave` here and join with a new token\n",
+            prefix);
+    return true;
+}
+
 static bool answered(const struct cluster_facts *f, uint64_t id)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)

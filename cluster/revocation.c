@@ -178,6 +178,12 @@ int revocation_leave(const struct machine *m)
     int code = cluster_parse("leave", m->dir, &cluster);
     int err = code ? 0 : revoke_self(&cluster, m, &result);
     if (err == -ENOENT) return EXIT_OK; /* The cluster never recorded this machine. */
+    if (err == -EBUSY)
+        return fail(EXIT_OK,
+                    "warning: another machine is connected with the same identities, so this one is treated as a clone "
+                    "and they stay valid. To end that machine's access too, run `quorumfs cert revoke --machine %.12s` "
+                    "on a member",
+                    identity_id_format(m->token, id));
     if (err) code = enroll_failed("revoke this machine", err, &result);
     if (code)
         return fail(m->node.id ? code : EXIT_OK,

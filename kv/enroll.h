@@ -49,6 +49,7 @@ struct kv_enroll_request {
  *   -EMLINK        the cluster has as many members as it can
  *   -EEXIST        `member` has already replaced the member that the token names
  *   -ENOENT        the member to replace, or the machine to revoke, does not exist
+ *   -EBUSY         the machine that revokes itself is also connected from another address
  *   -EOPNOTSUPP    the cluster uses an older format level
  *   -EACCES        the request needs the role admin
  *   -ENOKEY        the node has no CA

@@ -1,5 +1,6 @@
 /* health.c - decides whether a cluster is healthy. docs/MONITORING.md lists the rules. */
 #include "monitor/health.h"
+#include "cluster/diagnose.h"
 #include "cluster/catch_up.h"
 #include "kv/status_keys.h"
 
@@ -59,7 +60,7 @@ struct words health_summary(const struct cluster_facts *f)
 {
     struct words w = {"the cluster is unavailable"};
     unsigned survives = health_survives(f);
-    if (!health_has_quorum(f)) return w;
+    if (!health_has_quorum(f)) return diagnose_is_revoked(f) ? (struct words){"the cluster refuses this identity"} : w;
     snprintf(w.text, sizeof w.text, "survives %.24s: %u of %.24s working",
              survives ? counted(survives, "failure", "failures").text : "no failure", count_working(f),
              counted(f->voters, "voter", "voters").text);

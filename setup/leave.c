@@ -4,7 +4,9 @@
 
 #include "setup/host.h"
 #include "setup/identities.h"
+#include "cluster/diagnose.h"
 #include "cluster/files.h"
+#include "cluster/identity.h"
 #include "cluster/revocation.h"
 #include "setup/membership.h"
 #include "setup/setup.h"
@@ -14,6 +16,29 @@
 static bool may_be_member(const struct machine *m)
 {
     return m->node.id && m->stage >= STAGE_ENROLLED && !(m->founder && m->stage == STAGE_ENROLLED);
+}
+
+static bool is_refused(const struct machine *m, enum role role)
+{
+    struct machine_path identity = machine_identity(m->dir, role);
+    struct cluster cluster;
+    struct cluster_facts f;
+    if (access(identity.text, R_OK) != 0 || cluster_load(m->dir, &cluster) || cli_identity_select(identity.text))
+        return false;
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, &f);
+    io_loop_free(loop);
+    bool refused = diagnose_is_revoked(&f);
+    facts_free(&f);
+    return refused;
+}
+
+/* If only the admin's certificate is revoked, the node still votes, and the cluster may need it. */
+static bool is_revoked(const struct machine *m)
+{
+    if (!may_be_member(m) || !is_refused(m, ROLE_ADMIN)) return false;
+    bool revoked = is_refused(m, ROLE_NODE);
+    return host_select_identity(m) == EXIT_OK && revoked;
 }
 
 /* The node is asked at the address that the cluster has, because the original may have moved since it was copied. */
@@ -47,9 +72,10 @@ static void explain_copy(const struct machine *m)
 /* The mount goes first, because a write-back mount may need this node to store its last changes. */
 static int withdraw(struct machine *m, bool force, bool *revoke)
 {
-    int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force) : EXIT_OK;
+    bool revoked = is_revoked(m);
+    int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force || revoked) : EXIT_OK;
     if (code) return code;
-    bool ask = may_be_member(m) && !m->is_copy;
+    bool ask = may_be_member(m) && !m->is_copy && !revoked;
     int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
     if (refusal && !force) return refusal;
     bool mounted = mount_is_at(host_mount_point(m).text);
@@ -66,7 +92,10 @@ static int withdraw(struct machine *m, bool force, bool *revoke)
              "`quorumfs member remove %" PRIu64 " --revoke` on a member",
              m->node.id, m->node.id);
     *revoke = m->stage >= STAGE_ENROLLED && (!m->node.id || (ask && !refusal));
-    if (m->is_copy) explain_copy(m);
+    if (revoked)
+        printf("the cluster has already revoked this machine\n");
+    else if (m->is_copy)
+        explain_copy(m);
     return machine_save(m, STAGE_LEAVING);
 }
 

@@ -72,6 +72,7 @@ int replace_finish(const struct machine *m, const struct token_grant *grant)
     struct admin a;
     struct kv_machine_info old;
     int code = reach(m, &a);
+    a.replacing = true;
     if (!code) code = revocation_find_node(&a.cluster, grant->replaces, ENROLL_TIMEOUT_MS, &old);
     if (!code && old.own) code = fail(EXIT_FAILED, "this machine cannot replace itself");
     if (!code) code = take_over(&a, m, grant);

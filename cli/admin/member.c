@@ -92,7 +92,7 @@ static int list(struct admin *j)
     return EXIT_OK;
 }
 
-/* A machine that was removed but not revoked also counts, so that an interrupted command can be repeated, and so that the
+/* A machine that was removed or revoked also counts, so that an interrupted command can be repeated, and so that the
  * name of a dead machine does not select its replacement. */
 static int resolve_for_revocation(struct admin *j, const char *text, uint64_t timeout_ms, uint64_t *id)
 {
@@ -103,7 +103,7 @@ static int resolve_for_revocation(struct admin *j, const char *text, uint64_t ti
     machines_keep_named(&all, text);
     valid.v = all.v;
     for (size_t i = 0; i < all.n; i++)
-        if (all.v[i].nmembers || (all.v[i].machine.node && (!all.v[i].revoked || all.n == 1))) valid.v[valid.n++] = all.v[i];
+        if (all.v[i].nmembers || all.v[i].machine.node) valid.v[valid.n++] = all.v[i];
     if (!code && valid.n > 1) {
         code = fail(EXIT_FAILED, "the name '%s' is ambiguous; give the node id of one of these machines:", text);
         machines_print(stderr, &valid);

@@ -2,6 +2,7 @@
 #include "cli/admin/revoke.h"
 
 #include <dirent.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -177,6 +178,15 @@ static bool is_origin_of(const void *target, const char *serial)
     return strcmp(((const struct identity *)target)->origin.serial, serial) == 0;
 }
 
+static void warn_about_members(const struct kv_machine_info *machine)
+{
+    for (uint32_t i = 0; i < machine->nmembers; i++)
+        fail(EXIT_OK,
+             "warning: node %" PRIu64 " is still a member, but can no longer take part. Replace it, or run `quorumfs "
+             "member remove %" PRIu64 "`",
+             machine->members[i], machine->members[i]);
+}
+
 static int revoke_all(const struct revocation *r)
 {
     const struct identity *ids = (const void *)r->certificates.p, *node = NULL;
@@ -194,6 +204,7 @@ static int revoke_all(const struct revocation *r)
     if (machine)
         code = revocation_of_machine(r->cluster, &machine->machine, r->timeout_ms,
                                      machine->revoked ? "already revoked" : "revoked");
+    if (machine && !code) warn_about_members(machine);
     if (code || !n) return code;
     cli_client_open(&client, r->cluster, "cert revoke");
     for (size_t i = 0; i < n && !code; i++) code = revoke_certificate(r, &client, &ids[i]);

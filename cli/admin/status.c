@@ -165,6 +165,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
 
 static void print_missing(const struct cluster_facts *f)
 {
+    if (diagnose_revocation(stdout, "\n", f)) return;
     if (f->voters == 0) {
         printf("\nno member of a cluster answered at the given addresses\n");
         return;

@@ -1,6 +1,7 @@
 /* enroll_machines.c - lists and revokes machines. */
 #include <stdio.h>
 
+#include "base/address.h"
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"
 #include "kv/store/ownership.h"
@@ -79,6 +80,20 @@ static bool is_leaving(const struct kv__conn *c, const struct kv_machine *machin
            owns_connection(c, machine);
 }
 
+/* A clone of a machine that only mounts may have the same /etc/machine-id, and has no node by which it could tell. */
+static bool has_twin(const struct kv__conn *c, const struct kv_machine *machine)
+{
+    struct slice host = address_host_part(c->conn->peer);
+    if (machine->node || !owns_connection(c, machine)) return false;
+    list_for_each(l, &c->server->conns)
+    {
+        const struct kv__conn *other = container_of(l, struct kv__conn, link);
+        if (other->conn && !slice_eq(address_host_part(other->conn->peer), host) && owns_connection(other, machine))
+            return true;
+    }
+    return false;
+}
+
 static int revocation_outcome(struct kv__enrolling *e)
 {
     const struct kv__store *store = e->conn->server->store;
@@ -102,6 +117,7 @@ int kv__enroll_revoke_machine(struct kv__enrolling *e)
     else if (!kv__access_audit(c, action))
         return -EACCES;
     if (!exists) return -ENOENT;
+    if (has_twin(c, &machine)) return -EBUSY;
     if (e->started_ms <= 0) return -ETIME;
     struct kv_op op = kv__machine_revoke_op(machine.id, e->started_ms);
     kv__propose_own(c->server, &op);

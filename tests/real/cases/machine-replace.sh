@@ -23,6 +23,7 @@ expect 1 "is the address of node 3.*--replace 3" join_node host3 m4 3 "$(q token
 seats_are m1 "1:voter 2:voter 3:voter"
 expect 0 "node 3: replaced" join_node host3 m4 3 "$first"
 grep -q "Replacing the CA" <<<"$said"
+refute grep -q "already a member" <<<"$said"
 seats_are m4 "1:voter 2:voter 4:voter"
 expect 0 "^kept$" cat m4/mnt/file
 for file in node admin mount; do
@@ -36,7 +37,16 @@ say "the name of the dead machine does not revoke its replacement"
 expect 1 "ambiguous, so nothing was revoked" q cert revoke -C m1 --name host3
 grep -Eq " 3 +revoked .* host3$" <<<"$said"
 grep -Eq " 4 +member .* host3$" <<<"$said"
+expect 1 "ambiguous; give the node id" q member remove -C m1 host3 --revoke
 accepted m1 m4/tls/admin.pem
+
+say "the dead machine returns, learns that it was revoked, and leaves without affecting its replacement"
+expect 3 "^the cluster refuses this identity" q status -C m3
+expect 3 "run .quorumfs leave. here" q member list -C m3
+refute grep -q recover <<<"$said"
+expect 0 "already revoked this machine" q leave --dir m3
+refute grep -q "member remove" <<<"$said"
+seats_are m4 "1:voter 2:voter 4:voter"
 
 say "the running leader is replaced with its own token, although the command is interrupted and gets another token"
 q transfer -C m1 host2
@@ -50,6 +60,8 @@ expect 0 "node 2: replaced" join_node host5 m5 5 "$(q token create -C m1)"
 seats_are m5 "1:voter 4:voter 5:voter"
 rejected m5 m2/tls/admin.pem
 expect 0 "^kept$" cat m5/mnt/file
+expect 0 "already revoked this machine" q leave --dir m2
+refute grep -q " $WORK/m2/mnt " /proc/mounts
 
 say "a learner is replaced by a learner"
 q member remove -C m1 host5

@@ -59,6 +59,19 @@ rejected m1 readmitted.pem
 say "a machine that only mounts revokes itself when it leaves"
 as_host reader join "$other" --dir reader
 cp reader/tls/mount.pem reader.pem
+
+say "but not if it is a clone whose original is connected from another address"
+halt reader
+cp -a reader clone
+mv reader original
+q up --dir original
+ls original/mnt
+ip route replace local 127.0.0.1 dev lo src 127.0.0.2 table local
+expect 0 "treated as a clone" q leave --dir clone
+ip route replace local 127.0.0.1 dev lo src 127.0.0.1 table local
+accepted m1 reader.pem
+halt original
+mv original reader
 expect 0 "revoked this machine" q leave --dir reader
 rejected m1 reader.pem
 
@@ -67,6 +80,15 @@ join_node host4 m4 4 "$(q token create -C m1)"
 cp -r m4/tls copy
 expect 0 "Replacing the CA" q leave --dir m4
 for file in node admin mount; do rejected m1 copy/$file.pem; done
+
+say "a node whose admin certificate alone is revoked cannot leave, and one that is revoked can"
+join_node host5 m5 5 "$(q token create -C m1)"
+q cert revoke -C m1 m5/tls/admin.pem
+for n in 1 2 3 5; do rejected "$(addr $n)" m5/tls/admin.pem; done
+expect 3 "has revoked this identity" q leave --dir m5
+expect 0 "node 5 is still a member" q cert revoke -C m1 --name host5
+expect 0 "already revoked this machine" q leave --dir m5
+q member remove -C m1 host5
 
 say "member remove revokes only with --revoke, and can be repeated with it"
 expect 1 "run \`quorumfs leave\` there" q member remove -C m3 host3 --revoke
