@@ -205,7 +205,7 @@ static unsigned closes_within(unsigned seconds, struct kv_change *last)
 
 static void test_repeated_writes_are_merged(void **state)
 {
-    struct kv_change last, close = write_of(5, 1, true);
+    struct kv_change last = {0}, close = write_of(5, 1, true);
     close.kind = KV_CHANGE_CLOSED;
     const struct kv_change changes[] = {write_of(5, 1, true), write_of(6, 1, true), write_of(5, 1, true), close,
                                         write_of(5, 1, true)};
@@ -215,7 +215,7 @@ static void test_repeated_writes_are_merged(void **state)
 
 static void test_a_pause_closes_only_without_hints(void **state)
 {
-    struct kv_change last, move = write_of(6, 2, false);
+    struct kv_change last = {0}, move = write_of(6, 2, false);
     move.kind = KV_CHANGE_MOVED;
     move.to = (struct kv_entry_name){2, slice_str("moved")};
     deliver(0, (struct kv_change[]){write_of(5, 1, true), write_of(6, 2, false), move}, 3, 0, &last);
