@@ -26,7 +26,7 @@ store() { until_ok 60 docker cp file "$1:/data/"; }
 # refused CONTAINER PATTERN: the client does not print the plugin's error, but the engine logs it.
 refused() {
     expect 1 . docker cp file "$1:/data/"
-    grep -q "VolumeDriver.Mount: .*$2" docker.log || die "no '$2' in the log of the engine: $(tail -n 5 docker.log)"
+    grep -q "VolumeDriver.Mount: .*$2" "$D/log/docker" || die "no '$2' in the log of the engine"
 }
 
 say "options"
