@@ -22,7 +22,7 @@ static void start(struct mount *m, int ledger_fd)
     m->client = kv_client_new(io_net(loop), m->clock, &(struct kv_client_config){0});
     mount__ledger_open(&m->ledger, ledger_fd);
     mount__requests_init(m);
-    mount__root_init(m, NULL);
+    mount__root_init(m, &(struct mount_options){0});
     mount__nodes_init(&m->nodes, 0);
     mount__owed_init(m);
     mount__caching_init(m, &(struct mount_options){0});
