@@ -120,6 +120,7 @@ static void load_offsets(struct dir_offsets *offsets, struct reader *in)
     for (uint64_t dir; (dir = get_u64(in));) {
         uint32_t offset = get_u32(in);
         struct slice name = get_slice16(in);
+        if (name.n == 0 || name.n > FS_NAME_MAX) in->bad = true;
         if (!in->bad) offsets__keep(offsets, OFFSET_PAUSED, dir, offset, name);
     }
 }
