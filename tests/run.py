@@ -85,11 +85,11 @@ def targets_of(tests):
     return [target for test in tests for target in test.targets]
 
 
-def work_when_idle(by_build, lint, jobs, results):
+def build_and_lint(by_build, lint, jobs, results, prefix):
     for build, tests in by_build.items():
-        build.make(targets_of(tests), jobs, WHEN_IDLE)
+        build.make(targets_of(tests), jobs, prefix)
     for test in lint:
-        test.command = [*WHEN_IDLE, *test.command]
+        test.command = [*prefix, *test.command]
     run_shared(lint, 1, results)
 
 
@@ -109,7 +109,7 @@ def run_tests(args, selection, base, results):
               args.jobs)
     # Most cases spend their time waiting, so the second build and the linters use what they leave of the processors.
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        background = pool.submit(work_when_idle, by_build, lint, args.jobs, results)
+        background = pool.submit(build_and_lint, by_build, lint, args.jobs, results, WHEN_IDLE if cases else ())
         run_shared(cases, args.jobs + 2, results)
         background.result()
     if fuzzers:

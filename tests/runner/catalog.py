@@ -10,7 +10,7 @@ from .execute import Test
 
 TIERS = ("quick", "default", "long")
 CASE_LIMIT = 600
-LINT_LIMIT = 1800
+LINT_LIMIT = 3600
 FUZZ_SECONDS = 60
 FUZZ = os.path.join(TOP, "scripts", "fuzz")
 # A simulated crash abandons pending disk requests, as a real crash does, so these programs get no leak check.
