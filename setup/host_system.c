@@ -164,7 +164,7 @@ static int configure_node(const struct machine *m)
     if (m->founder && m->stage == STAGE_ENROLLED) buf_printf(&lines, "OPTIONS=\"$OPTIONS --new\"\n");
     if (!code) code = write_block(NODE_CONF, (char *)lines.p);
     buf_free(&lines);
-    return code ? code : systemd_control("daemon-reload", NULL); /* The generator reads DATA. */
+    return code;
 }
 
 static int poll_node(struct io_loop *loop, void *started)
@@ -176,15 +176,23 @@ static int poll_node(struct io_loop *loop, void *started)
     return EXIT_FAILED;
 }
 
-/* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge. */
+/* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge.
+ *
+ * A reload of systemd, which `enable` implies, examines every mount point, and takes minutes while the cluster is
+ * unavailable. It is therefore done only for a new DATA, which the generator reads. */
 static int start_node(const struct machine *m, bool restart)
 {
     char *text = NULL;
     time_t started = time(NULL);
     int code = files_read(NODE_CONF, &text);
     if (!code && (restart || m->stage != STAGE_DONE || !has_id(text))) code = configure_node(m);
+    char data[PATH_MAX] = DEFAULT_DATA;
+    take_setting(text, "DATA", data, sizeof data);
     free(text);
-    if (!code) code = systemd_control("enable", SYSTEMD_UNIT);
+    if (!code && !systemd_unit_is("UnitFileState", "|enabled|"))
+        code = systemd_control("enable", SYSTEMD_UNIT);
+    else if (!code && strcmp(data, m->data) != 0)
+        code = systemd_control("daemon-reload", NULL);
     restart |= systemd_unit_is("SubState", "|auto-restart|");
     if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
     return code ? code
