@@ -184,6 +184,7 @@ const struct identity *node_member_identity(struct node *n, uint64_t id);
 struct node_report {
     uint64_t missing_bytes;             /* live data that the member lacks */
     uint64_t reclaiming;                /* 1 while log_reclaiming() */
+    uint64_t read_rate;                 /* bytes of file data per second that clients read from the member */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

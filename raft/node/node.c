@@ -116,7 +116,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
     if (up->flags & RAFT_UP_HARD) log_set_hard(n->log, &up->hard);
     for (uint32_t i = 0; i < up->nmsgs; i++) {
         struct raft_msg *m = &up->msgs[i];
-        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(log_room(n->log));
+        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(node__own_room(n));
         node__send(n, m);
     }
     if (up->flags & RAFT_UP_COMMIT) {
@@ -680,11 +680,11 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta) { log_live_add
 bool node_disk_full(const struct node *n, uint64_t bytes)
 {
     uint64_t proposed = min_u64(n->inflight_bytes, bytes); /* raft_room() has counted them */
-    return log_room(n->log) < bytes || raft_room(n->core) < bytes - proposed;
+    return node__own_room(n) < bytes || raft_room(n->core) < bytes - proposed;
 }
 
 /* The log tells half of what is there, for large entries that come at once. */
-uint64_t node_room(const struct node *n) { return 2 * min_u64(log_room(n->log), raft_room(n->core)); }
+uint64_t node_room(const struct node *n) { return 2 * min_u64(node__own_room(n), raft_room(n->core)); }
 
 uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
 

@@ -485,6 +485,7 @@ static void payload_read(struct log_read *r, int err)
 
 int node_try_payload(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint8_t *p)
 {
+    n->reads.bytes += len;
     return log_try_read(n->log, index, off, len, p) == 0 ? 0 : -EAGAIN;
 }
 
@@ -498,7 +499,11 @@ void node_payload(struct node *n, struct log_read *r)
     log_read(n->log, &rp->mine);
 }
 
-void node_try_payloads(struct node *n, struct log_read *reads, size_t count) { log_try_read_many(n->log, reads, count); }
+void node_try_payloads(struct node *n, struct log_read *reads, size_t count)
+{
+    for (size_t i = 0; i < count; i++) n->reads.bytes += reads[i].n;
+    log_try_read_many(n->log, reads, count);
+}
 
 static void read_single(void *node, struct log_read *r) { node_payload(node, r); }
 

@@ -9,7 +9,7 @@
 bool node_hand_over(struct node *n)
 {
     struct raft_status status;
-    uint64_t now = clock_now(n->clock), own = log_room(n->log);
+    uint64_t now = clock_now(n->clock), own = node__own_room(n);
     if (n->dead || n->role != RAFT_LEADER) return false;
     raft_status(n->core, &status);
     if (status.transferee) return true;
@@ -35,6 +35,14 @@ static void sample_lag(struct node *n)
     n->lag.since = now;
 }
 
+static void sample_reads(struct node *n)
+{
+    uint64_t now = clock_now(n->clock), elapsed_ms = (now - n->reads.since) / NS_PER_MS;
+    n->report.read_rate = n->reads.bytes * (NS_PER_S / NS_PER_MS) / max_u64(elapsed_ms, 1);
+    n->reads.bytes = 0;
+    n->reads.since = now;
+}
+
 static uint64_t behind_ns(const struct node *n, uint64_t now)
 {
     uint64_t has = min_u64(n->applied, log_durable(n->log));
@@ -54,7 +62,7 @@ static bool follower_reclaims(struct node *n)
 bool node_reclaiming(struct node *n, uint64_t promised)
 {
     uint64_t needed = promised + LOG_ENTRY_MAX;
-    bool short_here = log_room(n->log) < needed, short_there = raft_room(n->core) < needed;
+    bool short_here = node__own_room(n) < needed, short_there = raft_room(n->core) < needed;
     if (short_here && !log_reclaiming(n->log)) return false;
     return short_there ? follower_reclaims(n) : short_here;
 }
@@ -62,6 +70,7 @@ bool node_reclaiming(struct node *n, uint64_t promised)
 void node_check_space(struct node *n)
 {
     sample_lag(n);
+    sample_reads(n);
     /* A log that waits for its own checkpoint is blocked only briefly. */
     bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;

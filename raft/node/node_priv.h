@@ -132,6 +132,7 @@ struct snap_in {
     uint64_t retry_at, retry_ns;        /* when `later` is asked for again, 0: not yet; how long that was put off */
     struct silent_members silent;
     uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */
+    uint64_t older_bytes;               /* while planning: live data that is left before the newest, which cannot wait */
     bool defers;
     bool told_silent, asking;           /* the log says so; inside pull_more() */
     struct raft_members members;        /* n 0: it tells none */
@@ -206,6 +207,9 @@ struct node {
         uint64_t index, since;                  /* a commit index that is yet to be reached, and when it was sampled */
         uint64_t took_ns;                       /* to reach the previous sample */
     } lag;
+    struct {
+        uint64_t bytes, since;                  /* file data that clients have asked for since the last report */
+    } reads;
     struct {
         uint64_t until, ranges, bytes;          /* repairs are counted instead of logged until then; 0: the next is logged */
     } repair_log;

@@ -11,6 +11,7 @@
 static const size_t fields[] = {
     offsetof(struct node_report, missing_bytes),
     offsetof(struct node_report, reclaiming),
+    offsetof(struct node_report, read_rate),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

@@ -17,6 +17,7 @@
 #define BLOCKS_A_TURN 4
 #define KEEP_INTERVALS 4u  /* the log that is kept for a follower, in checkpoint intervals */
 #define KEEP_SNAPSHOTS 64u /* and in sizes of the snapshot */
+#define UNCONFIRMED_BYTES (2 * NODE_INFLIGHT_BYTES) /* more than a member stores beyond the commit index on its disk */
 #define CKPT_PAUSE_NS (2 * NS_PER_MS)
 #define CKPT_RETRY_NS (10 * NS_PER_S) /* after one that could not be written */
 #define IN_PAUSE_NS   (5 * NS_PER_S)  /* after a snapshot that could not be stored; twice as long each time that there is no */
@@ -517,13 +518,29 @@ static bool may_defer(const struct node *n)
     return st.standing != RAFT_VOTER || log_level(n->log) > LEVEL_0_3;
 }
 
+static void add_length(void *total, uint64_t index, uint32_t off, uint32_t len) { *(uint64_t *)total += len; }
+
+/* A member that stored the snapshot's newest entries may have gone down before it learned that they are committed. It cannot
+ * supply them, and a later snapshot makes it discard them. A voter that lets the cluster go on without that member therefore
+ * pulls their data first. Returns how many bytes of live data precede them. */
+static uint64_t bytes_before_newest(struct node *n)
+{
+    struct raft_status st;
+    uint64_t total = 0;
+    raft_status(n->core, &st);
+    if (st.standing != RAFT_VOTER) return UINT64_MAX;
+    n->sm.restore_ranges(n->sm.arg, add_length, &total);
+    return total - min_u64(total, min_u64(UNCONFIRMED_BYTES, n->cfg.checkpoint_bytes));
+}
+
 /* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that
  * committed them, so their data is pulled first. */
 static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct node *n = ctx;
-    bool discarded = index > log_sure(n->log) && index <= log_last(n->log);
-    if (discarded || !n->in.defers) {
+    bool discarded = index > log_sure(n->log) && index <= log_last(n->log), newest = len > n->in.older_bytes;
+    n->in.older_bytes -= min_u64(n->in.older_bytes, len);
+    if (discarded || newest || !n->in.defers) {
         want_range(n, index, off, len);
     } else if (!log_has(n->log, index, off, len)) {
         n->in.deferred_bytes += len;
@@ -708,6 +725,7 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
         return;
     }
     in->defers = may_defer(n);
+    in->older_bytes = bytes_before_newest(n);
     n->sm.restore_ranges(n->sm.arg, plan_range, n);
     if (!has_space(n)) {
         make_room(n);

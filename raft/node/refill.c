@@ -11,8 +11,9 @@
 #define BURST_BYTES   (1u * MIB)
 #define STORE_BYTES   (16u * MIB)
 #define BUSY_NS       (200 * NS_PER_MS)
-#define YIELD_FACTOR  4u /* the longest pause after a burst, as a multiple of its duration */
-#define YIELD_WEIGHT  2u /* the pause lasts as long as fetching this many times the new log would */
+#define BUSY_READS    (256u * KIB) /* per second; fewer do not slow the refill down */
+#define YIELD_FACTOR  4u           /* the longest pause after a burst, as a multiple of its duration */
+#define YIELD_WEIGHT  2u           /* the pause lasts as long as fetching this many times the clients' bytes would */
 #define YIELD_MAX_NS  (10 * NS_PER_S)
 #define POLL_NS       (100 * NS_PER_MS)
 #define RECOUNT_NS    (5 * NS_PER_S)
@@ -161,13 +162,27 @@ static void not_received(struct refill *r, const struct fetch *f, int err)
 
 static bool lags(const struct node *n) { return n->leader && raft_known_commit(n->core) > log_last(n->log); }
 
-/* The pause grows with the clients' writes. A node whose log lags takes the longest, or it would need another snapshot.
- */
+/* Returns the bytes per second that clients read from all members. */
+static uint64_t read_rate(struct node *n)
+{
+    uint64_t rate = node_own_report(n)->read_rate;
+    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
+        const struct node_report *report = p->used ? node_member_report(n, p->member.id) : NULL;
+        if (report) rate += report->read_rate;
+    }
+    return rate;
+}
+
+/* The pause grows with the clients' writes and reads. A node whose log lags takes the longest, or it would need another
+ * snapshot. */
 static void end_burst(struct node *n)
 {
     struct refill *r = &n->refill;
     uint64_t took = min_u64(now(n) - r->burst.begun_at, YIELD_MAX_NS), most = YIELD_FACTOR * r->burst.bytes;
-    uint64_t owed = lags(n) ? most : min_u64(YIELD_WEIGHT * (log_logged(n->log) - r->burst.logged), most);
+    uint64_t elapsed_us = min_u64(now(n) - r->burst.ended_at, YIELD_MAX_NS) / NS_PER_US;
+    uint64_t traffic = log_logged(n->log) - r->burst.logged + read_rate(n) * elapsed_us / (NS_PER_S / NS_PER_US);
+    uint64_t owed = lags(n) ? most : min_u64(YIELD_WEIGHT * traffic, most);
+    r->burst.ended_at = now(n);
     r->burst.logged = log_logged(n->log);
     r->burst.next_at = now(n) + min_u64(took * owed / r->burst.bytes, YIELD_MAX_NS);
 }
@@ -193,7 +208,7 @@ static bool is_busy(struct node *n)
     struct refill *r = &n->refill;
     if (r->seen_applied != n->applied) r->busy_until = now(n) + BUSY_NS;
     r->seen_applied = n->applied;
-    return now(n) < r->busy_until || lags(n);
+    return now(n) < r->busy_until || lags(n) || read_rate(n) >= BUSY_READS;
 }
 
 /* An idle cluster gets a sliding window, and a busy one bursts with pauses. */
@@ -428,6 +443,12 @@ bool node__refill_waits_only_for(struct node *n, uint64_t id)
 }
 
 bool node__refilling(const struct node *n) { return !n->refill.filled && n->refill.phase == REFILL_FETCH; }
+
+uint64_t node__own_room(const struct node *n)
+{
+    uint64_t room = log_room(n->log); /* half of the free space */
+    return n->refill.filled ? room : room - min_u64(room, n->refill.missing / 2);
+}
 
 void node__refill_status(const struct node *n, struct node_status *out)
 {

@@ -69,7 +69,7 @@ struct refill {
     uint64_t seen_applied, busy_until; /* clients count as active for a moment after each applied entry */
     struct {
         uint64_t begun_at, bytes, next_at;
-        uint64_t logged; /* log_logged() at the end of the previous one */
+        uint64_t ended_at, logged; /* the time and log_logged() at the end of the previous one */
     } burst;
     uint64_t begun_at, fetched_bytes; /* since the last summary in the log */
     bool announced;
@@ -86,6 +86,8 @@ void node__refill_wake(struct node *n);
 /* Returns true if the node has all that the others have, except for this member, which is unreachable. */
 bool node__refill_waits_only_for(struct node *n, uint64_t id);
 bool node__refilling(const struct node *n); /* it is fetching data that it is not yet excused from having */
+/* Returns log_room() without the space that the missing data will take. */
+uint64_t node__own_room(const struct node *n);
 void node__refill_status(const struct node *n, struct node_status *out);
 
 /* Adds the members that did not reply to a fetch that ended with -ENOTCONN. */

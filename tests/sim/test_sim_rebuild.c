@@ -233,6 +233,48 @@ static void keeps_what_it_acknowledged(uint64_t seed)
     sim_cluster_free(c);
 }
 
+static bool has_checkpointed_all(void *arg)
+{
+    const struct node *n = ((struct sim_server *)arg)->node;
+    return !n->ckpt && n->ckpt_index == log_last(n->log);
+}
+
+static bool is_filled(void *arg) { return scene_has_installed(arg) && status_of(arg).filled; }
+
+/* Two servers commit an entry, and one goes down without learning that. The third gets the entry in a snapshot, and the
+ * first is then lost for good. The copy on the second is of no use, because nobody can tell whether it is the right
+ * one. */
+static void survives_an_unconfirmed_copy(uint64_t seed)
+{
+    struct sim_options o = scene_short_log(seed, "survives an unconfirmed copy", 3, 3);
+    struct sim_cluster *c = start(&o);
+    struct sim_server *lost = leader(c), *lagging = follower(c, 1), *unsure = follower(c, 2);
+    sim_server_end(c, lagging->at, SIM_KILLED);
+    put_values(c, 'v', VALUES);
+    scene_put(c, "acknowledged", value, sizeof value);
+    sim_server_end(c, unsure->at, SIM_POWER_CUT);
+    uint64_t index = log_last(lost->node->log);
+    sim_sleep(c, 100); /* for a checkpoint in progress */
+    node__ckpt_request(lost->node, 0);
+    await(lost, has_checkpointed_all, "writes a checkpoint");
+    set_link(c, 256 * KIB);
+    sim_server_start(c, lagging->at);
+    await(lagging, scene_has_installed, "installs a snapshot");
+    put_values(c, 'w', 3);
+    assert_false(status_of(lagging).filled);
+    sim_server_end(c, lost->at, SIM_KILLED);
+    set_link(c, 0);
+    sim_server_start(c, unsure->at);
+    assert_in_range(index, log_sure(unsure->node->log) + 1, log_last(unsure->node->log));
+    await(unsure, scene_has_installed, "installs a snapshot");
+    sim_sleep(c, 30000);
+    if (!log_has(unsure->node->log, index, VALUE_BYTES / 2, KIB)) sim_fail(c, "one lost disk has destroyed an entry");
+    await(unsure, is_filled, "gets all data");
+    struct kv_op get = {.code = KV_GET, .name = slice_str("acknowledged")};
+    assert_int_equal(scene_ask_within(c, &get, PATIENCE_MS), 0);
+    sim_cluster_free(c);
+}
+
 /* A returning voter helps to commit at once, but no other copy may leave until it is complete, even after a restart. */
 static void removal_waits(uint64_t seed)
 {
@@ -457,6 +499,58 @@ static void yields_to_writes(uint64_t seed)
     assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 5 * MIB / 2);
 }
 
+/* Returns how many bytes an emptied server fetches in four seconds, while a client reads or does nothing. */
+static uint64_t refilled_beside_reads(uint64_t seed, bool reads)
+{
+    struct sim_options o = scene_short_log(seed, "yields to reads", 3, 3);
+    struct sim_cluster *c = start(&o);
+    put_values(c, 'v', 8 * VALUES);
+    set_link(c, 2 * MIB);
+    struct sim_server *s = scene_wipe(c, follower(c, 1)->at);
+    await(s, scene_refills, "refills");
+    uint64_t missing = 0;
+    for (uint64_t begun = sim_ms(c), warm = reads ? 12000 : 1000; sim_ms(c) < begun + warm + 4000; sim_sleep(c, 20)) {
+        if (sim_ms(c) <= begun + warm) missing = status_of(s).missing_bytes;
+        if (reads) assert_int_equal(scene_ask(c, &(struct kv_op){.code = KV_GET, .name = slice_str("v1")}), 0);
+    }
+    missing -= status_of(s).missing_bytes;
+    assert_false(status_of(s).filled);
+    sim_cluster_free(c);
+    return missing;
+}
+
+static void yields_to_reads(uint64_t seed)
+{
+    assert_in_range(refilled_beside_reads(seed, true), MIB / 2, refilled_beside_reads(seed, false) / 3);
+}
+
+/* The data that a voter has yet to fetch will take space, so that space is not offered, whichever server leads. */
+static void missing_data_takes_space(uint64_t seed)
+{
+    struct sim_options o = scene_short_log(seed, "missing data takes space", 3, 3);
+    struct sim_cluster *c = start(&o);
+    struct sim_server *s = follower(c, 1), *dead = follower(c, 2);
+    sim_disk_capacity(s->disk, 32 * MIB);
+    sim_server_end(c, s->at, SIM_KILLED);
+    put_values(c, 'v', 3 * VALUES);
+    set_link(c, 256 * KIB);
+    sim_server_start(c, s->at);
+    await(s, scene_refills, "refills");
+    sim_server_end(c, dead->at, SIM_KILLED);
+    if (seed % 2) {
+        node_transfer(leader(c)->node, s->at + 1);
+        await(s, leads, "leads");
+    }
+    sim_sleep(c, 1000);
+    uint64_t offered = node_room(leader(c)->node);
+    assert_true(status_of(s).missing_bytes > 2 * TOTAL_BYTES);
+    set_link(c, 0);
+    must_complete(s);
+    sim_sleep(c, 2000);
+    assert_in_range(node_room(leader(c)->node), offered - 2 * MIB, offered + 2 * MIB);
+    sim_cluster_free(c);
+}
+
 /* A stopped member keeps its connections. Waiting for it in every burst would take minutes. */
 static void avoids_a_stopped_member(uint64_t seed)
 {
@@ -524,11 +618,14 @@ static void repairs_log_a_summary(uint64_t seed)
 SCENARIO(fetches_from_all_members, 1)
 SCENARIO(resumes, 4)
 SCENARIO(yields_to_writes, 1)
+SCENARIO(yields_to_reads, 1)
+SCENARIO(missing_data_takes_space, 2)
 SCENARIO(avoids_a_stopped_member, 1)
 SCENARIO(absent_is_not_deleted, 1)
 SCENARIO(pull_gets_surviving_halves, 1)
 SCENARIO(every_fault, 1)
 SCENARIO(keeps_what_it_acknowledged, 4)
+SCENARIO(survives_an_unconfirmed_copy, 4)
 SCENARIO(removal_waits, 4)
 SCENARIO(incomplete_voter_serves, 4)
 SCENARIO(old_cluster_fetches_first, 2)
@@ -544,10 +641,13 @@ int main(void)
         cmocka_unit_test(test_fetches_from_all_members),
         cmocka_unit_test(test_resumes),
         cmocka_unit_test(test_yields_to_writes),
+        cmocka_unit_test(test_yields_to_reads),
+        cmocka_unit_test(test_missing_data_takes_space),
         cmocka_unit_test(test_avoids_a_stopped_member),
         cmocka_unit_test(test_absent_is_not_deleted),
         cmocka_unit_test(test_pull_gets_surviving_halves),
         cmocka_unit_test(test_keeps_what_it_acknowledged),
+        cmocka_unit_test(test_survives_an_unconfirmed_copy),
         cmocka_unit_test(test_removal_waits),
         cmocka_unit_test(test_incomplete_voter_serves),
         cmocka_unit_test(test_old_cluster_fetches_first),
