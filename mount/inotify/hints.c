@@ -5,7 +5,8 @@
  * take a pause in its writes for a close. */
 #include "mount/state.h"
 
-#define BATCH_NS (25 * NS_PER_MS)
+#define BATCH_NS (25 * NS_PER_MS) /* between two batches */
+#define DELAY_NS (10 * NS_PER_MS) /* A batch waits this long for a change whose commit it can share. */
 
 static void send_batch(struct mount *m);
 
@@ -13,13 +14,10 @@ static void schedule(struct mount *m)
 {
     struct close_hints *h = &m->hints;
     if (h->calling || h->stopped || !h->slots.n) return;
-    if (clock_now(m->clock) >= h->not_before)
-        send_batch(m);
-    else
-        clock_arm(m->clock, &h->timer, h->not_before);
+    clock_arm(m->clock, &h->timer, max_u64(h->not_before, clock_now(m->clock)) + DELAY_NS);
 }
 
-static void on_timer(struct timer *timer) { schedule(timer->arg); }
+static void on_timer(struct timer *timer) { send_batch(timer->arg); }
 
 /* A hint fails if the session has ended, and that event makes the watching mounts infer the close. */
 static void on_sent(struct kv_call *call, const struct kv_reply *reply)
@@ -43,6 +41,7 @@ static void send_batch(struct mount *m)
     h->sent = min_u64(h->slots.n / sizeof(uint64_t), KV_FEED_CLOSED_MAX);
     for (size_t i = 0; i < h->sent; i++)
         inos[i] = mount__slot(&m->ledger, load_u64(h->slots.p + i * sizeof(uint64_t)))->target;
+    clock_disarm(m->clock, &h->timer);
     h->calling = true;
     h->not_before = clock_now(m->clock) + BATCH_NS;
     h->call = (struct kv_call){
@@ -54,7 +53,7 @@ void mount__hints_closed(struct mount *m, uint64_t ino)
 {
     if (!kv_client_feed_wanted(m->client) || m->hints.stopped) return;
     put_u64(&m->hints.slots, mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_CLOSE_HINT, .target = ino}, NULL));
-    schedule(m);
+    if (m->hints.slots.n == sizeof(uint64_t)) schedule(m);
 }
 
 static void on_announced(struct kv_call *call, const struct kv_reply *reply)
@@ -76,8 +75,8 @@ void mount__hints_before_change(struct mount *m, enum kv_code code)
         h->announcement = (struct kv_call){.op.code = KV_FEED_CLOSED, .done = on_announced, .arg = h};
         kv_call(m->client, &h->announcement);
     }
-    if ((code == KV_RENAME || code == KV_UNLINK) && !m->cache_config.writeback && h->slots.n && !h->calling)
-        send_batch(m);
+    if (m->cache_config.writeback || !h->slots.n || h->calling) return;
+    if (code == KV_RENAME || code == KV_UNLINK || clock_now(m->clock) >= h->not_before) send_batch(m);
 }
 
 void mount__hints_start(struct mount *m)
