@@ -84,6 +84,7 @@ static void notify_mounts(const struct machine *m)
 
 static int check_cluster(const struct machine *m, struct cluster_facts *f)
 {
+    if (diagnose_revocation(stderr, "quorumfs: ", f)) return EXIT_FAILED;
     const struct node_facts *own = facts_find(f, m->node.id);
     int code = clone_refuse_running(m, own ? own->member.addr : m->node.addr);
     if (code || f->leader < 0) return code;
