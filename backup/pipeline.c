@@ -52,6 +52,7 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
     if (err == -EROFS) cause = "this identity is read-only; use one with the role read-write";
     if (err == -EDQUOT) cause = "Disk quota exceeded; free space in the volume, or see `quorumfs volume set`";
+    if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
     if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);
 }

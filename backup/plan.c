@@ -119,6 +119,7 @@ static void add_step(struct planner *p, enum backup__action action, const struct
     struct backup__step step = {.action = action,
                                 .parent = parent ? parent->ino : 0,
                                 .ino = present ? present->attr.ino : 0,
+                                .version = present ? present->attr.version : 0,
                                 .is_directory = present && S_ISDIR(present->attr.mode),
                                 .surplus_xattrs = surplus};
     put_bytes(&step.path, buf_slice(path));

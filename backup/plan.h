@@ -16,6 +16,7 @@ enum backup__action {
 struct backup__step {
     enum backup__action action;
     uint64_t parent, ino; /* in the current tree; `parent` is 0 for the top of the plan */
+    uint64_t version;     /* of `ino` */
     bool is_directory;    /* in the current tree */
     struct buf path;
     struct buf surplus_xattrs; /* ACTION_ATTRIBUTES: slice32 names */

@@ -31,15 +31,16 @@ static bool parse_limits(struct slice text, struct fs_amount *out)
     return backup__decimal(rest, &out->files) == rest.n && out->bytes <= FS_SIZE_MAX && out->files <= FS_SIZE_MAX;
 }
 
-static bool is_volume(struct backup_job *job, uint64_t ino, struct fs_amount *limit)
+static bool is_volume(struct backup_job *job, uint64_t ino, struct fs_volume *out)
 {
     struct backup__request request = {0};
     struct kv_volume entry = {0};
-    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_ONLY_ONE});
+    uint32_t flags = KV_VOLUME_ONLY_ONE | (kv_client_level(job->kv) >= LEVEL_0_4 ? KV_VOLUME_OPTIONS : 0);
+    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = flags});
     int err = backup__finish(job, &request);
     struct reader in = reader_of(request.reply.data);
     bool found = !err && kv_volume_next(&in, &entry) && entry.volume.id == ino;
-    *limit = entry.volume.limit;
+    *out = entry.volume;
     buf_free(&request.data);
     return found;
 }
@@ -70,10 +71,10 @@ static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struc
                    struct fs_volume options)
 {
     struct kv_reply reply;
-    struct fs_amount existing;
+    struct fs_volume existing;
     struct slice parent = slice_str(backup__text(path));
     if (is_volume(job, ino, &existing)) {
-        if (existing.bytes != limit.bytes || existing.files != limit.files)
+        if (existing.limit.bytes != limit.bytes || existing.limit.files != limit.files)
             backup__warn(job, PATH_FORMAT " is a volume already and keeps its limits; the backup has others",
                          backup__text(path));
         return false;
@@ -120,12 +121,22 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
 
 void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path, uint64_t ino)
 {
-    struct fs_amount limit;
+    struct fs_volume existing;
     const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member),
                                       .predecessor = member->attr.ino};
-    if (!is_volume(job, ino, &limit) && create(job, path, ino, limit, options))
+    if (!is_volume(job, ino, &existing) && create(job, path, ino, (struct fs_amount){0}, options))
         backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
                      backup__text(path));
+}
+
+bool backup__volumes_exclude(struct backup_job *job, struct slice path)
+{
+    struct fs_volume volume;
+    struct fs_attr dir = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
+    kv_path_last(&path);
+    while (path.n && backup__walk(job, kv_path_next(&path), KV_PATH_FIND, &dir) == 0)
+        if (is_volume(job, dir.ino, &volume)) return volume.no_snapshots;
+    return false;
 }
 
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)

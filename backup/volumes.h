@@ -19,6 +19,8 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
 /* Makes the empty directory `ino`, at the absolute `path`, the successor of a snapshot's volume. */
 void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path,
                             uint64_t ino);
+/* Returns whether a directory above the current `path` is a volume that snapshots leave out. */
+bool backup__volumes_exclude(struct backup_job *job, struct slice path);
 /* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path);
 void backup__volumes_set_limits(struct backup__volumes *volumes);

@@ -203,5 +203,16 @@ q backup -q --path /site - | q restore -q --to /copy -
 cmp "$M"/{site,copy}/cache/f
 [ "$(q volume list | grep -E '/(site|copy)/' | cut -d/ -f2- | xargs)" = \
     "copy/cache (no snapshots) copy/data site/cache (no snapshots) site/data" ] || die "the volumes are wrong: $(q volume list)"
+
+say "--replace refuses a path inside a volume that snapshots leave out"
+mkdir "$M/scratch"
+echo old >"$M/scratch/f"
+snap plain
+rm "$M/scratch/f"
+q volume create /scratch --no-snapshots
+echo only >"$M/scratch/f"
+expect 1 "'/scratch/f' is in a volume that snapshots leave out" q undelete --replace --dry-run /scratch/f
+expect 1 "'/scratch/f' is in a volume that snapshots leave out" q undelete --replace /scratch/f
+grep -qx only "$M/scratch/f"
 cd /
 down >/dev/null

@@ -239,14 +239,27 @@ static int run_job(const struct fs_snapshot *snapshot, bool replaces, unsigned c
     return err;
 }
 
+/* Returns a snapshot of the tree. */
+static struct fs_snapshot start_world(uint64_t seed)
+{
+    rig.world = world_new(seed);
+    rig.admin = client(rig.world, ++rig.seed, false);
+    build_tree();
+    return take_snapshot();
+}
+
+static void end_world(void)
+{
+    kv_client_free(rig.admin);
+    buf_free(&rig.last.data);
+    world_free(rig.world);
+}
+
 /* Returns whether the first run was killed. */
 static bool try_killing(bool replaces, unsigned changes)
 {
     struct fs_usage usage;
-    rig.world = world_new(changes);
-    rig.admin = client(rig.world, ++rig.seed, false);
-    build_tree();
-    const struct fs_snapshot snapshot = take_snapshot();
+    const struct fs_snapshot snapshot = start_world(changes);
     char *wanted = describe(false), *good_files = describe(true);
     (replaces ? spoil : move_away)();
     char *bad_files = describe(true);
@@ -265,9 +278,7 @@ static bool try_killing(bool replaces, unsigned changes)
     free(good_files);
     free(bad_files);
     free(result);
-    kv_client_free(rig.admin);
-    buf_free(&rig.last.data);
-    world_free(rig.world);
+    end_world();
     return killed;
 }
 
@@ -285,6 +296,46 @@ static void undelete_is_completed_without_unnamed_files(void **state) { kill_at_
 static void replace_is_completed(void **state) { kill_at_each_change(true, LEVEL_0_4); }
 static void replace_is_completed_without_unnamed_files(void **state) { kill_at_each_change(true, LEVEL_0_3); }
 
+/* No snapshot has what a program writes after the present state has been saved. */
+static void write_during_replace(const char *dir, const char *name, bool recreates)
+{
+    struct fs_attr before, after;
+    char *path = str_printf("%s/%s", dir, name);
+    const struct fs_snapshot snapshot = start_world(1);
+    char *wanted = describe(false);
+    spoil();
+    const struct fs_snapshot present = take_snapshot();
+    if (recreates) remove_entry(ino_of(dir), name, KV_UNLINK);
+    fill(recreates ? make(ino_of(dir), name, S_IFREG | 0644) : ino_of(path), 'y');
+    assert_int_equal(fs_walk(store(), slice_str(path), &before), 0);
+
+    struct backup_job job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present};
+    assert_int_equal(backup_replace(&job, "/above/t"), -EBUSY);
+    assert_non_null(strstr(job.message, path));
+    fake_run(&rig.world->f, 50 * MS);
+    kv_client_free(job.kv);
+    assert_int_equal(fs_walk(store(), slice_str(path), &after), 0);
+    assert_int_equal(after.ino, before.ino);
+    assert_int_equal(after.version, before.version);
+
+    rig.level = LEVEL_0_4;
+    assert_int_equal(run_job(&snapshot, true, 0), 0);
+    char *result = describe(false);
+    assert_string_equal(result, wanted);
+    free(result);
+    free(wanted);
+    free(path);
+    end_world();
+}
+
+static void replace_spares_what_it_has_not_saved(void **state)
+{
+    for (int recreates = 0; recreates <= 1; recreates++) {
+        write_during_replace("above/t", "a", recreates);              /* to be replaced */
+        write_during_replace("above/t/symlink", "inside", recreates); /* to be removed */
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +343,7 @@ int main(void)
         cmocka_unit_test(undelete_is_completed_without_unnamed_files),
         cmocka_unit_test(replace_is_completed),
         cmocka_unit_test(replace_is_completed_without_unnamed_files),
+        cmocka_unit_test(replace_spares_what_it_has_not_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
