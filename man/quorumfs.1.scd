@@ -458,6 +458,48 @@ Mounts a cluster. See *mount.quorumfs*(8).
 *--json*
 	Print one JSON object and exit.
 
+The command also works during an outage. The object has these fields, counted since the mount process started:
+
+writeback, uptime\_ms, waiting\_requests
+	The mode, the age of the process, and unanswered requests.
+
+restarts, upgrades
+	How often the process was replaced since mounting.
+
+inotify, inotify\_events, inotify\_missed, inotify\_gaps
+	Whether change events are on; since mounting, the events replayed, those that the kernel refused, and
+	the gaps.
+
+waiting\_reason
+	Why requests have been waiting for long, and the remedy; otherwise null.
+
+cache\_hits, cache\_misses, cache\_hit\_rate
+	Queries that reached the mount process.
+
+cache\_bytes, cache\_limit\_bytes
+	Memory.
+
+read\_local\_bytes, read\_follower\_bytes, read\_leader\_bytes
+	File data from a node on this machine, from other followers and from a remote leader.
+
+read\_fallbacks
+	Reads that were repeated at the leader.
+
+leases, exclusive\_leases, recalls
+	Leases held now, and leases taken away.
+
+local\_changes, synchronous\_changes, conflicts
+	Changes; conflicts waited for another mount.
+
+uncommitted\_bytes, losses
+	What is not durable yet, and how often changes had to be rescued.
+
+late\_changes, rescued\_changes, rescued\_files
+	The results of interruptions.
+
+operations
+	Per operation: count, per\_second, mean\_us, max\_us, total\_us.
+
 ## locks
 
 Lists the holders of file locks on all mounts, and the waiters in queue order.

@@ -1,4 +1,4 @@
-/* stats.c - see stats.h. docs/CACHING.md describes the JSON fields. */
+/* stats.c - see stats.h. quorumfs(1) describes the JSON fields. */
 #include "mount/state.h"
 
 #include <jansson.h>
