@@ -23,6 +23,7 @@ struct process {
     struct io_child *child;
     pid_t pid; /* and its group's number */
     int in, out, err;
+    int lifeline[2]; /* see arm_lifeline() */
     struct io_watch *out_watch, *err_watch;
     struct buf inbox, tail;
 };
@@ -101,6 +102,8 @@ static void process_free(struct process *p)
     if (p->in >= 0) close(p->in);
     if (p->out >= 0) close(p->out);
     if (p->err >= 0) close(p->err);
+    for (int i = 0; i < 2; i++)
+        if (p->lifeline[i] >= 0) close(p->lifeline[i]);
     buf_free(&p->inbox);
     buf_free(&p->tail);
     free(p);
@@ -244,6 +247,17 @@ static int open_pipes(int to[2], int from[2], int err[2])
     return pipe2(to, O_CLOEXEC) < 0 || pipe2(from, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 ? -errno : 0;
 }
 
+/* A worker that is killed cannot call kill_group(). It holds both ends of an unused pipe, and when the kernel closes the
+ * first, the second sends its I/O signal, which is SIGKILL, to the group. */
+static void arm_lifeline(const struct process *p)
+{
+    for (int i = 0; i < 2; i++) {
+        fcntl(p->lifeline[i], F_SETOWN, -p->pid);
+        fcntl(p->lifeline[i], F_SETSIG, SIGKILL);
+        fcntl(p->lifeline[i], F_SETFL, O_ASYNC);
+    }
+}
+
 static int start_process(struct runner *x)
 {
     static char *const argv[] = {(char *)"/proc/self/exe", (char *)"mr", (char *)"executor", NULL};
@@ -251,7 +265,8 @@ static int start_process(struct runner *x)
     struct process *p = xcalloc(1, sizeof *p);
     int rc = open_pipes(to, from, err);
 
-    *p = (struct process){.runner = x, .in = to[1], .out = from[0], .err = err[0]};
+    *p = (struct process){.runner = x, .in = to[1], .out = from[0], .err = err[0], .lifeline = {-1, -1}};
+    if (rc == 0 && pipe2(p->lifeline, O_CLOEXEC) < 0) rc = -errno;
     struct io_child_options o = {.argv = argv,
                                  .env = x->environment,
                                  .stdin_fd = to[0],
@@ -270,6 +285,7 @@ static int start_process(struct runner *x)
         return rc;
     }
     p->pid = io_child_pid(p->child);
+    arm_lifeline(p);
     fcntl(p->out, F_SETFL, O_NONBLOCK);
     fcntl(p->err, F_SETFL, O_NONBLOCK);
     p->out_watch = io_watch_readable(x->o.loop, p->out, on_out, p);
