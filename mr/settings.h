@@ -55,6 +55,7 @@ struct mr_worker_settings {
     bool wait;             /* the job need not have started yet */
     bool single_job;       /* do not follow a chain, because each of its jobs starts its own local workers */
     bool key_on_stdin;     /* stdin is a file that holds the job's key */
+    bool found_identity;   /* the user gave no identity, so the worker may also join a job that has no TLS */
     struct mr_ports ports; /* zeroed: those of the job, if its directory is known */
 };
 

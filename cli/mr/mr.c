@@ -115,7 +115,9 @@ static int run_worker(struct mr_args *a)
         a->w.coordinator = a->o.inputs[0];
     else if (a->o.inputs_n)
         a->w.job = a->o.inputs[0];
+    bool given = io_identity_path() != NULL;
     int code = a->worker.single_job ? EXIT_OK : mr_identity_for_worker(a->w.job, a->w.coordinator);
+    a->worker.found_identity = !given && io_identity_path();
     return code ? code : mr_run_workers(&a->w, &a->worker);
 }
 

@@ -90,7 +90,7 @@ int mr_identity_for_worker(const char *job, const char *address)
 {
     if (getenv(IO_IDENTITY_ENV) || (!job && !is_tcp(address))) return EXIT_OK;
     char *copy = str_printf("%s", job ? job : ".");
-    char *identity = identity_of_machine(dirname(copy));
+    char *identity = mr_identity_of_mount(dirname(copy));
     free(copy);
     return select_if_usable(identity || job ? identity : identity_in_directory(MACHINE_SYSTEM_DIR));
 }

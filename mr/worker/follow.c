@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "io/io.h"
 #include "mr/job/chain.h"
 #include "mr/job/jobdir.h"
 #include "mr/key.h"
@@ -90,6 +91,16 @@ static char *chain_of(const char *place)
     return chain;
 }
 
+static int run_session(const struct worker_setup *setup, char **place)
+{
+    int code = mr__worker_session(setup, place);
+    if (code != SESSION_NEEDS_PLAIN) return code;
+    mr__say("warning: the job does not use TLS, so this worker joins it without this machine's identity; "
+            "--identity FILE prevents that");
+    check(unsetenv(IO_IDENTITY_ENV) == 0);
+    return mr__worker_session(setup, place);
+}
+
 /* `path` is the directory of a job or chain, or NULL if the worker has only an address. */
 static int work_on(const struct worker_setup *setup, const char *path, bool *discarded)
 {
@@ -97,7 +108,7 @@ static int work_on(const struct worker_setup *setup, const char *path, bool *dis
     char *place = !path ? NULL : mr__chain_is(path) ? await_stage(path, false, &code) : str_printf("%s", path);
     for (bool more = place || !path; more; more = place != NULL) {
         if (path && !setup->launched && !mr__job_key_find(path)) mr__job_key_forget();
-        code = mr__worker_session(setup, &place);
+        code = run_session(setup, &place);
         /* A job that is still live has failed or was stopped, and so has its chain. */
         bool follows = code == MR_EXIT_OK && place && !setup->settings.single_job && state_of(place, NULL) != JOB_LIVE;
         char *chain = follows ? chain_of(place) : NULL;

@@ -241,6 +241,8 @@ static void on_closed(struct conn *c, int err)
     mr__worker_end_probes(w);
     for (size_t i = 0; i < w->adoptions_n; i++) w->adoptions[i].asked = 0;
     clock_disarm(io_clock(w->loop), &w->silence);
+    if (err == QE_PEER_MISSING && !w->known && w->setup->settings.found_identity && mr__uses_tls(w->coordinator))
+        mr__worker_stop(w, SESSION_NEEDS_PLAIN);
     if (w->stopped) return;
     if (!w->place && !(w->setup->settings.wait && is_absent(err))) {
         mr__say("cannot reach the coordinator at %s: %s", w->coordinator, err_text(err ? err : -ECONNRESET));

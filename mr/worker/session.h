@@ -12,6 +12,9 @@ struct worker_setup {
     bool watches_stdin; /* the end of stdin stops the workers */
 };
 
+/* A session returns this instead of an exit code if the job has no TLS and the worker may drop its identity. */
+#define SESSION_NEEDS_PLAIN (-1)
+
 /* Works on one job and returns an exit code. `*place` is the job's directory, or NULL if only the coordinator's address
  * is known; the session then sets it once it has joined. The caller frees it. */
 int mr__worker_session(const struct worker_setup *setup, char **place);

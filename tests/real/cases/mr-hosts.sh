@@ -127,6 +127,18 @@ for prefix in "" "mv private/q/tls/mount.pem private;"; do
     expect 0 "1 part" on 1 "$prefix cd private/q/mnt; $run --app wc --launcher env"
     refute grep -i warning <<<"$said"
 done
+
+say "a worker that finds this machine's identity joins jobs with and without TLS"
+by_hand() {
+    on 1 "$1 cd private/q/mnt; ${run/mr run/mr coordinator} --app wc --listen 10.78.0.1:7209" >"$D/log/job" 2>&1 &
+    expect 0 "$2" on 2 "cd private/r/mnt; timeout 60 '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
+    wait $! || die "the job failed: $(cat "$D/log/job")"
+}
+on 1 "mv private/mount.pem private/q/tls; rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
+by_hand "" ""
+refute grep -i warning - "$D/log/job" <<<"$said"
+on 1 "rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
+by_hand "export QUORUMFS_IDENTITY=;" "warning: the job does not use TLS"
 on 2 "'$QFS' down --dir $WORK/private/r" >/dev/null
-on 1 "mv private/mount.pem private/q/tls; '$QFS' down --dir $WORK/private/q" >/dev/null
+on 1 "'$QFS' down --dir $WORK/private/q" >/dev/null
 until_ok 30 no_job_processes
