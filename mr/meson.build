@@ -88,6 +88,7 @@ mr_sources = files(
   'task/compress.c',
   'task/environ.c',
   'task/guard.c',
+  'task/input_name.c',
   'task/lab_json.c',
   'task/lab_task.c',
   'task/map.c',

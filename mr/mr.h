@@ -51,7 +51,7 @@ struct mr_ctx {
 /* One call's worth of input. */
 struct mr_record {
     const char *document;              /* the base name of the file */
-    const char *path;                  /* the file, as it is named where the job began */
+    const char *path;                  /* the file, as it is named where the job began if that name opens it here */
     uint64_t offset;                   /* of `text` in the file; of a compressed one, in what comes out of it */
     struct mr_bytes text;
     struct mr_bytes key;               /* with MR_IN_PAIRS: `text` is the pair's value; else key.p is NULL */

@@ -166,6 +166,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .attempt = attempt,
                          .path = str_printf("%s", f->path),
                          .name = f->name ? str_printf("%s", f->name) : NULL,
+                         .once = mr__run_starts_once(r, SCHED_MAP),
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
                          .off = s->off,

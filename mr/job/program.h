@@ -35,6 +35,8 @@ struct program_context {
     uint32_t task, attempt;
     const char *path;                  /* map: the name of the input file, and the split */
     const char *local_path;            /* where this machine has that file; NULL: at `path` */
+    const char *given_path;            /* the one of these two that the program gets (input_name.h); NULL: `path` */
+    bool *opens_input;                 /* to be set if a command tries to open `path`; NULL: it can */
     uint64_t off, len;
     uint32_t name_depth;               /* as in struct input_file */
     uint32_t maps, reduces;            /* tasks of the job */

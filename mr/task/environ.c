@@ -74,7 +74,7 @@ void mr__environment(const struct program_context *c, struct environment *e)
     add_number(e, "mapreduce_job_maps mapred_map_tasks", c->maps);
     add_number(e, "mapreduce_job_reduces mapred_reduce_tasks", c->format->order.map_only ? 0 : c->reduces);
     if (!c->path) return;
-    add_text(e, "MR_INPUT_FILE mapreduce_map_input_file map_input_file", c->path);
+    add_text(e, "MR_INPUT_FILE mapreduce_map_input_file map_input_file", c->given_path ? c->given_path : c->path);
     add_text(e, "MR_INPUT_PATH", c->local_path ? c->local_path : c->path);
     add_number(e, "MR_INPUT_OFFSET mapreduce_map_input_start map_input_start", c->off);
     add_number(e, "MR_INPUT_BYTES mapreduce_map_input_length map_input_length", c->len);

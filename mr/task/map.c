@@ -12,6 +12,7 @@
 #include "mr/shuffle/collect.h"
 #include "mr/job/context.h"
 #include "mr/task/environ.h"
+#include "mr/task/input_name.h"
 #include "mr/task/reporter.h"
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
@@ -106,6 +107,21 @@ static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
 {
     const struct context *x = container_of(c, struct context, pub);
     mr__collect_number(x->arg, slice_of(key.p, key.n), n);
+}
+
+/* These two serve a shared object that was given a path which only this machine uses. */
+static void emit_checked(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
+{
+    const struct context *x = container_of(c, struct context, pub);
+    mr__input_name_check(x->c, slice_of(key.p, key.n));
+    mr__input_name_check(x->c, slice_of(value.p, value.n));
+    (x->c->format->sums ? emit_summand : emit)(c, key, value);
+}
+
+static void emit_number_checked(struct mr_ctx *c, struct mr_bytes key, int64_t n)
+{
+    mr__input_name_check(container_of(c, struct context, pub)->c, slice_of(key.p, key.n));
+    emit_number(c, key, n);
 }
 
 /* Is this record to be handed out? Marks that it is. */
@@ -268,6 +284,11 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     mr__context_init(&m.x, c, why);
     m.x.pub.emit = f->sums ? emit_summand : emit;
     m.x.pub.emit_number = emit_number;
+    if (c->given_path && c->given_path != c->path) {
+        r.path = c->given_path;
+        m.x.pub.emit = emit_checked;
+        m.x.pub.emit_number = emit_number_checked;
+    }
     m.x.arg = out;
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;

@@ -52,6 +52,15 @@ static bool take_counter(struct reporter *r, struct slice s)
     return true;
 }
 
+static bool contains(struct slice line, const char *text) { return line.n && memmem(line.p, line.n, text, strlen(text)); }
+
+static void look_for_input(struct reporter *r, struct slice line)
+{
+    if (!r->c->opens_input || !contains(line, r->c->path)) return;
+    r->names_input = true;
+    r->lacks_input |= contains(line, "No such file") || contains(line, "Permission denied");
+}
+
 bool mr__reporter_line(void *reporter, struct slice line)
 {
     struct reporter *r = reporter;
@@ -68,6 +77,7 @@ bool mr__reporter_line(void *reporter, struct slice line)
         buf_clear(&r->status);
         put_bytes(&r->status, slice_sub(line, 0, min_u64(line.n, 200)));
     } else {
+        look_for_input(r, line);
         return false;
     }
     r->c->touch(r->c->arg, 0);
@@ -76,6 +86,7 @@ bool mr__reporter_line(void *reporter, struct slice line)
 
 int mr__reporter_end(struct reporter *r, int rc, struct buf *why)
 {
+    if (r->lacks_input || (r->names_input && rc == -ECHILD)) *r->c->opens_input = true;
     if (rc == 0 && r->why.n) {
         put_bytes(why, buf_slice(&r->why));
         rc = -ENOBUFS;

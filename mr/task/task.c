@@ -11,10 +11,12 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
+#include "mr/task/input_name.h"
 #include "mr/task/lab_files.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
@@ -55,6 +57,7 @@ struct running {
     const struct task *task;
     const struct task_place *at;
     struct task_result *result;
+    bool *opens_input;
 };
 
 static void touch(void *arg)
@@ -99,8 +102,7 @@ static int map_file(struct running *r, struct program_context *c, const struct i
     struct split_reader *in = c->skip && c->skip->file == c->skip->start.file ? c->skip->start.reader : NULL;
     struct buf *why = &r->result->why;
 
-    c->path = mr__input_name(f);
-    c->local_path = f->path;
+    mr__input_name_choose(c, &r->programs->map, f, r->opens_input);
     c->name_depth = f->name_depth;
     int rc = in ? 0 : mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
@@ -301,17 +303,52 @@ static int run_reduce(struct running *r)
     return rc;
 }
 
-void mr__task_run(const struct job *j, const struct programs *p, const struct task *t, const struct task_place *at,
-                  struct task_result *out)
+static int run_task(struct running r)
 {
+    const struct task *t = r.task;
     struct private_dirs dirs;
-    struct running r = {&dirs.job, p, t, at, out};
     char *name = str_printf("%s-%u-%u", t->phase == SCHED_MAP ? "map" : "reduce", t->no, t->attempt);
-    *out = (struct task_result){.phase = t->phase, .no = t->no, .attempt = t->attempt};
-    int rc = mr__private_enter(&dirs, j, at->dir, name, &out->why);
+    *r.result = (struct task_result){.phase = t->phase, .no = t->no, .attempt = t->attempt};
+    int rc = mr__private_enter(&dirs, r.job, r.at->dir, name, &r.result->why);
+    r.job = &dirs.job;
     if (rc == 0) rc = t->phase == SCHED_MAP ? run_map(&r) : run_reduce(&r);
     mr__private_leave(&dirs);
     free(name);
+    return rc;
+}
+
+/* The mapper could not open its input by name, so its output is wrong even if it succeeded. */
+static int run_with_local_path(struct running r)
+{
+    mr__task_sweep(r.at->dir, SCHED_MAP, r.task->no, r.task->attempt);
+    if (r.task->once) {
+        buf_clear(&r.result->why);
+        buf_printf(&r.result->why, "the mapper cannot open $MR_INPUT_FILE, because the input has another path on this "
+                                   "host; open $MR_INPUT_PATH instead, or allow more than one attempt");
+        return -ENOENT;
+    }
+    mr__result_free(r.result);
+    return run_task(r);
+}
+
+/* The search for bad records runs the mapper in child processes, which then need to share the flag. */
+static int run_naming_input(struct running r)
+{
+    bool known = r.at->opens_input && *r.at->opens_input, own = known, shared = r.job->format.skip_bad != 0;
+    r.opens_input = shared ? mmap(NULL, sizeof own, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0) : &own;
+    check(r.opens_input != MAP_FAILED);
+    *r.opens_input = known;
+    int rc = run_task(r);
+    if (!known && *r.opens_input) rc = run_with_local_path(r);
+    if (r.at->opens_input) *r.at->opens_input = *r.opens_input;
+    if (shared) munmap(r.opens_input, sizeof own);
+    return rc;
+}
+
+void mr__task_run(const struct job *j, const struct programs *p, const struct task *t, const struct task_place *at,
+                  struct task_result *out)
+{
+    int rc = run_naming_input((struct running){j, p, t, at, out, NULL});
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));

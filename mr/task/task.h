@@ -19,6 +19,7 @@ struct task {
     uint32_t name_depth;               /* as in struct input_file */
     struct input_file *more;           /* small files that are read after the split, each whole */
     uint32_t more_n;
+    bool once;                         /* its commands must not start a second time */
     /* reduce: the map outputs in the order of their tasks; their tag is mr__output_tag() */
     struct run_source *sources;
     size_t sources_n;
@@ -68,6 +69,7 @@ int mr__result_decode(struct slice in, struct task_result *out);   /* -EBADMSG *
 struct task_place {
     const char *dir;                   /* for the map output and for scratch files */
     struct split_file *input;          /* kept from map task to map task; may be NULL */
+    bool *opens_input;                 /* the same (input_name.h) */
     const char *output;                /* of a reduce task: NULL is a file in job->attempts, "-" is stdout */
     void (*touch)(void *arg, uint64_t bytes);
     void (*weigh)(void *arg, uint64_t bytes);  /* so much a reduce task has to read; may be NULL */

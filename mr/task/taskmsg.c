@@ -43,6 +43,7 @@ void mr__task_encode(struct buf *b, const struct task *t)
         put_i64(b, t->mtime_ns);
         put_u32(b, t->name_depth);
         mr__put_text(b, t->name);
+        put_u8(b, t->once);
         put_more(b, t);
         return;
     }
@@ -117,6 +118,7 @@ int mr__task_decode(struct slice in, struct task *out)
         out->mtime_ns = get_i64(&r);
         out->name_depth = get_u32(&r);
         out->name = mr__get_text(&r);
+        out->once = get_u8(&r) != 0;
         get_more(&r, out);
         if (out->off > out->size || out->len > out->size - out->off) r.bad = true;
     } else {

@@ -27,6 +27,7 @@ struct executor {
     struct programs programs;
     struct buf broken; /* why the programs could not be opened */
     struct split_file input;
+    bool opens_input;
     char *dir;
     uint64_t touched, bytes;
 };
@@ -90,7 +91,8 @@ static int take_job(struct executor *x, struct slice in)
 
 static int take_task(struct executor *x, struct slice in)
 {
-    struct task_place at = {.dir = x->dir, .input = &x->input, .touch = touch, .weigh = weigh, .arg = x};
+    struct task_place at = {
+        .dir = x->dir, .input = &x->input, .opens_input = &x->opens_input, .touch = touch, .weigh = weigh, .arg = x};
     struct task_result result;
     struct buf out = {0};
     struct task task;

@@ -3,6 +3,7 @@ import contextlib
 import glob
 import os
 import select
+import signal
 import socket
 import subprocess
 import time
@@ -221,6 +222,77 @@ class Directories(WorkerCase):
         self.refused("not a regular file", *CAT, "--file=in")
         self.refused("same name", *CAT, "--file=in/0", "--file=other/0")
         self.refused("add --file other/0", "--map=other/0", "--reducers=0", "--file=in/1")
+
+
+class MountPoints(WorkerCase):
+    """The only worker has the coordinator's directory `here` at `there`."""
+
+    def run_there(self, *args, status=0, hide="mount -t tmpfs none here"):
+        write("here/in/a", "one\n")
+        write("here/in/b", "two\n")
+        os.makedirs("there", exist_ok=True)
+        job = self.start("coordinator", "--listen", self.unix, "--input=here/in", "--output=here/out", "--replace",
+                         "--reducers=0", *args)
+        self.until(lambda: os.path.exists("socket") or job.poll() is not None)
+        worker = subprocess.Popen(["unshare", "--mount", "sh", "-ec",
+                                   f"mount --bind here there; {hide}; exec '{QFS}' mr worker --wait there/out"])
+        self.addCleanup(worker.wait)
+        self.addCleanup(worker.terminate)
+        said = self.finish(job, status)
+        worker.terminate()
+        worker.wait()
+        return parts("here/out").decode(), said
+
+    def test_a_command_that_prints_the_name_gets_the_coordinators(self):
+        output, said = self.run_there("--map=echo reading $MR_INPUT_FILE >&2; echo $MR_INPUT_FILE; cat $MR_INPUT_PATH")
+        self.assertEqual(output.replace(os.getcwd(), ""), "/here/in/a\none\n/here/in/b\ntwo\n")
+        self.assertNotIn("warning", said)
+
+    def test_a_command_can_open_the_name(self):
+        for more in ["--map=cat $MR_INPUT_FILE"], ["--map=cat $map_input_file | cat"], \
+                ["--map=cat <$MR_INPUT_FILE", "--skip-bad=5"]:
+            output, said = self.run_there(*more)
+            self.assertEqual(output, "one\ntwo\n")
+            self.assertRegex(said, "warning: .*the input has another path.*MR_INPUT_PATH")
+
+    def test_another_file_with_that_name_is_not_read(self):
+        hide = "mount -t tmpfs none here; mkdir here/in; echo wrong | tee here/in/a >here/in/b"
+        output, said = self.run_there("--map=cat $MR_INPUT_FILE", hide=hide)
+        self.assertEqual(output, "one\ntwo\n")
+        self.assertIn("leads to another file", said)
+
+    def test_a_command_with_one_attempt_does_not_start_again(self):
+        _, said = self.run_there("--map=echo >>starts; cat $MR_INPUT_FILE | cat", "--attempts=1", status=1)
+        self.assertIn("open $MR_INPUT_PATH instead", said)
+        self.assertEqual(Path("starts").read_text(), "\n")
+
+    def test_a_shared_object_can_open_its_path(self):
+        for name, key in ("text", "r->text"), ("path", "(struct mr_bytes){r->path, strlen(r->path)}"):
+            tool("cc", "-shared", "-fPIC", "-xc", f"-I{os.environ['TOP']}/mr", f"-DKEY={key}", "-o", f"{name}.so", "-",
+                 data=b"""#include "mr.h"
+                #include <string.h>
+                #include <unistd.h>
+                static int map(struct mr_ctx *c, const struct mr_record *r)
+                { c->emit(c, KEY, (struct mr_bytes){"", 0}); return access(r->path, R_OK); }
+                const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_LINE, .map = map};""")
+        output, said = self.run_there("--map=./text.so")
+        self.assertEqual(output, "one\ntwo\n")
+        self.assertNotIn("warning", said)
+        self.assertIn("another path, which the mapper emits", self.run_there("--map=./path.so")[1])
+
+
+class Killed(WorkerCase):
+    def test_the_children_of_a_command_end_with_its_worker(self):
+        self.start_job("--listen", self.unix, "--reducers=0", "--map=sleep 600 & echo $! >new; mv new child; wait",
+                       verb="coordinator")
+        worker = self.start("worker", "--wait", self.unix)
+        self.until(lambda: os.path.exists("child"))
+        child = os.pidfd_open(int(Path("child").read_text()))
+        self.addCleanup(os.close, child)
+        worker.kill()
+        if not select.select([child], [], [], 20)[0]:
+            signal.pidfd_send_signal(child, signal.SIGKILL)
+            self.fail("the command's child is still running")
 
 
 class Messages(WorkerCase):
