@@ -69,7 +69,8 @@ static struct dialect identity_dialect(const struct format *f)
 
 static void check_padding(const struct program_context *task, struct slice key)
 {
-    if (task->format->text.normalize && task->counters->warnings.n == 0 && text_trim(key).n && text_trim(key).n < key.n)
+    bool text = task->format->text.normalize || task->format->chain.exact_lines || task->format->chain.exact_csv;
+    if (text && task->counters->warnings.n == 0 && text_trim(key).n && text_trim(key).n < key.n)
         mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
                  task->path);
 }

@@ -181,6 +181,7 @@ static int run_stages(struct chain *c)
 static int make_stage(struct mr_options o, struct mr_settings x, struct job *earlier, struct stage *s, struct buf *why)
 {
     struct buf rerun = {0};
+    bool asked_for_raw = x.extras.raw_input;
     if (!earlier && o.inputs_n == 0) {
         buf_printf(why, "a job needs --input");
         return -EINVAL;
@@ -194,7 +195,7 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
     for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
     int rc = mr__job_make(&o, &x, &s->job, why);
-    return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, why) : rc;
+    return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, asked_for_raw, why) : rc;
 }
 
 /* Everything that can be said to be wrong before hours of work is said then. */

@@ -131,9 +131,10 @@ static void encode_table(struct buf *b, const struct format *f)
 
 static void encode_chain(struct buf *b, const struct chain_format *chain)
 {
-    if (!chain->omits_header && !chain->exact_csv) return;
+    if (!chain->omits_header && !chain->exact_csv && !chain->exact_lines) return;
     put_u8(b, chain->omits_header);
     put_u8(b, chain->exact_csv);
+    put_u8(b, chain->exact_lines);
 }
 
 static void encode_fields(struct buf *b, const struct job *j)
@@ -218,6 +219,7 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
     case TAG_CHAIN:
         j->format.chain.omits_header = get_at_most(value, 1);
         j->format.chain.exact_csv = get_at_most(value, 1);
+        j->format.chain.exact_lines = get_at_most(value, 1);
         break;
     default:
         value->bad = true;

@@ -40,6 +40,7 @@ struct table_format {
 struct chain_format {
     bool omits_header;                 /* the next job has no --header, so the parts get none */
     bool exact_csv;                    /* the input is CSV that the previous job wrote, so it is not converted */
+    bool exact_lines;                  /* the input is untouched because the previous job wrote it, but is still text */
 };
 
 struct format {

@@ -28,7 +28,7 @@ static bool may_write_header(const struct job *j)
     return !mr__program_is_built_in(j->map) || !j->format.text.header;
 }
 
-int mr__handoff_connect(struct job *earlier, struct job *later, struct buf *why)
+int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why)
 {
     struct format *from = &earlier->format, *to = &later->format;
     if (to->text.header && !may_write_header(earlier)) {
@@ -37,6 +37,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, struct buf *why)
         return -EINVAL;
     }
     from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
+    to->chain.exact_lines = to->text.untouched && !asked_for_raw;
     /* CSV keeps CRLF as its line end, so it cannot be raw input. */
     to->chain.exact_csv =
         to->input == MR_IN_CSV && to->text.normalize && !to->text.encoding && from->output == MR_OUT_LINES;

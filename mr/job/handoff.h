@@ -8,8 +8,9 @@
  * it has added to `words`, for the command that reruns a task. */
 void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words);
 
-/* Completes both jobs after `later` was made from those options. Returns 0, or -EINVAL and `why`. */
-int mr__handoff_connect(struct job *earlier, struct job *later, struct buf *why);
+/* Completes both jobs after `later` was made from those options. `asked_for_raw` says that the user gave it
+ * --raw-input. Returns 0, or -EINVAL and `why`. */
+int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why);
 
 /* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
  * error and `why`. */

@@ -181,6 +181,17 @@ class Chain(JobCase):
                 for later in CAT, ("--map=identity", "--reducers=0"):
                     self.assertEqual(self.job("--map=cat records", "--reducers=0", *more, "--then", *later), records)
 
+    def test_a_later_grep_compares_characters(self):
+        write("in/a", "wörld\n")
+        for pattern in "WÖRLD", "^w.rld$":
+            grep = *CAT, "--then", "--app=grep", f"--set=pattern={pattern}", "--set=ignore-case=1"
+            self.assertRegex(self.job(*grep).decode(), ":0:wörld\n$")
+            self.assertEqual(self.job(*grep, "--raw-input"), b"")
+
+    def test_a_later_job_warns_of_padded_keys(self):
+        write("in/a", "k \t1\n")
+        self.job(*CAT, "--then", *SUM, warning="keys that begin or end with spaces")
+
     def test_csv_and_pairs_pass_as_records(self):
         write("in/a", "x\n")
         write("records", b"a\rb,1\r\na\rb,2\r\n")
