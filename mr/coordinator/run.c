@@ -269,6 +269,10 @@ static int read_earlier(struct run *r)
     if (!r->chain || r->chain->no == 1) return 0;
     char *output = mr__chain_output(r->chain->place->path, r->chain->no - 2);
     int rc = mr__handoff_read_account(output, &r->earlier, &r->why);
+    if (rc < 0 && mr__jobdir_mine(r->chain->place) == -ESTALE) { /* Its successor has removed that output. */
+        buf_clear(&r->why);
+        buf_printf(&r->why, "another coordinator has taken this job over, or it was cancelled");
+    }
     free(output);
     return rc;
 }
