@@ -210,7 +210,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 ## Files and splits
 
 Directories and patterns skip names that begin with . or \_ at every level, and the job's own output.
-Within a directory, symbolic links are followed only to files. Each file is read once, even through links
+Within a directory, symbolic links are followed only to files; a link to a directory causes a warning.
+Each file is read once, even through links
 or two mounts. An empty input causes a warning.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
@@ -262,6 +263,9 @@ job that uses sort or identity or copies the header, and causes a warning otherw
 and identity, *--sort-key* also takes _NAME_[,_NAME_][:_OPTS_]. With *--output-header*, a command's first
 line is dropped if it repeats that header.
 
+If *--columns* has only names, the files may order their columns differently. With names, a row with
+more fields than the header is bad, and one with fewer causes a warning with its file and line.
+
 ## The search for bad records
 
 The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
@@ -272,6 +276,106 @@ which takes quadratic time. A failure that does not repeat skips nothing.
 Records that a command or shared object fails on are skipped when two hosts agree that have both produced
 pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
 *--launcher*, such a task waits for further hosts during the first ten seconds of the job.
+
+# ORDER AND PATTERNS
+
+Range boundaries come from running the mapper on a sample. For CSV and files that cannot be split, the
+sample is up to 64 MiB from the starts of the splits.
+
+The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r and V. Unlike in sort(1), R shuffles the
+keys the same way in every run. Fields are separated by *--field-separator*, not by runs of blanks. With
+CSV input, a key of several *--key-fields* is divided at TABs. A missing field or an invalid number
+causes a warning.
+
+The application grep takes POSIX extended regular expressions with \\w, \\s, \\b, \\< and \\>, and
+compares Unicode characters in NFC. Its time is linear in the line length, except with back references
+or a pattern too large for a 64 MiB automaton. These cause a warning, as do Perl escapes such as \\d,
+which match only their letter.
+
+# OUTPUT
+
+With *--replace*, the new output keeps the old one's owner, group, mode and ACLs. Only root can keep
+another user as the owner, so other users get a warning. A job that cannot keep a group with rights of
+its own is refused.
+
+In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
+*--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,
+skipped\_records and your own counters cover all jobs; the other counters describe the last one.
+
+*--json* prints the events start, progress, note (which includes warnings), done and failed as JSON
+lines. In a chain, events carry a stage and each job ends with stage\_done. *--dry-run* prints the plan,
+or a plan event for each job. A coordinator that another takes over exits with 1.
+
+Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
+ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
+
+# ENVIRONMENT
+
+Commands receive these variables:
+
+MR\_JOB, MR\_TASK, MR\_ATTEMPT
+	The job ID, the task number and the attempt number.
+
+MR\_INPUT\_FILE, MR\_INPUT\_OFFSET, MR\_INPUT\_BYTES
+	The split that a mapper reads. The file has the same name on every worker.
+
+MR\_INPUT\_PATH
+	The path by which this worker opens that file, which differs if its mount point does.
+
+my.top-n, my\_top\_n
+	The value of *--set my.top-n=...*.
+
+mapreduce\_job\_{id,maps,reduces}, mapreduce\_task\_{id,attempt\_id,partition,ismap}, mapreduce\_map\_input\_{file,start,length}
+	As in Hadoop. Its older names, such as map\_input\_file, are set too.
+
+On a host with another mount point, a command may report on stderr that it cannot open MR\_INPUT\_FILE.
+It then runs again with that host's path in the variable, and the job warns; with *--attempts 1* the job
+fails. A shared object always gets a path that it can open, and causes a warning if it emits one that
+differs from the coordinator's.
+
+Programs also get the environment of the coordinator. A worker keeps only the variables that describe
+its machine: HOME, USER, HOSTNAME, DISPLAY, SSH\_\*, SLURM\_\*, CUDA\_VISIBLE\_DEVICES, your own
+MR\_WORKER\_\* and the others in mr/job/environment.c. The environment is never stored, nor sent over
+TCP without TLS. There, a worker started by hand uses its own. It is refused if its locale, TZ or a
+variable that the programs or their scripts name differs from the job's; any other difference causes a
+warning.
+
+In reporter:counter:GROUP,NAME,N, names may be any UTF-8 and are trimmed. A colon or backslash in GROUP
+is escaped with a backslash.
+
+# FILES
+
+A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there:
+
+now/progress, now/progress.json
+	The phase, finished tasks, workers, rate and time left.
+
+now/tasks
+	The state of each task; above 2,000 tasks, only running and failed ones.
+
+now/counters, now/failed
+	The counters so far, and why the last coordinator failed.
+
+now/heaviest
+	The ten keys with the most values, which explain a slow reducer.
+
+stderr/PHASE-TASK-ATTEMPT
+	The last 64 KiB of an attempt's stderr.
+
+Shared objects and the files that commands name are compared between hosts, and by *--resume*. A name
+may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names
+that the command computes and binaries found through PATH are not compared. Programs in /usr/bin and the
+other system directories may differ between hosts.
+
+# TLS
+
+A key that is made for a job travels through ssh. With *--launcher* or *--listen*, it is also in the
+job's directory while the job runs, where only the job's user can read it; mr worker JOB finds it there.
+A job whose *--hosts* has a USER@ other than root also uses a key instead of the identity from init, and
+so does one with an empty QUORUMFS\_IDENTITY.
+
+A worker that is started by hand without an identity uses its mount's or this machine's, if the user can
+read it. It drops that identity, with a warning, to join a job that uses plain TCP.
 
 # EXIT STATUS
 

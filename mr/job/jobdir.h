@@ -1,5 +1,5 @@
 /* jobdir.h - the directory of a job, beside its output: ".NAME.mr-ID". It is all that the job is, so any coordinator
- * that finds it can go on with the job; and it is what people look at (docs/MAPREDUCE.md lists its files).
+ * that finds it can go on with the job; and it is what people look at (quorumfs-mr(1) lists its files).
  *
  * Who may act for the job is decided by one name in it, the *token*: the directory "out-E", E being the epoch. It is
  * only ever renamed: to "out-<E + 1>" by a coordinator that takes over, to the output by one that publishes, to "over-E"
