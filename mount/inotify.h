@@ -12,13 +12,16 @@
  *  1. Only lookups and listings of a helper reach libfuse, so a replay never changes the store.
  *  2. An entry that the kernel holds and that is still correct is never denied or replaced.
  *  3. The kernel gets the current attributes of every real inode, and no reply to the helper may be cached.
- *  4. A stand-in inode is visible to the helper alone. */
+ *  4. A stand-in inode is visible to the helper alone.
+ *  5. The kernel applies the reply to the helper's SETATTR whenever that thread runs again, even over newer attributes.
+ *     Until then, no program learns of another size of that file. */
 #ifndef QFS_MOUNT_INOTIFY_H
 #define QFS_MOUNT_INOTIFY_H
 
 #include "mount/mount.h"
 
 struct mount;
+struct request;
 
 /* ---- the watching mount. Without the option, m->inotify is NULL. ---- */
 
@@ -27,6 +30,8 @@ int mount__inotify_check(const struct mount_options *o, struct buf *why);
 void mount__inotify_start(struct mount *m);
 /* Returns true if it has handled the request in the input buffer. */
 bool mount__inotify_intercept(struct mount *m);
+/* Returns true if the reply must not reach the kernel yet. The request is then sent again later. */
+bool mount__inotify_postpone(struct request *r, const struct kv_reply *reply);
 /* The first ends the calls to the cluster and dismisses the helper. The second follows once the helper has ended. */
 void mount__inotify_stop(struct mount *m);
 void mount__inotify_free(struct mount *m);

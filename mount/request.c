@@ -15,7 +15,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     struct request *r = call->arg;
     struct kv_reply aliased, removed;
     reply = mount__alias_restore(r, reply, &aliased);
-    if (mount__fence_reply(r, reply)) return;
+    if (mount__fence_reply(r, reply) || mount__inotify_postpone(r, reply)) return;
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) {
         r->must_complete = true;

@@ -358,6 +358,11 @@ void mount__inotify_start(struct mount *m)
 
 bool mount__inotify_intercept(struct mount *m) { return replay__intercept(&m->inotify->replay, m->in.mem); }
 
+bool mount__inotify_postpone(struct request *r, const struct kv_reply *reply)
+{
+    return r->m->inotify && replay__postpone(&r->m->inotify->replay, r, reply);
+}
+
 void mount__inotify_stop(struct mount *m)
 {
     struct inotify *in = m->inotify;

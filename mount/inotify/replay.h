@@ -37,6 +37,10 @@ struct replay {
     } fetch;                 /* of the attributes for one request */
     struct buf parked_opens; /* requests to execute the file that the step opens for writing */
     struct buf dead_helpers; /* u64 ids of the SLOT_HELPER */
+    struct {
+        uint64_t ino, size;  /* ino is 0 if there is no such reply */
+        struct list waiters; /* requests that have found another size */
+    } unapplied;             /* the reply to a SETATTR of this step */
     uint64_t stand_ins;      /* a serial number */
     uint64_t hidden_id, last_stand_in;
     char hidden_name[48];
@@ -54,5 +58,6 @@ void replay__free(struct replay *r);
 bool replay__offer(struct replay *r, const struct replay_step *step, const struct name_record records[2]);
 struct fuse_in_header;
 bool replay__intercept(struct replay *r, const struct fuse_in_header *request);
+bool replay__postpone(struct replay *r, struct request *request, const struct kv_reply *reply);
 
 #endif

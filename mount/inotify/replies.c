@@ -94,6 +94,10 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
     attr.ino = r->fetch.id;
     struct node *n = mount__node_report(m, &attr);
     if (r->fetch.opcode == FUSE_SETATTR) n->pages.oversize = false;
+    if (r->fetch.opcode == FUSE_SETATTR && S_ISREG(attr.mode) && r->step) {
+        r->unapplied.ino = attr.ino;
+        r->unapplied.size = attr.size;
+    }
     if (r->fetch.opcode == FUSE_LOOKUP) {
         n->lookups++;
         mount__dentry_bind(&m->nodes.dentries, buf_slice(&r->fetch.name), n);
@@ -114,6 +118,23 @@ static void fetch(struct replay *r, const struct fuse_in_header *request, uint64
     r->fetch.call =
         (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
     mount__call(r->m, &r->fetch.call);
+}
+
+/* A program that mapped the file with its new size would get SIGBUS once the kernel has gone back to the old one. */
+bool replay__postpone(struct replay *r, struct request *request, const struct kv_reply *reply)
+{
+    enum kv_code code = request->call.op.code;
+    if (!r->unapplied.ino || reply->status < 0 || (code != KV_GETATTR && code != KV_LOOKUP)) return false;
+    if (reply->attr.ino != r->unapplied.ino || reply->attr.size == r->unapplied.size) return false;
+    mount__park(request, &r->unapplied.waiters);
+    return true;
+}
+
+static void resume_postponed(struct replay *r)
+{
+    r->unapplied.ino = 0;
+    for (struct list *l; (l = list_pop_front(&r->unapplied.waiters));)
+        mount__send(container_of(l, struct request, parked));
 }
 
 /* The type matters only for a removed inode, and a wrong one would make the kernel discard the inode. */
@@ -256,6 +277,7 @@ static void end_step(struct replay *r, int result)
     if (!r->step) return;
     r->step = NULL;
     r->result = result && r->raced ? EAGAIN : result;
+    resume_postponed(r);
     struct buf opens = r->parked_opens;
     r->parked_opens = (struct buf){0};
     for (struct reader in = reader_of(buf_slice(&opens)); reader_left(&in);) mount__replay(r->m, get_slice32(&in));
@@ -449,6 +471,7 @@ void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), v
 {
     *r = (struct replay){.m = m, .ready = ready, .arg = arg, .idle = {.fire = on_idle, .arg = r}};
     r->config = (struct helper_config){m->point, m->device, &ledger_of(r)->helper_thread};
+    list_init(&r->unapplied.waiters);
     r->stand_ins = clock_now(m->clock);
     r->hidden_id = new_stand_in(r, S_IFDIR);
     snprintf(r->hidden_name, sizeof r->hidden_name, ".quorumfs-replay-%016llx",

@@ -247,6 +247,27 @@ class Transparency(Watched):
             stop.set()
             writer.join()
 
+    def test_a_growing_file_can_be_mapped(self):
+        """The helper has the lowest priority on a busy machine, so the kernel applies its replies late."""
+        reader = ("import mmap, os, sys, time\n"
+                  "fd = os.open(sys.argv[1], os.O_RDONLY)\n"
+                  "while True:\n"
+                  "    with mmap.mmap(fd, os.fstat(fd).st_size, prot=mmap.PROT_READ) as pages:\n"
+                  "        for _ in range(5):\n"
+                  "            assert pages[-1] == ord('x')\n"
+                  "            time.sleep(0.001)\n")
+        self.prepare("printf x >f")
+        pid, child = self.pid(), self.start("/usr/bin/python3", "-c", reader, self.top / "f")
+        self.start("sh", "-c", "while :; do :; done")
+        count, deadline = self.stat("inotify_events"), time.monotonic() + 10
+        with open(self.other / "f", "ab", buffering=0) as file:
+            while time.monotonic() < deadline or self.stat("inotify_events") == count:
+                for thread in set(map(int, os.listdir(f"/proc/{pid}/task"))) - {pid}:
+                    os.sched_setscheduler(thread, os.SCHED_IDLE, os.sched_param(0))
+                for _ in range(20):
+                    file.write(b"x" * 4096)
+                self.assertIsNone(child.poll())
+
     def test_a_new_program_runs_at_once(self):
         self.watch()
         for i in range(30):
