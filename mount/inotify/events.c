@@ -148,6 +148,10 @@ static void look(struct inotify *in)
 static void count_step(struct inotify *in)
 {
     int result = in->replay.result;
+    if (result == ETIMEDOUT) {
+        in->steps_given--;
+        return;
+    }
     in->steps_counted++;
     if (result == EAGAIN && in->attempts < ATTEMPTS_MAX) return begin_attempt(in);
     in->state->events += !result;

@@ -27,6 +27,7 @@ struct replay {
     const struct name_record *records;
     int result; /* of the last step: an errno, which is EAGAIN if a program has used one of its names meanwhile */
     bool raced;
+    bool timed_out; /* the cluster has not replied, so the result is ETIMEDOUT and the step can be repeated */
     int logged_error;
     struct {
         bool active;

@@ -11,7 +11,8 @@
 
 #define IDLE_NS       (50 * NS_PER_MS)
 #define RUN_NS        NS_PER_S /* The helper's copy of the mount delays the end of the process after an unmount. */
-#define OPEN_FOR_EXEC 0x20     /* in the flags of an OPEN */
+#define FETCH_NS      (3 * NS_PER_S) /* The helper may hold a kernel lock, for which programs wait without a timeout. */
+#define OPEN_FOR_EXEC 0x20           /* in the flags of an OPEN */
 /* The kernel keeps an entry if its revalidation fails with this error. */
 #define REFUSED ENOMEM
 
@@ -81,6 +82,7 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
     const struct node *known = mount__node_find(m, r->fetch.id);
     struct fs_attr attr = result->attr;
     r->fetch.active = false;
+    r->timed_out |= result->status == -ETIMEDOUT;
     if (r->fetch.opcode == FUSE_LOOKUP && replay__is_elsewhere(m, r->fetch.id, r->fetch.parent)) {
         r->raced = true;
         return reply_status(r, r->fetch.unique, REFUSED);
@@ -117,6 +119,7 @@ static void fetch(struct replay *r, const struct fuse_in_header *request, uint64
     r->fetch.type = type;
     r->fetch.call =
         (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
+    r->fetch.call.deadline = clock_now(r->m->clock) + FETCH_NS;
     mount__call(r->m, &r->fetch.call);
 }
 
@@ -277,6 +280,7 @@ static void end_step(struct replay *r, int result)
     if (!r->step) return;
     r->step = NULL;
     r->result = result && r->raced ? EAGAIN : result;
+    if (result && r->timed_out) r->result = ETIMEDOUT;
     resume_postponed(r);
     struct buf opens = r->parked_opens;
     r->parked_opens = (struct buf){0};
@@ -344,7 +348,7 @@ bool replay__offer(struct replay *r, const struct replay_step *step, const struc
     if (!r->order_request) return false;
     r->step = step;
     r->records = records;
-    r->raced = false;
+    r->raced = r->timed_out = false;
     describe(r, &step->target, &order.target);
     describe(r, &step->destination, &order.destination);
     reply(r, r->order_request, 0, &order, sizeof order);

@@ -9,8 +9,9 @@ import struct
 import subprocess
 import threading
 import time
+import unittest
 
-from served import CLUSTER, OTHER, QFS, WORK, Served, is_running, wait_until
+from served import CLUSTER, OTHER, QFS, WORK, Served, frozen_nodes, is_running, wait_until
 
 NAMES = {0x2: "MODIFY", 0x4: "ATTRIB", 0x8: "CLOSE_WRITE", 0x40: "MOVED_FROM", 0x80: "MOVED_TO", 0x100: "CREATE",
          0x200: "DELETE", 0x400: "DELETE_SELF", 0x800: "MOVE_SELF"}
@@ -175,6 +176,26 @@ class Continuity(Watched):
         self.expect(w, "echo x >>a/b/open", "MODIFY a/b/open", "CLOSE_WRITE a/b/open")
         self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "a/b/open"))
         self.assertEqual((self.stat("restarts"), self.stat("inotify_gaps")), (2, 0))
+
+    @unittest.skipUnless(os.environ.get("TIER") == "long", "it needs many outages")
+    def test_an_outage_during_a_replay_keeps_the_timeout_of_a_soft_mount(self):
+        """The helper holds the lock of the file while it replays a change, and lseek waits for that lock."""
+        self.prepare("touch f")
+        self.remount("inotify,soft,timeout=1s,cache=0")
+        w, fd = self.watch(), self.open("f", os.O_RDONLY)
+        writer = self.start("sh", "-c", "while :; do echo; done >>f", cwd=self.other)
+        for i in range(25):
+            count = self.stat("inotify_events")
+            wait_until(lambda count=count: self.stat("inotify_events") > count)
+            time.sleep(i / 1000)  # This varies the moment of the outage.
+            with frozen_nodes(15) as thawed:
+                with contextlib.suppress(TimeoutError):  # The nodes may reply before they stop.
+                    os.lseek(fd, 0, os.SEEK_END)
+                self.assertFalse(thawed.is_set())
+        writer.kill()
+        self.remote("mkdir end")
+        w.until("CREATE end/")
+        self.assertEqual((self.stat("inotify_missed"), self.stat("inotify_gaps")), (0, 0))
 
     def test_a_gap_is_signalled(self):
         """Changes with long names in a deep directory overflow the nodes' ring while the mount is stopped."""
