@@ -292,6 +292,7 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     job->action = "restore";
     backup__pipeline_init(&c->pipeline, job);
     backup__tree_open(job, job->snapshot, &c->tree);
+    backup__tree_follow(job, &c->tree);
     backup__path_argument(job, from, &c->from);
     return backup__path_argument(job, to, &c->to);
 }

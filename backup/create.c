@@ -36,7 +36,10 @@ static int open_trees(struct creation *c)
     job->index = c->trees[1].index;
     job->id = job->snapshot ? id_of(c, job->snapshot) : io_random();
     c->fetch.session = c->trees[1].handle;
-    if (!job->since) return 0;
+    if (!job->since) {
+        backup__tree_follow(job, &c->trees[1]);
+        return 0;
+    }
     job->base_id = id_of(c, job->since);
     backup__tree_open(job, job->since, &c->trees[0]);
     return backup__increment_plan(&c->increment, job, c->trees, &c->dir);

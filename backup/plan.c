@@ -193,6 +193,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     p.tags[0] = fs_snapshot_tag(job->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
     backup__tree_open(job, job->snapshot, &trees[0]);
+    backup__tree_follow(job, &trees[0]);
     int err = backup__tree_open(job, present, &trees[1]);
     if (!present) trees[1].handle |= KV_SCAN_ANY_TYPE;
     trees[1].optional = true;

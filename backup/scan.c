@@ -34,6 +34,11 @@ int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot
     return err ? err : backup__call(job, &(struct kv_op){.code = KV_RELEASE}, &reply);
 }
 
+void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree)
+{
+    if (tree->handle & KV_SNAPSHOT_NAMED && kv_client_level(job->kv) >= LEVEL_0_4) tree->handle |= KV_SCAN_FOLLOW;
+}
+
 /* ---- one tree ---- */
 
 static void request_page(struct backup__scan *s, struct slice cursor)

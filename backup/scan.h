@@ -26,6 +26,9 @@ struct backup__scan {
 
 /* Pins the current state if `snapshot` is NULL. Returns 0 or an error, which the caller reports. */
 int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot, struct backup__tree *out);
+/* Lets the scans of a named snapshot find a current path under the names that its directories had then. A diff or an
+ * increment must not do this, because it treats a renamed directory as added. */
+void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree);
 /* Makes the job fail because a request about `path` has failed. */
 int backup__read_failed(struct backup_job *job, int err, struct buf *path);
 

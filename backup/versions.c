@@ -18,8 +18,10 @@ static int find_current(struct backup_job *job, struct slice path, struct backup
 static int find_in_snapshot(struct backup_job *job, const struct fs_snapshot *snapshot, struct slice path,
                             struct backup__request *request, struct kv_scan_record *out)
 {
-    backup__start(job, request,
-                  &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = KV_SNAPSHOT_NAMED | snapshot->id, .name = path});
+    struct backup__tree tree;
+    backup__tree_open(job, snapshot, &tree);
+    backup__tree_follow(job, &tree);
+    backup__start(job, request, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path});
     int err = backup__finish(job, request);
     struct reader in = reader_of(request->reply.data);
     /* A confined identity is refused a snapshot that is older than its volume. */
@@ -62,6 +64,8 @@ int backup_count_missing(struct backup_job *job, const char *path, struct backup
     job->action = "compare";
     backup__tree_open(job, job->since, &trees[0]);
     backup__tree_open(job, job->snapshot, &trees[1]);
+    backup__tree_follow(job, &trees[0]);
+    backup__tree_follow(job, &trees[1]);
     if (backup__path_argument(job, path, &key) == 0) backup__scan_both(job, trees, &key, count_pair, out);
     buf_free(&key);
     return job->err;

@@ -13,7 +13,7 @@ int fs_walk_from(const struct fs *fs, uint64_t dir, struct slice path, struct fs
     return err;
 }
 
-static int follow(const struct fs *fs, const struct fs *past, struct slice key, struct fs_attr *out)
+int fs_follow(const struct fs *fs, const struct fs *past, struct slice key, struct fs_attr *out)
 {
     struct fs_attr at = {.ino = FS_ROOT_INO}, old;
     uint64_t anchor = FS_ROOT_INO, deepest = FS_ROOT_INO;
@@ -36,7 +36,7 @@ bool fs_follow_directory(const struct fs *fs, const struct fs *past, uint64_t di
     int err = fs_getattr(past, dir, out);
     if (err == -ENOENT) {
         err = fs_volume_key(fs, dir, &key);
-        if (!err) err = follow(fs, past, buf_slice(&key), out);
+        if (!err) err = fs_follow(fs, past, buf_slice(&key), out);
     }
     buf_free(&key);
     return !err && S_ISDIR(out->mode);

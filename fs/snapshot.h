@@ -100,6 +100,8 @@ void fs_copy_gaps_add(struct fs *fs, struct slice gaps);
  * belong to the history of another volume. */
 struct fs_attr;
 bool fs_follow_directory(const struct fs *fs, const struct fs *past, uint64_t dir, struct fs_attr *out);
+/* Finds the place of a current path in the same way. Returns 0 or an error of fs_walk(). */
+int fs_follow(const struct fs *fs, const struct fs *past, struct slice key, struct fs_attr *out);
 
 /* Data that only snapshots refer to is reported as one pseudo file for each log entry, at its offsets in the entry. */
 #define FS_INO_RETAINED (UINT64_C(1) << 63)

@@ -9,7 +9,9 @@
 
 /* SNAPSHOT_SCAN and SNAPSHOT_READ take this bit plus a snapshot's id in place of a session. */
 #define KV_SNAPSHOT_NAMED (UINT64_C(1) << 63)
-#define KV_SNAPSHOT_PAGE  512u /* snapshots in one reply to SNAPSHOT_LIST */
+/* From LEVEL_0_4, this further bit makes a scan follow renamed directories if the snapshot lacks its path. */
+#define KV_SCAN_FOLLOW   (UINT64_C(1) << 61)
+#define KV_SNAPSHOT_PAGE 512u /* snapshots in one reply to SNAPSHOT_LIST */
 
 enum kv_snapshot_kind {
     KV_SNAPSHOT_MANUAL,

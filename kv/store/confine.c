@@ -195,7 +195,7 @@ static int check_named_scan(const struct check *k, const struct fs *past, const 
         bool within = kv__scan_within(past, op, k->c->volume);
         return within || (own.predecessor && kv__scan_within(past, op, own.predecessor)) ? 0 : -EACCES;
     }
-    bool found = kv__named_locate(k->fs, past, op->name, &start) == 0;
+    bool found = kv__named_locate(k->fs, past, op, &start) == 0;
     if (found ? check_in_tree(k, past, start.ino) == 0 : kv__scan_within(past, op, k->c->volume)) return 0;
     bool is_own = fs_volume_key(k->fs, k->c->volume, &root) == 0 &&
                   (slice_eq(buf_slice(&root), op->name) || kv__key_within(buf_slice(&root), op->name));
@@ -223,7 +223,7 @@ static int check_backup(const struct check *k, const struct kv_op *op)
         int err = kv__pins_find(k->st, op->off, &pinned);
         return err ? err : check_tree(k, &pinned, op);
     }
-    if (!fs_snapshot_get(k->fs, op->off & ~KV_SNAPSHOT_NAMED, &snapshot)) return -ESTALE;
+    if (!kv__named_scanned(k->fs, op, &snapshot)) return -ESTALE;
     fs_view_open(&view, k->fs, &snapshot, NULL);
     int err = check_tree(k, &(struct fs){.map = view.map, .view = true}, op);
     fs_view_close(&view);

@@ -31,8 +31,10 @@ bool kv__named_answers(const struct kv_op *op);
  */
 int kv__named_walk(const struct kv__store *st, struct slice key, struct fs_attr *out);
 /* Finds the start of a SNAPSHOT_SCAN in the tree of a named snapshot. If the snapshot lacks a path that now leads
- * into a volume, the search continues wherever that volume was. */
-int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out);
+ * into a volume, the search continues wherever that volume was. KV_SCAN_FOLLOW extends this to every directory. */
+int kv__named_locate(const struct fs *fs, const struct fs *past, const struct kv_op *scan, struct fs_attr *out);
+/* Finds the snapshot that a SNAPSHOT_SCAN or SNAPSHOT_READ names. */
+bool kv__named_scanned(const struct fs *fs, const struct kv_op *op, struct fs_snapshot *out);
 /* Sets res->more if the query has to be repeated; see struct fs_view. */
 int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 

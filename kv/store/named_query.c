@@ -103,9 +103,16 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
 
 /* ---- paths ---- */
 
-int kv__named_locate(const struct fs *fs, const struct fs *past, struct slice path, struct fs_attr *out)
+bool kv__named_scanned(const struct fs *fs, const struct kv_op *op, struct fs_snapshot *out)
 {
+    return fs_snapshot_get(fs, op->off & ~(KV_SNAPSHOT_NAMED | KV_SCAN_FOLLOW), out);
+}
+
+int kv__named_locate(const struct fs *fs, const struct fs *past, const struct kv_op *scan, struct fs_attr *out)
+{
+    struct slice path = scan->name;
     int err = path.n ? fs_walk(past, path, out) : fs_getattr(past, FS_ROOT_INO, out);
+    if (err == -ENOENT && scan->off & KV_SCAN_FOLLOW && fs_follow(fs, past, path, out) == 0) return 0;
     for (uint64_t dir = FS_ROOT_INO; err == -ENOENT && dir && path.n;) {
         dir = fs_child(fs, dir, kv_path_next(&path), NULL);
         if (!dir || fs_volume_of(fs, dir) != dir) continue;
@@ -176,8 +183,7 @@ int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct k
     if (st->level < LEVEL_0_3 && op->code != KV_SNAPSHOT_LIST) return -ENOENT;
     if (op->code == KV_SNAPSHOT_LIST) return list_snapshots(st, op, res);
     if (!scans && fs_tag_of(op->ino) == FS_TAG_LIST) return query_list(&st->fs, op, res);
-    bool found = scans ? fs_snapshot_get(&st->fs, op->off & ~KV_SNAPSHOT_NAMED, &snapshot)
-                       : fs_snapshot_tagged(&st->fs, op->ino, &snapshot);
+    bool found = scans ? kv__named_scanned(&st->fs, op, &snapshot) : fs_snapshot_tagged(&st->fs, op->ino, &snapshot);
     if (!found) return -ESTALE;
     fs_view_open(&view, &st->fs, &snapshot, st->fs.gaps);
     const struct fs tree = {.map = view.map, .extended = true, .view = true};

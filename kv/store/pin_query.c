@@ -163,9 +163,9 @@ static int resume(struct scan *s, struct slice cursor)
 }
 
 /* A backup of 0.2.0 relies on the refusal to start at a file. */
-static int start_at(struct scan *s, struct slice dir, bool any_type)
+static int start_at(struct scan *s, const struct kv_op *op, bool any_type)
 {
-    int err = kv__named_locate(s->limits, s->fs, dir, &s->attr);
+    int err = kv__named_locate(s->limits, s->fs, op, &s->attr);
     if (err) return err;
     s->next = KV_SCAN_OBJECT;
     return any_type || S_ISDIR(s->attr.mode) ? 0 : -ENOTDIR;
@@ -177,7 +177,7 @@ static int scan_page(const struct kv__store *st, const struct fs *fs, const stru
     struct scan s = {.fs = fs, .limits = limits, .out = out, .extents_left = fs_seek_max(fs)};
     uint64_t bytes = min_u64(op->len, fs->view ? NAMED_PAGE_MAX : KV_PAGE_MAX);
     bool any_type = op->off & (KV_SNAPSHOT_NAMED | KV_SCAN_ANY_TYPE);
-    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op->name, any_type);
+    int err = op->data.n ? resume(&s, op->data) : start_at(&s, op, any_type);
     while (!err && !s.finished && out->n <= bytes && s.extents_left) err = emit_next(&s);
     if (!err && !s.finished) emit_cursor(&s);
     buf_free(&s.path);
