@@ -57,8 +57,6 @@ void option_list_add(struct option_list *list, const char *value);
     "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, the cluster that holds the "       \
     "current directory, or the one that this machine has joined)"
 /* clang-format off */
-#define OPTION_CLUSTER(where)     {"-C, --cluster CLUSTER", OPTION_TEXT, where, OPTION_CLUSTER_HELP}
-#define OPTION_CLUSTER_DIR(where) {"--dir DIR", OPTION_TEXT, where, "the same as -C DIR"}
 #define OPTION_IDENTITY \
     {"--identity FILE", OPTION_NOTE, .help = "connect with this TLS identity (default: $" IO_IDENTITY_ENV ")"}
 /* The arguments are the field, and optionally the .verbs of both rows. */

@@ -168,7 +168,7 @@ static int run(struct admin *j, const char *verb, bool revoke, int argc, char **
 
 #define FIELD(member) OPTION_FIELD(struct member_args, member)
 #define COMMON_OPTIONS                                                                                                 \
-    OPTION_CLUSTER(FIELD(spec)), OPTION_CLUSTER_DIR(FIELD(spec)),                                                      \
+    OPTION_CLUSTER_ROWS(FIELD(spec)),                                                                                  \
     {"--identity FILE", OPTION_NOTE, .help = "the TLS identity; changes need the role admin"},                         \
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait (default: 60s without progress); an interrupted command can be repeated", \
      .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},                                                                           \

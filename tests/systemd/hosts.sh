@@ -4,7 +4,6 @@
 
 say() { echo "--- $*"; }
 die() { echo "FAILED: $*" >&2; exit 1; }
-must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
 # expect CODE PATTERN COMMAND... leaves the output in $said.
 expect() {
     local code=0

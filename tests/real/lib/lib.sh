@@ -72,8 +72,6 @@ exits_with() {
     wait "$2" || got=$?
     [ $got = "$1" ] || die "expected exit code $1 from process $2, but got $got"
 }
-# must_fail COMMAND... replaces `! COMMAND`, whose result `set -e` ignores.
-must_fail() { if "$@"; then die "this command should have failed: $*"; fi; }
 
 up() {
     case " $* " in
