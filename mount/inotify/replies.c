@@ -129,6 +129,13 @@ bool replay__postpone(struct replay *r, struct request *request, const struct kv
     enum kv_code code = request->call.op.code;
     if (!r->unapplied.ino || reply->status < 0 || (code != KV_GETATTR && code != KV_LOOKUP)) return false;
     if (reply->attr.ino != r->unapplied.ino || reply->attr.size == r->unapplied.size) return false;
+    /* The name was borrowed from the input buffer, which holds another request by now. */
+    struct reader key = reader_of(buf_slice(&request->dentry[0]));
+    request->call.op.name = (struct slice){0};
+    if (code == KV_LOOKUP) {
+        get_u64(&key);
+        request->call.op.name = get_bytes(&key, reader_left(&key));
+    }
     mount__park(request, &r->unapplied.waiters);
     return true;
 }

@@ -11,7 +11,7 @@ import threading
 import time
 import unittest
 
-from served import CLUSTER, OTHER, QFS, WORK, Served, frozen_nodes, is_running, wait_until
+from served import CLUSTER, OTHER, QFS, WORK, WRITEBACK, Served, frozen_nodes, is_running, wait_until
 
 NAMES = {0x2: "MODIFY", 0x4: "ATTRIB", 0x8: "CLOSE_WRITE", 0x40: "MOVED_FROM", 0x80: "MOVED_TO", 0x100: "CREATE",
          0x200: "DELETE", 0x400: "DELETE_SELF", 0x800: "MOVE_SELF"}
@@ -177,7 +177,7 @@ class Continuity(Watched):
         self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "a/b/open"))
         self.assertEqual((self.stat("restarts"), self.stat("inotify_gaps")), (2, 0))
 
-    @unittest.skipUnless(os.environ.get("TIER") == "long", "it needs many outages")
+    @unittest.skipUnless(os.environ.get("TIER") == "long" and not WRITEBACK, "it needs many outages and no cache")
     def test_an_outage_during_a_replay_keeps_the_timeout_of_a_soft_mount(self):
         """The helper holds the lock of the file while it replays a change, and lseek waits for that lock."""
         self.prepare("touch f")
@@ -278,7 +278,9 @@ class Transparency(Watched):
                   "            assert pages[-1] == ord('x')\n"
                   "            time.sleep(0.001)\n")
         self.prepare("printf x >f")
-        pid, child = self.pid(), self.start("/usr/bin/python3", "-c", reader, self.top / "f")
+        opener = "import sys\nwhile True: open(sys.argv[1]).close()"
+        pid = self.pid()
+        children = [self.start("/usr/bin/python3", "-c", program, self.top / "f") for program in (reader, opener)]
         self.start("sh", "-c", "while :; do :; done")
         count, deadline = self.stat("inotify_events"), time.monotonic() + 10
         with open(self.other / "f", "ab", buffering=0) as file:
@@ -287,7 +289,7 @@ class Transparency(Watched):
                     os.sched_setscheduler(thread, os.SCHED_IDLE, os.sched_param(0))
                 for _ in range(20):
                     file.write(b"x" * 4096)
-                self.assertIsNone(child.poll())
+                self.assertEqual([child.poll() for child in children], [None, None])
 
     def test_a_new_program_runs_at_once(self):
         self.watch()
