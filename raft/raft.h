@@ -98,6 +98,7 @@ struct node_config {
     bool lease_reads;
     uint64_t checkpoint_bytes;                  /* log behind the checkpoint that makes a new one; 0: 64 MiB */
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
+    bool refills_small_data;                    /* for the simulator: fetches only checkpoint_bytes before a switch, which is unsafe */
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
     struct node_scrub_config scrub;
     uint32_t relay_bytes;                       /* the smallest command that is relayed; 0: 64 KiB */

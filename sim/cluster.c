@@ -265,6 +265,7 @@ static int bring_up(struct sim_server *s, struct buf *why)
     struct sim_cluster *c = s->cluster;
     struct node_config nc = config_of(s);
     int err;
+    nc.refills_small_data = true;
     if (c->opt.integers) {
         err = sim_box_new(s, &nc, &s->box, why);
         if (!err) s->node = sim_box_node(s->box);

@@ -530,7 +530,7 @@ static uint64_t bytes_before_newest(struct node *n)
     raft_status(n->core, &st);
     if (st.standing != RAFT_VOTER) return UINT64_MAX;
     n->sm.restore_ranges(n->sm.arg, add_length, &total);
-    return total - min_u64(total, min_u64(UNCONFIRMED_BYTES, n->cfg.checkpoint_bytes));
+    return total - min_u64(total, n->cfg.refills_small_data ? n->cfg.checkpoint_bytes : UNCONFIRMED_BYTES);
 }
 
 /* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that

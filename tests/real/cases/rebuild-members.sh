@@ -13,10 +13,11 @@ until_ok 30 is 3 format_level 0.4.0
 
 say "a voter that was away lacks data, so no other voter can be removed"
 end 3
-put_values 50
+put_values 110 # The newest 64 MiB arrive before the switch, whatever --checkpoint is.
 slow_link
 node 3 --cluster "$C" "${options[@]}"
-until_ok 60 lacks_less 3 50000000
+until_ok 60 lacks_less 3 110000000
+lacks_less 3 50000000 || die "node 3 left its newest data to the refill"
 is 3 standing voter
 expect 3 'node 3 is still fetching .*file data' q member remove 2 -C "$C" --timeout 1s
 is_member 2
@@ -41,7 +42,7 @@ mv three "$D/n3"
 C=$(addr 3)
 node 3 "${options[@]}"
 healthy
-for i in $(seq 50); do q kv -C "$C" get "value$i" | cmp - value; done
+for i in $(seq 110); do q kv -C "$C" get "value$i" | cmp - value; done
 [ "$(q kv -C "$C" get last)" = y ]
 
 say "replace waits for the data, shows its progress, and keeps the old member if it is interrupted"
@@ -56,5 +57,5 @@ fast_link
 exits_with 0 $replace
 end 3
 C=$(addr 4)
-for i in $(seq 50); do q kv -C "$C" get "value$i" | cmp - value; done
+for i in $(seq 110); do q kv -C "$C" get "value$i" | cmp - value; done
 end 4
