@@ -350,6 +350,14 @@ static void test_slow_relay_from_the_start(void **state)
     end(r);
 }
 
+static bool has_whole_log(void *arg)
+{
+    const struct run *r = arg;
+    const struct node *follower = r->cluster->servers[r->followers[0]].node;
+    return follower && log_last(follower->log) == log_last(r->cluster->servers[r->leader].node->log);
+}
+
+/* The writer shares the leader's link with the entries that the follower has missed, until it has caught up. */
 static void test_link_speed_returns(void **state)
 {
     struct run *r = begin(3);
@@ -358,7 +366,9 @@ static void test_link_speed_returns(void **state)
     inject(r, KILLED, 0);
     sim_sleep(r->cluster, 300);
     sim_start_all(r->cluster);
-    sim_sleep(r->cluster, 1500);
+    assert_false(has_whole_log(r));
+    assert_true(sim_wait(r->cluster, has_whole_log, r, 4000));
+    sim_sleep(r->cluster, 400);
     assert_in_range(speed(r, 500), 95, 104);
     end(r);
 }
