@@ -197,6 +197,12 @@ static void lost(void *arg)
     if (p->mount) mount_session_lost(p->mount);
 }
 
+static void space_needed(void *arg)
+{
+    struct process *p = arg;
+    if (p->mount) mount_space_needed(p->mount);
+}
+
 static void owed(void *arg)
 {
     struct process *p = arg;
@@ -394,6 +400,7 @@ static void serve(struct process *p)
                                       .trace = &p->log.trace,
                                       .session_lost = lost,
                                       .owed = owed,
+                                      .space_needed = space_needed,
                                       .arg = p};
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
     if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);

@@ -182,6 +182,8 @@ struct kv_client_config {
     /* There are nameless files that this session owes an answer for: query KV_OWED, answer with KV_RELEASE. May be
      * NULL. */
     void (*owed)(void *arg);
+    /* Precedes owed() when a change waits at the leader for the space of those files. May be NULL. */
+    void (*space_needed)(void *arg);
     void *arg;
 };
 struct kv_client;

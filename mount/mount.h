@@ -68,6 +68,7 @@ int mount_new(struct clock *clock, const struct mount_options *options, struct m
 /* The client calls back into the mount: give these to its config (arg: the mount). Then hand the client over. */
 void mount_session_lost(void *mount);
 void mount_owed(void *mount);
+void mount_space_needed(void *mount);
 void mount_start(struct mount *m, struct kv_client *client);
 
 /* Call mount_ready() when either descriptor is readable. */

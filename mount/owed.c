@@ -9,11 +9,11 @@
  * client reports a removal elsewhere. The client learns of those only every 20 s, so a round that released something is
  * followed by others at growing intervals.
  *
- * The leader also starts a round when it needs the space.
+ * The inode of a LOOKUP or CREATE is unknown until its reply. A round therefore releases nothing until those requests
+ * have ended that were in flight when it finished listing.
  *
- * The inode of a LOOKUP is unknown until its reply. A round therefore releases nothing until those requests have ended
- * that were in flight when it finished listing. A CREATE may itself be waiting for the round, so it is repeated instead
- * if it finds an existing file after a release. */
+ * The leader also starts a round when it needs the space. A CREATE may itself be waiting for that round, so the round
+ * overtakes it, and the CREATE is repeated if it finds an existing file. */
 #include "mount/locks.h"
 #include "mount/state.h"
 
@@ -31,6 +31,7 @@ static void round_end(struct mount *m)
     bool again = o->again, backlog = o->give.n / 8 == GIVE_MAX;
     o->pause = o->give.n ? NS_PER_S : o->pause < PAUSE_MAX ? 2 * o->pause : 0;
     o->running = o->again = false;
+    o->for_space &= again;
     buf_clear(&o->give);
     if (again || o->pause) mount__owed_soon(m, backlog ? 0 : again ? BATCH_NS : o->pause);
 }
@@ -81,10 +82,16 @@ bool mount__owed_gives(const struct mount *m, uint64_t ino)
     return false;
 }
 
-static bool must_wait_for_lookups(const struct mount *m)
+static bool must_wait_for_lookups(struct mount *m)
 {
-    if (list_empty(&m->resolving)) return false;
-    return container_of(m->resolving.next, struct request, resolving)->serial < m->owed.barrier;
+    list_for_each(l, &m->resolving)
+    {
+        struct request *r = container_of(l, struct request, resolving);
+        if (r->serial >= m->owed.barrier) break;
+        if (!m->owed.for_space || (r->call.op.code != KV_CREATE && r->call.op.code != KV_TMPFILE)) return true;
+        r->overtaken = true;
+    }
+    return false;
 }
 
 void mount__owed_go_on(struct mount *m)
@@ -95,7 +102,6 @@ void mount__owed_go_on(struct mount *m)
     if (o->give.n == 0) return round_end(m);
     o->call = (struct kv_call){.op = {.code = KV_RELEASE, .data = buf_slice(&o->give)}, .done = on_given, .arg = m};
     o->calling = true;
-    o->releases++;
     mount__call(m, &o->call);
 }
 
@@ -163,6 +169,13 @@ void mount_owed(void *mount)
 {
     struct mount *m = mount;
     if (m->client) mount__owed_soon(m, 0);
+}
+
+void mount_space_needed(void *mount)
+{
+    struct mount *m = mount;
+    m->owed.for_space = true;
+    mount__owed_go_on(m);
 }
 
 /* The new session owes nothing: what had no name is gone, and its handles give ESTALE. */

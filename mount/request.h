@@ -54,6 +54,7 @@ struct request {
     struct kv_lock_call *lock; /* of a lock request */
     bool fenced;               /* it was in progress when the mount lost its locks */
     bool must_complete;        /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
+    bool overtaken;            /* a CREATE for which a release did not wait */
     uint64_t serial;           /* a counter sampled at the start: resolve_serial, unsure or pages.shrinks */
     struct fuse_file_info fi;  /* of OPEN, CREATE */
     struct node *node;

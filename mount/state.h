@@ -30,7 +30,7 @@ struct owed {
     bool running, again, calling;
     struct kv_call call;
     uint64_t after, barrier;
-    uint64_t releases;                /* how many have been sent */
+    bool for_space;                   /* the leader waits for this round or the next */
     struct buf give;                  /* u64 inos this round gives an answer for */
 };
 

@@ -388,6 +388,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     case KV_FRAME_EVENTS: kv__watch_events(c, payload); break;
     case KV_FRAME_WATCH_END: kv__watch_ended(c, payload); break;
     case KV_FRAME_RELEASE_NOW:
+        if (c->config.space_needed && !c->closing) c->config.space_needed(c->config.arg);
         if (c->config.owed && !c->closing) c->config.owed(c->config.arg);
         break;
     default: break;

@@ -190,7 +190,9 @@ static void create_again(struct request *r)
     struct reader key = reader_of(buf_slice(&r->dentry[0]));
     r->call.op.ino = get_u64(&key);
     r->call.op.name = get_bytes(&key, reader_left(&key));
-    r->serial = r->m->owed.releases;
+    r->overtaken = false;
+    list_remove(&r->resolving);
+    mount__owed_hold(r);
     mount__send(r);
 }
 
@@ -199,7 +201,7 @@ static void finish_create(struct request *r, const struct kv_reply *reply)
     struct mount *m = r->m;
     bool unnamed = r->call.op.code == KV_TMPFILE, is_new = unnamed || reply->off == 1;
     if (reply->status < 0) return mount__reply_err(r, reply->status);
-    if (!is_new && r->serial != m->owed.releases) return create_again(r);
+    if (!is_new && r->overtaken) return create_again(r);
     r->node = mount__node_get(m, reply->attr.ino);
     if (unnamed) r->node->owed = true;
     node_open(m, r->node);
@@ -227,7 +229,7 @@ void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     r->call.op.gid = ctx->gid;
     r->call.op.flags = fi->flags & O_EXCL ? 1 : 0;
     if (!unnamed) mount__dentry_key(&r->dentry[0], parent, name);
-    r->serial = r->m->owed.releases;
+    mount__owed_hold(r);
     mount__send(r);
 }
 
