@@ -382,12 +382,12 @@ static void snapshot_operation(struct client *c, struct call *call, struct kv_op
         buf_clear(&call->data);
         kv_schedule_encode(&(struct kv_schedule){.every_s = 1 + what % 2, .keep[KV_SNAPSHOT_EVERY] = 2}, &call->data);
         *op = (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&call->data)};
-    } else if (what < 55) {
+    } else if (what < 55 && l->opt.fs_percent) { /* The checker of the mounts has no snapshots to copy from. */
         *op = (struct kv_op){.code = KV_COPY_RANGE, .ino = any_ino(l) | tag};
         op->len = prng_below(&l->rng, 30000);
         op->ino2 = any_ino(l);
     } else {
-        if (what < 60) fs_change(c, call, op);
+        if (what < 60 && l->opt.fs_percent) fs_change(c, call, op);
         else fs_query(c, call, op);
         op->ino |= tag;
     }

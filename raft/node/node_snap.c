@@ -108,7 +108,7 @@ static uint64_t first_needed(struct node *n)
     uint64_t limit = n->cfg.log.trail_bytes + KEEP_INTERVALS * n->cfg.checkpoint_bytes + KEEP_SNAPSHOTS * n->ckpt_size;
     uint64_t first = 0, last = log_last(n->log);
     struct raft_status st;
-    if (n->role != RAFT_LEADER) return 0;
+    if (n->role != RAFT_LEADER || n->cfg.log.trail_bytes <= 1) return 0; /* --trail 0 keeps nothing. */
     raft_status(n->core, &st);
     for (uint32_t i = 0; i < st.npeers; i++) {
         uint64_t has = resumes_after(n, &st.peers[i]), bytes;
