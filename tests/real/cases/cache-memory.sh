@@ -55,4 +55,4 @@ say "a program that reads the library itself still bypasses the page cache"
 requests() { q stats m2 --json | python3 -c 'import json, sys; print(json.load(sys.stdin)["operations"]["read"]["count"])'; }
 before=$(requests)
 python3 -c 'import os; f = os.open("m2/libtable.so", os.O_RDONLY); [os.pread(f, 1, 0) for _ in range(100)]'
-if printf '%s\n' 6.6 "$(uname -r)" | sort -VC; then expect $(($(requests) - before)) 100; fi
+if printf '%s\n' 6.6 "$(uname -r)" | sort -VC; then equal $(($(requests) - before)) 100; fi
