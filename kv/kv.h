@@ -202,6 +202,8 @@ bool kv_client_extended(const struct kv_client *c);
 enum format_level kv_client_level(const struct kv_client *c);
 /* Returns true if the leader has reported that a session subscribes to the change feed. */
 bool kv_client_feed_wanted(const struct kv_client *c);
+/* Changes whenever the subscriptions may have lapsed, which makes the store forget the sessions that send close hints. */
+uint32_t kv_client_feed_lapses(const struct kv_client *c);
 /* Returns true if the client reaches the cluster through a unix socket. */
 bool kv_client_is_local(const struct kv_client *c);
 /* Why a node would not serve this client, as it said last; empty where none has since the last answer. */

@@ -44,6 +44,7 @@ struct close_hints {
     struct kv_call call, announcement;
     bool calling, announcing, stopped;
     uint64_t announced_session;
+    uint32_t announced_lapses;
     uint64_t not_before;
     struct timer timer;
 };

@@ -80,6 +80,7 @@ struct kv_client {
         uint32_t version;                   /* the client protocol of this connection */
         enum format_level level;                   /* see kv_client_level(); 0 before the first report */
         bool feed_wanted;
+        uint32_t feed_lapses;
     } protocol;
     struct kv__reach reach;
     uint32_t tries, waits;                  /* since the last answer: connections that were of no use, waits */

@@ -312,6 +312,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
         return;
     }
     c->protocol.level = level_max(c->protocol.level, a.level);
+    c->protocol.feed_lapses += !a.feed_wanted || c->state == LINK_DIAL;
     c->protocol.feed_wanted = a.feed_wanted;
     if (c->on_members) c->on_members(c->on_members_arg, a.members, a.n);
     if (c->state != LINK_DIAL) {
@@ -442,6 +443,7 @@ enum format_level kv_client_level(const struct kv_client *c) { return level_max(
 bool kv_client_is_local(const struct kv_client *c) { return address_is_local(c->target); }
 
 bool kv_client_feed_wanted(const struct kv_client *c) { return c->protocol.feed_wanted; }
+uint32_t kv_client_feed_lapses(const struct kv_client *c) { return c->protocol.feed_lapses; }
 
 bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }
 

@@ -68,8 +68,10 @@ void mount__hints_before_change(struct mount *m, enum kv_code code)
     struct close_hints *h = &m->hints;
     uint64_t session = kv_client_feed_wanted(m->client) ? kv_client_session(m->client) : 0;
     if (h->stopped || h->announcing) return;
-    bool announces = session && session != h->announced_session;
+    uint32_t lapses = kv_client_feed_lapses(m->client);
+    bool announces = session && (session != h->announced_session || lapses != h->announced_lapses);
     h->announced_session = session;
+    h->announced_lapses = lapses;
     if (announces) {
         h->announcing = true;
         h->announcement = (struct kv_call){.op.code = KV_FEED_CLOSED, .done = on_announced, .arg = h};

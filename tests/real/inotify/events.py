@@ -136,6 +136,8 @@ class Events(Watched):
 
     def test_close_write_waits_for_the_close(self):
         """The second file's writer dies, and the pause that stands in for its close must not close the first file."""
+        self.prepare("true")
+        self.remount("inotify")     # Without a subscriber, the store forgets that the writer sends close hints.
         w = self.watch()
         mount = WORK / f"{self.name}.writer"
         mount.mkdir()

@@ -299,6 +299,7 @@ void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { abort()
 void kv_client_continue(struct kv_client *c, const struct kv_position *position) { abort(); }
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
+uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return (struct kv_read_stats){0}; }
 
