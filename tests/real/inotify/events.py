@@ -210,7 +210,7 @@ class Continuity(Watched):
             try:
                 for _ in range(1500):
                     file.write(b"x")
-                os.fsync(file.fileno())
+                    os.fsync(file.fileno())     # Each write gets a log entry of its own, also with write-back.
             finally:
                 os.kill(pid, signal.SIGCONT)
         self.assertEqual(w.next(), "ATTRIB sub")
