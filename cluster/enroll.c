@@ -178,7 +178,8 @@ int enroll_failed(const char *action, int err, const struct enroll_result *resul
     }
 }
 
-int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix)
+int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix,
+                    const char *suffix)
 {
     struct kv_enroll_request request = {.kind = wish->replaces ? KV_ENROLL_REPLACEMENT : KV_ENROLL_TOKEN,
                                         .role = wish->role,
@@ -196,7 +197,7 @@ int token_print_new(const struct cluster *cluster, const struct token_wish *wish
     if (err == -ENOENT) return fail(EXIT_FAILED, "the node to replace is no longer a member");
     if (err) return enroll_failed("create a token", err, &result);
     char *text = token_format(&token, result.reply.members, result.reply.nmembers);
-    printf("%s%s\n", prefix, text);
+    printf("%s%s%s\n", prefix, text, suffix);
     free(text);
     return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the token: %s", err_text(-errno)) : EXIT_OK;
 }

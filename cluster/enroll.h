@@ -40,8 +40,9 @@ struct token_wish {
     const char *volume; /* may be NULL */
     uint64_t life_ms, replaces;
 };
-/* Asks the cluster for a token, and prints it on stdout after `prefix`. Returns an exit code. */
-int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix);
+/* Asks the cluster for a token, and prints it on stdout between `prefix` and `suffix`. Returns an exit code. */
+int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix,
+                    const char *suffix);
 
 /* ---- token_text.c ---- */
 

@@ -41,6 +41,13 @@ struct machine_path machine_option(const struct machine *m)
     return option;
 }
 
+bool machine_writes_back(const struct machine *m)
+{
+    char list[MACHINE_OPTIONS_MAX + 2];
+    snprintf(list, sizeof list, ",%s,", m->mount_options);
+    return m->writeback || strstr(list, ",writeback,");
+}
+
 struct machine_path machine_lost_address(const struct machine *m)
 {
     struct machine_path message;

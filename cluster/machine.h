@@ -18,6 +18,7 @@
 #define MACHINE_SYSTEM_DIR  "/etc/quorumfs"
 #define MACHINE_OPTIONS_MAX 1024
 #define MACHINE_TLS         "tls"
+#define MACHINE_WRITEBACK   " --writeback" /* follows the token in a printed `join` command */
 
 /* A stage is recorded once its work is durable, so a repeated command continues from it. */
 enum machine_stage {
@@ -59,6 +60,8 @@ struct machine_path machine_identity(const char *dir, enum role role);
 /* These are for messages. The subject is "this machine" or the directory, and the option is "" or " --dir DIR". */
 const char *machine_subject(const struct machine *m);
 struct machine_path machine_option(const struct machine *m);
+/* Returns true if the machine mounts in write-back mode, by --writeback or by --mount-options. */
+bool machine_writes_back(const struct machine *m);
 /* Says that the node's address is no longer one of this machine's, and what to do. */
 struct machine_path machine_lost_address(const struct machine *m);
 

@@ -66,7 +66,7 @@ to correct *--address*, *--data* or *--http*.
 	unmounts, and mounts again.
 
 *--writeback*
-	Mount in write-back mode; see *mount.quorumfs*(8).
+	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.
 
 *--dir* _DIR_
 	Keep everything in _DIR_ and do without systemd. _DIR_ then works with *-C*, *up* and *down*.
@@ -134,7 +134,8 @@ membership of the original alone.
 
 Starts a cluster on this machine and mounts it at _DIR_/mnt. Only missing processes are started, so
 the same command resumes after *down* or a crash. In a directory made by *init* or *join*, it starts
-that node and its mount, and does not wait for the other machines.
+that node and its mount, and does not wait for the other machines. It fails if the cluster has revoked
+the machine.
 
 *--dir* _DIR_
 	The directory for data, sockets and logs. Required.
@@ -248,6 +249,9 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded.
+
+*--timeout* _TIME_
+	How long to wait for each member's reply. The default is 1500ms.
 
 *--json*
 	Print a JSON object.

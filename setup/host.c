@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cluster/address.h"
+#include "cluster/diagnose.h"
 #include "cluster/identity.h"
 #include "setup/up.h"
 #include "kv/status_keys.h"
@@ -44,6 +45,21 @@ int host_open(const char *command, const char *dir, struct machine *m, int *lock
 int host_select_identity(const struct machine *m)
 {
     return cli_identity_select(machine_identity(m->dir, m->role == ROLE_NODE ? ROLE_ADMIN : m->role).text);
+}
+
+bool host_is_refused(const struct machine *m, enum role role)
+{
+    struct machine_path identity = machine_identity(m->dir, role);
+    struct cluster cluster;
+    struct cluster_facts f;
+    if (access(identity.text, R_OK) != 0 || cluster_load(m->dir, &cluster) || cli_identity_select(identity.text))
+        return false;
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, &f);
+    io_loop_free(loop);
+    bool refused = diagnose_is_revoked(&f);
+    facts_free(&f);
+    return refused;
 }
 
 struct machine_path host_mount_point(const struct machine *m)

@@ -47,6 +47,8 @@ int host_open(const char *command, const char *dir, struct machine *m, int *lock
 int host_lock(const struct machine *m);
 /* Makes this process use the machine's strongest identity, whatever the environment says. */
 int host_select_identity(const struct machine *m);
+/* Returns true if a member refuses the machine's identity of this role as revoked. That identity stays selected. */
+bool host_is_refused(const struct machine *m, enum role role);
 struct machine_path host_mount_point(const struct machine *m);
 /* Formats the members for the node's command line. Returns true if they are for --join, and false for --cluster. */
 bool host_members(const struct machine *m, char out[HOST_MEMBERS_BYTES]);

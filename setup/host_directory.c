@@ -157,6 +157,11 @@ int setup_up(const char *dir, const struct setup_up *options)
         return fail(EXIT_FAILED, "the set-up of %s was interrupted; repeat `quorumfs %s`", m.dir,
                     m.founder ? "init" : "join");
     if (options->http && !m.node.id) return fail(EXIT_USAGE, "--http needs a node, and %s only mounts", m.dir);
+    if (host_is_refused(&m, options->no_mount ? ROLE_NODE : ROLE_READ_WRITE))
+        return fail(EXIT_FAILED,
+                    "the cluster has revoked the identity of %s, so nothing was started; run `quorumfs leave%s`, and "
+                    "join with a new token",
+                    m.dir, machine_option(&m).text);
     code = host_select_identity(&m);
     if (!code && m.node.id) code = clone_refuse_running(&m, m.node.addr);
     if (!code && options->http) code = stop_node(&m); /* The node serves the port. */

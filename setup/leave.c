@@ -4,9 +4,7 @@
 
 #include "setup/host.h"
 #include "setup/identities.h"
-#include "cluster/diagnose.h"
 #include "cluster/files.h"
-#include "cluster/identity.h"
 #include "cluster/revocation.h"
 #include "setup/membership.h"
 #include "setup/setup.h"
@@ -18,26 +16,11 @@ static bool may_be_member(const struct machine *m)
     return m->node.id && m->stage >= STAGE_ENROLLED && !(m->founder && m->stage == STAGE_ENROLLED);
 }
 
-static bool is_refused(const struct machine *m, enum role role)
-{
-    struct machine_path identity = machine_identity(m->dir, role);
-    struct cluster cluster;
-    struct cluster_facts f;
-    if (access(identity.text, R_OK) != 0 || cluster_load(m->dir, &cluster) || cli_identity_select(identity.text))
-        return false;
-    struct io_loop *loop = io_loop_new();
-    facts_ask(loop, &cluster, &f);
-    io_loop_free(loop);
-    bool refused = diagnose_is_revoked(&f);
-    facts_free(&f);
-    return refused;
-}
-
 /* If only the admin's certificate is revoked, the node still votes, and the cluster may need it. */
 static bool is_revoked(const struct machine *m)
 {
-    if (!may_be_member(m) || !is_refused(m, ROLE_ADMIN)) return false;
-    bool revoked = is_refused(m, ROLE_NODE);
+    if (!may_be_member(m) || !host_is_refused(m, ROLE_ADMIN)) return false;
+    bool revoked = host_is_refused(m, ROLE_NODE);
     return host_select_identity(m) == EXIT_OK && revoked;
 }
 

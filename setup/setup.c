@@ -162,6 +162,14 @@ static int run_node(struct setup *s)
     return s->request.token.grant.replaces ? replace_finish(m, &s->request.token.grant) : membership_promote(m);
 }
 
+static void print_mode(const struct machine *m)
+{
+    if (machine_writes_back(m))
+        puts("mode: write-back; as on a local disk, a change is durable once `fsync` returns");
+    else
+        puts("mode: default; every change is durable when it returns. Write-back mode is much faster for small files");
+}
+
 static int run_mount(struct machine *m)
 {
     struct machine_path point = host_mount_point(m);
@@ -172,8 +180,10 @@ static int run_mount(struct machine *m)
         return fail(EXIT_UNREACHABLE, "the mount at %s does not work: %s; see `quorumfs status`", point.text,
                     err_text(err));
     if (!code) code = machine_save(m, STAGE_DONE);
-    if (!code) printf("mounted at %s\n", point.text);
-    return code;
+    if (code) return code;
+    if (m->role != ROLE_READ_ONLY) print_mode(m);
+    printf("mounted at %s\n", point.text);
+    return EXIT_OK;
 }
 
 static int invite(const struct machine *m)
@@ -185,7 +195,7 @@ static int invite(const struct machine *m)
            m->system ? ", as root" : ", with --dir DIR if it has no systemd");
     for (unsigned i = 0; !code && i < FIRST_TOKENS; i++)
         code = token_print_new(&cluster, &(struct token_wish){.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS},
-                               "    quorumfs join ");
+                               "    quorumfs join ", machine_writes_back(m) ? MACHINE_WRITEBACK : "");
     return code;
 }
 

@@ -17,6 +17,7 @@
 
 struct status_args {
     const char *spec;
+    uint64_t timeout_ms;
     bool json, verdict;
 };
 
@@ -24,6 +25,8 @@ struct status_args {
 
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(spec)),
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each member's reply (default 1500ms)", .min = 1,
+     .max = KV_ADMIN_WAIT_MAX_MS},
     {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
     {"--check", OPTION_ON, FIELD(verdict), "print a one-line verdict, and exit with 1 if the cluster is degraded"},
     {0},
@@ -31,7 +34,7 @@ static const struct option_row options[] = {
 
 static const struct command_line command_line = {
     .name = "status",
-    .usage = "usage: quorumfs status [-C CLUSTER] [--json] [--check]\n"
+    .usage = "usage: quorumfs status [-C CLUSTER] [--timeout TIME] [--json] [--check]\n"
              "\n"
              "Shows the members, mounts and disk space of a cluster.\n",
     .notes = "The exit code is 3 if the cluster cannot complete operations, as without a leader or a quorum.\n",
@@ -196,6 +199,17 @@ static bool add_lost_address(json_t *problems, const struct cluster *cluster, st
     return lost;
 }
 
+struct patient_source {
+    struct io_loop *loop;
+    uint64_t reply_ms;
+};
+
+static int ask_node(void *arg, const char *addr, struct buf *text)
+{
+    const struct patient_source *source = arg;
+    return cli_node_status(source->loop, addr, source->reply_ms, text);
+}
+
 int cmd_status(int argc, char **argv)
 {
     struct status_args a = {0};
@@ -205,7 +219,8 @@ int cmd_status(int argc, char **argv)
     if (code) return code;
     struct cluster_facts f;
     struct io_loop *loop = io_loop_new();
-    facts_ask(loop, &cluster, &f);
+    if (a.timeout_ms) facts_collect(&(struct facts_source){ask_node, &(struct patient_source){loop, a.timeout_ms}}, &cluster, &f);
+    else facts_ask(loop, &cluster, &f);
     io_loop_free(loop);
     bool healthy = health_has_quorum(&f);
     json_t *problems = health_problems(&f);

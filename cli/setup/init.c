@@ -1,6 +1,7 @@
 /* init.c - the options of `quorumfs init` and `quorumfs join`. */
 #include "cli/options.h"
 #include "cluster/enroll.h"
+#include "cluster/machine.h"
 #include "setup/setup.h"
 
 #define FIELD(member) OPTION_FIELD(struct setup_request, member)
@@ -50,18 +51,30 @@ int cmd_init(int argc, char **argv)
     return code ? code : setup_run(&s);
 }
 
+/* A script may pass all that follows "join" in a command that `init` has printed as one word. */
+static void take_printed_option(char *text, struct setup_request *s)
+{
+    char *option = strstr(text, MACHINE_WRITEBACK);
+    const char *rest = option ? option + strlen(MACHINE_WRITEBACK) : NULL;
+    if (!option || rest[strspn(rest, " \r\n")]) return;
+    *option = '\0';
+    s->writeback = true;
+}
+
 int cmd_join(int argc, char **argv)
 {
     struct setup_request s = {.command = "join"};
     struct parsed_line parsed;
     char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
     int code = options_parse(&join_line, argc, argv, &s, &parsed);
-    if (!code) code = mount_check_options(s.command, s.mount_options, s.writeback);
     if (code) return code;
     s.has_token = parsed.count > 0;
-    if (!s.has_token) return setup_run(&s);
-    bool piped = strcmp(parsed.operands[0], "-") == 0;
+    bool piped = s.has_token && strcmp(parsed.operands[0], "-") == 0;
     if (piped && !fgets(line, sizeof line, stdin)) return usage_error("join", "stdin holds no token");
-    const char *fault = token_parse(piped ? line : parsed.operands[0], &s.token, &s.members);
+    char *text = s.has_token && !piped ? parsed.operands[0] : line;
+    take_printed_option(text, &s);
+    code = mount_check_options(s.command, s.mount_options, s.writeback);
+    if (code) return code;
+    const char *fault = s.has_token ? token_parse(text, &s.token, &s.members) : NULL;
     return fault ? fail(EXIT_USAGE, "%s", fault) : setup_run(&s);
 }

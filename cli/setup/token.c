@@ -1,10 +1,12 @@
 /* token.c - `quorumfs token`: creates, lists and revokes join tokens. */
 #include <inttypes.h>
 #include <jansson.h>
+#include <unistd.h>
 
 #include "cli/options.h"
 #include "cluster/admin.h"
 #include "cluster/identity.h"
+#include "cluster/machine.h"
 #include "cluster/member_name.h"
 #include "cluster/revocation.h"
 
@@ -34,6 +36,16 @@ static int find_replaced(struct token_args *a, uint64_t *id)
     return code ? code : revocation_find_node(&a->cluster, *id, ENROLL_TIMEOUT_MS, &old);
 }
 
+/* The new machine gets the mode of this one. Only root can read the settings of a machine that systemd runs. */
+static void print_next_step(const struct token_args *a, enum role role)
+{
+    struct machine m;
+    const char *dir = a->cluster.dir;
+    bool writeback = role != ROLE_READ_ONLY && dir[0] && access(machine_path(dir, "machine").text, R_OK) == 0 &&
+                     machine_load(dir, &m) == EXIT_OK && machine_writes_back(&m);
+    if (writeback) fprintf(stderr, "To mount in this machine's mode, run: quorumfs join TOKEN" MACHINE_WRITEBACK "\n");
+}
+
 static int run_create(struct token_args *a)
 {
     struct identity subject = {.role = a->role ? a->role : a->volume ? ROLE_READ_WRITE : ROLE_NODE};
@@ -46,7 +58,9 @@ static int run_create(struct token_args *a)
     struct token_wish wish = {.role = subject.role, .volume = subject.volume, .life_ms = a->life_ms};
     if (!code) code = cluster_parse("token", a->spec, &a->cluster);
     if (!code && a->replace) code = find_replaced(a, &wish.replaces);
-    return code ? code : token_print_new(&a->cluster, &wish, "");
+    if (!code) code = token_print_new(&a->cluster, &wish, "", "");
+    if (!code && isatty(STDERR_FILENO)) print_next_step(a, subject.role);
+    return code;
 }
 
 /* ---- list ---- */

@@ -29,6 +29,8 @@ q init --dir a --address "$(addr 1)" >printed
 mapfile -t tokens < <(sed -n 's/^ *quorumfs join //p' printed)
 [ ${#tokens[@]} = 2 ] || die "init did not print two commands: $(cat printed)"
 grep -q "^snapshots: " printed || die "init did not mention the snapshot schedule"
+expect 0 "^mode: default" cat printed
+refute grep -q -- "join .*--writeback" printed
 expect 0 "--hourly 24 --daily 7 --weekly 4" q snapshot schedule -C a
 echo first >a/mnt/file
 expect 0 "^700 600 600 $" stat --printf '%a ' a/tls a/tls/{ca.key,node.pem}

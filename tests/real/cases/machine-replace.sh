@@ -44,6 +44,8 @@ say "the dead machine returns, learns that it was revoked, and leaves without af
 expect 3 "^the cluster refuses this identity" q status -C m3
 expect 3 "run .quorumfs leave. here" q member list -C m3
 refute grep -q recover <<<"$said"
+expect 1 "has revoked the identity of .*nothing was started" q up --dir m3
+refute grep -q " $WORK/m3/mnt " /proc/mounts
 expect 1 "has revoked this identity" q address "$(addr 7)" --dir m3
 refute grep -q "$(addr 7)" m3/machine m3/cluster
 expect 0 "already revoked this machine" q leave --dir m3

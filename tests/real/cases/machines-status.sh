@@ -32,5 +32,11 @@ echo again >m3/mnt/file
 expect 0 '"mounts": 4' q status -C m1 --json
 expect 0 "^1$" sh -c "'$QFS' status -C m1 | grep -c host3:"
 
+say "--timeout replaces the usual wait for a member"
+kill -STOP "$(cat m2/n2/lock)"
+(sleep 2.5 && kill -CONT "$(cat m2/n2/lock)") &
+expect 0 "^2 +(follower|leader) " q status -C m1 --timeout 60s
+wait $!
+
 say "advice names the commands that made the cluster"
 expect 3 "quorumfs token create" q member add 9=10.1.0.4:7100 -C m1

@@ -28,12 +28,16 @@ on 1 "sed -i /^ID=/d /etc/quorumfs/node.conf"
 
 say "the recipe, with the third machine's port closed at first"
 first=$(command_for host1) second=$(command_for host2) third=$(command_for host3)
-mapfile -t tokens < <(on 1 "$first" | sed -n 's/^ *quorumfs join //p')
-on 2 "${second/TOKEN1/${tokens[0]}}"
+expect 0 "^mode: write-back" on 1 "$first"
+mapfile -t tokens < <(sed -n 's/^ *quorumfs join \(.*\) --writeback$/\1/p' <<<"$said")
+[ ${#tokens[@]} = 2 ] || die "the printed commands lack --writeback: $said"
+expect 0 "^mode: write-back" on 2 "${second/TOKEN1/${tokens[0]}}"
+expect 0 "join TOKEN --writeback" on 2 "script -qec 'quorumfs token create' /dev/null"
 on 3 'nft "add table ip f; add chain ip f input { type filter hook input priority 0; }"
     nft add rule ip f input iifname eth0 tcp dport 7100 reject with tcp reset'
 expect 3 "cannot connect to this machine at 10.77.0.3:7100" on 3 "${third/TOKEN2/${tokens[1]}}"
-on 3 "nft flush ruleset; ${third/TOKEN2/${tokens[1]}}"
+# A script may pass the rest of a printed command as one word.
+expect 0 "^mode: write-back" on 3 "nft flush ruleset; quorumfs join '${tokens[1]} --writeback'"
 expect 0 "^3$" on 2 "quorumfs member list | grep -c ' voter '"
 until_ok 30 on 3 "quorumfs status --check"
 expect 0 "^3$" on 1 "quorumfs status | grep -c 'certificate expires'"
