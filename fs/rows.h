@@ -23,6 +23,7 @@
     X(LOCK_WANTED, 'M') /* kv/lock/rows.h */ \
     X(LOCK_NOTICE, 'N') /* kv/lock/rows.h */ \
     X(LOCK_WAITING, 'O') /* kv/lock/rows.h */ \
+    X(COPIES, 'P') /* kv/store/copies.h */ \
     X(VOLUME, 'Q') /* fs/volume_row.c */ \
     X(CONFINEMENT, 'R') /* kv/store/confine.c */ \
     X(PREPARING, 'S') /* kv/store/pins.c */ \
@@ -31,6 +32,7 @@
     X(SNAPSHOT_NAME, 'V') /* fs/key.c */ \
     X(DISCARD, 'W') /* fs/discard.h */ \
     X(SCHEDULE, 'X') /* kv/store/named.c */ \
+    X(MEMBER_FLAGS, 'Y') /* kv/store/copies.h */ \
     X(MACHINE, 'Z') /* kv/store/machines.h */ \
     X(XATTR, 'a') /* fs/key.c */ \
     X(NAME, 'b') /* fs/key.c */ \

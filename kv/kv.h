@@ -9,6 +9,7 @@
 #define QFS_KV_H
 
 #include "fs/fs.h"
+#include "kv/proto/copies.h"
 #include "kv/proto/feed.h"
 #include "kv/proto/lease.h"
 #include "kv/proto/make.h"
@@ -295,6 +296,7 @@ enum kv_admin_what {
     KV_ADMIN_TRANSFER = 4,                      /* leadership to id; 0: to whoever has most */
     KV_ADMIN_SCRUB = 5,                         /* any node: node_scrub() with id as the rate; the text is its result */
     KV_ADMIN_MOVE = NODE_CHANGE_MOVE,           /* member id is now at member_addr */
+    KV_ADMIN_REMOVE_FORCED = 7,                 /* even if the member has last copies (kv/proto/copies.h); since 0.4.0 */
 };
 #define KV_ADMIN_WAIT_MAX_MS (3600u * 1000)
 struct kv_admin_call {

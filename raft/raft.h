@@ -96,6 +96,7 @@ struct node_config {
     uint32_t heartbeat_ms, election_ms;         /* 0: 100 and 300 */
     uint32_t form_ms;                           /* see raft/core.h; 0 only where the cluster cannot exist yet */
     bool lease_reads;
+    bool witness;                               /* it votes, but is assigned no file data */
     uint64_t checkpoint_bytes;                  /* log behind the checkpoint that makes a new one; 0: 64 MiB */
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
     bool refills_small_data;                    /* for the simulator: fetches only checkpoint_bytes before a switch, which is unsafe */
@@ -186,6 +187,10 @@ struct node_report {
     uint64_t missing_bytes;             /* live data that the member lacks */
     uint64_t reclaiming;                /* 1 while log_reclaiming() */
     uint64_t read_rate;                 /* bytes of file data per second that clients read from the member */
+    uint64_t witness;                   /* 1 if node_config.witness is set */
+    uint64_t disk_bytes;                /* the size of its disks for file data */
+    uint64_t free_bytes;                /* their free space, less the log's reserve */
+    uint64_t log_free_bytes;            /* the same for the disk of the log, which may be the only one */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

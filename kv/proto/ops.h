@@ -225,6 +225,13 @@ enum kv_space {
     /* STATFS for the volume of INO. */ \
     X(VOLUME_STATFS, 97, QUERY, 0_3, READER, CLIENT, NEVER, A_INO, R_DATA) \
     \
+    /* -- Copies (kv/proto/copies.h). -- */ \
+    X(COPIES_SET, 200, CHANGE, 0_4, ADMIN, CLIENT, NEVER, A_FLAGS | A_LEN | A_MODE | A_OFF, 0) \
+    X(COPIES_STATUS, 201, QUERY, 0_4, READER, CLIENT, NEVER, 0, R_DATA) \
+    X(MEMBER_DRAIN, 202, CHANGE, 0_4, ADMIN, CLIENT, NEVER, A_INO | A_FLAGS, 0) \
+    /* See kv/store/copies.h. */ \
+    X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_FLAGS | A_MODE, 0) \
+    \
     /* -- Certificates. NAME is a serial number. -- */ \
     /* NAME2 is the holder's name. */ \
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, A_NAME | A_NAME2, 0) \

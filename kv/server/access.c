@@ -87,6 +87,13 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
     case KV_SNAPSHOT_DELETE:
         snprintf(action, sizeof action, "snapshot delete %.*s", length, name);
         break;
+    case KV_COPIES_SET:
+        snprintf(action, sizeof action, "copies");
+        break;
+    case KV_MEMBER_DRAIN:
+        snprintf(action, sizeof action, "%s node %llu", op->flags ? "drain" : "stop draining",
+                 (unsigned long long)op->ino);
+        break;
     case KV_SNAPSHOT_SCHEDULE:
         snprintf(action, sizeof action, "snapshot schedule");
         break;
@@ -121,6 +128,7 @@ bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
     static const char *const verbs[] = {[KV_ADMIN_ADD] = "member add",
                                         [KV_ADMIN_PROMOTE] = "member promote",
                                         [KV_ADMIN_REMOVE] = "member remove",
+                                        [KV_ADMIN_REMOVE_FORCED] = "member remove --force",
                                         [KV_ADMIN_MOVE] = "address",
                                         [KV_ADMIN_TRANSFER] = "transfer"};
     char action[TEXT_MAX];

@@ -75,6 +75,7 @@ static void try_change(struct kv_server *s, struct kv__admin *a, uint64_t now)
 {
     struct buf why = {0};
     struct node_change c = {.what = (enum node_change_what)a->ask.what, .id = a->ask.id};
+    if (a->ask.what == KV_ADMIN_REMOVE_FORCED) c.what = NODE_CHANGE_REMOVE;
     memcpy(c.addr, a->ask.addr, sizeof c.addr);
     int64_t r = node_change(s->node, &c, &why);
     bool later = (r == QE_BUSY || r == -EAGAIN) && now < a->deadline;

@@ -11,6 +11,7 @@
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
+#include "kv/server/place.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
@@ -214,6 +215,7 @@ static void execute(struct kv__query *q, bool lease)
         disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_offered(s)};
     }
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
+    else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s, &s->res);
     else kv__query(s->store, &q->op, &disk, &s->res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);

@@ -5,6 +5,7 @@
  * because the bytes are in the log. It comes back undecided; the leader compares (kv/cas.c) and proposes again with
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
 #include "kv/store/changes.h"
+#include "kv/store/copies.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/txn.h"
@@ -176,6 +177,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_VOLUME_SET:
     case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
+    case KV_COPIES_SET:
+    case KV_MEMBER_DRAIN: err = st->level >= LEVEL_0_4 ? kv__copies_exec(st->map, op) : -EOPNOTSUPP; break;
     case KV_FEED_SUBSCRIBE:
     case KV_FEED_CLOSED: err = kv__feed_exec(st, op); break;
     case KV_SESSION_KEEP: err = keep(st, r); break;

@@ -10,6 +10,7 @@
  * cluster time. */
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
+#include "kv/store/copies.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
@@ -350,6 +351,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     case KV_IDENTITY_SEEN:
     case KV_MACHINE_REVOKE:
         change_machines(st, &op);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_MEMBER_MARK:
+        if (st->level >= LEVEL_0_4) kv__copies_exec(st->map, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

@@ -76,6 +76,7 @@ void node_check_space(struct node *n)
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
     n->health.durable = log_durable(n->log);
     n->report.reclaiming = log_reclaiming(n->log);
+    n->report.witness = n->cfg.witness;
     node__report_send(n);
     node__ckpt_cover(n);
     if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);

@@ -12,6 +12,10 @@ static const size_t fields[] = {
     offsetof(struct node_report, missing_bytes),
     offsetof(struct node_report, reclaiming),
     offsetof(struct node_report, read_rate),
+    offsetof(struct node_report, witness),
+    offsetof(struct node_report, disk_bytes),
+    offsetof(struct node_report, free_bytes),
+    offsetof(struct node_report, log_free_bytes),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

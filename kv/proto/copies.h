@@ -1,0 +1,92 @@
+/* copies.h - how many members keep each byte, and where the data is now. Included by kv.h.
+ *
+ * A client passes the operations below to kv_call(). All of them need LEVEL_0_4. To remove a member, it starts a drain,
+ * polls the status until the member's `held_bytes` is 0, and sends KV_ADMIN_REMOVE. The leader refuses that with -EBUSY
+ * while the member has a last copy; KV_ADMIN_REMOVE_FORCED skips the check. */
+#ifndef QFS_KV_PROTO_COPIES_H
+#define QFS_KV_PROTO_COPIES_H
+
+#include "kv/proto/ops.h"
+#include "raft/raft.h"
+
+/* Values of `copies` besides the numbers from 1 to RAFT_PEERS_MAX. */
+#define KV_COPIES_ALL  0u   /* every storage member; the default */
+#define KV_COPIES_AUTO 255u /* three, or a majority of the voters if that is more */
+
+#define KV_OUT_AFTER_DEFAULT_S 1800u
+#define KV_OUT_AFTER_MAX_S     (366u * 24 * 3600)
+
+struct kv_copies {
+    uint32_t copies;
+    uint32_t min;         /* New data is refused with ENOSPC rather than kept on fewer members. The default is 1. */
+    uint32_t out_after_s; /* A member that is silent for this long is out, and its data is copied again. */
+};
+
+enum { KV_COPIES_SET_COPIES = 1, KV_COPIES_SET_MIN = 2, KV_COPIES_SET_OUT_AFTER = 4, KV_COPIES_SET_ALL = 7 };
+
+/* Returns NULL if the settings are valid, and otherwise the rule that they break. */
+const char *kv_copies_problem(const struct kv_copies *settings);
+/* Returns the number of copies that the settings ask for. It is at most the number of storage members. */
+uint32_t kv_copies_effective(const struct kv_copies *settings, uint32_t voters, uint32_t storage_members);
+
+/* Changes the settings that `which` selects. It fails with -EINVAL if kv_copies_problem() rejects the result. */
+static inline struct kv_op kv_op_copies_set(const struct kv_copies *settings, uint32_t which)
+{
+    return (struct kv_op){.code = KV_COPIES_SET,
+                          .flags = which,
+                          .len = settings->copies,
+                          .mode = settings->min,
+                          .off = settings->out_after_s};
+}
+
+/* Starts or cancels moving all data away from a member. It can be repeated. It fails with -ENOENT if there is no such
+ * member, and with -EPERM if no other storage member would remain. */
+static inline struct kv_op kv_op_member_drain(uint64_t member, bool start)
+{
+    return (struct kv_op){.code = KV_MEMBER_DRAIN, .ino = member, .flags = start};
+}
+
+/* The reply's DATA is for kv_copies_status_decode(). */
+static inline struct kv_op kv_op_copies_status(void) { return (struct kv_op){.code = KV_COPIES_STATUS}; }
+
+enum kv_member_state { KV_MEMBER_IN, KV_MEMBER_OUT, KV_MEMBER_DRAINING };
+
+/* Why the data of a member that is draining or out does not move. */
+enum kv_stuck {
+    KV_STUCK_NOT,
+    KV_STUCK_SPACE,   /* the other members are too full */
+    KV_STUCK_MEMBERS, /* too few storage members are reachable, or fewer than `min` would remain */
+    KV_STUCK_SOURCE,  /* no member that has the data is reachable */
+};
+
+struct kv_member_copies {
+    uint64_t id;
+    bool witness, reachable;
+    enum kv_member_state state;
+    enum kv_stuck stuck;
+    uint64_t held_bytes;      /* live data that the cluster relies on it for, or has assigned to it */
+    uint64_t last_copy_bytes; /* live data that no other member is known to have */
+    uint64_t disk_bytes;      /* These two are 0 while it is unreachable. */
+    uint64_t free_bytes;
+};
+
+struct kv_copies_status {
+    struct kv_copies settings;
+    bool placing;       /* Data is assigned to members. Otherwise every member keeps everything. */
+    uint32_t effective; /* see kv_copies_effective() */
+    uint32_t survives;  /* how many more members can lose their disks now without any loss of data */
+    uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1]; /* live data, by its number of reachable copies */
+    uint64_t moving_bytes;                        /* still to be copied for repairs, drains and rebalancing */
+    uint64_t move_rate;                           /* bytes per second, recently */
+    uint64_t bands;
+    uint32_t nmembers;
+    struct kv_member_copies members[RAFT_PEERS_MAX];
+};
+
+void kv_copies_status_encode(const struct kv_copies_status *status, struct buf *out);
+/* Returns 0 or QE_FRAME. */
+int kv_copies_status_decode(struct slice in, struct kv_copies_status *out);
+/* Returns NULL if there is no such member. */
+const struct kv_member_copies *kv_copies_member(const struct kv_copies_status *status, uint64_t id);
+
+#endif

@@ -1,0 +1,83 @@
+/* copies.c - see copies.h. */
+#include "kv/store/copies.h"
+
+#include "fs/rows.h"
+#include "fs/varint.h"
+
+static const uint8_t settings_key[] = {ROW_COPIES};
+
+struct member_key {
+    uint8_t bytes[1 + ORDERED_MAX];
+};
+
+static struct slice key_of(uint64_t id, struct member_key *key)
+{
+    key->bytes[0] = ROW_MEMBER_FLAGS;
+    return slice_of(key->bytes, 1 + store_ordered(key->bytes + 1, id));
+}
+
+struct kv_copies kv__copies_load(const struct omap *map)
+{
+    const struct kv_copies defaults = {.copies = KV_COPIES_ALL, .min = 1, .out_after_s = KV_OUT_AFTER_DEFAULT_S};
+    struct slice row;
+    if (!omap_get(map, slice_of(settings_key, sizeof settings_key), &row)) return defaults;
+    struct reader in = reader_of(row);
+    struct kv_copies settings = {.copies = get_u32(&in)};
+    settings.min = get_u32(&in);
+    settings.out_after_s = get_u32(&in);
+    return in.bad || kv_copies_problem(&settings) ? defaults : settings;
+}
+
+unsigned kv__member_flags(const struct omap *map, uint64_t id)
+{
+    struct member_key key;
+    struct slice row;
+    return omap_get(map, key_of(id, &key), &row) && row.n ? row.p[0] : 0;
+}
+
+uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
+{
+    struct member_key key;
+    struct omap_iter it;
+    uint64_t id = 0;
+    if (after == UINT64_MAX || !omap_seek(&it, map, key_of(after + 1, &key))) return 0;
+    struct slice found = omap_iter_key(&it);
+    return found.p[0] == ROW_MEMBER_FLAGS && load_ordered(slice_sub(found, 1, found.n - 1), &id) ? id : 0;
+}
+
+static int set_copies(struct omap *map, const struct kv_op *op)
+{
+    struct kv_copies settings = kv__copies_load(map);
+    struct buf row = {0};
+    if (op->flags & ~(uint32_t)KV_COPIES_SET_ALL || op->len > UINT32_MAX || op->off > UINT32_MAX) return -EINVAL;
+    if (op->flags & KV_COPIES_SET_COPIES) settings.copies = (uint32_t)op->len;
+    if (op->flags & KV_COPIES_SET_MIN) settings.min = op->mode;
+    if (op->flags & KV_COPIES_SET_OUT_AFTER) settings.out_after_s = (uint32_t)op->off;
+    if (kv_copies_problem(&settings)) return -EINVAL;
+    put_u32(&row, settings.copies);
+    put_u32(&row, settings.min);
+    put_u32(&row, settings.out_after_s);
+    omap_put(map, slice_of(settings_key, sizeof settings_key), buf_slice(&row));
+    buf_free(&row);
+    return 0;
+}
+
+static int mark(struct omap *map, uint64_t id, unsigned mask, unsigned flags)
+{
+    struct member_key key;
+    if (id == 0 || mask & ~(unsigned)MEMBER_FLAGS_ALL || flags & ~mask) return -EINVAL;
+    uint8_t row = (uint8_t)((kv__member_flags(map, id) & ~mask) | flags);
+    if (row)
+        omap_put(map, key_of(id, &key), slice_of(&row, sizeof row));
+    else
+        omap_del(map, key_of(id, &key));
+    return 0;
+}
+
+int kv__copies_exec(struct omap *map, const struct kv_op *op)
+{
+    if (op->code == KV_COPIES_SET) return set_copies(map, op);
+    if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
+    check(op->code == KV_MEMBER_DRAIN);
+    return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
+}
