@@ -15,8 +15,8 @@ chmod 600 "$m2/g"; [ "$(stat -c %a "$M/g")" = 600 ]
 truncate -s 3 "$M/g"; [ "$(cat "$m2/g")" = one ]
 rm "$m2/g"; [ ! -e "$M/g" ]
 say "random operations against a model"
-python3 "$TOP/tests/real/model.py" "$M" "$m2" 1 2500
-python3 "$TOP/tests/real/model.py" "$m2" "$M" 2 2500
+python3 "$TOP/tests/real/model.py" "$M" "$m2" 1 "$(sized 500 2500)"
+python3 "$TOP/tests/real/model.py" "$m2" "$M" 2 "$(sized 500 2500)"
 say "both append to one file at once: no line is lost or torn"
 for w in 1 2; do m=$M; [ $w = 1 ] || m=$m2
     python3 -c 'import os, sys
@@ -41,7 +41,7 @@ done
 say "unlinked on one mount, open on the other"
 echo held > "$M/h"; exec 5<"$m2/h"; rm "$M/h"; [ "$(cat <&5)" = held ] || die "nameless across mounts"; exec 5<&-
 say "a listing goes on while the other mount deletes"
-mkdir "$M/many"; (cd "$M/many" && seq 2000 | xargs touch)
+mkdir "$M/many"; (cd "$M/many" && seq "$(sized 600 2000)" | xargs touch)
 rm -rf "$m2/many"; [ ! -e "$M/many" ] || die "rm -rf left something"
 say "contents replaced, size and mtime set back: the other mount must not show its old pages"
 echo aaaa > "$M/s"; touch -d 2020-01-01 "$M/s"; exec 6<"$m2/s"; cat "$m2/s" >/dev/null
