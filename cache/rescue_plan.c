@@ -63,7 +63,7 @@ static void end_run(struct item *item)
 
 static void replay_write(struct item *item, const struct kv_op *op, int64_t time)
 {
-    uint64_t off = op->flags & 1 ? item->attr.size : op->off;
+    uint64_t off = op->flags & KV_AT_END ? item->attr.size : op->off;
     if (op->data.n == 0) return;
     if (off != item->run_start + item->run.n || item->run.n >= RUN_BYTES) end_run(item);
     if (item->run.n == 0) item->run_start = off;

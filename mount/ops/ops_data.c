@@ -136,7 +136,7 @@ void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
     if (fi->writepage) return mount__mapped_write_back(r, slice_of(buf, r->size));
     bool appends = fi->flags & O_APPEND;
     r->call.op.off = r->off;
-    r->call.op.flags = appends ? 1 : 0;
+    r->call.op.flags = appends ? KV_AT_END : 0;
     r->call.op.data = slice_of(buf, r->size);
     if (r->direct) return mount__mapped_change(r, (struct byte_range){r->off, appends ? UINT64_MAX : r->off + r->size});
     overwritten__loaded(&r->node->overwritten, (struct byte_range){r->off, r->off + r->size});

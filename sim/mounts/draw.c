@@ -86,7 +86,7 @@ static struct kv_op name_op(struct actor *a, bool change)
     if (op.code == KV_RENAME || op.code == KV_LINK) op.ino2 = some_of(a, a->dirs);
     if (op.code == KV_RENAME || op.code == KV_MKNOD) op.name2 = some_name(a);
     if (op.code == KV_RENAME && chance(a, 20)) op.flags = FS_RENAME_EXCHANGE;
-    if (op.code == KV_CREATE) op.flags = chance(a, 50);
+    if (op.code == KV_CREATE) op.flags = chance(a, 50) ? KV_EXCLUSIVE : 0;
     if (op.code == KV_MKNOD) op.mode = chance(a, 80) ? S_IFDIR : S_IFLNK;
     return op;
 }
@@ -117,7 +117,7 @@ static struct kv_op file_change(struct actor *a)
     op.len = some_offset(a);
     op.mode = (uint32_t)below(a, ACCESSPERMS);
     if (op.code == KV_WRITE || op.code == KV_SETXATTR) op.data = some_data(a);
-    if (op.code == KV_WRITE) op.flags = chance(a, 40);
+    if (op.code == KV_WRITE) op.flags = chance(a, 40) ? KV_AT_END : 0;
     if (op.code == KV_SETATTR) op.flags = chance(a, 60) ? FS_SET_SIZE : FS_SET_MODE;
     if (op.code == KV_FALLOCATE) op.flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
     return op;

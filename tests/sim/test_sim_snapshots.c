@@ -23,8 +23,9 @@ static uint32_t take(struct rig *rig, const char *name)
 static int append(struct rig *rig, uint64_t ino)
 {
     static const uint8_t data[WRITE_BYTES] = {1};
-    return rig_call(&rig->kv,
-                    (struct kv_op){.code = KV_WRITE, .ino = ino, .flags = 1, .data = slice_of(data, sizeof data)});
+    return rig_call(
+        &rig->kv,
+        (struct kv_op){.code = KV_WRITE, .ino = ino, .flags = KV_AT_END, .data = slice_of(data, sizeof data)});
 }
 
 static bool has_snapshot_rows(const struct sim_server *server)
@@ -52,10 +53,22 @@ static void the_last_deletion_leaves_no_row_and_frees_no_id(void **state)
     rig_stop(&rig);
 }
 
+static uint64_t write_until_full(struct rig *rig)
+{
+    int status;
+    uint64_t file = rig_make(&rig->kv, FS_ROOT_INO, "runaway", S_IFREG);
+    rig_leave_free(rig, 8ULL * MIB);
+    for (unsigned round = 0; round < 3; round++) {
+        sim_sleep(rig->cluster, 3000);
+        while ((status = append(rig, file)) == 0) continue;
+        assert_int_equal(status, -ENOSPC);
+    }
+    return file;
+}
+
 /* Leaves the disks full, with data that only the snapshot "s" holds. Returns the file that has filled them. */
 static uint64_t fill_behind_snapshot(struct rig *rig)
 {
-    int status = 0;
     rig_start(rig, false, 64ULL * MIB);
     uint64_t old = rig_make(&rig->kv, FS_ROOT_INO, "old", S_IFREG);
     for (unsigned i = 0; i < FILE_WRITES; i++) assert_int_equal(append(rig, old), 0);
@@ -63,14 +76,7 @@ static uint64_t fill_behind_snapshot(struct rig *rig)
     assert_int_equal(rig_call(&rig->kv, (struct kv_op){.code = KV_SETATTR, .ino = old, .flags = FS_SET_SIZE}), 0);
     const struct fs *fs = &rig->cluster->servers[sim_leader(rig->cluster)].kv->store->fs;
     assert_int_equal(fs_snapshot_totals(fs).retained, FILE_WRITES * WRITE_BYTES);
-    uint64_t file = rig_make(&rig->kv, FS_ROOT_INO, "new", S_IFREG);
-    rig_leave_free(rig, 8ULL * MIB);
-    for (unsigned round = 0; round < 3; round++) {
-        sim_sleep(rig->cluster, 3000);
-        while ((status = append(rig, file)) == 0) continue;
-    }
-    assert_int_equal(status, -ENOSPC);
-    return file;
+    return write_until_full(rig);
 }
 
 static void a_write_waits_for_the_space_of_a_deleted_snapshot(void **state)
@@ -131,19 +137,6 @@ static uint32_t retain(struct rig *rig, enum kv_snapshot_kind kind, unsigned wri
     schedule(rig, (struct kv_schedule){0});
     assert_int_equal(rig_call(&rig->kv, (struct kv_op){.code = KV_SETATTR, .ino = file, .flags = FS_SET_SIZE}), 0);
     return id;
-}
-
-static uint64_t write_until_full(struct rig *rig)
-{
-    int status;
-    uint64_t file = rig_make(&rig->kv, FS_ROOT_INO, "runaway", S_IFREG);
-    rig_leave_free(rig, 8ULL * MIB);
-    for (unsigned round = 0; round < 3; round++) {
-        sim_sleep(rig->cluster, 3000);
-        while ((status = append(rig, file)) == 0) continue;
-        assert_int_equal(status, -ENOSPC);
-    }
-    return file;
 }
 
 static void only_a_snapshot_that_frees_a_useful_amount_is_deleted(void **state)
