@@ -75,6 +75,16 @@ uint64_t mount__deadline(const struct mount *m)
     return m->soft_timeout_ms ? clock_now(m->clock) + m->soft_timeout_ms * NS_PER_MS : 0;
 }
 
+void mount__replay(struct mount *m, struct slice request)
+{
+    struct fuse_buf input = m->in;
+    m->in = (struct fuse_buf){.mem = xmalloc(request.n), .size = request.n};
+    memcpy(m->in.mem, request.p, request.n);
+    fuse_session_process_buf(m->se, &m->in);
+    free(m->in.mem);
+    m->in = input;
+}
+
 void mount__call(struct mount *m, struct kv_call *call)
 {
     if (kv_reads_snapshot(&call->op)) return kv_call(m->client, call); /* Snapshots have no leases. */

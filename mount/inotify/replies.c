@@ -22,7 +22,7 @@ static void reply(const struct replay *r, uint64_t unique, int err, const void *
 {
     struct fuse_out_header header = {.len = (uint32_t)(sizeof header + size), .error = -err, .unique = unique};
     const struct iovec iov[] = {{&header, sizeof header}, {(void *)body, size}};
-    if (writev(mount_fd(r->m), iov, 2) < 0 && errno != ENOENT && errno != ENODEV)
+    if (writev(fuse_session_fd(r->m->se), iov, 2) < 0 && errno != ENOENT && errno != ENODEV)
         trace_warn(r->m->trace, "inotify: cannot reply to the kernel: %s", err_text(-errno));
 }
 

@@ -10,16 +10,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-void mount__replay(struct mount *m, struct slice request)
-{
-    struct fuse_buf input = m->in;
-    m->in = (struct fuse_buf){.mem = xmalloc(request.n), .size = request.n};
-    memcpy(m->in.mem, request.p, request.n);
-    fuse_session_process_buf(m->se, &m->in);
-    free(m->in.mem);
-    m->in = input;
-}
-
 /* ---- after a crash ---- */
 
 static void report_to_handles(struct ledger *l)

@@ -109,7 +109,7 @@ const char *mount_upgrade_step(struct mount *m)
 
 static void set_inherited(const struct mount *m, bool inherited)
 {
-    const int fds[] = {m->ledger.fd, mount_fd(m), m->notifier.guard.loop_alive};
+    const int fds[] = {m->ledger.fd, fuse_session_fd(m->se), m->notifier.guard.loop_alive};
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) fcntl(fds[i], F_SETFD, inherited ? 0 : FD_CLOEXEC);
 }
 
@@ -124,7 +124,7 @@ int mount_upgrade_save(struct mount *m)
     int err = pwrite(m->ledger.fd, saved.p, saved.n, mount__ledger_end(&m->ledger)) == (ssize_t)saved.n ? 0 : -errno;
     head->nodes_incomplete = m->nodes.incomplete;
     head->saved_size = saved.n;
-    head->device_fd = mount_fd(m);
+    head->device_fd = fuse_session_fd(m->se);
     head->guard_fd = m->notifier.guard.loop_alive;
     set_inherited(m, true);
     buf_free(&saved);
