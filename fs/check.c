@@ -13,6 +13,7 @@
 #include "fs/hidden.h"
 #include "fs/history.h"
 #include "fs/payload.h"
+#include "fs/pinned.h"
 #include "fs/quota.h"
 #include "fs/varint.h"
 
@@ -228,6 +229,17 @@ static int check_saved(struct checker *c, const struct omap_iter *it)
     return 0;
 }
 
+static int check_pinned(struct checker *c, const struct omap_iter *it)
+{
+    struct pinned_range r;
+    if (omap_iter_key(it).n == 1) return 0;
+    if (!fs__pinned_at(it, &r)) return wrong(c, "a pinned range is unreadable");
+    if (!fs_pin_newest(c->fs) && !fs__pinned_sweeping(c->fs->map)) return wrong(c, "a pinned range belongs to no pin");
+    struct border b[2] = {{r.loc.index, r.loc.off, 1}, {r.loc.index, (uint64_t)r.loc.off + r.len, -1}};
+    buf_append(&c->borders, b, sizeof(b));
+    return 0;
+}
+
 static int check_snapshots(struct checker *c)
 {
     struct fs_snapshot_totals is = fs_snapshot_totals(c->fs);
@@ -381,8 +393,12 @@ static int check_rows(struct checker *c)
     struct omap_iter it;
     const uint8_t first = 0;
     int err = 0;
-    for (bool ok = omap_seek(&it, c->fs->map, slice_of(&first, 1)); ok && !err; ok = omap_next(&it))
-        err = omap_iter_key(&it).p[0] == ROW_SAVED ? check_saved(c, &it) : check_row(c, omap_iter_key(&it), omap_iter_value(&it));
+    for (bool ok = omap_seek(&it, c->fs->map, slice_of(&first, 1)); ok && !err; ok = omap_next(&it)) {
+        struct slice key = omap_iter_key(&it);
+        if (key.p[0] == ROW_SAVED) err = check_saved(c, &it);
+        else if (key.p[0] == ROW_PINNED) err = check_pinned(c, &it);
+        else err = check_row(c, key, omap_iter_value(&it));
+    }
     return err;
 }
 

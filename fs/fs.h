@@ -230,6 +230,14 @@ uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t
 void fs_sweep(struct fs *fs);
 bool fs_unswept(const struct fs *fs);                       /* does anything wait? */
 
+/* ---- pins of backups (fs/pinned.h) ---- */
+#define FS_PINS_MAX 16u
+bool fs_pin_allowed(const struct fs *fs, uint64_t owner);   /* The owner has a pin, or there is space for one. */
+/* Keeps all data that is live now, in the entry with this index. The owner must have no pin, and must be allowed one. */
+void fs_pin(struct fs *fs, uint64_t owner, uint64_t index);
+void fs_unpin(struct fs *fs, uint64_t owner);               /* The owner need not have a pin. */
+uint64_t fs_pin_newest(const struct fs *fs);                /* Returns its index, or 0. */
+
 /* ---- key/value view ----
  * A key is a path without leading slash: ENOENT, EISDIR, ENOTDIR, ENAMETOOLONG, EINVAL ("", "a//b", "a/", ".").
  * Symbolic links are not followed: ENOTDIR on the way, ELOOP at the end; EINVAL for devices and the like. */

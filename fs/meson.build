@@ -25,6 +25,7 @@ fs_sources = files(
   'path.c',
   'paths.c',
   'payload.c',
+  'pinned.c',
   'protect.c',
   'quota.c',
   'retained.c',

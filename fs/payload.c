@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "fs/history.h"
+#include "fs/pinned.h"
 #include "fs/varint.h"
 
 struct runs {
@@ -123,6 +124,7 @@ struct adjust {
     struct fs *fs;
     uint64_t index, lo, hi;
     int64_t step;
+    bool pinnable;            /* a pin may keep the bytes that die */
     int64_t retained;         /* the change of fs_snapshot_totals.retained */
     struct runs out;
 };
@@ -143,11 +145,11 @@ static void emit_changed(struct adjust *a, uint64_t lo, uint64_t hi, uint64_t re
 {
     if (lo >= hi || (refs == 0 && a->step < 0)) return;
     uint64_t now = refs + (uint64_t)a->step;
+    struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
+    if (now == 0 && a->pinnable && fs__keep_if_pinned(a->fs, loc, (uint32_t)(hi - lo))) now = 1;
     a->retained += (fs__is_retained(now) - fs__is_retained(refs)) * (int64_t)(hi - lo);
-    if ((refs == 0 || now == 0) && a->fs->on_live) {
-        struct fs_loc loc = {.index = a->index, .off = (uint32_t)lo};
+    if ((refs == 0 || now == 0) && a->fs->on_live)
         a->fs->on_live(a->fs->on_live_arg, loc, (uint32_t)(hi - lo), a->step > 0 ? 1 : -1);
-    }
     emit_run(a, lo, hi, now);
 }
 
@@ -183,10 +185,11 @@ static void store(struct omap *map, uint64_t index, const struct runs *was, cons
     }
 }
 
-void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step)
+static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step, bool pinnable)
 {
     check(step == 1 || step == -1 || step == REFERENCE_SAVED || step == -REFERENCE_SAVED);
-    struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len, .step = step};
+    struct adjust a = {.fs = fs, .index = loc.index, .lo = loc.off, .hi = (uint64_t)loc.off + len, .step = step,
+                       .pinnable = pinnable};
     struct runs rows;
     runs_init(&rows);
     runs_init(&a.out);
@@ -197,6 +200,10 @@ void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t 
     runs_free(&a.out);
     runs_free(&rows);
 }
+
+void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step) { adjust(fs, loc, len, step, true); }
+
+void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len) { adjust(fs, loc, len, -1, false); }
 
 /* Joins runs that differ only in their counts, for those who ask what is live. */
 struct joiner {

@@ -27,5 +27,7 @@ uint64_t fs__payload_references(const struct omap *map, struct fs_loc loc, uint3
 /* One reference more (+1) or less (-1) to each of these bytes, after a successful fs__payload_check. For a saved
  * extent, `step` is REFERENCE_SAVED with that sign. */
 void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step);
+/* Drops the reference of a pinned range, which no other pin takes over. */
+void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len);
 
 #endif

@@ -41,6 +41,7 @@
     X(ENTRY, 'e') /* fs/key.c */ \
     X(MACHINE_NODE, 'f') /* kv/store/machines.h */ \
     X(COUNTERS, 'g') /* fs/key.c */ \
+    X(PINNED, 'h') /* fs/pinned.h */ \
     X(INODE, 'i') /* fs/inode.c */ \
     X(STATE, 'k') /* kv/store/store.c */ \
     X(TARGET, 'l') /* fs/key.c */ \

@@ -14,6 +14,7 @@
 #include "fs/data.h"
 #include "fs/hidden.h"
 #include "fs/history.h"
+#include "fs/pinned.h"
 #include "fs/quota.h"
 #include "fs/session.h"
 #include "fs/varint.h"
@@ -249,13 +250,14 @@ void fs_sweep(struct fs *fs)
     }
     while (fs->freed < fs__step(fs) && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
     fs__history_sweep(fs);
+    fs__pinned_sweep(fs);
 }
 
 bool fs_unswept(const struct fs *fs)
 {
     uint64_t ino;
     return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map) ||
-           fs_snapshot_totals(fs).sweeping;
+           fs_snapshot_totals(fs).sweeping || fs__pinned_sweeping(fs->map);
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)

@@ -182,7 +182,8 @@ static void step(struct timer *timer)
     struct kv_server *s = timer->arg;
     struct kv__defrag *d = &s->defrag;
     if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX)) return;
-    if (s->store->pins.n) return; /* A backup would keep the old copy of everything that is rewritten. */
+    /* A backup would keep the old copy of everything that is rewritten. */
+    if (s->store->pins.n || fs_pin_newest(&s->store->fs)) return;
     for (uint32_t work = 0; work < STEP_WORK; work += examine_run(s))
         if (d->rewrite.active || (!d->at.ino && !next_file(s))) return;
     if (!d->rewrite.active) continue_in(s, PAUSE_NS);

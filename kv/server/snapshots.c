@@ -71,8 +71,10 @@ void kv__snapshots_free(struct kv_server *s)
 }
 
 /* A running backup keeps the data of all entries up to this index. */
-static uint64_t pinned_index(const struct kv__pins *pins)
+static uint64_t pinned_index(const struct kv__store *st)
 {
+    const struct kv__pins *pins = &st->pins;
+    if (fs_pin_newest(&st->fs)) return fs_pin_newest(&st->fs);
     for (unsigned i = pins->n; i-- > 0;)
         if (pins->v[i].session) return pins->v[i].index;
     return 0;
@@ -83,7 +85,7 @@ static bool is_outdated(const struct kv_server *s, uint64_t retained)
     const struct kv__expiry *e = &s->expiry;
     uint64_t change = max_u64(retained, e->retained) - min_u64(retained, e->retained);
     return change >= node_room_step(s->node) / 2 || e->swept_bytes != s->store->fs.swept_bytes ||
-           e->pinned != pinned_index(&s->store->pins);
+           e->pinned != pinned_index(s->store);
 }
 
 /* Returns true if a complete survey describes the present state. Otherwise one is running. */
@@ -94,7 +96,7 @@ static bool survey(struct kv_server *s, uint64_t retained)
     if (e->survey) return e->surveyed;
     e->retained = retained;
     e->swept_bytes = s->store->fs.swept_bytes;
-    e->pinned = pinned_index(&s->store->pins);
+    e->pinned = pinned_index(s->store);
     e->survey = fs_yield_new(&s->store->fs, e->pinned);
     e->timer = (struct timer){.fire = survey_step, .arg = s};
     survey_step(&e->timer);

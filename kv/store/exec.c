@@ -166,7 +166,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_SNAPSHOT_PREPARE:
     case KV_VOLUME_PREPARE:
     case KV_VOLUME_PIN:
-    case KV_SNAPSHOT_OPEN: err = kv__pins_exec(st, op); break;
+    case KV_SNAPSHOT_OPEN: err = kv__pins_exec(st, op, index); break;
     case KV_SNAPSHOT_CREATE:
     case KV_SNAPSHOT_TAKE:
     case KV_SNAPSHOT_HOLD:

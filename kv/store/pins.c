@@ -8,6 +8,8 @@
 enum { PREPARING_KEY_MAX = 1 + ORDERED_MAX };
 enum { STEP_ENTRIES = 1024, STEP_PAGES = 1024 };
 
+_Static_assert(KV_SNAPSHOTS_MAX == FS_PINS_MAX, "each pinned tree needs a pin for its data");
+
 static struct slice preparing_key(uint8_t key[PREPARING_KEY_MAX], uint64_t session)
 {
     key[0] = ROW_PREPARING;
@@ -114,6 +116,7 @@ void kv__pins_session_ends(struct kv__store *st, uint64_t session)
     uint8_t key[PREPARING_KEY_MAX];
     unsigned at = position_of(&st->pins, session);
     omap_del(st->map, preparing_key(key, session));
+    fs_unpin(&st->fs, session);
     if (at < st->pins.n) st->pins.v[at].session = 0;
 }
 
@@ -153,7 +156,17 @@ void kv__pins_clear(struct kv__store *st)
     omap_reclaim(&st->pins.retired, SIZE_MAX);
 }
 
-int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
+static void open_pin(struct kv__store *st, uint64_t index)
+{
+    bool replicated = st->level >= LEVEL_0_4;
+    if (!fs_pin_allowed(&st->fs, st->cur.id)) return;
+    if (replicated) fs_pin(&st->fs, st->cur.id, index);
+    if (st->pins.n == KV_SNAPSHOTS_MAX) return;
+    st->pins.v[st->pins.n++] =
+        (struct kv__pin){.session = st->cur.id, .released = replicated ? UINT64_MAX : 0, .deferred = omap_new()};
+}
+
+int kv__pins_exec(struct kv__store *st, const struct kv_op *op, uint64_t index)
 {
     uint8_t key[PREPARING_KEY_MAX], row[sizeof(uint64_t)];
     if (!st->fs.extended) return -EOPNOTSUPP;
@@ -163,8 +176,8 @@ int kv__pins_exec(struct kv__store *st, const struct kv_op *op)
     if (st->pins.n == KV_SNAPSHOTS_MAX) release_entries(st, SIZE_MAX); /* An ended pin must not cause a refusal. */
     if (!kv__pins_opens(op))
         omap_put(st->map, preparing_key(key, st->cur.id), slice_of(row, volume ? sizeof row : 0));
-    else if (st->pins.n < KV_SNAPSHOTS_MAX)
-        st->pins.v[st->pins.n++] = (struct kv__pin){.session = st->cur.id, .deferred = omap_new()};
+    else
+        open_pin(st, index);
     return 0;
 }
 
@@ -182,7 +195,7 @@ int kv__pins_find(const struct kv__store *st, uint64_t handle, struct fs *out)
 {
     uint64_t session = handle & ~KV_SCAN_ANY_TYPE;
     unsigned at = position_of(&st->pins, session);
-    if (at == KV_SNAPSHOTS_MAX) return -EUSERS;
+    if (at == KV_SNAPSHOTS_MAX || (at == st->pins.n && !fs_pin_allowed(&st->fs, session))) return -EUSERS;
     if (!session || at == st->pins.n || !st->pins.v[at].map) return -ESTALE;
     *out = (struct fs){.map = st->pins.v[at].map, .extended = true};
     return 0;

@@ -1,9 +1,12 @@
 /* pins.h - snapshots that sessions have pinned (kv/proto/snapshot.h).
  *
- * Each replica that applies SNAPSHOT_OPEN retains the root of its map and delays releasing the payload under it, so a
- * pin survives a leader change. Pins are not part of the replicated state: a replica that loads a later image has none,
- * and the outcome of a change never depends on them. When its session ends, a pin releases its payload in steps, in
- * the order of the log. For each entry, it is either fully in force or gone.
+ * Each replica that applies SNAPSHOT_OPEN retains the root of its map, so a pin survives a leader change. The roots are
+ * not part of the replicated state: a replica that loads a later image has none, and the outcome of a change never
+ * depends on them.
+ *
+ * From LEVEL_0_4, the replicated state keeps the payload (fs/pinned.h), because the replica that has the root need not
+ * store it. Below that level, each replica delays releasing it. When the session ends, the replica releases the payload
+ * in steps, in the order of the log. For each entry, the pin is either fully in force or gone.
  *
  *   key            value
  *   S | session    empty, or its u64 volume; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */
@@ -17,7 +20,7 @@ struct kv__result;
 
 struct kv__pin {
     uint64_t session;      /* 0 once the pin has ended */
-    uint64_t released;     /* it no longer holds the entries up to this index */
+    uint64_t released;     /* it does not hold the entries up to this index; UINT64_MAX from LEVEL_0_4 */
     uint64_t index;        /* 0 until the batch that opens it has ended */
     struct omap *map;      /* NULL until then */
     struct omap *deferred; /* log index to the bytes that died while this was the newest pin */
@@ -34,7 +37,7 @@ bool kv__pins_opens(const struct kv_op *op);
 /* Returns the only volume whose leases the session's operation concerns, or 0 if it concerns all leases. */
 uint64_t kv__pins_volume(const struct kv__store *st, uint64_t session, const struct kv_op *op);
 /* Executes SNAPSHOT_PREPARE, SNAPSHOT_OPEN or their confined forms. A session's new pin replaces its old one. */
-int kv__pins_exec(struct kv__store *st, const struct kv_op *op);
+int kv__pins_exec(struct kv__store *st, const struct kv_op *op, uint64_t index);
 /* Whether some session is waiting for the exclusive leases of this inode to end. */
 bool kv__pins_preparing(const struct kv__store *st, uint64_t ino);
 void kv__pins_batch_ends(struct kv__store *st, uint64_t index);

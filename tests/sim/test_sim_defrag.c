@@ -328,7 +328,7 @@ static void expect_pinned_contents(void)
     buf_free(&ranges);
 }
 
-/* The pin starts during a rewrite. One follower loses it in a restart, so only the other can repair its data. */
+/* The pin starts during a rewrite. One follower loses its tree in a restart. */
 static void pinned_data_survives_a_rewrite_a_restart_and_corruption(void **state)
 {
     struct fs pinned;

@@ -21,6 +21,21 @@ static int setup(void **state)
     return 0;
 }
 
+/* Below LEVEL_0_4, each replica keeps the pinned data by itself. */
+static int setup_0_3(void **state)
+{
+    setup(state);
+    struct rig *r = *state;
+    r->world->c->outdated = true;
+    assert_int_equal(call(r->world, r->writer, &r->last, op_put("first", "")), 0);
+    fake_run(&r->world->f, 100 * MS);
+    for (unsigned id = 1; id <= REPLICAS; id++) {
+        assert_int_equal(r->world->servers[id]->store->level, LEVEL_0_1);
+        kv__store_set_level(r->world->servers[id]->store, LEVEL_0_3);
+    }
+    return 0;
+}
+
 static int teardown(void **state)
 {
     struct rig *r = *state;
@@ -157,6 +172,60 @@ static void a_pin_releases_its_data_in_steps(void **state)
     assert_live(r, 0);
 }
 
+static void add_range(void *sum, uint64_t index, uint32_t off, uint32_t len) { *(uint64_t *)sum += len; }
+
+/* This is what a member keeps after it has restarted or joined. */
+static uint64_t replicated_bytes(struct rig *r)
+{
+    uint64_t bytes = 0;
+    const struct fs *fs = &r->world->servers[2]->store->fs;
+    fake_run(&r->world->f, 100 * MS);
+    assert_int_equal(fs_check(fs, NULL), 0);
+    fs_all_ranges(fs, add_range, &bytes);
+    return bytes;
+}
+
+static void pinned_data_is_live_in_the_replicated_state(void **state)
+{
+    struct rig *r = *state;
+    const uint8_t kind = ROW_PINNED;
+    struct omap_iter it;
+    append_entries(r, "log");
+    fill(r, "f", 'a');
+    change(r, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str("s")});
+    ask(r, r->reader, KV_SNAPSHOT_OPEN);
+    fill(r, "f", 'b');
+    change(r, op_put("f", ""));
+    change(r, op_put("log", ""));
+    change(r, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str("s")});
+    fake_run(&r->world->f, 3 * S);
+    assert_int_equal(replicated_bytes(r), ENTRIES * RECORD_BYTES + FILE_BYTES);
+
+    /* A killed backup leaves nothing, and the data goes in several entries. */
+    kv_client_free(r->reader);
+    r->reader = NULL;
+    int64_t all = r->world->c->live;
+    for (unsigned n = 0; n < 700000 && r->world->c->live == all; n++) fake_run(&r->world->f, MS / 10);
+    assert_in_range(r->world->c->live, all / 2, all - 1);
+    fake_run(&r->world->f, 3 * S);
+    assert_int_equal(replicated_bytes(r), 0);
+    omap_seek(&it, r->world->servers[2]->store->map, slice_of(&kind, 1));
+    assert_int_not_equal(omap_iter_key(&it).p[0], ROW_PINNED);
+}
+
+static void a_later_pin_does_not_keep_what_died_before_it(void **state)
+{
+    struct rig *r = *state;
+    fill(r, "f", 'a');
+    ask(r, r->reader, KV_SNAPSHOT_OPEN);
+    fill(r, "f", 'b');
+    ask(r, r->writer, KV_SNAPSHOT_OPEN);
+    change(r, op_put("f", ""));
+    assert_int_equal(replicated_bytes(r), 2 * FILE_BYTES);
+    ask(r, r->reader, KV_SESSION_CLOSE);
+    assert_int_equal(replicated_bytes(r), FILE_BYTES);
+}
+
 static void ended_pins_do_not_count_towards_the_limit(void **state)
 {
     struct rig *r = *state;
@@ -287,7 +356,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(unreadable_data_and_too_many_pins_are_errors, setup, teardown),
         cmocka_unit_test_setup_teardown(a_scan_continues_from_any_record, setup, teardown),
         cmocka_unit_test_setup_teardown(opening_waits_for_write_back_changes, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_pin_releases_its_data_in_steps, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pin_releases_its_data_in_steps, setup_0_3, teardown),
+        cmocka_unit_test_setup_teardown(overlapping_pins_end_in_either_order, setup_0_3, teardown),
+        cmocka_unit_test_setup_teardown(pinned_data_is_live_in_the_replicated_state, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_later_pin_does_not_keep_what_died_before_it, setup, teardown),
         cmocka_unit_test_setup_teardown(ended_pins_do_not_count_towards_the_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(a_scan_page_visits_a_bounded_number_of_extents, setup, teardown),
     };
