@@ -59,6 +59,22 @@ enum disk_op {
     DISK_RENAME,     /* name becomes to, replacing it; durable when it completes. -ENOSPC: the directory has no room for
                       * the new name, and nothing has changed */
     DISK_REMOVE,     /* -ENOENT is no error */
+    /* Only a store has the following. It may be absent, so it opens its directory on request. */
+    DISK_PROBE,      /* fills in the struct disk_probe at p. It opens and locks the directory if necessary (QE_BUSY), and
+                      * with `durable` creates it. -ESTALE: the path no longer leads to the open directory */
+    DISK_LIST,       /* appends a struct disk_file for each file to the struct buf at p */
+    DISK_RELEASE,    /* closes the directory, so that it can be unmounted; nothing else may be under way */
+};
+
+struct disk_probe {
+    uint64_t total, avail;
+    uint64_t filesystem;                   /* equal for directories that share their free space */
+    bool with_data, on_root;               /* it is on the filesystem of the data directory; on that of "/" */
+};
+
+struct disk_file {
+    char name[DISK_NAME_MAX];
+    uint64_t size;
 };
 
 /* Within LOG, BULK and IDLE operations run one after the other in the order they were submitted; READ and the lanes among
@@ -116,6 +132,14 @@ static inline int disk_space(struct disk *d, uint64_t *total, uint64_t *avail)
 {
     return d->ops->space(d, total, avail);
 }
+
+/* A store is a further disk, which may hang. Of struct disk_ops it has only submit and try_read. */
+struct store_door {
+    struct disk disk;
+    /* Blocks until the operation ends, and returns its result without calling done(). If the disk hangs, it returns
+     * -EINPROGRESS, and done() is called as after disk_submit(). */
+    int64_t (*run)(struct store_door *d, struct disk_io *io);
+};
 
 /* ---- net: connections that carry frames (base/frame.h) ----------------------------------------------------------- */
 

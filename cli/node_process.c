@@ -193,6 +193,7 @@ int node_process_run(const struct node_args *args)
     io_on_signal(p.loop, SIGHUP, on_hangup, &p);
     p.config.trace = p.config.node.trace = &p.trace;
     p.config.node.seed = io_random();
+    p.config.node.log.stores.data_path = args->data;
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
     bound_clients(&p);

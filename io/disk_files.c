@@ -461,8 +461,9 @@ static int64_t run(struct io__files *f, const struct disk_io *io)
         return do_rename(f, io);
     case DISK_REMOVE:
         return do_remove(f, io);
+    default:
+        return -EINVAL;
     }
-    return -EINVAL;
 }
 
 /* An exhausted quota counts as a full disk. */

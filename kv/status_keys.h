@@ -22,6 +22,7 @@
 #define STATUS_DISK                  "disk"
 #define STATUS_DISK_AVAIL            "disk_avail"
 #define STATUS_DISK_FULL             "disk_full"
+#define STATUS_DISK_NOTE             "disk_note"
 #define STATUS_DISK_TOTAL            "disk_total"
 #define STATUS_DUPLICATE_ID          "duplicate_id"
 #define STATUS_FILE_DATA             "file_data"

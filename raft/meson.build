@@ -33,6 +33,7 @@ raft_sources = files(
   'log/log_verify.c',
   'log/log_victim.c',
   'log/log_write.c',
+  'log/store_space.c',
   'node/node.c',
   'node/node_digest.c',
   'node/node_due.c',

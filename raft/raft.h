@@ -226,7 +226,9 @@ struct node_status {
     uint64_t cluster_id;
     uint64_t digest_index, digest;      /* state digest at a recent index */
     uint64_t checkpoint_index;
-    uint64_t disk_total, disk_avail;
+    uint64_t disk_total, disk_avail;    /* see log_space() */
+    const struct log_disk *disks;       /* see log_disks() */
+    uint32_t ndisks;
     uint64_t snapshots_sent, snapshots_installed, repairs;
     bool damaged;
     bool disk_full;                     /* as the leader, it would refuse new data */

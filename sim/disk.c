@@ -296,8 +296,8 @@ static int64_t perform(struct sim_disk *d, struct disk_io *io)
         if (f) f->removed = true;
         if (f && !f->known) file_free(f);
         return 0;
+    default: return -EINVAL;
     }
-    return -EINVAL;
 }
 
 static int64_t fail(struct sim_disk *d, struct disk_io *io)

@@ -6,6 +6,7 @@
 #include "kv/store/interrupted.h"
 #include "kv/status_keys.h"
 #include "base/address.h"
+#include "base/format.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -57,6 +58,18 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
         bool known = node_member(s->node, p->id, &m);
         line(out, "member.%" PRIu64 " %s %s %s", p->id, raft_seat_name(p->seat, p->seat_next, r->joint),
              p->fenced ? "fenced" : "sound", known ? m.addr : "-");
+    }
+}
+
+static void disks(const struct node_status *st, struct buf *out)
+{
+    for (uint32_t i = 0; i < st->ndisks; i++) {
+        const struct log_disk *d = &st->disks[i];
+        buf_printf(out, STATUS_DISK ".%u %s %" PRIu64 " %" PRIu64 " %" PRIu64 " ", i, log_disk_state_name(d->state), d->size,
+                   d->free, d->used);
+        for (const char *c = d->path; *c; c++) put_u8(out, (uint8_t)*c < ' ' ? '?' : (uint8_t)*c);
+        put_u8(out, '\n');
+        if (d->note[0]) buf_printf(out, STATUS_DISK_NOTE ".%u %s\n", i, d->note);
     }
 }
 
@@ -227,6 +240,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     consensus(s, &st, out);
     kv__machines_status(s, out);
     storage(&st, out);
+    disks(&st, out);
     scrubbing(&st.scrub, out);
     kv__traffic_status(&s->traffic, out);
     waiting(&st, out);

@@ -18,6 +18,7 @@
 #define QFS_RAFT_LOG_H
 
 #include "raft/core/core.h"
+#include "raft/log/disks.h"
 
 /* Bytes of one entry. Two values of the largest kind fit in, and an entry fits in a frame. */
 #define LOG_ENTRY_MAX (12u * 1024 * 1024)
@@ -48,6 +49,8 @@ struct log_callbacks {
     void (*damaged)(void *arg, uint64_t index, uint32_t off, uint32_t len);
     /* Little space: entries wait, or soon do, for what a checkpoint would set free. May be NULL. */
     void (*starved)(void *arg);
+    /* A store has gone or returned, so log_has() may have changed for any entry. May be NULL. */
+    void (*stores_changed)(void *arg);
 };
 
 struct log_config {
@@ -61,6 +64,7 @@ struct log_config {
     uint64_t trail_bytes;               /* log kept behind the newest checkpoint for slow followers */
     uint32_t compact_live_percent;      /* segments with less live payload are compacted (see log_victim.c), */
     uint64_t compact_slack_bytes;       /* once so many dead bytes lie in them, or space is tight: what waits dies */
+    struct log_stores_config stores;
     struct log_callbacks cb;
     const struct trace *trace;
 };

@@ -511,6 +511,7 @@ struct log {
     struct list images;
     struct list jobs, late, block_reads;
     struct pages scratch;
+    struct log_disk data_disk;
 
     struct timer turn, mark, retry, local;
     struct held held;

@@ -447,6 +447,12 @@ static void log_starved(void *arg)
     node__wake(n);
 }
 
+static void log_stores_changed(void *arg)
+{
+    struct node *n = arg;
+    if (!n->dead) node__refill_begin(n, 0);
+}
+
 /* ---- creation ---- */
 
 static void set_defaults(struct node_config *c)
@@ -574,7 +580,9 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
                                            .trimmed = log_trimmed,
                                            .live_ranges = log_live_ranges,
                                            .damaged = log_damaged,
-                                           .starved = log_starved};
+                                           .starved = log_starved,
+                                           .stores_changed = log_stores_changed};
+    n->cfg.log.stores.seed = config->seed;
     n->cfg.log.trace = n->trace;
     *out = n; /* restore_end() reports live payload through the caller's pointer */
     struct log_recovered rec;
@@ -713,7 +721,11 @@ void node_status(struct node *n, struct node_status *out)
                                 .damaged = n->damaged};
     raft_status(n->core, &out->raft);
     log_stats(n->log, &out->log);
-    if (disk_space(n->disk, &out->disk_total, &out->disk_avail)) out->disk_total = out->disk_avail = 0;
+    struct log_space space;
+    log_space(n->log, &space);
+    out->disk_total = space.total;
+    out->disk_avail = space.avail;
+    out->ndisks = log_disks(n->log, &out->disks);
     node__snap_status(n, out);
     node__refill_status(n, out);
     node__scrub_status(n, out);

@@ -1,0 +1,62 @@
+/* disks.h - the disks of a log: its data directory, and the stores that hold its file data.
+ *
+ * With stores, compaction moves the data of old log segments to the store with the most free space, and fetched data
+ * goes there too. A store may fail or disappear at any time. Its data then counts as absent, but the log remembers
+ * where it was, so that it counts again when the store returns. raft/log/store_priv.h describes the mechanism. */
+#ifndef QFS_RAFT_LOG_DISKS_H
+#define QFS_RAFT_LOG_DISKS_H
+
+#include "base/base.h"
+
+#define LOG_STORES_MAX     24u
+#define LOG_STORE_PATH_MAX 256u /* including the NUL */
+/* The operator creates these files in a store's directory. */
+#define LOG_STORE_NEW    "new"
+#define LOG_STORE_RETIRE "retire"
+
+struct log;
+
+struct log_store_dir {
+    const char *path; /* absolute; it must outlive the log */
+    struct store_door *door;
+};
+
+struct log_stores_config {
+    const char *data_path; /* for log_disks(); may be NULL */
+    struct log_store_dir dirs[LOG_STORES_MAX];
+    uint32_t n;
+    bool inspect;  /* The stores are read once by log_open(), and never changed. */
+    uint64_t seed; /* for the ids of new stores */
+};
+
+enum log_disk_state {
+    LOG_DISK_OK,
+    LOG_DISK_SCANNING, /* it has returned, and the log is reading what it holds */
+    LOG_DISK_RETIRING,
+    LOG_DISK_RETIRED, /* it holds nothing that is needed, and may be removed */
+    LOG_DISK_MISSING, /* This state and the following ones need the operator. */
+    LOG_DISK_FAILED,
+    LOG_DISK_HANGING,
+    LOG_DISK_FOREIGN,
+};
+const char *log_disk_state_name(enum log_disk_state state);
+
+struct log_disk {
+    const char *path;
+    const char *note; /* the cause of the state and the next step, or "" */
+    enum log_disk_state state;
+    uint64_t size, free; /* of its filesystem; 0 if that is unknown */
+    uint64_t used;       /* by this log's files */
+};
+/* Lists the data directory, then the stores. The list is valid until the loop's next turn. */
+uint32_t log_disks(struct log *log, const struct log_disk **out);
+
+/* A filesystem that holds several of the directories counts once. */
+struct log_space {
+    uint64_t total, avail; /* of the data directory and all stores that accept data */
+    uint64_t log_room;     /* the data directory's part of log_room() */
+    uint64_t store_free;   /* what the stores on other filesystems can take */
+};
+void log_space(struct log *log, struct log_space *out);
+
+#endif
