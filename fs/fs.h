@@ -273,6 +273,8 @@ void fs_names(const struct fs *fs, uint64_t ino, bool (*emit)(void *ctx, uint64_
 void fs_live_ranges(const struct fs *fs, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len),
                     void *ctx);
 void fs_all_ranges(const struct fs *fs, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len), void *ctx);
+/* Adds up the payload of the entries from `first` on, until it reaches `max_bytes` or entry `last`. Returns that entry. */
+uint64_t fs_live_span(const struct fs *fs, uint64_t first, uint64_t last, uint64_t max_bytes, uint64_t *bytes);
 /* Whose it is: the extents of all files that are in the log, `off` in the file, file by file from *at on (zeroed: the first)
  * until emit returns false or max files and extents were looked at. True: there may be more; *at is where to go on, where
  * emit returned false with that same extent. The pseudo files of FS_INO_RETAINED come last. */

@@ -242,6 +242,21 @@ void fs_all_ranges(const struct fs *fs, void (*emit)(void *ctx, uint64_t index, 
     join_flush(&j);
 }
 
+uint64_t fs_live_span(const struct fs *fs, uint64_t first, uint64_t last, uint64_t max_bytes, uint64_t *bytes)
+{
+    struct omap_iter it;
+    struct key k;
+    *bytes = 0;
+    for (bool ok = omap_seek(&it, fs->map, fs__key_payload(&k, first, 0)); ok; ok = omap_next(&it)) {
+        struct slice key = omap_iter_key(&it);
+        struct run x;
+        if (key.p[0] != ROW_PAYLOAD || fs__key_get_id(key) > last) break;
+        if (fs__run_decode(key, omap_iter_value(&it), &x) == 0) *bytes += x.hi - x.lo;
+        if (*bytes >= max_bytes) last = fs__key_get_id(key);
+    }
+    return last;
+}
+
 struct one_entry {
     void (*emit)(void *ctx, uint32_t off, uint32_t len);
     void *ctx;

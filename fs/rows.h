@@ -13,6 +13,7 @@
     X(SNAPSHOT_HOLD, 'B') /* kv/store/holds.h */ \
     X(SILENT_WRITER, 'C') /* kv/store/silent.h */ \
     X(REVOKED, 'D') /* kv/store/revoked.c */ \
+    X(BAND, 'E') /* kv/store/bands.h */ \
     X(INTERRUPTED, 'F') /* kv/store/interrupted.c */ \
     X(LEASE, 'G') /* kv/store/lease_table.c */ \
     X(LEASE_BY_EPOCH, 'H') /* kv/store/lease_table.c */ \

@@ -63,6 +63,7 @@ kv_sources = files(
   'server/upgrade.c',
   'server/watch.c',
   'store/alias.c',
+  'store/bands.c',
   'store/changes.c',
   'store/checkpoint.c',
   'store/confine.c',

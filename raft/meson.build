@@ -34,6 +34,7 @@ raft_sources = files(
   'log/log_victim.c',
   'log/log_write.c',
   'log/store_space.c',
+  'node/band.c',
   'node/node.c',
   'node/node_digest.c',
   'node/node_due.c',

@@ -3,6 +3,7 @@
 #ifndef QFS_RAFT_H
 #define QFS_RAFT_H
 
+#include "raft/band.h"
 #include "raft/core/core.h"
 #include "raft/log/log.h"
 #include "raft/log/verify.h"

@@ -232,6 +232,11 @@ enum kv_space {
     /* See kv/store/copies.h. */ \
     X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_FLAGS | A_MODE, 0) \
     \
+    /* -- Bands (kv/store/bands.h). OFF and OFF2 are the first and the last index. -- */ \
+    X(BAND_ASSIGN, 195, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
+    X(BAND_CONFIRM, 196, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_DATA, 0) \
+    X(BAND_DELETE, 197, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_OFF2, 0) \
+    \
     /* -- Certificates. NAME is a serial number. -- */ \
     /* NAME2 is the holder's name. */ \
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, A_NAME | A_NAME2, 0) \

@@ -146,6 +146,7 @@ int kv__restore_end(struct kv__store *st, uint64_t index)
     kv__history_restart(&st->history, index);
     kv__history_restart(&st->feed.ring, index);
     kv__store_load_state(st);
+    kv__bands_load(st);
     fs_all_ranges(&st->fs, report_live, st);
     kv__store_tell_live(st);
     free(re);

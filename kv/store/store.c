@@ -27,6 +27,7 @@ void kv__store_tell_live(struct kv__store *st)
 
 void kv__store_live(struct kv__store *st, uint64_t index, int64_t delta)
 {
+    kv__bands_live(st, index, delta);
     if (delta < 0 && kv__pins_defer(st, index, (uint64_t)-delta)) return;
     if (index != st->live_index) kv__store_tell_live(st);
     st->live_index = index;
@@ -89,6 +90,7 @@ void kv__store_free(struct kv__store *st)
     buf_free(&st->draft);
     buf_free(&st->feed.record);
     buf_free(&st->held);
+    buf_free(&st->band_sizes.bands);
     buf_free(&st->leases.touched);
     kv__history_free(&st->history);
     kv__history_free(&st->feed.ring);
@@ -343,6 +345,12 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_SNAPSHOT_RETIRE:
         fs_snapshots_retire(&st->fs);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_BAND_ASSIGN:
+    case KV_BAND_CONFIRM:
+    case KV_BAND_DELETE:
+        kv__bands_exec(st, &op, index);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_JOIN:

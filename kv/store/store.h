@@ -3,6 +3,7 @@
 #ifndef QFS_KV_STORE_H
 #define QFS_KV_STORE_H
 
+#include "kv/store/bands.h"
 #include "kv/store/feed.h"
 #include "kv/store/history.h"
 #include "kv/store/lease_exec.h"
@@ -25,6 +26,8 @@ struct kv__store_cb {
     /* The outcome of record `pos` of the batch being applied; the reply's slices live during the call. `code` says
      * how to encode it; 0 only where the status is an error. */
     void (*outcome)(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code, const struct kv_reply *reply);
+    /* An operation has created or changed this band. May be NULL. */
+    void (*band)(void *arg, const struct band *band);
 };
 
 struct kv__store {
@@ -52,6 +55,7 @@ struct kv__store {
     struct buf held;            /* what was not yet said to cb.live: u64 index, i64 delta each */
     struct kv__history history; /* what happened to keys lately; not part of the state */
     struct kv__feed feed;
+    struct kv__band_sizes band_sizes;
     struct kv__restore *restore;
     struct kv__lease_state leases;
     struct kv__pins pins;

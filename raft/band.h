@@ -1,0 +1,62 @@
+/* band.h - a band: a range of committed log indexes whose file data is kept by some members only.
+ *
+ * The state machine stores the bands (kv/store/bands.h), and each node acts on them (raft/node/holding.h). Data outside
+ * any band, and in a band that has never settled, is kept by every member. */
+#ifndef QFS_RAFT_BAND_H
+#define QFS_RAFT_BAND_H
+
+#include "raft/core/core.h"
+
+/* A set of members. The ids ascend. */
+struct band_members {
+    uint32_t n;
+    uint64_t ids[RAFT_PEERS_MAX];
+};
+
+struct band {
+    uint64_t first, last;
+    uint64_t generation;           /* the index of the latest assignment */
+    uint64_t settled_generation;   /* the latest that all of its holders have confirmed; 0: none */
+    struct band_members holders;   /* of `generation` */
+    struct band_members confirmed; /* the holders that have the data */
+    struct band_members excused;   /* those of them that lack ranges of which they found no copy */
+    struct band_members keepers;   /* the holders of `settled_generation` */
+    struct band_members lacking;   /* the keepers that have reported a loss of data since they last confirmed */
+};
+
+enum band_holding { BAND_LACKING, BAND_COMPLETE, BAND_EXCUSED };
+
+/* What a holder tells the leader about a band. BAND_LACKING retracts a confirmation. */
+struct band_claim {
+    uint64_t last, generation;
+    enum band_holding holding;
+};
+
+static inline bool band_has(const struct band_members *set, uint64_t id)
+{
+    for (uint32_t i = 0; i < set->n; i++)
+        if (set->ids[i] == id) return true;
+    return false;
+}
+
+void band_add(struct band_members *set, uint64_t id);
+void band_remove(struct band_members *set, uint64_t id);
+bool band_same(const struct band_members *a, const struct band_members *b);
+
+static inline bool band_settled(const struct band *b) { return b->confirmed.n == b->holders.n; }
+/* Returns the holder's latest claim that the band records. */
+enum band_holding band_holding_of(const struct band *b, uint64_t id);
+/* Returns the members that are known to have a whole copy. Before a band has settled, a majority has one as well. */
+struct band_members band_copies(const struct band *b);
+/* Returns whether the member fetches what it lacks of the band. */
+bool band_wanted_by(const struct band *b, uint64_t id);
+/* Returns whether the cluster already relies on the member's copy, as opposed to one that is being moved there. */
+bool band_owed_by(const struct band *b, uint64_t id);
+/* Returns whether the member's copy is no longer needed. While a holder is excused, any copy may be the last. */
+bool band_surplus_on(const struct band *b, uint64_t id);
+
+void band_claim_encode(const struct band_claim *claim, struct buf *out);
+/* Returns false at the end of the input, or if it is malformed. */
+bool band_claim_next(struct reader *in, struct band_claim *out);
+
+#endif

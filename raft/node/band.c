@@ -1,0 +1,68 @@
+/* band.c - see raft/band.h. */
+#include "raft/band.h"
+
+void band_add(struct band_members *set, uint64_t id)
+{
+    if (band_has(set, id)) return;
+    check(set->n < RAFT_PEERS_MAX);
+    uint32_t at = set->n++;
+    for (; at > 0 && set->ids[at - 1] > id; at--) set->ids[at] = set->ids[at - 1];
+    set->ids[at] = id;
+}
+
+void band_remove(struct band_members *set, uint64_t id)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < set->n; i++)
+        if (set->ids[i] != id) set->ids[kept++] = set->ids[i];
+    set->n = kept;
+}
+
+bool band_same(const struct band_members *a, const struct band_members *b)
+{
+    return a->n == b->n && memcmp(a->ids, b->ids, a->n * sizeof *a->ids) == 0;
+}
+
+enum band_holding band_holding_of(const struct band *b, uint64_t id)
+{
+    if (!band_has(&b->confirmed, id)) return BAND_LACKING;
+    return band_has(&b->excused, id) ? BAND_EXCUSED : BAND_COMPLETE;
+}
+
+struct band_members band_copies(const struct band *b)
+{
+    struct band_members copies = b->confirmed;
+    for (uint32_t i = 0; i < b->keepers.n && copies.n < RAFT_PEERS_MAX; i++)
+        if (!band_has(&b->lacking, b->keepers.ids[i])) band_add(&copies, b->keepers.ids[i]);
+    return copies;
+}
+
+bool band_wanted_by(const struct band *b, uint64_t id) { return !b->keepers.n || band_has(&b->holders, id); }
+
+bool band_owed_by(const struct band *b, uint64_t id)
+{
+    return !b->keepers.n || (band_has(&b->holders, id) && band_has(&b->keepers, id));
+}
+
+bool band_surplus_on(const struct band *b, uint64_t id)
+{
+    return band_settled(b) && !b->excused.n && !band_has(&b->holders, id);
+}
+
+void band_claim_encode(const struct band_claim *claim, struct buf *out)
+{
+    put_u64(out, claim->last);
+    put_u64(out, claim->generation);
+    put_u8(out, (uint8_t)claim->holding);
+}
+
+bool band_claim_next(struct reader *in, struct band_claim *out)
+{
+    if (in->bad || reader_left(in) == 0) return false;
+    out->last = get_u64(in);
+    out->generation = get_u64(in);
+    uint8_t holding = get_u8(in);
+    out->holding = (enum band_holding)holding;
+    in->bad |= holding > BAND_EXCUSED;
+    return !in->bad;
+}
