@@ -175,6 +175,7 @@ struct kv_client_config {
     bool mount;                         /* this session keeps files open */
     uint8_t mount_mode;                 /* KV_MOUNT and its flags, or 0 */
     uint32_t ttl_ms;                    /* session expiry; 0: 60 s */
+    uint32_t stage_bytes;               /* the smallest change that is staged; 0: 64 KiB, or more for a distant leader */
     uint64_t seed;
     const struct trace *trace;
     /* The session was lost (expired while the client could not reach the cluster): every change that was sent and not
@@ -230,6 +231,12 @@ struct kv_read_stats {
     uint64_t fallbacks;                 /* reads that were repeated at the leader */
 };
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c);
+/* Such a client also hands large changes to a follower on this machine, which passes them on (kv/server/stage.h). */
+struct kv_stage_stats {
+    uint64_t staged_bytes;              /* of changes that the leader got that way */
+    uint64_t fallbacks;                 /* changes that were handed over, and then sent to the leader after all */
+};
+struct kv_stage_stats kv_client_stage_stats(const struct kv_client *c);
 
 /* One operation. The struct is the caller's until done() - called exactly once, from the loop - has been entered; the
  * slices of op are borrowed only during kv_call(). Without a deadline it waits and repeats until there is an answer;

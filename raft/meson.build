@@ -52,6 +52,7 @@ raft_sources = files(
   'node/relay_chain.c',
   'node/relay_pace.c',
   'node/relay_pieces.c',
+  'node/relay_stage.c',
 )
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])
 raft_dep = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: [base_dep])

@@ -65,6 +65,7 @@ static void record_free(struct kv__ccall *q)
     uint32_t slot = (uint32_t)q->id;
     list_remove(&q->link);
     clock_disarm(c->clock, &q->deadline);
+    kv__stage_drop(q);
     q->user->priv = NULL;
     c->slots[slot] = NULL;
     c->free_slots[c->free_slot_n++] = slot;
@@ -174,6 +175,7 @@ void kv__client_unsent(struct kv_client *c)
 {
     unsend(&c->free_lane);
     unsend(&c->lane);
+    kv__stage_leader_lost(c);
     kv__watch_unsent(c);
 }
 
@@ -186,8 +188,7 @@ static int send_call(struct kv_client *c, struct kv__ccall *q)
     }
     uint8_t bytes[KV_CALL_HEAD];
     kv__call_encode(&head, bytes);
-    struct slice v[2] = {slice_of(bytes, sizeof bytes), buf_slice(&q->op)};
-    int err = conn_send(c->conn, KV_FRAME_CALL, v, 2);
+    int err = kv__stage_send_call(c, q, slice_of(bytes, sizeof bytes));
     if (err) return err;
     if (q->change) q->user->session = c->session;
     q->sent = true;
@@ -236,6 +237,7 @@ static void pump_lane(struct kv_client *c, struct kv__lane *lane)
     while (!list_empty(&lane->queue) && conn_queued(c->conn) <= KV_CLIENT_SEND_HIGH) {
         struct kv__ccall *q = first_of(&lane->queue);
         if (c->succeeding && q->user != &c->barrier) return;
+        if (q->stage.state == KV_STAGE_WAITING) return;
         if (fail_unsupported(c, q)) continue;
         if (lane == &c->lane) {
             if (must_ask_first(c, q)) return keep_session(c);
@@ -300,6 +302,7 @@ static void submit(struct kv_client *c, struct kv_call *call)
     kv_op_encode(&call->op, &q->op, NULL);
     list_push_back(needs_number(c, q) ? &c->lane.queue : &c->free_lane.queue, &q->link);
     if (call->deadline) clock_arm(c->clock, &q->deadline, call->deadline);
+    kv__stage_start(c, q);
     if (!kv__nearby_route(c, q, &call->op)) kv__client_pump(c);
 }
 
@@ -399,6 +402,7 @@ void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
     }
     c->tries = c->waits = c->hops = 0;
     c->unreached[0] = c->refusal[0] = 0;
+    kv__stage_answered(c, q);
     reply.update = update;
     if (update.n) c->leader_time = kv_lease_update_time(update);
     if (!kv__nearby_leader_replied(c, q, &reply)) answered(c, q, &reply);

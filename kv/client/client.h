@@ -29,6 +29,7 @@ struct kv__ccall {
     int err;                                /* in client.failed: its answer */
     uint64_t sent_at;
     struct buf op;
+    struct kv__call_stage stage;
     struct timer deadline;
 };
 

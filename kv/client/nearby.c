@@ -26,6 +26,7 @@ static void disconnect(struct kv__source *s, uint64_t pause)
     s->ready = false;
     s->retry_at = clock_now(c->clock) + pause;
     clock_disarm(c->clock, &s->deadline);
+    kv__stage_source_lost(s);
     for (struct list *call; (call = list_pop_front(&s->flight));) {
         list_push_back(&c->free_lane.queue, call);
         c->nearby.stats.fallbacks++;
@@ -39,12 +40,12 @@ static void fail(struct kv__source *s, uint64_t pause)
 }
 
 /* A node with a hanging disk still accepts connections, and each attempt delays some reads. */
-static void give_up_on(struct kv__source *s)
+void kv__nearby_give_up(struct kv__source *s)
 {
     struct kv_client *c = s->client;
     bool repeated = s->hang_pause && clock_now(c->clock) < s->retry_at + HANG_PAUSE_MAX;
     s->hang_pause = repeated ? min_u64(2 * s->hang_pause, HANG_PAUSE_MAX) : RETRY_NS;
-    trace_info(c->trace, "client: node %llu at %s does not answer reads; using other nodes",
+    trace_info(c->trace, "client: node %llu at %s does not answer; using other nodes",
                (unsigned long long)s->member.id, s->member.addr);
     fail(s, s->hang_pause);
 }
@@ -63,7 +64,7 @@ static void on_deadline(struct timer *timer)
     } else if (s->conn->moved != s->moved) {
         expect_progress(s);
     } else if (!list_empty(&s->flight)) {
-        give_up_on(s);
+        kv__nearby_give_up(s);
     }
 }
 
@@ -81,9 +82,22 @@ static void on_ack(struct kv__source *s, struct slice payload)
     s->moved = s->conn->moved; /* A greeting is no progress: a node also sends it while its reads hang. */
     if (kv__ack_decode(payload, &ack) || ack.cluster != s->client->cluster || ack.node != s->member.id) {
         fail(s, RETRY_NS);
-    } else if (!s->ready) {
-        s->ready = true;
-        s->local = conn_local(s->conn);
+        return;
+    }
+    if (!s->ready) s->local = conn_local(s->conn);
+    s->ready = true;
+    s->version = ack.version;
+    kv__stage_heard(s);
+}
+
+static void on_stage_resp(struct kv__source *s, struct slice payload)
+{
+    struct kv__stage_resp resp;
+    s->moved = s->conn->moved; /* This is no progress of the reads either. */
+    if (kv__stage_resp_decode(payload, &resp)) {
+        fail(s, RETRY_NS);
+    } else {
+        kv__stage_replied(s, &resp);
     }
 }
 
@@ -108,7 +122,7 @@ static void on_reply(struct kv__source *s, struct slice payload)
     /* Reads from memory continue when a disk hangs, so a call can be stuck although others are answered. */
     bool stuck = container_of(s->flight.next, struct kv__ccall, link)->sent_at + HANG_NS < q->sent_at;
     if (stuck) {
-        give_up_on(s);
+        kv__nearby_give_up(s);
     } else if (!kv__any_node_op(code) || kv_reply_decode(code, get_bytes(&in, reader_left(&in)), &reply) ||
                reply.status == QE_NOT_LEADER) {
         fail(s, RETRY_NS);
@@ -127,6 +141,8 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         on_ack(s, payload);
     } else if (type == KV_FRAME_REPLY) {
         on_reply(s, payload);
+    } else if (type == KV_FRAME_STAGE_RESP) {
+        on_stage_resp(s, payload);
     } else {
         fail(s, RETRY_NS);
     }

@@ -96,6 +96,27 @@ int kv__call_decode(struct slice in, struct kv__call *c, struct slice *op)
     return !r.bad && c->floor <= c->seq && op->n > 0 ? 0 : QE_FRAME;
 }
 
+bool kv__may_stage(enum kv_code code)
+{
+    return code == KV_WRITE || code == KV_LEASE_STREAM || code == KV_PUT || code == KV_APPEND;
+}
+
+void kv__stage_resp_encode(const struct kv__stage_resp *resp, struct buf *out)
+{
+    put_u64(out, resp->call);
+    put_u32(out, (uint32_t)resp->status);
+    put_u64(out, resp->stage);
+}
+
+int kv__stage_resp_decode(struct slice in, struct kv__stage_resp *resp)
+{
+    struct reader r = reader_of(in);
+    resp->call = get_u64(&r);
+    resp->status = (int32_t)get_u32(&r);
+    resp->stage = get_u64(&r);
+    return reader_done(&r) && resp->status <= 0 ? 0 : QE_FRAME;
+}
+
 void kv__redirect_encode(uint64_t id, uint64_t leader, struct slice addr, struct buf *out)
 {
     put_u64(out, id);
@@ -268,6 +289,15 @@ void kv__batch_add(struct kv__batch *b, const struct kv__record *r)
 {
     check(r->op.n > 0 && r->op.n <= UINT32_MAX);
     memcpy(add_head(b, r, r->op.n), r->op.p, r->op.n);
+}
+
+void kv__batch_adopt(struct kv__batch *b, struct blob *blob, const struct kv__record *r)
+{
+    check(!b->blob && blob->refs == 1);
+    *b = (struct kv__batch){.blob = blob, .cap = blob->n};
+    blob->n = KV_BATCH_HEAD;
+    const uint8_t *op = add_head(b, r, r->op.n);
+    check(op == r->op.p && b->blob->n == b->cap);
 }
 
 void kv__batch_refuse(struct kv__batch *b, const struct kv__record *r, int err)

@@ -31,6 +31,9 @@ enum {
     KV_FRAME_ADMIN_RESP,        /* i32 status, u64 leader (0: unknown), text its address, text for people */
     KV_FRAME_ENROLL = 90,       /* kv_enroll_request_encode(); no HELLO needed */
     KV_FRAME_ENROLL_RESP,       /* kv_enroll_reply_encode() */
+    KV_FRAME_STAGE = 100,       /* as CALL, without seq and floor; from version 7 (kv/server/stage.h) */
+    KV_FRAME_STAGE_RESP,        /* u64 call, i32 status, u64 stage */
+    KV_FRAME_STAGED_CALL,       /* as CALL, with a u64 stage in place of the op */
 };
 
 #define KV_CALL_HEAD 33u
@@ -59,6 +62,11 @@ struct kv__call {
     uint8_t flags;
 };
 
+struct kv__stage_resp {
+    uint64_t call, stage;
+    int status;                 /* 0: the leader has the stage; QE_GONE: it was sent in vain; others: it was not sent */
+};
+
 #define KV_WATCH_PREFIX 1u      /* flags: all keys that begin so, not only this one */
 #define KV_EVENTS_HEAD 20u
 
@@ -82,6 +90,9 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out);
 int kv__ack_decode(struct slice in, struct kv__ack *a);
 void kv__call_encode(const struct kv__call *c, uint8_t out[KV_CALL_HEAD]);      /* the op follows */
 int kv__call_decode(struct slice in, struct kv__call *c, struct slice *op);
+bool kv__may_stage(enum kv_code code);
+void kv__stage_resp_encode(const struct kv__stage_resp *resp, struct buf *out);
+int kv__stage_resp_decode(struct slice in, struct kv__stage_resp *resp);
 void kv__redirect_encode(uint64_t id, uint64_t leader, struct slice addr, struct buf *out);
 int kv__redirect_decode(struct slice in, uint64_t *id, uint64_t *leader, struct slice *addr);
 struct kv__admin_ask {
@@ -127,6 +138,8 @@ struct kv__batch {
 };
 
 void kv__batch_add(struct kv__batch *b, const struct kv__record *r);
+/* Makes an empty batch of a blob that has room for the headers, followed by r->op. Takes the reference. */
+void kv__batch_adopt(struct kv__batch *b, struct blob *blob, const struct kv__record *r);
 void kv__batch_refuse(struct kv__batch *b, const struct kv__record *r, int err);      /* r->op is not used */
 void kv__batch_stamp(struct kv__batch *b, int64_t wall, uint64_t cluster);  /* while the blob is not shared */
 void kv__batch_set_version(struct kv__batch *b, uint8_t version);           /* after kv__batch_stamp() */

@@ -8,11 +8,11 @@ static struct kv__pending *first_of(const struct list *batches)
 
 bool kv__bulk_holds(const struct kv_server *s, const struct kv__conn *c) { return c->last_bulk > s->bulk.released; }
 
-struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t bytes)
+struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t bytes, bool staged)
 {
     /* The leader may revoke a lease or end a session, which must not overtake changes that it has already received. */
     bool follows = c ? kv__bulk_holds(s, c) : !list_empty(&s->bulk.batches);
-    if (!follows && !node_relays(s->node, bytes)) return &s->queue;
+    if (!follows && !staged && !node_relays(s->node, bytes)) return &s->queue;
     s->bulk.added++;
     if (c) c->last_bulk = s->bulk.added;
     return &s->bulk.batches;
@@ -36,18 +36,26 @@ static const char *writer_of(const struct kv__pending *p)
     return largest->conn && largest->conn->conn ? largest->conn->conn->peer : "";
 }
 
+static int64_t start_transfer(struct kv_server *s, const struct kv__pending *p)
+{
+    struct slice data = blob_slice(p->batch.blob);
+    if (p->holders.stage) return node_relay_staged(s->node, data, KV_STAGE_HEAD, &p->holders);
+    return node_relay(s->node, data, KV_BATCH_HEAD, writer_of(p));
+}
+
 void kv__bulk_start(struct kv_server *s)
 {
+    kv__stage_reply(s);
     if (first_of(&s->queue) && first_of(&s->queue)->sealed) return; /* The log takes no more at the moment. */
     list_for_each(link, &s->bulk.batches)
     {
         struct kv__pending *p = container_of(link, struct kv__pending, link);
         if (p->sealed) continue;
         kv__batch_fit(&p->batch);
-        int64_t transfer = node_relay(s->node, blob_slice(p->batch.blob), KV_BATCH_HEAD, writer_of(p));
+        int64_t transfer = start_transfer(s, p);
         if (transfer == QE_BUSY) return;
         p->sealed = true;
         p->transfer = (uint64_t)transfer;
-        if (!transfer) clock_arm(s->clock, &s->turn, 0);
+        if (node_relayed(s->node, p->transfer)) clock_arm(s->clock, &s->turn, 0);
     }
 }

@@ -17,11 +17,11 @@ struct kv__bulk {
 
 /* Returns the list of batches that takes a change of this size: the bulk batches or the server's queue. The caller must
  * add the change to it. `c` is NULL for the leader's own changes. */
-struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t bytes);
+struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t bytes, bool staged);
 bool kv__bulk_holds(const struct kv_server *s, const struct kv__conn *c);
 /* Moves batches whose transfer has ended to the server's queue. After the end of a term, that is all of them. */
 void kv__bulk_release(struct kv_server *s);
-/* Starts the next transfers. */
+/* Starts the next transfers, and replies to the clients whose stages have arrived. */
 void kv__bulk_start(struct kv_server *s);
 
 #endif

@@ -94,7 +94,7 @@ static void pending_free(struct kv_server *s, struct kv__pending *p)
     kv__batch_free(&p->batch);
     p->n = p->work = 0;
     p->sealed = false;
-    p->transfer = 0;
+    p->transfer = p->holders.stage = 0;
     if (s->node && p->cap <= FREE_PENDING_WAITERS && list_empty(&s->free_pending)) {
         list_push_back(&s->free_pending, &p->link);
         return;
@@ -153,12 +153,13 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
 }
 
 /* The batch that takes the next change, of `bytes` bytes and so much work. */
-static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size_t bytes, uint32_t work)
+static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size_t bytes, uint32_t work, bool staged)
 {
-    struct list *batches = kv__bulk_route(s, c, bytes);
-    if (!list_empty(batches)) {
+    struct list *batches = kv__bulk_route(s, c, bytes, staged);
+    if (!list_empty(batches) && !staged) {
         struct kv__pending *p = container_of(batches->prev, struct kv__pending, link);
-        if (!p->sealed && p->batch.blob->n + bytes <= KV_ENTRY_BYTES && p->work + work <= KV_ENTRY_CHANGES) return p;
+        bool open = !p->sealed && !p->holders.stage;
+        if (open && p->batch.blob->n + bytes <= KV_ENTRY_BYTES && p->work + work <= KV_ENTRY_CHANGES) return p;
     }
     struct kv__pending *p = pending_new(s);
     list_push_back(batches, &p->link);
@@ -188,9 +189,11 @@ static void enqueue(struct kv_server *s, const struct kv__record *rec, const str
 {
     uint32_t work = op ? work_of(s, op) : 1;
     if (op && op->code == KV_LEASE_STREAM) follow_stream(s, op->data);
-    struct kv__pending *p = is_alone(s, w) ? before_all(s) : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, work);
+    bool staged = !w->cas && kv__stage_matches(s, rec);
+    struct kv__pending *p = is_alone(s, w) ? before_all(s) : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, work, staged);
     size_t before = p->batch.blob ? p->batch.blob->n : 0;
-    if (op) kv__batch_add(&p->batch, rec);
+    if (staged) kv__stage_adopt(s, p, rec);
+    else if (op) kv__batch_add(&p->batch, rec);
     else kv__batch_refuse(&p->batch, rec, err);
     s->writes_bytes += p->batch.blob->n - before;
     *add_waiter(p) = *w;

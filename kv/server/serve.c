@@ -43,6 +43,7 @@ static void forget(struct kv__conn *c)
     kv__blocked_clear(c);
     kv__watch_drop_all(c);
     kv__enroll_drop(c);
+    kv__stage_forget(c);
     kv__conn_unref(c);
 }
 
@@ -285,14 +286,18 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
     else kv__query_start(kv__query_new(c, call, bytes));
 }
 
-static void on_call(struct kv__conn *c, struct slice payload)
+static void on_call(struct kv__conn *c, struct slice payload, bool staged)
 {
     struct kv_server *s = c->server;
     struct kv__call call;
     struct kv_op op;
     struct slice bytes;
-    if (kv__call_decode(payload, &call, &bytes) || kv_op_decode(bytes, &op) || bytes.n > KV_OP_BYTES_MAX ||
-        forbidden(&op)) {
+    bool bad = kv__call_decode(payload, &call, &bytes) || (staged && bytes.n != sizeof(uint64_t));
+    if (!bad && staged && !kv__stage_claim(c, &call, load_u64(bytes.p), &bytes)) {
+        kv__send_redirect(c, call.id); /* The client repeats this call and all later ones, with their bytes. */
+        return;
+    }
+    if (bad || kv_op_decode(bytes, &op) || bytes.n > KV_OP_BYTES_MAX || forbidden(&op)) {
         kv__conn_refuse(c, QE_FRAME, "the client sent an operation that cannot be decoded");
         return;
     }
@@ -335,12 +340,15 @@ static void on_enroll(struct kv__conn *c, struct slice payload)
 
 static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
 {
+    bool may_stage = c->version >= kv_version_of(LEVEL_0_4);
     kv__machines_notice(c);
     if (type == KV_FRAME_HELLO) on_hello(c, payload);
     else if (type == KV_FRAME_STATUS) send_status(c);
     else if (type == KV_FRAME_ADMIN) on_admin(c, payload);
     else if (type == KV_FRAME_ENROLL) on_enroll(c, payload);
-    else if (type == KV_FRAME_CALL && c->client) on_call(c, payload);
+    else if (type == KV_FRAME_CALL && c->client) on_call(c, payload, false);
+    else if (type == KV_FRAME_STAGED_CALL && may_stage) on_call(c, payload, true);
+    else if (type == KV_FRAME_STAGE && may_stage) kv__stage_request(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
     else kv__conn_refuse(c, QE_FRAME, "the client sent an unexpected frame");
@@ -354,6 +362,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     c->framed = conn->moved;
     if (type != RAFT_FRAME_HELLO || c->client) {
         take_frame(c, type, payload);
+        kv__stage_release(c->server);
     } else if (kv__access_peer(c)) {
         conn->arg = NULL;       /* the node's from now on */
         conn->guest = false;

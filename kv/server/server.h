@@ -15,6 +15,7 @@
 #include "kv/server/leases.h"
 #include "kv/server/orphans.h"
 #include "kv/server/snapshots.h"
+#include "kv/server/stage.h"
 #include "kv/server/traffic.h"
 #include "kv/store/txn.h"
 
@@ -128,6 +129,7 @@ struct kv__pending {
     uint32_t n, cap;
     bool sealed;                            /* it takes no more changes */
     uint64_t transfer;                      /* of node_relay(); 0: none */
+    struct node_holders holders;            /* if the batch is a stage, which takes no more changes either */
     uint32_t work;                          /* n, where a dear change counts as several */
 };
 
@@ -168,6 +170,7 @@ struct kv_server {
 
     struct list queue, inflight, free_pending;
     struct kv__bulk bulk;
+    struct kv__stages stages;
     struct kv__group group;
     struct timer group_timer;               /* the batch at the head of `queue` waits no longer */
     struct kv__pending *applying;           /* the batch whose outcomes are coming */

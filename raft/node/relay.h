@@ -8,19 +8,23 @@
  * follower cannot resolve it, the APPEND counts as lost, and the leader repeats it with the data. Small entries do not
  * wait for large ones, because those are not in the log yet and use separate connections.
  *
+ * The data can also start at the follower on the writer's machine (raft/stage.h). It then travels in the same pieces.
+ *
  *   relay_chain.c    the leader: chooses the chain and tracks transfers
  *   relay_pace.c     the leader: detects stalled and slow followers
- *   relay_pieces.c   connections for pieces; a follower's assembly and forwarding */
+ *   relay_pieces.c   connections for pieces; a follower's assembly and forwarding
+ *   relay_stage.c    data that starts at a follower */
 #ifndef QFS_RAFT_RELAY_H
 #define QFS_RAFT_RELAY_H
 
-#include "raft/raft.h"
+#include "raft/stage.h"
 
 #define RELAY_HELLO      "+relay" /* the address field of a HELLO that opens a connection for pieces */
 #define RELAY_REFERENCE  0x80u    /* in an entry's kind: the body is a u64 transfer id and the entry's first bytes */
 #define RELAY_SLOTS      256u     /* transfers that the leader and a follower remember */
 #define RELAY_HELD_BYTES (32ULL * MIB) /* sent to one follower and not yet referenced */
 #define RELAY_KEEP_NS    (10 * NS_PER_S)
+#define RELAY_STAGE_BIT  (UINT64_C(1) << 63) /* in the id of a stage, and never in that of the leader's transfer */
 
 struct node;
 struct peer;
@@ -31,8 +35,16 @@ enum relay_hop_state {
     HOP_CLOSED, /* The reference was sent, or the follower left the chain. It gets the entry in full from now on. */
 };
 
+/* What an APPEND carries in place of data that the follower holds. */
+struct relay_reference {
+    uint64_t id;   /* of a transfer or a stage */
+    uint32_t head; /* leading bytes that may change until the entry is proposed */
+};
+
+/* The hops of a chain come first in a transfer, and those that hold a stage last. */
 struct relay_hop {
     struct peer *peer;
+    struct relay_reference reference;
     enum relay_hop_state state;
     uint64_t done_at; /* 0 until the follower has reported all pieces */
 };
@@ -40,7 +52,6 @@ struct relay_hop {
 struct relay_transfer {
     uint64_t id;
     struct slice data; /* borrowed; the bytes are valid while a hop is pending */
-    uint32_t head;     /* leading bytes that may change until the entry is proposed */
     uint64_t started;
     uint64_t index; /* 0 until it is proposed */
     unsigned nhops;
@@ -59,6 +70,37 @@ struct relay_assembly {
     uint32_t piece_bytes;
     uint64_t missing; /* one bit per piece */
     uint64_t expires;
+};
+
+struct relay_piece {
+    uint64_t term, leader, transfer;
+    uint32_t total_bytes, piece_bytes;
+    uint8_t number;
+    struct slice route;   /* the u64 ids of the nodes after the receiver */
+    struct slice holders; /* of a stage: the u64 ids of the nodes that have kept the piece, the origin first */
+    struct slice data;
+};
+
+struct relay_stage {
+    struct relay_assembly assembly; /* The slot is free if this has no data. */
+    uint64_t number;                /* counts the stages of this node */
+    struct node_holders holders;    /* on the leader */
+    bool sending, direct;           /* on the origin: it is not acknowledged yet; it passes no follower */
+    uint64_t sent_at;
+};
+
+struct relay_staging {
+    struct relay_stage *stages; /* RELAY_SLOTS of them, or NULL */
+    uint64_t added, bytes;
+    struct timer check;
+
+    /* The origin. */
+    uint64_t sending_bytes;
+    uint64_t mib_ns, measured_at; /* the time for one MiB on the direct route; 0 if unknown */
+    uint64_t arrived_at;          /* when the oldest stage was last acknowledged */
+    uint64_t delay;               /* accumulated lateness of the route through the followers */
+    uint64_t pause, direct_until;
+    uint64_t flow, flowed_at; /* of the connection to the leader */
 };
 
 struct relay_peer {
@@ -91,6 +133,8 @@ struct relay {
     struct timer expiry;
     struct blob *resolved[RELAY_SLOTS]; /* the data of the APPEND that is being processed */
     unsigned nresolved;
+
+    struct relay_staging staging;
 };
 
 static inline struct relay_transfer *relay__at(const struct relay *r, uint64_t id)
@@ -108,12 +152,16 @@ void node__relay_acked(struct peer *p, struct slice payload);
 void node__relay_heard(struct peer *p, const struct raft_msg *m);
 /* Takes the peer out of all transfers, together with the followers that still depend on it. */
 void node__relay_bypass(struct peer *p);
-/* Returns the transfer that `p` holds for this entry, or NULL. Each transfer is returned once per peer. */
-const struct relay_transfer *node__relay_reference(struct peer *p, uint64_t index);
+/* Returns the data that `p` holds for this entry, or NULL. Each reference is returned once. */
+const struct relay_reference *node__relay_reference(struct peer *p, uint64_t index);
 /* Returns the first pending hop, or nhops. */
 unsigned relay__first_pending(const struct relay_transfer *t);
 
 /* ---- relay_pace.c ---- */
+/* The lateness at which a follower is overdue. */
+uint64_t relay__patience(const struct node *n);
+/* How long to avoid a route, given the length and the end of the previous pause. */
+uint64_t relay__next_pause(uint64_t pause, uint64_t ended, uint64_t now);
 uint64_t relay__expected_ns(const struct relay *r, size_t bytes);
 /* The bytes per second at which the leader sends pieces to the first follower, or 0 for no limit. */
 uint64_t relay__send_rate(const struct relay *r);
@@ -125,6 +173,14 @@ void relay__pace_check(struct node *n);
 /* ---- relay_pieces.c ---- */
 /* Sends all pieces along the hops from `first` on. */
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first);
+/* Sends all pieces of `data` along the route of `piece`, which also gives their id and holders. */
+void relay__send_data(struct node *n, struct relay_piece piece, struct slice data);
+/* Sends the piece to the first node of its route, if there is one. */
+void relay__forward(struct node *n, struct relay_piece piece);
+struct relay_assembly relay__assembly_new(const struct relay_piece *piece);
+/* Copies the piece into the assembly. Returns false if that does not need it. */
+bool relay__assemble(struct node *n, struct relay_assembly *a, const struct relay_piece *piece);
+void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer);
 /* The connection that currently takes pieces for the peer, or NULL. */
 struct conn *relay__conn(const struct peer *p);
 void relay__drop_assemblies(struct node *n);
@@ -140,5 +196,13 @@ bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice 
 /* Returns a new reference to the blob of a resolved body, or NULL for any other body. */
 struct blob *node__relay_blob(const struct node *n, struct slice body);
 void node__relay_release(struct node *n);
+
+/* ---- relay_stage.c ---- */
+void relay__stage_piece(struct node *n, struct relay_piece piece);
+void relay__stage_acked(struct node *n, uint64_t stage);
+/* Returns the data of a complete stage that has at least `head_bytes`, and forgets the stage. Otherwise NULL. */
+struct blob *relay__take_stage(struct node *n, uint64_t stage, size_t head_bytes);
+void relay__check_stages(struct timer *timer);
+void relay__drop_stages(struct node *n);
 
 #endif

@@ -61,8 +61,17 @@ static unsigned rank(const struct peer *p, const char *writer, uint64_t now)
     return now < p->relay.last_until;
 }
 
+static const struct node_holders no_holders;
+
+static bool is_holder(const struct node_holders *holders, const struct peer *p)
+{
+    for (uint32_t i = 0; i < holders->n; i++)
+        if (holders->ids[i] == p->member.id) return true;
+    return false;
+}
+
 /* Has one follower per host, since relaying within a machine saves nothing. */
-static struct chain choose_chain(struct node *n, size_t bytes, const char *writer)
+static struct chain choose_chain(struct node *n, size_t bytes, const char *writer, const struct node_holders *holders)
 {
     struct chain chain = {0};
     struct raft_status status;
@@ -71,7 +80,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
     raft_status(n->core, &status);
     for (uint32_t i = 0; i < status.npeers && chain.n < RAFT_PEERS_MAX; i++) {
         struct peer *p = node__peer(n, status.peers[i].id);
-        bool joins = p && may_join(p, &status.peers[i], bytes, now);
+        bool joins = p && !is_holder(holders, p) && may_join(p, &status.peers[i], bytes, now);
         for (unsigned k = 0; joins && k < chain.n; k++) joins = !same_host(chain.peers[k]->in->peer, p->in->peer);
         if (!joins) continue;
         unsigned at = chain.n++;
@@ -108,27 +117,49 @@ static void forget_finished(struct relay *r, uint64_t now)
 
 bool node_relays(struct node *n, size_t bytes)
 {
-    return bytes >= n->cfg.relay_bytes && choose_chain(n, bytes, "").n > 1;
+    return bytes >= n->cfg.relay_bytes && choose_chain(n, bytes, "", &no_holders).n > 1;
 }
 
-int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer)
+static void add_hop(struct relay_transfer *t, struct peer *p, struct relay_reference reference)
+{
+    enum relay_hop_state state = reference.id == t->id ? HOP_PENDING : HOP_HELD;
+    if (p && t->nhops < RAFT_PEERS_MAX)
+        t->hops[t->nhops++] = (struct relay_hop){.peer = p, .reference = reference, .state = state};
+}
+
+static int64_t start(struct node *n, struct slice data, uint32_t head, const char *writer,
+                     const struct node_holders *holders)
 {
     struct relay *r = &n->relay;
     uint64_t now = clock_now(n->clock);
     check(head <= data.n);
     forget_finished(r, now);
     if (r->next - r->first == RELAY_SLOTS || pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
-    struct chain chain = choose_chain(n, data.n, writer);
-    if (chain.n < 2) return 0;
+    struct chain chain = choose_chain(n, data.n, writer, holders);
+    if (chain.n < 2) chain.n = 0;
+    if ((!chain.n && !holders->n) || data.n < n->cfg.relay_bytes) return 0;
     if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
     uint64_t id = r->next++;
     struct relay_transfer *t = relay__at(r, id);
-    *t = (struct relay_transfer){.id = id, .data = data, .head = head, .started = now, .nhops = chain.n};
-    for (unsigned i = 0; i < chain.n; i++) t->hops[i].peer = chain.peers[i];
+    *t = (struct relay_transfer){.id = id, .data = data, .started = now};
+    for (unsigned i = 0; i < chain.n; i++) add_hop(t, chain.peers[i], (struct relay_reference){id, head});
+    for (unsigned i = 0; i < holders->n; i++)
+        add_hop(t, node__peer(n, holders->ids[i]), (struct relay_reference){holders->stage, head});
+    if (!chain.n) return (int64_t)id;
     r->used_at = now;
     relay__send(n, t, 0);
     relay__pace_check(n);
     return (int64_t)id;
+}
+
+int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer)
+{
+    return start(n, data, head, writer, &no_holders);
+}
+
+int64_t node_relay_staged(struct node *n, struct slice data, uint32_t head, const struct node_holders *holders)
+{
+    return start(n, data, head, "", holders);
 }
 
 bool node_relayed(const struct node *n, uint64_t transfer)
@@ -149,7 +180,7 @@ int64_t node_propose_relayed(struct node *n, struct blob *data, uint64_t transfe
     return result;
 }
 
-const struct relay_transfer *node__relay_reference(struct peer *p, uint64_t index)
+const struct relay_reference *node__relay_reference(struct peer *p, uint64_t index)
 {
     struct relay *r = &p->node->relay;
     for (uint64_t id = r->first; id < r->next; id++) {
@@ -157,8 +188,8 @@ const struct relay_transfer *node__relay_reference(struct peer *p, uint64_t inde
         for (unsigned i = 0; t->index == index && i < t->nhops; i++) {
             if (t->hops[i].peer != p || t->hops[i].state != HOP_HELD) continue;
             t->hops[i].state = HOP_CLOSED;
-            if (i > 0) r->bytes += t->data.n;
-            return t;
+            if (i > 0 || t->hops[i].reference.id != t->id) r->bytes += t->data.n;
+            return &t->hops[i].reference;
         }
     }
     return NULL;
@@ -169,8 +200,11 @@ void node__relay_acked(struct peer *p, struct slice payload)
     struct node *n = p->node;
     struct reader in = reader_of(payload);
     uint64_t term = get_u64(&in);
-    struct relay_transfer *t = relay__at(&n->relay, get_u64(&in));
-    if (!reader_done(&in) || !t || term != n->term) return;
+    uint64_t id = get_u64(&in);
+    struct relay_transfer *t = relay__at(&n->relay, id);
+    if (!reader_done(&in) || term != n->term) return;
+    if (id & RELAY_STAGE_BIT && p->member.id == n->leader) relay__stage_acked(n, id);
+    if (!t) return;
     for (unsigned i = 0; i < t->nhops; i++) {
         if (t->hops[i].peer != p || t->hops[i].state != HOP_PENDING) continue;
         t->hops[i].state = HOP_HELD;
@@ -215,18 +249,26 @@ void node__relay_init(struct node *n)
     r->first = r->next = 1;
     r->deadline = (struct timer){.fire = on_deadline, .arg = n};
     r->expiry = (struct timer){.fire = relay__expire, .arg = n};
+    r->staging.check = (struct timer){.fire = relay__check_stages, .arg = n};
     if (!n->cfg.relay_bytes) n->cfg.relay_bytes = 64 * KIB;
 }
 
-void node__relay_reset(struct node *n)
+static void forget_all(struct node *n)
 {
     n->relay.first = n->relay.next;
     clock_disarm(n->clock, &n->relay.deadline);
     relay__drop_assemblies(n);
+    relay__drop_stages(n);
+}
+
+void node__relay_reset(struct node *n)
+{
+    if (n->relay.staging.sending_bytes) n->sm.relayed(n->sm.arg);
+    forget_all(n);
 }
 
 void node__relay_free(struct node *n)
 {
-    node__relay_reset(n);
+    forget_all(n);
     free(n->relay.transfers);
 }

@@ -21,7 +21,13 @@
 #define ANSWER_NS      (5 * NS_PER_MS)
 #define PACED_BYTES    ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
 
-static uint64_t patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
+uint64_t relay__patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
+
+uint64_t relay__next_pause(uint64_t pause, uint64_t ended, uint64_t now)
+{
+    bool repeat = pause && now < ended + pause + PAUSE_RESET_NS;
+    return repeat ? min_u64(2 * pause, PAUSE_MAX_NS) : PAUSE_MIN_NS;
+}
 
 uint64_t relay__expected_ns(const struct relay *r, size_t bytes) { return r->mib_ns / KIB * bytes / KIB; }
 
@@ -89,7 +95,7 @@ static void first_hop_done(struct node *n, const struct relay_transfer *t, uint6
     add_delay(&r->delay, took, allowed_ns(n, t, 0));
     r->mib_ns = min_u64(r->best_mib_ns, (r->mib_ns * (AVERAGE_OVER - 1) + per_mib(t, took)) / AVERAGE_OVER);
     r->busy_ns += took;
-    if (r->busy_ns >= RACE_EVERY_NS) r->delay = max_u64(r->delay, patience(n));
+    if (r->busy_ns >= RACE_EVERY_NS) r->delay = max_u64(r->delay, relay__patience(n));
 }
 
 void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, uint64_t now)
@@ -106,20 +112,19 @@ void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, ui
 static uint64_t due_at(const struct node *n, const struct relay_transfer *t, unsigned hop)
 {
     if (hop == 0 && t->race.started) {
-        uint64_t second = t->hops[1].done_at, slack = patience(n) / 50;
+        uint64_t second = t->hops[1].done_at, slack = relay__patience(n) / 50;
         return second ? t->race.started + SLOWER_BY * (second - t->race.started) + slack : t->race.check_at;
     }
     uint64_t delay = hop ? t->hops[hop].peer->relay.delay : n->relay.delay;
-    if (delay >= patience(n)) return 0;
-    return hop_start(t, hop) + allowed_ns(n, t, hop) + patience(n) - delay;
+    if (delay >= relay__patience(n)) return 0;
+    return hop_start(t, hop) + allowed_ns(n, t, hop) + relay__patience(n) - delay;
 }
 
 static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop, uint64_t now)
 {
     struct peer *p = t->hops[hop].peer;
     struct relay_peer *state = &p->relay;
-    bool repeat = state->pause && now < state->excluded_until + state->pause + PAUSE_RESET_NS;
-    state->pause = repeat ? min_u64(2 * state->pause, PAUSE_MAX_NS) : PAUSE_MIN_NS;
+    state->pause = relay__next_pause(state->pause, state->excluded_until, now);
     state->excluded_until = now + state->pause;
     state->delay = 0;
     t->hops[hop ? hop - 1 : 0].peer->relay.last_until = state->excluded_until + PAUSE_MAX_NS;
@@ -152,7 +157,7 @@ static bool race(struct node *n, struct relay_transfer *t, uint64_t now)
     }
     if (!t->race.started) {
         t->race.started = now;
-        t->race.fair = n->relay.delay >= patience(n) && now < hop_start(t, 0) + patience(n) / 50;
+        t->race.fair = n->relay.delay >= relay__patience(n) && now < hop_start(t, 0) + relay__patience(n) / 50;
         relay__send(n, t, 1);
     } else if (!race_flow(t) || race_flow(t) == t->race.flow) {
         return false;

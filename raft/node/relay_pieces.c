@@ -10,14 +10,6 @@
 #define ASSEMBLED_BYTES (2 * RELAY_HELD_BYTES)
 #define REDIAL_NS       (1 * NS_PER_S)
 
-struct piece {
-    uint64_t term, leader, transfer;
-    uint32_t total_bytes, piece_bytes;
-    uint8_t number;
-    struct slice route; /* the u64 ids of the followers after the receiver */
-    struct slice data;
-};
-
 /* ---- connections ---- */
 
 static void on_open(struct conn *c)
@@ -86,7 +78,7 @@ static void set_rate(struct peer *p, uint64_t bytes_per_s)
 }
 
 /* A piece that cannot be sent is lost. The leader notices that the transfer is overdue. */
-static void send_piece(struct peer *p, const struct piece *piece)
+static void send_piece(struct peer *p, const struct relay_piece *piece)
 {
     struct node *n = p->node;
     struct conn *c = relay__conn(p);
@@ -101,37 +93,63 @@ static void send_piece(struct peer *p, const struct piece *piece)
     put_u32(&n->out, piece->piece_bytes);
     put_u8(&n->out, piece->number);
     put_slice16(&n->out, piece->route);
+    if (piece->transfer & RELAY_STAGE_BIT) put_slice16(&n->out, piece->holders);
     const struct slice parts[] = {buf_slice(&n->out), piece->data};
     conn_send(c, RAFT_FRAME_PIECE, parts, 2);
+}
+
+static struct peer *next_on_route(struct node *n, struct relay_piece *piece)
+{
+    struct reader route = reader_of(piece->route);
+    struct peer *next = piece->route.n ? node__peer(n, get_u64(&route)) : NULL;
+    piece->route = get_bytes(&route, reader_left(&route));
+    return next;
+}
+
+void relay__forward(struct node *n, struct relay_piece piece)
+{
+    struct peer *next = next_on_route(n, &piece);
+    if (!next) return;
+    if (n->role != RAFT_LEADER) set_rate(next, 0); /* This node may have been the leader. */
+    send_piece(next, &piece);
+}
+
+void relay__send_data(struct node *n, struct relay_piece piece, struct slice data)
+{
+    piece.term = n->term;
+    piece.leader = n->role == RAFT_LEADER ? n->cfg.id : n->leader;
+    piece.total_bytes = (uint32_t)data.n;
+    piece.piece_bytes = (uint32_t)max_u64(n->cfg.relay_bytes / 4, data.n / PIECES_MAX + 1);
+    for (size_t at = 0; at < data.n; at += piece.piece_bytes, piece.number++) {
+        piece.data = slice_sub(data, at, min_u64(piece.piece_bytes, data.n - at));
+        relay__forward(n, piece);
+    }
 }
 
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first)
 {
     struct buf route = {0};
     set_rate(t->hops[first].peer, first ? 0 : relay__send_rate(&n->relay));
-    for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED; i++)
+    put_u64(&route, t->hops[first].peer->member.id);
+    for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED && t->hops[i].reference.id == t->id; i++)
         put_u64(&route, t->hops[i].peer->member.id);
-    struct piece piece = {.term = n->term,
-                          .leader = n->cfg.id,
-                          .transfer = t->id,
-                          .total_bytes = (uint32_t)t->data.n,
-                          .piece_bytes = (uint32_t)max_u64(n->cfg.relay_bytes / 4, t->data.n / PIECES_MAX + 1),
-                          .route = buf_slice(&route)};
-    for (size_t at = 0; at < t->data.n; at += piece.piece_bytes, piece.number++) {
-        piece.data = slice_sub(t->data, at, min_u64(piece.piece_bytes, t->data.n - at));
-        send_piece(t->hops[first].peer, &piece);
-    }
+    relay__send_data(n, (struct relay_piece){.transfer = t->id, .route = buf_slice(&route)}, t->data);
     buf_free(&route);
 }
 
 /* ---- assembly ---- */
 
-static uint64_t count_pieces(const struct piece *piece)
+static uint64_t count_pieces(const struct relay_piece *piece)
 {
     return ((uint64_t)piece->total_bytes + piece->piece_bytes - 1) / piece->piece_bytes;
 }
 
-static bool decode(struct slice payload, struct piece *piece)
+static bool is_id_list(struct slice ids)
+{
+    return ids.n % sizeof(uint64_t) == 0 && ids.n <= RAFT_PEERS_MAX * sizeof(uint64_t);
+}
+
+static bool decode(struct slice payload, struct relay_piece *piece)
 {
     struct reader in = reader_of(payload);
     piece->term = get_u64(&in);
@@ -141,8 +159,10 @@ static bool decode(struct slice payload, struct piece *piece)
     piece->piece_bytes = get_u32(&in);
     piece->number = get_u8(&in);
     piece->route = get_slice16(&in);
+    bool staged = piece->transfer & RELAY_STAGE_BIT;
+    piece->holders = staged ? get_slice16(&in) : (struct slice){0};
     piece->data = get_bytes(&in, reader_left(&in));
-    if (in.bad || piece->route.n % sizeof(uint64_t) || piece->route.n > RAFT_PEERS_MAX * sizeof(uint64_t)) return false;
+    if (in.bad || !is_id_list(piece->route) || !is_id_list(piece->holders) || (staged && !piece->holders.n)) return false;
     if (!piece->piece_bytes || piece->total_bytes > LOG_ENTRY_MAX) return false;
     if (count_pieces(piece) > PIECES_MAX || piece->number >= count_pieces(piece)) return false;
     uint64_t rest = piece->total_bytes - (uint64_t)piece->number * piece->piece_bytes;
@@ -176,8 +196,16 @@ void relay__drop_assemblies(struct node *n)
     clock_disarm(n->clock, &r->expiry);
 }
 
+struct relay_assembly relay__assembly_new(const struct relay_piece *piece)
+{
+    return (struct relay_assembly){.id = piece->transfer,
+                                   .data = blob_new(piece->total_bytes),
+                                   .piece_bytes = piece->piece_bytes,
+                                   .missing = UINT64_MAX >> (PIECES_MAX - count_pieces(piece))};
+}
+
 /* Finds or starts the assembly of the piece's transfer. When memory is short, the oldest transfers are dropped. */
-static struct relay_assembly *assembly_for(struct node *n, const struct piece *piece)
+static struct relay_assembly *assembly_for(struct node *n, const struct relay_piece *piece)
 {
     struct relay *r = &n->relay;
     if (!r->assemblies) r->assemblies = xcalloc(RELAY_SLOTS, sizeof *r->assemblies);
@@ -187,33 +215,31 @@ static struct relay_assembly *assembly_for(struct node *n, const struct piece *p
     for (uint64_t id = piece->transfer + 1; r->assembled_bytes + piece->total_bytes > ASSEMBLED_BYTES; id++)
         blob_unref(take_data(r, &r->assemblies[id % RELAY_SLOTS]));
     if (!r->assembled_bytes) clock_arm(n->clock, &r->expiry, clock_now(n->clock) + RELAY_KEEP_NS);
-    *a = (struct relay_assembly){.id = piece->transfer,
-                                 .data = blob_new(piece->total_bytes),
-                                 .piece_bytes = piece->piece_bytes,
-                                 .missing = UINT64_MAX >> (PIECES_MAX - count_pieces(piece))};
+    *a = relay__assembly_new(piece);
     r->assembled_bytes += piece->total_bytes;
     return a;
 }
 
-static void forward(struct node *n, struct piece piece)
+bool relay__assemble(struct node *n, struct relay_assembly *a, const struct relay_piece *piece)
 {
-    struct reader route = reader_of(piece.route);
-    struct peer *next = piece.route.n ? node__peer(n, get_u64(&route)) : NULL;
-    if (!next) return;
-    piece.route = get_bytes(&route, reader_left(&route));
-    set_rate(next, 0); /* This node may have been the leader. */
-    send_piece(next, &piece);
+    uint64_t bit = UINT64_C(1) << piece->number;
+    if (a->id != piece->transfer || !a->data || !(a->missing & bit)) return false;
+    if (a->data->n != piece->total_bytes || a->piece_bytes != piece->piece_bytes) return false;
+    memcpy(a->data->p + (size_t)piece->number * piece->piece_bytes, piece->data.p, piece->data.n);
+    a->missing &= ~bit;
+    a->expires = clock_now(n->clock) + RELAY_KEEP_NS;
+    return true;
 }
 
-static void acknowledge(struct node *n, uint64_t transfer)
+void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer)
 {
-    struct peer *leader = node__peer(n, n->leader);
-    if (!leader || !leader->up) return;
+    struct peer *p = node__peer(n, member);
+    if (!p || !p->up) return;
     buf_clear(&n->out);
     put_u64(&n->out, n->term);
     put_u64(&n->out, transfer);
     const struct slice payload = buf_slice(&n->out);
-    conn_send(leader->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
+    conn_send(p->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
 }
 
 /* Transfer ids are unique only within a term. */
@@ -224,22 +250,30 @@ static bool is_current(const struct node *n, uint64_t term, uint64_t leader)
 
 bool node__relay_piece(struct node *n, struct slice payload)
 {
-    struct piece piece;
-    if (!decode(payload, &piece) || !is_current(n, piece.term, piece.leader)) return false;
-    struct relay_assembly *a = assembly_for(n, &piece);
-    uint64_t bit = UINT64_C(1) << piece.number;
-    bool more = piece.number + 1U < count_pieces(&piece);
-    if (a->id != piece.transfer || !a->data || !(a->missing & bit)) return more;
-    if (a->data->n != piece.total_bytes || a->piece_bytes != piece.piece_bytes) return more;
-    forward(n, piece);
-    memcpy(a->data->p + (size_t)piece.number * piece.piece_bytes, piece.data.p, piece.data.n);
-    a->missing &= ~bit;
-    a->expires = clock_now(n->clock) + RELAY_KEEP_NS;
-    if (!a->missing) acknowledge(n, a->id);
-    return more;
+    struct relay_piece piece;
+    if (!decode(payload, &piece)) return false;
+    bool staged = piece.transfer & RELAY_STAGE_BIT;
+    bool leads = n->role == RAFT_LEADER && piece.term == n->term;
+    if (!is_current(n, piece.term, piece.leader) && !(staged && leads)) return false;
+    if (staged) {
+        relay__stage_piece(n, piece);
+    } else {
+        struct relay_assembly *a = assembly_for(n, &piece);
+        bool needed = relay__assemble(n, a, &piece);
+        if (needed) relay__forward(n, piece);
+        if (needed && !a->missing) relay__acknowledge(n, n->leader, a->id);
+    }
+    return piece.number + 1U < count_pieces(&piece);
 }
 
 /* ---- references ---- */
+
+static struct blob *take_transfer(struct relay *r, uint64_t transfer, size_t head_bytes)
+{
+    struct relay_assembly *a = r->assemblies ? &r->assemblies[transfer % RELAY_SLOTS] : NULL;
+    if (!a || a->id != transfer || !a->data || a->missing || head_bytes > a->data->n) return NULL;
+    return take_data(r, a);
+}
 
 bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice *body)
 {
@@ -247,12 +281,11 @@ bool node__relay_resolve(struct node *n, const struct raft_msg *m, struct slice 
     struct reader in = reader_of(*body);
     uint64_t transfer = get_u64(&in);
     struct slice head = get_bytes(&in, reader_left(&in));
-    if (in.bad || !r->assemblies || !is_current(n, m->term, m->from)) return false;
-    struct relay_assembly *a = &r->assemblies[transfer % RELAY_SLOTS];
-    if (a->id != transfer || !a->data || a->missing || head.n > a->data->n) return false;
-    struct blob *data = take_data(r, a);
+    if (in.bad || r->nresolved == RELAY_SLOTS || !is_current(n, m->term, m->from)) return false;
+    bool staged = transfer & RELAY_STAGE_BIT;
+    struct blob *data = staged ? relay__take_stage(n, transfer, head.n) : take_transfer(r, transfer, head.n);
+    if (!data) return false;
     if (head.n) memcpy(data->p, head.p, head.n);
-    check(r->nresolved < RELAY_SLOTS);
     r->resolved[r->nresolved++] = data;
     *body = blob_slice(data);
     return true;

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "kv/server/server.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
@@ -18,13 +19,15 @@
 #define VALUE_NS    ((uint64_t)VALUE_BYTES * NS_PER_S / LINK)
 #define WIDTH_MAX   8u
 
-/* A client that keeps `width` PUTs in flight. */
+/* A client that keeps `width` PUTs or APPENDs in flight. */
 struct writer {
     struct sim_cluster *cluster;
     struct kv_client *client;
     unsigned proc;
     struct kv_call calls[WIDTH_MAX];
     struct slice value;
+    bool appends;
+    uint64_t size, sizes[WIDTH_MAX]; /* of the key after all APPENDs so far, and after each one in flight */
     unsigned in_flight, replies;
     bool stopped;
     uint64_t replied_at, longest_gap;
@@ -34,6 +37,8 @@ struct run {
     struct sim_cluster *cluster;
     unsigned leader, followers[SIM_SERVERS_MAX]; /* in the order of the chain */
     struct writer bulk;
+    unsigned other_writers;
+    bool nearby, appends; /* for the next writers */
     uint8_t value[VALUE_BYTES];
 };
 
@@ -44,6 +49,7 @@ static void on_put(struct kv_call *call, const struct kv_reply *reply)
     struct writer *w = call->arg;
     uint64_t now = sim_now(w->cluster->world);
     assert_int_equal(reply->status, 0);
+    if (w->appends) assert_int_equal(reply->attr.size, w->sizes[call - w->calls]);
     w->in_flight--;
     w->replies++;
     if (w->replied_at) w->longest_gap = max_u64(w->longest_gap, now - w->replied_at);
@@ -56,6 +62,8 @@ static void put(struct writer *w, struct kv_call *call)
     const char *key = w->proc == SIM_CLIENT_PROC ? "bulk" : "small";
     *call =
         (struct kv_call){.op = {.code = KV_PUT, .name = slice_str(key), .data = w->value}, .done = on_put, .arg = w};
+    if (w->appends) call->op.code = KV_APPEND;
+    w->sizes[call - w->calls] = w->size += w->value.n;
     w->in_flight++;
     kv_call(w->client, call);
 }
@@ -64,11 +72,12 @@ static void start_writer(struct run *r, struct writer *w, unsigned host, size_t 
 {
     struct sim_cluster *c = r->cluster;
     const char *addrs[] = {c->servers[r->leader].addr};
-    unsigned proc = SIM_CLIENT_PROC + (w != &r->bulk);
+    unsigned proc = SIM_CLIENT_PROC + (w == &r->bulk ? 0 : ++r->other_writers);
     const struct kv_client_config config = {.addrs = addrs, .naddrs = 1, .seed = proc};
-    *w = (struct writer){.cluster = c, .proc = proc, .value = slice_of(r->value, bytes)};
+    *w = (struct writer){.cluster = c, .proc = proc, .value = slice_of(r->value, bytes), .appends = r->appends};
     sim_share_machine(c->net, proc, host);
     w->client = kv_client_new(sim_net_door(c->net, proc), sim_clock(c->world, proc), &config);
+    if (r->nearby) kv_client_read_nearby(w->client, 0);
     for (unsigned i = 0; i < width; i++) put(w, &w->calls[i]);
 }
 
@@ -236,6 +245,7 @@ static struct party mount_on(struct run *r, unsigned host, bool writeback)
     struct party p = {.cluster = c, .proc = SIM_CLIENT_PROC};
     sim_share_machine(c->net, p.proc, host);
     p.client = kv_client_new(sim_net_door(c->net, p.proc), sim_clock(c->world, p.proc), &client);
+    kv_client_read_nearby(p.client, 0);
     p.cache = cache_new(sim_clock(c->world, p.proc), p.client, &cache);
     return p;
 }
@@ -276,6 +286,8 @@ static void test_a_mount_copies_at_link_speed(void **state)
     assert_in_range(copy_file(5, 4 * LINK, false, true), 80, 100);
     assert_in_range(copy_file(5, 4 * LINK, true, true), 90, 100);
     assert_in_range(copy_file(5, 4 * LINK, true, false), 85, 100);
+    assert_in_range(copy_file(5, 4 * LINK, false, false), 75, 100);
+    assert_in_range(copy_file(3, 4 * LINK, false, false), 80, 100);
 }
 
 /* During the first race, the second follower receives pieces from two nodes while heartbeats wait behind them. */
@@ -382,6 +394,274 @@ static void test_older_nodes_do_not_relay(void **state)
     end(r);
 }
 
+/* ---- writes through the writer's own node ---- */
+
+static struct run *begin_staging(enum format_level level, unsigned follower, unsigned width)
+{
+    struct run *r = begin_at_level(3, level);
+    r->nearby = r->appends = true;
+    start_writer(r, &r->bulk, r->followers[follower], VALUE_BYTES, width);
+    sim_sleep(r->cluster, 300);
+    return r;
+}
+
+static struct kv_stage_stats stage_stats(const struct run *r) { return kv_client_stage_stats(r->bulk.client); }
+
+static uint64_t sent_by_all(const struct run *r)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < r->cluster->opt.n; i++) bytes += sim_machine_sent(r->cluster->net, i);
+    return bytes;
+}
+
+static void test_staged_data_crosses_two_links(void **state)
+{
+    for (unsigned follower = 0; follower < 2; follower++) {
+        struct run *r = begin_staging(LEVEL_NEWEST, follower, 1);
+        uint64_t sent = sent_by_all(r), staged = stage_stats(r).staged_bytes;
+        assert_in_range(speed(r, 700), 78, 104);
+        assert_in_range((sent_by_all(r) - sent) * 100 / (stage_stats(r).staged_bytes - staged), 190, 210);
+        assert_int_equal(stage_stats(r).fallbacks, 0);
+        end(r);
+    }
+}
+
+static void test_small_changes_wait_for_staged_ones(void **state)
+{
+    struct run *r = begin_staging(LEVEL_NEWEST, 0, 1);
+    struct writer *w = &r->bulk;
+    w->stopped = true;
+    assert_true(sim_wait(r->cluster, is_idle, w, 1000));
+    uint64_t staged = stage_stats(r).staged_bytes;
+    for (unsigned i = 0; i < WIDTH_MAX; i++) {
+        w->value.n = i % 2 ? 1 : VALUE_BYTES;
+        put(w, &w->calls[i]);
+    }
+    assert_true(sim_wait(r->cluster, is_idle, w, 1000));
+    assert_int_equal((stage_stats(r).staged_bytes - staged) / VALUE_BYTES, WIDTH_MAX / 2);
+    end(r);
+}
+
+enum stage_fault { OWN_FROZEN, OWN_CUT_OFF, OWN_KILLED, LEADER_KILLED, LEADER_FORGETS, STAGE_FAULTS };
+
+static bool leader_has_whole_stage(void *arg)
+{
+    const struct run *r = arg;
+    const struct relay_stage *stages = r->cluster->servers[r->leader].node->relay.staging.stages;
+    return stages && stages->assembly.data && !stages->assembly.missing;
+}
+
+/* The writer checks that each of its APPENDs happens once, and in order. */
+static void test_staging_falls_back(void **state)
+{
+    for (enum stage_fault fault = 0; fault < STAGE_FAULTS; fault++) {
+        struct run *r = begin_staging(LEVEL_NEWEST, fault % 2, 4);
+        struct sim_cluster *c = r->cluster;
+        unsigned own = r->followers[fault % 2];
+        sim_net_config(c->net)->machine_bytes_per_s = LINK / 4;
+        assert_true(sim_wait(c, leader_has_whole_stage, r, 1000));
+        if (fault == OWN_FROZEN) sim_pause(c->world, own, true);
+        if (fault == OWN_KILLED) sim_server_end(c, own, SIM_KILLED);
+        if (fault == OWN_CUT_OFF) sim_cut(c->net, own, r->leader, true);
+        if (fault == LEADER_KILLED) sim_server_end(c, r->leader, SIM_KILLED);
+        if (fault == LEADER_FORGETS) relay__drop_stages(c->servers[r->leader].node);
+        sim_sleep(c, 1600);
+        assert_true(stage_stats(r).fallbacks > 0);
+        assert_true(speed(r, 400) > 0);
+        assert_in_range(r->bulk.longest_gap, 1, 1500 * NS_PER_MS);
+        if (fault == OWN_FROZEN) sim_pause(c->world, own, false);
+        end(r);
+    }
+}
+
+static void test_staging_resumes_after_a_restart(void **state)
+{
+    struct run *r = begin_staging(LEVEL_NEWEST, 0, 2);
+    sim_net_config(r->cluster->net)->machine_bytes_per_s = LINK / 4;
+    sim_server_end(r->cluster, r->followers[0], SIM_KILLED);
+    sim_start_all(r->cluster);
+    sim_sleep(r->cluster, 1500);
+    uint64_t staged = stage_stats(r).staged_bytes;
+    assert_true(stage_stats(r).fallbacks > 0);
+    sim_sleep(r->cluster, 1000);
+    assert_true(stage_stats(r).staged_bytes > staged);
+    end(r);
+}
+
+static void test_stages_avoid_a_slow_follower(void **state)
+{
+    const enum fault faults[] = {FROZEN, SLOW_IN, SLOW_OUT};
+    for (unsigned i = 0; i < 3; i++) {
+        struct run *r = begin_staging(LEVEL_NEWEST, 0, i % 2 ? 1 : 4);
+        struct node_status own;
+        inject(r, faults[i], 1);
+        sim_sleep(r->cluster, 1000);
+        assert_in_range(speed(r, 1000), 45, 104);
+        assert_in_range(r->bulk.longest_gap, 1, 400 * NS_PER_MS);
+        assert_int_equal(stage_stats(r).fallbacks, 0);
+        sim_status(r->cluster, r->followers[0], &own);
+        assert_true(own.relay_exclusions > 0);
+        if (faults[i] == FROZEN) sim_pause(r->cluster->world, r->followers[1], false);
+        end(r);
+    }
+}
+
+static void test_older_nodes_do_not_stage(void **state)
+{
+    struct run *r = begin_staging(LEVEL_0_3, 0, 4);
+    assert_in_range(speed(r, 300), 90, 110);
+    assert_int_equal(stage_stats(r).staged_bytes + stage_stats(r).fallbacks, 0);
+    end(r);
+}
+
+/* A connection on which the test sends single frames. */
+struct wire {
+    struct run *run;
+    struct conn *conn;
+    uint8_t answer; /* the type of the last frame, or 0 */
+    struct kv__stage_resp resp;
+};
+
+static void on_wire_open(struct conn *conn) { ((struct wire *)conn->arg)->answer = KV_FRAME_HELLO; }
+static void on_wire_closed(struct conn *conn, int err) {}
+static bool wire_answered(void *arg) { return ((struct wire *)arg)->answer != 0; }
+
+static void on_wire_frame(struct conn *conn, uint8_t type, struct slice payload)
+{
+    struct wire *w = conn->arg;
+    w->answer = type;
+    if (type == KV_FRAME_STAGE_RESP) assert_int_equal(kv__stage_resp_decode(payload, &w->resp), 0);
+}
+
+/* Frees the payload, and returns the type of the answer. */
+static uint8_t exchange(struct wire *w, uint8_t type, struct buf *payload)
+{
+    const struct slice part = buf_slice(payload);
+    w->answer = 0;
+    assert_int_equal(conn_send(w->conn, type, &part, 1), 0);
+    buf_free(payload);
+    assert_true(sim_wait(w->run->cluster, wire_answered, w, 2000));
+    return w->answer;
+}
+
+/* The simulator has no TLS, so the identity is set on the server's end. */
+static void wire_open(struct run *r, struct wire *w, unsigned server, struct identity identity)
+{
+    static const struct conn_cb callbacks = {.open = on_wire_open, .frame = on_wire_frame, .closed = on_wire_closed};
+    const struct sim_server *s = &r->cluster->servers[server];
+    struct buf hello = {0};
+    *w = (struct wire){.run = r};
+    w->conn = net_dial(sim_net_door(r->cluster->net, r->bulk.proc), s->addr, &callbacks, w);
+    assert_true(sim_wait(r->cluster, wire_answered, w, 1000));
+    kv__hello_encode(&(struct kv__hello){.version = KV_VERSION}, &hello);
+    assert_int_equal(exchange(w, KV_FRAME_HELLO, &hello), KV_FRAME_HELLO_ACK);
+    container_of(s->kv->conns.prev, struct kv__conn, link)->conn->identity = identity;
+}
+
+static struct buf call_head(uint64_t session, uint64_t seq)
+{
+    uint8_t head[KV_CALL_HEAD];
+    struct buf frame = {0};
+    kv__call_encode(&(struct kv__call){.id = 1, .session = session, .seq = seq, .floor = seq}, head);
+    buf_append(&frame, head, sizeof head);
+    return frame;
+}
+
+static int stage(struct wire *w, uint64_t session, struct slice value)
+{
+    struct buf frame = call_head(session, 0);
+    kv_op_encode(&(struct kv_op){.code = KV_PUT, .name = slice_str("staged"), .data = value}, &frame, NULL);
+    assert_int_equal(exchange(w, KV_FRAME_STAGE, &frame), KV_FRAME_STAGE_RESP);
+    return w->resp.status;
+}
+
+/* Returns the type of the leader's answer. */
+static uint8_t call_staged(struct run *r, struct identity identity, uint64_t session, uint64_t id)
+{
+    struct wire leader;
+    struct buf frame = call_head(session, r->bulk.replies + 1);
+    put_u64(&frame, id);
+    wire_open(r, &leader, r->leader, identity);
+    uint8_t answer = exchange(&leader, KV_FRAME_STAGED_CALL, &frame);
+    conn_close(leader.conn);
+    return answer;
+}
+
+/* Returns a run whose idle writer has a session. */
+static struct run *begin_with_session(void)
+{
+    struct run *r = begin(3);
+    start_writer(r, &r->bulk, r->followers[0], 1, 1);
+    r->bulk.stopped = true;
+    assert_true(sim_wait(r->cluster, is_idle, &r->bulk, 1000));
+    sim_sleep(r->cluster, 100);
+    return r;
+}
+
+static void test_only_its_owner_uses_a_stage(void **state)
+{
+    const struct identity owner = {.role = ROLE_READ_WRITE, .name = "one"};
+    const struct identity other = {.role = ROLE_READ_WRITE, .name = "two"};
+    struct run *r = begin_with_session();
+    uint64_t session = kv_client_session(r->bulk.client);
+    struct wire own;
+    wire_open(r, &own, r->followers[0], owner);
+    assert_int_equal(stage(&own, session, slice_of(r->value, VALUE_BYTES)), 0);
+    uint64_t id = own.resp.stage;
+    assert_int_equal(stage(&own, session, slice_str("a later stage with the same call id")), 0);
+    assert_int_not_equal(own.resp.stage, id);
+    assert_int_equal(call_staged(r, other, session, id), KV_FRAME_REDIRECT);
+    assert_int_equal(call_staged(r, owner, session + 1, id), KV_FRAME_REDIRECT);
+    assert_int_equal(call_staged(r, owner, session, id + 1), KV_FRAME_REDIRECT);
+    assert_int_equal(call_staged(r, owner, session, id), KV_FRAME_REPLY);
+    assert_int_equal(call_staged(r, owner, session, id), KV_FRAME_REDIRECT);
+    sim_sleep(r->cluster, 10);
+    assert_true(leader_status(r).relayed_bytes > VALUE_BYTES);
+    end(r);
+}
+
+static void test_restricted_identities_stage_nothing(void **state)
+{
+    const struct identity reader = {.role = ROLE_READ_ONLY, .name = "reader"};
+    const struct identity confined = {.role = ROLE_READ_WRITE, .name = "tenant", .volume = "volume"};
+    struct run *r = begin_with_session();
+    uint64_t session = kv_client_session(r->bulk.client);
+    struct wire wires[3];
+    wire_open(r, &wires[0], r->followers[0], reader);
+    assert_int_equal(stage(&wires[0], session, slice_str("value")), -EROFS);
+    wire_open(r, &wires[1], r->followers[0], confined);
+    assert_int_equal(stage(&wires[1], session, slice_str("value")), QE_SESSION);
+    wire_open(r, &wires[2], r->followers[0], (struct identity){0});
+    struct buf frame = call_head(session, 0);
+    kv_op_encode(&(struct kv_op){.code = KV_SESSION_CLOSE}, &frame, NULL);
+    assert_int_equal(exchange(&wires[2], KV_FRAME_STAGE, &frame), KV_FRAME_REFUSED);
+    assert_int_equal(r->cluster->servers[r->followers[0]].node->relay.staging.added, 0);
+    end(r);
+}
+
+static void test_unused_stages_are_bounded_and_expire(void **state)
+{
+    static const uint8_t value[KV_DATA_MAX];
+    struct run *r = begin_with_session();
+    struct sim_cluster *c = r->cluster;
+    uint64_t session = kv_client_session(r->bulk.client);
+    struct wire wires[2];
+    sim_net_config(c->net)->machine_bytes_per_s = 0;
+    for (unsigned i = 0; i < 2; i++) {
+        unsigned accepted = 0;
+        wire_open(r, &wires[i], r->followers[i], (struct identity){0});
+        while (accepted < 20 && stage(&wires[i], session, slice_of(value, i ? 1000 : sizeof value)) == 0) accepted++;
+        assert_int_equal(accepted, i ? 20 : 15);
+    }
+    assert_int_equal(wires[0].resp.status, QE_BUSY);
+    for (unsigned i = 0; i < 3; i++) assert_in_range(c->servers[i].node->relay.staging.bytes, 1, 64 * MIB);
+    sim_sleep(c, RELAY_KEEP_NS / NS_PER_MS + 200);
+    for (unsigned i = 0; i < 3; i++) assert_int_equal(c->servers[i].node->relay.staging.bytes, 0);
+    end(r);
+}
+
+/* ---- random faults ---- */
+
 static struct sim_sums sums;
 
 /* Nearly every change is relayed. */
@@ -422,6 +702,15 @@ int main(void)
         cmocka_unit_test(test_a_mount_copies_at_link_speed),
         cmocka_unit_test(test_pieces_from_two_nodes_start_no_election),
         cmocka_unit_test(test_the_leader_sends_just_above_link_speed),
+        cmocka_unit_test(test_staged_data_crosses_two_links),
+        cmocka_unit_test(test_small_changes_wait_for_staged_ones),
+        cmocka_unit_test(test_staging_falls_back),
+        cmocka_unit_test(test_staging_resumes_after_a_restart),
+        cmocka_unit_test(test_stages_avoid_a_slow_follower),
+        cmocka_unit_test(test_older_nodes_do_not_stage),
+        cmocka_unit_test(test_only_its_owner_uses_a_stage),
+        cmocka_unit_test(test_restricted_identities_stage_nothing),
+        cmocka_unit_test(test_unused_stages_are_bounded_and_expire),
         cmocka_unit_test(test_random_faults),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));

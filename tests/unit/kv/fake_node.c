@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "raft/stage.h"
+
 struct fake_cluster *fake_cluster;
 
 struct node {
@@ -234,6 +236,14 @@ out:
 
 bool node_relays(struct node *n, size_t bytes) { return false; }
 int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer) { return 0; }
+uint64_t node_stage(struct node *n, struct blob *data)
+{
+    blob_unref(data);
+    return 0;
+}
+enum node_stage_state node_stage_state(const struct node *n, uint64_t stage) { return STAGE_FAILED; }
+struct blob *node_take_stage(struct node *n, uint64_t stage, struct slice prefix, struct node_holders *holders) { return NULL; }
+int64_t node_relay_staged(struct node *n, struct slice data, uint32_t head, const struct node_holders *holders) { return 0; }
 bool node_relayed(const struct node *n, uint64_t transfer) { return true; }
 int64_t node_propose_relayed(struct node *n, struct blob *data, uint64_t transfer) { return node_propose(n, data); }
 
