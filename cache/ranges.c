@@ -170,11 +170,48 @@ void cache__ranges_truncate(struct ranges *rs, uint64_t ino, uint64_t size)
     if (r && end_of(r) > size) r->length = size - r->off;
 }
 
-void cache__ranges_drop_unused(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
+static void for_each_unused(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end,
+                            void (*action)(struct ranges *rs, struct range *r))
 {
     for (struct range *r; (r = at_or_after(rs, ino, off)) && end_of(r) <= end;) {
         off = end_of(r);
-        if (!r->reused) range_free(rs, r);
+        if (!r->reused) action(rs, r);
+    }
+}
+
+static void mark_passed(struct ranges *rs, struct range *r)
+{
+    list_remove(&r->lru);
+    list_push_back(&rs->passed, &r->lru);
+}
+
+void cache__ranges_mark_passed(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
+{
+    for_each_unused(rs, ino, off, end, mark_passed);
+}
+
+void cache__ranges_drop_unused(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end)
+{
+    for_each_unused(rs, ino, off, end, range_free);
+}
+
+/* Earlier files go first. The latest one loses its newest ranges, because a second pass would evict a cached end before
+ * it got there, whereas it reaches a cached start in time. */
+static void trim_passed(struct ranges *rs, uint64_t limit)
+{
+    if (rs->bytes <= limit || list_empty(&rs->passed)) return;
+    struct list *newest = rs->passed.prev;
+    uint64_t latest = container_of(newest, struct range, lru)->ino;
+    list_for_each_safe(link, next, &rs->passed)
+    {
+        struct range *r = container_of(link, struct range, lru);
+        if (rs->bytes <= limit || r->ino == latest) break;
+        range_free(rs, r);
+    }
+    while (rs->bytes > limit && newest != &rs->passed) {
+        struct range *r = container_of(newest, struct range, lru);
+        newest = newest->prev;
+        range_free(rs, r);
     }
 }
 
@@ -186,6 +223,7 @@ static bool evicts_reused(const struct ranges *rs, const struct range *oldest, u
 
 void cache__ranges_trim(struct ranges *rs, uint64_t limit, uint64_t recent)
 {
+    trim_passed(rs, limit);
     struct list *fresh = rs->fresh.next;
     struct list *reused = rs->reused.next;
     while (rs->bytes > limit) {
@@ -205,6 +243,7 @@ void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks)
 {
     *rs = (struct ranges){.index = omap_new(), .blocks = blocks};
     list_init(&rs->fresh);
+    list_init(&rs->passed);
     list_init(&rs->reused);
 }
 

@@ -1,7 +1,8 @@
 /* ranges.h - cached file data: byte ranges that do not overlap.
  *
  * A range counts as reused once it has served more bytes than it holds. Other ranges are evicted first, so a scan of
- * many files does not displace the data that programs keep reading. */
+ * many files does not displace the data that programs keep reading. Ranges that a long stream has passed go before all
+ * others, so the stream keeps only memory that nothing else needs. */
 #ifndef QFS_CACHE_RANGES_H
 #define QFS_CACHE_RANGES_H
 
@@ -12,6 +13,7 @@
 struct ranges {
     struct omap *index;           /* (inode, offset) to the address of a range */
     struct list fresh;            /* not reused, oldest first */
+    struct list passed;           /* not reused and left behind by a stream, oldest first */
     struct list reused;           /* least recently used first */
     uint64_t bytes, reused_bytes; /* including bookkeeping */
     struct buf joined;
@@ -28,7 +30,8 @@ void cache__ranges_write(struct ranges *rs, uint64_t ino, uint64_t off, struct s
 uint64_t cache__ranges_gap(const struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
 /* The bytes [off, end), which must be cached. They are valid until the next call. */
 struct slice cache__ranges_read(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end, uint64_t now);
-/* Drops the ranges that lie wholly within [off, end) and have not been reused. */
+/* These two act on the ranges that lie wholly within [off, end) and have not been reused. */
+void cache__ranges_mark_passed(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
 void cache__ranges_drop_unused(struct ranges *rs, uint64_t ino, uint64_t off, uint64_t end);
 /* Drops the file's bytes from `size` on. */
 void cache__ranges_truncate(struct ranges *rs, uint64_t ino, uint64_t size);

@@ -1,7 +1,7 @@
-/* readahead.c - fetches the data that a reader will need next, and drops what a streaming reader has left behind.
+/* readahead.c - fetches the data that a reader will need next, and decides what a streaming reader leaves behind.
  *
- * A long run reuses the same few blocks of memory, which is faster than filling new ones and evicts nothing. Its data
- * stays in the cache only when it is read for the second time. */
+ * The first pass of a long run stays in memory that is free or holds an earlier stream. When there is none, the run
+ * reuses the same few blocks. Only a second pass competes with the other data. */
 #include "cache/state.h"
 
 #define WINDOW_MAX  (3 * CACHE_BLOCK)
@@ -54,19 +54,23 @@ static void follow_series(const struct reading *r)
 }
 
 /* A file that is too large for the cache keeps its first part, which then serves every later pass. */
-static void drop_behind(const struct reading *r)
+static void leave_behind(const struct reading *r)
 {
     const struct run *run = r->run;
+    struct ranges *data = &r->cache->data;
     uint64_t limit = r->cache->config.bytes;
     uint64_t length = run->backward ? run->end - r->end : r->off - run->start;
-    uint64_t kept = min_u64(r->size > LARGE_FILE ? CACHE_BLOCK : LARGE_FILE, limit / 2);
-    if (length <= kept + TRAIL) return;
+    uint64_t ordinary = min_u64(r->size > LARGE_FILE ? CACHE_BLOCK : LARGE_FILE, limit / 2);
+    uint64_t kept = limit - limit / 4;
+    if (length <= ordinary + TRAIL) return;
+    bool drops = length > kept + TRAIL;
     uint64_t edge = run->backward ? r->end + TRAIL : r->off - TRAIL;
-    if (cache__pattern_repeats(r->pattern, run, edge)) kept = limit - limit / 4;
-    if (length <= kept + TRAIL) return;
-    uint64_t span = min_u64(length - kept - TRAIL, DROP_SPAN);
+    uint64_t span = min_u64(length - (drops ? kept : ordinary) - TRAIL, DROP_SPAN);
     uint64_t off = run->backward ? edge : edge - span;
-    cache__ranges_drop_unused(&r->cache->data, r->entry->ino, off, off + span);
+    if (drops)
+        cache__ranges_drop_unused(data, r->entry->ino, off, off + span);
+    else if (!cache__pattern_repeats(r->pattern, run, edge))
+        cache__ranges_mark_passed(data, r->entry->ino, off, off + span);
 }
 
 /* Two small reads can be neighbours by chance, and the runs of a series are read ahead as a whole. */
@@ -89,6 +93,6 @@ void cache__read_ahead(struct cache *c, const struct entry *e, uint64_t off, uin
     uint64_t position = (r.run->backward ? r.run->start : r.run->end) / SMALL_FETCH;
     if (!is_sequential(r.run, missed) || (position == r.run->position && !missed)) return;
     r.run->position = position;
-    drop_behind(&r);
+    leave_behind(&r);
     follow_run(&r);
 }

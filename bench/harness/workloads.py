@@ -54,7 +54,7 @@ def timed(*command: object, ok: int = 0) -> float:
 def big(system: System, work: Path) -> Values:
     yield rate(system, "seq_write", work / "big", BIG_MIB)
     system.make_cold()
-    for _ in ("cold", "second", "warm"):        # A mount caches a long stream on its second pass.
+    for _ in ("cold", "second", "warm"):
         yield rate(system, "seq_read", work / "big", BIG_MIB)
     system.make_cold()
     yield rate(system, "random_read", work / "big", 4000)

@@ -132,18 +132,43 @@ static void many_readers_share_a_small_cache(void **state)
 
 /* ---- streaming ---- */
 
-static void a_stream_is_cached_only_when_it_is_read_again(void **state)
+/* Returns how many bytes a pass over the file fetches. */
+static uint64_t fetched_by_scan(const struct file *f)
+{
+    struct kv_read_stats before = kv_client_read_stats(f->rig->a.client);
+    scan(f);
+    struct kv_read_stats after = kv_client_read_stats(f->rig->a.client);
+    assert_true(cache_stats(f->rig->a.cache).bytes <= cache_stats(f->rig->a.cache).limit_bytes);
+    return after.local_bytes + after.follower_bytes + after.leader_bytes -
+           (before.local_bytes + before.follower_bytes + before.leader_bytes);
+}
+
+static void a_stream_replaces_an_earlier_one_and_serves_its_second_pass(void **state)
 {
     struct rig r;
-    rig_start(&r, false, ROOMY);
-    struct file f = leased_file(&r, "f", 128ULL * MIB);
-    assert_in_range(scan(&f), 1, 3);
-    assert_in_range(cache_stats(r.a.cache).bytes, 2ULL * MIB, 10ULL * MIB);
-    assert_in_range(rig_block_allocations, 1, 8);
-    scan(&f);
-    assert_in_range(cache_stats(r.a.cache).bytes, f.size, f.size + MIB);
-    for (unsigned i = 0; i < r.cluster->opt.n; i++) sim_pause(r.cluster->world, i, true);
-    assert_false(waits(&f, 100ULL * MIB, MIB));
+    rig_start(&r, false, 64ULL * MIB);
+    struct file first = make_file(&r, "first", 40ULL * MIB);
+    struct file second = leased_file(&r, "second", 40ULL * MIB);
+    rig_warm(&r.a, FS_ROOT_INO, "first");
+    assert_int_equal(fetched_by_scan(&first), first.size);
+    assert_int_equal(fetched_by_scan(&second), second.size);
+    assert_int_equal(fetched_by_scan(&second), 0);
+    rig_stop(&r);
+}
+
+static void a_long_stream_keeps_its_start_and_spares_other_data(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, 48ULL * MIB);
+    struct file stream = make_file(&r, "stream", 80ULL * MIB);
+    struct file other = leased_file(&r, "other", 20ULL * MIB);
+    rig_warm(&r.a, FS_ROOT_INO, "stream");
+    assert_int_equal(fetched_by_scan(&other), other.size);
+    assert_int_equal(fetched_by_scan(&stream), stream.size);
+    assert_in_range(rig_block_allocations, 1, 48ULL * MIB / CACHE_BLOCK + 4);
+    assert_int_equal(fetched_by_scan(&other), 0);
+    stream.size = 12ULL * MIB;
+    assert_int_equal(scan(&stream), 0);
     rig_stop(&r);
 }
 
@@ -253,7 +278,8 @@ int main(void)
         cmocka_unit_test(regular_patterns_are_read_ahead),
         cmocka_unit_test(random_reads_fetch_little_more_than_they_need),
         cmocka_unit_test(many_readers_share_a_small_cache),
-        cmocka_unit_test(a_stream_is_cached_only_when_it_is_read_again),
+        cmocka_unit_test(a_stream_replaces_an_earlier_one_and_serves_its_second_pass),
+        cmocka_unit_test(a_long_stream_keeps_its_start_and_spares_other_data),
         cmocka_unit_test(a_file_of_moderate_size_is_cached_at_once),
         cmocka_unit_test(a_scan_of_many_files_spares_the_data_in_use),
         cmocka_unit_test(a_cancelled_change_leaves_the_cache_in_place),

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 180
-# The default cache size follows a cgroup's limit, a streaming read does not fill the cache, and starting a program keeps
+# The default cache size follows a cgroup's limit, a second pass comes from the cache, and starting a program keeps
 # the pages of its running copies.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
@@ -38,7 +38,7 @@ say "streaming"
 second_mount
 truncate -s 100M "$M/big"
 cat m2/big >/dev/null
-(($(M=m2 stat_of cache_bytes) < 50 * MIB)) || die "one pass filled the cache"
+(($(M=m2 stat_of cache_bytes) > 80 * MIB)) || die "the first pass did not stay in the cache"
 
 say "program starts"
 command -v cc >/dev/null || skip "this case needs cc"
