@@ -388,6 +388,7 @@ static void serve(struct process *p)
     const char *addrs[RAFT_PEERS_MAX];
     reuse_data_buffers();
     p->loop = io_loop_new();
+    io_tls_prefer_local(p->loop);
     io_loop_trace(p->loop, &p->log.trace);
     mount_session_name(p->args->config.mount.mountpoint, name);
     for (unsigned i = 0; i < p->cluster->n; i++) addrs[i] = p->cluster->members[i].addr;

@@ -165,7 +165,7 @@ static size_t write_some(struct io__conn *c, struct iovec *v, int nv)
 {
     struct msghdr m = {.msg_iov = v, .msg_iovlen = (size_t)nv};
     ssize_t r;
-    if (c->tls) {
+    if (c->encrypted) {
         r = io__tls_send(c, v, nv);
         if (r < 0) write_failed(c, (int)r);
         return r < 0 ? 0 : (size_t)r;
@@ -423,7 +423,7 @@ static bool read_some(struct io__conn *c)
     if (!n->scratch) n->scratch = xmalloc(SCRATCH);
     size_t lack = lacking(c);
     buf_reserve(&c->in, lack);
-    if (c->tls) return read_encrypted(c);
+    if (c->encrypted) return read_encrypted(c);
     struct iovec v[2] = {{lack ? c->in.p + c->in.n : NULL, lack}, {n->scratch, SCRATCH}};
     ssize_t r;
     do r = lack ? readv(c->fd, v, 2) : read(c->fd, n->scratch, SCRATCH);

@@ -47,6 +47,8 @@ void io_disk_close(struct disk *d);
 const char *io_identity_path(void);     /* NULL: the variable is unset or empty */
 /* For MapReduce: accepts every role except read-only, in both directions. */
 void io_tls_writers_only(struct io_loop *l);
+/* Moves the connections that this loop dials to a node of this machine to unix sockets, after their TLS handshake. */
+void io_tls_prefer_local(struct io_loop *l);
 /* Reads the identity file again, logs the result and disconnects peers that are no longer trusted. Returns false if the
  * loop does not use TLS. */
 bool io_tls_reload(struct io_loop *l);

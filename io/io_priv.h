@@ -57,6 +57,7 @@ struct io__tls {
     struct buf token;                /* encoded; a joining machine uses it instead of an identity */
     uint64_t records_max;            /* of one connection between two key updates */
     bool writers_only;
+    bool prefers_local;
     net_revoked_fn *revoked;
     void *revoked_arg;
     struct list handshakes, established; /* handshakes: accepted connections only, oldest first */
@@ -177,7 +178,8 @@ struct io__conn {
     struct list granting;   /* net.granting, or net.wanting */
     size_t out_at;      /* out.p[out_at..n) is still to be written */
     uint64_t sent;      /* bytes that the kernel has taken */
-    struct io__tls_conn *tls; /* NULL: plaintext */
+    struct io__tls_conn *tls; /* NULL: not authenticated */
+    bool encrypted;           /* It has `tls` and has not moved to a unix socket. */
     /* dialling */
     char *addr;
     struct io__name *name; /* NULL for a numeric address */

@@ -24,6 +24,7 @@ io_sources = files(
   'spin.c',
   'tls.c',
   'tls_handshake.c',
+  'tls_local.c',
   'tls_record.c',
   'tls_token.c',
   'trace.c',

@@ -124,6 +124,7 @@ static SSL_CTX *context_new(const struct io__identity *id, struct buf *why)
     SSL_CTX_set_num_tickets(ctx, 0);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     io__token_accept(ctx);
+    io__tls_local_accept(ctx);
     return ctx;
 }
 

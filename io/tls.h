@@ -2,7 +2,7 @@
  *
  * identity.c reads identity files, tls.c holds a loop's configuration and decides which peers it accepts,
  * tls_handshake.c authenticates a new connection, and tls_record.c encrypts and decrypts for conn.c. The user of a
- * connection first sees it when the handshake has succeeded. */
+ * connection first sees it when the handshake has succeeded. tls_local.c may then have moved it to a unix socket. */
 #ifndef QFS_IO_TLS_H
 #define QFS_IO_TLS_H
 
@@ -37,6 +37,8 @@ struct io__tls_conn {
     void *accept_arg;
     struct token_grant grant; /* of an accepted connection that uses a token */
     uint64_t records;         /* sent and received since the last key update */
+    unsigned local_steps;     /* of the exchange in tls_local.c that are complete */
+    int local_fd;             /* the unix socket during that exchange, or -1 */
 };
 
 /* ---- identity.c ---- */
@@ -63,6 +65,16 @@ int io__tls_authorize(const struct io__conn *c);
 void io__token_accept(SSL_CTX *ctx);
 /* Completes a handshake that used a token. */
 void io__token_established(struct io__conn *c);
+
+/* ---- tls_local.c ---- */
+/* Lets the clients of this context ask for a move to a unix socket. */
+void io__tls_local_accept(SSL_CTX *ctx);
+/* Asks for the move if the loop prefers it and the dialled address belongs to this machine. */
+void io__tls_local_offer(struct io__conn *c);
+/* Call it after the handshake, and again when the socket is readable while it returns -EAGAIN. It returns 0 when the
+ * connection is ready, whether it has moved or not. */
+int io__tls_local_continue(struct io__conn *c);
+void io__tls_local_close(struct io__conn *c);
 
 /* ---- tls_record.c ---- */
 /* Takes the socket away from OpenSSL after the handshake. */

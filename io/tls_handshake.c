@@ -116,6 +116,19 @@ static void finish(struct io__conn *c)
     io__net_established(c, t->accept, t->accept_arg);
 }
 
+static void on_ready(uv_poll_t *poll, int status, int events);
+
+static void after_handshake(struct io__conn *c)
+{
+    int err = io__tls_local_continue(c);
+    if (err == -EAGAIN)
+        io__conn_poll(c, UV_READABLE, on_ready);
+    else if (err)
+        io__conn_fail(c, err);
+    else
+        finish(c);
+}
+
 static void on_ready(uv_poll_t *poll, int status, int events)
 {
     struct io__conn *c = container_of(poll, struct io__conn, poll);
@@ -130,7 +143,7 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         if (SSL_session_reused(c->tls->ssl))
             io__token_established(c);
         else
-            finish(c);
+            after_handshake(c);
         break;
     case SSL_ERROR_WANT_READ:
         io__conn_poll(c, UV_READABLE, on_ready);
@@ -159,7 +172,8 @@ void io__tls_start(struct io__conn *c, void (*accept)(void *arg, struct conn *c)
     SSL *ssl = SSL_new(c->net->tls.ctx);
     check(ssl && SSL_set_fd(ssl, c->fd) && SSL_set_app_data(ssl, c));
     c->tls = xmalloc(sizeof *c->tls);
-    *c->tls = (struct io__tls_conn){.ssl = ssl, .accept = accept, .accept_arg = arg};
+    *c->tls = (struct io__tls_conn){.ssl = ssl, .accept = accept, .accept_arg = arg, .local_fd = -1};
+    c->encrypted = true;
     list_init(&c->tls->link);
     c->state = IO_CONN_HANDSHAKE;
     if (accept) {
@@ -167,6 +181,7 @@ void io__tls_start(struct io__conn *c, void (*accept)(void *arg, struct conn *c)
         admit(c);
     } else {
         SSL_set_connect_state(ssl);
+        io__tls_local_offer(c);
     }
     c->retry = (struct timer){.fire = on_deadline, .arg = c};
     clock_arm(clock_of(c), &c->retry, clock_now(clock_of(c)) + c->net->tls.handshake_ns);
@@ -181,6 +196,7 @@ void io__tls_unlink(struct io__conn *c)
 
 void io__tls_end(struct io__conn *c)
 {
+    io__tls_local_close(c);
     SSL_free(c->tls->ssl);
     buf_free(&c->tls->unsent);
     free(c->tls);

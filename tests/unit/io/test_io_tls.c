@@ -1,6 +1,8 @@
 /* TLS connections: data under backpressure, the limits of the handshake, and peers that stop being acceptable. */
 #include "helper.h"
 
+#include <sys/un.h>
+
 #include "io/ca.h"
 
 #define HOUR_S 3600
@@ -100,6 +102,18 @@ static int connect_raw(void)
     return fd;
 }
 
+static int listen_raw(char name[32])
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof at;
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&at, size), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
+    snprintf(name, 32, "127.0.0.1:%u", ntohs(at.sin_port));
+    return listener;
+}
+
 static bool is_closed(int fd)
 {
     char bytes[256];
@@ -124,6 +138,21 @@ static int setup(void **state)
     return 0;
 }
 
+static int setup_local(void **state)
+{
+    setup(state);
+    io_tls_prefer_local(loop);
+    return 0;
+}
+
+static int family_of(const struct end *end)
+{
+    int family;
+    int fd = container_of(end->conn, struct io__conn, base)->fd;
+    assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &family, &(socklen_t){sizeof family}), 0);
+    return family;
+}
+
 static int teardown(void **state)
 {
     io_loop_free(loop);
@@ -136,6 +165,7 @@ static void frames_survive_backpressure_and_pauses(void **state)
     listen_as(ROLE_NODE, HOUR_S);
     assert_true(connect_client());
     assert_string_equal(server.conn->identity.name, "test");
+    assert_int_equal(family_of(&server), loop->net.tls.prefers_local ? AF_UNIX : AF_INET);
     unsigned sent = 0;
     for (unsigned mode = 0; mode < 4; mode++) {
         server.pauses = mode & 1;
@@ -198,13 +228,7 @@ static void a_peer_that_dies_in_the_handshake_is_not_blamed_for_tls(void **state
     listen_as(ROLE_NODE, HOUR_S);
     for (int reset = 0; reset < 2; reset++) {
         char name[32];
-        struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        socklen_t size = sizeof at;
-        int listener = socket(AF_INET, SOCK_STREAM, 0);
-        assert_int_equal(bind(listener, (struct sockaddr *)&at, size), 0);
-        assert_int_equal(listen(listener, 1), 0);
-        assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
-        snprintf(name, sizeof name, "127.0.0.1:%u", ntohs(at.sin_port));
+        int listener = listen_raw(name);
         client = (struct end){0};
         client.conn = net_dial(io_net(loop), name, &callbacks, &client);
         struct io_watch *watch = io_watch_readable(loop, listener, stop_loop, NULL);
@@ -395,9 +419,101 @@ static void a_revocation_covers_all_renewals(void **state)
     assert_int_equal(client.err, QE_PEER_REVOKED);
 }
 
+/* ---- the move to a unix socket ---- */
+
+static struct io_loop *dial_from_other_loop(const char *to)
+{
+    struct io_loop *other = io_loop_new();
+    io_tls_prefer_local(other);
+    client = server = (struct end){0};
+    client.conn = net_dial(io_net(other), to, &callbacks, &client);
+    return other;
+}
+
+/* The strangers connect to the dialler's name before the node does, and send a wrong secret. */
+static void connect_beside_strangers(unsigned count, int family)
+{
+    int strangers[32];
+    struct sockaddr_un name;
+    socklen_t size = sizeof name;
+    struct io_loop *other = dial_from_other_loop(addr);
+    const struct io__conn *dialler = container_of(client.conn, struct io__conn, base);
+    while (!dialler->tls || dialler->tls->local_fd < 0) {
+        run_briefly(loop);
+        run_briefly(other);
+        assert_false(client.closed);
+    }
+    assert_int_equal(getsockname(dialler->tls->local_fd, (struct sockaddr *)&name, &size), 0);
+    for (unsigned i = 0; i < count; i++) {
+        strangers[i] = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
+        if (connect(strangers[i], (struct sockaddr *)&name, size))
+            assert_int_equal(errno, EAGAIN);
+        else if (i % 2 == 0)
+            assert_int_equal(write(strangers[i], pattern, 32), 32);
+    }
+    while (!client.open || !server.open) {
+        run_briefly(loop);
+        run_briefly(other);
+        assert_false(client.closed);
+    }
+    assert_int_equal(family_of(&client), family);
+    assert_int_equal(family_of(&server), family);
+    assert_int_equal(conn_send(client.conn, 1, NULL, 0), 0);
+    run_briefly(other);
+    run_until(loop, server.frames);
+    for (unsigned i = 0; i < count; i++) {
+        assert_true(is_closed(strangers[i]));
+        close(strangers[i]);
+    }
+    io_loop_free(other);
+    run_until(loop, server.closed);
+}
+
+static void strangers_do_not_get_the_local_socket(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    connect_beside_strangers(3, AF_UNIX);
+    connect_beside_strangers(32, AF_INET); /* They fill the listener's queue. */
+}
+
+static void forward(int from, int to)
+{
+    char bytes[4096];
+    ssize_t n = recv(from, bytes, sizeof bytes, MSG_DONTWAIT);
+    if (n > 0) assert_int_equal(write(to, bytes, (size_t)n), n);
+}
+
+static void a_connection_through_a_proxy_stays_encrypted(void **state)
+{
+    char name[32];
+    listen_as(ROLE_NODE, HOUR_S);
+    int listener = listen_raw(name);
+    struct io_loop *other = dial_from_other_loop(name);
+    run_briefly(other);
+    int near = accept(listener, NULL, NULL), far = connect_raw();
+    while (!client.open || !server.open) {
+        run_briefly(other);
+        forward(near, far);
+        run_briefly(loop);
+        forward(far, near);
+        assert_false(client.closed);
+    }
+    assert_int_equal(container_of(server.conn, struct io__conn, base)->tls->local_steps, 2);
+    assert_int_equal(family_of(&client), AF_INET);
+    assert_int_equal(family_of(&server), AF_INET);
+    io_loop_free(other);
+    close(near);
+    close(far);
+    close(listener);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define LOCAL(name)                                                                                                    \
+    {                                                                                                                  \
+#name "_locally", name, setup_local, teardown, NULL                                                            \
+    }
     const struct CMUnitTest tests[] = {
         TEST(frames_survive_backpressure_and_pauses),
         TEST(a_damaged_record_closes_the_connection),
@@ -410,6 +526,13 @@ int main(void)
         TEST(long_connections_update_their_keys),
         TEST(a_token_authenticates_both_sides),
         TEST(a_revocation_covers_all_renewals),
+        TEST(strangers_do_not_get_the_local_socket),
+        TEST(a_connection_through_a_proxy_stays_encrypted),
+        LOCAL(frames_survive_backpressure_and_pauses),
+        LOCAL(a_server_must_be_a_node),
+        LOCAL(expiry_closes_the_connection),
+        LOCAL(a_reload_closes_only_untrusted_connections),
+        LOCAL(a_revocation_covers_all_renewals),
     };
     alarm(WATCHDOG_S);
     setenv(IO_IDENTITY_ENV, "id.pem", 1);
