@@ -1,3 +1,3 @@
 # All that three consensus cores can come to, within bounds.
 test('explore', executable('test_explore', 'test_explore.c', 'search.c', 'node.c', 'pool.c', dependencies: raft_dep),
-  suite: 'sim', timeout: 600)
+  suite: ['sim', 'slow'], timeout: 600)

@@ -5,7 +5,7 @@ endforeach
 
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: name == 'space' ? ['sim', 'slow'] : 'unit', timeout: 600)
+    suite: {'space': ['sim', 'slow'], 'damage': ['unit', 'slow']}.get(name, 'unit'), timeout: 600)
 endforeach
 
 test('sim-rebuild', executable('test_sim_rebuild', 'test_sim_rebuild.c', dependencies: [sim_cluster_dep, cmocka]),

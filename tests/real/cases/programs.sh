@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
-# tier: quick
 # git and sqlite, as people use them.
 . "$TOP/tests/real/lib/lib.sh"
 up

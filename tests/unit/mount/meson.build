@@ -7,5 +7,5 @@ test('mount-ledger', executable('test_mount_ledger', 'test_mount_ledger.c', depe
   args: files('../../fixtures/mount-ledger-1', '../../fixtures/mount-ledger-2'), suite: 'unit')
 foreach name : ['files', 'coherence', 'faults', 'nameless', 'mapped']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', link_whole: standin, dependencies: [mount_dep, cmocka]),
-    suite: 'unit', timeout: 300, is_parallel: false)
+    suite: name in ['faults', 'nameless'] ? ['unit', 'slow'] : 'unit', timeout: 300, is_parallel: false)
 endforeach

@@ -1,8 +1,9 @@
+mr_slow = ['sched', 'stream', 'job', 'resume', 'chain', 'syscalls']
 foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'text', 'pattern', 'job', 'journal', 'resume', 'chain', 'syscalls']
   test('mr-' + name, executable('test_mr_' + name, 'test_mr_' + name + '.c', dependencies: [mr_dep, cmocka]),
-    suite: name in ['job', 'resume', 'chain', 'syscalls'] ? ['unit', 'slow'] : 'unit', timeout: 300,
+    suite: [name == 'sched' ? 'optimized' : 'unit'] + (name in mr_slow ? ['slow'] : []), timeout: 300,
     env: ['QFS_SOURCE=' + meson.project_source_root()])
 endforeach
 fake = ['fake_io.c', meson.project_source_root() / 'tests' / 'unit' / 'kv' / 'fake.c']
-test('mr-peers', executable('test_mr_peers', ['test_mr_peers.c'] + fake, dependencies: [mr_dep, cmocka]), suite: 'unit',
+test('mr-peers', executable('test_mr_peers', ['test_mr_peers.c'] + fake, dependencies: [mr_dep, cmocka]), suite: ['optimized', 'slow'],
   timeout: 300)
