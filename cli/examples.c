@@ -11,6 +11,7 @@ static const char *const examples[] = {
     "cert renew alice.pem",
     "cert revoke alice.pem",
     "cert show alice.pem",
+    "copies 3 --min 2",
     "down --dir ~/qfs",
     "init --address host1",
     "join TOKEN --mount /mnt/shared",

@@ -40,6 +40,7 @@ static const struct command commands[] = {
     {"undelete", cmd_undelete, "restore a file or tree from a snapshot"},
     {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
     {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
+    {"copies", cmd_copies, "show or set how many members keep each byte: copies [N]"},
     {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},
     {.name = "Change the members"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
@@ -55,7 +56,7 @@ static const struct command commands[] = {
 static void print_help(FILE *to)
 {
     struct buf text = {0};
-    buf_printf(&text, "quorumfs " QFS_VERSION ": a replicated filesystem for three to five machines\n\n"
+    buf_printf(&text, "quorumfs " QFS_VERSION ": a replicated filesystem for small clusters\n\n"
                       "usage: quorumfs COMMAND [OPTIONS]     (see quorumfs COMMAND --help)\n");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++) {
         buf_printf(&text, c->run ? "  %-13s " : "\n%s:\n", c->name);

@@ -1,5 +1,6 @@
 cli_sources = files(
   'admin/cert.c',
+  'admin/copies.c',
   'admin/locks.c',
   'admin/member.c',
   'admin/recover.c',

@@ -61,6 +61,7 @@ static const struct option_row options[] = {
      "form the cluster immediately; use it only for the very first start. Otherwise an empty node waits 5 s for members "
      "that know it, or indefinitely if LIST names only itself."},
     {"--join LIST", OPTION_TEXT, FIELD(join), "addresses of a running cluster; wait there for `quorumfs member add N=ADDR`"},
+    {"--witness", OPTION_ON, FIELD(config.node.witness), "vote, but keep file data only until the other members have it"},
     {"--advertise ADDR", OPTION_TEXT, FIELD(advertise),
      "with --join: tell the members that this node has moved to ADDR, and look for them also at the ID=ADDR entries of the list"},
     {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},

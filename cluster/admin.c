@@ -6,6 +6,7 @@
 #include "cluster/admin.h"
 #include "cluster/catch_up.h"
 #include "cluster/diagnose.h"
+#include "cluster/drain.h"
 #include "kv/status_keys.h"
 #include "base/format.h"
 #include "cluster/member_name.h"
@@ -117,7 +118,7 @@ static int ask_leader(struct admin *j, enum kv_admin_what what, uint64_t id, con
 }
 
 /* What has been done, or is so already. */
-static void say(const struct admin *j, uint64_t id, struct slice what)
+void admin_say(const struct admin *j, uint64_t id, struct slice what)
 {
     if (j->json) {
         put_json(json_pack("{s:I, s:s%}", "id", (json_int_t)id, "result", (const char *)what.p, what.n),
@@ -140,11 +141,11 @@ static int ask(struct admin *j, enum kv_admin_what what, uint64_t id, const char
     static const char *const verbs[] = {"", "add", "promote", "remove", "hand over to"};
     struct buf why = {0};
     bool removes = what == KV_ADMIN_REMOVE && is_member(j, id);
-    int err = ask_leader(j, what, id, addr, &why);
+    int err = ask_leader(j, what == KV_ADMIN_REMOVE && j->abandons ? KV_ADMIN_REMOVE_FORCED : what, id, addr, &why);
     int code = EXIT_OK;
     if (removes && err == -ENOENT) err = 0; /* it was there: a leader that has ended since had begun it */
     if (err == 0 || err == -EALREADY) {
-        say(j, id, err ? buf_slice(&why) : slice_str(done));
+        admin_say(j, id, err ? buf_slice(&why) : slice_str(done));
     } else {
         bool late = err == -EAGAIN || err == -ETIMEDOUT || err == QE_BUSY || err == QE_NOT_LEADER;
         code = fail(late ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s node %llu: %.*s", verbs[what],
@@ -253,7 +254,7 @@ int admin_move(struct admin *j, uint64_t id, const char *addr)
     if (err == 0 || err == -EALREADY) {
         buf_clear(&why);
         buf_printf(&why, "is now at %s", addr);
-        say(j, id, buf_slice(&why));
+        admin_say(j, id, buf_slice(&why));
     } else {
         code = fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED,
                     "the cluster has not recorded the address of node %llu: %.*s", (unsigned long long)id, (int)why.n,
@@ -271,6 +272,12 @@ int admin_add(struct admin *j, uint64_t id, const char *addr)
     return admin_promote(j, id);
 }
 
+static int drain_and_remove(struct admin *j, uint64_t id, bool succeeded)
+{
+    int code = drain_run(j, id, succeeded);
+    return code ? code : drain_abort(j, id, ask(j, KV_ADMIN_REMOVE, id, NULL, "removed"));
+}
+
 int admin_remove(struct admin *j, uint64_t id)
 {
     unsigned voters = 0, running = 0;
@@ -280,7 +287,7 @@ int admin_remove(struct admin *j, uint64_t id)
         running += !n->stranger && facts_is(n, STATUS_STANDING, "voter");
     }
     bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
-    int code = ask(j, KV_ADMIN_REMOVE, id, NULL, "removed");
+    int code = drain_and_remove(j, id, j->replacing);
     if (!code && fragile && !j->replacing)
         fprintf(stderr,
                 "quorumfs: warning: the cluster will not survive a failure: %u of %s running, and it needs "
@@ -307,19 +314,21 @@ int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
                     (unsigned long long)old);
     if (!is_member(j, old) && !is_member(j, id))
         return fail(EXIT_FAILED, "there is no node %llu in the cluster", (unsigned long long)old);
-    int code = admin_add(j, id, addr);
+    int code = drain_check(j, old, true);
+    if (!code) code = admin_add(j, id, addr);
     if (code) return code;
     if (!is_member(j, old)) {
-        say(j, old, slice_str("is no longer a member"));
+        admin_say(j, old, slice_str("is no longer a member"));
         if (j->learner && !is_voter(j, id))
-            say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
+            admin_say(j, id, slice_str("stays a learner; `quorumfs member promote` gives it a vote"));
         return EXIT_OK;
     }
     if (j->learner && (code = await_data(j, id))) return code;
     if (j->learner && is_catching_up(j, id))
         return fail(EXIT_UNREACHABLE, "node %llu does not have all data yet, so node %llu stays; repeat the command",
                     (unsigned long long)id, (unsigned long long)old);
-    return ask(j, KV_ADMIN_REMOVE, old, NULL, "removed");
+    code = admin_find_leader(j);
+    return code ? code : drain_and_remove(j, old, false);
 }
 
 int admin_transfer(struct admin *j, uint64_t id)
@@ -328,7 +337,7 @@ int admin_transfer(struct admin *j, uint64_t id)
     int err = ask_leader(j, KV_ADMIN_TRANSFER, id, NULL, &why);
     int code = EXIT_OK;
     if (err == -EALREADY)
-        say(j, id, slice_str("leads already"));
+        admin_say(j, id, slice_str("leads already"));
     else if (err)
         code = fail(err == -ETIMEDOUT || err == QE_NOT_LEADER ? EXIT_UNREACHABLE : EXIT_FAILED,
                     "leadership was not transferred: %.*s", (int)why.n, (const char *)why.p);
@@ -338,7 +347,7 @@ int admin_transfer(struct admin *j, uint64_t id)
             code = fail(EXIT_FAILED, "leadership was not transferred to node %llu: node %llu was elected",
                         (unsigned long long)id, (unsigned long long)leads);
         else
-            say(j, leads, slice_str("leads"));
+            admin_say(j, leads, slice_str("leads"));
     }
     buf_free(&why);
     return code;

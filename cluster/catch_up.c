@@ -1,14 +1,9 @@
 /* catch_up.c - see catch_up.h. */
 #include "cluster/catch_up.h"
 
-#include <inttypes.h>
-
 #include "base/format.h"
 #include "kv/status_keys.h"
 #include "cluster/words.h"
-
-#define MINUTE_S UINT64_C(60)
-#define HOUR_S   (60 * MINUTE_S)
 
 bool catch_up_pending(const struct node_facts *n)
 {
@@ -19,10 +14,7 @@ bool catch_up_pending(const struct node_facts *n)
 static char *missing_text(uint64_t bytes, uint64_t seconds)
 {
     if (!seconds) return str_printf("lacks %s of file data", sized(bytes).text);
-    uint64_t unit = seconds >= 3 * HOUR_S ? HOUR_S : seconds >= 2 * MINUTE_S ? MINUTE_S : 1;
-    const char *name = unit == HOUR_S ? "h" : unit == MINUTE_S ? "min" : "s";
-    return str_printf("lacks %s of file data, about %" PRIu64 " %s left", sized(bytes).text,
-                      (seconds + unit / 2) / unit, name);
+    return str_printf("lacks %s of file data, about %s left", sized(bytes).text, timed(seconds).text);
 }
 
 char *catch_up_text(const struct node_facts *n)

@@ -60,6 +60,25 @@ struct machine_path machine_lost_address(const struct machine *m)
 
 /* ---- the settings ---- */
 
+bool machine_stores_parse(const char *text, struct machine_stores *out)
+{
+    *out = (struct machine_stores){0};
+    for (size_t length = 0; *(text += strspn(text, ":")); text += length) {
+        length = strcspn(text, ":");
+        if (out->n == LOG_STORES_MAX || length >= LOG_STORE_PATH_MAX) return false;
+        memcpy(out->path[out->n++], text, length);
+    }
+    return true;
+}
+
+const char *machine_stores_format(const struct machine_stores *stores, char out[MACHINE_STORES_TEXT])
+{
+    char *end = out;
+    *end = '\0';
+    for (unsigned i = 0; i < stores->n; i++) end = stpcpy(stpcpy(end, i ? ":" : ""), stores->path[i]);
+    return out;
+}
+
 static void print_bytes(FILE *to, const char *key, const uint8_t *bytes, size_t n)
 {
     fprintf(to, "%s ", key);
@@ -69,7 +88,7 @@ static void print_bytes(FILE *to, const char *key, const uint8_t *bytes, size_t 
 
 int machine_save(struct machine *m, enum machine_stage stage)
 {
-    char *text = NULL;
+    char *text = NULL, stores[MACHINE_STORES_TEXT];
     size_t length = 0;
     FILE *to = open_memstream(&text, &length);
     check(to);
@@ -81,6 +100,7 @@ int machine_save(struct machine *m, enum machine_stage stage)
     fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http,
             m->first_dir, m->data_given, m->http_given, m->has_moved, m->is_copy);
     fprintf(to, "mount_options %s\n", m->mount_options);
+    fprintf(to, "witness %d\nstores %s\n", m->witness, machine_stores_format(&m->stores, stores));
     print_bytes(to, "token", m->token, sizeof m->token);
     print_bytes(to, "nonce", m->nonce, sizeof m->nonce);
     check(fclose(to) == 0);
@@ -108,7 +128,7 @@ static bool parse_flag(struct slice text, const char *key, bool *out)
 
 static bool parse(struct slice text, struct machine *m)
 {
-    char stage[16] = "", role[16], id[32];
+    char stage[16] = "", role[16], id[32], stores[MACHINE_STORES_TEXT] = "";
     status_value(text, "stage", stage, sizeof stage);
     for (enum machine_stage s = STAGE_STARTED; s <= STAGE_LEFT; s++)
         if (strcmp(stage, stage_names[s]) == 0) m->stage = s;
@@ -120,9 +140,12 @@ static bool parse(struct slice text, struct machine *m)
     parse_flag(text, "http_given", &m->http_given);
     parse_flag(text, "has_moved", &m->has_moved);
     parse_flag(text, "is_copy", &m->is_copy);
-    return m->stage != STAGE_NONE && status_value(text, "role", role, sizeof role) &&
-           identity_role_parse(role, &m->role) && status_value(text, "id", id, sizeof id) &&
-           parse_u64(id, &m->node.id) && status_value(text, "address", m->node.addr, sizeof m->node.addr) &&
+    parse_flag(text, "witness", &m->witness);
+    status_value(text, "stores", stores, sizeof stores);
+    return m->stage != STAGE_NONE && machine_stores_parse(stores, &m->stores) &&
+           status_value(text, "role", role, sizeof role) && identity_role_parse(role, &m->role) &&
+           status_value(text, "id", id, sizeof id) && parse_u64(id, &m->node.id) &&
+           status_value(text, "address", m->node.addr, sizeof m->node.addr) &&
            status_value(text, "listen", m->listen, sizeof m->listen) &&
            status_value(text, "data", m->data, sizeof m->data) &&
            status_value(text, "mount", m->mount, sizeof m->mount) && parse_flag(text, "has_left", &m->has_left) &&

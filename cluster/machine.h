@@ -31,6 +31,17 @@ enum machine_stage {
     STAGE_LEFT,
 };
 
+#define MACHINE_STORES_TEXT (LOG_STORES_MAX * LOG_STORE_PATH_MAX)
+
+struct machine_stores {
+    char path[LOG_STORES_MAX][LOG_STORE_PATH_MAX];
+    unsigned n;
+};
+
+/* In the settings, the paths are separated by colons. Parsing fails if there are too many, or one is too long. */
+bool machine_stores_parse(const char *text, struct machine_stores *out);
+const char *machine_stores_format(const struct machine_stores *stores, char out[MACHINE_STORES_TEXT]);
+
 struct machine {
     char dir[PATH_MAX];
     bool system; /* systemd runs the node and the mount */
@@ -45,7 +56,8 @@ struct machine {
     char http[ADDR_MAX];                                    /* "" if the node serves no HTTP */
     char first_dir[PATH_MAX];                               /* `dir` at the set-up, to recognize a copy of it */
     char mount_options[MACHINE_OPTIONS_MAX];                /* separated by commas */
-    bool writeback;
+    struct machine_stores stores;
+    bool writeback, witness;
     bool data_given, http_given; /* by an option, which then takes precedence over node.conf */
     bool has_moved;              /* `quorumfs address` has run, so the node announces its address */
     bool is_copy;                /* `leave` has found a clone, whose membership and identities are the original's */

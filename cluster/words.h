@@ -25,4 +25,13 @@ static inline struct words sized(uint64_t bytes)
     return w;
 }
 
+/* An estimate, such as "40 s", "12 min" or "5 h". */
+static inline struct words timed(uint64_t seconds)
+{
+    const uint64_t minute = 60, hour = 60 * minute;
+    uint64_t unit = seconds >= 3 * hour ? hour : seconds >= 2 * minute ? minute : 1;
+    const char *name = unit == hour ? "h" : unit == minute ? "min" : "s";
+    return counted((seconds + unit / 2) / unit, name, name);
+}
+
 #endif

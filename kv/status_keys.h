@@ -16,6 +16,7 @@
 #define STATUS_COMMIT_US_BUCKETS     "commit_us_buckets"
 #define STATUS_COMMIT_US_SUM         "commit_us_sum"
 #define STATUS_COMMITS               "commits"
+#define STATUS_COPIES                "copies_status" /* of the leader: kv_copies_status_encode() in hexadecimal */
 #define STATUS_DEFRAG_BYTES          "defrag_bytes"
 #define STATUS_DEFRAG_PENDING        "defrag_pending"
 #define STATUS_DIRS                  "dirs"
@@ -84,6 +85,7 @@
 #define STATUS_TLS_CA                "tls_ca"
 #define STATUS_TLS_EXPIRES           "tls_expires"
 #define STATUS_VERSION               "version"
+#define STATUS_WITNESS               "witness"
 #define STATUS_WRITE_BYTES           "write_bytes"
 #define STATUS_WRITES                "writes"
 

@@ -42,6 +42,14 @@ spaces. An unknown name is an error. Restart the service after a change.
 	be under /home, /tmp, /var/tmp, /usr or /etc. The service waits until its filesystem is mounted; run
 	*systemctl daemon-reload* after a change.
 
+*STORES*
+	Directories on further disks for file data, separated by colons. The rules of *DATA* apply to each,
+	except that the service also starts if a store's filesystem cannot be mounted. Give such a filesystem
+	the option nofail in /etc/fstab, so that the machine boots without it.
+
+*WITNESS*
+	With yes, the node votes, but keeps file data only until the other members have it.
+
 *HTTP*
 	The address for /metrics, /health and the status page. They are off by default.
 

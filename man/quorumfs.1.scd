@@ -45,7 +45,7 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 ## init
 
 Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It
-prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
+sets *copies auto*, and prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
 and the Debian package. It never overwrites a cluster. It can be repeated after an interruption, or
 to correct *--address*, *--data* or *--http*.
 
@@ -54,6 +54,13 @@ to correct *--address*, *--data* or *--http*.
 
 *--data* _DIR_
 	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
+
+*--store* _DIR_
+	Also keep file data in this empty directory, on another disk. Give the option once for each disk.
+	Repeating the command adds stores, and restarts the node.
+
+*--remove-store* _DIR_
+	In a repeated command, stop using a store that *status* shows as retired.
 
 *--http* _HOST_:_PORT_
 	Serve /metrics, /health and the status page there. The value off stops that.
@@ -75,15 +82,19 @@ to correct *--address*, *--data* or *--http*.
 
 *join* [_TOKEN_]
 	Add this machine to a cluster, like *init* and with its options *--address*, *--data*, *--http*,
-	*--mount*, *--mount-options*, *--writeback* and *--dir*.
+	*--store*, *--remove-store*, *--mount*, *--mount-options*, *--writeback* and *--dir*.
 	If _TOKEN_ is -, it is read from standard input. A repeated
 	command needs no token. The second node stays a learner until the third has joined.
+
+*--witness*
+	Vote, but keep file data only until the other members have it. A machine without stores that replaces
+	a witness becomes one too.
 
 ## token
 
 *token create* [*--role* _ROLE_] [*--volume* _PATH_] [*--ttl* _TIME_]
 	Print a token with which one machine can join, by default within 1h. The default role, node,
-	stores the data. A machine with the role read-write or read-only only mounts, and one with the role
+	stores data or is a witness. A machine with the role read-write or read-only only mounts, and one with the role
 	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
 	machine mounts only that volume, and its default role is read-write.
 
@@ -99,14 +110,15 @@ to correct *--address*, *--data* or *--http*.
 
 ## leave
 
-Undoes *init* or *join*: it unmounts, removes the node from the cluster, revokes the machine, and
-deletes its identities and settings. The data directory is kept.
+Undoes *init* or *join*: it unmounts, moves the node's data to the other members, removes the node,
+revokes the machine, and deletes its identities and settings. The data directory and the stores are kept.
 
-It changes nothing if the cluster would lose its majority. On a clone of a member, it leaves the
+It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone of a member, it leaves the
 membership of the original alone.
 
 *--force*
-	Leave even if the mount is in use, the cluster cannot be reached, or this is its last node.
+	Leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data
+	cannot move. The command lists the files whose only copy is here.
 
 ## address
 
@@ -192,6 +204,9 @@ reloads its identity.
 *--join* _ADDR_,...
 	Members of a running cluster. The node waits for *member add*.
 
+*--witness*
+	Vote, but keep file data only until the other members have it.
+
 *--advertise* _ADDR_
 	With *--join*: tell the members that this node has moved to _ADDR_, and look for them also at the
 	_ID_=_ADDR_ entries of that list. *address* sets this option.
@@ -244,7 +259,7 @@ reloads its identity.
 
 ## status
 
-Shows how many failures the cluster survives, and its members, mounts and disk space. The exit code
+Shows how many failures the cluster survives, and its members, copies, disks and mounts. The exit code
 is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--check*
@@ -252,6 +267,25 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--timeout* _TIME_
 	How long to wait for each member's reply. The default is 1500ms.
+
+*--json*
+	Print a JSON object.
+
+## copies
+
+*copies* [_N_ | *auto* | *all*]
+	Show or set how many members keep each byte of file data. *auto* is three, or a majority of the voters
+	if that is more. *all* is every member that is not a witness, and applies until something else is set.
+	A change needs the role admin, and lowering the number prints what the data will then survive.
+
+*--min* _N_
+	Refuse new data with ENOSPC rather than keep fewer than _N_ copies of it. At first it is 1.
+
+*--repair-after* _TIME_
+	Copy a member's data again once it has been silent for this long. At first it is 30m.
+
+*--timeout* _TIME_
+	How long to wait for the cluster. The default is 30s.
 
 *--json*
 	Print a JSON object.
@@ -270,17 +304,22 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 *member promote* _ID_
 	Make a learner a voter.
 
-*member remove* _ID_ [*--revoke*]
-	Remove a member, which may be down or the leader. With *--revoke*, also revoke its machine, even if
+*member remove* _ID_ [*--revoke*] [*--force*]
+	Move a member's data to the others and remove it. It may be the leader, or be down if its data has
+	other copies. With *--force*, remove it even if its data cannot move, and list the files that this
+	damages. With *--revoke*, also revoke its machine, even if
 	the member was removed earlier. This is refused while too few of the remaining voters
-	have all file data.
+	have their file data.
 
-*member replace* _OLD_ _NEW_=_ADDR_
-	Add _NEW_, wait until it has all data and votes, and remove _OLD_. Repeat the command after an interruption.
+*member remove* _ID_ *--cancel*
+	Stop moving the data of a member whose removal was interrupted, and keep the member.
+
+*member replace* _OLD_ _NEW_=_ADDR_ [*--force*]
+	Add _NEW_, wait until it has caught up and votes, and remove _OLD_ as above. Repeat the command after an interruption.
 
 *--timeout* _TIME_
 	How long to wait. A change that has started continues. By default, the command shows the progress of a
-	new member and waits until it has made none for 60s.
+	new member or of a move, and waits until there has been none for 60s.
 
 ## scrub
 

@@ -2,7 +2,10 @@
 #include "monitor/health.h"
 #include "cluster/diagnose.h"
 #include "cluster/catch_up.h"
+#include "cluster/copies.h"
 #include "kv/status_keys.h"
+#include "monitor/disks.h"
+#include "monitor/placement.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -53,7 +56,9 @@ static unsigned count_working(const struct cluster_facts *f)
 unsigned health_survives(const struct cluster_facts *f)
 {
     unsigned working = count_working(f), majority = f->voters / 2 + 1;
-    return health_has_quorum(f) && working > majority ? working - majority : 0;
+    unsigned spare = health_has_quorum(f) && working > majority ? working - majority : 0;
+    struct kv_copies_status copies;
+    return copies_of_cluster(f, &copies) && copies.placing ? (unsigned)min_u64(spare, copies.survives) : spare;
 }
 
 struct words health_summary(const struct cluster_facts *f)
@@ -114,7 +119,9 @@ static bool is_low_on_space(const struct node_facts *n)
 static bool refuses_writes(const struct cluster_facts *f)
 {
     unsigned with_space = 0;
+    struct kv_copies_status copies;
     if (!health_has_quorum(f)) return false;
+    if (copies_of_cluster(f, &copies) && copies.placing) return copies.size_bytes && !copies.avail_bytes;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
     return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);
@@ -201,12 +208,15 @@ json_t *health_problems(const struct cluster_facts *f)
         add(problems, n, lack);
         free(lack);
         if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
+        disks_problems(problems, n);
         if (is_low_on_space(n)) add(problems, n, "is low on disk space");
         if (facts_number(n, STATUS_LOST_PARTS)) add(problems, n, "reports lost file data");
         if (facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED))
             add(problems, n, "has damage that its last scrub could not repair");
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }
+    struct kv_copies_status copies;
+    if (copies_of_cluster(f, &copies)) placement_problems(problems, &copies);
     if (refuses_writes(f))
         json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
     check_clocks(problems, f);

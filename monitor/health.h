@@ -11,7 +11,8 @@
 const char *health_outage(const struct cluster_facts *f);
 /* Returns true if the cluster completes operations. */
 bool health_has_quorum(const struct cluster_facts *f);
-/* The number of further voters that can fail without stopping the cluster. Those that lack data do not count. */
+/* The number of further voters that can fail without stopping the cluster or taking the last copy of some data away.
+ * Those that lack data do not count. */
 unsigned health_survives(const struct cluster_facts *f);
 /* The same as a phrase, such as "survives 1 failure: 3 of 3 voters working". */
 struct words health_summary(const struct cluster_facts *f);

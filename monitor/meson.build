@@ -1,10 +1,12 @@
 monitor_sources = files(
+  'disks.c',
   'health.c',
   'http.c',
   'libmicrohttpd.c',
   'metrics.c',
   'monitor.c',
   'overview.c',
+  'placement.c',
   'survey.c',
   'table.c',
   'volume_status.c',

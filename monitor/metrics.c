@@ -3,6 +3,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "cluster/copies.h"
+#include "monitor/disks.h"
+#include "monitor/placement.h"
 #include "monitor/report.h"
 #include "monitor/volume_status.h"
 #include "kv/status_keys.h"
@@ -154,6 +157,62 @@ static void per_volume(FILE *to, const struct metric *m, const struct node_facts
     volume_status_each(n, write_volume, &(struct volume_writer){to, m, n});
 }
 
+struct disk_writer {
+    FILE *to;
+    const struct metric *metric;
+};
+
+/* The name of the metric selects the number. */
+static void write_disk(void *arg, const struct node_facts *n, const struct disk_facts *disk)
+{
+    const struct disk_writer *w = arg;
+    const char *name = w->metric->name;
+    begin(w->to, w->metric, "", n);
+    fputs(",path=\"", w->to);
+    put_label(w->to, disk->path);
+    fprintf(w->to, "\"} %" PRIu64 "\n",
+            strstr(name, "_size_")        ? disk->size
+            : strstr(name, "_available_") ? disk->free
+            : strstr(name, "_used_")      ? disk->used
+                                          : disk->faulty);
+}
+
+static void per_disk(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    disks_each(n, write_disk, &(struct disk_writer){to, m});
+}
+
+static void put_labelled(FILE *to, const struct metric *m, const struct node_facts *n, const char *label,
+                         uint64_t which, uint64_t value)
+{
+    begin(to, m, "", n);
+    fprintf(to, ",%s=\"%" PRIu64 "\"} %" PRIu64 "\n", label, which, value);
+}
+
+/* A metric of the leader about the whole cluster. Its key names a field of placement_json(). */
+static void placed(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    struct kv_copies_status status;
+    if (!copies_of_node(n, &status)) return;
+    json_t *object = placement_json(&status), *value = json_object_get(object, m->key);
+    const json_t *members = json_object_get(object, "members");
+    if (json_is_integer(value)) sample(to, m, n, (uint64_t)json_integer_value(value));
+    for (size_t i = 0; i < json_array_size(value); i++)
+        put_labelled(to, m, n, "copies", i, (uint64_t)json_integer_value(json_array_get(value, i)));
+    for (size_t i = 0; !value && i < json_array_size(members); i++)
+        put_labelled(to, m, n, "member", status.members[i].id,
+                     (uint64_t)json_integer_value(json_object_get(json_array_get(members, i), m->key)));
+    json_decref(object);
+}
+
+static void stuck(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    struct kv_copies_status status;
+    copies_of_node(n, &status);
+    for (const struct kv_member_copies *p = status.members; p < status.members + status.nmembers; p++)
+        put_labelled(to, m, n, "member", p->id, p->stuck && p->held_bytes);
+}
+
 static const struct metric metrics[] = {
     {"up", "gauge", answered, NULL, "1 if the node answered."},
     {"build_info", "gauge", version, STATUS_VERSION, "The version of the node, as a label."},
@@ -183,9 +242,25 @@ static const struct metric metrics[] = {
      "Time from proposing a log entry to applying it."},
     {"disk_sync_p99_seconds", "gauge", seconds, STATUS_SYNC_US_P99,
      "The 99th percentile of the time of a durable write."},
-    {"disk_size_bytes", "gauge", plain, STATUS_DISK_TOTAL, "Size of the filesystem that holds the data directory."},
-    {"disk_available_bytes", "gauge", plain, STATUS_DISK_AVAIL, "Available space in that filesystem."},
+    {"disk_size_bytes", "gauge", plain, STATUS_DISK_TOTAL,
+     "Size of the filesystems of the data directory and the stores."},
+    {"disk_available_bytes", "gauge", plain, STATUS_DISK_AVAIL, "Available space in those filesystems."},
     {"disk_full", "gauge", plain, STATUS_DISK_FULL, "1 if the node has too little space for new file data."},
+    {"store_size_bytes", "gauge", per_disk, NULL, "Size of the filesystem of a store or of the data directory."},
+    {"store_available_bytes", "gauge", per_disk, NULL, "Available space in that filesystem."},
+    {"store_used_bytes", "gauge", per_disk, NULL, "What the node keeps in that directory."},
+    {"store_faulty", "gauge", per_disk, NULL, "1 if the node cannot use that directory."},
+    {"is_witness", "gauge", plain, STATUS_WITNESS, "1 if the node is a witness."},
+    {"copies", "gauge", placed, "copies", "The number of members that should keep each byte."},
+    {"data_survives_failures", "gauge", placed, "survives", "How many members can be lost without losing data."},
+    {"data_bytes", "gauge", placed, "bytes_by_copies", "File data by its number of reachable copies."},
+    {"data_short_bytes", "gauge", placed, "short_bytes", "File data that has fewer copies than it should."},
+    {"data_moving_bytes", "gauge", placed, "moving_bytes", "File data that has yet to be copied to another member."},
+    {"cluster_size_bytes", "gauge", placed, "size_bytes", "The size of the filesystem, as df shows it."},
+    {"cluster_available_bytes", "gauge", placed, "available_bytes", "The space for new file data, as df shows it."},
+    {"member_held_bytes", "gauge", placed, "held_bytes", "File data that is assigned to the member."},
+    {"member_last_copy_bytes", "gauge", placed, "last_copy_bytes", "File data that only this member has."},
+    {"member_move_blocked", "gauge", stuck, NULL, "1 if the member's data should move away, but cannot."},
     {"log_disk_bytes", "gauge", plain, STATUS_LOG_DISK_BYTES, "Size of the log on disk."},
     {"log_live_bytes", "gauge", plain, STATUS_LOG_LIVE_BYTES, "Bytes of the log that are still in use."},
     {"metadata_bytes", "gauge", plain, STATUS_MAP_BYTES, "Memory used by metadata."},
@@ -236,7 +311,7 @@ static const struct metric metrics[] = {
 static bool has_sample(const struct metric *m, const struct node_facts *n)
 {
     if (n->member.id == 0 || n->stranger) return false;
-    return !m->key || !facts_is(n, m->key, "-");
+    return !m->key || m->write == placed || !facts_is(n, m->key, "-");
 }
 
 void report_metrics(FILE *to, const struct cluster_facts *f)

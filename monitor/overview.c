@@ -1,15 +1,17 @@
 /* overview.c - the JSON document that the status page shows. */
 #include <stdlib.h>
 
+#include "cluster/copies.h"
+#include "monitor/disks.h"
 #include "monitor/health.h"
+#include "monitor/placement.h"
 #include "monitor/report.h"
 #include "monitor/volume_status.h"
 #include "kv/status_keys.h"
 #include "cluster/member_name.h"
 #include "monitor/table.h"
 
-/* Paths need not be UTF-8, which JSON requires. In such a text, every byte outside ASCII becomes a question mark. */
-static json_t *display_string(const char *text)
+json_t *report_string(const char *text)
 {
     json_t *string = json_string(text);
     if (string) return string;
@@ -55,15 +57,16 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
                                           STATUS_SCRUB_LAST_UNREPAIRED};
     char value[1024];
     bool answered = n->answered && !n->stranger;
-    json_t *member = json_pack("{s:o, s:o, s:b}", "address", display_string(n->member.addr), "seat",
-                               display_string(n->seat), "answered", answered);
+    json_t *member = json_pack("{s:o, s:o, s:b}", "address", report_string(n->member.addr), "seat",
+                               report_string(n->seat), "answered", answered);
     set_number(member, "id", n->member.id);
-    if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", display_string(value));
-    json_object_set_new(member, "member_role", json_string(status_role(n)));
+    if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", report_string(value));
+    json_object_set_new(member, "member_role", json_string(status_role(f, n)));
+    json_object_set_new(member, "disks", disks_json(n));
     if (f->leader >= 0 && n->is_member) set_number(member, "lag", health_lag(f, n));
     if (!answered) return member;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        json_object_set_new(member, texts[i], display_string(facts_value(n, texts[i], value, sizeof value)));
+        json_object_set_new(member, texts[i], report_string(facts_value(n, texts[i], value, sizeof value)));
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         set_number(member, numbers[i], facts_number(n, numbers[i]));
     return member;
@@ -71,15 +74,15 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
 
 static void add_mount(void *root, const struct mount_facts *m)
 {
-    json_t *details = json_pack("{s:o, s:o, s:I}", "name", display_string(m->name), "mode",
-                                m->mode ? display_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
-    json_array_append_new(json_object_get(root, "mounts"), display_string(m->name));
+    json_t *details = json_pack("{s:o, s:o, s:I}", "name", report_string(m->name), "mode",
+                                m->mode ? report_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
+    json_array_append_new(json_object_get(root, "mounts"), report_string(m->name));
     json_array_append_new(json_object_get(root, "mount_details"), details);
 }
 
 static void add_volume(void *list, const struct fs_volume *volume, const char *path)
 {
-    json_t *entry = json_pack("{s:o}", "path", display_string(path));
+    json_t *entry = json_pack("{s:o}", "path", report_string(path));
     set_number(entry, "bytes", volume->used.bytes);
     set_number(entry, "files", volume->used.files);
     if (volume->limit.bytes) set_number(entry, "max_bytes", volume->limit.bytes);
@@ -89,12 +92,14 @@ static void add_volume(void *list, const struct fs_volume *volume, const char *p
 
 void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
 {
+    struct kv_copies_status copies;
     json_t *problems = health_problems(f), *members = json_array();
     json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
                              problems, "leader", "members", members, "mounts", "mount_details");
     json_object_set_new(root, "volumes", json_array());
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
     set_number(root, "survives", health_survives(f));
+    json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {

@@ -169,6 +169,30 @@ function drawHealth(health, problems, summary = "") {
   setList("problems", problems);
 }
 
+function copiesLines(c) {
+  const copies = n => n === 0 ? "no reachable copy" : n === 1 ? "1 copy" : `${n} copies`;
+  const survives = c.survives ? `the loss of ${c.survives} member${c.survives > 1 ? "s" : ""}` : "no failure";
+  const amounts = c.bytes_by_copies.flatMap((size, n) => size ? [`${bytes(size)} with ${copies(n)}`] : []).reverse();
+  const rate = c.move_bytes_per_second ? ` at ${bytes(c.move_bytes_per_second)}/s` : "";
+  return [`The setting is ${c.setting}, which keeps ${copies(c.copies)}. The data survives ${survives}.`,
+    ...amounts.length ? [amounts.join(", ")] : [], ...c.moving_bytes ? [`Moving ${bytes(c.moving_bytes)}${rate}`] : []];
+}
+
+function drawCopies(c) {
+  byId("copies").closest("section").hidden = !c;
+  if (!c) return;
+  setList("copies", copiesLines(c));
+  setTable("holders", c.members.map(m => [m.id, m.state !== "in" ? m.state : m.witness ? "witness" : "stores data",
+    bytes(m.held_bytes), bytes(m.last_copy_bytes)]));
+}
+
+function drawDisks(members) {
+  const disks = members.flatMap(m => m.disks.map(disk => ({ ...disk, id: m.id })));
+  byId("disks").closest("section").hidden = disks.length === 0;
+  setTable("disks", disks.map(d => [d.id, d.path, d.state, bytes(d.used_bytes), `${bytes(d.free_bytes)} of ${bytes(d.size_bytes)}`]));
+  setList("disk-notes", disks.filter(d => d.note).map(d => `Node ${d.id}, ${d.path}: ${d.note}`));
+}
+
 function drawStatus(status) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
@@ -177,8 +201,12 @@ function drawStatus(status) {
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);
   byId("snapshots").textContent = leader?.snapshots ? `${count(leader.snapshots)} (${bytes(leader.snapshot_bytes)})` : count(leader?.snapshots);
-  byId("free").textContent = bytes(Math.min(...answering.map(m => m.disk_avail)));
+  const pooled = status.copies?.size_bytes > 0;
+  byId("free-title").textContent = pooled ? "Free space" : "Free on the fullest disk";
+  byId("free").textContent = bytes(pooled ? status.copies.available_bytes : Math.min(...answering.map(m => m.disk_avail)));
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
+  drawCopies(status.copies);
+  drawDisks(status.members);
   setTable("upkeep", status.members.map(upkeepCells));
   byId("volumes").closest("section").hidden = status.volumes.length === 0;
   setTable("volumes", status.volumes.map(v => [v.path, bytes(v.bytes), bytes(v.max_bytes), count(v.files), count(v.max_files)]));

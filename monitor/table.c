@@ -3,17 +3,18 @@
 
 #include <inttypes.h>
 
+#include "cluster/copies.h"
 #include "cluster/diagnose.h"
 #include "kv/status_keys.h"
 #include "cluster/member_name.h"
 
 #define ROW "%-4s %-10s %-8s %-*s%6s %12s %12s %9s %9s %10s  %s%s\n"
 
-const char *status_role(const struct node_facts *n)
+const char *status_role(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (facts_is(n, STATUS_STANDING, "unformed")) return "unformed";
     if (facts_is(n, STATUS_STANDING, "fenced")) return "fenced";
-    return !n->is_member ? "none" : n->votes ? "voter" : "learner";
+    return !n->is_member ? "none" : !n->votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
 }
 
 /* The column is left out if no host name is known. */
@@ -38,7 +39,7 @@ static void print_row(FILE *to, const struct cluster_facts *f, const struct node
         return;
     }
     snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], sizeof b[0]));
-    fprintf(to, ROW, id, facts_value(n, STATUS_ROLE, b[1], sizeof b[1]), status_role(n), width, host,
+    fprintf(to, ROW, id, facts_value(n, STATUS_ROLE, b[1], sizeof b[1]), status_role(f, n), width, host,
             facts_value(n, STATUS_TERM, b[2], sizeof b[2]), facts_value(n, STATUS_COMMIT, b[3], sizeof b[3]),
             facts_value(n, STATUS_APPLIED, b[4], sizeof b[4]), size_text(facts_number(n, STATUS_LOG_DISK_BYTES), log),
             size_text(facts_number(n, STATUS_LOG_LIVE_BYTES), live), sync, n->member.addr,

@@ -56,6 +56,36 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} lacks {{ $value | humanize1024 }}B of file data, which has fewer copies.
+      - alert: QuorumfsCopiesMissing
+        expr: quorumfs_data_short_bytes > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B of file data has fewer copies than it should."
+      - alert: QuorumfsDataUnreachable
+        expr: quorumfs_data_bytes{copies="0"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B of file data has no reachable copy. Start the missing members."
+      - alert: QuorumfsMoveBlocked
+        expr: quorumfs_member_move_blocked == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The data of node {{ $labels.member }} cannot move. Run quorumfs status to see why.
+      - alert: QuorumfsStoreFaulty
+        expr: quorumfs_store_faulty == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} cannot use the disk {{ $labels.path }}. Run quorumfs status to see why.
+      - alert: QuorumfsClusterFilling
+        expr: quorumfs_cluster_available_bytes / quorumfs_cluster_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The filesystem is more than 90% full. Add a disk or a machine.
       - alert: QuorumfsNodeNotCatchingUp
         expr: quorumfs_behind_seconds >= 10 or quorumfs_receiving_snapshot == 1
         for: 15m

@@ -12,11 +12,20 @@
 #include "util/file.h"
 
 #define MARKER        "meta" /* the file that every data directory has */
+#define STORE_MARKER  "store"
 #define INNER         "data"
 #define LOST_FOUND    "lost+found"
 #define DATA_PATH_MAX (PATH_MAX - 64) /* leaves space for the names of files */
 
 bool data_exists(const char *dir) { return access(machine_path(dir, MARKER).text, F_OK) == 0; }
+
+static bool is_store(const char *dir) { return access(machine_path(dir, STORE_MARKER).text, F_OK) == 0; }
+
+/* Returns the file that shows that a node has used the directory, or NULL. */
+static const char *marker_of(const char *dir)
+{
+    return data_exists(dir) ? MARKER : is_store(dir) ? STORE_MARKER : NULL;
+}
 
 static bool is_content(const char *name)
 {
@@ -103,6 +112,16 @@ int data_check_new(const struct machine *m)
                 m->data);
 }
 
+int data_check_store(const char *path, bool reusable)
+{
+    struct machine_path dir = machine_path(path, is_divided(path) ? INNER : ".");
+    if (data_is_empty(dir.text) || (reusable && is_store(dir.text))) return EXIT_OK;
+    if (is_store(dir.text))
+        return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
+                    path);
+    return fail(EXIT_FAILED, "%s is not an empty directory; give --store a new one, such as %s/quorumfs", path, path);
+}
+
 /* With a copy in both places, the node could start from the older one and forget what it has acknowledged. */
 int data_check_move(const struct machine *m, const char *path)
 {
@@ -146,7 +165,7 @@ static int move_entry(const char *from, const char *to, const char *name)
 }
 
 /* The marker moves last, so that a repeated command completes an interrupted move. */
-static int divide(const char *dir)
+static int divide(const char *dir, const char *marker)
 {
     struct machine_path aside = numbered(machine_path(dir, INNER).text, 1);
     int err = file_make_directories(aside.text, 0700, 0700);
@@ -154,22 +173,23 @@ static int divide(const char *dir)
     DIR *entries = opendir(dir);
     if (!entries) return -errno;
     for (const struct dirent *e; !err && (e = readdir(entries));)
-        if (is_content(e->d_name) && strcmp(e->d_name, MARKER) != 0 && strcmp(e->d_name, INNER ".old1") != 0)
+        if (is_content(e->d_name) && strcmp(e->d_name, marker) != 0 && strcmp(e->d_name, INNER ".old1") != 0)
             err = move_entry(dir, aside.text, e->d_name);
     closedir(entries);
-    if (!err) err = move_entry(dir, aside.text, MARKER);
+    if (!err) err = move_entry(dir, aside.text, marker);
     if (!err) printf("the earlier data is now in %s\n", aside.text);
     return err ? err : file_sync_directory(dir);
 }
 
 int data_make_empty(char dir[PATH_MAX])
 {
-    int err = data_exists(dir) ? data_rename_aside(dir) : 0;
-    if (err == -EBUSY || err == -EXDEV || err == -EACCES) err = divide(dir);
+    const char *marker = marker_of(dir);
+    int err = marker ? data_rename_aside(dir) : 0;
+    if (err == -EBUSY || err == -EXDEV || err == -EACCES) err = divide(dir, marker);
     if (!err && is_divided(dir)) {
         size_t length = strlen(dir);
         snprintf(dir + length, PATH_MAX - length, "/" INNER);
-        if (data_exists(dir)) err = data_rename_aside(dir);
+        if (marker_of(dir)) err = data_rename_aside(dir);
     }
     if (err) return fail(EXIT_FAILED, "cannot move the earlier data out of %s: %s", dir, err_text(err));
     return files_make_directory(dir, 0700);

@@ -15,10 +15,12 @@ int data_resolve(const char *command, const char *given, char out[PATH_MAX]);
 
 /* Refuses m->data for a node that is to start empty. */
 int data_check_new(const struct machine *m);
+/* Refuses a new store that holds other files, or the data of a store unless that is `reusable`. */
+int data_check_store(const char *path, bool reusable);
 /* Refuses to switch a member from m->data to `path` unless its data was moved there, or is lost and can be rebuilt. */
 int data_check_move(const struct machine *m, const char *path);
-/* Moves the data of an earlier membership to DIR.oldN, and leaves an empty directory. A mount point cannot be renamed,
- * so it gets the subdirectories data.oldN and data, and `dir` is changed to the latter. */
+/* Moves the data of an earlier membership, also in a store, to DIR.oldN, and leaves an empty directory. A mount point
+ * cannot be renamed, so it gets the subdirectories data.oldN and data, and `dir` is changed to the latter. */
 int data_make_empty(char dir[PATH_MAX]);
 /* Renames `path` to the first unused PATH.oldN and says so. Returns 0 or a negative errno. */
 int data_rename_aside(const char *path);

@@ -14,11 +14,13 @@ struct host {
     int (*check_unused)(const struct machine *m);
     /* Writes the data directory and the HTTP address that apply without --data and --http. Each may be "". */
     int (*defaults)(char data[PATH_MAX], char http[ADDR_MAX]);
-    /* These refuse a data directory or a mount point that cannot be used. */
+    /* These refuse a directory for data, or a mount point, that cannot be used. */
     int (*check_data)(const char *path);
     int (*check_mount)(const struct machine *m);
     /* Makes m->data the node's data directory, once the node's id is known. */
     int (*place_data)(struct machine *m);
+    /* Lets the node write to a directory. */
+    int (*give)(const char *path);
     /* Configures the node for the machine's stage, and returns once it replies. With `restart`, the settings have
      * changed. */
     int (*start_node)(const struct machine *m, bool restart);

@@ -40,7 +40,7 @@ static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
     return EXIT_OK;
 }
 
-static int check_data(const char *path) { return EXIT_OK; }
+static int accept_path(const char *path) { return EXIT_OK; }
 
 static int check_mount(const struct machine *m) { return EXIT_OK; }
 
@@ -86,6 +86,8 @@ static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
                         .members = members,
                         .joins = host_members(m, members),
                         .forms = m->founder && m->stage == STAGE_ENROLLED,
+                        .witness = m->witness,
+                        .stores = &m->stores,
                         .identity = identity.text,
                         .ca = tls.text,
                         .http = http[0] ? http : NULL};
@@ -128,9 +130,10 @@ static int remove_all(const struct machine *m)
 const struct host directory_host = {.load = load,
                                     .check_unused = check_unused,
                                     .defaults = defaults,
-                                    .check_data = check_data,
+                                    .check_data = accept_path,
                                     .check_mount = check_mount,
                                     .place_data = place_data,
+                                    .give = accept_path,
                                     .start_node = start_node,
                                     .stop_node = stop_node,
                                     .mount = start_mount,

@@ -82,12 +82,18 @@ static bool has_id(const char *text)
 
 static int load(struct machine *m)
 {
-    char *text = NULL;
+    char *text = NULL, witness[8] = "", stores[2 * MACHINE_STORES_TEXT] = "";
     int code = files_read(NODE_CONF, &text);
     if (m->node.id && m->stage >= STAGE_MEMBER && m->stage <= STAGE_DONE && has_id(text)) {
         take_setting(text, "DATA", m->data, sizeof m->data);
         take_setting(text, "LISTEN", m->listen, sizeof m->listen);
         take_setting(text, "HTTP", m->http, sizeof m->http);
+        take_setting(text, "WITNESS", witness, sizeof witness);
+        take_setting(text, "STORES", stores, sizeof stores);
+        m->witness = strcmp(witness, "yes") == 0;
+        if (!machine_stores_parse(stores, &m->stores))
+            code = fail(EXIT_FAILED, "STORES in " NODE_CONF " has more than %u paths, or one that is too long",
+                        LOG_STORES_MAX);
     }
     free(text);
     return code;
@@ -136,13 +142,15 @@ static int give_to_user(const char *path)
     return fail(EXIT_FAILED, "cannot give %s to the user " USER ": %s", path, err_text(-errno));
 }
 
+static int give(const char *path) { return give_to_user(machine_path(path, ".").text); }
+
 /* The node reads the CA, and replaces the identities when it renews them. */
 static int place_data(struct machine *m)
 {
     static const char *const names[] = {"ca.key", "ca.crt", "node.pem", "admin.pem", "mount.pem", "."};
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
     int code = files_make_directory(m->data, 0700);
-    if (!code) code = give_to_user(machine_path(m->data, ".").text);
+    if (!code) code = give(m->data);
     for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)
         code = give_to_user(machine_path(tls.text, names[i]).text);
     return code;
@@ -151,7 +159,7 @@ static int place_data(struct machine *m)
 /* Without --http, a setting outside the block stays in force. */
 static int configure_node(const struct machine *m)
 {
-    char members[HOST_MEMBERS_BYTES], data[PATH_MAX], http[ADDR_MAX];
+    char members[HOST_MEMBERS_BYTES], data[PATH_MAX], http[ADDR_MAX], stores[MACHINE_STORES_TEXT];
     struct buf lines = {0};
     bool joins = host_members(m, members);
     int code = defaults(data, http);
@@ -160,6 +168,8 @@ static int configure_node(const struct machine *m)
                m->node.id, joins ? "" : members, joins ? members : "", m->listen, m->data,
                machine_identity(m->dir, ROLE_NODE).text, m->dir);
     if (m->http_given || strcmp(m->http, http) != 0) buf_printf(&lines, "HTTP='%s'\n", m->http);
+    if (m->stores.n) buf_printf(&lines, "STORES='%s'\n", machine_stores_format(&m->stores, stores));
+    if (m->witness) buf_printf(&lines, "WITNESS=yes\n");
     if (m->has_moved) buf_printf(&lines, "OPTIONS=\"$OPTIONS --advertise %s\"\n", m->node.addr);
     if (m->founder && m->stage == STAGE_ENROLLED) buf_printf(&lines, "OPTIONS=\"$OPTIONS --new\"\n");
     if (!code) code = write_block(NODE_CONF, (char *)lines.p);
@@ -179,19 +189,20 @@ static int poll_node(struct io_loop *loop, void *started)
 /* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge.
  *
  * A reload of systemd, which `enable` implies, examines every mount point, and takes minutes while the cluster is
- * unavailable. It is therefore done only for a new DATA, which the generator reads. */
+ * unavailable. It is therefore done only for a new DATA or STORES, which the generator reads. */
 static int start_node(const struct machine *m, bool restart)
 {
     char *text = NULL;
     time_t started = time(NULL);
     int code = files_read(NODE_CONF, &text);
     if (!code && (restart || m->stage != STAGE_DONE || !has_id(text))) code = configure_node(m);
-    char data[PATH_MAX] = DEFAULT_DATA;
+    char data[PATH_MAX] = DEFAULT_DATA, before[MACHINE_STORES_TEXT] = "", stores[MACHINE_STORES_TEXT];
     take_setting(text, "DATA", data, sizeof data);
+    take_setting(text, "STORES", before, sizeof before);
     free(text);
     if (!code && !systemd_unit_is("UnitFileState", "|enabled|"))
         code = systemd_control("enable", SYSTEMD_UNIT);
-    else if (!code && strcmp(data, m->data) != 0)
+    else if (!code && (strcmp(data, m->data) != 0 || strcmp(before, machine_stores_format(&m->stores, stores)) != 0))
         code = systemd_control("daemon-reload", NULL);
     restart |= systemd_unit_is("SubState", "|auto-restart|");
     if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
@@ -310,6 +321,7 @@ const struct host system_host = {.load = load,
                                  .check_data = check_data,
                                  .check_mount = check_mount,
                                  .place_data = place_data,
+                                 .give = give,
                                  .start_node = start_node,
                                  .stop_node = stop_node,
                                  .mount = start_mount,

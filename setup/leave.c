@@ -64,11 +64,12 @@ static int withdraw(struct machine *m, bool force, bool *revoke)
     bool mounted = mount_is_at(host_mount_point(m).text);
     if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
     if (code) return code;
-    if (ask && !refusal) refusal = membership_exit(m);
+    if (ask && !refusal) refusal = membership_exit(m, force);
     if (refusal && !force) {
         if (mounted) host_of(m)->mount(m);
         return refusal;
     }
+    if (refusal) membership_list_last_copies(m);
     if (refusal)
         fail(EXIT_OK,
              "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
@@ -116,5 +117,6 @@ int setup_leave(const char *dir, bool force)
     if (m.stage != STAGE_LEFT) code = leave(&m, force);
     close(lock);
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
+    for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
     return code;
 }

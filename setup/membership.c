@@ -7,6 +7,8 @@
 
 #include "cluster/admin.h"
 #include "cluster/catch_up.h"
+#include "cluster/copies.h"
+#include "cluster/drain.h"
 #include "kv/status_keys.h"
 #include "setup/host.h"
 
@@ -102,7 +104,12 @@ int membership_enter(const struct machine *m)
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
     const struct node_facts *own = code ? NULL : find_member(&a.f, m->node.id);
     bool moved = own && strcmp(own->member.addr, m->node.addr) != 0, missing = !own;
+    struct kv_copies_status copies;
     a.learner = true;
+    if (!code && m->witness && !copies_of_cluster(&a.f, &copies))
+        code =
+            fail(EXIT_FAILED, "a witness needs a cluster whose members all run release 0.4.0 or later; upgrade them, "
+                              "and repeat the command");
     if (!code && moved) code = admin_remove(&a, m->node.id);
     if (!code && moved) code = admin_find_leader(&a);
     if (!code && (moved || missing)) code = admin_add(&a, m->node.id, m->node.addr);
@@ -157,18 +164,34 @@ static bool is_only_voter(const struct machine *m, struct cluster_facts *f)
     return own && own->votes && f->voters == 1;
 }
 
-int membership_address(const struct machine *m, char out[ADDR_MAX])
+/* Does not need a leader. The caller frees the status if the result is 0. */
+static int survey(const struct machine *m, const char *command, struct cluster_facts *f)
 {
     struct cluster cluster;
+    int code = cluster_parse(command, m->dir, &cluster);
+    if (code) return code;
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, f);
+    io_loop_free(loop);
+    return EXIT_OK;
+}
+
+void membership_list_last_copies(const struct machine *m)
+{
+    struct cluster_facts f;
+    if (survey(m, "leave", &f)) return;
+    drain_list_last_copies(&f, m->node.id);
+    facts_free(&f);
+}
+
+int membership_address(const struct machine *m, char out[ADDR_MAX])
+{
     struct cluster_facts f;
     memcpy(out, m->node.addr, ADDR_MAX);
     if (!m->node.id) return EXIT_OK;
     if (m->founder && m->stage == STAGE_ENROLLED) return host_select_identity(m);
-    int code = cluster_parse("leave", m->dir, &cluster);
+    int code = survey(m, "leave", &f);
     if (code) return code;
-    struct io_loop *loop = io_loop_new();
-    facts_ask(loop, &cluster, &f);
-    io_loop_free(loop);
     const struct node_facts *own = find_member(&f, m->node.id);
     if (own) memcpy(out, own->member.addr, ADDR_MAX);
     facts_free(&f);
@@ -207,16 +230,20 @@ int membership_check_exit(const struct machine *m, bool forced)
                     forced ? "" : "; to do that, use --force");
     else if (!code && !is_only_voter(m, &a.f) && !membership_survives_exit(&a.f, m->node.id))
         code = refuse_losing_majority(&a.f, forced);
+    a.force = forced;
+    if (!code) code = drain_check(&a, m->node.id, false);
     admin_close(&a);
     return code;
 }
 
-int membership_exit(const struct machine *m)
+int membership_exit(const struct machine *m, bool forced)
 {
     struct admin a;
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
+    a.force = forced;
+    if (!code) code = drain_run(&a, m->node.id, false);
     const struct node_facts *heir = !code && is_only_voter(m, &a.f) ? other_learner(&a.f, m->node.id) : NULL;
-    if (heir) code = admin_promote(&a, heir->member.id);
+    if (heir) code = drain_abort(&a, m->node.id, admin_promote(&a, heir->member.id));
     if (heir && !code) code = admin_find_leader(&a);
     if (!code && find_member(&a.f, m->node.id)) code = admin_remove(&a, m->node.id);
     admin_close(&a);

@@ -13,9 +13,12 @@ int membership_promote(const struct machine *m);
 int membership_address(const struct machine *m, char out[ADDR_MAX]);
 /* Returns true if the voters other than `id` that are available form a majority without it. */
 bool membership_survives_exit(const struct cluster_facts *f, uint64_t id);
-/* Refuses if the cluster has no leader, has no other member, or would lose its majority. With `forced`, it does not
- * advise --force. */
+/* Refuses if the cluster has no leader, has no other member, or would lose its majority or its last storage member.
+ * With `forced`, it does not advise --force. */
 int membership_check_exit(const struct machine *m, bool forced);
-int membership_exit(const struct machine *m);
+/* Moves the node's data away, and removes it. With `forced`, it does so even if the data cannot move. */
+int membership_exit(const struct machine *m, bool forced);
+/* For a node that leaves without being removed: lists the files whose only copy it has. */
+void membership_list_last_copies(const struct machine *m);
 
 #endif

@@ -16,6 +16,7 @@ setup_sources = files(
   'settings.c',
   'setup.c',
   'starter.c',
+  'stores.c',
   'systemd.c',
   'up.c',
 )

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/admin.h"
+#include "cluster/copies.h"
 #include "cluster/revocation.h"
 
 int replace_recall(const struct machine *m, struct token_grant *grant)
@@ -34,6 +35,17 @@ static const struct node_facts *find_member(struct admin *a, uint64_t id)
 {
     const struct node_facts *n = facts_find(&a->f, id);
     return n && n->is_member ? n : NULL;
+}
+
+int replace_inherit(struct machine *m, const struct token_grant *grant)
+{
+    struct admin a;
+    if (!grant->replaces || m->witness || m->stores.n) return EXIT_OK;
+    int code = reach(m, &a);
+    const struct node_facts *old = code ? NULL : find_member(&a, grant->replaces);
+    m->witness = old && copies_is_witness(&a.f, old);
+    admin_close(&a);
+    return m->witness ? machine_save(m, m->stage) : code;
 }
 
 static bool is_in_the_way(struct admin *a, const struct machine *m, uint64_t id)

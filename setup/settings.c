@@ -12,6 +12,7 @@
 #include "setup/host.h"
 #include "setup/network.h"
 #include "setup/readdress.h"
+#include "setup/stores.h"
 
 #define HTTP_OFF "off"
 
@@ -110,7 +111,8 @@ int settings_choose(struct setup *s)
     if (!code) code = network_check_port(m);
     if (!code) code = network_check_http(m->http);
     if (!code) code = choose_mount(s, m);
-    return code ? code : prepare_new_data(s, m);
+    if (!code) code = prepare_new_data(s, m);
+    return code ? code : stores_choose(s, m);
 }
 
 /* ---- corrections ---- */
@@ -204,6 +206,14 @@ static int correct_locations(struct setup *s)
 
 int settings_correct(struct setup *s)
 {
-    int code = correct_locations(s);
+    struct machine *m = &s->machine, trial = *m;
+    if (s->request.witness && !m->witness)
+        return fail(EXIT_FAILED,
+                    "%s is already set up without --witness, and was left unchanged; run `quorumfs leave%s`, and join "
+                    "again",
+                    machine_subject(m), machine_option(m).text);
+    int code = stores_choose(s, &trial); /* A bad store must be refused before anything else changes. */
+    if (!code) code = correct_locations(s);
+    if (!code) code = stores_correct(s);
     return code ? code : correct_mount_options(s);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/copies.h"
 #include "cluster/enroll.h"
 #include "cluster/files.h"
 #include "setup/host.h"
@@ -20,6 +21,7 @@
 #include "setup/data.h"
 #include "setup/network.h"
 #include "setup/settings.h"
+#include "setup/stores.h"
 
 #define MOUNT_ASK_MS 60000
 #define SCHEDULE_MS  60000
@@ -32,6 +34,8 @@ static int check_role(const struct setup *s)
     const struct setup_request *r = &s->request;
     enum role role = s->machine.role;
     const char *option = r->address ? "--address" : r->data ? "--data" : r->http ? "--http" : NULL;
+    if (!option)
+        option = r->witness ? "--witness" : r->store_count ? "--store" : r->remove_store ? "--remove-store" : NULL;
     if (option && role != ROLE_NODE)
         return usage_error(r->command, "%s does not apply: with the role %s, this machine runs no node", option,
                            identity_role_name(role));
@@ -52,6 +56,7 @@ static int begin(struct setup *s)
     memcpy(m->first_dir, earlier.dir, sizeof m->dir);
     m->role = s->request.founder ? ROLE_NODE : s->request.token.grant.role;
     m->writeback = s->request.writeback;
+    m->witness = s->request.witness;
     m->owns_tls = repeated && earlier.owns_tls;
     memcpy(m->token, s->request.token.grant.id, sizeof m->token);
     for (size_t at = 0; at < sizeof m->nonce; at += sizeof(uint64_t))
@@ -102,6 +107,7 @@ static int enroll(struct setup *s)
     if (m->founder) m->node.id = 1;
     if (!code && m->data[0]) code = data_make_empty(m->data);
     if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
+    if (!code) code = stores_prepare(m, NULL);
     if (!code) code = clone_bind(m);
     return code ? code : machine_save(m, STAGE_ENROLLED);
 }
@@ -125,12 +131,22 @@ static int schedule_snapshots(const struct cluster *cluster)
     return EXIT_OK;
 }
 
+/* The operator may have chosen otherwise since an interrupted command. */
+static int choose_copies(const struct cluster *cluster)
+{
+    struct kv_copies settings = {.copies = KV_COPIES_AUTO};
+    int err =
+        copies_call(cluster, kv_op_copies_set(&settings, KV_COPIES_SET_COPIES | KV_COPIES_SET_IF_UNSET), SCHEDULE_MS);
+    return err ? fail(EXIT_FAILED, "cannot set the number of copies: %s; repeat the command", err_text(err)) : EXIT_OK;
+}
+
 /* Gives a new cluster its first settings. Each step must be safe to repeat. */
 static int configure_new_cluster(const struct machine *m)
 {
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
     if (!code && geteuid() != 0) up_own_root(&cluster);
+    if (!code) code = choose_copies(&cluster);
     return code ? code : schedule_snapshots(&cluster);
 }
 
@@ -146,7 +162,8 @@ static int form_cluster(const struct machine *m)
 static int run_node(struct setup *s)
 {
     struct machine *m = &s->machine;
-    int code = host_of(m)->start_node(m, s->restart);
+    int code = m->stage == STAGE_ENROLLED ? replace_inherit(m, &s->request.token.grant) : EXIT_OK;
+    if (!code) code = host_of(m)->start_node(m, s->restart);
     if (!code) code = replace_recall(m, &s->request.token.grant);
     if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, &s->request.token.grant);
     if (!code && m->stage == STAGE_ENROLLED) {
@@ -154,7 +171,10 @@ static int run_node(struct setup *s)
         if (!code) code = machine_save(m, STAGE_MEMBER);
         if (!code && m->founder) code = host_of(m)->start_node(m, false);
     }
-    if (!code) printf("node %" PRIu64 ": running at %s, with its data in %s\n", m->node.id, m->node.addr, m->data);
+    if (!code)
+        printf("node %" PRIu64 ": running at %s%s, with its data in %s\n", m->node.id, m->node.addr,
+               m->witness ? " as a witness" : "", m->data);
+    for (unsigned i = 0; !code && i < m->stores.n; i++) printf("store: %s\n", m->stores.path[i]);
     if (!code && m->http[0]) printf("status page: http://%s/\n", m->http);
     if (!code && s->guessed) network_name_choice(m);
     fflush(stdout);

@@ -12,7 +12,9 @@
 struct setup_request {
     const char *command;
     const char *address, *mount, *dir, *data, *http, *mount_options;
-    bool writeback;
+    const char *const *stores, *remove_store;
+    size_t store_count;
+    bool writeback, witness;
     bool founder;           /* the command is `init` */
     bool has_token;         /* without one, `join` only repeats an earlier `join` */
     struct token token;     /* of `join` */

@@ -7,7 +7,7 @@
 
 #include "util/file.h"
 
-#define ARGUMENTS_MAX 24
+#define ARGUMENTS_MAX (24 + 2 * LOG_STORES_MAX)
 #define TAIL_BYTES    2048
 #define TAIL_LINES    6
 
@@ -38,7 +38,7 @@ struct arguments {
 static void add_option(struct arguments *a, const char *name, const char *value)
 {
     if (!value) return;
-    check(a->count + 3 < ARGUMENTS_MAX);
+    check(a->count + 4 < ARGUMENTS_MAX);
     a->words[a->count++] = name;
     a->words[a->count++] = value;
 }
@@ -57,7 +57,9 @@ static int spawn(struct io_loop *loop, struct starter *s)
     add_option(&a, "--ca", s->ca);
     add_option(&a, s->joins ? "--join" : "--cluster", s->members);
     add_option(&a, "--http", s->http);
-    if (s->forms) a.words[a.count] = "--new";
+    for (unsigned i = 0; s->stores && i < s->stores->n; i++) add_option(&a, "--store", s->stores->path[i]);
+    if (s->witness) a.words[a.count++] = "--witness";
+    if (s->forms) a.words[a.count++] = "--new";
 
     int output = open(log.text, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (output < 0) return fail(EXIT_FAILED, "cannot write %s: %s", log.text, err_text(-errno));

@@ -11,6 +11,8 @@ struct starter {
     const char *members;                          /* for --cluster, or with `joins` for --join */
     bool joins, forms;                            /* `forms` adds --new */
     const char *advertise, *identity, *ca, *http; /* each may be NULL */
+    const struct machine_stores *stores;          /* may be NULL */
+    bool witness;
 
     bool started, exited; /* the process of this starter, as opposed to one that ran before */
     off_t log_start;      /* where its output begins */

@@ -2,6 +2,8 @@
 #include "cli/options.h"
 #include "cluster/address.h"
 #include "cluster/admin.h"
+#include "cluster/copies.h"
+#include "cluster/drain.h"
 #include "cluster/member_name.h"
 #include "cluster/revocation.h"
 #include "kv/status_keys.h"
@@ -14,14 +16,14 @@ static const char usage[] =
     "usage: quorumfs member list [--json]\n"
     "       quorumfs member add ID=ADDR [--learner]\n"
     "       quorumfs member promote ID\n"
-    "       quorumfs member remove ID [--revoke]\n"
-    "       quorumfs member replace OLD NEW=ADDR\n"
+    "       quorumfs member remove ID [--revoke] [--force] | ID --cancel\n"
+    "       quorumfs member replace OLD NEW=ADDR [--force]\n"
     "\n"
     "  list      show each member, whether it is a voter or a learner, and how many entries it has\n"
     "  add       add a node that was started with --join; it becomes a voter once it has caught up\n"
     "  promote   make a learner a voter once it has caught up\n"
-    "  remove    remove a member, which may be unreachable or the leader\n"
-    "  replace   add NEW, promote it, then remove OLD\n";
+    "  remove    move a member's data to the others and remove it; it may be unreachable or the leader\n"
+    "  replace   add NEW, promote it, move OLD's data away, then remove OLD\n";
 
 static const char transfer_usage[] =
     "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID]\n"
@@ -31,7 +33,7 @@ static const char transfer_usage[] =
 struct member_args {
     const char *spec;
     uint64_t timeout_ms;
-    bool learner, json, revoke;
+    bool learner, json, revoke, force, cancel;
 };
 
 static bool parse_id(const char *text, uint64_t *id) { return parse_u64(text, id) && *id; }
@@ -56,7 +58,8 @@ static void print_list(const struct admin *j)
         const struct node_facts *n = &j->f.nodes[i];
         if (!n->is_member) continue;
         bool leads = n == leader;
-        printf("%-6llu %-8s %-10s %14llu  %s\n", (unsigned long long)n->member.id, n->seat,
+        printf("%-6llu %-8s %-10s %14llu  %s\n", (unsigned long long)n->member.id,
+               n->votes && copies_is_witness(&j->f, n) ? "witness" : n->seat,
                leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->fenced ? "fenced" : "follows",
                (unsigned long long)n->match, n->member.addr);
     }
@@ -74,6 +77,7 @@ static void print_list_json(const struct admin *j)
         json_object_set_new(m, "id", json_integer((json_int_t)n->member.id));
         json_object_set_new(m, "address", json_string(n->member.addr));
         json_object_set_new(m, "seat", json_string(n->seat));
+        json_object_set_new(m, "witness", json_boolean(copies_is_witness(&j->f, n)));
         json_object_set_new(m, "leads", json_boolean((int)i == j->f.leader));
         json_object_set_new(m, "answered", json_boolean(n->answered && !n->stranger));
         json_object_set_new(m, "fenced", json_boolean(n->fenced));
@@ -137,7 +141,7 @@ static int remove_and_revoke(struct admin *j, const char *text)
 
 /* ---- the command line ---- */
 
-static int run(struct admin *j, const char *verb, bool revoke, int argc, char **argv)
+static int run(struct admin *j, const char *verb, const struct member_args *a, int argc, char **argv)
 {
     uint64_t id = 0, old = 0;
     char addr[ADDR_MAX];
@@ -154,15 +158,16 @@ static int run(struct admin *j, const char *verb, bool revoke, int argc, char **
         return usage_error("transfer", "'%s' is not a valid member number or host name", argv[0]);
     const char *fault = adds || replaces ? address_fault(addr, false) : NULL;
     if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
+    if (a->cancel && (a->force || a->revoke)) return usage_error("member", "--cancel does not go with --force or --revoke");
     int code = admin_find_leader(j);
-    if (!code && revoke) return remove_and_revoke(j, argv[0]);
+    if (!code && a->revoke) return remove_and_revoke(j, argv[0]);
     if (!code && argc && !adds) code = member_resolve(&j->f, argv[0], replaces ? &old : &id);
     if (code) return code;
     if (lists) return list(j);
     if (adds) return admin_add(j, id, addr);
     if (replaces) return admin_replace(j, old, id, addr);
     if (promotes) return admin_promote(j, id);
-    if (removes) return admin_remove(j, id);
+    if (removes) return a->cancel ? drain_cancel(j, id) : admin_remove(j, id);
     return admin_transfer(j, id);
 }
 
@@ -176,9 +181,12 @@ static int run(struct admin *j, const char *verb, bool revoke, int argc, char **
 
 static const struct option_row member_options[] = {
     COMMON_OPTIONS,
-    {"--learner", OPTION_ON, FIELD(learner), "keep the new member as a learner, which holds all data but does not vote",
+    {"--learner", OPTION_ON, FIELD(learner), "keep the new member as a learner, which stores data but does not vote",
      .verbs = "add replace"},
     {"--revoke", OPTION_ON, FIELD(revoke), "also revoke the member's machine, which ends all its access for ever", .verbs = "remove"},
+    {"--force", OPTION_ON, FIELD(force), "remove the member even if its data cannot move, and list the files that this damages",
+     .verbs = "remove replace"},
+    {"--cancel", OPTION_ON, FIELD(cancel), "stop moving the member's data away, and keep it", .verbs = "remove"},
     {0},
 };
 static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
@@ -205,7 +213,8 @@ static int run_command(const struct command_line *line, int argc, char **argv)
     j.strict = a.timeout_ms != 0;
     j.learner = a.learner;
     j.json = a.json;
-    code = run(&j, line->verbs ? parsed.verb_name : line->name, a.revoke, parsed.count, parsed.operands);
+    j.force = a.force;
+    code = run(&j, line->verbs ? parsed.verb_name : line->name, &a, parsed.count, parsed.operands);
     admin_close(&j);
     return code;
 }

@@ -1,6 +1,9 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
 #include "cli/options.h"
+#include "cluster/copies.h"
+#include "monitor/disks.h"
 #include "monitor/health.h"
+#include "monitor/placement.h"
 #include "monitor/table.h"
 #include "cluster/catch_up.h"
 #include "cluster/diagnose.h"
@@ -36,7 +39,7 @@ static const struct command_line command_line = {
     .name = "status",
     .usage = "usage: quorumfs status [-C CLUSTER] [--timeout TIME] [--json] [--check]\n"
              "\n"
-             "Shows the members, mounts and disk space of a cluster.\n",
+             "Shows the members, copies, disks and mounts of a cluster.\n",
     .notes = "The exit code is 3 if the cluster cannot complete operations, as without a leader or a quorum.\n",
     .options = options,
 };
@@ -52,13 +55,23 @@ static void print_mount(void *ctx, const struct mount_facts *m)
 
 static void count_mount(void *count, const struct mount_facts *m) { ++*(unsigned *)count; }
 
+static void print_space(const struct cluster_facts *f)
+{
+    const struct node_facts *leader = &f->nodes[f->leader];
+    struct kv_copies_status copies;
+    bool known = copies_of_cluster(f, &copies);
+    printf("\nspace: %s of file data in %s and %s; %s has %s free of %s\n", sized(facts_number(leader, STATUS_BYTES)).text,
+           counted(facts_number(leader, STATUS_FILES), "file", "files").text,
+           counted(facts_number(leader, STATUS_DIRS), "directory", "directories").text,
+           copies.placing ? "the cluster" : "the leader's disk",
+           sized(copies.placing ? copies.avail_bytes : facts_number(leader, STATUS_DISK_AVAIL)).text,
+           sized(copies.placing ? copies.size_bytes : facts_number(leader, STATUS_DISK_TOTAL)).text);
+    if (known) placement_print(stdout, &copies);
+}
+
 static void print_rest(const struct node_facts *leader)
 {
     unsigned mounts = 0;
-    printf("\nspace: %s of file data in %s and %s; the leader's disk has %s free of %s\n", sized(facts_number(leader, STATUS_BYTES)).text,
-           counted(facts_number(leader, STATUS_FILES), "file", "files").text,
-           counted(facts_number(leader, STATUS_DIRS), "directory", "directories").text,
-           sized(facts_number(leader, STATUS_DISK_AVAIL)).text, sized(facts_number(leader, STATUS_DISK_TOTAL)).text);
     if (facts_number(leader, STATUS_SNAPSHOTS))
         printf("snapshots: %s %s\n", counted(facts_number(leader, STATUS_SNAPSHOTS), "that retains", "that retain").text,
                sized(facts_number(leader, STATUS_SNAPSHOT_BYTES)).text);
@@ -127,6 +140,7 @@ static void print_needs(const struct cluster_facts *f)
 static void add_json(void *ctx, const char *key, const char *val)
 {
     uint64_t v;
+    if (strcmp(key, STATUS_COPIES) == 0) return; /* print_json() decodes it */
     bool number = parse_u64(val, &v) && v <= INT64_MAX && strcmp(key, "digest") != 0 && strcmp(key, "cluster") != 0;
     json_t *text = number ? NULL : json_string(val);
     if (number || text) {
@@ -153,6 +167,8 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         json_object_set_new(m, "answered", json_boolean(n->answered));
         if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
         if (n->answered) facts_each_line(n, add_json, m);
+        json_object_set_new(m, STATUS_WITNESS, json_boolean(copies_is_witness(f, n)));
+        json_object_set_new(m, "disks", disks_json(n));
         json_array_append_new(members, m);
     }
     bool led = f->leader >= 0;
@@ -161,6 +177,8 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
     json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
     json_object_set_new(root, "health", json_string(health_name(f, problems)));
     json_object_set_new(root, "survives", json_integer(health_survives(f)));
+    struct kv_copies_status copies;
+    json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_object_set(root, "problems", problems);
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
@@ -234,6 +252,8 @@ int cmd_status(int argc, char **argv)
     } else {
         printf("%s\n\n", health_summary(&f).text);
         status_table(stdout, &f);
+        if (f.leader >= 0) print_space(&f);
+        disks_print(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
         bool leaderless = !healthy && !health_outage(&f);

@@ -1,16 +1,28 @@
 /* init.c - the options of `quorumfs init` and `quorumfs join`. */
+#include <stdlib.h>
+
 #include "cli/options.h"
 #include "cluster/enroll.h"
 #include "cluster/machine.h"
 #include "setup/setup.h"
 
-#define FIELD(member) OPTION_FIELD(struct setup_request, member)
+struct setup_args {
+    struct setup_request request;
+    struct option_list stores;
+};
 
+#define FIELD(member) OPTION_FIELD(struct setup_args, request.member)
+
+/* `init` omits the first row. */
 static const struct option_row options[] = {
+    {"--witness", OPTION_ON, FIELD(witness), "vote, but keep file data only until the other members have it"},
     {"--address HOST[:PORT]", OPTION_PATH, FIELD(address),
      "where the other machines reach this one (default: its IP address, and port 7100)"},
     {"--data DIR", OPTION_PATH, FIELD(data),
      "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"},
+    {"--store DIR", OPTION_LIST, OPTION_FIELD(struct setup_args, stores),
+     "also keep file data in DIR, on another disk; repeat the option for each disk, or the command to add one"},
+    {"--remove-store DIR", OPTION_PATH, FIELD(remove_store), "stop using a store that has been retired", .once = true},
     {"--http ADDRESS", OPTION_PATH, FIELD(http),
      "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
     {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
@@ -30,7 +42,7 @@ static const struct command_line init_line = {
         "\n"
         "Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It prints\n"
         "a command for each of the next two machines. An interrupted command can be repeated.\n",
-    .options = options,
+    .options = options + 1,
 };
 
 static const struct command_line join_line = {
@@ -43,12 +55,24 @@ static const struct command_line join_line = {
     .operands = 1,
 };
 
+static int run(struct setup_args *a)
+{
+    struct setup_request *r = &a->request;
+    r->stores = a->stores.items;
+    r->store_count = a->stores.count;
+    for (size_t i = 0; i < r->store_count; i++)
+        if (!r->stores[i][0]) return options_bad_value(r->command, "--store", "a directory", "");
+    int code = mount_check_options(r->command, r->mount_options, r->writeback);
+    return code ? code : setup_run(r);
+}
+
 int cmd_init(int argc, char **argv)
 {
-    struct setup_request s = {.command = "init", .founder = true};
-    int code = options_parse(&init_line, argc, argv, &s, NULL);
-    if (!code) code = mount_check_options(s.command, s.mount_options, s.writeback);
-    return code ? code : setup_run(&s);
+    struct setup_args a = {.request = {.command = "init", .founder = true}};
+    int code = options_parse(&init_line, argc, argv, &a, NULL);
+    if (!code) code = run(&a);
+    free(a.stores.items);
+    return code;
 }
 
 /* A script may pass all that follows "join" in a command that `init` has printed as one word. */
@@ -61,20 +85,25 @@ static void take_printed_option(char *text, struct setup_request *s)
     s->writeback = true;
 }
 
+static int take_token(char *operand, struct setup_request *s)
+{
+    char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
+    bool piped = strcmp(operand, "-") == 0;
+    if (piped && !fgets(line, sizeof line, stdin)) return usage_error("join", "stdin holds no token");
+    char *text = piped ? line : operand;
+    take_printed_option(text, s);
+    const char *fault = token_parse(text, &s->token, &s->members);
+    s->has_token = true;
+    return fault ? fail(EXIT_USAGE, "%s", fault) : EXIT_OK;
+}
+
 int cmd_join(int argc, char **argv)
 {
-    struct setup_request s = {.command = "join"};
+    struct setup_args a = {.request.command = "join"};
     struct parsed_line parsed;
-    char line[8 * RAFT_PEERS_MAX * ADDR_MAX] = "";
-    int code = options_parse(&join_line, argc, argv, &s, &parsed);
-    if (code) return code;
-    s.has_token = parsed.count > 0;
-    bool piped = s.has_token && strcmp(parsed.operands[0], "-") == 0;
-    if (piped && !fgets(line, sizeof line, stdin)) return usage_error("join", "stdin holds no token");
-    char *text = s.has_token && !piped ? parsed.operands[0] : line;
-    take_printed_option(text, &s);
-    code = mount_check_options(s.command, s.mount_options, s.writeback);
-    if (code) return code;
-    const char *fault = s.has_token ? token_parse(text, &s.token, &s.members) : NULL;
-    return fault ? fail(EXIT_USAGE, "%s", fault) : setup_run(&s);
+    int code = options_parse(&join_line, argc, argv, &a, &parsed);
+    if (!code && parsed.count) code = take_token(parsed.operands[0], &a.request);
+    if (!code) code = run(&a);
+    free(a.stores.items);
+    return code;
 }

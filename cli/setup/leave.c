@@ -12,7 +12,8 @@ struct leave_args {
 static const struct option_row options[] = {
     {"--dir DIR", OPTION_PATH, FIELD(dir), "the directory that was given to `init` or `join`"},
     {"--force", OPTION_ON, FIELD(force),
-     "leave even if the mount is in use, the cluster cannot be reached, or this is its last node"},
+     "leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data cannot "
+     "move; it lists the files that this damages"},
     OPTION_IDENTITY,
     {0},
 };
@@ -21,8 +22,9 @@ static const struct command_line command_line = {
     .name = "leave",
     .usage = "usage: quorumfs leave [--dir DIR] [--force]\n"
              "\n"
-             "Unmounts the cluster, removes this machine's node from it, and deletes the machine's identities and\n"
-             "settings. The node's data directory is kept. An interrupted command can be repeated.\n",
+             "Unmounts the cluster, moves this machine's data to the other members, removes its node, and deletes its "
+             "identities and settings. The data directory and the stores are kept. An interrupted command can be "
+             "repeated.\n",
     .options = options,
 };
 

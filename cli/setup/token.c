@@ -5,6 +5,7 @@
 
 #include "cli/options.h"
 #include "cluster/admin.h"
+#include "cluster/drain.h"
 #include "cluster/identity.h"
 #include "cluster/machine.h"
 #include "cluster/member_name.h"
@@ -31,6 +32,7 @@ static int find_replaced(struct token_args *a, uint64_t *id)
     const struct node_facts *n = code ? NULL : facts_find(&admin.f, *id);
     if (!code && (!n || !n->is_member))
         code = fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", *id);
+    if (!code) code = drain_check(&admin, *id, true);
     if (!code) admin_leader_first(&admin, &a->cluster);
     admin_close(&admin);
     return code ? code : revocation_find_node(&a->cluster, *id, ENROLL_TIMEOUT_MS, &old);
@@ -199,7 +201,8 @@ static const char *take_role(void *role, const char *value)
 
 static const struct option_row options[] = {
     {"--role ROLE", OPTION_CALL, FIELD(role),
-     "node (default) stores the data. A machine with the role read-write or read-only only mounts, and admin can also "
+     "node (default) stores data, or is a witness. A machine with the role read-write or read-only only mounts, and "
+     "admin can also "
      "administer the cluster.",
      .call = take_role, .verbs = "create"},
     {"--replace MEMBER", OPTION_PATH, FIELD(replace),

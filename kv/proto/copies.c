@@ -64,6 +64,9 @@ void kv_copies_status_encode(const struct kv_copies_status *status, struct buf *
     for (unsigned i = 0; i <= RAFT_PEERS_MAX; i++) put_u64(out, status->bytes_by_copies[i]);
     put_u64(out, status->moving_bytes);
     put_u64(out, status->move_rate);
+    put_u64(out, status->short_bytes);
+    put_u64(out, status->size_bytes);
+    put_u64(out, status->avail_bytes);
     put_u64(out, status->bands);
     put_u32(out, status->nmembers);
     for (uint32_t i = 0; i < status->nmembers; i++) put_member(out, &status->members[i]);
@@ -83,6 +86,9 @@ int kv_copies_status_decode(struct slice in, struct kv_copies_status *out)
     for (unsigned i = 0; i <= RAFT_PEERS_MAX; i++) out->bytes_by_copies[i] = get_u64(&r);
     out->moving_bytes = get_u64(&r);
     out->move_rate = get_u64(&r);
+    out->short_bytes = get_u64(&r);
+    out->size_bytes = get_u64(&r);
+    out->avail_bytes = get_u64(&r);
     out->bands = get_u64(&r);
     uint32_t count = get_u32(&r);
     if (count > RAFT_PEERS_MAX) return QE_FRAME;

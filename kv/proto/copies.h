@@ -23,6 +23,8 @@ struct kv_copies {
 };
 
 enum { KV_COPIES_SET_COPIES = 1, KV_COPIES_SET_MIN = 2, KV_COPIES_SET_OUT_AFTER = 4, KV_COPIES_SET_ALL = 7 };
+/* With this flag, the operation has no effect if any setting has been stored before. */
+#define KV_COPIES_SET_IF_UNSET 8u
 
 /* Returns NULL if the settings are valid, and otherwise the rule that they break. */
 const char *kv_copies_problem(const struct kv_copies *settings);
@@ -78,6 +80,8 @@ struct kv_copies_status {
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1]; /* live data, by its number of reachable copies */
     uint64_t moving_bytes;                        /* still to be copied for repairs, drains and rebalancing */
     uint64_t move_rate;                           /* bytes per second, recently */
+    uint64_t short_bytes;                         /* lacks a copy; excludes fresh writes and mere moves */
+    uint64_t size_bytes, avail_bytes;             /* as df shows them, while `placing` */
     uint64_t bands;
     uint32_t nmembers;
     struct kv_member_copies members[RAFT_PEERS_MAX];

@@ -1,6 +1,7 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
 #include "kv/server/machines.h"
+#include "kv/server/place.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
@@ -214,6 +215,20 @@ static void volumes(const struct fs *fs, struct buf *out)
     buf_free(&key);
 }
 
+static void copies(struct kv_server *s, const struct node_status *st, struct buf *out)
+{
+    struct kv_copies_status status;
+    struct buf encoded = {0};
+    number(out, STATUS_WITNESS, s->config.node.witness);
+    if (st->raft.role != RAFT_LEADER || kv__level(s) < LEVEL_0_4) return;
+    kv__place_status(s, &status);
+    kv_copies_status_encode(&status, &encoded);
+    buf_printf(out, STATUS_COPIES " ");
+    for (size_t i = 0; i < encoded.n; i++) buf_printf(out, "%02x", encoded.p[i]);
+    put_u8(out, '\n');
+    buf_free(&encoded);
+}
+
 static void security(struct kv_server *s, struct buf *out)
 {
     const struct identity *self = net_identity(s->net);
@@ -241,6 +256,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     kv__machines_status(s, out);
     storage(&st, out);
     disks(&st, out);
+    copies(s, &st, out);
     scrubbing(&st.scrub, out);
     kv__traffic_status(&s->traffic, out);
     waiting(&st, out);

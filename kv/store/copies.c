@@ -49,7 +49,11 @@ static int set_copies(struct omap *map, const struct kv_op *op)
 {
     struct kv_copies settings = kv__copies_load(map);
     struct buf row = {0};
-    if (op->flags & ~(uint32_t)KV_COPIES_SET_ALL || op->len > UINT32_MAX || op->off > UINT32_MAX) return -EINVAL;
+    struct slice stored;
+    if (op->flags & ~(KV_COPIES_SET_ALL | KV_COPIES_SET_IF_UNSET)) return -EINVAL;
+    if (op->len > UINT32_MAX || op->off > UINT32_MAX) return -EINVAL;
+    if (op->flags & KV_COPIES_SET_IF_UNSET && omap_get(map, slice_of(settings_key, sizeof settings_key), &stored))
+        return 0;
     if (op->flags & KV_COPIES_SET_COPIES) settings.copies = (uint32_t)op->len;
     if (op->flags & KV_COPIES_SET_MIN) settings.min = op->mode;
     if (op->flags & KV_COPIES_SET_OUT_AFTER) settings.out_after_s = (uint32_t)op->off;

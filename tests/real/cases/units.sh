@@ -18,11 +18,16 @@ cat >fstab <<'F'
 /etc/quorumfs /mnt/my\040data quorumfs _netdev,nowait 0 0
 /srv/cluster /mnt/local quorumfs noauto 0 0
 F
-printf '%s\n' '#DATA=/comment' DATA=/earlier "DATA='/srv/100% data'" >node.conf
+printf '%s\n' '#DATA=/comment' DATA=/earlier "DATA='/srv/100% data'" "STORES='/srv/disk 1/q:/d2'" >node.conf
 QUORUMFS_NODE_CONF=node.conf LIBMOUNT_FSTAB=fstab "$TOP/packaging/quorumfs-generator" units
 [ "$(grep -rlx After=quorumfs-mounts.service units)" = 'units/mnt-my\x20data.mount.d/quorumfs.conf' ] ||
     die "the generator ordered the wrong mounts: $(ls units)"
 expect 0 '^RequiresMountsFor="/srv/100%% data"$' cat units/quorumfs.service.d/data.conf
+
+say "the mount of a store is started before the node, but is not required"
+expect 0 '^After=srv-disk\\x201.mount$' cat units/quorumfs.service.d/stores.conf
+grep -qx Wants=d2.mount <<<"$said"
+refute grep -q Requires <<<"$said"
 
 has_cycle() {
     SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no "$PWD/units/mnt-my\x20data.mount" "$PWD/units/quorumfs.service" 2>&1 |

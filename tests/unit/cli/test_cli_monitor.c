@@ -8,6 +8,9 @@
 #include <cmocka.h>
 #undef fail /* cli.h declares a function of this name. */
 
+#include "base/format.h"
+#include "cluster/drain.h"
+#include "kv/status_keys.h"
 #include "monitor/health.h"
 #include "monitor/report.h"
 #include "kv/server/traffic.h"
@@ -72,7 +75,7 @@ static void test_health_rules(void **state)
 /* `lines` holds further status lines for each of three voters, or NULL for one that is down. Node 1 leads. */
 static int voter_status(void *lines, const char *addr, struct buf *out)
 {
-    char text[1024];
+    char text[2048];
     int id = addr[0] - 'a' + 1;
     const char *own = ((const char **)lines)[id - 1];
     if (!own) return -ECONNREFUSED;
@@ -196,6 +199,104 @@ static void test_commit_histogram(void **state)
     buf_free(&lines);
 }
 
+/* Two copies on three members, of which each holds 2 MiB. */
+static struct kv_copies_status two_copies(void)
+{
+    struct kv_copies_status s = {.settings = {.copies = 2, .min = 1, .out_after_s = 60},
+                                 .placing = true,
+                                 .effective = 2,
+                                 .survives = 1,
+                                 .bytes_by_copies[2] = 3 * MIB,
+                                 .size_bytes = 9 * MIB,
+                                 .avail_bytes = 6 * MIB,
+                                 .nmembers = 3};
+    for (unsigned i = 0; i < s.nmembers; i++)
+        s.members[i] = (struct kv_member_copies){.id = i + 1, .reachable = true, .held_bytes = 2 * MIB};
+    return s;
+}
+
+/* The caller frees the line. */
+static char *copies_line(const struct kv_copies_status *status)
+{
+    struct buf encoded = {0}, line = {0};
+    kv_copies_status_encode(status, &encoded);
+    buf_printf(&line, STATUS_COPIES " ");
+    for (size_t i = 0; i < encoded.n; i++) buf_printf(&line, "%02x", encoded.p[i]);
+    buf_free(&encoded);
+    return (char *)line.p;
+}
+
+static void expect_copies_problem(const struct kv_copies_status *status, const char *problem)
+{
+    char *line = copies_line(status);
+    expect_verdict(line, "", "", problem ? "degraded" : "ok", problem);
+    free(line);
+}
+
+static void test_only_a_missing_copy_degrades_the_cluster(void **state)
+{
+    struct kv_copies_status s = two_copies();
+    s.moving_bytes = MIB;
+    s.members[2].state = KV_MEMBER_DRAINING;
+    expect_copies_problem(&s, NULL);
+    s.members[2].stuck = KV_STUCK_SPACE;
+    expect_copies_problem(&s, "the data of node 3 cannot move: the other members have too little free space");
+    s.short_bytes = MIB;
+    expect_copies_problem(&s, "1.0M of file data has fewer than 2 copies");
+    s.bytes_by_copies[0] = MIB;
+    expect_copies_problem(&s, "1.0M of file data has no reachable copy");
+    s = two_copies();
+    s.avail_bytes = 0;
+    expect_copies_problem(&s, "writes fail");
+    expect_verdict("", "disk.1 retiring 9 5 1 /a", "", "ok", NULL);
+    expect_verdict("", "disk.1 missing 0 0 0 /my disk", "", "degraded",
+                   "node 2 cannot use the disk /my disk (missing)");
+}
+
+static void test_copies_and_disks_are_served(void **state)
+{
+    struct kv_copies_status s = two_copies();
+    s.survives = 0;
+    char *line = copies_line(&s), *lines = str_printf("%s\ndisk.1 failed 9 5 1 /a\"\xff\ndisk_note.1 replace it", line);
+    char *text = documents(lines);
+    assert_non_null(strstr(text, "quorumfs_data_bytes{node=\"1\",copies=\"2\"} 3145728\n"));
+    assert_non_null(strstr(text, "quorumfs_member_held_bytes{node=\"1\",member=\"3\"} 2097152\n"));
+    assert_non_null(strstr(text, "quorumfs_cluster_available_bytes{node=\"1\"} 6291456\n"));
+    assert_non_null(strstr(text, "quorumfs_store_faulty{node=\"1\",path=\"/a\\\"?\"} 1\n"));
+    assert_non_null(strstr(text, "quorumfs_store_available_bytes{node=\"1\",path=\"/a\\\"?\"} 5\n"));
+    assert_non_null(strstr(text, "\"note\":\"replace it\""));
+    assert_null(strstr(text, "quorumfs_copies{node=\"2\""));
+
+    struct cluster_facts f;
+    facts_collect(&(struct facts_source){.status = voter_status, .arg = (const char *[]){line, "", ""}},
+                  &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
+    assert_int_equal(health_survives(&f), 0);
+    facts_free(&f);
+    free(text);
+    free(lines);
+    free(line);
+}
+
+static void test_what_a_removal_needs(void **state)
+{
+    struct kv_copies_status s = two_copies();
+    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE);
+    s.members[2].reachable = false;
+    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE); /* A new leader has no report from it yet. */
+    assert_int_equal(drain_step(&s, 3, false, false), DRAIN_DONE);
+    s.members[2].last_copy_bytes = 1;
+    assert_int_equal(drain_step(&s, 3, false, true), DRAIN_STRANDED);
+
+    s = two_copies();
+    s.effective = s.settings.copies = 3;
+    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_DONE);
+    s.members[2].last_copy_bytes = 1;
+    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE);
+    s.settings.min = 3;
+    assert_int_equal(drain_step(&s, 2, true, false), DRAIN_TOO_FEW);
+    assert_int_equal(drain_step(&s, 2, true, true), DRAIN_DONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +307,9 @@ int main(void)
         cmocka_unit_test(test_the_majority_decides_which_clock_is_wrong),
         cmocka_unit_test(test_lost_file_names_are_not_served),
         cmocka_unit_test(test_commit_histogram),
+        cmocka_unit_test(test_only_a_missing_copy_degrades_the_cluster),
+        cmocka_unit_test(test_copies_and_disks_are_served),
+        cmocka_unit_test(test_what_a_removal_needs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,152 @@
+/* copies.c - `quorumfs copies`: shows or sets how many members keep each byte. */
+#include "cluster/copies.h"
+
+#include "cli/options.h"
+#include "cluster/admin.h"
+#include "cluster/diagnose.h"
+#include "monitor/placement.h"
+
+#define DEFAULT_TIMEOUT_MS 30000
+
+struct copies_args {
+    const char *spec;
+    uint64_t timeout_ms, out_after_ms;
+    struct kv_copies wanted;
+    uint32_t which; /* the settings that were given */
+    bool json;
+};
+
+#define FIELD(member) OPTION_FIELD(struct copies_args, member)
+
+static const struct option_row options[] = {
+    {"--min N", OPTION_NUMBER, FIELD(wanted.min),
+     "refuse new data with ENOSPC rather than keep fewer than N copies of it (at first 1)", .min = 1,
+     .max = RAFT_PEERS_MAX},
+    {"--repair-after TIME", OPTION_TIME, FIELD(out_after_ms),
+     "copy a member's data again once it has been silent for this long (at first 30m)", .min = 1000,
+     .max = KV_OUT_AFTER_MAX_S * UINT64_C(1000)},
+    OPTION_CLIENT(FIELD(spec)),
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
+     .max = KV_ADMIN_WAIT_MAX_MS},
+    {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "copies",
+    .usage = "usage: quorumfs copies [N | auto | all] [--min N] [--repair-after TIME]\n"
+             "\n"
+             "Shows or sets how many members keep each byte of file data. `auto` is three, or a majority of the "
+             "voters if that is more. `all` is every member that is not a witness. The cluster then copies or "
+             "deletes data in the background.\n",
+    .notes = "A change needs the role admin.\n",
+    .options = options,
+    .operands = 1,
+};
+
+static int parse_count(const char *text, uint32_t *copies)
+{
+    uint64_t n = 0;
+    if (strcmp(text, "auto") == 0)
+        *copies = KV_COPIES_AUTO;
+    else if (strcmp(text, "all") == 0)
+        *copies = KV_COPIES_ALL;
+    else if (parse_u64(text, &n) && n >= 1 && n <= RAFT_PEERS_MAX)
+        *copies = (uint32_t)n;
+    else
+        return usage_error("copies", "the number of copies must be from 1 to %u, auto or all, not '%s'", RAFT_PEERS_MAX,
+                           text);
+    return EXIT_OK;
+}
+
+static int parse(int argc, char **argv, struct copies_args *a)
+{
+    struct parsed_line parsed;
+    int code = options_parse(&command_line, argc, argv, a, &parsed);
+    if (!code && parsed.count) code = parse_count(parsed.operands[0], &a->wanted.copies);
+    if (code) return code;
+    a->wanted.out_after_s = (uint32_t)((a->out_after_ms + 999) / 1000);
+    a->which = (parsed.count ? KV_COPIES_SET_COPIES : 0u) | (a->wanted.min ? KV_COPIES_SET_MIN : 0u) |
+               (a->out_after_ms ? KV_COPIES_SET_OUT_AFTER : 0u);
+    return EXIT_OK;
+}
+
+static int fetch(struct admin *j, struct kv_copies_status *status)
+{
+    char level[IO_DATE_MAX];
+    int code = admin_find_leader(j);
+    if (code || copies_of_cluster(&j->f, status)) return code;
+    return fail(EXIT_FAILED,
+                "the cluster uses the formats of %s, in which every member keeps everything; upgrade and start all "
+                "members first",
+                diagnose_level(&j->f.nodes[j->f.leader], level));
+}
+
+/* Completes a->wanted with the settings in force. A value that was not given may already exceed the members. */
+static int check_wanted(struct copies_args *a, const struct kv_copies_status *status)
+{
+    struct kv_copies *wanted = &a->wanted;
+    unsigned storage = copies_storage_members(status);
+    uint32_t most = (uint32_t)max_u64(wanted->min, wanted->copies == KV_COPIES_AUTO ? 0 : wanted->copies);
+    if (!(a->which & KV_COPIES_SET_COPIES)) wanted->copies = status->settings.copies;
+    if (!(a->which & KV_COPIES_SET_MIN)) wanted->min = status->settings.min;
+    if (!(a->which & KV_COPIES_SET_OUT_AFTER)) wanted->out_after_s = status->settings.out_after_s;
+    const char *problem = kv_copies_problem(wanted);
+    if (problem)
+        return fail(EXIT_FAILED, "%s (copies %s, --min %" PRIu32 "); give both", problem, copies_setting(wanted).text,
+                    wanted->min);
+    if (most <= storage) return EXIT_OK;
+    return fail(EXIT_FAILED, "%" PRIu32 " copies need as many storage members, but the cluster has %u%s; add one first",
+                most, storage, storage < status->nmembers ? ", because a witness keeps no copy" : "");
+}
+
+static void warn_of_lowering(uint32_t before, uint32_t after)
+{
+    if (after == 1)
+        fail(EXIT_OK,
+             "warning: with 1 copy instead of %" PRIu32 ", the data will survive no failure: one lost disk "
+             "destroys parts of most large files",
+             before);
+    else
+        fail(EXIT_OK,
+             "warning: with %" PRIu32 " copies instead of %" PRIu32 ", the data will survive the loss of %s; "
+             "losing %" PRIu32 " before a repair destroys parts of most large files",
+             after, before, counted(after - 1, "member", "members").text, after);
+}
+
+static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)
+{
+    struct cluster members = j->cluster;
+    int code = check_wanted(a, status);
+    if (code) return code;
+    admin_leader_first(j, &members);
+    int err = copies_call(&members, kv_op_copies_set(&a->wanted, a->which), a->timeout_ms);
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "; the change may still take effect");
+    if (err == -EACCES || err == -EPERM) return fail(EXIT_FAILED, "changing the copies needs the role admin");
+    if (err) return fail(EXIT_FAILED, "cannot change the copies: %s", err_text(err));
+    uint32_t after = kv_copies_effective(&a->wanted, j->f.voters, copies_storage_members(status));
+    if (after < status->effective) warn_of_lowering(status->effective, after);
+    return EXIT_OK;
+}
+
+int cmd_copies(int argc, char **argv)
+{
+    struct copies_args a = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct kv_copies_status status;
+    struct cluster cluster;
+    struct admin j;
+    int code = parse(argc, argv, &a);
+    if (!code) code = cluster_parse("copies", a.spec, &cluster);
+    if (code) return code;
+    admin_open(&j, &cluster, a.timeout_ms);
+    code = fetch(&j, &status);
+    if (!code && a.which) code = change(&j, &a, &status);
+    if (!code && a.which) code = fetch(&j, &status);
+    if (!code && a.json) put_json(placement_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    if (!code && !a.json) {
+        placement_print(stdout, &status);
+        placement_print_rules(stdout, &status.settings);
+    }
+    admin_close(&j);
+    return code;
+}

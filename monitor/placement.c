@@ -1,0 +1,103 @@
+/* placement.c - see placement.h. */
+#include "monitor/placement.h"
+
+#include "cluster/copies.h"
+
+static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
+{
+    for (unsigned copies = RAFT_PEERS_MAX + 1; copies-- > 0;)
+        if (status->bytes_by_copies[copies])
+            fprintf(to, "  %s: %s\n", copies ? counted(copies, "copy", "copies").text : "no reachable copy",
+                    sized(status->bytes_by_copies[copies]).text);
+}
+
+void placement_print(FILE *to, const struct kv_copies_status *status)
+{
+    const struct kv_copies *settings = &status->settings;
+    fprintf(to, "copies: %s", copies_setting(settings).text);
+    if (settings->copies != status->effective) fprintf(to, " (now %" PRIu32 ")", status->effective);
+    if (status->survives)
+        fprintf(to, "; the data survives the loss of %s\n", counted(status->survives, "member", "members").text);
+    else
+        fputs("; the data survives no failure\n", to);
+    print_bytes_by_copies(to, status);
+    if (status->moving_bytes)
+        fprintf(to, "moving: %s\n", copies_progress(status->moving_bytes, status->move_rate).text);
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
+        if (m->state == KV_MEMBER_IN) continue;
+        fprintf(to, "  node %" PRIu64 " is %s, with %s left to move\n", m->id, copies_member_state(m),
+                sized(m->held_bytes).text);
+    }
+}
+
+/* The largest unit that expresses the time exactly, in the form that an option takes. */
+static struct words exact_time(uint32_t seconds)
+{
+    static const struct {
+        uint32_t seconds;
+        char letter;
+    } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+    struct words w;
+    size_t i = 0;
+    while (seconds % units[i].seconds) i++;
+    snprintf(w.text, sizeof w.text, "%" PRIu32 "%c", seconds / units[i].seconds, units[i].letter);
+    return w;
+}
+
+void placement_print_rules(FILE *to, const struct kv_copies *settings)
+{
+    fprintf(to, "min: writes need %s\nrepair-after: a silent member's data is copied again after %s\n",
+            counted(settings->min, "copy", "copies").text, exact_time(settings->out_after_s).text);
+}
+
+static void set_number(json_t *object, const char *key, uint64_t value)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static json_t *member_json(const struct kv_member_copies *m)
+{
+    json_t *object = json_pack("{sI sb sb ss ss?}", "id", (json_int_t)m->id, "witness", m->witness, "reachable",
+                               m->reachable, "state", copies_member_state(m), "obstacle", copies_obstacle(m));
+    set_number(object, "held_bytes", m->held_bytes);
+    set_number(object, "last_copy_bytes", m->last_copy_bytes);
+    return object;
+}
+
+json_t *placement_json(const struct kv_copies_status *status)
+{
+    json_t *object = json_pack("{ss}", "setting", copies_setting(&status->settings).text);
+    json_t *by_copies = json_array(), *members = json_array();
+    set_number(object, "copies", status->effective);
+    set_number(object, "min", status->settings.min);
+    set_number(object, "repair_after_seconds", status->settings.out_after_s);
+    set_number(object, "survives", status->survives);
+    set_number(object, "size_bytes", status->size_bytes);
+    set_number(object, "available_bytes", status->avail_bytes);
+    set_number(object, "short_bytes", status->short_bytes);
+    set_number(object, "moving_bytes", status->moving_bytes);
+    set_number(object, "move_bytes_per_second", status->move_rate);
+    for (uint32_t copies = 0; copies <= status->nmembers; copies++)
+        json_array_append_new(by_copies, json_integer((json_int_t)status->bytes_by_copies[copies]));
+    for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));
+    json_object_set_new(object, "bytes_by_copies", by_copies);
+    json_object_set_new(object, "members", members);
+    return object;
+}
+
+/* With full copies, the rules about single members already report everything. */
+void placement_problems(json_t *problems, const struct kv_copies_status *status)
+{
+    uint64_t unreachable = status->bytes_by_copies[0];
+    if (!status->placing) return;
+    if (unreachable)
+        json_array_append_new(problems, json_sprintf("%s of file data has no reachable copy", sized(unreachable).text));
+    if (status->short_bytes > unreachable)
+        json_array_append_new(problems, json_sprintf("%s of file data has fewer than %s",
+                                                     sized(status->short_bytes - unreachable).text,
+                                                     counted(status->effective, "copy", "copies").text));
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        if (m->stuck && m->held_bytes)
+            json_array_append_new(
+                problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id, copies_obstacle(m)));
+}
