@@ -143,6 +143,8 @@ struct kv_server_config {
     void (*fatal)(void *arg, int err, const char *text);        /* stop the process */
     void *fatal_arg;
     enum kv_defrag defrag;
+    uint64_t band_bytes;                /* for the simulator: the largest band; 0: 1 GiB */
+    bool manual_bands;                  /* for the simulator: the leader does not cut or assign bands by itself */
     /* Connections: of clients, and of those that have not said yet who they are (5 s at most). 0: the most there may
      * be. A process that may open fewer files sets less; it also needs some 300 for its disk and its peers. */
     uint32_t clients_max, strangers_max;

@@ -191,11 +191,21 @@ struct node_report {
     uint64_t witness;                   /* 1 if node_config.witness is set */
     uint64_t disk_bytes;                /* the size of its disks for file data */
     uint64_t free_bytes;                /* their free space, less the log's reserve */
-    uint64_t log_free_bytes;            /* the same for the disk of the log, which may be the only one */
+    uint64_t capacity;                  /* see log_capacity() */
+    uint64_t complete;                  /* 1 if it is filled and keeps up with the log */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
 const struct node_report *node_member_report(struct node *n, uint64_t id);
+
+/* A member of the configuration in effect, as placement sees it. */
+struct node_seat {
+    uint64_t id;
+    bool voter, leaving;
+};
+uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]);
+/* Leader: whether the log of this member has reported that it lacks space for so many bytes. */
+bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes);
 
 /* What this node knows about the format levels in the cluster. */
 struct node_formats {

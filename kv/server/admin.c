@@ -2,6 +2,7 @@
  * leader, answered when it is complete, refused or out of time; what it has to wait for - a learner that catches up,
  * another change - is looked at again after each turn that applied something, and by a timer. Nothing is lost if the
  * connection or the leader goes: the same request to the next leader goes on where it stands. */
+#include "kv/server/place.h"
 #include "kv/server/server.h"
 
 #include <stdarg.h>
@@ -77,7 +78,9 @@ static void try_change(struct kv_server *s, struct kv__admin *a, uint64_t now)
     struct node_change c = {.what = (enum node_change_what)a->ask.what, .id = a->ask.id};
     if (a->ask.what == KV_ADMIN_REMOVE_FORCED) c.what = NODE_CHANGE_REMOVE;
     memcpy(c.addr, a->ask.addr, sizeof c.addr);
-    int64_t r = node_change(s->node, &c, &why);
+    int64_t r = 0;
+    if (c.what == NODE_CHANGE_REMOVE) r = kv__place_may_remove(s, c.id, a->ask.what == KV_ADMIN_REMOVE_FORCED, &why);
+    if (r == 0) r = node_change(s->node, &c, &why);
     bool later = (r == QE_BUSY || r == -EAGAIN) && now < a->deadline;
     if (r > 0) a->index = r;
     else if (!later) answer(s, a, (int)r, "%.*s", (int)why.n, (const char *)why.p);

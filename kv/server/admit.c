@@ -1,4 +1,5 @@
 /* admit.c - see admit.h. */
+#include "kv/server/place.h"
 #include "kv/server/space.h"
 #include "kv/store/trial.h"
 
@@ -191,7 +192,7 @@ static int admit_to_disks(struct applicant *a)
     a->orphans = kv__orphans_count(a->conn, 0);
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
-    bool snapshots = kv__snapshots_may_help(s);
+    bool may_expire = !kv__place_space(s).deleting_is_futile, snapshots = may_expire && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
     bool reuses = (died >= useful || fs_unswept(fs)) && patient;
@@ -199,7 +200,7 @@ static int admit_to_disks(struct applicant *a)
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
     if (verdict) return verdict;
-    if (reuses || kv__snapshots_make_space(s, useful)) return KV__ADMIT_WAIT;
+    if (reuses || (may_expire && kv__snapshots_make_space(s, useful))) return KV__ADMIT_WAIT;
     return -ENOSPC;
 }
 

@@ -209,11 +209,7 @@ static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
     struct kv_statfs disk = {0};
-    if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) {
-        struct node_status st;
-        node_status(s->node, &st);
-        disk = (struct kv_statfs){.total = st.disk_total, .avail = kv__space_offered(s)};
-    }
+    if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s, &s->res);
     else kv__query(s->store, &q->op, &disk, &s->res);

@@ -14,6 +14,7 @@
  * Cluster time is the log's plus the time this node has led, so that an outage of the whole cluster ends no session. A
  * leader looks at the clock every KV_TICK_NS; where it has not, it stood still (a machine that slept), and nobody could
  * have renewed anything with it. The same holds while changes are under way and none is applied. */
+#include "kv/server/place.h"
 #include "kv/server/server.h"
 #include "kv/server/upgrade.h"
 
@@ -295,6 +296,7 @@ static void release(struct kv_server *s, struct kv__waiter *w)
     else if (w->code == KV_REWRITE) kv__defrag_finished(s);
     else if (w->code == KV_SESSION_EXPIRE && w->id) s->ends--;
     else if (w->code == KV_SESSION_EXPIRE) s->sweeping = false;
+    else kv__place_finished(s, w->code);
 }
 
 static void send_away(struct kv_server *s, struct kv__pending *p)

@@ -238,7 +238,7 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
     bool compares = op->code == KV_CAS || op->code == KV_TXN;
     int refusal = kv__space_admit(s, op, bytes.n);
-    if (refusal == -ENOSPC && node_hand_over(s->node)) return kv__send_redirect(c, call->id);
+    if (refusal == -ENOSPC && kv__space_hand_over(s)) return kv__send_redirect(c, call->id);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
     refusal = kv__admit(c, call->session, op, refusal);
     if (refusal == KV__ADMIT_WAIT) {

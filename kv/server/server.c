@@ -12,6 +12,7 @@
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
+#include "kv/server/place.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,6 +52,7 @@ static void sm_applied(void *arg, uint64_t index)
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
     kv__locks_wake(s);
     kv__feed_wake(s);
+    kv__place_applied(s);
     unpin(s);
     kv__flow_turn(s);
 }
@@ -64,6 +66,7 @@ static int sm_restore_block(void *arg, struct slice block)
 }
 static int sm_restore_end(void *arg, uint64_t index)
 {
+    kv__place_reset(arg);
     return kv__restore_end(((struct kv_server *)arg)->store, index);
 }
 static void sm_restore_cancel(void *arg) { kv__restore_cancel(((struct kv_server *)arg)->store); }
@@ -96,6 +99,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     }
     if (won || lost) kv__defrag_reset(s);
     if (won || lost) kv__leases_reset(s);
+    if (won || lost) kv__place_reset(s);
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
@@ -122,6 +126,13 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
     struct kv_server *s = arg;
     node_live_add(s->node, index, delta);
     if (delta < 0) kv__admit_note_death(s, (uint64_t)-delta);
+    else kv__place_data_added(s, (uint64_t)delta);
+}
+
+static void store_band(void *arg, const struct band *band)
+{
+    struct kv_server *s = arg;
+    kv__place_band_changed(s, band->last);
 }
 
 /* ---- time ---- */
@@ -153,6 +164,7 @@ static void tick_fired(struct timer *t)
     kv__orphans_tick(s);
     kv__admit_tick(s);
     node_check_space(s->node);
+    kv__place_tick(s);
 }
 
 /* ---- life ---- */
@@ -188,7 +200,8 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     kv__watch_init(s);
     kv__leases_init(s);
     kv__admin_init(s);
-    struct kv__store_cb cb = {.arg = s, .live = store_live, .outcome = kv__propose_outcome};
+    kv__place_init(s);
+    struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome};
     s->store = kv__store_new(&cb);
     kv__defrag_init(s);
     return s;
@@ -273,6 +286,7 @@ void kv_server_free(struct kv_server *s)
     clock_disarm(s->clock, &s->group_timer);
     clock_disarm(s->clock, &s->watch_timer);
     kv__store_free(s->store);
+    kv__place_free(s);
     buf_free(&s->out);
     buf_free(&s->events);
     free(s);

@@ -222,6 +222,7 @@ struct kv_server {
     struct kv__leases leases;
     struct list admins;                     /* requests of admin.c that wait */
     struct timer admin_timer;
+    struct kv__place *place;                /* place.h */
     struct kv__joins *joins;                /* NULL unless this node holds the CA key */
 
     bool stopping;

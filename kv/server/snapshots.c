@@ -144,7 +144,7 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
     bool helps = !hopeless && fs_yield_choose(s->expiry.survey, &s->store->fs, bytes, is_expirable, s->store, &ids);
     if (!helps) explain(s, &totals, now);
     /* If the leader can hand over, only its own disk lacks the space. */
-    if (helps && is_confirmed(&s->expiry, now) && !node_hand_over(s->node)) expire(s, buf_slice(&ids));
+    if (helps && is_confirmed(&s->expiry, now) && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
     buf_free(&ids);
     return helps;
 }
@@ -158,7 +158,7 @@ void kv__snapshots_tick(struct kv_server *s)
     if (!s->leading || clock_now(s->clock) - s->expiry.surveyed_at > FRESH_NS) kv__snapshots_free(s);
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
-    if (is_short && is_confirmed(&s->expiry, clock_now(s->clock))) node_hand_over(s->node);
+    if (is_short && is_confirmed(&s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
     if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
     const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);

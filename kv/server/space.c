@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 
+#include "kv/server/place.h"
+
 /* The log adds headers and leaves the end of each segment unused. A segment of 16 MiB holds 15 writes of about 1 MiB,
  * which makes an overhead of up to a thirteenth. */
 enum { OVERHEAD_DIVISOR = 12 };
@@ -11,6 +13,23 @@ enum { OVERHEAD_DIVISOR = 12 };
  * spare segment twice while that is being prepared. The third segment is for the last writes in flight, which
  * node_disk_full() counts twice. */
 enum { MARGIN_SEGMENTS = 3 };
+
+static uint64_t room_of(struct kv_server *s)
+{
+    struct kv__place_space space = kv__place_space(s);
+    if (space.placing) return space.available;
+    return min_u64(node_room(s->node), space.bounded ? space.available : UINT64_MAX);
+}
+
+/* Like node_disk_full(), it counts the bytes twice, because large entries leave the ends of segments unused. */
+static bool is_full(struct kv_server *s, uint64_t bytes)
+{
+    struct kv__place_space space = kv__place_space(s);
+    if (space.bounded && space.available / 2 < bytes) return true;
+    return !space.placing && node_disk_full(s->node, bytes);
+}
+
+bool kv__space_hand_over(struct kv_server *s) { return !kv__place_space(s).placing && node_hand_over(s->node); }
 
 /* Returns the free space that is needed to write `reserved` bytes. */
 static uint64_t held_back(const struct kv_server *s, uint64_t reserved)
@@ -21,7 +40,7 @@ static uint64_t held_back(const struct kv_server *s, uint64_t reserved)
 
 uint64_t kv__space_available(struct kv_server *s)
 {
-    uint64_t room = node_room(s->node);
+    uint64_t room = room_of(s);
     return room - min_u64(room, held_back(s, fs_reserved(&s->store->fs)));
 }
 
@@ -29,14 +48,28 @@ uint64_t kv__space_available(struct kv_server *s)
  * sets only this fraction aside for the credit, or it would seem full. */
 enum { CREDIT_DIVISOR = 16 };
 
-uint64_t kv__space_offered(struct kv_server *s)
+static uint64_t offered(struct kv_server *s)
 {
-    uint64_t room = node_room(s->node);
+    uint64_t room = room_of(s);
     uint64_t slack = node_room_step(s->node) + min_u64(KV_LEASE_CREDIT, room / CREDIT_DIVISOR);
     uint64_t promised = kv__flow_bytes(s) + kv__leases_credit(s);
     room -= min_u64(room, slack + promised + MARGIN_SEGMENTS * node_room_step(s->node));
     uint64_t reservable = room / (OVERHEAD_DIVISOR + 1) * OVERHEAD_DIVISOR; /* the inverse of held_back() */
     return reservable - min_u64(reservable, fs_reserved(&s->store->fs));
+}
+
+struct kv_statfs kv__space_statfs(struct kv_server *s)
+{
+    struct kv__place_space space = kv__place_space(s);
+    struct kv_statfs df = {.total = space.size, .avail = offered(s)};
+    if (!space.bounded || !space.size) {
+        struct node_status status;
+        node_status(s->node, &status);
+        df.total = status.disk_total;
+    }
+    /* A member that is away limits the size, but not what can be written now. */
+    if (space.bounded) df.total = max_u64(df.total, df.avail);
+    return df;
 }
 
 /* An invalid operation reserves nothing; it gets its own error when it is applied. */
@@ -71,36 +104,46 @@ static bool reservation_fits(struct kv_server *s, const struct kv_op *op, uint64
     if (bytes == 0) return true;
     bytes += reserved_by_batches(fs, &s->queue) + reserved_by_batches(fs, &s->inflight);
     bytes += reserved_by_batches(fs, &s->bulk.batches);
-    return promised + held_back(s, fs_reserved(fs) + bytes) <= node_room(s->node);
+    return promised + held_back(s, fs_reserved(fs) + bytes) <= room_of(s);
 }
 
 uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
 {
     const struct fs *fs = &s->store->fs;
     uint64_t needed = 2 * op->data.n + held_back(s, fs_reserved(fs) + bytes_to_reserve(fs, op));
-    return needed - min_u64(needed, node_room(s->node));
+    return needed - min_u64(needed, room_of(s));
 }
 
 static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
 {
     struct fs_attr attr;
     if (op->code != KV_WRITE || fs_getattr(fs, op->ino, &attr) != 0) return false;
-    bool appends = op->flags & 1;
+    bool appends = op->flags & KV_AT_END;
     return fs_unallocated(fs, op->ino, appends ? attr.size : op->off, op->data.n) == 0;
 }
 
-int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
+static int admit_by_size(struct kv_server *s, const struct kv_op *op, size_t bytes)
 {
     const struct fs *fs = &s->store->fs;
     uint64_t in_flight = kv__flow_bytes(s) + bytes;
     uint64_t needed = in_flight + kv__leases_credit(s);
     bool has_reservations = fs_reserved(fs) > 0;
     if (op->code != KV_WRITE && fs_inos_exhausted(fs)) return kv__full_disk_error(s->store, op);
-    if (!node_disk_full(s->node, needed)) {
+    if (!is_full(s, needed)) {
         if (op->code == KV_FALLOCATE) return reservation_fits(s, op, needed) ? 0 : -ENOSPC;
         if (!has_reservations || needed <= kv__space_available(s)) return 0;
     }
     /* Write-back credit is granted only from unreserved space, so it does not count against these writes. */
-    if (has_reservations && writes_allocated_range(fs, op) && !node_disk_full(s->node, in_flight)) return 0;
+    if (has_reservations && writes_allocated_range(fs, op) && !is_full(s, in_flight)) return 0;
     return kv__full_disk_error(s->store, op);
+}
+
+/* A change that fits may still have to wait until earlier data has settled and left the logs. Waiting changes do not
+ * count here, or they would keep each other waiting. */
+int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
+{
+    int verdict = kv__place_admit(s, op);
+    if (!verdict) verdict = admit_by_size(s, op, bytes);
+    if (verdict || !kv__place_space(s).placing || !kv__full_disk_error(s->store, op)) return verdict;
+    return kv__place_pace(s, s->writes_bytes + bytes);
 }

@@ -1,5 +1,6 @@
 /* space.h - the leader's decision whether a change fits on the disks.
  *
+ * Once the number of copies is set, the space is what the placement can store in that many copies (place.h).
  * Space that fallocate has reserved is free on the disks, but only writes to allocated ranges may use it. */
 #ifndef QFS_KV_SERVER_SPACE_H
 #define QFS_KV_SERVER_SPACE_H
@@ -9,13 +10,16 @@
 /* Returns the bytes that new files can still use. */
 uint64_t kv__space_available(struct kv_server *s);
 
-/* Returns the bytes that df reports as available. A reservation of that size is granted. */
-uint64_t kv__space_offered(struct kv_server *s);
+/* Returns the size and the available bytes that df reports. A reservation of all available bytes is granted. */
+struct kv_statfs kv__space_statfs(struct kv_server *s);
+
+/* Transfers leadership if that would let a refused change fit. Returns true while the transfer runs. */
+bool kv__space_hand_over(struct kv_server *s);
 
 /* Returns how much more free space a refused change needs, not counting the changes in flight. */
 uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op);
 
-/* Returns -ENOSPC if the change must be refused, otherwise 0. `bytes` is its encoded size. */
+/* Returns 0, an error if the change must be refused, or KV__ADMIT_WAIT. `bytes` is its encoded size. */
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes);
 
 #endif

@@ -96,6 +96,13 @@ uint64_t kv__band_bytes(const struct kv__store *st, const struct band *b)
     return sizes(st)[at].bytes;
 }
 
+uint64_t kv__band_at(const struct kv__store *st, size_t position, uint64_t *bytes)
+{
+    check(position < kv__bands_count(st));
+    *bytes = sizes(st)[position].bytes;
+    return sizes(st)[position].last;
+}
+
 uint64_t kv__bands_open_first(const struct kv__store *st)
 {
     size_t count = kv__bands_count(st);

@@ -26,6 +26,8 @@ struct kv__band_sizes {
 bool kv__band_from(const struct omap *map, uint64_t index, struct band *out);
 size_t kv__bands_count(const struct kv__store *st);
 uint64_t kv__band_bytes(const struct kv__store *st, const struct band *b);
+/* Returns the last index of the band at this position, counted from 0, and sets `bytes` to its size. */
+uint64_t kv__band_at(const struct kv__store *st, size_t position, uint64_t *bytes);
 uint64_t kv__bands_open_first(const struct kv__store *st);
 uint64_t kv__bands_open_bytes(const struct kv__store *st);
 /* Returns the last index of a band that begins at `first` and ends with the entry that brings it to `max_bytes`, or

@@ -279,6 +279,8 @@ uint64_t raft_room(const struct raft *r);
 uint64_t raft_room_encode(uint64_t bytes);
 /* Leader: if a majority without this node has more than `bytes` free, returns the voter that has most; otherwise 0. */
 uint64_t raft_heir_with_room(const struct raft *r, uint64_t bytes);
+/* Leader: returns the free space that a follower has last reported, or UINT64_MAX if it is unknown. */
+uint64_t raft_follower_room(const struct raft *r, uint64_t id);
 const char *raft_role_name(enum raft_role role);
 /* Checks the core's own invariants; for tests and the simulator. NULL or what is broken. */
 const char *raft_invariant(const struct raft *r);

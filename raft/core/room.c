@@ -37,3 +37,10 @@ uint64_t raft_heir_with_room(const struct raft *r, uint64_t bytes)
         if (!best || follower_room(r, p) > follower_room(r, best)) best = p;
     return best ? best->id : 0;
 }
+
+uint64_t raft_follower_room(const struct raft *r, uint64_t id)
+{
+    for (const struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
+        if (p->id == id && p->room && !p->down) return p->room - 1;
+    return UINT64_MAX;
+}

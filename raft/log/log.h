@@ -213,6 +213,9 @@ bool log_disk_full(const struct log *log);
 bool log_blocked(const struct log *log); /* a write waits for free space */
 /* So many bytes of entries surely fit before that is so. */
 uint64_t log_room(struct log *log);
+/* Returns the live bytes that the disks could hold in all, if compaction freed what it can. */
+#define LOG_CAPACITY_MAX (UINT64_C(1) << 58) /* for a disk that does not report its space */
+uint64_t log_capacity(struct log *log);
 /* So many bytes of entries, in so many ranges, surely do not fit, for the disk lacks what it returns; 0: they may. */
 uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges);
 /* An entry may be refused for want of room, or a snapshot had none, so all is done to make some. */

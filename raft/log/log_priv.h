@@ -129,6 +129,7 @@ struct seg {
     bool changed;                       /* it is in seg_table.changed */
     uint8_t tier;                       /* enum victim_tier and dead bytes, as of when it was put into gc.candidates */
     uint32_t dead;
+    uint32_t waste;                     /* its part of seg_table.waste */
     uint32_t nruns;
     uint64_t keep_live;
     struct index_run *runs;             /* PAYLOAD: they cover every index that was put here */
@@ -180,6 +181,7 @@ struct seg_table {
     struct seg *changed;
     uint32_t *vacant, nvacant;          /* free slots of log->seg */
     uint32_t npayload;
+    uint64_t waste;                     /* space in segments that is not live and that compaction will not free */
     bool orphans_wait;
 };
 void raft__table_init(struct log *log);

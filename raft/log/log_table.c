@@ -61,6 +61,7 @@ void raft__seg_remove(struct log *log, struct seg *s)
 {
     check(!s->changed && !heap_contains(&s->rank));
     list_remove(&s->link);
+    log->table.waste -= s->waste;
     log->table.npayload -= s->kind == PAGE_PAYLOAD;
     log->table.vacant[log->table.nvacant++] = s->slot;
     log->seg[s->slot] = NULL;
@@ -112,6 +113,15 @@ static void release_orphans(struct log *log)
     list_for_each(l, &log->table.recent) raft__seg_touch(log, raft__seg_of(l));
 }
 
+static void count_waste(struct seg_table *t, struct seg *s)
+{
+    uint64_t size = (uint64_t)s->pages * PAGE_BYTES;
+    bool stays = s->sealed && s->npieces && !s->pins && list_empty(&s->link) && !heap_contains(&s->rank);
+    t->waste -= s->waste;
+    s->waste = stays ? (uint32_t)(size - min_u64(size, s->live)) : 0;
+    t->waste += s->waste;
+}
+
 bool raft__table_review(struct log *log)
 {
     struct seg_table *t = &log->table;
@@ -125,9 +135,26 @@ bool raft__table_review(struct log *log)
         t->orphans_wait |= s->orphan && (!log->meta.exists || log->meta.rewrites > 0);
         log->gc.visits++;
         raft__victim_rank(log, s);
+        count_waste(t, s);
         raft__seg_maybe_free(log, s);
     }
     return t->changed != NULL;
+}
+
+/* A full log has also used some of the space that log_room() keeps back. */
+uint64_t log_capacity(struct log *log)
+{
+    enum { KEPT_BACK_SEGMENTS = 4 };
+    struct log_space space;
+    uint64_t room = log_room(log), segment = log->cfg.segment_bytes;
+    uint64_t unusable = log->table.waste + min_u64(log->nspares, log->cfg.spare_segments) * segment;
+    if (room == 0) {
+        uint64_t kept_back = KEPT_BACK_SEGMENTS * segment + log_ckpt_file_bytes(log);
+        log_space(log, &space);
+        unusable += kept_back - min_u64(kept_back, log->denied ? 0 : space.avail);
+    }
+    uint64_t all = 2 * min_u64(room, LOG_CAPACITY_MAX / 2) + log->file_bytes;
+    return all - min_u64(all, unusable);
 }
 
 /* ---- the indexes in a segment ---- */

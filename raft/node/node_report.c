@@ -15,7 +15,8 @@ static const size_t fields[] = {
     offsetof(struct node_report, witness),
     offsetof(struct node_report, disk_bytes),
     offsetof(struct node_report, free_bytes),
-    offsetof(struct node_report, log_free_bytes),
+    offsetof(struct node_report, capacity),
+    offsetof(struct node_report, complete),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 
@@ -57,4 +58,14 @@ const struct identity *node_member_identity(struct node *n, uint64_t id)
     if (id == n->cfg.id) return net_identity(n->net);
     const struct peer *p = node__peer(n, id);
     return p && p->up ? &p->out->identity : NULL;
+}
+
+uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX])
+{
+    const struct raft_members *members = raft_members_now(n->core);
+    for (uint32_t i = 0; i < members->n; i++) {
+        uint8_t seat = members->joint ? members->next[i] : members->seat[i];
+        out[i] = (struct node_seat){.id = members->m[i].id, .voter = seat == RAFT_VOTING, .leaving = seat == RAFT_NO_SEAT};
+    }
+    return members->n;
 }

@@ -129,13 +129,13 @@ static void offered_space_can_be_reserved(void **state)
         struct fixture f;
         begin(&f, 320ULL * MIB);
         if (earlier) assert_int_equal(reserve(&f, earlier), 0);
-        uint64_t offered = kv__space_offered(leader(&f));
+        uint64_t offered = kv__space_statfs(leader(&f)).avail;
         take_write_back_credit(&f);
         struct kv_op op = {.code = KV_FALLOCATE, .ino = f.filler, .len = offered + 4ULL * MIB};
         assert_int_equal(rig_call(&f.rig.kv, op), -ENOSPC);
         op.len = offered;
         assert_int_equal(rig_call(&f.rig.kv, op), 0);
-        assert_int_equal(kv__space_offered(leader(&f)), 0);
+        assert_int_equal(kv__space_statfs(leader(&f)).avail, 0);
         rig_stop(&f.rig);
     }
 }

@@ -139,10 +139,10 @@ static void df_follows_a_majority_of_large_disks(void **state)
     sim_disk_capacity(c->servers[(leader + 1) % 3].disk, 4 * gib);
     sim_disk_capacity(c->servers[(leader + 2) % 3].disk, 8 * gib);
     sim_sleep(c, 1000);
-    assert_in_range(kv__space_offered(c->servers[leader].kv), 7 * gib, 8 * gib);
+    assert_in_range(kv__space_statfs(c->servers[leader].kv).avail, 7 * gib, 8 * gib);
     sim_server_end(c, (leader + 2) % 3, SIM_KILLED);
     sim_sleep(c, 1000);
-    assert_in_range(kv__space_offered(c->servers[leader].kv), 3 * gib, 4 * gib);
+    assert_in_range(kv__space_statfs(c->servers[leader].kv).avail, 3 * gib, 4 * gib);
 }
 
 /* ---- costs ---- */

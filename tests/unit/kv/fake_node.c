@@ -373,6 +373,11 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
 
 const struct identity *node_member_identity(struct node *n, uint64_t id) { return NULL; }
 
+uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) { return 0; }
+bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes) { return false; }
+struct node_report *node_own_report(struct node *n) { return NULL; }
+const struct node_report *node_member_report(struct node *n, uint64_t id) { return NULL; }
+
 uint64_t node_members_index(const struct node *n) { return 0; }
 
 /* What a change does to the members is tested on the real node. */
