@@ -32,6 +32,8 @@ void cache__pace_committed(struct pace *pace, struct pace_mark sent, uint64_t by
     /* The extra quarter lets the pipeline grow until the commits start to queue. One more change covers the delays
      * of acknowledgements on busy links, which an unqueued commit does not see. */
     pace->pipeline = bytes + moved * (pace->unqueued_ns + pace->unqueued_ns / 4 + JITTER_NS) / latency;
+    if (!pace->fastest_ns || latency < pace->fastest_ns) pace->fastest_ns = latency;
+    if (bytes >= LEAST_BUDGET) pace->in_transit = moved * pace->fastest_ns / latency;
     if (latency > TARGET_NS) {
         pace->current = pace->previous = max_u64(min_u64(budget, moved * TARGET_NS / latency), LEAST_BUDGET);
     } else {

@@ -13,6 +13,8 @@ struct pace {
     uint64_t window_start;
     uint64_t current, previous; /* the best budgets of this window and the one before */
     uint64_t unqueued_ns;       /* the time of the last commit that waited for no other */
+    uint64_t fastest_ns;        /* the shortest commit, which is mostly the distance to the leader */
+    uint64_t in_transit;        /* the bytes that are committed in that time */
     uint64_t pipeline; /* Enough bytes in flight to keep the links busy. More would only delay small changes. */
 };
 

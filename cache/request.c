@@ -151,6 +151,7 @@ void cache_sync(struct cache *c, struct kv_call *call)
 {
     const struct kv_op op = {.ino = call->op.ino, .flags = call->op.flags};
     struct request *r = request_new(cache__enter(c), call, &op);
+    cache__stream_syncing(c, op.ino);
     r->chunk = c->stream.last_change;
     cache__request_proceed(r);
 }

@@ -9,6 +9,7 @@
 #define CHANGE_DELAY_NS (10 * NS_PER_MS) /* how long a chunk collects changes if nobody is waiting for it */
 #define RETURN_DELAY_NS (100 * NS_PER_MS)
 #define AGE_MAX_NS      (100 * NS_PER_MS)
+#define SHORT_QUEUE_NS  (100 * NS_PER_MS)
 #define CHUNK_BYTES     ((size_t)512 * KIB)
 #define BULK_BYTES      ((size_t)64 * KIB)
 #define HEAVY_WORK      64u
@@ -134,6 +135,7 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
     check(s->state == STREAM_FLOWING && s->epoch == c->epoch.id);
     if (s->last_change <= s->sent) clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
     s->last_change = s->sent + 1;
+    if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
     kv_lease_change_encode(op, new_ino, time, &s->records);
     added(c, heavy ? HEAVY_WORK : 1);
     return s->last_change;
@@ -153,6 +155,14 @@ bool cache__stream_too_slow(struct cache *c, uint64_t bytes)
     return bytes > cache__pace_budget(&c->stream.pace, c->now) && !kv_client_is_local(c->client);
 }
 
+/* A sync waits for all earlier changes. Large writes therefore give up their queue while other files are being synced,
+ * and then run about as fast as in the default mode. */
+void cache__stream_syncing(struct cache *c, uint64_t ino)
+{
+    struct stream *s = &c->stream;
+    if (ino != s->bulk_ino && s->last_change > s->committed) s->short_until = c->now + SHORT_QUEUE_NS;
+}
+
 bool cache__stream_admits(struct cache *c, uint64_t bytes)
 {
     struct stream *s = &c->stream;
@@ -164,6 +174,7 @@ bool cache__stream_admits(struct cache *c, uint64_t bytes)
     uint64_t age = c->now - chunk_of(s->chunks.next)->sent.time + CHANGE_DELAY_NS;
     if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
         if (s->bytes >= s->pace.pipeline) return false;
+        if (c->now < s->short_until && s->bytes >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;
         age -= min_u64(age, s->pace.unqueued_ns); /* Otherwise the pipeline would drain on a slow link. */
     }
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);

@@ -58,6 +58,8 @@ struct stream {
     uint64_t bytes; /* the records of `chunks` */
     uint32_t calls; /* the chunks that are in flight */
     struct pace pace;
+    uint64_t bulk_ino;    /* the file of the last large change */
+    uint64_t short_until; /* The queue stays short until then, because other files are being synced. */
     struct timer timer;
     struct kv_call recovery; /* in flight while the stream is resuming */
 };
@@ -81,6 +83,8 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
 void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
 /* Closes the open chunk, and sends it if the stream is flowing. */
 void cache__stream_flush(struct cache *c);
+/* Notes that a program waits for the stream, in a sync of this inode. */
+void cache__stream_syncing(struct cache *c, uint64_t ino);
 /* Whether so many bytes alone would take too long to commit. */
 bool cache__stream_too_slow(struct cache *c, uint64_t bytes);
 /* Whether a local change of this size may be added now. If not, a commit will wake the requests. */
