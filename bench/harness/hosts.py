@@ -14,11 +14,12 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from .fs_peers import GlusterFS, MooseFS
+from .fs_peers import GlusterFS, MooseFS, Passthrough
 from .network import Network
 from .quorumfs import TcpQuorumfs
 from .report import markdown, number
 from .system import COMMAND_SECONDS, TOP, Failure, Process, Settings, System, run
+from .workloads import untar
 
 FILE_MIB = 128
 MIB = 1 << 20
@@ -26,17 +27,23 @@ IDLE_SECONDS = 1
 PROBE_PAUSE_SECONDS = 0.01
 
 SYSTEMS: dict[str, tuple[str, type[System]]] = {
-    "default": ("Default", TcpQuorumfs),
-    "writeback": ("Write-back", TcpQuorumfs),
-    "tls": ("Default, TLS", TcpQuorumfs),
-    "tls-writeback": ("Write-back, TLS", TcpQuorumfs),
-    "old": ("Older, default", TcpQuorumfs),
-    "old-writeback": ("Older, write-back", TcpQuorumfs),
+    "init": ("Default", TcpQuorumfs),
+    "init-writeback": ("Write-back", TcpQuorumfs),
+    "default": ("Default, plaintext", TcpQuorumfs),
+    "writeback": ("Write-back, plaintext", TcpQuorumfs),
+    "tls": ("Default, no snapshots", TcpQuorumfs),
+    "tls-writeback": ("Write-back, no snapshots", TcpQuorumfs),
+    "old-init": ("Older, default", TcpQuorumfs),
+    "old-init-writeback": ("Older, write-back", TcpQuorumfs),
+    "old": ("Older, default, plaintext", TcpQuorumfs),
+    "old-writeback": ("Older, write-back, plaintext", TcpQuorumfs),
     "moosefs": ("MooseFS", MooseFS),
     "gluster": ("GlusterFS", GlusterFS),
-    "ext4": ("Local files", System),        # only for the word count
+    "ext4": ("Local files", System),
+    "passthrough": ("FUSE passthrough", Passthrough),
 }
-USUAL_SYSTEMS = [name for name in SYSTEMS if not name.startswith("old")]
+USUAL_SYSTEMS = ["init", "init-writeback", "moosefs", "gluster", "ext4", "passthrough"]
+ONLY_ROW = {"ext4": "word_count", "passthrough": "read_twice"}      # These systems are not distributed.
 
 
 class Trial:
@@ -84,12 +91,20 @@ class Trial:
             self.write_all()
         self.remount()
 
+    def start_read(self, host: int) -> Process:
+        """Reads the file that the next host wrote."""
+        path = self.point(host) / f"text/{host % len(self.hosts) + 1}"
+        return self.system.spawn("dd", f"if={path}", "of=/dev/null", "bs=1M", "status=none")
+
     def read(self, hosts: tuple[int, ...]) -> list[float]:
-        """Each host reads the file that the next one wrote."""
         self.prepare_reading()
-        paths = [self.point(host) / f"text/{host % len(self.hosts) + 1}" for host in hosts]
-        return self.timed(len(hosts), lambda: [self.system.spawn("dd", f"if={path}", "of=/dev/null", "bs=1M",
-                                                                 "status=none") for path in paths])
+        return self.timed(len(hosts), lambda: [self.start_read(host) for host in hosts])
+
+    def read_twice(self) -> list[float]:
+        """Returns the speeds of two passes over one file, and that of both together."""
+        first = self.read((3,))[0]
+        second = self.timed(1, lambda: [self.start_read(3)])[0]
+        return [first, second, statistics.harmonic_mean([first, second])]
 
     def small_files(self, host: int, writer: int | None) -> list[float]:
         """Returns the median milliseconds for creating and syncing a small file, while `writer` writes a large one."""
@@ -145,7 +160,9 @@ ROWS: dict[str, tuple[Callable[[Trial], list[float]], list[str]]] = {
     "small_same_mount": (lambda trial: trial.small_files(2, 2), ["The small file while its own mount writes, ms"]),
     "read_follower": (lambda trial: trial.read((3,)), ["Read on a follower's host, MiB/s", TRAFFIC]),
     "read_all": (lambda trial: trial.read(trial.hosts), ["Read on all hosts, MiB/s"]),
+    "read_twice": (Trial.read_twice, ["First pass over a large file, MiB/s", "The second pass", "Both together"]),
     "word_count": (Trial.word_count, ["MapReduce word count on all hosts, MiB/s", TRAFFIC]),
+    "untar": (lambda trial: [untar(trial.system, trial.point(2) / "tree")], ["Unpack a tree on a follower's host, s"]),
 }
 
 
@@ -164,7 +181,9 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         network = Network(args.nodes, args.rate, stack)
         settings = dataclasses.replace(settings, machine=network)
         for _, name in itertools.product(range(args.rounds or 3), args.systems):
-            rows = [row for row in args.rows if name != "ext4" or row == "word_count"]
+            rows = [row for row in args.rows if ONLY_ROW.get(name, row) == row]
+            if not rows:
+                continue
             if not settings.keep_caches:
                 os.sync()
             with SYSTEMS[name][1](name, root / name, settings).running() as system:
@@ -183,7 +202,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         if (row, name) not in results:
             return "-"
         value = statistics.median(values[position] for values in results[row, name])
-        return f"{value:.2f}" if position else number(value)
+        return f"{value:.2f}" if ROWS[row][1][position] == TRAFFIC else number(value)
 
     yield markdown([[f"{args.nodes} hosts, links of {args.rate}/s", *(SYSTEMS[name][0] for name in args.systems)],
                     *([label, *(cell(row, name, position) for name in args.systems)]

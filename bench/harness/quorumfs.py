@@ -1,4 +1,5 @@
-"""A quorumfs cluster. The words in its name select the older build (old), TLS (tls) and write-back (writeback)."""
+"""A quorumfs cluster. The words in its name select the older build (old), TLS (tls), write-back (writeback), and the
+TLS and snapshot schedule that `quorumfs init` sets up (init)."""
 import json
 import os
 import re
@@ -22,11 +23,14 @@ class Quorumfs(System):
         self.program = self.build / "quorumfs"
         self.options = ["-o", "writeback"] if "writeback" in variant else []
         self.launcher: list[object] = []
-        self.environment = self.issue_identity() if "tls" in variant else []
+        self.environment = self.issue_identity() if {"tls", "init"} & set(variant) else []
         self.addresses = {node: self.address(node) for node in self.machine.hosts}
         self.members = ",".join(f"{node}={address}" for node, address in self.addresses.items())
         self.nodes = {node: self.start_node(node) for node in self.machine.hosts}
         self.wait_for("all voters", self.healthy)
+        if "init" in variant:
+            self.administer("snapshot", "schedule", "--hourly", 24, "--daily", 7, "--weekly", 4)
+            self.wait_for("a snapshot", lambda: json.loads(self.administer("snapshot", "list", "--json"))["snapshots"])
 
     def issue_identity(self) -> list[object]:
         """Returns the prefix that makes a command use it."""
@@ -39,9 +43,12 @@ class Quorumfs(System):
     def command(self, host: int = 1) -> list[object]:
         return [*self.machine.on(host), *self.environment, self.program]
 
-    def lead_from_first_node(self) -> bool:
+    def administer(self, *words: object) -> str:
         admin = ["--identity", self.root / "ca/admin.pem"] if self.environment else []
-        run(*self.command(), "transfer", *admin, "-C", self.members, 1)
+        return run(*self.command(), *words, *admin, "-C", self.members)
+
+    def lead_from_first_node(self) -> bool:
+        self.administer("transfer", 1)
         return bool(json.loads(self.status())["leader"] == 1)
 
     def start_node(self, node: int) -> Process:
