@@ -133,7 +133,8 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *readfrom*=_NODE_
 	The source of file data. With *nearest*, the default, it is a node on this machine or else a follower.
-	With *leader*, it is always the leader. Reads return current data either way.
+	With *leader*, it is always the leader. Reads return current data either way. With *leader*, large
+	writes also go directly to the leader instead of through the node on this machine.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in

@@ -528,6 +528,9 @@ read\_local\_bytes, read\_follower\_bytes, read\_leader\_bytes
 read\_fallbacks
 	Reads that were repeated at the leader.
 
+write\_local\_bytes, write\_fallbacks
+	Large changes that went through a follower on this machine, and those that were then sent to the leader after all.
+
 leases, exclusive\_leases, recalls
 	Leases held now, and leases taken away.
 

@@ -102,6 +102,8 @@ static json_t *describe(const struct mount *m)
     set_count(root, "read_follower_bytes", reads.follower_bytes);
     set_count(root, "read_leader_bytes", reads.leader_bytes);
     set_count(root, "read_fallbacks", reads.fallbacks);
+    set_count(root, "write_local_bytes", kv_client_stage_stats(m->client).staged_bytes);
+    set_count(root, "write_fallbacks", kv_client_stage_stats(m->client).fallbacks);
     set_count(root, "leases", cache.leases);
     set_count(root, "exclusive_leases", cache.exclusive_leases);
     set_count(root, "recalls", cache.recalls);

@@ -591,7 +591,10 @@ static void client_start(struct client *c)
                                    .session_lost = on_lost,
                                    .arg = c};
     unsigned proc = SIM_CLIENT_PROC + c->at;
+    cfg.stage_bytes = cl->opt.node.relay_bytes;
+    if (l->opt.staging && !c->kv) sim_share_machine(cl->net, proc, c->at % cl->opt.n);
     c->kv = kv_client_new(sim_net_door(cl->net, proc), sim_clock(cl->world, proc), &cfg);
+    if (l->opt.staging) kv_client_read_nearby(c->kv, UINT32_MAX); /* The leader answers all reads. */
     c->think = (struct timer){.fire = think_over, .arg = c};
     c->tokens = 0;
     c->owes = false;
@@ -643,6 +646,15 @@ bool sim_load_close(struct sim_load *l, unsigned client)
     return true;
 }
 
+static void free_kv_client(struct sim_load *l, struct client *c)
+{
+    if (l->opt.staging) {
+        l->opt.staging->staged_bytes += kv_client_stage_stats(c->kv).staged_bytes;
+        l->opt.staging->fallbacks += kv_client_stage_stats(c->kv).fallbacks;
+    }
+    kv_client_free(c->kv);
+}
+
 void sim_load_kill(struct sim_load *l, unsigned client)
 {
     struct client *c = &l->clients[client];
@@ -652,7 +664,7 @@ void sim_load_kill(struct sim_load *l, unsigned client)
     sim_kill(l->cluster->world, SIM_CLIENT_PROC + client);
     note_numbers(c);
     sim_watch_dead(&l->watches, client);
-    kv_client_free(c->kv);
+    free_kv_client(l, c);
     sim_start(l->cluster->world, SIM_CLIENT_PROC + client);
     c->life++;
     client_start(c);
@@ -695,7 +707,7 @@ void sim_load_free(struct sim_load *l)
         struct client *c = &l->clients[i];
         if (c->closing) sim_cancel(l->cluster->world, &c->closed);
         sim_kill(l->cluster->world, SIM_CLIENT_PROC + i);
-        kv_client_free(c->kv);
+        free_kv_client(l, c);
         for (unsigned k = 0; k < WIDTH_MAX; k++) {
             buf_free(&c->calls[k].name);
             buf_free(&c->calls[k].name2);

@@ -19,6 +19,7 @@ struct sim_load_options {
     bool volumes;     /* some directories are volumes with small limits */
     bool rare;        /* also operations that are seldom asked for, values larger than a segment, calls with a deadline */
     bool pieces;      /* some files get more extents than one entry of the log may free */
+    struct kv_stage_stats *staging; /* If set, the clients run on the servers' machines, and add their counts to it. */
 };
 
 struct sim_load;

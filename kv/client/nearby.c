@@ -45,8 +45,8 @@ void kv__nearby_give_up(struct kv__source *s)
     struct kv_client *c = s->client;
     bool repeated = s->hang_pause && clock_now(c->clock) < s->retry_at + HANG_PAUSE_MAX;
     s->hang_pause = repeated ? min_u64(2 * s->hang_pause, HANG_PAUSE_MAX) : RETRY_NS;
-    trace_info(c->trace, "client: node %llu at %s does not answer; using other nodes",
-               (unsigned long long)s->member.id, s->member.addr);
+    trace_info(c->trace, "client: node %llu at %s does not answer; using other nodes", (unsigned long long)s->member.id,
+               s->member.addr);
     fail(s, s->hang_pause);
 }
 

@@ -1,8 +1,9 @@
-/* nearby.h - reads file data from the nearest node instead of the leader, and writes it through the node on this machine.
- * Private to kv/client.
+/* nearby.h - reads file data from the nearest node instead of the leader, and writes it through the node on this
+ * machine. Private to kv/client.
  *
  * nearby.c keeps a connection to each candidate node and chooses one. nearby_read.c routes the reads, and
- * nearby_stage.c the large changes. A call that a node declines or does not answer returns to the client's queue unchanged, so the leader has the last word. */
+ * nearby_stage.c the large changes. A call that a node declines or does not answer returns to the client's queue
+ * unchanged, so the leader has the last word. */
 #ifndef QFS_KV_NEARBY_H
 #define QFS_KV_NEARBY_H
 

@@ -4,15 +4,15 @@
  * its bytes. Whatever goes wrong, it is then sent to the leader in full, under the number that it would have had. */
 #include "kv/client/client.h"
 
-#define STAGE_BYTES   ((size_t)64 * KIB)
-#define WINDOW_BYTES  ((size_t)8 * MIB)
-#define NS_PER_BYTE   20u /* Staging adds a round trip, which pays only if the bytes take longer on a link of 50 MB/s. */
-#define PING_NS       (250 * NS_PER_MS)
-#define PINGS_MAX     2u
-#define FRESH_NS      (5 * NS_PER_S) /* The nodes keep a stage for twice as long. */
-#define DECLINED_NS   (100 * NS_PER_MS)
-#define PAUSE_MIN_NS  (1 * NS_PER_S)
-#define PAUSE_MAX_NS  (32 * NS_PER_S)
+#define STAGE_BYTES  ((size_t)64 * KIB)
+#define WINDOW_BYTES ((size_t)8 * MIB)
+#define NS_PER_BYTE  20u /* Staging adds a round trip. The bytes must take longer than that at 50 MB/s. */
+#define PING_NS      (250 * NS_PER_MS)
+#define PINGS_MAX    2u
+#define FRESH_NS     (5 * NS_PER_S) /* The nodes keep a stage for twice as long. */
+#define DECLINED_NS  (100 * NS_PER_MS)
+#define PAUSE_MIN_NS (1 * NS_PER_S)
+#define PAUSE_MAX_NS (32 * NS_PER_S)
 
 static void pause_staging(struct kv_client *c)
 {

@@ -4,9 +4,9 @@
  *            <--STAGE_RESP(id)--         <------------ acknowledgement ---'
  *     client --STAGED_CALL(id)-----------------------------------------> leader
  *
- * The leader treats a STAGED_CALL like a CALL with the staged bytes, so the call has the same authorization and the same
- * place in its session. The stage is laid out as a batch of that one change. Until the leader writes the headers, their
- * place holds the session and identity that may use the stage. */
+ * The leader treats a STAGED_CALL like a CALL with the staged bytes, so the call has the same authorization and the
+ * same place in its session. The stage is laid out as a batch of that one change. Until the leader writes the headers,
+ * their place holds the session and identity that may use the stage. */
 #ifndef QFS_KV_STAGE_H
 #define QFS_KV_STAGE_H
 
@@ -38,8 +38,8 @@ void kv__stage_reply(struct kv_server *s);
 void kv__stage_forget(struct kv__conn *c);
 
 /* ---- on the leader ---- */
-/* Finds the operation of a STAGED_CALL. Returns false if this node has no such stage for this client. `op` is valid until
- * kv__stage_release(). */
+/* Finds the operation of a STAGED_CALL. Returns false if this node has no such stage for this client. `op` is valid
+ * until kv__stage_release(). */
 bool kv__stage_claim(struct kv__conn *c, const struct kv__call *call, uint64_t stage, struct slice *op);
 /* Whether the record has the bytes of the claimed stage, and not a copy or a refusal. */
 bool kv__stage_matches(const struct kv_server *s, const struct kv__record *record);

@@ -96,6 +96,7 @@ struct relay_staging {
 
     /* The origin. */
     uint64_t sending_bytes;
+    bool ends_chain;              /* as the leader has last reported */
     uint64_t mib_ns, measured_at; /* the time for one MiB on the direct route; 0 if unknown */
     uint64_t arrived_at;          /* when the oldest stage was last acknowledged */
     uint64_t delay;               /* accumulated lateness of the route through the followers */
@@ -154,6 +155,8 @@ void node__relay_heard(struct peer *p, const struct raft_msg *m);
 void node__relay_bypass(struct peer *p);
 /* Returns the data that `p` holds for this entry, or NULL. Each reference is returned once. */
 const struct relay_reference *node__relay_reference(struct peer *p, uint64_t index);
+/* Whether the leader's own data would reach this follower last. */
+bool relay__ends_chain(struct node *n, const struct peer *p);
 /* Returns the first pending hop, or nhops. */
 unsigned relay__first_pending(const struct relay_transfer *t);
 
@@ -180,6 +183,7 @@ void relay__forward(struct node *n, struct relay_piece piece);
 struct relay_assembly relay__assembly_new(const struct relay_piece *piece);
 /* Copies the piece into the assembly. Returns false if that does not need it. */
 bool relay__assemble(struct node *n, struct relay_assembly *a, const struct relay_piece *piece);
+/* Sends a PIECES_ACK. */
 void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer);
 /* The connection that currently takes pieces for the peer, or NULL. */
 struct conn *relay__conn(const struct peer *p);
@@ -199,7 +203,7 @@ void node__relay_release(struct node *n);
 
 /* ---- relay_stage.c ---- */
 void relay__stage_piece(struct node *n, struct relay_piece piece);
-void relay__stage_acked(struct node *n, uint64_t stage);
+void relay__stage_acked(struct node *n, uint64_t stage, bool ends_chain);
 /* Returns the data of a complete stage that has at least `head_bytes`, and forgets the stage. Otherwise NULL. */
 struct blob *relay__take_stage(struct node *n, uint64_t stage, size_t head_bytes);
 void relay__check_stages(struct timer *timer);

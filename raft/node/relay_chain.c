@@ -91,6 +91,12 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
     return chain;
 }
 
+bool relay__ends_chain(struct node *n, const struct peer *p)
+{
+    struct chain chain = choose_chain(n, max_u64(MIB, n->cfg.relay_bytes), "", &no_holders);
+    return chain.n > 1 && chain.peers[chain.n - 1] == p;
+}
+
 /* ---- transfers ---- */
 
 unsigned relay__first_pending(const struct relay_transfer *t)
@@ -201,9 +207,10 @@ void node__relay_acked(struct peer *p, struct slice payload)
     struct reader in = reader_of(payload);
     uint64_t term = get_u64(&in);
     uint64_t id = get_u64(&in);
+    bool ends_chain = id & RELAY_STAGE_BIT && get_u8(&in);
     struct relay_transfer *t = relay__at(&n->relay, id);
     if (!reader_done(&in) || term != n->term) return;
-    if (id & RELAY_STAGE_BIT && p->member.id == n->leader) relay__stage_acked(n, id);
+    if (id & RELAY_STAGE_BIT && p->member.id == n->leader) relay__stage_acked(n, id, ends_chain);
     if (!t) return;
     for (unsigned i = 0; i < t->nhops; i++) {
         if (t->hops[i].peer != p || t->hops[i].state != HOP_PENDING) continue;

@@ -104,7 +104,7 @@ void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, ui
     uint64_t took = now - hop_start(t, hop);
     if (hop == 0)
         first_hop_done(n, t, took, now);
-    else
+    else if (n->relay.mib_ns)
         add_delay(&p->delay, t->hops[hop - 1].done_at ? took : 0, allowed_ns(n, t, hop));
     p->done_at = t->hops[hop].done_at = now;
 }

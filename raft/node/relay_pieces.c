@@ -131,7 +131,8 @@ void relay__send(struct node *n, const struct relay_transfer *t, unsigned first)
     struct buf route = {0};
     set_rate(t->hops[first].peer, first ? 0 : relay__send_rate(&n->relay));
     put_u64(&route, t->hops[first].peer->member.id);
-    for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED && t->hops[i].reference.id == t->id; i++)
+    for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED && t->hops[i].reference.id == t->id;
+         i++)
         put_u64(&route, t->hops[i].peer->member.id);
     relay__send_data(n, (struct relay_piece){.transfer = t->id, .route = buf_slice(&route)}, t->data);
     buf_free(&route);
@@ -162,7 +163,8 @@ static bool decode(struct slice payload, struct relay_piece *piece)
     bool staged = piece->transfer & RELAY_STAGE_BIT;
     piece->holders = staged ? get_slice16(&in) : (struct slice){0};
     piece->data = get_bytes(&in, reader_left(&in));
-    if (in.bad || !is_id_list(piece->route) || !is_id_list(piece->holders) || (staged && !piece->holders.n)) return false;
+    if (in.bad || !is_id_list(piece->route) || !is_id_list(piece->holders) || (staged && !piece->holders.n))
+        return false;
     if (!piece->piece_bytes || piece->total_bytes > LOG_ENTRY_MAX) return false;
     if (count_pieces(piece) > PIECES_MAX || piece->number >= count_pieces(piece)) return false;
     uint64_t rest = piece->total_bytes - (uint64_t)piece->number * piece->piece_bytes;
@@ -238,6 +240,7 @@ void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer)
     buf_clear(&n->out);
     put_u64(&n->out, n->term);
     put_u64(&n->out, transfer);
+    if (transfer & RELAY_STAGE_BIT) put_u8(&n->out, relay__ends_chain(n, p));
     const struct slice payload = buf_slice(&n->out);
     conn_send(p->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
 }

@@ -142,8 +142,8 @@ void relay__stage_piece(struct node *n, struct relay_piece piece)
 
 static bool takes_stages(const struct peer *p) { return p && p->is_member && p->up && p->level >= LEVEL_0_4; }
 
-/* Lists the other followers, starting after this node in the order of the leader's own chain. The last follower leaves
- * one of them to the leader. With three nodes, all routes then follow one ring, and every link carries the same load. */
+/* Lists the other followers, starting after this node. The follower that ends the leader's own chain leaves one of them
+ * to the leader. With three nodes, all routes then follow one ring, and every link carries the same load. */
 static void route_through_followers(struct node *n, struct buf *route)
 {
     struct raft_status status;
@@ -155,7 +155,7 @@ static void route_through_followers(struct node *n, struct buf *route)
         if (id == n->cfg.id) self = count;
         if (id == n->cfg.id || (id != n->leader && takes_stages(node__peer(n, id)))) ids[count++] = id;
     }
-    unsigned left_out = self + 1 == count;
+    unsigned left_out = n->relay.staging.ends_chain;
     for (unsigned i = 1; i + left_out < count; i++) put_u64(route, ids[(self + i) % count]);
 }
 
@@ -257,13 +257,14 @@ static void note_arrival(struct node *n, const struct relay_stage *s, uint64_t n
     st->delay -= min_u64(st->delay, allowed_ns(st, s));
 }
 
-void relay__stage_acked(struct node *n, uint64_t stage)
+void relay__stage_acked(struct node *n, uint64_t stage, bool ends_chain)
 {
     struct relay_staging *st = &n->relay.staging;
     struct relay_stage *s = find(st, stage);
     uint64_t now = clock_now(n->clock);
     if (!s || !s->sending) return;
     if (s == oldest(st, true)) note_arrival(n, s, now);
+    st->ends_chain = ends_chain;
     s->sending = false;
     s->assembly.expires = now + RELAY_KEEP_NS;
     st->sending_bytes -= s->assembly.data->n;

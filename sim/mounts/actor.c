@@ -168,6 +168,7 @@ void sim__actor_start(struct actor *a)
     for (unsigned i = 0; i < c->opt.n; i++) addrs[i] = c->servers[i].addr;
     struct kv_client_config config = {
         .addrs = addrs, .naddrs = c->opt.n, .name = "mount", .ttl_ms = w->ttl_ms, .seed = prng_u64(&w->rng)};
+    config.stage_bytes = config.seed % 2; /* Half of the mounts stage even the smallest writes. */
     if (a->config.writeback) config.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
@@ -195,6 +196,8 @@ void sim__actor_kill(struct actor *a)
     sums->local_bytes += reads.local_bytes;
     sums->follower_bytes += reads.follower_bytes;
     sums->fallbacks += reads.fallbacks;
+    sums->staged_bytes += kv_client_stage_stats(a->client).staged_bytes;
+    sums->stage_fallbacks += kv_client_stage_stats(a->client).fallbacks;
     sums->hits += stats.hits;
     sums->local_changes += stats.local_changes;
     sums->recalls += stats.recalls;

@@ -234,6 +234,38 @@ static void test_write_back_keeps_its_queue_short(void **state)
     assert_in_range(write_back(4 * LINK, 80 * NS_PER_MS, &sync_ns), 90, 105);
 }
 
+/* Returns the longest wait of a small synced write that is made during a stream of large ones. */
+static uint64_t sync_beside_stream(struct party *p, uint64_t small)
+{
+    enum { WARM_UP = 20, MEASURED = 10 };
+    static const uint8_t data[MIB];
+    uint64_t large = rig_make(p, FS_ROOT_INO, "large", S_IFREG), waited = 0;
+    struct party syncer = *p;
+    syncer.data = (struct buf){0};
+    for (unsigned i = 0; i < WARM_UP + MEASURED; i++) {
+        const struct kv_op write = {.code = KV_WRITE, .ino = large, .data = slice_of(data, sizeof data)};
+        assert_int_equal(rig_call(p, write), 0);
+        if (i < WARM_UP - 4 || syncer.busy) continue;
+        if (i >= WARM_UP) waited = max_u64(waited, syncer.took_ns);
+        assert_int_equal(rig_call(&syncer, (struct kv_op){.code = KV_WRITE, .ino = small, .data = slice_str("x")}), 0);
+        rig_begin(&syncer, (struct kv_op){.ino = small});
+    }
+    assert_int_equal(rig_finish(&syncer), 0);
+    buf_free(&syncer.data);
+    return waited;
+}
+
+/* One large write takes 21 ms on this link. */
+static void test_a_small_sync_waits_for_one_large_write(void **state)
+{
+    struct rig rig;
+    rig_start(&rig, true, 256ULL * MIB);
+    sim_net_config(rig.cluster->net)->machine_bytes_per_s = 4 * LINK;
+    sim_share_machine(rig.cluster->net, rig.a.proc, (unsigned)sim_leader(rig.cluster));
+    assert_in_range(sync_beside_stream(&rig.a, rig_make(&rig.a, FS_ROOT_INO, "small", S_IFREG)), 1, 30 * NS_PER_MS);
+    rig_stop(&rig);
+}
+
 static bool is_done(void *arg, uint64_t ino) { return true; }
 
 static struct party mount_on(struct run *r, unsigned host, bool writeback)
@@ -424,6 +456,23 @@ static void test_staged_data_crosses_two_links(void **state)
         assert_int_equal(stage_stats(r).fallbacks, 0);
         end(r);
     }
+}
+
+/* Through the leader's link alone, the three writers together could not exceed one link. */
+static void test_writers_on_all_hosts_share_all_links(void **state)
+{
+    struct run *r = begin(3);
+    struct writer others[2];
+    r->nearby = true;
+    start_writer(r, &r->bulk, r->leader, VALUE_BYTES, 3);
+    for (unsigned i = 0; i < 2; i++) start_writer(r, &others[i], r->followers[i], VALUE_BYTES, 3);
+    sim_sleep(r->cluster, 1000);
+    unsigned before = others[0].replies + others[1].replies;
+    uint64_t percent = speed(r, 1000);
+    percent += (others[0].replies + others[1].replies - before) * VALUE_NS * 100 / NS_PER_S;
+    assert_in_range(percent, 125, 160);
+    for (unsigned i = 0; i < 2; i++) stop_writer(&others[i]);
+    end(r);
 }
 
 static void test_small_changes_wait_for_staged_ones(void **state)
@@ -663,8 +712,9 @@ static void test_unused_stages_are_bounded_and_expire(void **state)
 /* ---- random faults ---- */
 
 static struct sim_sums sums;
+static struct kv_stage_stats staging;
 
-/* Nearly every change is relayed. */
+/* Nearly every change is relayed, and with every other seed the clients write through their own nodes. */
 static void run_with_faults(uint64_t seed)
 {
     struct sim_swarm w;
@@ -675,6 +725,7 @@ static void run_with_faults(uint64_t seed)
     w.cluster.net.delay_min = 10 * NS_PER_US;
     w.cluster.net.delay_max = 100 * NS_PER_US;
     w.load.big_percent = 30;
+    w.load.staging = seed % 2 ? &staging : NULL;
     w.run_ms = 4000;
     uint64_t before = sums.relayed_bytes;
     sim_swarm_run(&w, &sums);
@@ -685,6 +736,10 @@ static void test_random_faults(void **state)
 {
     sim_seeds(1, 12, run_with_faults);
     assert_true(sums.relayed_bytes > 0);
+    if (sums.runs > 1) assert_true(staging.staged_bytes > 0 && staging.fallbacks > 0);
+    if (getenv("QFS_FIGURES"))
+        print_message("%u KiB staged, %u fallbacks\n", (unsigned)(staging.staged_bytes / KIB),
+                      (unsigned)staging.fallbacks);
 }
 
 int main(void)
@@ -699,10 +754,12 @@ int main(void)
         cmocka_unit_test(test_link_speed_returns),
         cmocka_unit_test(test_older_nodes_do_not_relay),
         cmocka_unit_test(test_write_back_keeps_its_queue_short),
+        cmocka_unit_test(test_a_small_sync_waits_for_one_large_write),
         cmocka_unit_test(test_a_mount_copies_at_link_speed),
         cmocka_unit_test(test_pieces_from_two_nodes_start_no_election),
         cmocka_unit_test(test_the_leader_sends_just_above_link_speed),
         cmocka_unit_test(test_staged_data_crosses_two_links),
+        cmocka_unit_test(test_writers_on_all_hosts_share_all_links),
         cmocka_unit_test(test_small_changes_wait_for_staged_ones),
         cmocka_unit_test(test_staging_falls_back),
         cmocka_unit_test(test_staging_resumes_after_a_restart),

@@ -302,6 +302,7 @@ bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return (struct kv_read_stats){0}; }
+struct kv_stage_stats kv_client_stage_stats(const struct kv_client *c) { return (struct kv_stage_stats){0}; }
 
 /* Every change counts as sent. */
 bool kv_withdraw(struct kv_client *c, struct kv_call *call)
