@@ -69,13 +69,15 @@ static int carry_out(const struct helper_order *order)
     return err;
 }
 
+/* With the path ".", the kernel would check the root's permissions, and so request its attributes, for each order. */
 static int serve(void)
 {
     struct helper_order order;
     char name[sizeof HELPER_XATTR + 16];
+    const char *root = access("/proc/thread-self", F_OK) == 0 ? "/proc/thread-self/cwd" : ".";
     for (int err = 0;; err = carry_out(&order)) {
         snprintf(name, sizeof name, HELPER_XATTR "%d", err);
-        ssize_t size = getxattr(".", name, &order, sizeof order);
+        ssize_t size = getxattr(root, name, &order, sizeof order);
         if (size != sizeof order) return size < 0 ? -errno : 0;
     }
 }
