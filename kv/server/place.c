@@ -14,7 +14,7 @@
 #define MAJORITY_WAIT_NS  (40 * NS_PER_S)  /* for the logs that a commit needs, since data last settled */
 #define MINORITY_WAIT_NS  (10 * NS_PER_S)  /* for the other logs, which can catch up later */
 #define PRESSED_NS        (250 * NS_PER_MS)
-#define HOLD_NS (100 * NS_PER_MS)
+#define HOLD_NS           (100 * NS_PER_MS)
 #define WARN_NS           (60 * NS_PER_S)
 enum { IDLE_TICKS = 3, RATE_TICKS = 60 };
 
@@ -97,8 +97,8 @@ static void mark_member(struct kv_server *s, const struct plan *p, unsigned m)
     bool out = !seen->reachable && (flags & MEMBER_OUT || is_overdue);
     unsigned wanted = (p->witnesses & plan_one(m) ? MEMBER_WITNESS : 0) | (out ? MEMBER_OUT : 0);
     if (wanted & ~flags & MEMBER_OUT)
-        trace_warn(s->trace, "node %" PRIu64 " has been silent for %" PRIu32 " s; copying its data to other members", id,
-                   seen->silent_ticks);
+        trace_warn(s->trace, "node %" PRIu64 " has been silent for %" PRIu32 " s; copying its data to other members",
+                   id, seen->silent_ticks);
     if (flags & ~wanted & MEMBER_OUT) trace_info(s->trace, "node %" PRIu64 " is back and takes data again", id);
     if (wanted != flags) propose(s, kv__op_member_mark(id, MEMBER_WITNESS | MEMBER_OUT, wanted));
 }
@@ -347,7 +347,8 @@ int kv__place_may_remove(struct kv_server *s, uint64_t id, bool forced, struct b
     if (forced) return 0;
     if (bytes) {
         buf_printf(why,
-                   "node %" PRIu64 " may have the last copy of %" PRIu64 " MiB of file data; `quorumfs member remove` of "
+                   "node %" PRIu64 " may have the last copy of %" PRIu64
+                   " MiB of file data; `quorumfs member remove` of "
                    "0.4.0 or later moves it away first, or gives it up with --force",
                    id, (bytes + MIB - 1) / MIB);
         return awaits_report(&view->input, id) ? QE_BUSY : -EBUSY;

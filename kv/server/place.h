@@ -33,8 +33,8 @@ void kv__place_query(struct kv_server *s, struct kv__result *res);
 /* ---- space ---- */
 
 struct kv__place_space {
-    bool bounded;       /* The number of copies limits the space. Otherwise a majority of the disks does. */
-    bool placing;       /* Bands are in use, so a full log is only a reason to wait. */
+    bool bounded;            /* The number of copies limits the space. Otherwise a majority of the disks does. */
+    bool placing;            /* Bands are in use, so a full log is only a reason to wait. */
     bool deleting_is_futile; /* Writes fail for lack of members or of log space, which old data does not take. */
     uint64_t available, size;
 };

@@ -13,7 +13,8 @@ static plan_set relied_on(const struct plan *p, const struct plan_band *b)
     return members;
 }
 
-/* Any member may have an unproven band. A sole holder counts before it has the band, because the others then drop it. */
+/* Any member may have an unproven band. A sole holder counts before it has the band, because the others then drop it.
+ */
 static plan_set last_copies(const struct plan *p, const struct plan_band *b)
 {
     plan_set trusted = plan_copies(p, b) & p->complete, result = plan_count(b->holders) == 1 ? b->holders : 0;

@@ -355,7 +355,8 @@ static bool relieve(struct plan *p, unsigned source)
     plan_set targets = emptier_than(p, source);
     bool waits = false;
     for (const struct plan_band *b = p->in->bands; b < end && targets; b++) {
-        if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b) || is_taken(p, b)) continue;
+        if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b) || is_taken(p, b))
+            continue;
         plan_set takers = helped_by(p, source, targets & ~b->holders, b->bytes);
         plan_set open = can_act(p) ? with_window(p, takers, 2) : 0;
         waits |= takers != open;
@@ -384,7 +385,8 @@ static uint64_t excess_bytes(const struct plan *p)
     return excess;
 }
 
-/* The fullest member is relieved first. The others wait for it, or they might pass bands on that they later get back. */
+/* The fullest member is relieved first. The others wait for it, or they might pass bands on that they later get back.
+ */
 static void rebalance(struct plan *p)
 {
     plan_set sources = p->eligible & p->complete & ~indispensable(p, 1);

@@ -10,8 +10,8 @@
  *   4. It deletes empty bands and merges small ones.
  *   5. If no mending is waiting, it rebalances.
  *
- * Space is counted in live bytes. A member's *room* is its capacity, less its bands and a reserve. The reserve takes the
- * data that passes through its log on the way to other members. */
+ * Space is counted in live bytes. A member's *room* is its capacity, less its bands and a reserve. The reserve takes
+ * the data that passes through its log on the way to other members. */
 #ifndef QFS_KV_SERVER_PLACE_PLAN_H
 #define QFS_KV_SERVER_PLACE_PLAN_H
 
@@ -30,7 +30,7 @@ static inline unsigned plan_count(plan_set set)
     for (; set; set &= (plan_set)(set - 1)) count++;
     return count;
 }
-#define plan_for_each(member, set) \
+#define plan_for_each(member, set)                                                                                     \
     for (unsigned rest_ = (set), member; rest_ && (member = plan_first((plan_set)rest_), true); rest_ &= rest_ - 1)
 
 struct plan_member {
@@ -78,9 +78,9 @@ struct plan_action {
 
 struct plan {
     const struct plan_input *in;
-    bool placing;   /* Bands are in use, because some member need not keep everything. */
-    unsigned k;     /* the number of holders that a band should have */
-    unsigned min;   /* the setting, but at most the number of storage members */
+    bool placing; /* Bands are in use, because some member need not keep everything. */
+    unsigned k;   /* the number of holders that a band should have */
+    unsigned min; /* the setting, but at most the number of storage members */
     plan_set all, witnesses, out, reachable, present, complete;
     plan_set eligible; /* storage members that are not draining */
     uint64_t band_bytes, cut_bytes, reserve;
@@ -91,8 +91,8 @@ struct plan {
 
     uint32_t nactions;
     struct plan_action actions[PLAN_ACTIONS_MAX];
-    uint64_t waiting_bytes;               /* of moves that are possible but have not begun */
-    plan_set advancing;                   /* members from which some band is moving or can move */
+    uint64_t waiting_bytes;              /* of moves that are possible but have not begun */
+    plan_set advancing;                  /* members from which some band is moving or can move */
     enum kv_stuck stuck[RAFT_PEERS_MAX]; /* why some band cannot move from it */
 };
 
@@ -103,15 +103,16 @@ void plan_decide(struct plan *p);
 /* Describes the copies. It fills in everything except the rate, the members' free bytes and the figures of df. */
 void plan_describe(const struct plan *p, struct kv_copies_status *out);
 
-/* Returns the largest x for which the sum of min(space[i], x) over `members` is at least k * x. That much data fits in k
- * copies on different members. */
+/* Returns the largest x for which the sum of min(space[i], x) over `members` is at least k * x. That much data fits in
+ * k copies on different members. */
 uint64_t plan_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, unsigned k);
 uint64_t plan_room(const struct plan *p, unsigned member);
 /* Returns how much more data the cluster can take. */
 uint64_t plan_available(const struct plan *p);
 /* Returns how much data the disks could take if they were empty and needed no reserve. */
 uint64_t plan_size(const struct plan *p);
-/* Returns the members whose logs will have space again once the new data has settled, so that writes can wait for them. */
+/* Returns the members whose logs will have space again once the new data has settled, so that writes can wait for them.
+ */
 plan_set plan_paced(const struct plan *p);
 
 /* Returns the members that are known to have all of the band. */

@@ -23,7 +23,7 @@ uint64_t plan_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, unsi
             sum += space[m];
             if (space[m] > space[largest]) largest = m;
         }
-        if (space[largest] <= sum / k) return sum / k;
+        if (k == 1 || space[largest] <= sum / k) return sum / k;
         members &= (plan_set)~plan_one(largest);
     }
 }

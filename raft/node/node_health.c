@@ -1,9 +1,10 @@
-/* node_health.c - moves leadership away from a full disk or a witness, and finds the conditions that make operations hang. */
+/* node_health.c - moves leadership away from a full disk or a witness, and finds the conditions that make operations
+ * hang. */
 #include "raft/node/node_priv.h"
 
 #define HAND_OVER_RETRY_NS (10 * NS_PER_S)
-#define COMPLETE_LAG_NS (5 * NS_PER_S)
-#define HEIR_LAG_ENTRIES 64u
+#define COMPLETE_LAG_NS    (5 * NS_PER_S)
+#define HEIR_LAG_ENTRIES   64u
 #define BLOCKED_CHECKS     2u
 #define STALL_NS           (5 * NS_PER_S)
 #define STALL_SENDING_NS   (60 * NS_PER_S) /* while a large entry is crossing a slow link */
@@ -116,8 +117,7 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
-    n->report.complete = n->refill.filled && !node_installing(n) &&
-                         behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
+    n->report.complete = n->refill.filled && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
 }
 
 void node_check_space(struct node *n)

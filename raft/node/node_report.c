@@ -9,14 +9,10 @@
 
 /* The order on the wire. */
 static const size_t fields[] = {
-    offsetof(struct node_report, missing_bytes),
-    offsetof(struct node_report, reclaiming),
-    offsetof(struct node_report, read_rate),
-    offsetof(struct node_report, witness),
-    offsetof(struct node_report, disk_bytes),
-    offsetof(struct node_report, free_bytes),
-    offsetof(struct node_report, capacity),
-    offsetof(struct node_report, complete),
+    offsetof(struct node_report, missing_bytes), offsetof(struct node_report, reclaiming),
+    offsetof(struct node_report, read_rate),     offsetof(struct node_report, witness),
+    offsetof(struct node_report, disk_bytes),    offsetof(struct node_report, free_bytes),
+    offsetof(struct node_report, capacity),      offsetof(struct node_report, complete),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 
@@ -65,7 +61,8 @@ uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX])
     const struct raft_members *members = raft_members_now(n->core);
     for (uint32_t i = 0; i < members->n; i++) {
         uint8_t seat = members->joint ? members->next[i] : members->seat[i];
-        out[i] = (struct node_seat){.id = members->m[i].id, .voter = seat == RAFT_VOTING, .leaving = seat == RAFT_NO_SEAT};
+        out[i] =
+            (struct node_seat){.id = members->m[i].id, .voter = seat == RAFT_VOTING, .leaving = seat == RAFT_NO_SEAT};
     }
     return members->n;
 }
