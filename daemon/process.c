@@ -387,6 +387,7 @@ static void serve(struct process *p)
     char name[MOUNT_SESSION_NAME_BYTES];
     const char *addrs[RAFT_PEERS_MAX];
     reuse_data_buffers();
+    io_prefer_latency();
     p->loop = io_loop_new();
     io_tls_prefer_local(p->loop);
     io_loop_trace(p->loop, &p->log.trace);

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "io/io.h"
+#include "io/scheduler.h"
 #include "io/spin.h"
 #include "base/address.h"
 
@@ -96,6 +97,7 @@ struct io_loop {
     uv_prepare_t turn;
     uv_idle_t busy; /* active: the next poll must not wait */
     struct io__spin spin;
+    struct io__load load;
     bool alone;      /* one processor: a spin would only keep others from it */
     uint64_t events; /* that came from outside, so far: bytes read, disk completions, timers, watched descriptors */
     uint64_t since;  /* when the first of this turn came; 0: none yet */

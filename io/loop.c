@@ -23,6 +23,10 @@ static bool may_block(struct io_loop *l)
 {
     if (!io__net_idle(&l->net) || io__clock_due(&l->clock)) return false;
     if (l->alone || !io__spin(&l->spin, l->events, clock_now(&l->clock.base), l->since)) return true;
+    if (io__load_exceeds(&l->load)) {
+        io__spin_end(&l->spin);
+        return true;
+    }
     sched_yield(); /* to whoever waits for this processor: it may be the thread or peer that our answer comes from */
     return false;
 }
@@ -88,6 +92,7 @@ struct io_loop *io_loop_new(void)
     check(uv_prepare_init(&l->uv, &l->turn) == 0 && uv_prepare_start(&l->turn, on_turn) == 0);
     check(uv_idle_init(&l->uv, &l->busy) == 0);
     l->alone = uv_available_parallelism() == 1;
+    io__load_open(&l->load);
     io__clock_init(&l->clock, &l->uv);
     io__net_init(&l->net, l);
     return l;
@@ -137,6 +142,7 @@ void io_loop_free(struct io_loop *l)
     check(uv_loop_close(&l->uv) == 0);
     io__resolve_free(&l->net);
     io__tls_free(&l->net.tls);
+    io__load_close(&l->load);
     heap_free(&l->clock.heap);
     free(l->net.scratch);
     free(l);

@@ -20,6 +20,7 @@ io_sources = files(
   'origin.c',
   'process.c',
   'resolve.c',
+  'scheduler.c',
   'signal.c',
   'spin.c',
   'tls.c',

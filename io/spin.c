@@ -7,7 +7,7 @@ static void begin(struct io__spin *s, uint64_t now)
     s->until = now + IO_SPIN_NS;
 }
 
-static void end_in_vain(struct io__spin *s)
+void io__spin_end(struct io__spin *s)
 {
     s->on = false;
     s->skipped = 0;
@@ -30,7 +30,7 @@ bool io__spin(struct io__spin *s, uint64_t events, uint64_t now, uint64_t since)
         s->skip = 0;
         begin(s, now);
     } else if (now >= s->until) {
-        end_in_vain(s);
+        io__spin_end(s);
     }
     return s->on;
 }

@@ -29,5 +29,8 @@ struct io__spin {
 /* Asked whenever the loop would wait, with the number of events that have come to it so far, the time (ns, any clock that
  * does not go back), and since when this turn works. True: poll without waiting, and ask again. False: sleep. */
 bool io__spin(struct io__spin *s, uint64_t events, uint64_t now, uint64_t since);
+/* Ends a spin as one in vain. The loop does so when threads wait for a processor, because sched_yield() rarely lets a
+ * process of another session or cgroup run, and that may be the peer whose reply is awaited. */
+void io__spin_end(struct io__spin *s);
 
 #endif

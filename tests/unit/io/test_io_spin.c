@@ -1,6 +1,9 @@
 /* When a loop without work looks again, and when it sleeps. */
 #include "helper.h"
 
+#include <sys/mman.h>
+
+#include "io/scheduler.h"
 #include "io/spin.h"
 
 #define US 1000u
@@ -72,6 +75,32 @@ static void test_much_work_needs_no_spin(void **state)
     assert_true(polls > 90);
 }
 
+static bool exceeds(const char *loadavg, long processors)
+{
+    struct io__load load = {.fd = memfd_create("loadavg", 0), .processors = processors};
+    assert_int_equal(write(load.fd, loadavg, strlen(loadavg)), strlen(loadavg));
+    bool result = io__load_exceeds(&load);
+    io__load_close(&load);
+    assert_false(io__load_exceeds(&load));
+    return result;
+}
+
+static void test_only_runnable_threads_count_as_load(void **state)
+{
+    assert_false(exceeds("9.00 9.00 9.00 2/300 4711\n", 2));
+    assert_true(exceeds("0.00 0.00 0.00 3/300 4711\n", 2));
+    assert_true(exceeds("0.00 0.00 0.00 12/300 4711\n", 8));
+    assert_false(exceeds("", 2));
+    assert_false(exceeds("3/300", 2));
+}
+
+static void test_short_slices_keep_the_priority(void **state)
+{
+    int priority = nice(1);
+    io_prefer_latency();
+    assert_int_equal(nice(0), priority);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -79,6 +108,8 @@ int main(void)
         cmocka_unit_test(test_each_event_begins_it_anew),
         cmocka_unit_test(test_in_vain_is_paid_back),
         cmocka_unit_test(test_one_hit_pays_for_all),
+        cmocka_unit_test(test_only_runnable_threads_count_as_load),
+        cmocka_unit_test(test_short_slices_keep_the_priority),
         cmocka_unit_test(test_much_work_needs_no_spin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
