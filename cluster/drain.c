@@ -6,16 +6,18 @@
 #define CALL_MS     30000
 #define POLL_MS     200
 #define PROGRESS_NS (2 * NS_PER_S)
+#define REPORTS_NS  (3 * NS_PER_S)
 #define STUCK_NS    (5 * NS_PER_S) /* a new leader needs the members' reports before it can move anything */
 
 enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded)
 {
     const struct kv_member_copies *member = kv_copies_member(status, id);
-    if (!status->placing || !member || status->nmembers == 1) return DRAIN_DONE;
+    if (!member || status->nmembers == 1) return DRAIN_DONE;
     unsigned storage = copies_storage_members(status);
     bool down = !member->reachable && !answers;
-    if (down && member->last_copy_bytes) return DRAIN_STRANDED;
     if (!member->witness && !succeeded && storage <= status->settings.min) return DRAIN_TOO_FEW;
+    if (!status->placing) return DRAIN_DONE;
+    if (down && member->last_copy_bytes) return DRAIN_STRANDED;
     if (down) return DRAIN_DONE; /* The repair that follows its removal uses the same sources as a drain. */
     bool others_keep_all = status->effective >= storage;
     return member->last_copy_bytes || (member->held_bytes && !others_keep_all) ? DRAIN_MOVE : DRAIN_DONE;
@@ -39,6 +41,18 @@ static struct view look(struct admin *j, uint64_t id, bool succeeded)
 }
 
 static uint64_t now(const struct admin *j) { return clock_now(io_clock(j->loop)); }
+
+/* Until the members have reported to a new leader, it assumes that any of them may have the last copy. */
+static int look_steadily(struct admin *j, uint64_t id, bool succeeded, struct view *v)
+{
+    int code = EXIT_OK;
+    for (uint64_t end = now(j) + REPORTS_NS; !code; code = admin_find_leader(j)) {
+        *v = look(j, id, succeeded);
+        if (v->step != DRAIN_STRANDED || now(j) >= end) break;
+        pause_ms(POLL_MS);
+    }
+    return code;
+}
 
 static int set_draining(struct admin *j, uint64_t id, bool on)
 {
@@ -96,8 +110,10 @@ static int refuse(struct admin *j, const struct view *v)
 
 int drain_check(struct admin *j, uint64_t id, bool succeeded)
 {
-    struct view v = look(j, id, succeeded);
-    return j->force || v.step == DRAIN_DONE || v.step == DRAIN_MOVE ? EXIT_OK : refuse(j, &v);
+    struct view v;
+    if (j->force) return EXIT_OK;
+    int code = look_steadily(j, id, succeeded, &v);
+    return code || v.step == DRAIN_DONE || v.step == DRAIN_MOVE ? code : refuse(j, &v);
 }
 
 int drain_abort(struct admin *j, uint64_t id, int code)
@@ -138,8 +154,8 @@ static int await_move(struct admin *j, struct view *v, bool succeeded)
         }
         pause_ms(POLL_MS);
         int code = admin_find_leader(j);
+        if (!code) code = look_steadily(j, id, succeeded, v);
         if (code) return code;
-        *v = look(j, id, succeeded);
     }
     return EXIT_OK;
 }
@@ -150,14 +166,13 @@ int drain_run(struct admin *j, uint64_t id, bool succeeded)
     if (j->abandons) return EXIT_OK;
     /* --force overrides the minimum, but still saves the data. */
     succeeded |= j->force && copies_storage_members(&v.status) > 1;
-    v = look(j, id, succeeded);
-    int code = EXIT_OK;
-    if (v.step == DRAIN_MOVE && v.member.state != KV_MEMBER_DRAINING) {
+    int code = look_steadily(j, id, succeeded, &v);
+    if (!code && v.step == DRAIN_MOVE && v.member.state != KV_MEMBER_DRAINING) {
         code = set_draining(j, id, true);
         j->started_drain = !code;
     }
     if (!code) code = await_move(j, &v, succeeded);
-    if (!code && v.step != DRAIN_DONE && !j->force) code = refuse(j, &v);
+    if (!code && v.step != DRAIN_DONE && (!j->force || v.step == DRAIN_TOO_FEW)) code = refuse(j, &v);
     if (code || v.step == DRAIN_DONE) return drain_abort(j, id, code);
     drain_list_last_copies(&j->f, id);
     fail(EXIT_OK, "warning: removing node %" PRIu64 " anyway, %s", id,

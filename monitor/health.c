@@ -121,7 +121,7 @@ static bool refuses_writes(const struct cluster_facts *f)
     unsigned with_space = 0;
     struct kv_copies_status copies;
     if (!health_has_quorum(f)) return false;
-    if (copies_of_cluster(f, &copies) && copies.placing) return copies.size_bytes && !copies.avail_bytes;
+    if (copies_of_cluster(f, &copies) && (copies.placing || copies.settings.min > 1)) return !copies.avail_bytes;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
     return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);

@@ -100,18 +100,16 @@ static int check_wanted(struct copies_args *a, const struct kv_copies_status *st
                 most, storage, storage < status->nmembers ? ", because a witness keeps no copy" : "");
 }
 
-static void warn_of_lowering(uint32_t before, uint32_t after)
+/* The newest writes are only on a majority of the voters, whatever the setting. */
+static void warn_of_lowering(uint32_t before, uint32_t after, unsigned voters)
 {
-    if (after == 1)
-        fail(EXIT_OK,
-             "warning: with 1 copy instead of %" PRIu32 ", the data will survive no failure: one lost disk "
-             "destroys parts of most large files",
-             before);
-    else
-        fail(EXIT_OK,
-             "warning: with %" PRIu32 " copies instead of %" PRIu32 ", the data will survive the loss of %s; "
-             "losing %" PRIu32 " before a repair destroys parts of most large files",
-             after, before, counted(after - 1, "member", "members").text, after);
+    uint64_t survives = min_u64(after - 1, voters / 2);
+    fail(EXIT_OK,
+         "warning: with %s instead of %" PRIu32
+         ", the data will survive %s%s; losing %s before a repair destroys parts "
+         "of most large files",
+         counted(after, "copy", "copies").text, before, survives ? "the loss of " : "no failure",
+         survives ? counted(survives, "member", "members").text : "", counted(after, "member", "members").text);
 }
 
 static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)
@@ -125,7 +123,7 @@ static int change(struct admin *j, struct copies_args *a, const struct kv_copies
     if (err == -EACCES || err == -EPERM) return fail(EXIT_FAILED, "changing the copies needs the role admin");
     if (err) return fail(EXIT_FAILED, "cannot change the copies: %s", err_text(err));
     uint32_t after = kv_copies_effective(&a->wanted, j->f.voters, copies_storage_members(status));
-    if (after < status->effective) warn_of_lowering(status->effective, after);
+    if (after < status->effective) warn_of_lowering(status->effective, after, j->f.voters);
     return EXIT_OK;
 }
 

@@ -63,9 +63,9 @@ static void print_space(const struct cluster_facts *f)
     printf("\nspace: %s of file data in %s and %s; %s has %s free of %s\n", sized(facts_number(leader, STATUS_BYTES)).text,
            counted(facts_number(leader, STATUS_FILES), "file", "files").text,
            counted(facts_number(leader, STATUS_DIRS), "directory", "directories").text,
-           copies.placing ? "the cluster" : "the leader's disk",
-           sized(copies.placing ? copies.avail_bytes : facts_number(leader, STATUS_DISK_AVAIL)).text,
-           sized(copies.placing ? copies.size_bytes : facts_number(leader, STATUS_DISK_TOTAL)).text);
+           known ? "the cluster" : "the leader's disk",
+           sized(known ? copies.avail_bytes : facts_number(leader, STATUS_DISK_AVAIL)).text,
+           sized(known ? copies.size_bytes : facts_number(leader, STATUS_DISK_TOTAL)).text);
     if (known) placement_print(stdout, &copies);
 }
 

@@ -295,6 +295,8 @@ static void test_what_a_removal_needs(void **state)
     s.settings.min = 3;
     assert_int_equal(drain_step(&s, 2, true, false), DRAIN_TOO_FEW);
     assert_int_equal(drain_step(&s, 2, true, true), DRAIN_DONE);
+    s.placing = false;
+    assert_int_equal(drain_step(&s, 2, true, false), DRAIN_TOO_FEW);
 }
 
 int main(void)
