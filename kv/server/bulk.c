@@ -12,7 +12,7 @@ struct list *kv__bulk_route(struct kv_server *s, struct kv__conn *c, size_t byte
 {
     /* The leader may revoke a lease or end a session, which must not overtake changes that it has already received. */
     bool follows = c ? kv__bulk_holds(s, c) : !list_empty(&s->bulk.batches);
-    if (!follows && !staged && !node_relays(s->node, bytes)) return &s->queue;
+    if (!follows && (staged ? kv__stage_relay(s) : !node_relays(s->node, bytes))) return &s->queue;
     s->bulk.added++;
     if (c) c->last_bulk = s->bulk.added;
     return &s->bulk.batches;

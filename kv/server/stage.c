@@ -103,6 +103,7 @@ bool kv__stage_claim(struct kv__conn *c, const struct kv__call *call, uint64_t s
     uint8_t head[KV_STAGE_HEAD] = {0};
     check(!stages->claimed);
     encode_owner(c, call->session, head);
+    stages->transfer = QE_BUSY;
     stages->claimed = node_take_stage(c->server->node, stage, slice_of(head, sizeof head), &stages->holders);
     if (stages->claimed) *op = op_of(stages->claimed);
     return stages->claimed != NULL;
@@ -114,11 +115,20 @@ bool kv__stage_matches(const struct kv_server *s, const struct kv__record *recor
     return stage && record->op.p == op_of(stage).p && record->op.n == op_of(stage).n;
 }
 
+bool kv__stage_relay(struct kv_server *s)
+{
+    struct kv__stages *stages = &s->stages;
+    stages->transfer = node_relay_staged(s->node, blob_slice(stages->claimed), KV_STAGE_HEAD, &stages->holders);
+    return stages->transfer != QE_BUSY && node_relayed(s->node, (uint64_t)stages->transfer);
+}
+
 void kv__stage_adopt(struct kv_server *s, struct kv__pending *p, const struct kv__record *record)
 {
     check(kv__stage_matches(s, record));
     kv__batch_adopt(&p->batch, s->stages.claimed, record);
     p->holders = s->stages.holders;
+    p->sealed = s->stages.transfer != QE_BUSY;
+    p->transfer = p->sealed ? (uint64_t)s->stages.transfer : 0;
     s->stages.claimed = NULL;
 }
 

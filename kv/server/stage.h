@@ -29,6 +29,7 @@ struct kv__stages {
     uint32_t nrequests, capacity;
     struct blob *claimed; /* on the leader: the stage of the call that is being dispatched, or NULL */
     struct node_holders holders;
+    int64_t transfer; /* as from node_relay_staged(); QE_BUSY until that is called */
 };
 
 /* ---- on the client's machine ---- */
@@ -43,6 +44,8 @@ void kv__stage_forget(struct kv__conn *c);
 bool kv__stage_claim(struct kv__conn *c, const struct kv__call *call, uint64_t stage, struct slice *op);
 /* Whether the record has the bytes of the claimed stage, and not a copy or a refusal. */
 bool kv__stage_matches(const struct kv_server *s, const struct kv__record *record);
+/* Starts to relay the claimed stage to the followers that lack it. Returns true if there is nothing to wait for. */
+bool kv__stage_relay(struct kv_server *s);
 /* Makes the claimed stage the batch of `p`, which must be empty. */
 void kv__stage_adopt(struct kv_server *s, struct kv__pending *p, const struct kv__record *record);
 void kv__stage_release(struct kv_server *s);

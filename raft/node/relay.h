@@ -98,6 +98,7 @@ struct relay_staging {
     uint64_t sending_bytes;
     bool ends_chain;              /* as the leader has last reported */
     uint64_t mib_ns, measured_at; /* the time for one MiB on the direct route; 0 if unknown */
+    uint64_t routed_mib_ns;       /* the same through the followers */
     uint64_t arrived_at;          /* when the oldest stage was last acknowledged */
     uint64_t delay;               /* accumulated lateness of the route through the followers */
     uint64_t pause, direct_until;
@@ -126,6 +127,7 @@ struct relay {
     uint64_t delay;        /* accumulated lateness of the first follower */
     uint64_t paced_mib_ns; /* the average time for one MiB of large transfers; 0 if unknown */
     uint64_t used_at;
+    uint64_t shared_until;      /* Until then, the followers' links also carry stages. */
     uint64_t bytes, exclusions; /* see struct node_status */
 
     /* A follower. */
@@ -185,6 +187,8 @@ struct relay_assembly relay__assembly_new(const struct relay_piece *piece);
 bool relay__assemble(struct node *n, struct relay_assembly *a, const struct relay_piece *piece);
 /* Sends a PIECES_ACK. */
 void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer);
+/* Dials the connection for pieces, unless it exists or has just failed. */
+void relay__dial(struct peer *p);
 /* The connection that currently takes pieces for the peer, or NULL. */
 struct conn *relay__conn(const struct peer *p);
 void relay__drop_assemblies(struct node *n);

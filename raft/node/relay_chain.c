@@ -140,9 +140,10 @@ static int64_t start(struct node *n, struct slice data, uint32_t head, const cha
     uint64_t now = clock_now(n->clock);
     check(head <= data.n);
     forget_finished(r, now);
-    if (r->next - r->first == RELAY_SLOTS || pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
+    if (r->next - r->first == RELAY_SLOTS) return QE_BUSY;
     struct chain chain = choose_chain(n, data.n, writer, holders);
     if (chain.n < 2) chain.n = 0;
+    if ((chain.n || !holders->n) && pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
     if ((!chain.n && !holders->n) || data.n < n->cfg.relay_bytes) return 0;
     if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
     uint64_t id = r->next++;
@@ -194,7 +195,9 @@ const struct relay_reference *node__relay_reference(struct peer *p, uint64_t ind
         for (unsigned i = 0; t->index == index && i < t->nhops; i++) {
             if (t->hops[i].peer != p || t->hops[i].state != HOP_HELD) continue;
             t->hops[i].state = HOP_CLOSED;
-            if (i > 0 || t->hops[i].reference.id != t->id) r->bytes += t->data.n;
+            bool staged = t->hops[i].reference.id != t->id;
+            if (staged && clock_now(p->node->clock) >= t->started + RELAY_KEEP_NS / 2) return NULL; /* It may expire. */
+            if (i > 0 || staged) r->bytes += t->data.n;
             return &t->hops[i].reference;
         }
     }

@@ -10,6 +10,7 @@
 #include "raft/node/node_priv.h"
 
 #define SLOWER_BY      3u /* Two TCP connections that share a link can differ by a factor of two. */
+#define SHARED_BY      3u /* A follower forwards pieces after the stages that it has already queued. */
 #define RACE_CHECK_NS  (1 * NS_PER_S)
 #define RACE_EVERY_NS  (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
 #define PAUSE_MIN_NS   (250 * NS_PER_MS)
@@ -35,7 +36,8 @@ static uint64_t per_mib(const struct relay_transfer *t, uint64_t ns) { return ns
 
 static uint64_t allowed_ns(const struct node *n, const struct relay_transfer *t, unsigned hop)
 {
-    return 2 * (relay__expected_ns(&n->relay, t->data.n) + t->hops[hop].peer->relay.round_trip);
+    unsigned shares = hop && clock_now(n->clock) < n->relay.shared_until ? SHARED_BY : 1;
+    return 2 * (shares * relay__expected_ns(&n->relay, t->data.n) + t->hops[hop].peer->relay.round_trip);
 }
 
 /* When the hop had nothing else to wait for. */

@@ -20,7 +20,14 @@ static void on_open(struct conn *c)
     node__send_relay_hello(p, c);
 }
 
-static void on_unexpected_frame(struct conn *c, uint8_t type, struct slice payload) { conn_close(c); }
+static void on_reply(struct conn *c, uint8_t type, struct slice payload)
+{
+    struct peer *p = c->arg;
+    if (type != RAFT_FRAME_PIECES_ACK)
+        conn_close(c);
+    else if (!p->node->dead)
+        node__relay_acked(p, payload);
+}
 
 static void on_out_closed(struct conn *c, int err)
 {
@@ -43,7 +50,7 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
 
 static void on_in_closed(struct conn *c, int err) { ((struct peer *)c->arg)->relay.in = NULL; }
 
-static const struct conn_cb out_callbacks = {.open = on_open, .frame = on_unexpected_frame, .closed = on_out_closed};
+static const struct conn_cb out_callbacks = {.open = on_open, .frame = on_reply, .closed = on_out_closed};
 static const struct conn_cb in_callbacks = {.frame = on_frame, .closed = on_in_closed};
 
 void node__relay_accept(struct peer *p, struct conn *c)
@@ -60,6 +67,12 @@ void node__relay_disconnect(struct peer *p, bool both)
     node__hang_up(&p->relay.out);
     p->relay.open = false;
     if (both) node__hang_up(&p->relay.in);
+}
+
+void relay__dial(struct peer *p)
+{
+    if (p->relay.out || clock_now(p->node->clock) < p->relay.redial_at) return;
+    p->relay.out = net_dial(p->node->net, p->member.addr, &out_callbacks, p);
 }
 
 struct conn *relay__conn(const struct peer *p)
@@ -83,8 +96,7 @@ static void send_piece(struct peer *p, const struct relay_piece *piece)
     struct node *n = p->node;
     struct conn *c = relay__conn(p);
     if (!c || conn_queued(c) > QUEUED_MAX) return;
-    if (!p->relay.out && clock_now(n->clock) >= p->relay.redial_at)
-        p->relay.out = net_dial(n->net, p->member.addr, &out_callbacks, p);
+    relay__dial(p);
     buf_clear(&n->out);
     put_u64(&n->out, piece->term);
     put_u64(&n->out, piece->leader);
@@ -242,7 +254,9 @@ void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer)
     put_u64(&n->out, transfer);
     if (transfer & RELAY_STAGE_BIT) put_u8(&n->out, relay__ends_chain(n, p));
     const struct slice payload = buf_slice(&n->out);
-    conn_send(p->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
+    /* The leader's own connections to the origin may have megabytes queued. */
+    bool replies = transfer & RELAY_STAGE_BIT && p->relay.in;
+    conn_send(replies ? p->relay.in : p->out, RAFT_FRAME_PIECES_ACK, &payload, 1);
 }
 
 /* Transfer ids are unique only within a term. */

@@ -127,6 +127,7 @@ void relay__stage_piece(struct node *n, struct relay_piece piece)
     if (s && !relay__assemble(n, &s->assembly, &piece)) return;
     if (n->role == RAFT_LEADER) {
         note_holders(&s->holders, &piece);
+        n->relay.shared_until = clock_now(n->clock) + SILENCE_NS;
         if (!s->assembly.missing) relay__acknowledge(n, load_u64(piece.holders.p), piece.transfer);
         return;
     }
@@ -190,6 +191,7 @@ uint64_t node_stage(struct node *n, struct blob *data)
     s->assembly.data = data;
     s->sending = true;
     st->sending_bytes += data->n;
+    relay__dial(node__peer(n, n->leader)); /* for the acknowledgement */
     send_stage(n, s, !st->mib_ns || now >= st->measured_at + MEASURE_NS || now < st->direct_until);
     return id;
 }
@@ -241,18 +243,24 @@ static void avoid_followers(struct node *n, uint64_t now)
                (unsigned long long)n->cfg.id, (unsigned long long)(st->pause / NS_PER_MS));
 }
 
+static uint64_t average(uint64_t old, uint64_t sample)
+{
+    return old ? (old * (AVERAGE_OVER - 1) + sample) / AVERAGE_OVER : sample;
+}
+
 static void note_arrival(struct node *n, const struct relay_stage *s, uint64_t now)
 {
     struct relay_staging *st = &n->relay.staging;
     uint64_t took = now - start_of(st, s);
     uint64_t sample = took * KIB / s->assembly.data->n * KIB + 1;
     st->arrived_at = now;
-    if (s->direct || sample < st->mib_ns) /* The direct route may have been measured while the link was busy. */
-        st->mib_ns = st->mib_ns ? (st->mib_ns * (AVERAGE_OVER - 1) + sample) / AVERAGE_OVER : sample;
     if (s->direct) {
+        st->mib_ns = st->routed_mib_ns = average(st->mib_ns, sample);
         st->measured_at = now;
         return;
     }
+    st->routed_mib_ns = average(st->routed_mib_ns, sample);
+    st->mib_ns = min_u64(st->mib_ns, st->routed_mib_ns); /* It may have been measured while the link was busy. */
     st->delay += took;
     st->delay -= min_u64(st->delay, allowed_ns(st, s));
 }
