@@ -55,6 +55,7 @@ cli_sources = files(
   'setup/up.c',
   'sim.c',
   'stats.c',
+  'stores.c',
   'verify.c',
   'volume/driver.c',
   'volume/plugin.c',

@@ -4,6 +4,7 @@
 #include "cluster/reissue.h"
 #include "monitor/monitor.h"
 #include "cli/options.h"
+#include "cli/stores.h"
 #include "io/authority.h"
 #include "cluster/address.h"
 
@@ -53,6 +54,8 @@ _Static_assert(KV_DEFRAG_OFF == 1 && TRACE_DEBUG == 0, "the values that --no-def
 static const struct option_row options[] = {
     {"--id N", OPTION_NUMBER, FIELD(config.node.id), "this member's number", .min = 1},
     {"--data DIR", OPTION_TEXT, FIELD(data), "its data directory, which is created if it is missing"},
+    {"--store DIR", OPTION_LIST, FIELD(stores),
+     "keep file data on this further disk, and only the log and metadata in --data; repeat it for each disk"},
     {"--listen ADDR", OPTION_TEXT, FIELD(config.listen), "the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH"},
     {"--cluster LIST", OPTION_TEXT, FIELD(members),
      "the members of a new cluster, the same on every node: 1=host1:7100,2=host2:7100,... After the first start, the "
@@ -175,14 +178,29 @@ static int parse_members(struct node_args *a)
     return EXIT_OK;
 }
 
+static int add_stores(struct node_args *a)
+{
+    struct log_stores_config *stores = &a->config.node.log.stores;
+    stores->data_path = a->data;
+    for (size_t i = 0; i < a->stores.count; i++) {
+        const char *fault = stores_add(stores, a->stores.items[i]);
+        if (fault) return usage_error("node", "cannot use --store '%s': %s", a->stores.items[i], fault);
+    }
+    return EXIT_OK;
+}
+
 int cmd_node(int argc, char **argv)
 {
     struct node_args a = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO};
     int code = options_parse(&command_line, argc, argv, &a, NULL);
     if (!code && a.http) code = monitor_check_address("node", a.http);
     if (!code) code = check_options(&a);
+    if (!code) code = add_stores(&a);
     if (!code) code = check_identity(&a);
     if (!code) code = parse_members(&a);
     if (!code && a.ca) code = check_ca(a.ca);
-    return code || a.validate ? code : node_process_run(&a);
+    if (!code && !a.validate) code = node_process_run(&a);
+    stores_free(&a.config.node.log.stores);
+    free(a.stores.items);
+    return code;
 }

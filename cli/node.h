@@ -3,11 +3,13 @@
 #define QFS_CLI_NODE_H
 
 #include "cli/cli.h"
+#include "cli/options.h"
 
 struct node_args {
     struct kv_server_config config;
     const char *data, *http, *ca, *advertise;
     const char *members, *join; /* the values of --cluster and --join */
+    struct option_list stores;
     struct cluster cluster;     /* whichever of the two was given */
     enum trace_level level;
     bool validate; /* only check the options and the identity */

@@ -5,12 +5,14 @@
 #include "cluster/identity.h"
 #include "monitor/monitor.h"
 #include "cli/node.h"
+#include "cli/stores.h"
 #include "cluster/renewal.h"
 #include "io/authority.h"
 #include "kv/enroll.h"
 #include "cluster/address.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
+#define FILES_OF_STORE   264
 #define CLIENT_FILES_MIN 64
 #define ADDRESS_CHECK_NS (60 * NS_PER_S)
 #define JOIN_PROBE_NS    (10 * NS_PER_S)
@@ -86,7 +88,8 @@ static void on_fatal(void *arg, int err, const char *text)
 /* Each client needs a file descriptor. */
 static void bound_clients(struct process *p)
 {
-    uint64_t files = io_files_max(), left = max_u64(files, FILES_RESERVED + CLIENT_FILES_MIN) - FILES_RESERVED;
+    uint64_t reserved = FILES_RESERVED + (uint64_t)p->config.node.log.stores.n * FILES_OF_STORE;
+    uint64_t files = io_files_max(), left = max_u64(files, reserved + CLIENT_FILES_MIN) - reserved;
     p->config.strangers_max = (uint32_t)min_u64(KV_STRANGERS_MAX, left / 8);
     p->config.clients_max = (uint32_t)min_u64(KV_CLIENTS_MAX, left - left / 8);
     if (p->config.clients_max < KV_CLIENTS_MAX)
@@ -172,6 +175,7 @@ static void open_and_serve(struct process *p, struct buf *why)
         p->code = fail(EXIT_FAILED, "data directory %s: %.*s", data, (int)why->n, why->p);
         return;
     }
+    stores_open(p->loop, disk, &p->config.node.log.stores);
     if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
         p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
     else
@@ -180,6 +184,7 @@ static void open_and_serve(struct process *p, struct buf *why)
         fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
              p->config.listen);
     io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
+    stores_close(&p->config.node.log.stores, p->code);
     kv_server_free(p->server);
 }
 
@@ -193,7 +198,6 @@ int node_process_run(const struct node_args *args)
     io_on_signal(p.loop, SIGHUP, on_hangup, &p);
     p.config.trace = p.config.node.trace = &p.trace;
     p.config.node.seed = io_random();
-    p.config.node.log.stores.data_path = args->data;
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
     bound_clients(&p);

@@ -6,9 +6,13 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "io/disk_store.h"
 #include "io/io_priv.h"
+#include "io/store.h"
 
 #define READERS 4
+#define STORE_RUN_NS   (15 * NS_PER_S) /* enough for a disk to spin up */
+#define STORE_CLOSE_NS (3 * NS_PER_S)
 
 struct io_disk;
 
@@ -24,26 +28,35 @@ struct lane {
 };
 
 struct io_disk {
-    struct disk base;
+    struct store_door base; /* the data directory uses only its `disk` */
     struct io_loop *loop;
     struct list link;
     bool closed;
-    struct io__files *files;
+    struct io__files *files; /* of the data directory */
+    struct io__store *store; /* or of a store */
     struct lane lanes[DISK_LANES];
     uv_async_t wake;
     uv_mutex_t mutex; /* of `finished` */
     struct list finished;
     atomic_bool any; /* `finished` is not empty, as a hint for the loop */
+    uv_cond_t ended; /* an operation has */
+    atomic_uint running;     /* operations that were submitted and have not ended */
+    struct disk_io *awaited; /* by op_run(), until it ends */
 };
 
-static struct io_disk *of(struct disk *d) { return container_of(d, struct io_disk, base); }
+static struct io_disk *of(struct disk *d) { return container_of(d, struct io_disk, base.disk); }
 
 static void finish(struct io_disk *d, struct disk_io *io)
 {
     uv_mutex_lock(&d->mutex);
-    bool first = list_empty(&d->finished);
-    list_push_back(&d->finished, &io->link);
+    bool first = list_empty(&d->finished) && io != d->awaited;
+    if (io == d->awaited)
+        d->awaited = NULL;
+    else
+        list_push_back(&d->finished, &io->link);
     atomic_store(&d->any, true);
+    atomic_fetch_sub(&d->running, 1);
+    uv_cond_signal(&d->ended);
     uv_mutex_unlock(&d->mutex);
     if (first) check(uv_async_send(&d->wake) == 0);
 }
@@ -62,7 +75,7 @@ static void run_lane(void *arg)
         if (!i) break;
         uv_mutex_unlock(&l->mutex);
         struct disk_io *io = container_of(i, struct disk_io, link);
-        io->door = (uint64_t)io__files_run(l->disk->files, io);
+        io->door = (uint64_t)(l->disk->store ? io__store_run(l->disk->store, io) : io__files_run(l->disk->files, io));
         finish(l->disk, io);
         uv_mutex_lock(&l->mutex);
     }
@@ -75,6 +88,7 @@ static void op_submit(struct disk *base, struct disk_io *io)
     check(io->lane < DISK_LANES && (io->lane != DISK_LANE_READ || io->op == DISK_READ) && io->done);
     struct lane *l = &d->lanes[io->lane];
     if (d->closed) return;
+    atomic_fetch_add(&d->running, 1);
     uv_mutex_lock(&l->mutex);
     list_push_back(&l->queue, &io->link);
     bool sleeps = l->idle > 0;
@@ -111,7 +125,8 @@ static void on_wake(uv_async_t *h) { drain(container_of(h, struct io_disk, wake)
 
 static int64_t op_try_read(struct disk *base, const char *name, uint64_t off, void *p, uint32_t n)
 {
-    return of(base)->closed ? -EAGAIN : io__files_try_read(of(base)->files, name, off, p, n);
+    struct io_disk *d = of(base);
+    return d->closed ? -EAGAIN : io__files_try_read(d->store ? d->store->files : d->files, name, off, p, n);
 }
 
 static int op_list(struct disk *base, void (*each)(void *arg, const char *name, uint64_t size), void *arg)
@@ -167,15 +182,12 @@ static void stop_lane(struct lane *l)
     uv_mutex_destroy(&l->mutex);
 }
 
-int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct buf *why)
+static struct io_disk *disk_new(struct io_loop *l, const struct disk_ops *disk_ops)
 {
-    struct io__files *files;
-    int err = io__files_open(dir, &files, why);
-    if (err) return err;
     struct io_disk *d = xcalloc(1, sizeof(*d));
-    d->base.ops = &ops;
+    d->base.disk.ops = disk_ops;
     d->loop = l;
-    d->files = files;
+    check(uv_cond_init(&d->ended) == 0);
     list_init(&d->finished);
     check(uv_mutex_init(&d->mutex) == 0 && uv_async_init(&l->uv, &d->wake, on_wake) == 0);
     start_lane(&d->lanes[DISK_LANE_LOG], d, 1);
@@ -183,7 +195,17 @@ int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct b
     start_lane(&d->lanes[DISK_LANE_IDLE], d, 1);
     start_lane(&d->lanes[DISK_LANE_READ], d, READERS);
     list_push_back(&l->disks, &d->link);
-    *out = &d->base;
+    return d;
+}
+
+int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct buf *why)
+{
+    struct io__files *files;
+    int err = io__files_open(dir, &files, why);
+    if (err) return err;
+    struct io_disk *d = disk_new(l, &ops);
+    d->files = files;
+    *out = &d->base.disk;
     return 0;
 }
 
@@ -192,11 +214,58 @@ static void on_closed(uv_handle_t *h) { free(container_of((uv_async_t *)h, struc
 void io_disk_close(struct disk *base)
 {
     struct io_disk *d = of(base);
-    io__files_hurry(d->files);
+    if (d->files) io__files_hurry(d->files);
     for (int i = 0; i < DISK_LANES; i++) stop_lane(&d->lanes[i]);
     list_remove(&d->link);
     d->closed = true;
-    io__files_close(d->files);
+    if (d->files) io__files_close(d->files);
+    if (d->store) io__store_free(d->store);
+    uv_cond_destroy(&d->ended);
     uv_mutex_destroy(&d->mutex);
     uv_close((uv_handle_t *)&d->wake, on_closed);
+}
+
+/* ---- stores ---- */
+
+/* Waits, with the mutex held, for the end of an operation. Returns false at the deadline. */
+static bool wait_until(struct io_disk *d, uint64_t deadline)
+{
+    uint64_t now = uv_hrtime();
+    if (now < deadline) uv_cond_timedwait(&d->ended, &d->mutex, deadline - now);
+    return now < deadline;
+}
+
+static int64_t op_run(struct store_door *door, struct disk_io *io)
+{
+    struct io_disk *d = of(&door->disk);
+    uint64_t deadline = uv_hrtime() + STORE_RUN_NS;
+    uv_mutex_lock(&d->mutex);
+    d->awaited = io;
+    op_submit(&door->disk, io);
+    while (d->awaited && wait_until(d, deadline)) continue;
+    int64_t result = d->awaited ? -EINPROGRESS : (int64_t)io->door;
+    d->awaited = NULL;
+    uv_mutex_unlock(&d->mutex);
+    return result;
+}
+
+struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk *data)
+{
+    static const struct disk_ops store_ops = {.submit = op_submit, .try_read = op_try_read};
+    struct io_disk *d = disk_new(l, &store_ops);
+    d->base.run = op_run;
+    d->store = io__store_new(dir, of(data)->files);
+    return &d->base;
+}
+
+bool io_store_close(struct store_door *door)
+{
+    struct io_disk *d = of(&door->disk);
+    uint64_t deadline = uv_hrtime() + STORE_CLOSE_NS;
+    uv_mutex_lock(&d->mutex);
+    while (atomic_load(&d->running) && wait_until(d, deadline)) continue;
+    uv_mutex_unlock(&d->mutex);
+    if (atomic_load(&d->running)) return false;
+    io_disk_close(&door->disk);
+    return true;
 }

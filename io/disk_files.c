@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #include "io/cow.h"
+#include "io/disk_store.h"
 #include "io/huge.h"
 #include "io/io_priv.h"
 
@@ -134,6 +135,7 @@ static int open_fd(struct io__files *f, const char *name, bool create, bool *cre
         fd = openat(f->dir, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_CREAT | O_EXCL, 0600);
         *created = fd >= 0;
     } while (fd < 0 && errno == EEXIST);
+    if (fd < 0 && errno == EROFS && !create) fd = openat(f->dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     return fd < 0 ? -errno : fd;
 }
 
@@ -600,6 +602,38 @@ static int take_lock(struct io__cow *cow, const char *dir, struct buf *why)
     return err;
 }
 
+static struct io__files *files_new(int fd, int lock, const struct io__cow *cow)
+{
+    struct io__files *f = xcalloc(1, sizeof(*f));
+    f->dir = fd;
+    f->lock = lock;
+    f->cow = *cow;
+    f->stage = io__huge_alloc(STAGE_MAX);
+    f->zeros = io__huge_alloc(IO_HUGE_PAGE);
+    f->made = 1; /* who knows what a process before us left unsynced */
+    check(uv_mutex_init(&f->mutex) == 0 && uv_cond_init(&f->hurried) == 0);
+    for (unsigned i = 0; i < BUCKETS; i++) list_init(&f->buckets[i]);
+    list_init(&f->recent);
+    return f;
+}
+
+int io__files_open_store(const char *dir, bool create, struct io__files **out)
+{
+    struct io__cow cow;
+    int fd = create ? open_dir(dir, NULL) : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return create ? fd : -errno;
+    if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
+        int err = errno == EWOULDBLOCK ? QE_BUSY : -errno;
+        close(fd);
+        return err;
+    }
+    io__cow_init(&cow, fd);
+    *out = files_new(fd, -1, &cow);
+    return 0;
+}
+
+int io__files_dir(const struct io__files *f) { return f->dir; }
+
 int io__files_open(const char *dir, struct io__files **out, struct buf *why)
 {
     int fd = open_dir(dir, why);
@@ -611,18 +645,8 @@ int io__files_open(const char *dir, struct io__files **out, struct buf *why)
         close(fd);
         return lock;
     }
-    struct io__files *f = xcalloc(1, sizeof(*f));
-    f->dir = fd;
-    f->lock = lock;
-    f->cow = cow;
-    io__cow_refill(&f->cow);
-    f->stage = io__huge_alloc(STAGE_MAX);
-    f->zeros = io__huge_alloc(IO_HUGE_PAGE);
-    f->made = 1; /* who knows what a process before us left unsynced */
-    check(uv_mutex_init(&f->mutex) == 0 && uv_cond_init(&f->hurried) == 0);
-    for (unsigned i = 0; i < BUCKETS; i++) list_init(&f->buckets[i]);
-    list_init(&f->recent);
-    *out = f;
+    *out = files_new(fd, lock, &cow);
+    io__cow_refill(&(*out)->cow);
     return 0;
 }
 
@@ -637,7 +661,7 @@ void io__files_close(struct io__files *f)
     uv_mutex_destroy(&f->mutex);
     io__huge_free(f->stage, STAGE_MAX);
     io__huge_free(f->zeros, IO_HUGE_PAGE);
-    close(f->lock);
+    if (f->lock >= 0) close(f->lock);
     close(f->dir);
     free(f);
 }

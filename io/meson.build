@@ -7,6 +7,7 @@ io_sources = files(
   'cow.c',
   'disk.c',
   'disk_files.c',
+  'disk_store.c',
   'grant.c',
   'huge.c',
   'identity.c',

@@ -195,6 +195,14 @@ reloads its identity.
 *--data* _DIR_
 	The data directory, which is created if it is missing. Required.
 
+*--store* _DIR_
+	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for
+	up to 24 disks, in any order. Existing data moves there. The node also starts if a store is missing or
+	has failed, fetches its data from the other members, and writes nothing to an unmounted mount point.
+	Create the file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a
+	disk, and remove the option when *status* shows it as retired. Neither step needs a restart. Releases
+	before 0.4.0 refuse a data directory that has used a store.
+
 *--listen* _ADDR_
 	The address for peers and clients. Required.
 

@@ -49,6 +49,8 @@ struct sim_disk {
         const char *prefix;
     } fault;
     bool hangs, exhausted;
+    unsigned broken_ops;
+    int broken_err;
     char lie[DISK_NAME_MAX];            /* the file of sim_disk_lies(); "": none */
     uint64_t done[OPS];
     struct sim_disk_stats stats;
@@ -352,6 +354,7 @@ static struct disk_io *head_of(const struct sim_disk *d, int lane)
 static int64_t happen(struct sim_disk *d, struct disk_io *io)
 {
     d->done[io->op]++;
+    if (d->broken_ops >> io->op & 1) return d->broken_err;
     if (d->exhausted && (io->op == DISK_WRITE || io->op == DISK_ALLOC)) {
         if (io->op == DISK_WRITE) partial_write(d, io);
         d->stats.nospace++;
@@ -363,6 +366,16 @@ static int64_t happen(struct sim_disk *d, struct disk_io *io)
     if (d->lie[0] && !faulty && io->durable && result > 0 && strcmp(d->lie, io->name) == 0) d->lie[0] = 0;
     d->stats.nospace += result == -ENOSPC;
     return result;
+}
+
+int64_t sim_disk_run(struct sim_disk *d, struct disk_io *io) { return happen(d, io); }
+
+bool sim_disk_hangs(const struct sim_disk *d) { return d->hangs; }
+
+void sim_disk_break(struct sim_disk *d, unsigned ops, int err)
+{
+    d->broken_ops = ops;
+    d->broken_err = err;
 }
 
 static void complete(struct sim_disk *d, struct disk_io *io)
@@ -431,7 +444,7 @@ static void op_submit(struct disk *door, struct disk_io *io)
 static int64_t op_try_read(struct disk *door, const char *name, uint64_t off, void *p, uint32_t n)
 {
     struct sim_disk *d = container_of(door, struct sim_disk, door);
-    if (prng_chance(&d->rng, d->cfg.wait_percent)) return -EAGAIN;
+    if (prng_chance(&d->rng, d->cfg.wait_percent) || d->broken_ops >> DISK_READ & 1) return -EAGAIN;
     return do_read(d, name, off, p, n);
 }
 

@@ -70,6 +70,11 @@ bool sim_disk_delete(struct sim_disk *d, const char *name);
 bool sim_disk_any_block(struct sim_disk *d, struct prng *r, char name[DISK_NAME_MAX], uint64_t *block);
 void sim_disk_slow(struct sim_disk *d, uint32_t factor);        /* 1: as configured */
 void sim_disk_hang(struct sim_disk *d, bool on);                /* nothing completes meanwhile */
+bool sim_disk_hangs(const struct sim_disk *d);
+/* All operations in the mask fail with err from now on; 0 ends that. */
+void sim_disk_break(struct sim_disk *d, unsigned ops, int err);
+/* Carries an operation out at once, and returns its result. */
+int64_t sim_disk_run(struct sim_disk *d, struct disk_io *io);
 /* It has just claimed a durable write that did not happen, or not there, and no later write to that file has been
  * durable: nothing on it gives the lie away yet. */
 bool sim_disk_lies(const struct sim_disk *d);

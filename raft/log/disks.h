@@ -10,6 +10,7 @@
 
 #define LOG_STORES_MAX     24u
 #define LOG_STORE_PATH_MAX 256u /* including the NUL */
+#define LOG_STORE_MARKER   "store"
 /* The operator creates these files in a store's directory. */
 #define LOG_STORE_NEW    "new"
 #define LOG_STORE_RETIRE "retire"
@@ -50,6 +51,14 @@ struct log_disk {
 };
 /* Lists the data directory, then the stores. The list is valid until the loop's next turn. */
 uint32_t log_disks(struct log *log, const struct log_disk **out);
+
+/* Blocks. Passes the paths at which the stores of a data directory were last seen. */
+void log_store_paths(struct disk *data, void (*each)(void *arg, const char *path), void *arg);
+/* Returns true while a store that is absent, failed or not yet scanned may hold data that log_has() does not find. */
+bool log_awaits_store(const struct log *log);
+/* To be called regularly while the node has all the data that it needs. The log then stops waiting for stores that hold
+ * nothing else, and forgets those that are no longer configured. */
+void log_lacks_nothing(struct log *log);
 
 /* A filesystem that holds several of the directories counts once. */
 struct log_space {

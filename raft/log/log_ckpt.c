@@ -54,6 +54,8 @@ uint64_t raft__ckpt_bytes(const struct log *log) { return log->ckpt ? log->ckpt-
 
 uint64_t raft__ckpt_upto(const struct log *log) { return log->ckpt && !log->ckpt->install ? log->ckpt->im.index : 0; }
 
+bool raft__ckpt_listing(const struct log *log) { return log->ckpt && log->ckpt->phase > WAIT; }
+
 bool raft__installing(const struct log *log) { return log->ckpt && log->ckpt->install; }
 
 static void ckpt_free(struct log_ckpt *ck)
@@ -273,7 +275,7 @@ static bool without_space(struct log_ckpt *ck, int64_t result)
 }
 
 /* How far a payload segment holds nothing but what the places tell. */
-static uint32_t covered(const struct seg *s) { return s->pins ? 0 : s->sealed ? UINT32_MAX : s->used; }
+static uint32_t covered(const struct seg *s) { return s->pins ? 0 : s->sealed && !s->unscanned ? UINT32_MAX : s->used; }
 
 static void local_begin(struct log_ckpt *ck)
 {
@@ -296,7 +298,7 @@ static bool covered_step(struct log_ckpt *ck)
         uint8_t row[12] = {0};
         if (ck->at_slot < log->nseg) {
             const struct seg *s = log->seg[ck->at_slot++];
-            if (!s || s->kind != PAGE_PAYLOAD) continue;
+            if (!s || s->kind != PAGE_PAYLOAD || s->lost) continue;
             store_u64(row, s->no);
             store_u32(row + 8, covered(s));
         }
@@ -319,7 +321,7 @@ static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t las
         if (p->index > last) return true;
         ck->at_index = p->index;
         ck->at_off = p->off + 1;
-        if (p->seg == SEG_NONE) continue;
+        if (p->seg == SEG_NONE || raft__seg_at(log, p->seg)->lost) continue;
         if (asked != p->index) live = raft__place_live_of(m, p->index);
         asked = p->index;
         if (live == 0 && !ck->install && log->gc.ready && !log->gc.sweeping) continue;

@@ -35,7 +35,7 @@ static bool trim_step(struct log *log)
     return log->first < g->trim_to;
 }
 
-bool log_trimming(const struct log *log) { return log->first < log->gc.trim_to || !list_empty(&log->ops); }
+bool log_trimming(const struct log *log) { return log->first < log->gc.trim_to || raft__ops_on_data_disk(log); }
 
 static bool sweep_step(struct log *log)
 {
@@ -85,6 +85,7 @@ static void choose(struct log *log)
     struct seg *best = may_compact(log) && clock_now(log->clock) >= g->retry_at ? raft__victim_next(log) : NULL;
     if (!best) return;
     raft__seg_sort_runs(best);
+    g->moving = raft__victim_moves(log, best);
     g->victim = best->slot;
     g->phase = GC_WALK;
     g->at_index = best->lo;
@@ -269,8 +270,10 @@ static void chunk_read(struct job *j)
         g->bad = true;
         s->rot_index = c->v[j->at]->index;
         s->rot_off = c->v[j->at]->off + j->at_off;
-        trace_warn(log->trace, "log: segment %llu is damaged; it will not be compacted until it is repaired", (unsigned long long)s->no);
-        if (log->cfg.cb.damaged) log->cfg.cb.damaged(log->cfg.cb.arg, c->v[j->at]->index, c->v[j->at]->off, c->v[j->at]->data->n);
+        if (raft__seg_readable(s)) {
+            trace_warn(log->trace, "log: segment %llu is damaged; it will not be compacted until it is repaired", (unsigned long long)s->no);
+            if (log->cfg.cb.damaged) log->cfg.cb.damaged(log->cfg.cb.arg, c->v[j->at]->index, c->v[j->at]->off, c->v[j->at]->data->n);
+        }
     }
     if (!g->bad) {
         for (size_t i = 0; i < c->n; i++) {
@@ -322,7 +325,7 @@ static void walk_step(struct log *log)
     free(r.v);
     g->live_seen += bytes;
     if (looked < STEP_ITEMS && bytes < CHUNK_BYTES) g->phase = GC_SYNC;
-    if (!raft__victim_worth(log, s, g->live_seen)) {
+    if (!g->moving && !raft__victim_worth(log, s, g->live_seen)) {
         s->keep = true;
         s->keep_live = s->live;
         g->bad = true;

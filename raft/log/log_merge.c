@@ -56,13 +56,11 @@ static struct group first_group(const struct located *v, size_t n)
 static void try_group(struct log *log, const struct group *group)
 {
     const struct seg *seg = raft__seg_at(log, group->v->span.seg);
-    char name[DISK_NAME_MAX];
     struct page_tag tag;
     uint32_t bytes = group->pages * PAGE_BYTES;
-    raft__seg_name(name, seg->kind, seg->no);
     raft__pages_reserve(&log->scratch, GROUP_PAGES_MAX);
     uint8_t *pages = log->scratch.p;
-    if (disk_try_read(log->disk, name, (uint64_t)group->first_page * PAGE_BYTES, pages, bytes) != bytes) return;
+    if (raft__seg_try_read(log, seg, (uint64_t)group->first_page * PAGE_BYTES, pages, bytes) != bytes) return;
     for (uint32_t i = 0; i < group->pages; i++)
         if (!raft__page_check(pages + (size_t)i * PAGE_BYTES, seg->kind, seg->no, group->first_page + i, &tag)) return;
     for (size_t i = 0; i < group->n; i++) {

@@ -18,6 +18,7 @@
 #define RAISED_MAX (LEVEL_NEWEST - LEVEL_0_1) /* each level adds one to the format number and keeps the layout */
 #define COPY_BYTES 512u
 #define SCRUB_OFFSET 88u
+#define STORES_OFFSET 200u          /* with stores: the format number that the level alone would give */
 #define COPIES META_PAGES           /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
 
 enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
@@ -25,6 +26,7 @@ enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
 struct copy {
     enum copy_state state;
     uint32_t raised;
+    bool stores;
     uint64_t seq, cluster, node, dur_seg, dur_seq, committed;
     struct raft_hard hard;
 };
@@ -33,7 +35,8 @@ static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t bl
 {
     memset(p, 0, PAGE_BYTES);
     store_u32(p, META_MAGIC);
-    store_u32(p + 4, LOG_FORMAT + m->raised);
+    store_u32(p + 4, LOG_FORMAT + (m->stores ? (uint32_t)max_u64(m->raised, LEVEL_0_4 - LEVEL_0_1) : m->raised));
+    if (m->stores) store_u32(p + STORES_OFFSET, LOG_FORMAT + m->raised);
     store_u64(p + 8, seq);
     store_u32(p + 16, block);
     store_u32(p + 20, (uint32_t)m->hard.standing);
@@ -56,6 +59,8 @@ static struct copy copy_get(const uint8_t *p, uint32_t block)
     if (memcmp(p, zero, COPY_BYTES) == 0) c.state = COPY_ZERO;
     if (load_u32(p) != META_MAGIC || load_u32(p + COPY_BYTES - 4) != crc32c(0, p, COPY_BYTES - 4)) return c;
     c.raised = load_u32(p + 4) - LOG_FORMAT;
+    c.stores = c.raised <= RAISED_MAX && load_u32(p + STORES_OFFSET) != 0;
+    if (c.stores) c.raised = load_u32(p + STORES_OFFSET) - LOG_FORMAT;
     if (c.raised > RAISED_MAX) {
         c.state = COPY_VERSION;
         return c;
@@ -111,6 +116,7 @@ int raft__meta_load(struct log *log, bool data_files, bool *lost)
     m->exists = true;
     m->seq = best->seq;
     m->raised = best->raised;
+    m->stores = m->stores_saved = best->stores;
     m->hard = best->hard;
     m->cluster = best->cluster;
     m->node = best->node;
@@ -148,6 +154,8 @@ static void meta_written(struct disk_io *io, int64_t result)
     m->busy = false;
     m->exists = true;
     m->seq = m->writing_seq;
+    if (m->stores_writing && !m->stores_saved) raft__stores_wake(log);
+    m->stores_saved = m->stores_writing;
     m->marked_seq = m->dur_seq;
     if (m->rewrites) m->rewrites--;
     raft__log_wake(log);
@@ -171,6 +179,7 @@ static void meta_write(struct log *log, uint64_t seq, uint32_t first, uint32_t b
     m->told = m->ask;
     m->ask = false;
     m->writing = m->hard;
+    m->stores_writing = m->stores;
     m->writing_seq = seq;
     m->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_LOG, .durable = true, .name = META_NAME,
                              .off = (uint64_t)first * PAGE_BYTES, .p = m->mem.p, .n = blocks * PAGE_BYTES,
@@ -224,6 +233,7 @@ void log_set_identity(struct log *log, uint64_t cluster_id)
 {
     if (log->meta.cluster == cluster_id) return;
     log->meta.cluster = cluster_id;
+    if (log->cfg.stores.n) raft__stores_wake(log);
     log->meta.want = true;
     raft__log_wake(log);
 }

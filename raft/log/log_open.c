@@ -36,7 +36,7 @@ __attribute__((format(printf, 2, 3))) static void say(struct buf *why, const cha
 
 /* ---- names ---- */
 
-static bool parse_no(const char *hex, uint64_t *no)
+bool raft__parse_no(const char *hex, uint64_t *no)
 {
     *no = 0;
     if (strlen(hex) != 16) return false;
@@ -56,7 +56,7 @@ static void found_file(void *arg, const char *name, uint64_t size)
     if (strcmp(name, CKPT_TMP) == 0) ls->tmp = true;
     for (unsigned k = 0; k < 4; k++) {
         size_t n = strlen(prefix[k]);
-        if (strncmp(name, prefix[k], n) != 0 || !parse_no(name + n, &f.no) || f.no >= NUMBER_MAX) continue;
+        if (strncmp(name, prefix[k], n) != 0 || !raft__parse_no(name + n, &f.no) || f.no >= NUMBER_MAX) continue;
         f.kind = (enum found_kind)k;
         if (ls->n == ls->cap) {
             ls->cap = ls->cap ? ls->cap * 2 : 64;
@@ -257,6 +257,7 @@ static struct log *log_new(struct disk *disk, struct clock *clock, const struct 
                             &log->pay.queue, &log->pay.writing, &log->pay.written, &log->lane.queue};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
     raft__table_init(log);
+    raft__stores_init(log);
     raft__log_timers(log);
     return log;
 }
@@ -277,6 +278,7 @@ int log_open(struct disk *disk, struct clock *clock, const struct log_config *co
     err = open_meta(log, &ls, &lost, why);
     if (err) goto out;
     add_files(log, &ls);
+    raft__store_list_load(log);
     err = open_log(log, &ls, &found, why);
     if (err) goto out;
     start_writer(log, &found);
@@ -285,6 +287,7 @@ int log_open(struct disk *disk, struct clock *clock, const struct log_config *co
     err = settle(log, why);
     if (err) goto out;
     tidy_up(log, &ls);
+    raft__stores_open(log);
     raft__space_check(log);
     raft__log_wake(log);
     raft__gc_wake(log);
@@ -307,6 +310,7 @@ void log_close(struct log *log)
     raft__place_free(log, &log->places);
     raft__place_free(log, &log->staged);
     raft__segs_drop(log);
+    raft__stores_free(log);
     while (!list_empty(&log->images)) raft__image_free(container_of(list_pop_front(&log->images), struct image, link));
     for (uint64_t i = log->first; i <= log->last; i++) blob_unref(raft__ent(log, i)->data);
     for (size_t i = 0; i < log->held.n; i++) blob_unref(log->held.v[i]);

@@ -184,8 +184,13 @@ uint64_t raft__batch_prev_seg(const uint8_t *page)
 int raft__batch_get(const uint8_t *seg, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
                     struct batch_head *h)
 {
+    return raft__batch_at(seg + (size_t)at * PAGE_BYTES, npages, kind, number, at, h);
+}
+
+int raft__batch_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
+                   struct batch_head *h)
+{
     struct page_tag tag;
-    const uint8_t *page = seg + (size_t)at * PAGE_BYTES;
     check(at < npages);
     if (!raft__page_check(page, kind, number, at, &tag) || !tag.head) return QE_CORRUPT;
     const uint8_t *d = page + 8;

@@ -4,7 +4,8 @@
  * by itself; one sync makes all that was written
  * durable, and only then an item's new place counts. A record tells (index, offset, length), and any valid copy of these is
  * right, so a crash at any step leaves at worst a copy too many. Items are cut where a segment ends. No space: the items
- * fail with -ENOSPC. Any other failed write or sync is fatal: what the file holds then is not known (ATC'20). */
+ * fail with -ENOSPC. Any other failed write or sync is fatal: what the file holds then is not known (ATC'20).
+ * If that happens in a store, the items are written again from memory, to another segment. */
 #include "raft/log/log_priv.h"
 
 #define SYNC_BYTES (4u * MIB)
@@ -68,6 +69,48 @@ static void out_of_space(struct log *log)
     }
 }
 
+/* Puts an item back at the head of the queue, to be written from its beginning. */
+static void restart_item(struct log *log, struct pay_item *it)
+{
+    for (size_t i = 0; i < it->n; i++) raft__seg_unpin(log, it->v[i].seg);
+    log->pay.queued += it->at;
+    log->pay.want_sync = true;
+    it->n = it->at = 0;
+    list_remove(&it->link);
+    list_push_front(&log->pay.queue, &it->link);
+}
+
+static void close_segment(struct log *log)
+{
+    raft__seg_seal(log, log->pay.seg);
+    log->pay.seg = SEG_NONE;
+    raft__gc_wake(log);
+}
+
+/* The items keep their order, on which compaction relies. */
+static void restart_all(struct log *log)
+{
+    struct pay *p = &log->pay;
+    if (!list_empty(&p->queue)) restart_item(log, container_of(p->queue.next, struct pay_item, link));
+    while (!list_empty(&p->writing)) restart_item(log, container_of(p->writing.prev, struct pay_item, link));
+    while (!list_empty(&p->written)) restart_item(log, container_of(p->written.prev, struct pay_item, link));
+    close_segment(log);
+    p->busy = false;
+    p->unsynced = 0;
+    raft__log_wake(log);
+}
+
+/* An item may have begun in an earlier segment, whose store has failed since. */
+static bool written_is_present(const struct log *log)
+{
+    list_for_each(l, &log->pay.written) {
+        const struct pay_item *it = container_of(l, struct pay_item, link);
+        for (size_t i = 0; i < it->n; i++)
+            if (!raft__seg_present(raft__seg_at(log, it->v[i].seg))) return false;
+    }
+    return true;
+}
+
 /* ---- writing ---- */
 
 static uint64_t room(const struct log *log)
@@ -118,6 +161,10 @@ static void written(struct disk_io *io, int64_t result)
     struct log *log = io->arg;
     struct pay *p = &log->pay;
     if (raft__submitted(log)) return;
+    if (p->in_store && result != (int64_t)io->n) {
+        restart_all(log);
+        return;
+    }
     if (result == -ENOSPC) {
         out_of_space(log);
         return;
@@ -152,7 +199,7 @@ static void write_items(struct log *log, uint32_t first)
     p->page = first + h.npages;
     check(p->page <= s->pages);
     p->busy = true;
-    raft__submit(log, &p->io);
+    raft__store_submit(log, s->store, &p->io, &p->batch.mem);
 }
 
 /* ---- becoming durable ---- */
@@ -162,6 +209,10 @@ static void synced(struct disk_io *io, int64_t result)
     struct log *log = io->arg;
     struct pay *p = &log->pay;
     if (raft__submitted(log)) return;
+    if (result < 0 ? p->in_store : !written_is_present(log)) {
+        restart_all(log);
+        return;
+    }
     if (result == -ENOSPC) {
         out_of_space(log);
         return;
@@ -174,6 +225,7 @@ static void synced(struct disk_io *io, int64_t result)
     list_init(&done);
     move_all(&p->written, &done);
     raft__seg_at(log, p->seg)->used = p->page;
+    raft__seg_at(log, p->seg)->last_page = p->page - 1;
     p->busy = false;
     p->unsynced = 0;
     raft__log_wake(log);
@@ -190,7 +242,7 @@ static void sync_now(struct log *log)
     p->io = (struct disk_io){.op = DISK_SYNC, .lane = DISK_LANE_BULK, .done = synced, .arg = log};
     raft__seg_name(p->io.name, PAGE_PAYLOAD, raft__seg_at(log, p->seg)->no);
     p->busy = true;
-    raft__submit(log, &p->io);
+    raft__store_submit(log, raft__seg_at(log, p->seg)->store, &p->io, NULL);
 }
 
 static void rolled(struct log *log, int err, uint32_t slot)
@@ -208,12 +260,59 @@ static void rolled(struct log *log, int err, uint32_t slot)
     }
     p->seg = slot;
     p->page = 0;
+    p->in_store = raft__seg_at(log, slot)->store != NULL;
+}
+
+static void made_in_store(struct disk_io *io, int64_t result)
+{
+    struct log *log = io->arg;
+    struct store_dir *d = log->pay.taking;
+    uint64_t no = raft__store_file_number(io->name);
+    if (raft__submitted(log)) return;
+    if (result < 0) {       /* another disk is next */
+        if (result == -ENOSPC && d->store) raft__remove_from_store(log, d->store, io->name, 0);
+        log->pay.busy = false;
+        raft__log_wake(log);
+        return;
+    }
+    d->store->bytes += io->off;
+    raft__store_account(d, (int64_t)io->off);
+    rolled(log, 0, raft__seg_add(log, PAGE_PAYLOAD, no, (uint32_t)(io->off / PAGE_BYTES))->slot);
+}
+
+/* Returns false if the next segment is not to be in a store. */
+static bool roll_in_store(struct log *log)
+{
+    struct pay *p = &log->pay;
+    uint32_t bytes;
+    p->taking = raft__store_choose(log, &bytes);
+    if (!p->taking) return raft__stores_starting(log);
+    p->io = (struct disk_io){.op = DISK_ALLOC, .lane = DISK_LANE_BULK, .off = bytes, .done = made_in_store, .arg = log};
+    raft__seg_name(p->io.name, PAGE_PAYLOAD, (uint64_t)p->taking->store->number << STORE_NUMBER_SHIFT | log->next_no++);
+    p->busy = true;
+    raft__store_submit(log, p->taking->store, &p->io, NULL);
+    return true;
+}
+
+/* Whether the open segment is on a disk that should get no more data. */
+static bool is_misplaced(const struct log *log)
+{
+    const struct seg *s = raft__seg_at(log, log->pay.seg);
+    if (s->store) return !raft__store_writable(log, s->store);
+    return s->lost || raft__store_choose(log, NULL);
 }
 
 void raft__pay_turn(struct log *log)
 {
     struct pay *p = &log->pay;
     if (log->failed || p->busy || !log->meta.exists) return;
+    if (p->seg != SEG_NONE && is_misplaced(log)) {
+        if (p->unsynced) {
+            sync_now(log);
+            return;
+        }
+        close_segment(log);
+    }
     bool queued = !list_empty(&p->queue);
     if (p->unsynced && p->want_sync && (!queued || p->unsynced >= SYNC_BYTES)) {
         sync_now(log);
@@ -232,7 +331,8 @@ void raft__pay_turn(struct log *log)
     }
     raft__seg_seal(log, p->seg);
     p->seg = SEG_NONE;
-    if (log->ckpt && raft__space_is_ckpts(log)) {       /* between two compaction may: it gives more than it takes */
+    if (roll_in_store(log)) return;
+    if (!raft__data_takes_payload(log) || (log->ckpt && raft__space_is_ckpts(log))) {   /* between two compaction may: it gives more than it takes */
         rolled(log, -ENOSPC, SEG_NONE);
         return;
     }

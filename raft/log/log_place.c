@@ -21,6 +21,7 @@ static void count_in(struct log *log, const struct piece *p, bool in)
     if (p->seg == SEG_NONE) return;
     struct seg *s = raft__seg_at(log, p->seg);
     raft__seg_touch(log, s);
+    if (s->store) s->store->npieces += in ? 1 : UINT64_MAX;
     if (in) {
         s->npieces++;
         s->live += share(p);
@@ -312,15 +313,20 @@ const struct piece *raft__place_find(const struct places *m, uint64_t index, uin
     return p->index == index && off < p->off + p->len ? p : NULL;
 }
 
-bool raft__place_covers(const struct places *m, uint64_t index, uint32_t off, uint32_t n)
+bool raft__place_present_in(const struct log *log, const struct places *m, uint64_t index, uint32_t off, uint32_t n)
 {
     uint64_t end = (uint64_t)off + n;
     while (off < end) {
         const struct piece *p = raft__place_find(m, index, off);
-        if (!p) return false;
+        if (!p || !raft__seg_present(raft__seg_at(log, p->seg))) return false;
         off = p->off + p->len;
     }
     return true;
+}
+
+bool raft__place_present(const struct log *log, uint64_t index, uint32_t off, uint32_t n)
+{
+    return raft__place_present_in(log, &log->places, index, off, n);
 }
 
 /* ---- live counts ---- */

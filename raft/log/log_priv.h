@@ -101,6 +101,9 @@ void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uin
 /* The batch at page `at` of a segment of npages pages in memory: 0 or QE_CORRUPT. */
 int raft__batch_get(const uint8_t *seg, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
                     struct batch_head *h);
+/* The same, given a pointer to that page; the pages in memory end before `npages`. */
+int raft__batch_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
+                   struct batch_head *h);
 /* Of a checked page that begins a batch; UINT64_MAX: it does not. */
 uint64_t raft__batch_prev_seg(const uint8_t *page);
 /* The next record of a batch's stream (`pos` from the batch's first page; begins at BATCH_HEAD): 0 or QE_CORRUPT. */
@@ -136,7 +139,14 @@ struct seg {
     struct seg *next_changed;
     struct list link;                   /* in seg_table.recent */
     struct heap_node rank;              /* in gc.candidates */
+    struct store *store;                /* NULL: it is in the data directory, or lost */
+    bool lost;                          /* it was in a store, and its pieces wait to be replaced */
+    bool unscanned;                     /* in a store: the places may not tell what it holds from page `used` on */
+    uint32_t last_page;                 /* in a store: the last one known to be written */
+    struct list move;                   /* in stores.outgoing or stores.draining */
 };
+
+#include "raft/log/store_priv.h"
 
 struct spare {
     uint64_t no;
@@ -144,6 +154,7 @@ struct spare {
     bool ready;
 };
 
+bool raft__parse_no(const char *hex, uint64_t *no);
 void raft__seg_name(char *out, enum page_kind kind, uint64_t no);
 static inline struct seg *raft__seg_at(const struct log *log, uint32_t slot);
 /* Gives done() a fresh segment (slot) on the given lane, or a negative error (-ENOSPC: for now). */
@@ -165,6 +176,8 @@ uint32_t raft__spares_ready(const struct log *log);
 void raft__spare_add(struct log *log, uint64_t no, uint32_t pages, bool ready);
 /* Removes a file that is of no more use; nobody waits for it. */
 void raft__remove_file(struct log *log, const char *name, uint64_t image);  /* image: its bytes, if it is one */
+void raft__remove_from_store(struct log *log, struct store *store, const char *name, uint64_t bytes);
+bool raft__ops_on_data_disk(const struct log *log);
 void raft__sync_file(struct log *log, const char *name);
 void raft__segs_drop(struct log *log);
 void raft__log_start(struct log *log);          /* what was asked for before the loop ran; once */
@@ -172,6 +185,7 @@ void raft__space_check(struct log *log);
 /* What space there is is needed by the checkpoint that is being written, or by the next one, which sets log free. */
 bool raft__space_is_ckpts(const struct log *log);
 uint64_t raft__ckpt_upto(const struct log *log);  /* the index of one of our own that is being written, 0: none is */
+bool raft__ckpt_listing(const struct log *log);   /* a checkpoint is recording the segments and places */
 uint64_t raft__ckpt_bytes(const struct log *log); /* that the checkpoint being written takes on disk already */
 
 /* ---- the table of segments: log_table.c ---- */
@@ -204,6 +218,7 @@ uint64_t raft__seg_next_index(const struct seg *s, uint64_t index);
 enum victim_tier { VICTIM_SPARSE, VICTIM_DENSE, VICTIM_PACKED, VICTIM_TIERS };
 void raft__victim_rank(struct log *log, struct seg *s);
 struct seg *raft__victim_next(const struct log *log);                   /* NULL if no compaction is due */
+bool raft__victim_moves(const struct log *log, const struct seg *s);    /* it is due because its data belongs elsewhere */
 /* Whether copying this many bytes of records out of the segment gains space. */
 bool raft__victim_worth(const struct log *log, const struct seg *s, uint64_t bytes);
 const char *raft__victim_invariant(const struct log *log);              /* for tests */
@@ -241,7 +256,9 @@ static inline struct piece *raft__place_get(const struct places *m, const struct
 bool raft__place_next(const struct places *m, struct place_at *it);
 /* The piece that holds byte off of the entry, or NULL. */
 const struct piece *raft__place_find(const struct places *m, uint64_t index, uint32_t off);
-bool raft__place_covers(const struct places *m, uint64_t index, uint32_t off, uint32_t n);
+/* These two ignore the pieces on stores that are absent or have failed. */
+bool raft__place_present_in(const struct log *log, const struct places *m, uint64_t index, uint32_t off, uint32_t n);
+bool raft__place_present(const struct log *log, uint64_t index, uint32_t off, uint32_t n);
 /* Puts n pieces (ascending) of one entry in, in place of what they overlap and of the entry's pieces in segment `drop`. */
 void raft__place_put(struct log *log, struct places *m, uint64_t index, const struct piece *v, size_t n, uint32_t drop);
 void raft__place_drop(struct log *log, struct places *m, uint64_t index);
@@ -354,6 +371,7 @@ struct meta {
     uint64_t seq;                       /* of the newest write */
     bool exists, busy, want, told;      /* told: the write under way was asked for by log_set_hard */
     bool ask;
+    bool stores, stores_writing, stores_saved;  /* the directory uses stores; the file says so */
     uint32_t rewrites;                  /* writes still due to repair damaged copies */
     uint64_t cluster, node;
     struct raft_hard hard, writing;
@@ -421,6 +439,8 @@ struct pay {
     uint32_t seg, page;
     uint64_t seq;
     bool busy, want_sync;
+    bool in_store;                      /* `seg` was made there */
+    struct store_dir *taking;           /* where the next one is being made */
     uint64_t unsynced;                  /* bytes written since the last sync */
     uint64_t queued;                    /* bytes of the items in the queue */
     uint64_t uncovered;                 /* see log_uncovered() */
@@ -451,6 +471,7 @@ struct gc {
     uint32_t at_off;
     bool bad;                           /* damage, no space or a new state: what was copied is dropped */
     bool reading;
+    bool moving;                        /* see raft__victim_moves() */
     uint64_t out;                       /* items put and not yet durable */
     uint64_t live_seen;
     struct piece *moved;                /* where the copies lie, ascending, their segments pinned */
@@ -513,7 +534,7 @@ struct log {
     struct list images;
     struct list jobs, late, block_reads;
     struct pages scratch;
-    struct log_disk data_disk;
+    struct stores stores;
 
     struct timer turn, mark, retry, local;
     struct held held;

@@ -129,7 +129,7 @@ static void job_step(struct job *j)
                              .n = n * PAGE_BYTES, .uncached = j->verify, .done = job_got};
     j->disk_bytes += j->io.n;
     raft__seg_name(j->io.name, s->kind, s->no);
-    raft__submit(j->log, &j->io);
+    raft__store_submit(j->log, s->store, &j->io, &j->mem);
 }
 
 void raft__job_start(struct job *j)
@@ -162,9 +162,9 @@ bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n)
 {
     if (n == 0) return true;
     if (raft__installing(log))          /* what the switch would keep: durable, and the cluster's */
-        return raft__place_covers(index > raft__trusted(log) ? &log->staged : &log->places, index, off, n);
+        return raft__place_present_in(log, index > raft__trusted(log) ? &log->staged : &log->places, index, off, n);
     if (in_window(log, index) && raft__ent(log, index)->data) return (uint64_t)off + n <= raft__ent(log, index)->len;
-    return raft__place_covers(&log->places, index, off, n);
+    return raft__place_present(log, index, off, n);
 }
 
 uint64_t log_next_payload(const struct log *log, uint64_t from)
@@ -184,9 +184,10 @@ uint32_t log_run(const struct log *log, const struct log_read *r, uint32_t off, 
     uint64_t index = r->index;
     const struct ent *e = in_window(log, index) && !r->staged ? raft__ent(log, index) : NULL;
     const struct piece *p = raft__place_find(m, index, off);
-    *here = e && e->data ? off < e->len : p != NULL;
+    *here = e && e->data ? off < e->len : p && raft__seg_present(raft__seg_at(log, p->seg));
     if (*here) return (uint32_t)min_u64(n, (e && e->data ? e->len : p->off + p->len) - off);
     if (e && e->data) return n;
+    if (p) return (uint32_t)min_u64(n, p->off + p->len - off);
     struct place_at it;
     bool more = raft__place_seek(m, index, off, &it);
     while (more && (p = raft__place_get(m, &it))->len == 0) more = raft__place_next(m, &it);
@@ -197,13 +198,11 @@ static int try_span(struct log *log, const struct piece *pc, uint32_t off, uint3
 {
     const struct seg *s = raft__seg_at(log, pc->seg);
     uint64_t pos = (uint64_t)pc->pos + (off - pc->off);
-    char name[DISK_NAME_MAX];
-    raft__seg_name(name, s->kind, s->no);
     raft__pages_reserve(&log->scratch, TRY_PAGES);
     while (n) {
         uint64_t page0 = pos / PAGE_DATA, end = min_u64(raft__stream_pages(pos + n), page0 + TRY_PAGES);
         uint32_t bytes = (uint32_t)(end - page0) * PAGE_BYTES;
-        int64_t got = disk_try_read(log->disk, name, page0 * PAGE_BYTES, log->scratch.p, bytes);
+        int64_t got = raft__seg_try_read(log, s, page0 * PAGE_BYTES, log->scratch.p, bytes);
         if (got == -EAGAIN) return -EAGAIN;
         if (got != (int64_t)bytes) return got >= 0 ? -EAGAIN : QE_CORRUPT;     /* short: the real read decides */
         for (uint64_t i = page0; i < end; i++) {
@@ -243,7 +242,7 @@ bool raft__job_range(struct job *j, const struct places *m, uint64_t index, uint
     uint64_t end = (uint64_t)off + n;
     while (off < end) {
         const struct piece *pc = raft__place_find(m, index, off);
-        if (!pc) return false;
+        if (!pc || !raft__seg_readable(raft__seg_at(j->log, pc->seg))) return false;
         uint32_t step = (uint32_t)min_u64(end, pc->off + pc->len) - off;
         raft__job_span(j, (struct span){.seg = pc->seg, .pos = pc->pos + (off - pc->off), .len = step, .to = to});
         off += step;

@@ -336,7 +336,7 @@ static int replay(struct scan *sc)
 struct table {
     struct scan *sc;
     struct seg **by_no;                 /* LOG and PAYLOAD segments, ascending */
-    size_t n;
+    size_t n, cap, sorted;              /* those of stores are appended as the checkpoint names them */
 };
 
 static int cmp_seg(const void *a, const void *b)
@@ -347,7 +347,7 @@ static int cmp_seg(const void *a, const void *b)
 
 static struct seg *find(const struct table *t, uint64_t no)
 {
-    size_t lo = 0, hi = t->n;
+    size_t lo = 0, hi = t->sorted;
     while (lo < hi) {
         size_t mid = (lo + hi) / 2;
         if (t->by_no[mid]->no < no)
@@ -355,23 +355,42 @@ static struct seg *find(const struct table *t, uint64_t no)
         else
             hi = mid;
     }
-    return lo < t->n && t->by_no[lo]->no == no ? t->by_no[lo] : NULL;
+    return lo < t->sorted && t->by_no[lo]->no == no ? t->by_no[lo] : NULL;
+}
+
+static void table_sort(struct table *t)
+{
+    if (t->sorted < t->n) qsort(t->by_no, t->n, sizeof *t->by_no, cmp_seg);
+    t->sorted = t->n;
+}
+
+static struct seg *find_or_expect(struct table *t, uint64_t no)
+{
+    struct seg *s = find(t, no);
+    if (s || no < NUMBER_MAX || !(s = raft__store_expect(t->sc->log, t->sc->im, no))) return s;
+    if (t->n == t->cap) t->by_no = xrealloc(t->by_no, (t->cap *= 2) * sizeof(struct seg *));
+    return t->by_no[t->n++] = s;
 }
 
 static void table_covered(void *arg, uint64_t seg, uint32_t pages)
 {
-    struct seg *s = find(arg, seg);
-    if (s && s->kind == PAGE_PAYLOAD) s->used = pages;
+    struct seg *s = find_or_expect(arg, seg);
+    if (s && s->store)
+        raft__store_covered(s, pages);
+    else if (s && s->kind == PAGE_PAYLOAD)
+        s->used = pages;
 }
 
 static void table_piece(void *arg, uint64_t seg, const struct piece *p)
 {
     struct table *t = arg;
-    struct seg *s = find(t, seg);
+    table_sort(t);
+    struct seg *s = find_or_expect(t, seg);
     if (!s || p->len == 0 || p->index > t->sc->base) return;        /* freed since */
     if ((uint64_t)p->pos + p->len > (uint64_t)s->pages * PAGE_DATA || p->pos < PAGE_DATA) return;
     struct piece x = *p;
     x.seg = s->slot;
+    s->last_page = (uint32_t)max_u64(s->last_page, (p->pos + p->len - 1) / PAGE_DATA);
     raft__place_put(t->sc->log, &t->sc->log->places, p->index, &x, 1, SEG_NONE);
     raft__seg_note(s, p->index);
 }
@@ -379,9 +398,9 @@ static void table_piece(void *arg, uint64_t seg, const struct piece *p)
 static int load_places(struct scan *sc)
 {
     struct log *log = sc->log;
-    struct table t = {.sc = sc, .by_no = xcalloc(log->nseg + 1u, sizeof(struct seg *))};
+    struct table t = {.sc = sc, .cap = log->nseg + 1u, .by_no = xcalloc(log->nseg + 1u, sizeof(struct seg *))};
     for (uint32_t i = 0; i < log->nseg; i++) t.by_no[t.n++] = log->seg[i];
-    qsort(t.by_no, t.n, sizeof *t.by_no, cmp_seg);
+    table_sort(&t);
     struct image_local cb = {.covered = table_covered, .piece = table_piece, .arg = &t};
     int err = sc->im ? raft__image_local(log, sc->im, &cb) : 0;
     free(t.by_no);
@@ -495,6 +514,7 @@ int raft__scan(struct log *log, struct image *im, struct scan_result *out)
     place_records(&sc);
     for (uint32_t i = 0; i < log->nseg && !err; i++) {
         struct seg *s = log->seg[i];
+        if (s->store) continue;         /* see raft__stores_open() */
         if (s->kind == PAGE_PAYLOAD) err = scan_payload(&sc, s);
         s->used = s->pages;
         if (s->slot != out->tail_seg) s->sealed = true;

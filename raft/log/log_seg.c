@@ -19,6 +19,7 @@ struct seg_op {
     struct list link;
     struct log *log;
     uint64_t no, bytes, image;  /* image: bytes of a checkpoint that goes */
+    struct store_dir *dir;      /* of a store's file */
     void (*end)(struct seg_op *op, int64_t result);
 };
 
@@ -74,12 +75,20 @@ void raft__log_start(struct log *log)
     list_for_each(l, &log->ops) op_submit(container_of(l, struct seg_op, link));
 }
 
+bool raft__ops_on_data_disk(const struct log *log)
+{
+    list_for_each(l, &log->ops)
+        if (!container_of(l, struct seg_op, link)->dir) return true;
+    return false;
+}
+
 static void removed(struct seg_op *op, int64_t result)
 {
     if (result < 0 && result != -ENOENT)
         trace_warn(op->log->trace, "log: cannot remove %s: %s", op->io.name, err_text((int)result));
     op->log->file_bytes -= op->bytes;
     op->log->images_leaving -= op->image;
+    if (op->log->cfg.stores.n) op->log->w.nospace = false;      /* entries may have waited for data to move */
 }
 
 void raft__remove_file(struct log *log, const char *name, uint64_t image)
@@ -289,7 +298,7 @@ static bool needed(const struct log *log, const struct seg *s)
 {
     const struct image *im = raft__image_newest(log);
     if (!log->gc.ready || !s->sealed || s->npieces || s->readers || s->pins || s->slot == log->gc.victim) return true;
-    if (s->kind == PAGE_PAYLOAD) return false;
+    if (s->kind == PAGE_PAYLOAD) return s->unscanned;
     if (s->orphan) return !log->meta.exists || log->meta.rewrites > 0;     /* the finding is on disk first */
     return !im || s->no >= im->scan_seg;
 }
@@ -301,9 +310,40 @@ static uint64_t spares_to_keep(const struct log *log)
     return min_u64(max_u64(reserve, log->cfg.spare_keep), reserve + affordable);
 }
 
+static void removed_from_store(struct seg_op *op, int64_t result)
+{
+    if (result == 0) raft__store_account(op->dir, -(int64_t)op->bytes);
+}
+
+void raft__remove_from_store(struct log *log, struct store *store, const char *name, uint64_t bytes)
+{
+    raft__log_start(log);
+    struct seg_op *op = op_new(log, DISK_REMOVE, removed_from_store);
+    op->dir = store->dir;
+    op->bytes = bytes;
+    snprintf(op->io.name, sizeof op->io.name, "%s", name);
+    raft__store_submit(log, store, &op->io, NULL);
+}
+
+/* The file stays on a store that is absent or has failed. It is scanned and removed if the store returns. */
+static void free_in_store(struct log *log, struct seg *s)
+{
+    struct store *store = s->store;
+    char name[DISK_NAME_MAX];
+    uint64_t bytes = (uint64_t)s->pages * PAGE_BYTES;
+    if (store && store->readable) store->bytes -= bytes;
+    raft__seg_name(name, s->kind, s->no);
+    if (store && store->trusted && !log->cfg.stores.inspect) raft__remove_from_store(log, store, name, bytes);
+    raft__seg_remove(log, s);
+}
+
 void raft__seg_maybe_free(struct log *log, struct seg *s)
 {
     if (log->failed || needed(log, s)) return;
+    if (s->no >= NUMBER_MAX) {
+        free_in_store(log, s);
+        return;
+    }
     bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < spares_to_keep(log);
     struct seg_op *op = op_new(log, keep ? DISK_RENAME : DISK_REMOVE, keep ? spare_ready : removed);
     raft__seg_name(op->io.name, s->kind, s->no);
@@ -369,11 +409,14 @@ uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
     uint64_t total, avail, need = bytes + ranges * RECORD_HEAD;
     if (disk_space(log->disk, &total, &avail)) return 0;
     avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */
+    avail += raft__stores_free_bytes(log);
     return need - min_u64(need, avail);
 }
 
 uint64_t log_room(struct log *log)
 {
     if (clock_now(log->clock) >= log->space_at + SPACE_NS) raft__space_check(log); /* others may use the disk, too */
-    return log->room;
+    uint64_t in_stores = raft__stores_free_bytes(log);
+    in_stores -= min_u64(in_stores, raft__stores_retiring(log));
+    return log->room == UINT64_MAX ? log->room : log->room + in_stores / 2;
 }

@@ -47,6 +47,11 @@ struct seg *raft__seg_add(struct log *log, enum page_kind kind, uint64_t no, uin
     *s = (struct seg){.no = no, .kind = kind, .slot = take_slot(log), .pages = pages, .lo = 1, .hi = 0};
     log->seg[s->slot] = s;
     list_init(&s->link);
+    list_init(&s->move);
+    if (no >= NUMBER_MAX) {
+        s->store = raft__store_of(log, no);
+        s->store->nsegs++;
+    }
     if (kind == PAGE_LOG) {
         check(list_empty(recent) || raft__seg_of(recent->prev)->no < no);
         list_push_back(recent, &s->link);
@@ -62,6 +67,8 @@ void raft__seg_remove(struct log *log, struct seg *s)
     check(!s->changed && !heap_contains(&s->rank));
     list_remove(&s->link);
     log->table.waste -= s->waste;
+    list_remove(&s->move);
+    if (s->store) s->store->nsegs--;
     log->table.npayload -= s->kind == PAGE_PAYLOAD;
     log->table.vacant[log->table.nvacant++] = s->slot;
     log->seg[s->slot] = NULL;
@@ -117,6 +124,7 @@ static void count_waste(struct seg_table *t, struct seg *s)
 {
     uint64_t size = (uint64_t)s->pages * PAGE_BYTES;
     bool stays = s->sealed && s->npieces && !s->pins && list_empty(&s->link) && !heap_contains(&s->rank);
+    stays = stays && raft__seg_present(s) && !(s->store && s->store->dir->has_retire);
     t->waste -= s->waste;
     s->waste = stays ? (uint32_t)(size - min_u64(size, s->live)) : 0;
     t->waste += s->waste;
@@ -153,7 +161,7 @@ uint64_t log_capacity(struct log *log)
         log_space(log, &space);
         unusable += kept_back - min_u64(kept_back, log->denied ? 0 : space.avail);
     }
-    uint64_t all = 2 * min_u64(room, LOG_CAPACITY_MAX / 2) + log->file_bytes;
+    uint64_t all = 2 * min_u64(room, LOG_CAPACITY_MAX / 2) + log->file_bytes + raft__stores_used(log);
     return all - min_u64(all, unusable);
 }
 

@@ -5,7 +5,9 @@
  *
  *   SPARSE  below compact_live_percent  once their dead bytes exceed compact_slack_bytes
  *   DENSE   below 75 %                  while less than a third of the disk is free, and they hide much of the free
- * space PACKED  below 90 %                  while the disk is nearly full */
+ * space PACKED  below 90 %                  while the disk is nearly full
+ *
+ * With stores, segments whose data belongs on another disk come first, however full they are. */
 #include "raft/log/log_priv.h"
 
 enum {
@@ -47,9 +49,42 @@ static bool is_corrupt(const struct log *log, const struct seg *s)
     return p && p->seg == s->slot;
 }
 
+static bool is_settled(const struct seg *s) { return s->sealed && !s->pins && s->npieces && list_empty(&s->link); }
+
+/* Emptying a segment of an absent store succeeds only if all its pieces are dead. */
+static bool belongs_elsewhere(const struct log *log, const struct seg *s)
+{
+    const struct store *store = s->store;
+    if (s->lost || (!store && !log->cfg.stores.n) || !is_settled(s) || is_corrupt(log, s)) return false;
+    if (!store) return true;
+    if (!store->readable) return store->swept;
+    return !s->unscanned && (!store->trusted || store->dir->has_retire);
+}
+
+static void rank_move(struct log *log, struct seg *s)
+{
+    if (!belongs_elsewhere(log, s))
+        list_remove(&s->move);
+    else if (list_empty(&s->move))
+        list_push_back(s->store ? &log->stores.draining : &log->stores.outgoing, &s->move);
+}
+
+bool raft__victim_moves(const struct log *log, const struct seg *s)
+{
+    if (!belongs_elsewhere(log, s)) return false;
+    if (!s->store) return raft__stores_have_room(log); /* What does not fit is compacted in place. */
+    return !s->store->readable || raft__stores_can_take(log, cost_of(s)) || raft__data_has_room(log);
+}
+
+static struct seg *next_move(const struct log *log, const struct list *queue)
+{
+    struct seg *s = list_empty(queue) ? NULL : container_of(queue->next, struct seg, move);
+    return s && raft__victim_moves(log, s) ? s : NULL;
+}
+
 static bool is_candidate(const struct log *log, const struct seg *s)
 {
-    if (!s->sealed || s->pins || s->npieces == 0 || !list_empty(&s->link)) return false;
+    if (!is_settled(s) || !raft__seg_present(s) || s->unscanned) return false;
     if (s->keep && s->live >= s->keep_live - s->keep_live / 8) return false;
     return raft__victim_worth(log, s, cost_of(s)) && !is_corrupt(log, s);
 }
@@ -62,6 +97,7 @@ void raft__victim_rank(struct log *log, struct seg *s)
         g->dead[s->tier] -= s->dead;
         heap_remove(&g->candidates, &s->rank);
     }
+    rank_move(log, s);
     if (!is_candidate(log, s)) return;
     s->tier = (uint8_t)tier_of(log, s, cost);
     s->dead = (uint32_t)(size - s->live);
@@ -72,17 +108,20 @@ void raft__victim_rank(struct log *log, struct seg *s)
 static bool is_due(const struct log *log, enum victim_tier tier)
 {
     const struct gc *g = &log->gc;
-    if (log_tight(log)) return true;
+    uint64_t in_stores = raft__stores_free_bytes(log), size = log->disk_bytes + raft__stores_size(log);
+    if (in_stores ? !raft__stores_have_room(log) : log_tight(log) || size > log->disk_bytes) return true;
     if (tier == VICTIM_SPARSE && g->dead[VICTIM_SPARSE] > log->cfg.compact_slack_bytes) return true;
     if (log->room == UINT64_MAX) return false; /* The disk does not report its space. */
-    uint64_t unused = 2 * log->room, hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
-    if (unused < log->disk_bytes / PACKED_FREE_DIVISOR) return true;
-    return tier != VICTIM_PACKED && unused < log->disk_bytes / DENSE_FREE_DIVISOR &&
+    uint64_t unused = 2 * log->room + in_stores, hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
+    if (unused < size / PACKED_FREE_DIVISOR) return true;
+    return tier != VICTIM_PACKED && unused < size / DENSE_FREE_DIVISOR &&
            hidden > unused / DENSE_HIDDEN_DIVISOR;
 }
 
 struct seg *raft__victim_next(const struct log *log)
 {
+    struct seg *moving = next_move(log, &log->stores.outgoing);
+    if (moving || (moving = next_move(log, &log->stores.draining))) return moving;
     struct heap_node *best = heap_min(&log->gc.candidates);
     struct seg *s = best ? container_of(best, struct seg, rank) : NULL;
     return s && is_due(log, s->tier) && is_candidate(log, s) ? s : NULL;
@@ -110,7 +149,7 @@ const char *raft__victim_invariant(const struct log *log)
         if (s->changed || s->slot == log->gc.victim) continue;
         if (ranked != is_candidate(log, s) || (ranked && s->dead != (uint64_t)s->pages * PAGE_BYTES - s->live))
             return "a segment has changed without being marked for review";
-        if (s->sealed && !s->npieces && !s->pins && !s->readers && list_empty(&s->link) && !log->failed)
+        if (s->sealed && !s->npieces && !s->pins && !s->readers && !s->unscanned && list_empty(&s->link) && !log->failed)
             return "an empty segment was not freed";
     }
     return memcmp(dead, log->gc.dead, sizeof dead) == 0 ? NULL : "the sums of dead bytes are wrong";

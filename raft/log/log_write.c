@@ -185,6 +185,11 @@ void raft__write_turn(struct log *log)
     }
     raft__seg_seal(log, w->seg);
     w->seg = SEG_NONE;
+    if (log->room == 0 && raft__stores_relieve(log)) {      /* the reserve stays free while data moves to the stores */
+        w->nospace = true;
+        clock_arm(log->clock, &log->retry, clock_now(log->clock) + RETRY_NS);
+        return;
+    }
     if (raft__spares_ready(log) == 0 && waits_for_ckpt(log)) {
         raft__gc_wake(log);
         rolled(log, -ENOSPC, SEG_NONE);

@@ -1,26 +1,230 @@
-/* store_space.c - the figures of a log's disks. */
+/* store_space.c - the free space of the stores, the choice among them, and their figures.
+ *
+ * Each store keeps the space of one segment free, so that its own segments can still be compacted when it is full. */
 #include "raft/log/log_priv.h"
+
+#define SEGMENTS_MIN   64u /* A small disk gets smaller segments. */
+#define SLACK_BYTES    (UINT64_C(4) * PAGE_BYTES)
+
+static struct store_dir *first_dir(const struct log *log) { return log->stores.dirs; }
+static struct store_dir *end_dir(const struct log *log) { return log->stores.dirs + log->cfg.stores.n; }
+
+static bool takes_data(const struct store_dir *d) { return d->store && d->store->trusted && !d->has_retire; }
+
+bool raft__store_writable(const struct log *log, const struct store *store)
+{
+    const struct store_dir *d = store->dir;
+    return d && takes_data(d) && d->active && store->list_version <= log->stores.list.saved;
+}
+
+/* ---- free space ---- */
+
+/* On the filesystem of the data directory, the log's reserve is made for segments of its own size. */
+static uint64_t segment_size(const struct store_dir *d)
+{
+    uint64_t least = d->log->cfg.segment_bytes, share = d->probe.total / SEGMENTS_MIN / PAGE_BYTES * PAGE_BYTES;
+    if (d->probe.with_data) return least;
+    return min_u64(max_u64(share, min_u64(least, MIB)), LOG_SEGMENT_MAX);
+}
+
+static uint64_t free_bytes(const struct store_dir *d, bool with_reserve)
+{
+    uint64_t kept = SLACK_BYTES + (with_reserve ? 0 : segment_size(d));
+    if (d->full_ticks) return 0;
+    if (d->probe.with_data) return log_tight(d->log) ? 0 : min_u64(d->log->room, d->probe.avail);
+    return d->probe.avail - min_u64(d->probe.avail, kept);
+}
+
+/* Returns true for one directory of each filesystem that adds space to that of the data directory. */
+static bool adds_space(const struct store_dir *d)
+{
+    if (!takes_data(d) || d->probe.with_data) return false;
+    for (const struct store_dir *other = first_dir(d->log); other < d; other++)
+        if (takes_data(other) && other->probe.filesystem == d->probe.filesystem) return false;
+    return true;
+}
+
+/* Returns the store of the payload segment that is being filled, if it has room left. */
+static const struct store *open_store(const struct log *log, uint64_t *left)
+{
+    const struct seg *s = log->pay.seg == SEG_NONE ? NULL : raft__seg_at(log, log->pay.seg);
+    if (!s || !s->store || !raft__store_writable(log, s->store) || log->pay.page + 2 >= s->pages) return NULL;
+    *left = (uint64_t)(s->pages - log->pay.page) * PAGE_BYTES;
+    return s->store;
+}
+
+uint64_t raft__stores_free_bytes(const struct log *log)
+{
+    uint64_t left = 0;
+    const struct store *open = open_store(log, &left);
+    uint64_t sum = open && !open->dir->probe.with_data ? left : 0;
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (adds_space(d)) sum += free_bytes(d, false);
+    return sum;
+}
+
+uint64_t raft__stores_size(const struct log *log)
+{
+    uint64_t sum = 0;
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (adds_space(d)) sum += d->probe.total;
+    return sum;
+}
+
+uint64_t raft__stores_used(const struct log *log)
+{
+    uint64_t sum = 0, left = 0;
+    const struct store *open = open_store(log, &left);
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (takes_data(d)) sum += d->store->bytes;
+    return open && !open->dir->probe.with_data ? sum - left : sum;
+}
+
+uint64_t raft__stores_retiring(const struct log *log)
+{
+    uint64_t sum = 0;
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (d->store && d->store->trusted && d->has_retire && !d->probe.with_data) sum += d->store->bytes;
+    return sum;
+}
+
+void raft__store_account(struct store_dir *changed, int64_t bytes)
+{
+    for (struct store_dir *d = first_dir(changed->log); d < end_dir(changed->log); d++) {
+        if (!d->store || d->probe.filesystem != changed->probe.filesystem) continue;
+        d->probe.avail -= bytes > 0 ? min_u64(d->probe.avail, (uint64_t)bytes) : (uint64_t)bytes;
+    }
+}
+
+/* ---- placement ---- */
+
+static const struct seg *victim(const struct log *log)
+{
+    return log->gc.victim == SEG_NONE ? NULL : raft__seg_at(log, log->gc.victim);
+}
+
+struct store_dir *raft__store_choose(const struct log *log, uint32_t *bytes)
+{
+    bool with_reserve = victim(log) && victim(log)->store && !log->gc.moving;
+    struct store_dir *best = NULL;
+    uint64_t most = 0;
+    for (struct store_dir *d = first_dir(log); d < end_dir(log); d++) {
+        if (!d->store || !raft__store_writable(log, d->store)) continue;
+        uint64_t room = free_bytes(d, with_reserve);
+        if (room < max_u64(segment_size(d) / 8, SLACK_BYTES)) continue;
+        if (best && (room < most || (room == most && d->store->bytes >= best->store->bytes))) continue;
+        best = d;
+        most = room;
+    }
+    if (best && bytes) *bytes = (uint32_t)min_u64(segment_size(best), most / PAGE_BYTES * PAGE_BYTES);
+    return best;
+}
+
+bool raft__stores_have_room(const struct log *log)
+{
+    uint64_t left;
+    return open_store(log, &left) || raft__store_choose(log, NULL);
+}
+
+bool raft__stores_can_take(const struct log *log, uint64_t bytes)
+{
+    const struct store_dir *next = raft__store_choose(log, NULL);
+    if (next && next->probe.with_data) return true;
+    return raft__stores_have_room(log) && raft__stores_free_bytes(log) >= bytes + SLACK_BYTES;
+}
+
+bool raft__stores_starting(const struct log *log)
+{
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log) && !log->stores.list.warned; d++) {
+        if (d->problem != LOG_DISK_OK || d->has_retire) continue;
+        if (!d->store || (!d->store->horizon && !raft__store_writable(log, d->store))) return true;
+    }
+    return false;
+}
+
+static bool wants_stores(const struct log *log)
+{
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (!d->has_retire && d->problem != LOG_DISK_RETIRED) return true;
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (!log->stores.known[i]->dir && !log->stores.known[i]->retired) return true;
+    return false;
+}
+
+/* The data directory is often on the root filesystem, so it stands in for stores only while it is half empty. */
+bool raft__data_has_room(const struct log *log)
+{
+    return !log_tight(log) && (!wants_stores(log) || 2 * log->room > log->disk_bytes / 2);
+}
+
+bool raft__data_takes_payload(const struct log *log)
+{
+    bool drains = victim(log) && victim(log)->store && log->gc.moving;
+    if (raft__installing(log) || (victim(log) && !victim(log)->store)) return true;
+    return raft__data_has_room(log) || (!drains && !wants_stores(log));
+}
+
+bool raft__stores_relieve(const struct log *log)
+{
+    return !list_empty(&log->stores.outgoing) && !raft__installing(log) &&
+           raft__stores_free_bytes(log) >= log->cfg.segment_bytes && raft__stores_have_room(log);
+}
+
+/* ---- figures ---- */
 
 const char *log_disk_state_name(enum log_disk_state state)
 {
-    static const char *const names[] = {"ok", "scanning", "retiring", "retired", "missing", "failed", "hanging", "foreign"};
+    static const char *const names[] = {"ok",      "scanning", "retiring", "retired",
+                                        "missing", "failed",   "hanging",  "foreign"};
     return names[state];
 }
 
 void log_space(struct log *log, struct log_space *out)
 {
-    *out = (struct log_space){.log_room = log_room(log)};
+    log_room(log);
+    *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
     if (disk_space(log->disk, &out->total, &out->avail)) out->total = out->avail = 0;
+    out->total += raft__stores_size(log);
+    out->avail += out->store_free;
+}
+
+static struct log_disk describe(const struct store_dir *d)
+{
+    struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem};
+    if (!d->store) {
+        if (disk.state == LOG_DISK_OK) disk.state = LOG_DISK_SCANNING;
+        return disk;
+    }
+    disk.size = d->probe.total;
+    disk.free = d->probe.avail;
+    disk.used = d->store->bytes;
+    if (disk.state != LOG_DISK_OK) return disk;
+    if (d->has_retire) {
+        disk.state = LOG_DISK_RETIRING;
+        const struct list *queue = &d->log->stores.draining;
+        if (!list_empty(queue) && !raft__victim_moves(d->log, container_of(queue->next, struct seg, move)))
+            disk.note = "no other disk has room for its data; add a store or delete files";
+    } else if (d->nqueued || !raft__store_writable(d->log, d->store)) {
+        disk.state = LOG_DISK_SCANNING;
+    }
+    return disk;
 }
 
 uint32_t log_disks(struct log *log, const struct log_disk **out)
 {
-    struct log_stats stats;
-    struct log_space space;
+    struct stores *all = &log->stores;
     const char *path = log->cfg.stores.data_path;
-    log_stats(log, &stats);
-    log_space(log, &space);
-    log->data_disk = (struct log_disk){path ? path : "-", "", LOG_DISK_OK, space.total, space.avail, stats.disk_bytes};
-    *out = &log->data_disk;
-    return 1;
+    if (!all->report) all->report = xcalloc(1 + LOG_STORES_MAX + STORES_KNOWN_MAX, sizeof *all->report);
+    struct log_disk *disk = all->report;
+    *disk = (struct log_disk){.path = path ? path : "-", .note = "", .used = log->file_bytes};
+    list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;
+    if (disk_space(log->disk, &disk->size, &disk->free)) disk->size = disk->free = 0;
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++) *++disk = describe(d);
+    for (uint32_t i = 0; i < all->nknown; i++) {
+        const struct store *store = all->known[i];
+        if (store->dir || store->retired || raft__store_dir_at(log, store->path)) continue;
+        *++disk = (struct log_disk){.path = store->path, .note = STORE_NOT_GIVEN, .state = LOG_DISK_MISSING};
+    }
+    *out = all->report;
+    return (uint32_t)(disk - all->report) + 1;
 }

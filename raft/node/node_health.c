@@ -131,6 +131,7 @@ void node_check_space(struct node *n)
     update_report(n);
     node__report_send(n);
     node__ckpt_cover(n);
+    if (n->refill.phase == REFILL_DONE && !n->in.active) log_lacks_nothing(n->log);
     if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
     if (n->role == RAFT_LEADER && n->cfg.witness && !n->dead) hand_over_from_witness(n);
 }

@@ -78,7 +78,7 @@ static void compare(const struct log *log, const struct model *m)
         for (uint32_t b = 0; b < BYTES; b++) {
             const struct piece *p = raft__place_find(&log->places, i, b);
             assert_int_equal(p != NULL, m->at[i][b].seg >= 0);
-            assert_int_equal(raft__place_covers(&log->places, i, b, 1), p != NULL);
+            assert_int_equal(raft__place_present(log, i, b, 1), p != NULL);
             if (!p) continue;
             assert_int_equal(p->seg, m->at[i][b].seg);
             assert_int_equal(p->pos + (b - p->off), m->at[i][b].pos);

@@ -1,0 +1,23 @@
+/* disk_store.h - the blocking operations of a store, whose directory is opened and released on request. */
+#ifndef QFS_IO_DISK_STORE_H
+#define QFS_IO_DISK_STORE_H
+
+#include "base/base.h"
+
+struct io__files;
+
+struct io__store {
+    struct io__files *files; /* NULL while the directory is not open */
+    uint64_t data_filesystem, root_filesystem;
+    char path[];
+};
+
+struct io__store *io__store_new(const char *path, const struct io__files *data);
+void io__store_free(struct io__store *store);
+int64_t io__store_run(struct io__store *store, const struct disk_io *io);
+
+/* In disk_files.c. The directory itself is locked, so opening it writes nothing to an unused mount point. */
+int io__files_open_store(const char *dir, bool create, struct io__files **out);
+int io__files_dir(const struct io__files *f); /* its descriptor */
+
+#endif

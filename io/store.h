@@ -1,0 +1,14 @@
+/* store.h - further disks of a node, behind struct store_door (base/doors.h). */
+#ifndef QFS_IO_STORE_H
+#define QFS_IO_STORE_H
+
+#include "io/io.h"
+
+/* Starts the store's own threads. Only they touch the directory, so this neither fails nor waits for the disk. `data` is
+ * from io_disk_open(). */
+struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk *data);
+/* As io_disk_close(), but returns false if the disk hangs. Its threads then still use their buffers, so the process must
+ * exit without freeing anything. */
+bool io_store_close(struct store_door *door);
+
+#endif

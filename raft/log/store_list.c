@@ -1,0 +1,194 @@
+/* store_list.c - the formats that identify stores: the file `stores` in the data directory, and each store's marker.
+ *
+ * The file has two copies, which are written in place one after the other. It therefore survives a torn write or a bad
+ * block, and needs no space on a full disk. If both copies are lost, the markers restore it. */
+#include <stdio.h>
+
+#include "raft/log/log_priv.h"
+
+#define LIST_NAME    "stores"
+#define LIST_MAGIC   0x4c545351u /* "QSTL" */
+#define MARKER_MAGIC 0x4d545351u /* "QSTM" */
+#define FORMAT       1u
+#define COPY_BYTES   (16u * KIB)
+#define MARKER_BYTES 44u
+
+enum { FLAG_OWN_FILESYSTEM = 1, FLAG_ADOPTED = 2, FLAG_RETIRED = 4 };
+
+/* ---- markers ---- */
+
+void raft__store_marker_put(uint8_t *pages, const struct store_marker *m)
+{
+    memset(pages, 0, PAGE_BYTES);
+    store_u32(pages, MARKER_MAGIC);
+    store_u32(pages + 4, FORMAT);
+    store_u64(pages + 8, m->id);
+    store_u64(pages + 16, m->generation);
+    store_u64(pages + 24, m->cluster);
+    store_u64(pages + 32, m->node);
+    store_u32(pages + 40, m->number);
+    store_u32(pages + MARKER_BYTES, crc32c(0, pages, MARKER_BYTES));
+    memcpy(pages + PAGE_BYTES, pages, PAGE_BYTES);
+}
+
+int raft__store_marker_get(const uint8_t *pages, uint64_t bytes, struct store_marker *m)
+{
+    for (const uint8_t *p = pages; p + PAGE_BYTES <= pages + bytes; p += PAGE_BYTES) {
+        if (load_u32(p) != MARKER_MAGIC || load_u32(p + MARKER_BYTES) != crc32c(0, p, MARKER_BYTES)) continue;
+        if (load_u32(p + 4) != FORMAT) return QE_VERSION;
+        *m = (struct store_marker){.id = load_u64(p + 8),
+                                   .generation = load_u64(p + 16),
+                                   .cluster = load_u64(p + 24),
+                                   .node = load_u64(p + 32),
+                                   .number = load_u32(p + 40)};
+        if (m->number && m->number <= STORE_NUMBER_MAX && m->generation < NUMBER_MAX) return 0;
+    }
+    return -ENOENT;
+}
+
+/* ---- reading the list ---- */
+
+static bool get_store(struct reader *r, struct store *store)
+{
+    *store = (struct store){.id = get_u64(r)};
+    store->generation = get_u64(r);
+    store->since = get_u64(r);
+    store->horizon = get_u64(r);
+    store->number = get_u16(r);
+    uint8_t flags = get_u8(r);
+    struct slice path = get_slice16(r);
+    if (r->bad || !store->number || store->since >= NUMBER_MAX || !path.n || path.n >= LOG_STORE_PATH_MAX) return false;
+    store->own_filesystem = flags & FLAG_OWN_FILESYSTEM;
+    store->adopted = flags & FLAG_ADOPTED;
+    store->retired = flags & FLAG_RETIRED;
+    memcpy(store->path, path.p, path.n);
+    return true;
+}
+
+/* Returns a reader behind the magic number and format of the first valid copy, which is never the older one. */
+static bool read_list(struct disk *disk, uint8_t *copy, struct reader *r)
+{
+    for (uint64_t off = 0; off <= COPY_BYTES; off += COPY_BYTES) {
+        if (disk_load(disk, LIST_NAME, off, copy, COPY_BYTES) != COPY_BYTES) continue;
+        if (load_u32(copy + COPY_BYTES - 4) != crc32c(0, copy, COPY_BYTES - 4)) continue;
+        *r = reader_of(slice_of(copy, COPY_BYTES - 4));
+        if (get_u32(r) == LIST_MAGIC && get_u32(r) == FORMAT) return true;
+    }
+    return false;
+}
+
+void raft__store_list_load(struct log *log)
+{
+    struct store_list *list = &log->stores.list;
+    struct reader r;
+    struct store store;
+    if (!log->meta.stores) return;
+    raft__pages_reserve(&list->mem, COPY_BYTES / PAGE_BYTES);
+    if (!read_list(log->disk, list->mem.p, &r)) {
+        trace_warn(log->trace, "log: the list of stores cannot be read; the stores that are present will be scanned");
+        return;
+    }
+    list->cluster = get_u64(&r);
+    for (uint32_t n = get_u32(&r); n && log->stores.nknown < STORES_KNOWN_MAX && get_store(&r, &store); n--)
+        *raft__store_add(log) = store;
+}
+
+void log_store_paths(struct disk *data, void (*each)(void *arg, const char *path), void *arg)
+{
+    uint8_t *copy = xmalloc(COPY_BYTES);
+    struct reader r;
+    struct store store;
+    if (read_list(data, copy, &r)) {
+        get_u64(&r);
+        for (uint32_t n = get_u32(&r); n && get_store(&r, &store); n--)
+            if (!store.retired) each(arg, store.path);
+    }
+    free(copy);
+}
+
+/* ---- writing it ---- */
+
+static void encode(const struct stores *all, uint8_t *copy)
+{
+    struct buf b = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all->nknown; i++) count += all->known[i]->generation > 0;
+    put_u32(&b, LIST_MAGIC);
+    put_u32(&b, FORMAT);
+    put_u64(&b, all->list.cluster);
+    put_u32(&b, count);
+    for (uint32_t i = 0; i < all->nknown; i++) {
+        const struct store *store = all->known[i];
+        if (store->generation == 0) continue; /* It has no marker yet. */
+        put_u64(&b, store->id);
+        put_u64(&b, store->generation);
+        put_u64(&b, store->since);
+        put_u64(&b, store->horizon);
+        put_u16(&b, (uint16_t)store->number);
+        put_u8(&b, (uint8_t)((store->own_filesystem ? FLAG_OWN_FILESYSTEM : 0) | (store->adopted ? FLAG_ADOPTED : 0) |
+                             (store->retired ? FLAG_RETIRED : 0)));
+        put_slice16(&b, slice_str(store->path));
+    }
+    check(b.n <= COPY_BYTES - 4);
+    memset(copy, 0, COPY_BYTES);
+    memcpy(copy, b.p, b.n);
+    store_u32(copy + COPY_BYTES - 4, crc32c(0, copy, COPY_BYTES - 4));
+    buf_free(&b);
+}
+
+static void step_done(struct disk_io *io, int64_t result)
+{
+    struct log *log = io->arg;
+    struct store_list *list = &log->stores.list;
+    if (raft__submitted(log)) return;
+    if (result == -ENOSPC) { /* The next tick tries again. */
+        if (!list->warned) trace_warn(log->trace, "log: no space to record the stores; free 32 KiB on the data disk");
+        list->warned = true;
+        list->busy = false;
+    } else if (result != (int64_t)io->n) {
+        raft__log_fail(log, result < 0 ? (int)result : -EIO, "writing the list of stores");
+    } else if (io->op == DISK_ALLOC || io->off == 0) {
+        io->off = io->op == DISK_ALLOC ? 0 : COPY_BYTES;
+        io->op = DISK_WRITE;
+        io->n = COPY_BYTES;
+        raft__submit(log, io);
+    } else {
+        list->saved = list->writing;
+        list->busy = list->warned = false;
+        raft__space_check(log);
+        raft__log_wake(log);
+        raft__stores_wake(log);
+    }
+}
+
+void raft__store_list_turn(struct log *log)
+{
+    struct store_list *list = &log->stores.list;
+    if (list->busy || list->saved == list->version) return;
+    if (!log->meta.stores_saved) { /* Older releases must refuse the directory before any data leaves it. */
+        log->meta.want |= !log->meta.stores;
+        log->meta.stores = true;
+        raft__log_wake(log);
+        return;
+    }
+    raft__pages_reserve(&list->mem, COPY_BYTES / PAGE_BYTES);
+    encode(&log->stores, list->mem.p);
+    list->busy = true;
+    list->writing = list->version;
+    list->io = (struct disk_io){.op = DISK_ALLOC,
+                                .lane = DISK_LANE_BULK,
+                                .durable = true,
+                                .name = LIST_NAME,
+                                .off = 2 * (uint64_t)COPY_BYTES,
+                                .p = list->mem.p,
+                                .done = step_done,
+                                .arg = log};
+    raft__submit(log, &list->io);
+}
+
+void raft__store_list_change(struct log *log, struct store *store)
+{
+    log->stores.list.version++;
+    if (store) store->list_version = log->stores.list.version;
+    raft__stores_wake(log);
+}

@@ -1,0 +1,239 @@
+/* store_scan.c - compares the segments that the log expects on a store with its files, and scans the unknown ones. */
+#include "raft/log/log_priv.h"
+
+uint64_t raft__store_file_number(const char *name)
+{
+    uint64_t no;
+    bool is_segment = strncmp(name, "pay-", 4) == 0 && raft__parse_no(name + 4, &no);
+    return is_segment && no >= NUMBER_MAX && no >> STORE_NUMBER_SHIFT <= STORE_NUMBER_MAX ? no : 0;
+}
+
+static struct seg *add_unscanned(struct log *log, uint64_t no, uint32_t pages)
+{
+    struct seg *s = raft__seg_add(log, PAGE_PAYLOAD, no, pages);
+    s->sealed = s->unscanned = true;
+    s->store->unscanned++;
+    return s;
+}
+
+static void set_scanned(struct seg *s)
+{
+    s->store->unscanned -= s->unscanned;
+    s->unscanned = false;
+    s->used = s->pages;
+}
+
+struct seg *raft__store_expect(struct log *log, const struct image *im, uint64_t no)
+{
+    const struct store *store = raft__store_of(log, no);
+    if (!store || store->retired || im->next_seg <= store->since) return NULL;
+    return add_unscanned(log, no, LOG_SEGMENT_MAX / PAGE_BYTES);
+}
+
+void raft__store_covered(struct seg *s, uint32_t pages)
+{
+    s->used = pages;
+    if (pages >= s->pages) set_scanned(s);
+}
+
+void raft__store_lose(struct log *log, struct seg *s)
+{
+    struct store *store = s->store;
+    struct store_dir *d = store->dir;
+    if (d && d->nqueued && s->unscanned) return; /* The scan will fail on it. */
+    set_scanned(s);
+    if (store->readable) store->bytes -= (uint64_t)s->pages * PAGE_BYTES;
+    store->nsegs--;
+    store->npieces -= s->npieces;
+    s->store = NULL;
+    s->lost = true;
+    raft__seg_touch(log, s);
+    raft__gc_wake(log);
+}
+
+void raft__store_lose_all(struct log *log, const struct store *store)
+{
+    for (uint32_t i = 0; i < log->nseg; i++)
+        if (log->seg[i] && log->seg[i]->store == store) raft__store_lose(log, log->seg[i]);
+}
+
+/* ---- attaching ---- */
+
+static uint64_t own_number(const struct store_dir *d, const struct disk_file *file)
+{
+    uint64_t no = raft__store_file_number(file->name);
+    return no >> STORE_NUMBER_SHIFT == d->store->number ? no : 0;
+}
+
+static uint64_t newest_file(const struct store_dir *d)
+{
+    const struct disk_file *files = (const struct disk_file *)d->files.p;
+    uint64_t newest = 0;
+    for (size_t i = 0; i < d->files.n / sizeof *files; i++) newest = max_u64(newest, own_number(d, &files[i]));
+    return newest;
+}
+
+/* A copy that was made while the node ran has the right generation, but may lack the end of this segment. */
+const struct seg *raft__store_tail(const struct store_dir *d)
+{
+    uint64_t newest = newest_file(d);
+    for (uint32_t i = 0; i < d->log->nseg; i++) {
+        const struct seg *s = d->log->seg[i];
+        if (s && s->store == d->store && s->no == newest && s->last_page) return s;
+    }
+    return NULL;
+}
+
+struct listed {
+    uint64_t no;
+    uint32_t pages;
+    struct seg *seg;
+};
+
+static int compare_listed(const void *a, const void *b)
+{
+    const struct listed *x = a, *y = b;
+    return (x->no > y->no) - (x->no < y->no);
+}
+
+static size_t sorted_files(const struct store_dir *d, struct listed **out)
+{
+    const struct disk_file *files = (const struct disk_file *)d->files.p;
+    size_t count = d->files.n / sizeof *files, n = 0;
+    struct listed *v = *out = xcalloc(count + 1, sizeof *v);
+    for (size_t i = 0; i < count; i++) {
+        v[n].no = own_number(d, &files[i]);
+        v[n].pages = (uint32_t)(min_u64(files[i].size, LOG_SEGMENT_MAX) / PAGE_BYTES);
+        n += v[n].no != 0;
+    }
+    qsort(v, n, sizeof *v, compare_listed);
+    return n;
+}
+
+static void scan_ended(struct store_dir *d)
+{
+    struct store *store = d->store;
+    raft__pages_free(&d->mem);
+    raft__stores_changed(d->log);
+    if (store->unscanned || (!store->adopted && !store->horizon)) return;
+    store->adopted = false;
+    store->horizon = 0;
+    raft__store_list_change(d->log, store);
+}
+
+static void pair_with_files(struct store_dir *d, struct listed *files, size_t n)
+{
+    struct log *log = d->log;
+    for (uint32_t i = 0; i < log->nseg; i++) {
+        struct seg *s = log->seg[i];
+        if (!s || s->store != d->store) continue;
+        struct listed *file = bsearch(&(struct listed){.no = s->no}, files, n, sizeof *files, compare_listed);
+        if (file && s->last_page < file->pages && !(d->tail_differs && file == files + n - 1))
+            file->seg = s;
+        else
+            raft__store_lose(log, s);
+    }
+}
+
+void raft__store_reconcile(struct store_dir *d)
+{
+    struct log *log = d->log;
+    struct store *store = d->store;
+    struct listed *files;
+    size_t n = sorted_files(d, &files);
+    pair_with_files(d, files, n);
+    d->queue = xrealloc(d->queue, (n + 1) * sizeof *d->queue);
+    d->synced = false;
+    d->scan_after = store->bytes = 0;
+    for (const struct listed *file = files; file < files + n; file++) {
+        struct seg *s = file->seg ? file->seg : add_unscanned(log, file->no, file->pages);
+        s->pages = file->pages;
+        s->rot_index = 0;
+        store->bytes += (uint64_t)s->pages * PAGE_BYTES;
+        log->next_no = max_u64(log->next_no, file->no % NUMBER_MAX + 1);
+        if (max_u64(s->used, 1) >= s->pages) set_scanned(s);
+        if (s->unscanned) d->queue[d->nqueued++] = s->slot;
+    }
+    free(files);
+    buf_free(&d->files);
+    if (log->gc.victim != SEG_NONE) log->gc.bad = true; /* The scan may add pieces that its walk has passed. */
+    store->readable = store->trusted = true;
+    raft__store_touch(log, store);
+    raft__stores_changed(log);
+    if (!d->nqueued) scan_ended(d);
+}
+
+/* ---- scanning ---- */
+
+struct seg *raft__store_scanning(const struct store_dir *d) { return raft__seg_at(d->log, d->queue[d->nqueued - 1]); }
+
+/* At a start the store's copy is preferred, because it may be the repair of a damaged one. */
+static bool is_wanted(const struct store_dir *d, const struct record *r)
+{
+    const struct log *log = d->log;
+    if (r->kind != KIND_PIECE || r->len == 0 || r->index >= log->first) return false;
+    if (d->store->horizon && r->index >= d->store->horizon) return false;
+    if (log->gc.ready && raft__place_live_of(&log->places, r->index) == 0) return false;
+    return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);
+}
+
+/* Returns false if the batch has to wait until the log has caught up. */
+static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, const uint8_t *batch,
+                       const struct batch_head *h)
+{
+    struct log *log = d->log;
+    uint32_t pos = BATCH_HEAD, at;
+    struct record r;
+    for (uint32_t i = 0; i < h->records && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
+        if (d->store->adopted && !d->store->horizon && r.index > raft__trusted(log)) {
+            d->scan_after = r.index;
+            return false;
+        }
+        if (!is_wanted(d, &r)) continue;
+        struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
+        raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
+        raft__seg_note(s, r.index);
+    }
+    s->last_page = (uint32_t)max_u64(s->last_page, page + h->npages - 1);
+    log->pay.uncovered += (uint64_t)h->npages * PAGE_BYTES;
+    return true;
+}
+
+/* Returns the page at which the next read begins. */
+static uint32_t take_pages(struct store_dir *d, struct seg *s, uint32_t end)
+{
+    struct batch_head h;
+    struct page_tag tag;
+    uint32_t page = d->scan_page;
+    while (page < end) {
+        const uint8_t *batch = d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES;
+        if (raft__batch_at(batch, end, PAGE_PAYLOAD, s->no, page, &h) == 0) {
+            if (!take_batch(d, s, page, batch, &h)) break;
+            page += h.npages;
+            continue;
+        }
+        bool may_be_cut = page > d->scan_page && end < s->pages;
+        if (may_be_cut && raft__page_check(batch, PAGE_PAYLOAD, s->no, page, &tag) && tag.head) break;
+        page++;
+    }
+    return page;
+}
+
+void raft__store_scan(struct store_dir *d, int64_t result)
+{
+    struct log *log = d->log;
+    struct seg *s = raft__store_scanning(d);
+    if (raft__installing(log)) return;
+    log->stores.scan_budget -= min_u64(log->stores.scan_budget, d->io.n);
+    if (result == (int64_t)d->io.n) {
+        s->used = take_pages(d, s, d->scan_page + d->io.n / PAGE_BYTES);
+        if (s->used < s->pages) return;
+        set_scanned(s);
+        raft__seg_touch(log, s);
+        raft__gc_wake(log);
+    } else { /* The segment stays unscanned, and so it is never deleted. */
+        raft__store_dir_fail(d, result < 0 ? (int)result : -EIO, "reading");
+    }
+    d->synced = false;
+    if (--d->nqueued == 0) scan_ended(d);
+}

@@ -1,0 +1,655 @@
+/* test_raft_log_stores.c - a log with stores that fail, disappear, return, fill up and retire. */
+#define RIG_INDEX_MAX 1200u
+#include "sim/store.h"
+#include "log_rig.h"
+
+#define PLACES      3u
+#define DISKS       5u
+#define ENTRY_BYTES 9000u
+#define STORE_BYTES (4u * MIB)
+#define WRITES      (1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
+
+static const char *const paths[PLACES] = {"/mnt/a", "/mnt/b", "/mnt/c"};
+
+struct fixture {
+    struct rig *r;
+    struct sim_store place[PLACES];
+    struct sim_disk *disk[DISKS]; /* the first are mounted at first */
+};
+
+static unsigned changes;
+static void count_change(void *arg) { changes++; }
+
+static void run_s(struct fixture *f, unsigned seconds) { rig_run(f->r, seconds * NS_PER_S); }
+
+/* Starts with the places whose letters are given. */
+static void start(struct fixture *f, const char *given)
+{
+    struct log_stores_config *config = &f->r->cfg.stores;
+    config->seed++;
+    for (config->n = 0; *given; given++)
+        config->dirs[config->n++] = (struct log_store_dir){paths[*given - 'a'], &f->place[*given - 'a'].door};
+    assert_int_equal(rig_open(f->r), 0);
+}
+
+static void stop(struct fixture *f, bool power_cut)
+{
+    (power_cut ? sim_disk_crash : sim_disk_kill)(f->r->disk);
+    for (unsigned i = 0; i < PLACES; i++) sim_store_end(&f->place[i], power_cut);
+    log_close(f->r->log);
+    f->r->log = NULL;
+}
+
+static void restart(struct fixture *f, const char *given)
+{
+    stop(f, true);
+    start(f, given);
+}
+
+static void set_up(struct fixture *f, uint64_t seed, const char *given)
+{
+    struct rig *r = f->r = rig_new(seed);
+    r->no_kills = true;
+    r->cfg.cache_bytes = r->cfg.trail_bytes = 1;
+    r->cfg.spare_segments = 1;
+    r->cfg.cb.stores_changed = count_change;
+    for (unsigned i = 0; i < DISKS; i++)
+        f->disk[i] = sim_disk_new(&r->clock.c, &(struct sim_disk_config){seed + i, STORE_BYTES, 20000, 400000, 0, 30});
+    for (unsigned i = 0; i < PLACES; i++) sim_store_init(&f->place[i], &r->clock.c, f->disk[i]);
+    start(f, given);
+    rig_run(r, 50 * NS_PER_MS);
+}
+
+/* Nothing may ever be written to a bare mount point. */
+static void tear_down(struct fixture *f)
+{
+    assert_int_equal(f->r->failed, 0);
+    assert_null(raft__place_invariant(f->r->log));
+    stop(f, false);
+    for (unsigned i = 0; i < PLACES; i++) {
+        assert_int_equal(sim_disk_used(f->place[i].bare), 0);
+        sim_store_free(&f->place[i]);
+    }
+    for (unsigned i = 0; i < DISKS; i++) sim_disk_free(f->disk[i]);
+    rig_free(f->r);
+}
+
+static void append(struct fixture *f, unsigned entries)
+{
+    struct rig *r = f->r;
+    while (entries--) rig_append_version(r, r->term, ENTRY_BYTES, RAFT_COMMAND);
+    for (unsigned i = 0; r->durable < r->last; i++) assert_true(i < 10000 && rig_step(r));
+    rig_apply_to(r, r->last);
+}
+
+static void checkpoint(struct fixture *f)
+{
+    append(f, 1);
+    assert_true(rig_ckpt_start(f->r));
+    rig_ckpt_commit(f->r);
+    while (f->r->ckpt) assert_true(rig_step(f->r));
+    assert_false(f->r->ckpt_failed);
+}
+
+/* Writes data, lets it move, and records its new places in a checkpoint. */
+static void fill(struct fixture *f, unsigned entries)
+{
+    append(f, entries);
+    checkpoint(f);
+    run_s(f, 2);
+    checkpoint(f);
+    run_s(f, 1);
+}
+
+static struct log_disk disk_at(struct fixture *f, unsigned place)
+{
+    const struct log_disk *disks;
+    for (uint32_t i = log_disks(f->r->log, &disks); i-- > 1;)
+        if (strcmp(disks[i].path, paths[place]) == 0) return disks[i];
+    return (struct log_disk){.state = (enum log_disk_state) - 1};
+}
+#define assert_state(f, place, expected) assert_int_equal(disk_at(f, place).state, LOG_DISK_##expected)
+
+static void store_range(struct rig *r, uint64_t index, struct ref ref, int expected)
+{
+    struct bytes_got got = {0};
+    struct log_store s = {.index = index, .off = ref.off, .data = blob_new(ref.len), .done = rig_store_done, .arg = &got};
+    content(index, r->terms[index], ref.off, ref.len, s.data->p);
+    log_store(r->log, &s);
+    while (!got.done) assert_true(rig_step(r));
+    blob_unref(s.data);
+    assert_int_equal(got.err, expected);
+}
+
+/* Counts the live ranges that are not present, and stores them again as a refill would. */
+static unsigned absent(struct fixture *f, bool refill)
+{
+    struct rig *r = f->r;
+    unsigned count = 0;
+    for (uint64_t i = 1; i <= r->sm.index; i++)
+        for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++) {
+            if (!ref->len || log_has(r->log, i, ref->off, ref->len)) continue;
+            rig_check_runs(r, i, ref->off + ref->len);
+            count++;
+            if (refill) store_range(r, i, *ref, 0);
+        }
+    return count;
+}
+
+static void assert_whole(struct fixture *f)
+{
+    assert_int_equal(absent(f, false), 0);
+    rig_check_refs(f->r);
+}
+
+static void report_complete(struct fixture *f)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        log_lacks_nothing(f->r->log);
+        run_s(f, 1);
+    }
+}
+
+static struct sim_disk *copy_disk(struct fixture *f, unsigned from, unsigned to)
+{
+    sim_disk_free(f->disk[to]);
+    return f->disk[to] = sim_disk_clone(f->disk[from], &f->r->clock.c, to);
+}
+
+/* ---- placement and space ---- */
+
+static void test_data_of_an_existing_node_moves_to_the_emptiest_store(void **state)
+{
+    struct fixture f;
+    set_up(&f, 1, "");
+    fill(&f, 200);
+    uint64_t before = sim_disk_used(f.r->disk);
+    sim_disk_capacity(f.disk[1], STORE_BYTES + 256 * KIB);
+    restart(&f, "ab");
+    run_s(&f, 3);
+    assert_in_range(sim_disk_used(f.r->disk), 1, before / 3);
+    assert_in_range(disk_at(&f, 1).used - disk_at(&f, 0).used, 128 * KIB, 384 * KIB);
+    assert_in_range(disk_at(&f, 0).used, 128 * KIB, STORE_BYTES);
+    assert_whole(&f);
+    restart(&f, "ba");
+    assert_whole(&f);
+
+    uint8_t meta[META_PAGES][PAGE_BYTES];
+    assert_int_equal(disk_load(sim_disk_door(f.r->disk), META_NAME, 0, meta, sizeof meta), sizeof meta);
+    assert_int_equal(max_u64(load_u32(meta[0] + 4), load_u32(meta[2] + 4)), 4); /* Release 0.3.0 reads up to 3. */
+    assert_int_equal(log_level(f.r->log), LEVEL_0_1);
+    tear_down(&f);
+}
+
+static void test_a_filesystem_counts_once(void **state)
+{
+    struct fixture f;
+    struct log_space space;
+    set_up(&f, 2, "");
+    sim_disk_capacity(f.r->disk, 16 * MIB);
+    f.place[0].filesystem = f.place[1].filesystem = 7;
+    f.place[2].with_data = true;
+    restart(&f, "abc");
+    run_s(&f, 1);
+    log_space(f.r->log, &space);
+    assert_int_equal(space.total, 16 * MIB + STORE_BYTES);
+    assert_in_range(space.store_free, STORE_BYTES - 128 * KIB, STORE_BYTES);
+    assert_int_equal(log_room(f.r->log), space.log_room + space.store_free / 2);
+    tear_down(&f);
+}
+
+static void test_a_full_data_disk_delays_entries(void **state)
+{
+    struct fixture f;
+    unsigned waits = 0;
+    set_up(&f, 3, "ab");
+    sim_disk_capacity(f.r->disk, 768 * KIB);
+    for (unsigned i = 0; i < 2; i++) sim_disk_slow(f.disk[i], 200);
+    for (unsigned i = 0; i < 40; i++) {
+        uint64_t begun = f.r->clock.now;
+        append(&f, 8);
+        waits += f.r->clock.now - begun > 20 * NS_PER_MS;
+        checkpoint(&f);
+        assert_true(log_room(f.r->log) > MIB);
+        assert_false(log_blocked(f.r->log));
+    }
+    assert_true(waits > 0);
+    assert_true(disk_at(&f, 0).used + disk_at(&f, 1).used > 768 * KIB);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_full_store_is_compacted(void **state)
+{
+    struct fixture f;
+    struct log_space space;
+    set_up(&f, 4, "a");
+    sim_disk_capacity(f.disk[0], 640 * KIB);
+    run_s(&f, 1);
+    fill(&f, 300);
+    log_space(f.r->log, &space);
+    assert_in_range(space.store_free, 0, 16 * KIB);
+    uint64_t left_behind = sim_disk_used(f.r->disk);
+    for (uint64_t i = 1; i <= f.r->sm.index; i += 2)
+        for (int k = 0; k < RIG_REFS; k++) ref_set(f.r, &f.r->sm, i, k, (struct ref){0, 0});
+    fill(&f, 1);
+    assert_in_range(sim_disk_used(f.r->disk), 0, left_behind - 256 * KIB);
+    assert_state(&f, 0, OK);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+/* ---- crashes ---- */
+
+/* Returns false if the move ended before the given step. */
+static bool crash_during_move(unsigned step, bool retire)
+{
+    struct fixture f;
+    set_up(&f, 5, retire ? "a" : "");
+    fill(&f, 22);
+    if (retire) sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
+    restart(&f, "ab");
+    uint64_t until = f.r->clock.now + 500 * NS_PER_MS;
+    for (unsigned i = 0; i < step; i++) assert_true(rig_step(f.r));
+    bool during = f.r->clock.now < until;
+    stop(&f, step % 3 != 0);
+    start(&f, "ab");
+    assert_int_equal(absent(&f, false), 0);
+    run_s(&f, 1);
+    restart(&f, retire ? "b" : "ab"); /* This loses whatever was wrongly taken for durable. */
+    assert_whole(&f);
+    assert_true(disk_at(&f, 0).used + disk_at(&f, 1).used > 0);
+    tear_down(&f);
+    return during;
+}
+
+static void test_a_crash_at_each_step_of_a_move(void **state)
+{
+    for (int retire = 0; retire < 2; retire++) {
+        unsigned step = 0;
+        while (crash_during_move(step, retire)) step++;
+        assert_true(step > 40);
+    }
+}
+
+/* ---- failures ---- */
+
+static void test_an_unmounted_disk_gives_its_data_back(void **state)
+{
+    for (int running = 0; running < 2; running++) {
+        struct fixture f;
+        set_up(&f, 6, "ab");
+        fill(&f, 60);
+        append(&f, 40);
+        checkpoint(&f);
+        run_s(&f, 1); /* No checkpoint describes where these have moved. */
+        changes = 0;
+        f.place[0].mounted = NULL;
+        if (!running) restart(&f, "ab");
+        run_s(&f, 2);
+        assert_state(&f, 0, MISSING);
+        assert_int_equal(changes, running);
+        assert_true(absent(&f, false) > 0 && log_awaits_store(f.r->log));
+        fill(&f, 30);
+        restart(&f, "ab");
+        fill(&f, 1);
+        changes = 0;
+        f.place[0].mounted = f.disk[0];
+        run_s(&f, 2);
+        assert_state(&f, 0, OK);
+        assert_true(changes > 0 && !log_awaits_store(f.r->log));
+        assert_whole(&f);
+        restart(&f, "ab");
+        assert_whole(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_forgetting_an_option_loses_nothing(void **state)
+{
+    struct fixture f;
+    set_up(&f, 7, "ab");
+    fill(&f, 80);
+    restart(&f, "");
+    assert_state(&f, 1, MISSING);
+    report_complete(&f); /* as on a member that keeps the data without being its holder */
+    fill(&f, 20);
+    assert_true(log_awaits_store(f.r->log));
+    restart(&f, "ab");
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_disks_change_places(void **state)
+{
+    struct fixture f;
+    set_up(&f, 8, "ab");
+    fill(&f, 80);
+    stop(&f, false);
+    f.place[0].mounted = f.disk[1];
+    f.place[1].mounted = f.place[2].mounted = NULL;
+    start(&f, "abc");
+    fill(&f, 20);
+    assert_state(&f, 0, OK);
+    assert_state(&f, 1, MISSING);
+    assert_state(&f, 2, MISSING);
+    f.place[2].mounted = f.disk[0];
+    run_s(&f, 2);
+    assert_state(&f, 2, OK);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_an_emptied_disk_is_refilled_and_replaced(void **state)
+{
+    struct fixture f;
+    set_up(&f, 9, "ab");
+    fill(&f, 80);
+    sim_disk_wipe(f.disk[0]);
+    run_s(&f, 2);
+    assert_state(&f, 0, MISSING);
+    assert_true(absent(&f, true) > 0);
+    assert_int_equal(sim_disk_used(f.disk[0]), 0);
+    report_complete(&f);
+    assert_false(log_awaits_store(f.r->log));
+    sim_store_touch(&f.place[0], LOG_STORE_NEW);
+    run_s(&f, 1);
+    fill(&f, 40);
+    assert_state(&f, 0, OK);
+    assert_true(disk_at(&f, 0).used > 0);
+    assert_false(sim_disk_delete(f.disk[0], LOG_STORE_NEW));
+    restart(&f, "ab");
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_dead_disk_is_refilled_and_forgotten(void **state)
+{
+    struct fixture f;
+    set_up(&f, 10, "ab");
+    fill(&f, 80);
+    sim_disk_break(f.disk[0], WRITES | 1u << DISK_READ, -EIO);
+    run_s(&f, 2);
+    assert_state(&f, 0, FAILED);
+    assert_true(absent(&f, true) > 0);
+    restart(&f, "ab");
+    assert_state(&f, 0, FAILED);
+    assert_whole(&f);
+    restart(&f, "b");
+    report_complete(&f);
+    assert_null(disk_at(&f, 0).path);
+    tear_down(&f);
+}
+
+static void test_a_read_only_disk_is_evacuated(void **state)
+{
+    for (int running = 0; running < 2; running++) {
+        struct fixture f;
+        set_up(&f, 11, "ab");
+        fill(&f, 80);
+        sim_disk_break(f.disk[0], WRITES, -EROFS);
+        if (!running) restart(&f, "ab");
+        fill(&f, 60);
+        assert_state(&f, 0, FAILED);
+        restart(&f, "b");
+        assert_whole(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_each_write_error_of_a_move_is_survived(void **state)
+{
+    for (unsigned nth = 1; nth <= 12; nth++) {
+        struct fixture f;
+        set_up(&f, 12, "ab");
+        sim_disk_fault(f.disk[0], SIM_DISK_ERROR, WRITES, (nth + 1) / 2, nth % 2 ? -EIO : -ENOSPC);
+        fill(&f, 90);
+        assert_false(sim_disk_fault_due(f.disk[0]));
+        assert_int_equal(disk_at(&f, 0).state, nth % 2 ? LOG_DISK_FAILED : LOG_DISK_OK);
+        assert_whole(&f);
+        restart(&f, nth % 2 ? "b" : "ab");
+        assert_int_equal(absent(&f, false), 0);
+        tear_down(&f);
+    }
+}
+
+static void test_a_hanging_disk_stalls_neither_the_log_nor_reads(void **state)
+{
+    for (int running = 0; running < 2; running++) {
+        struct fixture f;
+        set_up(&f, 13, "ab");
+        fill(&f, 80);
+        sim_disk_hang(f.disk[0], true);
+        if (!running) restart(&f, "ab");
+        uint64_t begun = f.r->clock.now;
+        append(&f, 60);
+        checkpoint(&f);
+        assert_true(f.r->clock.now - begun < NS_PER_S);
+        f.r->strict = false;
+        rig_check_refs(f.r);
+        f.r->strict = true;
+        assert_true(f.r->gone > 0);
+        assert_state(&f, 0, HANGING);
+        run_s(&f, 3);
+        assert_true(list_empty(&f.r->log->stores.outgoing));
+        sim_disk_hang(f.disk[0], false);
+        run_s(&f, 2);
+        assert_state(&f, 0, OK);
+        assert_whole(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_fetched_data_does_not_fill_the_data_disk(void **state)
+{
+    struct fixture f;
+    set_up(&f, 14, "a");
+    fill(&f, 40);
+    f.place[0].mounted = NULL;
+    sim_disk_capacity(f.r->disk, 30 * MIB);
+    struct disk_io others = {.op = DISK_ALLOC, .name = "others", .off = 16 * MIB};
+    assert_int_equal(sim_disk_run(f.r->disk, &others), 0);
+    run_s(&f, 2);
+    store_range(f.r, 1, (struct ref){0, 100}, -ENOSPC);
+    sim_disk_capacity(f.r->disk, 100 * MIB);
+    run_s(&f, 2);
+    assert_true(absent(&f, true) > 0);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+/* ---- markers ---- */
+
+static void test_an_older_copy_counts_only_for_what_it_has(void **state)
+{
+    for (int restarted = 0; restarted < 2; restarted++) {
+        struct fixture f;
+        set_up(&f, 15, "a");
+        fill(&f, 16);
+        struct sim_disk *old = copy_disk(&f, 0, 3);
+        if (restarted) restart(&f, "a");
+        fill(&f, 60);
+        stop(&f, false);
+        f.place[0].mounted = old;
+        if (restarted) {
+            f.place[1].mounted = f.disk[0];
+            start(&f, "ab");
+            assert_state(&f, 0, FOREIGN);
+            assert_whole(&f);
+            stop(&f, false);
+        }
+        start(&f, "a");
+        run_s(&f, 2);
+        assert_true(log_has(f.r->log, 1, f.r->sm.refs[1][0].off, f.r->sm.refs[1][0].len));
+        assert_true(absent(&f, true) > 0);
+        assert_whole(&f);
+        restart(&f, "a");
+        assert_whole(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_a_foreign_store_is_left_alone(void **state)
+{
+    struct fixture owner;
+    set_up(&owner, 16, "a");
+    fill(&owner, 30);
+    for (unsigned other_cluster = 0; other_cluster < 2; other_cluster++) {
+        struct fixture f;
+        set_up(&f, 17, "");
+        stop(&f, false);
+        sim_disk_wipe(f.r->disk);
+        f.r->cfg.cluster_id += other_cluster;
+        f.r->cfg.node_id += !other_cluster;
+        sim_disk_free(f.disk[0]);
+        f.place[0].mounted = f.disk[0] = sim_disk_clone(owner.disk[0], &f.r->clock.c, 1);
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        uint64_t digest = sim_disk_digest(f.disk[0]);
+        start(&f, "a");
+        fill(&f, 30);
+        assert_state(&f, 0, FOREIGN);
+        assert_int_equal(sim_disk_digest(f.disk[0]), digest);
+        tear_down(&f);
+    }
+    tear_down(&owner);
+}
+
+static void test_the_list_and_a_marker_can_be_lost(void **state)
+{
+    struct fixture f;
+    set_up(&f, 18, "ab");
+    fill(&f, 60);
+    stop(&f, false);
+    assert_true(sim_disk_delete(f.r->disk, "stores"));
+    start(&f, "ab");
+    run_s(&f, 1);
+    assert_whole(&f);
+    assert_true(sim_disk_delete(f.disk[0], LOG_STORE_MARKER));
+    run_s(&f, 3);
+    assert_state(&f, 0, FAILED);
+    sim_store_touch(&f.place[0], LOG_STORE_NEW);
+    run_s(&f, 2);
+    assert_state(&f, 0, OK);
+    restart(&f, "ab");
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+/* The new data directory gets a snapshot without file data, and the stores have the only copy. */
+static void test_stores_outlive_their_data_directory(void **state)
+{
+    struct fixture f;
+    struct log_recovered recovered;
+    struct buf why = {0};
+    set_up(&f, 19, "ab");
+    struct rig *r = f.r;
+    fill(&f, 60);
+    stop(&f, false);
+    sim_disk_wipe(r->disk);
+    assert_int_equal(log_open(sim_disk_door(r->disk), &r->clock.c, &r->cfg, &r->log, &recovered, &why), 0);
+    log_applied(r->log, 0);
+    run_s(&f, 3);
+    assert_state(&f, 0, SCANNING);
+    r->ckpt_index = 0;
+    r->ckpt = log_ckpt_begin(r->log, r->sm.index, r->terms[r->sm.index], true);
+    rig_snapshot_blocks(r, &r->sm, r->ckpt);
+    rig_ckpt_commit(r);
+    while (r->ckpt) assert_true(rig_step(r));
+    rig_report_refs(r);
+    log_applied(r->log, r->sm.index);
+    run_s(&f, 3);
+    assert_state(&f, 0, OK);
+    assert_in_range(absent(&f, true), 0, 8); /* those of the last log segment */
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+/* ---- retiring ---- */
+
+static void test_stores_retire_down_to_none(void **state)
+{
+    struct fixture f;
+    set_up(&f, 20, "ab");
+    fill(&f, 100);
+    for (unsigned i = 0; i < 2; i++) {
+        sim_store_touch(&f.place[i], LOG_STORE_RETIRE);
+        run_s(&f, 4);
+        assert_state(&f, i, RETIRED);
+        assert_int_equal(sim_disk_used(f.disk[i]), STORE_MARKER_PAGES * PAGE_BYTES);
+        f.place[i].mounted = NULL;
+        fill(&f, 20);
+        assert_state(&f, i, RETIRED);
+        assert_whole(&f);
+    }
+    restart(&f, "");
+    assert_null(disk_at(&f, 0).path);
+    assert_false(log_awaits_store(f.r->log));
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_retiring_waits_for_room(void **state)
+{
+    struct fixture f;
+    set_up(&f, 21, "ab");
+    fill(&f, 150);
+    sim_disk_capacity(f.r->disk, sim_disk_used(f.r->disk) + MIB);
+    sim_disk_capacity(f.disk[1], sim_disk_used(f.disk[1]) + 128 * KIB);
+    sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
+    run_s(&f, 4);
+    assert_state(&f, 0, RETIRING);
+    assert_non_null(strstr(disk_at(&f, 0).note, "no other disk has room"));
+    assert_whole(&f);
+    restart(&f, "abc");
+    run_s(&f, 4);
+    assert_state(&f, 0, RETIRED);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_lost_store_can_be_given_up(void **state)
+{
+    struct fixture f;
+    set_up(&f, 22, "ab");
+    fill(&f, 60);
+    f.place[0].mounted = NULL;
+    run_s(&f, 2);
+    assert_true(log_awaits_store(f.r->log));
+    sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
+    run_s(&f, 2);
+    assert_state(&f, 0, RETIRED);
+    assert_false(log_awaits_store(f.r->log));
+    fill(&f, 10);
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 3);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_data_of_an_existing_node_moves_to_the_emptiest_store),
+        cmocka_unit_test(test_a_filesystem_counts_once),
+        cmocka_unit_test(test_a_full_data_disk_delays_entries),
+        cmocka_unit_test(test_a_full_store_is_compacted),
+        cmocka_unit_test(test_a_crash_at_each_step_of_a_move),
+        cmocka_unit_test(test_an_unmounted_disk_gives_its_data_back),
+        cmocka_unit_test(test_forgetting_an_option_loses_nothing),
+        cmocka_unit_test(test_disks_change_places),
+        cmocka_unit_test(test_an_emptied_disk_is_refilled_and_replaced),
+        cmocka_unit_test(test_a_dead_disk_is_refilled_and_forgotten),
+        cmocka_unit_test(test_a_read_only_disk_is_evacuated),
+        cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
+        cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
+        cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
+        cmocka_unit_test(test_an_older_copy_counts_only_for_what_it_has),
+        cmocka_unit_test(test_a_foreign_store_is_left_alone),
+        cmocka_unit_test(test_the_list_and_a_marker_can_be_lost),
+        cmocka_unit_test(test_stores_outlive_their_data_directory),
+        cmocka_unit_test(test_stores_retire_down_to_none),
+        cmocka_unit_test(test_retiring_waits_for_room),
+        cmocka_unit_test(test_a_lost_store_can_be_given_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
