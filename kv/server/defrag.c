@@ -157,6 +157,48 @@ static bool may_copy(struct kv_server *s, uint64_t ino, const struct fs_run *run
     return has_space(s, usage.bytes) || !fs_run_is_shared(&s->store->fs, ino, run);
 }
 
+static bool is_reachable(struct kv_server *s, uint64_t member)
+{
+    return member == s->config.node.id || node_member_report(s->node, member);
+}
+
+/* Returns a hash of their ids, which is not 0. */
+static uint64_t reachable_members(struct kv_server *s)
+{
+    struct raft_member members[RAFT_PEERS_MAX];
+    uint64_t sum = 0;
+    for (uint32_t i = node_members(s->node, members); i-- > 0;)
+        if (is_reachable(s, members[i].id)) sum += hash_mix(members[i].id);
+    return sum | 1;
+}
+
+struct reach {
+    struct kv_server *server;
+    struct band band; /* the one that was checked last */
+    bool cut_off;
+};
+
+static void check_reach(void *reach, const struct fs_piece *piece)
+{
+    struct reach *r = reach;
+    uint64_t index = piece->loc.index;
+    if (r->cut_off || piece->kind != FS_PIECE_LOG || (r->band.first <= index && index <= r->band.last)) return;
+    struct band band;
+    if (!kv__band_from(r->server->store->map, index, &band) || band.first > index) return;
+    struct band_members copies = band_copies(&band);
+    r->band = band;
+    r->cut_off = band.keepers.n > 0;
+    for (uint32_t i = 0; i < copies.n; i++) r->cut_off &= !is_reachable(r->server, copies.ids[i]);
+}
+
+/* Trying to read such a run would fetch its other parts in vain, on every pass. */
+static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *run)
+{
+    struct reach reach = {.server = s};
+    if (kv__bands_count(s->store)) fs_read(&s->store->fs, ino, run->off, run->len, check_reach, &reach);
+    return reach.cut_off;
+}
+
 /* Returns the work done. */
 static uint32_t examine_run(struct kv_server *s)
 {
@@ -172,6 +214,8 @@ static uint32_t examine_run(struct kv_server *s)
         d->skipped = true;
     else if (run.newest > d->settled && !is_eager(s))
         enqueue(s, d->at.ino);
+    else if (is_cut_off(s, d->at.ino, &run))
+        d->cut_off_among = d->cut_off_among ? d->cut_off_among : reachable_members(s);
     else if (may_copy(s, d->at.ino, &run))
         start_rewrite(s, d->at.ino, &run);
     return run.extents;
@@ -198,6 +242,10 @@ void kv__defrag_tick(struct kv_server *s)
     if (d->queue_from == UINT64_MAX) d->queue_from = 0;
     if (d->skipped && !s->store->fs.newest.id) {
         d->skipped = false;
+        d->scan_wanted = true;
+    }
+    if (d->cut_off_among && d->cut_off_among != reachable_members(s)) {
+        d->cut_off_among = 0;
         d->scan_wanted = true;
     }
     if (d->scan_wanted && !d->scan_from) {

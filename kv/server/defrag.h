@@ -26,6 +26,7 @@ struct kv__defrag {
     uint64_t scan_from;   /* the position of the scan over all files; 0: none is running */
     bool scan_wanted;
     bool skipped;           /* A run was left alone because a snapshot has it. */
+    uint64_t cut_off_among; /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
     struct fs_extent_at at; /* ino 0: between files */
     unsigned ticks;
     uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */
