@@ -1,6 +1,7 @@
 cluster_sources = files(
   'address.c',
   'admin.c',
+  'at_risk.c',
   'catch_up.c',
   'cluster.c',
   'copies.c',

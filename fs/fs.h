@@ -16,6 +16,7 @@
 #include "fs/partial.h"
 #include "fs/rows.h"
 #include "fs/snapshot.h"
+#include "fs/users.h"
 #include "fs/volume.h"
 #include "fs/yield.h"
 

@@ -31,6 +31,7 @@ fs_sources = files(
   'retained.c',
   'session.c',
   'snapshot.c',
+  'users.c',
   'view.c',
   'volume.c',
   'volume_row.c',

@@ -14,6 +14,7 @@
 #include "kv/proto/lease.h"
 #include "kv/proto/make.h"
 #include "kv/proto/named.h"
+#include "kv/proto/recovery.h"
 #include "kv/proto/snapshot.h"
 #include "kv/proto/volume.h"
 #include "kv/lock/lock.h"
@@ -161,8 +162,6 @@ void kv_server_stop(struct kv_server *s, void (*done)(void *arg), void *arg);
 /* The facts of `quorumfs status` as lines "key value\n". */
 void kv_server_status(struct kv_server *s, struct buf *out);
 struct node *kv_server_node(struct kv_server *s);               /* for tests and the simulator */
-/* Blocking. Lists the file data that a stopped node's newest checkpoint refers to, in log order. */
-int kv_checkpoint_ranges(struct log *log, log_range_fn *emit, void *ctx);
 struct omap *kv_server_map(struct kv_server *s);                /* for checkers */
 
 /* ---- client ------------------------------------------------------------------------------------------------------ */

@@ -267,6 +267,9 @@ uint64_t node_known_commit(const struct node *n);               /* see raft_know
 bool node_member(const struct node *n, uint64_t id, struct raft_member *out);
 /* As log_ckpt_load(), for a stopped node's log, but passes only the state machine's blocks. */
 int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg);
+/* Blocking, right after log_open(). Reads the whole checkpoint, and finds the newest configuration and the cluster that it
+ * names. Without one, `out` is empty and `cluster` is unchanged. */
+int node_stored_members(struct log *log, struct raft_members *out, uint64_t *cluster);
 const char *raft_standing_name(enum raft_standing s);
 
 #endif

@@ -94,7 +94,10 @@ int recover_data(struct recover_data *r)
 {
     struct transfer t = {.r = r};
     r->found = r->absent = 0;
-    int err = kv_checkpoint_ranges(r->target, complete_range, &t);
+    struct kv_offline *state;
+    int err = kv_offline_open(r->target, &state);
+    if (!err) kv_offline_ranges(state, complete_range, &t);
+    kv_offline_free(state);
     await_stores(&t, 0);
     if (err) return err;
     return t.err ? t.err : *r->log_error;

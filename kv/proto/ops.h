@@ -237,6 +237,11 @@ enum kv_space {
     X(BAND_CONFIRM, 196, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_INO | A_DATA, 0) \
     X(BAND_DELETE, 197, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_OFF2, 0) \
     \
+    /* -- Lost members (kv/proto/recovery.h). Only `recover` writes FORK, directly into a log. -- */ \
+    X(AT_RISK, 210, QUERY, 0_4, READER, CLIENT, NEVER, A_NAME | A_DATA, R_DATA) \
+    X(FORK, 211, CHANGE, 0_4, ADMIN, LEADER, NEVER, A_DATA, 0) \
+    X(FORK_GET, 212, QUERY, 0_4, READER, CLIENT, NEVER, A_OFF, R_DATA) \
+    \
     /* -- Certificates. NAME is a serial number. -- */ \
     /* NAME2 is the holder's name. */ \
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, A_NAME | A_NAME2, 0) \

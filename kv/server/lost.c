@@ -6,6 +6,7 @@
  * all are read again, one a second: a copy that has turned up is taken, and what can be read is lost no longer. */
 #include "kv/server/server.h"
 #include "kv/status_keys.h"
+#include "kv/store/at_risk.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,23 +18,11 @@
 
 /* ---- names ---- */
 
-static bool first_name(void *ctx, struct slice key)
-{
-    buf_append(ctx, key.p, key.n);
-    return false;
-}
-
 /* Behind what is there: the file's first name, on one line. */
 static void put_name(const struct kv_server *s, uint64_t ino, struct buf *out)
 {
     size_t begin = out->n;
-    char text[32];
-    if (ino & FS_INO_RETAINED || fs_tag_of(ino)) {
-        put_bytes(out, slice_str("(data of a snapshot)"));
-    } else if (fs_keys(&s->store->fs, ino, first_name, out) || out->n == begin) {
-        int n = snprintf(text, sizeof text, "(inode %" PRIu64 ")", ino);
-        buf_append(out, text, (size_t)n);
-    }
+    kv__file_name(&s->store->fs, ino, out);
     for (size_t i = begin; i < out->n; i++)
         if (out->p[i] < ' ') out->p[i] = '?';
 }

@@ -11,6 +11,7 @@
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
 #include "kv/store/copies.h"
+#include "kv/store/forks.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
@@ -351,6 +352,10 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     case KV_BAND_CONFIRM:
     case KV_BAND_DELETE:
         kv__bands_exec(st, &op, index);
+        no_answer(st, pos, KV__SILENT);
+        return 0;
+    case KV_FORK:
+        kv__fork_exec(st, &op, index);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_JOIN:

@@ -186,6 +186,36 @@ int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice bl
     return log_ckpt_load(log, pass_state_block, &(struct state_blocks){.each = each, .arg = arg});
 }
 
+struct stored_members {
+    struct raft_members *members;
+    uint64_t *cluster;
+    bool begun;
+};
+
+static int take_first_block(void *arg, struct slice block)
+{
+    struct stored_members *s = arg;
+    int ours = s->begun ? 0 : node__members_from_block(block, s->members, s->cluster);
+    s->begun = true;
+    return ours < 0 ? ours : 0;
+}
+
+int node_stored_members(struct log *log, struct raft_members *out, uint64_t *cluster)
+{
+    uint64_t checkpoint = 0, term;
+    uint32_t blocks;
+    struct stored_members stored = {.members = out, .cluster = cluster};
+    *out = (struct raft_members){0};
+    int err = log_ckpt_newest(log, &checkpoint, &term, &blocks) ? log_ckpt_load(log, take_first_block, &stored) : 0;
+    for (uint64_t i = max_u64(checkpoint + 1, log_first(log)); i <= log_last(log); i++) {
+        struct raft_members ms;
+        struct log_entry e;
+        if (!log_cached(log, i, &e) || e.kind != RAFT_CONFIG || !e.data) continue;
+        if (raft_members_decode(blob_slice(e.data), cluster, &ms) == 0 && ms.n) *out = ms;
+    }
+    return err;
+}
+
 /* What the core is to know of the past: the checkpoint's configuration and the two newest of the log behind it. Right
  * after log_open, while the log has all of them in memory. */
 uint32_t node__members_recovered(struct node *n, uint64_t checkpoint, struct raft_members out[3])
