@@ -513,6 +513,11 @@ void sim_disk_wipe(struct sim_disk *d)
     forget_ops(d);
     d->fault.nth = 0;
     d->lie[0] = 0;
+    sim_disk_empty(d);
+}
+
+void sim_disk_empty(struct sim_disk *d)
+{
     while (!list_empty(&d->files)) file_free(container_of(d->files.next, struct file, link));
 }
 

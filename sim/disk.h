@@ -45,6 +45,9 @@ uint64_t sim_disk_digest(const struct sim_disk *d);
 /* A disk replaced by an empty one. */
 void sim_disk_wipe(struct sim_disk *d);
 
+/* All files are deleted, while operations go on. */
+void sim_disk_empty(struct sim_disk *d);
+
 /* ---- faults ---- */
 
 enum sim_disk_fault {

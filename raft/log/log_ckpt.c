@@ -489,6 +489,7 @@ static void switch_over(struct log_ckpt *ck)
     trace_debug(log->trace, "log: checkpoint %llu: trail from %llu, scan from segment %llu", (unsigned long long)im->index,
                 (unsigned long long)ck->trim_to, (unsigned long long)im->scan_seg);
     if (old) raft__image_maybe_remove(log, old);
+    if (log->cfg.stores.n) raft__stores_wake(log);     /* see raft__ckpt_listing() */
     raft__space_check(log);
     raft__gc_wake(log);
     raft__log_wake(log);

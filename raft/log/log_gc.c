@@ -75,6 +75,7 @@ static bool may_compact(const struct log *log)
 bool log_reclaiming(const struct log *log)
 {
     const struct gc *g = &log->gc;
+    if (raft__stores_starting(log)) return true;
     if (!g->ready || log->failed || !may_compact(log) || g->futile >= FUTILE_MAX) return false;
     return g->victim != SEG_NONE || raft__victim_next(log);
 }

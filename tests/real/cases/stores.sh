@@ -71,9 +71,9 @@ end 1
 umount "$WORK/a" "$WORK/b"
 plug a b
 plug b a
-new_disk c 48M
-start 1 c b a
-until_ok 30 is 1 c ok
+new_disk added 48M
+start 1 added b a
+until_ok 30 is 1 added ok
 
 say "one retires"
 touch "$WORK/a/retire"
@@ -83,11 +83,11 @@ until_ok 10 umount "$WORK/a"
 say "the other has become read-only"
 end 1
 mount -o remount,bind,ro "$WORK/b"
-start 1 c b
+start 1 added b
 until_ok 30 is 1 b failed
 until_ok 60 umount "$WORK/b"
 end 1
-start 1 c
+start 1 added
 has_values 14 || die "data was lost with the disks that were emptied"
 is_empty "$WORK/a"
 end 1

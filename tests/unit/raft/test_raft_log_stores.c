@@ -181,6 +181,20 @@ static void test_data_of_an_existing_node_moves_to_the_emptiest_store(void **sta
     tear_down(&f);
 }
 
+static void test_a_checkpoint_does_not_delay_a_new_store(void **state)
+{
+    struct fixture f;
+    set_up(&f, 23, "");
+    append(&f, 5);
+    restart(&f, "a");
+    assert_true(rig_ckpt_start(f.r));
+    rig_ckpt_commit(f.r);
+    assert_true(log_reclaiming(f.r->log)); /* so that a full node delays writes until then */
+    rig_run(f.r, 100 * NS_PER_MS);
+    assert_state(&f, 0, OK);
+    tear_down(&f);
+}
+
 static void test_a_filesystem_counts_once(void **state)
 {
     struct fixture f;
@@ -630,6 +644,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_data_of_an_existing_node_moves_to_the_emptiest_store),
+        cmocka_unit_test(test_a_checkpoint_does_not_delay_a_new_store),
         cmocka_unit_test(test_a_filesystem_counts_once),
         cmocka_unit_test(test_a_full_data_disk_delays_entries),
         cmocka_unit_test(test_a_full_store_is_compacted),
