@@ -19,10 +19,8 @@ struct io_disk;
 struct lane {
     struct io_disk *disk;
     uv_mutex_t mutex;
-    uv_cond_t cond;
+    uv_sem_t work;     /* counts the queue, and at the end one more for each thread */
     struct list queue; /* disk_io.link */
-    unsigned idle;     /* threads that wait */
-    bool stop;
     unsigned nthreads;
     uv_thread_t threads[READERS];
 };
@@ -64,22 +62,16 @@ static void finish(struct io_disk *d, struct disk_io *io)
 static void run_lane(void *arg)
 {
     struct lane *l = arg;
-    uv_mutex_lock(&l->mutex);
     for (;;) {
-        while (list_empty(&l->queue) && !l->stop) {
-            l->idle++;
-            uv_cond_wait(&l->cond, &l->mutex);
-            l->idle--;
-        }
+        uv_sem_wait(&l->work);
+        uv_mutex_lock(&l->mutex);
         struct list *i = list_pop_front(&l->queue);
-        if (!i) break;
         uv_mutex_unlock(&l->mutex);
+        if (!i) break;
         struct disk_io *io = container_of(i, struct disk_io, link);
         io->door = (uint64_t)(l->disk->store ? io__store_run(l->disk->store, io) : io__files_run(l->disk->files, io));
         finish(l->disk, io);
-        uv_mutex_lock(&l->mutex);
     }
-    uv_mutex_unlock(&l->mutex);
 }
 
 static void op_submit(struct disk *base, struct disk_io *io)
@@ -91,9 +83,8 @@ static void op_submit(struct disk *base, struct disk_io *io)
     atomic_fetch_add(&d->running, 1);
     uv_mutex_lock(&l->mutex);
     list_push_back(&l->queue, &io->link);
-    bool sleeps = l->idle > 0;
     uv_mutex_unlock(&l->mutex);
-    if (sleeps) uv_cond_signal(&l->cond);
+    uv_sem_post(&l->work);
 }
 
 static bool drain(struct io_disk *d)
@@ -161,7 +152,7 @@ static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
     sigset_t all, old;
     l->disk = d;
     list_init(&l->queue);
-    check(uv_mutex_init(&l->mutex) == 0 && uv_cond_init(&l->cond) == 0);
+    check(uv_mutex_init(&l->mutex) == 0 && uv_sem_init(&l->work, 0) == 0);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++) {
@@ -173,12 +164,9 @@ static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
 /* What is queued is still done. */
 static void stop_lane(struct lane *l)
 {
-    uv_mutex_lock(&l->mutex);
-    l->stop = true;
-    uv_cond_broadcast(&l->cond);
-    uv_mutex_unlock(&l->mutex);
+    for (unsigned i = 0; i < l->nthreads; i++) uv_sem_post(&l->work);
     for (unsigned i = 0; i < l->nthreads; i++) uv_thread_join(&l->threads[i]);
-    uv_cond_destroy(&l->cond);
+    uv_sem_destroy(&l->work);
     uv_mutex_destroy(&l->mutex);
 }
 
