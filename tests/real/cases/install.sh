@@ -23,6 +23,16 @@ has_files() {
     done
 }
 
+# has_linked_files DIR checks the relative links of the manual.
+has_linked_files() {
+    local page link
+    for page in "$1"/*.md "$1"/docs/*.md; do
+        while read -r link; do
+            [ -s "${page%/*}/$link" ] || die "$page links to $link, which is not installed"
+        done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$page")
+    done
+}
+
 # works PREFIX
 works() {
     hash -r
@@ -74,6 +84,7 @@ say "the package"
 expect 0 'libarchive13.*libmicrohttpd12' dpkg-deb --field quorumfs.deb Depends # dpkg-shlibdeps does not see these.
 quietly dpkg --no-triggers --path-include='*' -i quorumfs.deb
 has_files "" /usr
+has_linked_files /usr/share/doc/quorumfs
 works /usr
 expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-mounts.service quorumfs-volume-plugin.{service,socket}
 expect 0 enabled systemctl is-enabled quorumfs-mounts.service
