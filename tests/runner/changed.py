@@ -3,14 +3,18 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 from . import TOP
 
 SIMULATIONS = r"(sim|lab|fault)-"
-# For each folder, the start of the names of its test programs and of its real cases. Any other folder selects the
-# quick tier.
+# For each folder, the start of the names of its test programs and of its real cases. Any other file selects the
+# quick tier, and so do the folders in SHARED.
 COVERAGE = {
-    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", "node-failures|members|rebuild|damage|scrub|upgrade"),
+    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", "node-failures|members|rebuild|damage|scrub|relay|upgrade"),
+    "base": (r"base-", None),
+    "cli": (r"cli-", "cli-arguments|bad-input|mistakes|kv-cli|started-from"),
+    "cluster": (r"setup-", "init-join|machine|member|tls-|no-quorum|started-from"),
     "fs": (r"fs-|kv-|fuzz-store|sim-(cluster|snapshots|volumes)", "shell-tools|attributes|snapshots|volumes"),
     "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv-|two-mounts|locks$|upgrade"),
     "cache": (r"mount-|sim-(cache|writeback|mounts|nearby)", "cache|writeback$|sharing-(data|names)"),
@@ -21,14 +25,17 @@ COVERAGE = {
     "sim": (SIMULATIONS, "sim$"),
     "verify": (r"verify", "verify"),
     "backup": (r"backup-|fuzz-pax", "backup-|undelete|snapshots$|volume-backup"),
-    "setup": (r"setup-", "init-join|three-commands|up-down|machines"),
+    "setup": (r"setup-", "init-join|three-commands|up-down|machine|down-waits"),
     "monitor": (r"cli-monitor", "monitoring|status-page"),
     "bench": (None, "bench"),
     "debian": (None, "install|units"),
     "packaging": (None, "install|units|monitoring"),
     "docs": (None, "mr-examples|three-commands|three-machines"),
     "man": (None, None),
+    "README.md": (None, "readme|three-commands"),
+    "CONTRIBUTING.md": (None, None),
 }
+SHARED = "base", "cli", "cluster"
 ALWAYS = r"\w+/(tidy|manual)$|lint$"
 
 
@@ -45,11 +52,18 @@ def files_since(revision):
                    *git("ls-files", "-z", "--others", "--exclude-standard")})
 
 
+def cases_that_mention(word):
+    return [case.stem for case in Path(TOP, "tests/real/cases").iterdir() if word in case.read_text()]
+
+
 def pattern_of(path):
     """Returns a regular expression for the names of the tests that cover a file, or None for the quick tier."""
     folder, stem = path.partition("/")[0], os.path.splitext(os.path.basename(path))[0]
     if path.startswith("tests/real/cases/"):
         return f"real/{re.escape(stem)}(-writeback)?$"
+    if path.startswith("tests/real/") and not path.startswith("tests/real/lib/"):
+        users = cases_that_mention(path.removeprefix("tests/real/"))
+        return f"real/({'|'.join(map(re.escape, users))})(-writeback)?$" if users else None
     if folder == "tests" and path.endswith(".c") and re.match("test_|fuzz_", stem):
         return r"\w+/" + stem.removeprefix("test_").replace("_", "[-_]") + r"(-\w+)?$"
     if folder not in COVERAGE:
@@ -63,6 +77,8 @@ class Changes:
     def __init__(self, files):
         self.files = files
         self.patterns = {ALWAYS, *map(pattern_of, files)}
+        if any(path.partition("/")[0] in SHARED for path in files):
+            self.patterns.add(None)
 
     def concern(self, name, tier):
         return any(tier == "quick" if pattern is None else re.match(pattern, name) for pattern in self.patterns)

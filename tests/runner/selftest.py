@@ -11,7 +11,7 @@ from runner import catalog, changed, execute  # noqa: E402
 
 TESTS = {"lint": "default", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "default",
          "unit/sim-lock-faults": "quick", "real/mr-ssh": "default", "real/subdir": "default",
-         "real/subdir-writeback": "default", "real/mr-huge": "long"}
+         "real/subdir-writeback": "default", "real/mr-huge": "long", "real/cli-arguments": "default"}
 
 
 def selected(*files, tier="default"):
@@ -28,8 +28,14 @@ class Selection(unittest.TestCase):
         self.assertEqual(selected("tests/real/cases/subdir.sh"), {"real/subdir", "real/subdir-writeback"})
         self.assertEqual(selected("tests/sim/test_sim_lock_faults.c"), {"unit/sim-lock-faults"})
 
+    def test_a_helper_selects_the_cases_that_run_it(self):
+        self.assertEqual(selected("tests/real/cli_arguments.py"), {"real/cli-arguments"})
+
+    def test_shared_code_selects_its_tests_and_the_quick_tier(self):
+        self.assertEqual(selected("cli/main.c"), {"real/cli-arguments", "unit/fs-ops", "unit/sim-lock-faults"})
+
     def test_any_other_file_selects_the_quick_tier(self):
-        self.assertEqual(selected("base/buf.c"), {"unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(selected("meson.build"), {"unit/fs-ops", "unit/sim-lock-faults"})
         self.assertEqual(selected(), set())
 
 
