@@ -11,7 +11,8 @@ SIMULATIONS = r"(sim|lab|fault)-"
 # For each folder, the start of the names of its test programs and of its real cases. Any other file selects the
 # quick tier, and so do the folders in SHARED.
 COVERAGE = {
-    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", "node-failures|members|rebuild|damage|scrub|relay|upgrade"),
+    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}",
+             "node-failures|members|rebuild|damage|scrub|relay|upgrade"),
     "base": (r"base-", None),
     "cli": (r"cli-", "cli-arguments|bad-input|mistakes|kv-cli|started-from"),
     "cluster": (r"setup-", "init-join|machine|member|tls-|no-quorum|started-from"),
