@@ -1,4 +1,5 @@
 /* examples.c - the example that --help shows for each command and subcommand. */
+#include "base/format.h"
 #include "cli/options.h"
 
 /* Each row holds the words after "quorumfs". The first row of a command is also the example for the whole command. */
@@ -84,4 +85,16 @@ const char *options_example(const char *command, const char *verb)
         if (rest && (!verb || after_words(rest, verb))) return examples[i];
     }
     return NULL;
+}
+
+const char *options_verb_suggestion(const char *command, const char *word, char *out, size_t size)
+{
+    struct buf verbs = {0};
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+        const char *rest = after_words(examples[i], command);
+        buf_printf(&verbs, "%.*s ", rest ? (int)strspn(rest, "abcdefghijklmnopqrstuvwxyz") : 0, rest ? rest : "");
+    }
+    options_word_suggestion((const char *)verbs.p, "", slice_str(word), out, size);
+    buf_free(&verbs);
+    return out;
 }

@@ -148,6 +148,24 @@ void help_layout(struct buf *out, const char *command, const char *usage, const 
     }
 }
 
+void help_select(struct buf *out, const char *text, const char *verb)
+{
+    for (bool first = true; *text; text += strspn(text, "\n")) {
+        const char *gap = strstr(text, "\n\n");
+        struct slice paragraph = slice_of(text, gap ? (size_t)(gap - text) + 1 : strlen(text));
+        bool tagged = text[0] == '@', shown = !tagged || !verb;
+        text += paragraph.n;
+        for (struct slice tag = tagged ? slice_after(take_line(&paragraph), 1) : slice_str(""); !shown && tag.n;
+             tag = after_word(tag))
+            shown = slice_eq(first_word(tag), slice_str(verb));
+        if (!shown) continue;
+        if (!first) put_u8(out, '\n');
+        put_bytes(out, paragraph);
+        first = false;
+    }
+    put_u8(out, '\0');
+}
+
 /* ---- misspellings ---- */
 
 /* Counts the insertions, deletions, replacements and swaps of adjacent bytes that turn one word into the other. */
@@ -173,12 +191,13 @@ static size_t edit_distance(struct slice a, struct slice b)
 struct slice help_nearest(const char *list, struct slice word)
 {
     struct slice nearest = slice_str("");
-    size_t least = word.n < 3 ? 1 : word.n < 6 ? 2 : 3; /* the smallest distance that is too large */
+    size_t least = word.n < 2 ? 1 : word.n < 6 ? 2 : 3; /* the smallest distance that is too large */
     for (struct slice rest = trimmed(slice_str(list)); rest.n; rest = after_word(rest)) {
         struct slice candidate = first_word(rest);
         bool abbreviates = word.n >= 3 && word.n < candidate.n && memcmp(candidate.p, word.p, word.n) == 0;
         size_t distance = abbreviates ? 1 : edit_distance(candidate, word);
-        if (distance >= least) continue;
+        bool too_short = word.n < 3 && candidate.n < 3; /* Such words resemble too many others. */
+        if (distance >= least || too_short) continue;
         nearest = candidate;
         least = distance;
     }

@@ -14,6 +14,10 @@ void help_wrap(struct buf *out, struct slice text, size_t indent);
  */
 void help_layout(struct buf *out, const char *command, const char *usage, const char *verb);
 
+/* Appends `text` and a NUL byte. A paragraph whose first line is "@VERB..." is kept, without that line, only for those
+ * subcommands or if `verb` is NULL. */
+void help_select(struct buf *out, const char *text, const char *verb);
+
 /* Returns true if `usage` has a synopsis of that subcommand, or an indented description that starts with it. */
 bool help_describes(const char *command, const char *usage, const char *verb);
 

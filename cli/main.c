@@ -72,10 +72,12 @@ static int refuse_command(const char *word)
 {
     struct buf names = {0};
     char hint[64];
+    buf_printf(&names, "help --help --version ");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++)
         if (c->run) buf_printf(&names, "%s ", c->name);
     options_word_suggestion((const char *)names.p, "", slice_str(word), hint, sizeof hint);
     buf_free(&names);
+    if (word[0] == '-' && !hint[0]) snprintf(hint, sizeof hint, "; put options after the command");
     return fail(EXIT_USAGE, "unknown command '%s'%s\nTry: quorumfs --help", word, hint);
 }
 
@@ -88,18 +90,19 @@ static const struct command *find_command(const char *name)
 
 static int run_help(char **words)
 {
-    if (!words[0]) {
+    if (!words[0] || (!strcmp(words[0], "help") && !words[1])) {
         print_help(stdout);
         return EXIT_OK;
     }
     const struct command *command = find_command(words[0]);
     if (!command) return refuse_command(words[0]);
-    char *argv[5] = {words[0]}, path[64];
+    char *argv[5] = {words[0]}, path[64], hint[64];
     int argc = 1;
     snprintf(path, sizeof path, "%s", words[0]);
     for (; words[argc]; argc++) {
         if (argc == 3 || words[argc][0] == '-' || !options_example(path, words[argc]))
-            return usage_error(words[0], "unexpected argument '%s'", words[argc]);
+            return usage_error(words[0], "unexpected argument '%s'%s", words[argc],
+                               options_verb_suggestion(path, words[argc], hint, sizeof hint));
         argv[argc] = words[argc];
         snprintf(path + strlen(path), sizeof path - strlen(path), " %s", words[argc]);
     }

@@ -205,9 +205,10 @@ static int refuse_option(const struct parser *p, void *args, const char *word)
     if (matches[0])
         return usage_error(command, "'%.*s' is ambiguous; use %s", length, word,
                            options_word_choices(matches, phrase, sizeof phrase));
-    const char *advice = p->line->advise ? p->line->advise(args, word) : NULL;
+    bool mistyped = suggest_option(p, word, phrase)[0] && word[1] == '-';
+    const char *advice = p->line->advise && !mistyped ? p->line->advise(args, word) : NULL;
     if (advice) return usage_error(command, "there is no option '%s'; %s", word, advice);
-    return usage_error(command, "there is no option '%s'%s", word, suggest_option(p, word, phrase));
+    return usage_error(command, "there is no option '%s'%s", word, phrase);
 }
 
 static int take_option(const struct parser *p, unsigned index, void *args, struct parsed_line *out)

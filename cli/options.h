@@ -121,6 +121,8 @@ void options_help_rows(const struct option_row *rows);
 
 /* Returns the words after "quorumfs" in an example of the command, or NULL. `verb` may be NULL. */
 const char *options_example(const char *command, const char *verb);
+/* Returns a suggestion as options_word_suggestion() does, from the subcommands that have an example. */
+const char *options_verb_suggestion(const char *command, const char *word, char *out, size_t size);
 
 /* ---- options_words.c ---- */
 

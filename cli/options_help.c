@@ -33,7 +33,7 @@ static void put_rows(struct buf *out, const struct option_row *rows, const char 
     for (const struct option_row *row = rows; row->name; row++)
         if (is_shown(row, verb) && strlen(row->name) <= NAME_WIDTH_MAX) width = max_u64(width, strlen(row->name));
     for (const struct option_row *row = rows; row->name; row++) {
-        if (row->kind == OPTION_NOTE && !row->help) heading = row->name;
+        if (row->kind == OPTION_NOTE && !row->help && (!verb || option_applies(row, verb))) heading = row->name;
         if (!is_shown(row, verb)) continue;
         if (heading && !first) put_u8(out, '\n');
         if (heading) help_wrap(out, slice_str(heading), 0);
@@ -61,14 +61,18 @@ void options_help_rows(const struct option_row *rows)
 
 void options_help_verb(const struct command_line *line, const char *verb)
 {
-    struct buf text = {0};
-    help_layout(&text, line->name, line->usage, verb);
+    struct buf text = {0}, selected = {0};
+    help_select(&selected, line->usage, verb);
+    help_layout(&text, line->name, (const char *)selected.p, verb);
     put_u8(&text, '\n');
     put_rows(&text, line->options, verb);
     if (line->notes) {
         put_u8(&text, '\n');
-        help_layout(&text, line->name, line->notes, NULL);
+        buf_clear(&selected);
+        help_select(&selected, line->notes, verb);
+        help_layout(&text, line->name, (const char *)selected.p, NULL);
     }
+    buf_free(&selected);
     print_and_free(&text);
     if (line->more_help) line->more_help();
     const char *example = options_example(line->name, verb);

@@ -178,8 +178,8 @@ int enroll_failed(const char *action, int err, const struct enroll_result *resul
     }
 }
 
-int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix,
-                    const char *suffix)
+int token_print_new(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms,
+                    const char *prefix, const char *suffix)
 {
     struct kv_enroll_request request = {.kind = wish->replaces ? KV_ENROLL_REPLACEMENT : KV_ENROLL_TOKEN,
                                         .role = wish->role,
@@ -189,7 +189,7 @@ int token_print_new(const struct cluster *cluster, const struct token_wish *wish
     struct enroll_result result;
     struct token token;
     if (volume[0]) snprintf(request.volume, sizeof request.volume, "/%s", volume);
-    int err = enroll_call(cluster, &request, ENROLL_TIMEOUT_MS, &result);
+    int err = enroll_call(cluster, &request, timeout_ms, &result);
     struct reader r = reader_of(result.reply.data);
     if (!err && !token_decode(&r, &token)) err = QE_FRAME;
     buf_free(&result.bytes);

@@ -41,8 +41,8 @@ struct token_wish {
     uint64_t life_ms, replaces;
 };
 /* Asks the cluster for a token, and prints it on stdout between `prefix` and `suffix`. Returns an exit code. */
-int token_print_new(const struct cluster *cluster, const struct token_wish *wish, const char *prefix,
-                    const char *suffix);
+int token_print_new(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms,
+                    const char *prefix, const char *suffix);
 
 /* ---- token_text.c ---- */
 

@@ -108,6 +108,9 @@ to correct *--address*, *--data* or *--http*.
 *token revoke* _ID_ | _TOKEN_
 	Cancel a token that has not been used. A token also ends when its creator is revoked.
 
+*--timeout* _TIME_
+	How long to wait for the cluster. The default is 30s.
+
 ## leave
 
 Undoes *init* or *join*: it unmounts, moves the node's data to the other members, removes the node,

@@ -214,8 +214,9 @@ static int invite(const struct machine *m)
     printf("\nRun one of these commands on each of the next two machines%s. Each works once, within an hour.\n\n",
            m->system ? ", as root" : ", with --dir DIR if it has no systemd");
     for (unsigned i = 0; !code && i < FIRST_TOKENS; i++)
-        code = token_print_new(&cluster, &(struct token_wish){.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS},
-                               "    quorumfs join ", machine_writes_back(m) ? MACHINE_WRITEBACK : "");
+        code =
+            token_print_new(&cluster, &(struct token_wish){.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS},
+                            ENROLL_TIMEOUT_MS, "    quorumfs join ", machine_writes_back(m) ? MACHINE_WRITEBACK : "");
     return code;
 }
 

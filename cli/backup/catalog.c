@@ -5,8 +5,7 @@
 
 int catalog_failed(int err, const char *action)
 {
-    if (err == -ETIMEDOUT)
-        return fail(EXIT_UNREACHABLE, "the cluster did not respond; check it with `quorumfs status`");
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err == -EOPNOTSUPP)
         return fail(EXIT_FAILED, "snapshots need release 0.3.0 on every node; see `quorumfs status`");
     if (err == -EACCES)

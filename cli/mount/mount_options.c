@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "base/format.h"
 #include "cli/mount/memory_limit.h"
 #include "cli/options.h"
 
@@ -100,6 +101,17 @@ static const struct option_row *find_row(const char *option)
     return NULL;
 }
 
+static int refuse_option(const char *option)
+{
+    struct buf names = {0};
+    char hint[64];
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        buf_printf(&names, "%.*s ", (int)strcspn(options[i].name, "="), options[i].name);
+    options_word_suggestion((const char *)names.p, "", slice_of(option, strcspn(option, "=")), hint, sizeof hint);
+    buf_free(&names);
+    return usage_error("mount", "-o %s: there is no such option%s", option, hint);
+}
+
 static int apply(struct mount_config *config, const char *option, bool sloppy)
 {
     const struct option_row *row = find_row(option);
@@ -110,7 +122,7 @@ static int apply(struct mount_config *config, const char *option, bool sloppy)
         return 0;
     }
     if (!row && sloppy) return fail(0, "ignoring the unknown mount option '%s'", option);
-    if (!row) return usage_error("mount", "-o %s: there is no such option", option);
+    if (!row) return refuse_option(option);
     if (row->field.offset == OFFSET(mount.suid)) config->denied.suid = row->kind == OPTION_OFF;
     if (row->field.offset == OFFSET(mount.dev)) config->denied.dev = row->kind == OPTION_OFF;
     config->given |= UINT64_C(1) << (row - options);

@@ -184,7 +184,7 @@ static const struct option_row options[] = {
     {"--dry-run", OPTION_ON, FIELD(o.dry_run), "print the plan and exit", .verbs = JOBS},
     {"--json", OPTION_ON, FIELD(o.json), "print progress and the result as JSON lines", .verbs = JOBS " status"},
 
-    OPTION_HEADING("Other subcommands:"),
+    {"Other subcommands:", OPTION_NOTE, .verbs = ""},
     {"--slots N", OPTION_NUMBER, FIELD(worker.slots), "worker: run N tasks at a time (default: 1)", .min = 1,
      .max = MR_SLOTS_MAX, .verbs = "worker"},
     {"--wait", OPTION_ON, FIELD(worker.wait), "worker: wait for a job that has not started", .verbs = "worker"},
@@ -209,7 +209,10 @@ static const char usage[] =
     "       quorumfs mr task --only map:N|reduce:N [OPTIONS]  run one task and print its output\n"
     "       quorumfs mr lab --help                            the mode of the MIT 6.824 lab\n"
     "\n"
-    "A JOB is a job's output path, its directory (.NAME.mr-ID) or its ID. A PROGRAM is a quoted shell command\n"
+    "A JOB is a job's output path, its directory (.NAME.mr-ID) or its ID.\n"
+    "\n"
+    "@run coordinator task\n"
+    "A PROGRAM is a quoted shell command\n"
     "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
     "wc, ii (inverted index), grep, sort or identity. --reduce also takes sum and none, and --combine takes\n"
     "sum, distinct and none. --then starts another job on the output of the previous one.\n";

@@ -14,7 +14,7 @@
 struct token_args {
     const char *spec, *volume, *replace, *operand;
     enum role role;
-    uint64_t life_ms;
+    uint64_t life_ms, timeout_ms;
     bool json;
     struct cluster cluster;
 };
@@ -26,7 +26,7 @@ static int find_replaced(struct token_args *a, uint64_t *id)
 {
     struct admin admin;
     struct kv_machine_info old;
-    admin_open(&admin, &a->cluster, ENROLL_TIMEOUT_MS);
+    admin_open(&admin, &a->cluster, a->timeout_ms);
     int code = admin_find_leader(&admin);
     if (!code) code = member_resolve(&admin.f, a->replace, id);
     const struct node_facts *n = code ? NULL : facts_find(&admin.f, *id);
@@ -35,7 +35,7 @@ static int find_replaced(struct token_args *a, uint64_t *id)
     if (!code) code = drain_check(&admin, *id, true);
     if (!code) admin_leader_first(&admin, &a->cluster);
     admin_close(&admin);
-    return code ? code : revocation_find_node(&a->cluster, *id, ENROLL_TIMEOUT_MS, &old);
+    return code ? code : revocation_find_node(&a->cluster, *id, a->timeout_ms, &old);
 }
 
 /* The new machine gets the mode of this one. Only root can read the settings of a machine that systemd runs. */
@@ -60,7 +60,7 @@ static int run_create(struct token_args *a)
     struct token_wish wish = {.role = subject.role, .volume = subject.volume, .life_ms = a->life_ms};
     if (!code) code = cluster_parse("token", a->spec, &a->cluster);
     if (!code && a->replace) code = find_replaced(a, &wish.replaces);
-    if (!code) code = token_print_new(&a->cluster, &wish, "", "");
+    if (!code) code = token_print_new(&a->cluster, &wish, a->timeout_ms, "", "");
     if (!code && isatty(STDERR_FILENO)) print_next_step(a, subject.role);
     return code;
 }
@@ -81,7 +81,7 @@ static int fetch(struct token_args *a, struct buf *tokens, struct enroll_result 
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_TOKENS};
     int code = cluster_parse("token", a->spec, &a->cluster);
-    int err = code ? 0 : enroll_list(&a->cluster, &request, ENROLL_TIMEOUT_MS, take_token, tokens, result);
+    int err = code ? 0 : enroll_list(&a->cluster, &request, a->timeout_ms, take_token, tokens, result);
     return err ? enroll_failed("list the tokens", err, result) : code;
 }
 
@@ -179,7 +179,7 @@ static int run_revoke(struct token_args *a)
     if (!a->operand) return usage_error("token", "revoke needs an id from `quorumfs token list`, or a token");
     int code = select_token(a, request.id);
     if (code) return code;
-    int err = enroll_call(&a->cluster, &request, ENROLL_TIMEOUT_MS, &result);
+    int err = enroll_call(&a->cluster, &request, a->timeout_ms, &result);
     buf_free(&result.bytes);
     identity_id_format(request.id, id);
     if (err == -EALREADY)
@@ -213,6 +213,7 @@ static const struct option_row options[] = {
      .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000), .verbs = "create"},
     {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},
     OPTION_CLIENT(FIELD(spec)),
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1},
     {0},
 };
 
@@ -234,7 +235,7 @@ static const struct command_line command_line = {
 int cmd_token(int argc, char **argv)
 {
     static int (*const verbs[])(struct token_args * a) = {run_create, run_list, run_revoke};
-    struct token_args a = {.life_ms = TOKEN_LIFE_MS};
+    struct token_args a = {.life_ms = TOKEN_LIFE_MS, .timeout_ms = ENROLL_TIMEOUT_MS};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
     if (code) return code;

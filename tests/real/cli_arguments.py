@@ -28,6 +28,7 @@ USAGE_ERRORS = {
     "locks -C {c}": "stray, --learner",
     "stats m": "stray, --learner",
     "volume create v -C {c}": "stray, --json, --size=big, --files=-1",
+    "copies 2 -C {c}": "stray, --min=0, --repair-after=soon",
     "volume list -C {c}": "--size=1G",
     "volume-plugin /d": "stray, --socket=, --size=1G",
     "scrub -C {c}": "stray, --learner, --rate=fast, --node=0, --timeout=soon",
@@ -151,19 +152,32 @@ class Arguments(unittest.TestCase):
             self.assertIn(own, text)
             self.assertIn(other, run(f"{command.split()[0]} --help").stdout)
             self.assertNotRegex(text, rf"(?m)^ +(quorumfs \w+ )?{other}")
+        for command, owner, text in (("kv get", "kv txn", "script"), ("kv put", "kv watch", "resume"),
+                                     ("mr status", "mr run", "PROGRAM"), ("cert show", "cert list", "--identity")):
+            self.assertNotIn(text, run(f"{command} --help").stdout)
+            for line in owner, owner.split()[0]:
+                self.assertIn(text, run(f"{line} --help").stdout)
+                self.assertNotRegex(run(f"{line} --help").stdout, r"(?m)^@\w+$")
 
     def test_a_mistyped_word_gets_a_suggestion(self):
         for line, meant in (("stauts", "status"), ("help snapshots", "snapshot"), ("snap", "snapshot"),
-                            ("snapshot craete", "create"), ("status --jsno", "--json"), ("mr stats j", "status")):
+                            ("snapshot craete", "create"), ("status --jsno", "--json"), ("mr stats j", "status"),
+                            ("help mr rnu", "run"), ("kv pt a b", "put"), ("kv get k --timout 1", "--timeout"),
+                            ("--verison", "--version"), ("mount -o ro,writebak {c} m", "writeback")):
             self.check_refused(line, 2, f"did you mean '{meant}'?")
-        for line in "frobnicate", "x", "status --bogus", "a" * 5000:
+        for line in "frobnicate", "x", "cp", "status --bogus", "a" * 5000:
             self.assertNotIn("did you mean", run(line).stderr)
 
     def test_every_client_takes_the_common_options(self):
         clients = [command for command in commands_and_subcommands() if "-C, --cluster" in run(f"{command} -h").stdout]
         self.assertGreater(len(clients), 30)
         for command in clients:
-            self.check_refused(f"{command} --dir d --cluster d -C d --bogus", 2, "no option '--bogus'")
+            self.check_refused(f"{command} --dir d --cluster d -C d --timeout 1 --bogus", 2, "no option '--bogus'")
+        self.check_refused("-C {c} status", 2, "put options after the command")
+
+    def test_every_client_words_a_timeout_in_the_same_way(self):
+        for command in "kv get k", "locks", "snapshot list", "volume list", "undelete --list f", "cert list":
+            self.check_refused(f"{command} -C unix:absent --timeout 50ms", 3, "no answer from the cluster in time")
 
     def test_abbreviations_of_earlier_releases_keep_their_meaning(self):
         source = (Path(__file__).resolve().parents[2] / "cli/options_words.c").read_text()
