@@ -475,20 +475,29 @@ static void test_writers_on_all_hosts_share_all_links(void **state)
     end(r);
 }
 
+/* A node sends its first stages directly. With five nodes, they then wait at the leader while it relays them. */
 static void test_small_changes_wait_for_staged_ones(void **state)
 {
-    struct run *r = begin_staging(LEVEL_NEWEST, 0, 1);
-    struct writer *w = &r->bulk;
-    w->stopped = true;
-    assert_true(sim_wait(r->cluster, is_idle, w, 1000));
-    uint64_t staged = stage_stats(r).staged_bytes;
-    for (unsigned i = 0; i < WIDTH_MAX; i++) {
-        w->value.n = i % 2 ? 1 : VALUE_BYTES;
-        put(w, &w->calls[i]);
+    for (unsigned servers = 3; servers <= 5; servers += 2) {
+        struct run *r = begin(servers);
+        struct writer *w = &r->bulk;
+        r->nearby = r->appends = true;
+        start_writer(r, w, r->followers[0], 1, 1);
+        w->stopped = true;
+        sim_sleep(r->cluster, 100);
+        for (unsigned i = 0; i < WIDTH_MAX; i++) {
+            w->value.n = i % 2 ? 1 : VALUE_BYTES;
+            put(w, &w->calls[i]);
+        }
+        sim_slow_way(r->cluster->net, w->proc, r->leader, 100 * NS_PER_MS);
+        sim_sleep(r->cluster, 100);
+        sim_pause(r->cluster->world, r->leader, true); /* It then reads all calls in one turn. */
+        sim_sleep(r->cluster, 120);
+        sim_pause(r->cluster->world, r->leader, false);
+        assert_true(sim_wait(r->cluster, is_idle, w, 1000));
+        assert_int_equal(stage_stats(r).staged_bytes / VALUE_BYTES, WIDTH_MAX / 2);
+        end(r);
     }
-    assert_true(sim_wait(r->cluster, is_idle, w, 1000));
-    assert_int_equal((stage_stats(r).staged_bytes - staged) / VALUE_BYTES, WIDTH_MAX / 2);
-    end(r);
 }
 
 enum stage_fault { OWN_FROZEN, OWN_CUT_OFF, OWN_KILLED, LEADER_KILLED, LEADER_FORGETS, STAGE_FAULTS };
