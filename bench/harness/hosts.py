@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import itertools
 import os
+import select
 import statistics
 import sys
 import tempfile
@@ -46,6 +47,14 @@ USUAL_SYSTEMS = ["init", "init-writeback", "moosefs", "gluster", "ext4", "passth
 ONLY_ROW = {"ext4": "word_count", "passthrough": "read_twice"}      # These systems are not distributed.
 
 
+def exit_code(process: Process) -> int:
+    """Popen.wait() with a timeout polls, and would add up to 50 ms to a measurement."""
+    if process.returncode is None:
+        with open(os.pidfd_open(process.pid), "rb", buffering=0) as ended:
+            select.select([ended], [], [], COMMAND_SECONDS)
+    return process.wait(1)
+
+
 class Trial:
     """One system with a mount on every host. Rates are returned with the network bytes per byte of data."""
 
@@ -64,7 +73,7 @@ class Trial:
             self.system.mount(self.point(host), host)
 
     def finish(self, processes: list[Process]) -> None:
-        if any([process.wait(COMMAND_SECONDS) for process in processes]):
+        if any([exit_code(process) for process in processes]):
             raise self.system.failure("a command failed")
 
     def timed(self, files: int, start: Callable[[], list[Process]]) -> list[float]:
