@@ -5,6 +5,8 @@ cli_sources = files(
   'admin/member.c',
   'admin/recover.c',
   'admin/recover_data.c',
+  'admin/recover_return.c',
+  'admin/recover_survivor.c',
   'admin/revoke.c',
   'admin/scrub.c',
   'admin/scrub_text.c',

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -57,25 +58,57 @@ static void put_start(struct buf *out, const struct machine *m, const char *addr
     buf_free(&point);
 }
 
-int recovered_continue(const struct machine *m, const char *address)
+static int write_members(const struct machine *m, const struct raft_member *members, uint32_t count)
+{
+    int err = machine_write_members(m->dir, members, count);
+    return err ? fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err)) : EXIT_OK;
+}
+
+int recovered_continue(const struct machine *m, const char *address, bool rejoin)
 {
     struct buf start = {0};
     struct raft_member own = {.id = m->node.id};
     const char *elsewhere = m->system ? "" : " --dir DIR";
     snprintf(own.addr, sizeof own.addr, "%s", address);
     put_start(&start, m, address);
-    printf(
-        "1. Replace the old mount, start the node, and check your files:\n%s"
-        "2. On each other machine that still exists, including those that only mount, run the following. It keeps the\n"
-        "   old data. Get each TOKEN here, with `quorumfs token create%s`.\n"
-        "     quorumfs leave --force%s\n"
-        "     quorumfs join TOKEN%s\n"
-        "3. Revoke each lost machine here, with `quorumfs cert revoke --name HOST%s`.\n"
-        "The cluster survives a failure again once three nodes have joined.\n",
-        (char *)start.p, machine_option(m).text, elsewhere, elsewhere, machine_option(m).text);
+    printf("1. Replace the old mount, start the node, and check your files:\n%s2. ", (char *)start.p);
+    if (rejoin)
+        printf("On each other machine that has a node, stop the node and bring it back with its data:\n"
+               "     quorumfs recover --from-survivor DATA-DIRECTORY --rejoin %s --yes\n   ",
+               address);
+    printf("On each %s, run the following. It keeps any\n"
+           "   old data in a renamed directory. Get each TOKEN here, with `quorumfs token create%s`.\n"
+           "     quorumfs leave --force%s\n"
+           "     quorumfs join TOKEN%s\n"
+           "3. Revoke each lost machine here, with `quorumfs cert revoke --name HOST%s`.\n"
+           "The cluster survives a failure again once it has three voters.\n",
+           rejoin ? "machine that only mounts, or that cannot rejoin" : "other machine, even if it only mounts",
+           machine_option(m).text, elsewhere, elsewhere, machine_option(m).text);
     buf_free(&start);
-    int err = machine_write_members(m->dir, &own, 1);
-    return err ? fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err)) : EXIT_OK;
+    return write_members(m, &own, 1);
+}
+
+int recovered_rejoin(const struct machine *m, const char *address, const struct cluster *members)
+{
+    struct buf start = {0}, cluster = {0};
+    put_start(&start, m, address);
+    if (!m->system) {
+        put_bytes(&cluster, slice_str(" -C "));
+        text_shell_quote(&cluster, m->dir);
+    }
+    put_u8(&cluster, 0);
+    printf("Replace the old mount, start the node, and give it a vote:\n%s     quorumfs member add '%" PRIu64 "=%s'%s\n",
+           (char *)start.p, m->node.id, address, (char *)cluster.p);
+    buf_free(&start);
+    buf_free(&cluster);
+    return write_members(m, members->members, members->n);
+}
+
+int recovered_select_identity(const struct machine *m)
+{
+    struct cluster own = {0};
+    snprintf(own.dir, sizeof own.dir, "%s", m->dir);
+    return machine_select_identity(&own, false);
 }
 
 /* The owner could have linked a file of root's here, so only files without another name change hands. */

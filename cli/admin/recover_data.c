@@ -3,26 +3,26 @@
 
 #include <stdlib.h>
 
-#include "kv/kv.h"
-
 #define RUN_BYTES     (1u * MIB)
 #define STORING_BYTES (16u * MIB)
 
 struct transfer {
     struct recover_data *r;
+    struct survivors *all;
+    bool copy;
     uint64_t storing; /* bytes that are not durable yet */
     int err, read_err;
     bool reading;
 };
 
-static bool has_failed(const struct transfer *t) { return t->err || *t->r->log_error; }
+static bool has_failed(const struct transfer *t) { return t->err || t->all->err; }
 
 static void was_read(struct log_read *read, int err)
 {
     struct transfer *t = read->arg;
     t->reading = false;
     t->read_err = err;
-    io_loop_stop(t->r->loop);
+    io_loop_stop(t->all->loop);
 }
 
 static void was_stored(struct log_store *store, int err)
@@ -32,12 +32,12 @@ static void was_stored(struct log_store *store, int err)
     if (err) t->err = err;
     blob_unref(store->data);
     free(store);
-    io_loop_stop(t->r->loop);
+    io_loop_stop(t->all->loop);
 }
 
 static void await_stores(struct transfer *t, uint64_t limit)
 {
-    while (t->storing > limit && !*t->r->log_error) io_loop_run(t->r->loop);
+    while (t->storing > limit && !t->all->err) io_loop_run(t->all->loop);
 }
 
 /* Returns false if the source cannot read the range. */
@@ -48,7 +48,7 @@ static bool copy_range(struct transfer *t, struct log *source, struct node_range
         .index = range.index, .off = range.off, .n = range.n, .p = data->p, .done = was_read, .arg = t};
     t->reading = true;
     log_read(source, &read);
-    while (t->reading && !*t->r->log_error) io_loop_run(t->r->loop);
+    while (t->reading && !t->all->err) io_loop_run(t->all->loop);
     if (t->reading) return false; /* the disk may still write to the buffer */
     if (t->read_err) {
         blob_unref(data);
@@ -57,21 +57,30 @@ static bool copy_range(struct transfer *t, struct log *source, struct node_range
     struct log_store *store = xmalloc(sizeof *store);
     *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
     t->storing += range.n;
-    log_store(t->r->target, store);
+    log_store(t->r->target->log, store);
     await_stores(t, STORING_BYTES);
     return true;
 }
 
-/* Handles a prefix of a range that the target lacks, and returns its length. An entry that a source does not know to be
- * committed may differ from the cluster's. */
+/* Shortens the range to a prefix that the log has entirely or not at all, and returns which. */
+static bool has_prefix(const struct log *log, struct node_range *range)
+{
+    bool here;
+    range->n = log_run(log, &(struct log_read){.index = range->index}, range->off, range->n, &here);
+    return here;
+}
+
+static bool source_has_prefix(const struct recover_source *source, struct node_range *range)
+{
+    return range->index <= source->last && has_prefix(source->log, range);
+}
+
+/* Handles a prefix of a range that the target lacks, and returns its length. */
 static uint32_t complete_prefix(struct transfer *t, struct node_range range)
 {
     struct recover_data *r = t->r;
-    for (unsigned i = 0; i < r->nsources && !has_failed(t); i++) {
-        bool here;
-        if (range.index > log_sure(r->sources[i])) continue;
-        range.n = log_run(r->sources[i], &(struct log_read){.index = range.index}, range.off, range.n, &here);
-        if (!here || (r->copy && !copy_range(t, r->sources[i], range))) continue;
+    for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !has_failed(t); s++) {
+        if (!source_has_prefix(s, &range) || (t->copy && !copy_range(t, s->log, range))) continue;
         r->found += range.n;
         return range.n;
     }
@@ -79,26 +88,74 @@ static uint32_t complete_prefix(struct transfer *t, struct node_range range)
     return range.n;
 }
 
+/* The target's disk need not be large enough for the bands of other members. */
 static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct transfer *t = ctx;
-    for (uint32_t end = off + len, run; off < end && !has_failed(t); off += run) {
-        bool here;
-        run = (uint32_t)min_u64(end - off, RUN_BYTES);
-        run = log_run(t->r->target, &(struct log_read){.index = index}, off, run, &here);
-        if (!here) run = complete_prefix(t, (struct node_range){index, off, run});
+    const struct survivor *target = t->r->target;
+    struct band band;
+    if (kv_offline_band(target->state, index, &band) && !band_wanted_by(&band, survivor_id(target))) return;
+    for (uint32_t end = off + len; off < end && !has_failed(t);) {
+        struct node_range range = {index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
+        off += has_prefix(target->log, &range) ? range.n : complete_prefix(t, range);
     }
 }
 
-int recover_data(struct recover_data *r)
+int recover_data(struct recover_data *r, bool copy)
 {
-    struct transfer t = {.r = r};
+    struct transfer t = {.r = r, .all = r->target->all, .copy = copy};
     r->found = r->absent = 0;
-    struct kv_offline *state;
-    int err = kv_offline_open(r->target, &state);
-    if (!err) kv_offline_ranges(state, complete_range, &t);
-    kv_offline_free(state);
+    kv_offline_ranges(r->target->state, complete_range, &t);
     await_stores(&t, 0);
-    if (err) return err;
-    return t.err ? t.err : *r->log_error;
+    if (!has_failed(&t)) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat the command",
+                r->target->dir, err_text(t.err ? t.err : t.all->err));
+}
+
+/* ---- what is lost ---- */
+
+static bool may_be_elsewhere(const struct recover_data *r, uint64_t index)
+{
+    struct band band;
+    if (!r->elsewhere.n) return false;
+    if (!kv_offline_band(r->target->state, index, &band) || !band.keepers.n) return true;
+    struct band_members copies = band_copies(&band);
+    for (uint32_t i = 0; i < copies.n; i++)
+        if (band_has(&r->elsewhere, copies.ids[i])) return true;
+    return false;
+}
+
+static uint32_t count_lost(void *ctx, struct fs_loc loc, uint32_t len)
+{
+    const struct recover_data *r = ctx;
+    uint32_t lost = 0;
+    if (may_be_elsewhere(r, loc.index)) return 0;
+    for (uint32_t done = 0; done < len;) {
+        struct node_range range = {loc.index, loc.off + done, len - done};
+        bool here = has_prefix(r->target->log, &range);
+        for (unsigned i = 0; i < r->nsources && !here; i++) here = source_has_prefix(&r->sources[i], &range);
+        if (!here) lost += range.n;
+        done += range.n;
+    }
+    return lost;
+}
+
+struct loss {
+    struct recover_data *r;
+    uint64_t bytes;
+};
+
+static void add_lost(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct loss *loss = ctx;
+    loss->bytes += count_lost(loss->r, (struct fs_loc){index, off}, len);
+}
+
+uint64_t recover_lost(struct recover_data *r, struct at_risk *out)
+{
+    struct loss loss = {.r = r};
+    kv_offline_ranges(r->target->state, add_lost, &loss);
+    if (loss.bytes) kv_offline_at_risk(r->target->state, count_lost, r, &out->records);
+    return loss.bytes;
 }
