@@ -190,8 +190,8 @@ static int check_candidate(struct admin *j, uint64_t id, const char *addr)
     } else if (status_value(buf_slice(&text), STATUS_CLUSTER, v, sizeof v) && strspn(v, "0") != strlen(v) &&
                strcmp(v, facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, ours, sizeof ours)) != 0) {
         code = fail(EXIT_FAILED,
-                    "the node at %s belongs to another cluster (%s, this one is %s): start it with an empty data "
-                    "directory",
+                    "the node at %s belongs to another cluster (%s, this one is %s): if it survived a recovery, "
+                    "see `quorumfs recover --rejoin`; otherwise move its data directory aside and start it with a new one",
                     addr, v, ours);
     } else if (strverscmp(diagnose_supported(buf_slice(&text)), diagnose_level(&j->f.nodes[j->f.leader], ours)) < 0) {
         code = fail(EXIT_FAILED,

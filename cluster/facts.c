@@ -297,7 +297,7 @@ char *facts_missing(const struct cluster_facts *f)
         name_voters(to, f, "; missing: ", NULL);
     } else if (f->fenced == f->voters && all_blank(f)) {
         fprintf(to, "all %u voters are empty but fenced, probably because one was started with an old data "
-                    "directory. They hold no data, so stop them, empty their data directories and start them again", f->voters);
+                    "directory. They hold no data, so stop them, move their data directories aside and start them again", f->voters);
     } else {
         fprintf(to, "%u of %s, %s needed", f->sound, counted(f->voters, "voter answers", "voters answer").text,
                 counted(f->voters / 2 + 1, "is", "are").text);

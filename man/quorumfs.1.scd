@@ -357,14 +357,24 @@ remains or a member refuses, and otherwise 3 if a member does not answer.
 
 ## recover
 
-Turns the most complete surviving data directory into a new cluster of one node. Use it only when a
-majority is permanently lost, because it can lose acknowledged writes.
+Turns the most complete surviving data directory into a new cluster with one voter, and lists the
+files that have lost data. Use it only when a majority is permanently lost, because it can lose
+acknowledged writes. *--rejoin* and *--copy-to* bring the data of other directories back.
 
 *--from-survivor* _DIR_
 	The data directory of a stopped member. Repeat the option for each survivor.
 
+*--survivor* _ID_
+	A survivor on another machine. It stays a member, and the cluster waits for its data.
+
+*--rejoin* _CLUSTER_
+	Make the directory a member of the cluster that was recovered from another survivor.
+
+*--copy-to* _DIR_
+	Copy the file data that the stopped member in _DIR_ should have and lacks.
+
 *--address* _ADDR_
-	The address of the new cluster's node. On a machine made by *init* or *join*, the default is the
+	The address of the node. On a machine made by *init* or *join*, the default is the
 	machine's address.
 
 *--yes*
