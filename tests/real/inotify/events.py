@@ -200,15 +200,17 @@ class Continuity(Watched):
         self.assertEqual((self.stat("inotify_missed"), self.stat("inotify_gaps")), (0, 0))
 
     def test_a_gap_is_signalled(self):
-        """Changes with long names in a deep directory overflow the nodes' ring while the mount is stopped."""
-        deep = "/".join(["d"] * 1500)
+        """Writes to a file with many long names overflow the nodes' ring while the mount is stopped."""
         self.prepare("mkdir sub")
-        self.kv("put", f"{self.name}.deep/{deep}/k", "x")
+        names = [OTHER / f"{self.name}.{i}".ljust(255, "-") for i in range(32)]
+        names[0].touch()
+        for name in names[1:]:
+            os.link(names[0], name)
         w, pid = self.watch("sub"), self.pid()
-        with open(OTHER / f"{self.name}.deep/{deep}/k", "wb", buffering=0) as file:
+        with open(names[0], "wb", buffering=0) as file:
             os.kill(pid, signal.SIGSTOP)
             try:
-                for _ in range(1500):
+                for _ in range(1800):
                     file.write(b"x")
                     os.fsync(file.fileno())     # Each write gets a log entry of its own, also with write-back.
             finally:
