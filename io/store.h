@@ -4,11 +4,11 @@
 
 #include "io/io.h"
 
-/* Starts the store's own threads. Only they touch the directory, so this neither fails nor waits for the disk. `data` is
- * from io_disk_open(). */
+/* Starts the store's own threads. Only they touch the directory, so this neither fails nor waits for the disk. `data`
+ * is from io_disk_open(). */
 struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk *data);
-/* As io_disk_close(), but returns false if the disk hangs. Its threads then still use their buffers, so the process must
- * exit without freeing anything. */
+/* As io_disk_close(), but returns false if the disk hangs. Its threads then still use their buffers, so the process
+ * must exit without freeing anything. */
 bool io_store_close(struct store_door *door);
 
 #endif

@@ -6,11 +6,11 @@
 
 struct sim_store {
     struct store_door door;
-    struct sim_disk *mounted;   /* NULL: the path leads to `bare`. The caller may change it at any time. */
-    struct sim_disk *bare;      /* the mount point's own directory, on the root filesystem */
-    uint64_t filesystem;        /* of a mounted disk; 0: one of its own */
-    bool with_data;             /* a mounted disk counts as the filesystem of the data directory */
-    bool (*admit)(void *arg);   /* is asked before each operation, which is dropped if it returns false; may be NULL */
+    struct sim_disk *mounted; /* NULL: the path leads to `bare`. The caller may change it at any time. */
+    struct sim_disk *bare;    /* the mount point's own directory, on the root filesystem */
+    uint64_t filesystem;      /* of a mounted disk; 0: one of its own */
+    bool with_data;           /* a mounted disk counts as the filesystem of the data directory */
+    bool (*admit)(void *arg); /* is asked before each operation, which is dropped if it returns false; may be NULL */
     void *arg;
 
     struct clock *clock;

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "raft/log/log.h"
+#include "raft/log/store_priv.h"
 #include "raft/log/verify.h"
 
 #define LOG_FORMAT 1u
@@ -44,15 +45,6 @@ struct page_tag {
     enum page_kind kind;
     bool head;                          /* the first of its batch */
 };
-
-/* Whole pages, aligned for the disk. Zero-initialised it is empty. */
-struct pages {
-    uint8_t *p;
-    uint32_t n, cap;
-    void *raw;
-};
-void raft__pages_reserve(struct pages *b, uint32_t n);      /* keeps what is there */
-void raft__pages_free(struct pages *b);
 
 /* Fills tag, padding and CRC of one page whose first `used` data bytes are set. `file` is the segment's number or the
  * checkpoint's index. */
@@ -146,7 +138,8 @@ struct seg {
     struct list move;                   /* in stores.outgoing or stores.draining */
 };
 
-#include "raft/log/store_priv.h"
+static inline bool raft__seg_present(const struct seg *s) { return !s->lost && (!s->store || s->store->trusted); }
+static inline bool raft__seg_readable(const struct seg *s) { return !s->lost && (!s->store || s->store->readable); }
 
 struct spare {
     uint64_t no;

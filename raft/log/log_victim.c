@@ -114,8 +114,7 @@ static bool is_due(const struct log *log, enum victim_tier tier)
     if (log->room == UINT64_MAX) return false; /* The disk does not report its space. */
     uint64_t unused = 2 * log->room + in_stores, hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
     if (unused < size / PACKED_FREE_DIVISOR) return true;
-    return tier != VICTIM_PACKED && unused < size / DENSE_FREE_DIVISOR &&
-           hidden > unused / DENSE_HIDDEN_DIVISOR;
+    return tier != VICTIM_PACKED && unused < size / DENSE_FREE_DIVISOR && hidden > unused / DENSE_HIDDEN_DIVISOR;
 }
 
 struct seg *raft__victim_next(const struct log *log)
@@ -149,7 +148,8 @@ const char *raft__victim_invariant(const struct log *log)
         if (s->changed || s->slot == log->gc.victim) continue;
         if (ranked != is_candidate(log, s) || (ranked && s->dead != (uint64_t)s->pages * PAGE_BYTES - s->live))
             return "a segment has changed without being marked for review";
-        if (s->sealed && !s->npieces && !s->pins && !s->readers && !s->unscanned && list_empty(&s->link) && !log->failed)
+        if (s->sealed && !s->npieces && !s->pins && !s->readers && !s->unscanned && list_empty(&s->link) &&
+            !log->failed)
             return "an empty segment was not freed";
     }
     return memcmp(dead, log->gc.dead, sizeof dead) == 0 ? NULL : "the sums of dead bytes are wrong";

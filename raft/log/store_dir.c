@@ -317,8 +317,9 @@ static enum store_step next_step(struct store_dir *d, int64_t result)
     case STORE_LIST:
         return result < 0 ? gone(d, (int)result) : STORE_MATCH;
     case STORE_CHECK_TAIL:
-        d->tail_differs = result == PAGE_BYTES && !raft__page_check(d->mem.p, PAGE_PAYLOAD,
-                                                                    raft__store_file_number(d->io.name), d->scan_page, &tag);
+        d->tail_differs =
+            result == PAGE_BYTES &&
+            !raft__page_check(d->mem.p, PAGE_PAYLOAD, raft__store_file_number(d->io.name), d->scan_page, &tag);
         return STORE_RECONCILE;
     case STORE_CREATE_MARKER:
     case STORE_WRITE_MARKER:

@@ -62,8 +62,8 @@ void raft__store_report_absent(struct store_dir *d, int err)
     else if (err == -ENOENT)
         raft__store_dir_report(d, LOG_DISK_MISSING, "the directory does not exist; mount the disk and create it");
     else
-        raft__store_dir_report(d, LOG_DISK_FAILED, "the directory cannot be read: %s; check the disk and the permissions",
-                               err_text(err));
+        raft__store_dir_report(d, LOG_DISK_FAILED,
+                               "the directory cannot be read: %s; check the disk and the permissions", err_text(err));
 }
 
 static void attach(struct store_dir *d, struct store *store)
@@ -207,7 +207,8 @@ void raft__store_match(struct store_dir *d)
         if (d->log->stores.adopting) adopt(d, former);
     } else if (is_former) {
         raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "its marker cannot be read; to use its data anyway, run: touch %s/" LOG_STORE_NEW, d->path);
+                               "its marker cannot be read; to use its data anyway, run: touch %s/" LOG_STORE_NEW,
+                               d->path);
     } else if (number) {
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it has the data of an unknown store" NOT_OURS);
     } else if (d->marker_err != -ENOENT) {

@@ -14,6 +14,9 @@
 #ifndef QFS_RAFT_LOG_STORE_PRIV_H
 #define QFS_RAFT_LOG_STORE_PRIV_H
 
+#include "raft/log/disks.h"
+#include "raft/log/pages.h"
+
 #define STORES_KNOWN_MAX   (2 * LOG_STORES_MAX)
 #define STORE_NUMBER_SHIFT 46u /* a segment's number has that of its store above NUMBER_MAX */
 #define STORE_NUMBER_MAX   0xffffu
@@ -23,6 +26,7 @@
 #define STORE_NOT_GIVEN    "no --store option names it; add the option again, unless the other members have its data"
 
 struct image;
+struct seg;
 
 struct store_marker {
     uint64_t id, generation, cluster, node;
@@ -121,8 +125,8 @@ struct stores {
     struct store_list list;
     bool opening; /* log_open() is running */
     bool adopting;
-    bool had_own_disks; /* at the start, so an empty directory on a system disk is probably a bare mount point */
-    bool changed; /* the callback is due */
+    bool had_own_disks;   /* at the start, so an empty directory on a system disk is probably a bare mount point */
+    bool changed;         /* the callback is due */
     uint64_t scan_budget; /* bytes that log_open() may still scan */
     struct prng rng;
     struct list refused;            /* disk_io.link of operations that fail at the next turn */
@@ -130,9 +134,6 @@ struct stores {
     struct timer tick, soon;
     struct log_disk *report;
 };
-
-static inline bool raft__seg_present(const struct seg *s) { return !s->lost && (!s->store || s->store->trusted); }
-static inline bool raft__seg_readable(const struct seg *s) { return !s->lost && (!s->store || s->store->readable); }
 
 /* ---- store.c ---- */
 
@@ -209,14 +210,14 @@ bool raft__store_writable(const struct log *log, const struct store *store);
 struct store_dir *raft__store_choose(const struct log *log, uint32_t *bytes);
 bool raft__stores_have_room(const struct log *log);
 bool raft__stores_can_take(const struct log *log, uint64_t bytes);
-bool raft__stores_starting(const struct log *log);   /* one may be about to accept data */
+bool raft__stores_starting(const struct log *log);    /* one may be about to accept data */
 bool raft__data_has_room(const struct log *log);      /* for the data of a store */
 bool raft__data_takes_payload(const struct log *log); /* if no store has room */
 bool raft__stores_relieve(const struct log *log);     /* data is leaving the data directory's filesystem */
 uint64_t raft__stores_free_bytes(const struct log *log);
 uint64_t raft__stores_size(const struct log *log);
-uint64_t raft__stores_used(const struct log *log);     /* on those that accept data */
-uint64_t raft__stores_retiring(const struct log *log); /* bytes that have yet to leave those that retire */
+uint64_t raft__stores_used(const struct log *log);            /* on those that accept data */
+uint64_t raft__stores_retiring(const struct log *log);        /* bytes that have yet to leave those that retire */
 void raft__store_account(struct store_dir *d, int64_t bytes); /* a file was created or removed */
 
 #endif

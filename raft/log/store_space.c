@@ -3,8 +3,8 @@
  * Each store keeps the space of one segment free, so that its own segments can still be compacted when it is full. */
 #include "raft/log/log_priv.h"
 
-#define SEGMENTS_MIN   64u /* A small disk gets smaller segments. */
-#define SLACK_BYTES    (UINT64_C(4) * PAGE_BYTES)
+#define SEGMENTS_MIN 64u /* A small disk gets smaller segments. */
+#define SLACK_BYTES  (UINT64_C(4) * PAGE_BYTES)
 
 static struct store_dir *first_dir(const struct log *log) { return log->stores.dirs; }
 static struct store_dir *end_dir(const struct log *log) { return log->stores.dirs + log->cfg.stores.n; }
@@ -135,6 +135,7 @@ bool raft__stores_can_take(const struct log *log, uint64_t bytes)
 
 bool raft__stores_starting(const struct log *log)
 {
+    if (log->cfg.stores.inspect) return false;
     for (const struct store_dir *d = first_dir(log); d < end_dir(log) && !log->stores.list.warned; d++) {
         if (d->problem != LOG_DISK_OK || d->has_retire) continue;
         if (!d->store || (!d->store->horizon && !raft__store_writable(log, d->store))) return true;

@@ -324,6 +324,7 @@ static inline void rig_dump(struct rig *r, const char *what, uint64_t index)
         if (!(cond)) {                                                                                                           \
             rig_dump(r, #cond, index);                                                                                           \
             fail_msg("%s", #cond);                                                                                               \
+            abort();                                                                                                             \
         }                                                                                                                        \
     } while (0)
 

@@ -37,7 +37,6 @@ static void stop(struct fixture *f, bool power_cut)
     (power_cut ? sim_disk_crash : sim_disk_kill)(f->r->disk);
     for (unsigned i = 0; i < PLACES; i++) sim_store_end(&f->place[i], power_cut);
     log_close(f->r->log);
-    f->r->log = NULL;
 }
 
 static void restart(struct fixture *f, const char *given)
@@ -71,6 +70,7 @@ static void tear_down(struct fixture *f)
         sim_store_free(&f->place[i]);
     }
     for (unsigned i = 0; i < DISKS; i++) sim_disk_free(f->disk[i]);
+    f->r->log = NULL;
     rig_free(f->r);
 }
 
@@ -113,7 +113,8 @@ static struct log_disk disk_at(struct fixture *f, unsigned place)
 static void store_range(struct rig *r, uint64_t index, struct ref ref, int expected)
 {
     struct bytes_got got = {0};
-    struct log_store s = {.index = index, .off = ref.off, .data = blob_new(ref.len), .done = rig_store_done, .arg = &got};
+    struct log_store s = {
+        .index = index, .off = ref.off, .data = blob_new(ref.len), .done = rig_store_done, .arg = &got};
     content(index, r->terms[index], ref.off, ref.len, s.data->p);
     log_store(r->log, &s);
     while (!got.done) assert_true(rig_step(r));
