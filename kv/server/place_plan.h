@@ -31,7 +31,7 @@ static inline unsigned plan_count(plan_set set)
     return count;
 }
 #define plan_for_each(member, set)                                                                                     \
-    for (unsigned rest_ = (set), member; rest_ && (member = plan_first((plan_set)rest_), true); rest_ &= rest_ - 1)
+    for (unsigned rest_ = (set), member; rest_ && ((member) = plan_first((plan_set)rest_), true); rest_ &= rest_ - 1)
 
 struct plan_member {
     uint64_t id;
