@@ -426,7 +426,7 @@ static void table(void **state)
 {
     assert_string_equal(kv_code_name(KV_RENAME), "RENAME");
     assert_null(kv_code_name((enum kv_code)0));
-    assert_null(kv_code_name((enum kv_code)200));
+    assert_null(kv_code_name((enum kv_code)255));
     assert_true(kv_is_change(KV_PUT));
     assert_false(kv_is_change(KV_GET));
     for (unsigned i = 0; i < NCODES; i++) {

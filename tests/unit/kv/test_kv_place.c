@@ -1,0 +1,465 @@
+/* The placement policy, on a model of the band rows in which every reachable holder confirms after one round. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "kv/server/place_plan.h"
+#include "kv/store/copies.h"
+
+#define GIB (UINT64_C(1) << 30)
+enum { BANDS_MAX = 50000, ROUNDS_MAX = 5000, A = 1, B = 2, C = 4, D = 8, E = 16 };
+
+/* Each entry of the open range has 1 MiB. */
+static struct plan_band bands[BANDS_MAX];
+static struct plan_input in;
+static struct plan plan;
+static struct kv_copies_status status;
+static uint64_t moved_bytes;
+
+static uint64_t cut(void *arg, uint64_t first, uint64_t max_bytes, uint64_t *bytes)
+{
+    uint64_t entries = min_u64((max_bytes + MIB - 1) / MIB, in.open_first + in.open_bytes / MIB - first);
+    *bytes = entries * MIB;
+    return first + entries - 1;
+}
+
+static void set_up(unsigned m, bool up)
+{
+    in.members[m].reachable = in.members[m].present = in.members[m].complete = up;
+}
+
+static void add_member(uint64_t gib)
+{
+    unsigned m = in.nmembers++;
+    in.members[m] = (struct plan_member){.id = m + 1, .voter = true, .capacity = gib * GIB, .disk_bytes = gib * GIB};
+    set_up(m, true);
+}
+
+/* The list of disk sizes in GiB ends with 0. */
+static void begin(uint32_t copies, const unsigned *disks)
+{
+    in = (struct plan_input){
+        .settings = {copies, 1, 60}, .bands = bands, .open_first = 1, .segment_bytes = MIB, .cut = cut};
+    moved_bytes = 0;
+    for (; *disks; disks++) add_member(*disks);
+}
+#define BEGIN(copies, ...) begin(copies, (const unsigned[]){__VA_ARGS__, 0})
+
+static void decide(void)
+{
+    plan_survey(&plan, &in);
+    plan_decide(&plan);
+    plan_describe(&plan, &status);
+}
+
+static void apply(const struct plan_action *action)
+{
+    struct plan_band *b = bands, *end = bands + in.nbands;
+    if (action->first == in.open_first) {
+        *end = (struct plan_band){.first = action->first, .last = action->last, .holders = action->holders};
+        end->bytes = (end->last - end->first + 1) * MIB;
+        in.open_bytes -= end->bytes;
+        in.open_first = end->last + 1;
+        in.nbands++;
+        return;
+    }
+    while (b->first != action->first) b++;
+    struct plan_band *gone = action->holders ? b + 1 : b;
+    if (!action->holders) assert_int_equal(b->bytes, 0);
+    if (!action->holders || b->last != action->last) {
+        assert_true(gone->last == action->last && gone->keepers == b->keepers);
+        b->bytes += gone->bytes;
+        b->last = gone->last;
+        memmove(gone, gone + 1, (size_t)(end - gone - 1) * sizeof *b);
+        in.nbands--;
+    }
+    if (!action->holders) return;
+    b->holders = action->holders;
+    b->copies = b->keepers;
+    b->confirmed = 0;
+    b->settled = b->departed = false;
+}
+
+static bool confirm(struct plan_band *b)
+{
+    bool has_source = !b->proven || b->copies & plan.reachable;
+    plan_set more = has_source ? b->holders & plan.reachable & ~b->confirmed : 0;
+    if (!more) return false;
+    if (b->proven) moved_bytes += plan_count(more & ~b->copies) * b->bytes;
+    b->confirmed |= more;
+    b->copies |= more;
+    if (b->confirmed != b->holders) return true;
+    b->settled = b->proven = true;
+    b->keepers = b->copies = b->holders;
+    return true;
+}
+
+static bool step(void)
+{
+    decide();
+    bool changed = plan.nactions > 0;
+    for (size_t i = 0; i < in.nbands; i++) changed |= confirm(&bands[i]);
+    for (uint32_t i = 0; i < plan.nactions; i++) apply(&plan.actions[i]);
+    return changed;
+}
+
+/* A policy that moves bands back and forth never gets here. */
+static void come_to_rest(void)
+{
+    in.open_idle = true;
+    for (unsigned rounds = 0; step(); rounds++) assert_true(rounds < ROUNDS_MAX);
+    in.open_idle = false;
+}
+
+/* Returns how much was admitted. */
+static uint64_t write_up_to(uint64_t bytes)
+{
+    uint64_t written = 0;
+    for (;;) {
+        plan_survey(&plan, &in);
+        uint64_t more = min_u64(min_u64(bytes - written, plan_available(&plan)), plan.cut_bytes) / MIB * MIB;
+        if (more == 0) break;
+        in.open_bytes += more;
+        written += more;
+        step();
+    }
+    come_to_rest();
+    return written;
+}
+
+static uint64_t held(unsigned m) { return status.members[m].held_bytes; }
+static uint64_t percent_full(unsigned m) { return held(m) * 100 / in.members[m].capacity; }
+
+static void make_out(unsigned m)
+{
+    set_up(m, false);
+    in.members[m].out = true;
+}
+
+static void drain(unsigned m)
+{
+    in.members[m].draining = true;
+    in.members[m].drain_index = in.open_first + in.open_bytes / MIB;
+}
+
+/* ---- figures ---- */
+
+static void computes_the_bound(void **state)
+{
+    const uint64_t space[RAFT_PEERS_MAX] = {4, 4, 8, 12, 16, 1000};
+    assert_int_equal(plan_bound(space, 31, 3), 14);
+    assert_int_equal(plan_bound(space, 31, 5), 4);
+    assert_int_equal(plan_bound(space, 31, 1), 44);
+    assert_int_equal(plan_bound(space, A | B | 32, 2), 8);
+    assert_int_equal(plan_bound(space, A | B, 3), 0);
+}
+
+static void validates_and_stores_the_settings(void **state)
+{
+    struct omap *map = omap_new();
+    assert_int_equal(kv__copies_load(map).copies, KV_COPIES_ALL);
+    assert_int_equal(kv__copies_load(map).out_after_s, 1800);
+    struct kv_op op = kv_op_copies_set(&(struct kv_copies){.copies = 2, .min = 3}, KV_COPIES_SET_COPIES);
+    assert_int_equal(kv__copies_exec(map, &op), 0);
+    op.flags = KV_COPIES_SET_MIN;
+    assert_int_equal(kv__copies_exec(map, &op), -EINVAL);
+    op = kv_op_copies_set(&(struct kv_copies){.copies = 10}, KV_COPIES_SET_COPIES);
+    assert_int_equal(kv__copies_exec(map, &op), -EINVAL);
+    assert_int_equal(kv__copies_load(map).copies, 2);
+    assert_int_equal(kv__copies_load(map).min, 1);
+    omap_free(map);
+
+    const struct kv_copies automatic = {.copies = KV_COPIES_AUTO, .min = 1};
+    assert_int_equal(kv_copies_effective(&automatic, 3, 2), 2);
+    assert_int_equal(kv_copies_effective(&automatic, 5, 5), 3);
+    assert_int_equal(kv_copies_effective(&automatic, 7, 7), 4);
+}
+
+static void cuts_nothing_while_every_member_keeps_everything(void **state)
+{
+    BEGIN(KV_COPIES_AUTO, 4, 8, 8);
+    assert_int_equal(write_up_to(UINT64_MAX), 4 * GIB);
+    assert_false(status.placing);
+    assert_int_equal(in.nbands, 0);
+    add_member(8);
+    come_to_rest();
+    assert_int_equal(in.open_bytes, 0);
+    assert_int_equal(status.bytes_by_copies[3], 4 * GIB);
+    for (size_t i = 0; i < in.nbands; i++) assert_true(bands[i].bytes <= 4 * GIB / 50 + MIB);
+}
+
+/* ---- placing ---- */
+
+static void fills_unequal_disks(void **state)
+{
+    static const struct {
+        unsigned copies, disks[RAFT_PEERS_MAX], bound;
+    } layouts[] = {{3, {4, 4, 8, 12, 16}, 14}, {2, {2, 2, 40}, 4}, {3, {2, 3, 3, 8, 8}, 8}, {1, {1, 7}, 8}};
+    for (size_t i = 0; i < sizeof layouts / sizeof *layouts; i++) {
+        begin(layouts[i].copies, layouts[i].disks);
+        uint64_t offered = (plan_survey(&plan, &in), plan_available(&plan)), written = write_up_to(UINT64_MAX);
+        assert_in_range(written, layouts[i].bound * GIB / 100 * 93, layouts[i].bound * GIB);
+        assert_true(written + plan.band_bytes >= offered);
+        assert_int_equal(status.bytes_by_copies[layouts[i].copies], written);
+        assert_int_equal(moved_bytes, 0);
+        for (unsigned m = 0; m < in.nmembers; m++) assert_true(held(m) < in.members[m].capacity);
+    }
+}
+
+static void fills_disks_in_proportion(void **state)
+{
+    BEGIN(2, 4, 4, 8, 12, 16);
+    write_up_to(11 * GIB);
+    for (unsigned m = 0; m < in.nmembers; m++) assert_in_range(percent_full(m), 46, 53);
+}
+
+static void gives_new_members_their_share_a_few_bands_at_a_time(void **state)
+{
+    BEGIN(KV_COPIES_AUTO, 10, 10, 10);
+    write_up_to(8 * GIB);
+    add_member(10);
+    add_member(5);
+    in.members[3].complete = in.members[4].complete = false;
+    come_to_rest();
+    assert_int_equal(held(3) + held(4), 0);
+    in.members[3].complete = in.members[4].complete = true;
+    decide();
+    assert_in_range(plan.nactions, 2, 4);
+    assert_in_range(status.moving_bytes, 7 * GIB, 9 * GIB);
+    assert_int_equal(status.short_bytes, 0);
+    come_to_rest();
+    for (unsigned m = 0; m < in.nmembers; m++) assert_in_range(percent_full(m), 47, 57);
+    assert_int_equal(moved_bytes, held(3) + held(4));
+    assert_int_equal(status.moving_bytes, 0);
+}
+
+static void raises_and_lowers_the_copies(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_up_to(3 * GIB);
+    in.settings.copies = KV_COPIES_ALL;
+    decide();
+    assert_int_equal(status.short_bytes, 3 * GIB);
+    assert_int_equal(status.moving_bytes, 6 * GIB);
+    come_to_rest();
+    assert_int_equal(status.bytes_by_copies[4], 3 * GIB);
+    in.settings.copies = 1;
+    come_to_rest();
+    assert_int_equal(status.bytes_by_copies[1], 3 * GIB);
+    assert_int_equal(status.survives, 0);
+    assert_int_equal(moved_bytes, 6 * GIB);
+}
+
+static void deletes_empty_bands_and_merges_small_ones(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    write_up_to(12 * GIB);
+    size_t count = in.nbands;
+    for (size_t i = 0; i < count; i++) bands[i].bytes = i % 2 ? MIB : 0;
+    come_to_rest();
+    assert_in_range(in.nbands, 1, 3);
+    assert_int_equal(status.bytes_by_copies[2], count / 2 * MIB);
+}
+
+/* ---- failures ---- */
+
+static void repairs_only_after_the_delay_and_fewest_copies_first(void **state)
+{
+    BEGIN(3, 8, 8, 8, 8, 8, 8);
+    in.members[0].capacity += GIB; /* so that the sets of holders vary */
+    write_up_to(6 * GIB);
+    set_up(0, false);
+    set_up(1, false);
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    assert_true(status.bytes_by_copies[1] && status.bytes_by_copies[2]);
+    assert_int_equal(status.survives, 0);
+    make_out(0);
+    make_out(1);
+    decide();
+    const struct plan_band *first = bands;
+    while (first->first != plan.actions[0].first) first++;
+    assert_int_equal(plan_count(first->copies & plan.reachable), 1);
+    for (unsigned m = 0; m < in.nmembers; m++) assert_true(plan.incoming[m] <= 5 * plan.band_bytes);
+    come_to_rest();
+    assert_int_equal(status.bytes_by_copies[3], 6 * GIB);
+    assert_int_equal(held(0) + held(1), 0);
+    set_up(0, true);
+    come_to_rest();
+    assert_true(held(0) > 3 * GIB);
+}
+
+static void keeps_a_band_whose_copies_are_all_out(void **state)
+{
+    BEGIN(1, 8, 8);
+    write_up_to(2 * GIB);
+    make_out(1);
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    assert_int_equal(status.members[1].stuck, KV_STUCK_SOURCE);
+    assert_int_equal(status.members[1].last_copy_bytes, status.bytes_by_copies[0]);
+    assert_true(status.bytes_by_copies[0] > 0);
+}
+
+static void replaces_a_departed_holder_even_without_space(void **state)
+{
+    BEGIN(2, 4, 4, 4);
+    write_up_to(UINT64_MAX);
+    in.nmembers = 2;
+    for (struct plan_band *b = bands; b < bands + in.nbands; b++) {
+        b->departed = b->holders & C;
+        b->holders = b->confirmed = b->keepers = b->copies = b->holders & (A | B);
+    }
+    come_to_rest();
+    for (size_t i = 0; i < in.nbands; i++) assert_true(!bands[i].departed && bands[i].settled);
+    assert_true(status.short_bytes > 3 * GIB);
+}
+
+/* ---- draining ---- */
+
+static void drains_a_member_including_the_open_range(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_up_to(3 * GIB);
+    in.open_bytes = 3 * MIB;
+    decide();
+    uint64_t before = held(2);
+    drain(2);
+    decide();
+    assert_int_equal(held(2), before + 3 * MIB);
+    assert_int_equal(status.members[2].stuck, KV_STUCK_NOT);
+    for (unsigned rounds = 0; held(2); rounds++) {
+        assert_true(rounds < ROUNDS_MAX);
+        in.open_bytes += MIB;
+        step();
+    }
+}
+
+static void says_why_a_drain_is_stuck(void **state)
+{
+    BEGIN(2, 4, 4, 4);
+    uint64_t written = write_up_to(5 * GIB);
+    drain(2);
+    come_to_rest();
+    assert_int_equal(status.members[2].stuck, KV_STUCK_SPACE);
+    assert_int_equal(status.bytes_by_copies[2], written);
+
+    BEGIN(2, 8, 8, 8);
+    write_up_to(GIB);
+    drain(2);
+    set_up(1, false);
+    come_to_rest();
+    assert_int_equal(status.members[2].stuck, KV_STUCK_MEMBERS);
+    set_up(1, true);
+    drain(1);
+    in.settings.min = 2;
+    come_to_rest();
+    assert_int_equal(status.members[1].stuck, KV_STUCK_MEMBERS);
+    assert_int_equal(status.bytes_by_copies[2], GIB);
+    in.settings.min = 1;
+    come_to_rest();
+    assert_int_equal(held(0), GIB);
+    assert_int_equal(held(1) + held(2), 0);
+}
+
+static void counts_a_future_sole_holder_as_a_last_copy(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_up_to(MIB);
+    assert_int_equal(status.members[0].last_copy_bytes, 0);
+    apply(&(struct plan_action){bands[0].first, bands[0].last, C});
+    decide();
+    assert_int_equal(status.members[2].last_copy_bytes, MIB);
+}
+
+/* ---- the witness ---- */
+
+static void begin_with_witness(void)
+{
+    BEGIN(KV_COPIES_AUTO, 20, 20, 1);
+    in.members[2].witness = true;
+}
+
+static void a_witness_holds_nothing_and_limits_nothing(void **state)
+{
+    begin_with_witness();
+    assert_true(write_up_to(UINT64_MAX) > 19 * GIB);
+    assert_int_equal(status.effective, 2);
+    assert_int_equal(status.survives, 1);
+    assert_int_equal(held(2), 0);
+    assert_int_equal(plan_size(&plan), 20 * GIB);
+}
+
+static void a_witness_keeps_the_newest_data_of_an_outage(void **state)
+{
+    begin_with_witness();
+    make_out(1);
+    write_up_to(GIB / 2);
+    assert_int_equal(status.bytes_by_copies[2], GIB / 2);
+    assert_int_equal(write_up_to(5 * GIB), 5 * GIB);
+    assert_in_range(status.bytes_by_copies[2], GIB / 2, GIB);
+    assert_true(bands[0].settled && bands[0].holders == A && !bands[in.nbands - 1].proven);
+    set_up(1, true);
+    come_to_rest();
+    assert_int_equal(held(1), 5 * GIB + GIB / 2);
+    assert_int_equal(status.short_bytes, 0);
+}
+
+static void the_minimum_stops_writes_when_the_witness_is_full(void **state)
+{
+    begin_with_witness();
+    in.settings.min = 2;
+    set_up(0, false);
+    assert_in_range(write_up_to(5 * GIB), GIB / 2, GIB);
+    in.pressed = true;
+    come_to_rest();
+    assert_int_equal(status.bytes_by_copies[1], 0);
+}
+
+/* ---- scale ---- */
+
+static void a_round_is_bounded_at_50000_bands(void **state)
+{
+    BEGIN(3, 40000, 40000, 40000, 40000, 40000);
+    for (in.nbands = 0; in.nbands < BANDS_MAX; in.nbands++, in.open_first++) {
+        plan_set set = (plan_set)((A | B | C) << in.nbands % 5);
+        set = (set | set >> 5) & (A | B | C | D | E);
+        bands[in.nbands] = (struct plan_band){.first = in.open_first, .last = in.open_first, .bytes = GIB, .proven = true, .settled = true};
+        struct plan_band *b = &bands[in.nbands];
+        b->holders = b->confirmed = b->keepers = b->copies = set;
+    }
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    make_out(4);
+    decide();
+    assert_int_equal(plan.nactions, 16);
+    assert_int_equal(status.moving_bytes, 30000 * GIB);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(computes_the_bound),
+        cmocka_unit_test(validates_and_stores_the_settings),
+        cmocka_unit_test(cuts_nothing_while_every_member_keeps_everything),
+        cmocka_unit_test(fills_unequal_disks),
+        cmocka_unit_test(fills_disks_in_proportion),
+        cmocka_unit_test(gives_new_members_their_share_a_few_bands_at_a_time),
+        cmocka_unit_test(raises_and_lowers_the_copies),
+        cmocka_unit_test(deletes_empty_bands_and_merges_small_ones),
+        cmocka_unit_test(repairs_only_after_the_delay_and_fewest_copies_first),
+        cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
+        cmocka_unit_test(replaces_a_departed_holder_even_without_space),
+        cmocka_unit_test(drains_a_member_including_the_open_range),
+        cmocka_unit_test(says_why_a_drain_is_stuck),
+        cmocka_unit_test(counts_a_future_sole_holder_as_a_last_copy),
+        cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
+        cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
+        cmocka_unit_test(the_minimum_stops_writes_when_the_witness_is_full),
+        cmocka_unit_test(a_round_is_bounded_at_50000_bands),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
