@@ -34,7 +34,7 @@ struct kv__place {
     bool expects_change;    /* of the settings or of a drain */
 
     /* From the last survey. */
-    bool surveyed;
+    bool surveyed, is_provisional;
     struct kv__place_space space;
     uint64_t added_bytes; /* since then */
     uint64_t cut_bytes, transit_bytes;
@@ -72,6 +72,7 @@ static void survey(struct kv_server *s, struct plan *p)
         .available = only_witnesses ? 0 : plan_available(p),
         .size = plan_size(p)};
     pl->surveyed = true;
+    pl->is_provisional = pl->view.awaits_reports;
     pl->added_bytes = 0;
     pl->cut_bytes = p->cut_bytes;
     pl->npaced = 0;
@@ -269,6 +270,8 @@ struct kv__place_space kv__place_space(struct kv_server *s)
     if (!pl->surveyed) survey(s, &plan);
     struct kv__place_space space = pl->space;
     space.available = minus(space.available, pl->added_bytes);
+    /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
+    if (pl->is_provisional) space.available = max_u64(space.available, node_room(s->node));
     space.deleting_is_futile |= pl->majority.since && clock_now(s->clock) - pl->majority.since >= MAJORITY_WAIT_NS;
     return space;
 }

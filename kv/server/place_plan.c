@@ -195,7 +195,8 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
     plan_for_each(m, sound & ~plan_copies(p, b))
     {
         const struct plan_member *member = &p->in->members[m];
-        if (!member->present || p->assigned[m] > member->capacity) sound &= (plan_set)~plan_one(m);
+        bool is_overfull = member->reachable && p->assigned[m] > member->capacity;
+        if (!member->present || is_overfull) sound &= (plan_set)~plan_one(m);
     }
     return sound;
 }

@@ -40,7 +40,7 @@ struct plan_member {
     bool present;         /* It was reachable in the last few seconds, so its space still counts. */
     bool complete;        /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
     uint64_t capacity;    /* the live bytes that it could store in all */
-    uint64_t disk_bytes;  /* the size of its disks */
+    uint64_t disk_bytes;  /* the size of its disks; 0 until it has reported */
     uint64_t drain_index; /* The cluster may rely on it for unsettled data up to this index. */
 };
 

@@ -57,6 +57,7 @@ static void choose_sizes(struct plan *p)
     plan_for_each(m, p->present)
     {
         uint64_t disk = in->members[m].disk_bytes;
+        if (disk == 0) continue;
         if (p->eligible & plan_one(m))
             p->band_bytes = min_u64(p->band_bytes, max_u64(disk / BANDS_PER_DISK, BAND_BYTES_MIN));
         p->cut_bytes = min_u64(p->cut_bytes, max_u64(disk / BANDS_PER_WITNESS, BAND_BYTES_MIN));

@@ -36,20 +36,19 @@ static void follow_configuration(struct place_view *v, const struct node_seat *s
 static void take_report(struct place_member *member, struct kv_server *s)
 {
     const struct node_report *report = node_member_report(s->node, member->id);
-    member->reachable = report != NULL;
-    if (!report) return;
+    member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
+    if (!member->reachable) return;
     member->report = *report;
     member->has_reported = true;
     member->silent_ticks = 0;
 }
 
-/* Until a member has reported, its disk is assumed to be like this node's. */
 static struct plan_member describe(struct place_member *member, const struct node_seat *seat, struct kv_server *s)
 {
     unsigned flags = kv__member_flags(s->store->map, member->id);
     bool draining = flags & MEMBER_DRAINING || seat->leaving;
     bool present = member->silent_ticks < PRESENT_TICKS && (member->reachable || !(flags & MEMBER_OUT));
-    const struct node_report *report = member->has_reported || !present ? &member->report : node_own_report(s->node);
+    const struct node_report *report = &member->report;
     member->drain_index = !draining ? 0 : member->drain_index ? member->drain_index : s->store->applied;
     return (struct plan_member){.id = member->id,
                                 .voter = seat->voter,
@@ -78,9 +77,11 @@ void place_view_members(struct place_view *v, struct kv_server *s)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
     follow_configuration(v, seats, node_seats(s->node, seats));
+    v->awaits_reports = false;
     for (uint32_t m = 0; m < v->input.nmembers; m++) {
         take_report(&v->members[m], s);
         v->input.members[m] = describe(&v->members[m], &seats[m], s);
+        v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
     }
     refuse_only_witnesses(v, s->store->map);
 }

@@ -20,6 +20,7 @@ struct place_view {
     struct plan_input input;
     struct place_member members[RAFT_PEERS_MAX]; /* in the order of input.members */
     bool only_witnesses;                         /* Every member asks to be a witness. */
+    bool awaits_reports;                         /* The space of some member is not known yet. */
     struct plan_band *bands;
     size_t capacity;
     uint64_t moved_bytes; /* confirmed by new holders; the caller resets it */
