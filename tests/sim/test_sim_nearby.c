@@ -110,6 +110,7 @@ static void a_lagging_node_serves_only_unchanged_ranges(void **state)
 {
     struct scene *s = *state;
     struct rig *r = &s->rig;
+    read_expecting(&r->kv, read_op(s), 'a'); /* The node notes that it is current while it still has a leader. */
     cut_off(s, true);
     write_at(&r->kv, s->file, BYTES, 'b');
     assert_int_equal(read_expecting(&r->kv, read_op(s), 'a').local_bytes, BYTES);
