@@ -12,19 +12,18 @@
 #include "util/file.h"
 
 #define MARKER        "meta" /* the file that every data directory has */
-#define STORE_MARKER  "store"
 #define INNER         "data"
 #define LOST_FOUND    "lost+found"
 #define DATA_PATH_MAX (PATH_MAX - 64) /* leaves space for the names of files */
 
 bool data_exists(const char *dir) { return access(machine_path(dir, MARKER).text, F_OK) == 0; }
 
-static bool is_store(const char *dir) { return access(machine_path(dir, STORE_MARKER).text, F_OK) == 0; }
+static bool is_store(const char *dir) { return access(machine_path(dir, LOG_STORE_MARKER).text, F_OK) == 0; }
 
 /* Returns the file that shows that a node has used the directory, or NULL. */
 static const char *marker_of(const char *dir)
 {
-    return data_exists(dir) ? MARKER : is_store(dir) ? STORE_MARKER : NULL;
+    return data_exists(dir) ? MARKER : is_store(dir) ? LOG_STORE_MARKER : NULL;
 }
 
 static bool is_content(const char *name)

@@ -71,5 +71,11 @@ say "leave restores the configuration and keeps the data"
 expect 1 "stop the programs that use it" on 3 "cd /mnt/quorumfs; quorumfs leave"
 on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; test "$(cat /etc/fstab)" = "# a comment"
     test ! -e /etc/quorumfs.enabled; rmdir /mnt/quorumfs; cksum </var/lib/quorumfs/meta >meta.sum'
-on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data'; cksum </var/lib/quorumfs.old1/meta | cmp - meta.sum"
+on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data' --store '/srv/disk 1' --store /srv/d2; cksum </var/lib/quorumfs.old1/meta | cmp - meta.sum"
 expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
+
+say "the service passes the stores and the role of a witness to the node"
+until_ok 30 on 1 "quorumfs status | grep -Ec '^  node 4 +ok .* /srv/(disk 1|d2)$' | grep -x 2"
+expect 0 "STORES='/srv/disk 1:/srv/d2'" on 3 "cat /etc/quorumfs/node.conf"
+on 3 "quorumfs leave; quorumfs join $(on 2 "quorumfs token create") --witness"
+expect 0 "^5 +witness " on 1 "quorumfs member list"
