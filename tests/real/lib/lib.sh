@@ -108,7 +108,7 @@ node() {
     n=$1; shift
     mkdir -p "$D/log"
     "$QFS" node --id "$n" --data "$D/n$n" --listen "$(addr "$n")" "$@" 2>> "$D/log/n$n" &
-    until_ok 20 sh -c "'$QFS' status -C '$(addr "$n")' | grep -Eq '^$n .* (unformed|fenced|voter|learner|none) '"    # it listens
+    until_ok 20 sh -c "'$QFS' status -C '$(addr "$n")' | grep -Eq '^$n .* (unformed|fenced|voter|learner|witness|none) '"    # it listens
 }
 end() { p=$(pid_of "$1"); kill -9 "$p"; wait "$p" 2>/dev/null || true; }
 second_mount() { mkdir -p "$WORK/m2"; mount_at --pidfile "$WORK/m2.pid" --log "$WORK/m2.log" "$D" "$WORK/m2"; }
