@@ -144,8 +144,7 @@ static bool look_at_extent(void *ctx, uint64_t ino, uint64_t off, struct fs_loc 
 void kv__lost_ranges(void *arg, const struct node_range *v, size_t n)
 {
     struct owners o = {.s = arg, .v = v, .n = n};
-    o.s->lost.n = 0; /* of the state before */
-    o.s->lost.more = false;
+    sort_out(o.s); /* The others stay, because a refill reports each band separately. */
     struct fs_extent_at at = {0};
     fs_some_extents(&o.s->store->fs, &at, UINT32_MAX, look_at_extent, &o);
 }
