@@ -40,6 +40,7 @@ kv_sources = files(
   'server/blocked.c',
   'server/bulk.c',
   'server/cas.c',
+  'server/claims.c',
   'server/defrag.c',
   'server/enroll.c',
   'server/enroll_machines.c',

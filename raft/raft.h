@@ -23,6 +23,7 @@ enum {
     RAFT_FRAME_PIECE,                   /* part of a large entry that is being relayed (raft/node/relay.h) */
     RAFT_FRAME_PIECES_ACK,              /* u64 term, u64 transfer: the sender has all of its pieces */
     RAFT_FRAME_REPORT,                  /* struct node_report, as u64 fields */
+    RAFT_FRAME_CLAIMS,                  /* to the leader: a sequence of struct band_claim */
 };
 
 /* Payload, by its place in the log. */
@@ -67,6 +68,12 @@ struct node_sm {
     void (*lost)(void *arg, const struct node_range *v, size_t n);
     /* node_relayed() has become true for a transfer. It must not call the node. May be NULL if node_relay() is not used. */
     void (*relayed)(void *arg);
+    /* Find the first band that ends at or after `index`, in the state and in the image being restored. The state machine
+     * also calls node_band_changed(). All three may be NULL if there are never any bands. */
+    bool (*band_from)(void *arg, uint64_t index, struct band *out);
+    bool (*restore_band_from)(void *arg, uint64_t index, struct band *out);
+    /* Leader: a member has sent claims (band_claim_next()), which are to be proposed. */
+    void (*claims)(void *arg, uint64_t member, struct slice claims);
 };
 
 /* What checkers see of a node, as it happens; they must not call back into it. Production has none. */
@@ -77,6 +84,8 @@ struct node_watch {
     void (*applying)(void *arg, uint64_t index, uint64_t term, struct slice command);
     void (*applied)(void *arg, uint64_t index, uint64_t digest);        /* a turn's end */
     void (*restored)(void *arg, uint64_t index, uint64_t digest);       /* the state is that of a checkpoint or snapshot */
+    void (*claiming)(void *arg, const struct band_claim *claim);        /* these two may be NULL */
+    void (*dropping)(void *arg, uint64_t first, uint64_t last);
 };
 
 #define NODE_SCRUB_OFF UINT64_MAX
@@ -152,6 +161,9 @@ void node_try_payloads(struct node *n, struct log_read *reads, size_t count);
 void node_payloads(struct node *n, struct log_read *reads, size_t count);
 bool node_installing(const struct node *n);     /* a snapshot or its file data, or one is awaited that had no space */
 void node_live_add(struct node *n, uint64_t index, int64_t delta);
+void node_band_changed(struct node *n, const struct band *band);        /* by the command that is being applied */
+/* Keeps the range for a few seconds even if it is deleted, because the leader may be about to fetch it. */
+void node_linger(struct node *n, struct node_range range);
 /* Leader: is there, on its disk or on too many of the others', no room for so many bytes of changes? Those count that are
  * under way already: what is proposed beyond takes the room in which deletions are logged. */
 bool node_disk_full(const struct node *n, uint64_t bytes);
@@ -251,6 +263,7 @@ struct node_status {
     uint64_t relay_exclusions;          /* how often a stalled or slow follower was taken out of the chain */
     bool filled;                        /* see raft/node/refill.h */
     uint64_t missing_bytes;             /* file data that its state refers to and its disk lacks */
+    uint64_t incoming_bytes;            /* of bands that are being moved here; not part of missing_bytes */
     uint64_t refill_seconds;            /* an estimate of the time to fetch them; 0: there is none */
     uint32_t snapshot_blocks_left;      /* of a snapshot that is being received; at least 1 until it is installed */
     uint64_t behind_seconds;            /* how long it takes to store and apply what it hears is committed */

@@ -5,6 +5,7 @@
 
 #include "raft/core/core_priv.h"
 #include "raft/node/node_priv.h"
+#include "sim/check_bands.h"
 #include "sim/check_copies.h"
 #include "sim/story.h"
 
@@ -259,6 +260,10 @@ void sim_checks_free(struct sim_checks *k)
     free(k);
 }
 
+static void on_claiming(void *arg, const struct band_claim *claim) { sim_check_claim(((struct seen *)arg)->server, claim); }
+
+static void on_dropping(void *arg, uint64_t first, uint64_t last) { sim_check_drop(((struct seen *)arg)->server, first, last); }
+
 const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_server *s)
 {
     struct seen *seen = &k->seen[s->at];
@@ -268,7 +273,9 @@ const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_serve
                                       .appended = on_appended,
                                       .applying = on_applying,
                                       .applied = on_applied,
-                                      .restored = on_applied};
+                                      .restored = on_applied,
+                                      .claiming = on_claiming,
+                                      .dropping = on_dropping};
     return &seen->watch;
 }
 

@@ -15,8 +15,11 @@
 #include "kv/server/server.h"
 #include "raft/node/node_priv.h"
 #include "sim/box.h"
+#include "sim/check_bands.h"
 #include "sim/check_log.h"
 #include "sim/story.h"
+
+#define BAND_BYTES (64u * KIB)
 
 /* ---- what servers say ---- */
 
@@ -128,6 +131,7 @@ static void server_init(struct sim_cluster *c, unsigned i)
     *s = (struct sim_server){.cluster = c, .at = i};
     snprintf(s->addr, sizeof s->addr, "server%u:1", i + 1);
     d.seed = prng_u64(&c->rng);
+    d.capacity = sim_capacity(c, i);
     s->disk = sim_disk_new(sim_clock(c->world, i), &d);
     s->gate = (struct sim_gate){.door = {&gate_ops}, .disk = sim_disk_door(s->disk)};
     s->trace = (struct trace){.level = sim_loudness() >= SIM_DEBUG ? TRACE_DEBUG : TRACE_INFO, .line = server_line, .arg = s};
@@ -160,6 +164,7 @@ struct sim_cluster *sim_cluster_new(const struct sim_options *opt)
     net.sending_arg = c;
     c->net = sim_net_new(c->world, &net);
     c->checks = sim_checks_new(c);
+    c->bands = sim_bands_new(c);
     for (unsigned i = 0; i < opt->n; i++) server_init(c, i);
     return c;
 }
@@ -168,6 +173,7 @@ void sim_cluster_free(struct sim_cluster *c)
 {
     sim_end_all(c, SIM_KILLED);
     for (unsigned i = 0; i < c->opt.n; i++) sim_disk_free(c->servers[i].disk);
+    sim_bands_free(c->bands);
     sim_checks_free(c->checks);
     sim_net_free(c->net);
     sim_world_free(c->world);
@@ -245,6 +251,7 @@ static struct node_config config_of(struct sim_server *s)
     struct node_config nc = c->opt.node;
     if (c->opt.vary) vary(s, &nc);
     nc.id = s->at + 1;
+    nc.witness = nc.id == c->opt.witness;
     unsigned members = c->opt.members ? c->opt.members : c->opt.n;
     memcpy(nc.addr, s->addr, sizeof s->addr);
     nc.join = s->at >= members;
@@ -273,6 +280,8 @@ static int bring_up(struct sim_server *s, struct buf *why)
     }
     struct kv_server_config kc = {.listen = s->addr, .node = nc, .trace = &s->trace, .fatal = on_fatal, .fatal_arg = s};
     kc.defrag = c->opt.defrag;
+    kc.manual_bands = c->opt.copies && !c->opt.placement.copies;
+    kc.band_bytes = c->opt.placement.copies ? BAND_BYTES : 0;
     err = kv_server_new(&s->gate.door, sim_net_door(c->net, s->at), sim_clock(c->world, s->at), &kc, &s->kv, why);
     if (!err) s->node = kv_server_node(s->kv);
     return err;
@@ -376,6 +385,7 @@ void sim_server_wipe(struct sim_cluster *c, unsigned i)
     s->suspect = s->may_end = s->astray = false;
     s->last_words[0] = 0;
     sim_checks_wiped(c->checks, s);
+    sim_bands_destroyed(s);
 }
 
 void sim_start_all(struct sim_cluster *c)
@@ -439,6 +449,8 @@ int sim_leader(const struct sim_cluster *c)
     }
     return best;
 }
+
+uint64_t sim_capacity(const struct sim_cluster *c, unsigned i) { return c->opt.disk.capacity * (c->opt.unequal ? 1 + i % 3 : 1); }
 
 unsigned sim_majority(const struct sim_cluster *c) { return c->opt.n / 2 + 1; }
 

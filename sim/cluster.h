@@ -17,6 +17,7 @@
 
 struct sim_box;
 struct sim_checks;
+struct sim_bands;
 
 struct sim_options {
     uint64_t seed;
@@ -26,6 +27,11 @@ struct sim_options {
     bool integers; /* nodes under a machine of integers instead of kv servers */
     bool unwatched; /* what no run may show is the test's very subject: nothing is checked at each step */
     bool vary;     /* each life of a server has other options than `node`, as when they are changed node by node */
+    bool loses_bands; /* faults destroy all keepers of some data */
+    unsigned copies;  /* the least number of holders of a band; 0: there are no bands */
+    struct kv_copies placement; /* Unless `copies` is 0 here, the leader's policy assigns the bands. */
+    unsigned witness;           /* the id of the server that is one, or 0 */
+    bool unequal;               /* Server i has a disk of 1 + i % 3 times the capacity. */
     enum kv_defrag defrag;
     struct sim_net_config net;
     struct sim_disk_config disk;
@@ -80,6 +86,7 @@ struct sim_cluster {
     struct prng rng;
     struct sim_server servers[SIM_SERVERS_MAX];
     struct sim_checks *checks;
+    struct sim_bands *bands; /* see check_bands.h */
     struct trace trace; /* the cluster's own lines */
     uint64_t crashes, crashes_inside, fatal_ends, starts, snapshots, repairs, relayed_bytes;
 };
@@ -112,6 +119,7 @@ void sim_join(struct sim_cluster *c); /* all ways are open */
 void sim_status(const struct sim_cluster *c, unsigned i, struct node_status *out);
 /* The running server that leads in the highest term, -1: none. */
 int sim_leader(const struct sim_cluster *c);
+uint64_t sim_capacity(const struct sim_cluster *c, unsigned i); /* of its disk, without faults */
 unsigned sim_majority(const struct sim_cluster *c);
 
 static inline uint64_t sim_ms(const struct sim_cluster *c) { return sim_now(c->world) / NS_PER_MS; }

@@ -2,6 +2,7 @@
  * See nemesis_priv.h for how to add a kind. */
 #include <stdlib.h>
 
+#include "sim/check_bands.h"
 #include "sim/nemesis_priv.h"
 
 #define WATCH_MS 500u
@@ -79,6 +80,7 @@ bool sim__can_spare(const struct sim_nemesis *m, unsigned i)
     const struct sim_cluster *c = m->cluster;
     unsigned voters = 0;
     if (m->changes && !sim__members_spare(m, i + 1)) return false;
+    if (!sim_bands_can_spare(&c->servers[i])) return false;
     for (unsigned j = 0; j < c->opt.n; j++) {
         const struct sim_server *s = &c->servers[j];
         voters += j != i && !s->lost && !s->suspect && sim_durable_voter(c->checks, j);

@@ -59,7 +59,7 @@ void sim__disk_mend(struct sim_nemesis *m, unsigned i)
     struct sim_server *s = server_of(m, i);
     sim_disk_slow(s->disk, 1);
     sim_disk_hang(s->disk, false);
-    sim_disk_capacity(s->disk, m->cluster->opt.disk.capacity);
+    sim_disk_capacity(s->disk, sim_capacity(m->cluster, i));
     s->short_until = min_u64(s->short_until, sim_now(m->cluster->world));
 }
 

@@ -5,6 +5,8 @@
 
 #include "kv/server/server.h"
 #include "raft/node/node_priv.h"
+#include "sim/assigner.h"
+#include "sim/check_bands.h"
 #include "sim/check_history.h"
 
 #define OPERATIONS 8000u
@@ -92,7 +94,7 @@ static void describe(struct sim_swarm *w)
     snprintf(w->cluster.text, sizeof w->cluster.text,
              "%u servers; %u clients, %u at once, think %u ms, ttl %u ms%s%s%s%s%s; faults (%u ms): %s; net %u us, slow %u%%, "
              "reset %u ppm, corrupt %u ppm, loss %u%%, double %u%%, reorder %u%% of frames %u-%u; disk %u us; segments "
-             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes%s",
+             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes; %u copies%s%s%s",
              w->cluster.n, w->load.clients, w->load.width, (unsigned)w->load.think_ms, w->load.ttl_ms,
              w->load.mounts ? ", mounts" : "", w->load.rare ? ", rare operations" : "",
              w->load.snapshots ? ", snapshots" : "", w->load.volumes ? ", volumes" : "",
@@ -103,7 +105,9 @@ static void describe(struct sim_swarm *w)
              (unsigned)(w->cluster.disk.op_ns_max / NS_PER_US), log->segment_bytes / KIB,
              (unsigned)(log->cache_bytes / KIB), (unsigned)(log->trail_bytes / KIB),
              (unsigned)(w->cluster.node.checkpoint_bytes / KIB), w->cluster.node.lease_reads ? "lease" : "round",
-             (unsigned)(net->machine_bytes_per_s / MIB), w->cluster.node.relay_bytes, w->cluster.vary ? "; each start with other options" : "");
+             (unsigned)(net->machine_bytes_per_s / MIB), w->cluster.node.relay_bytes,
+             w->cluster.copies ? w->cluster.copies : w->cluster.n, w->cluster.placement.copies ? " or more by policy" : "",
+             w->cluster.witness ? ", a witness" : "", w->cluster.vary ? "; each start with other options" : "");
 }
 
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)
@@ -132,7 +136,29 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->cluster.node.relay_bytes = (uint32_t)ONE_OF(&r, 0, 200, 4 * KIB);
     out->load.snapshots = seed % 3 == 0 && out->load.fs_percent;
     out->load.volumes = seed % 5 < 2 && out->load.fs_percent;
+    if (seed % 4 == 3) sim_swarm_add_bands(out);
     describe(out);
+}
+
+/* With a minimum of one copy, the policy may leave a band on a single disk, so the nemesis destroys none. */
+static void draw_placement(struct prng *r, struct sim_options *o)
+{
+    o->witness = prng_chance(r, 50) ? (unsigned)prng_between(r, 1, o->n) : 0;
+    o->placement = (struct kv_copies){.copies = o->copies, .out_after_s = (uint32_t)ONE_OF(r, 1, 3, 1800)};
+    o->copies = o->placement.min = prng_chance(r, 50) ? o->copies : 1;
+    o->disk.capacity = 256 * MIB;
+    o->unequal = true;
+}
+
+void sim_swarm_add_bands(struct sim_swarm *w)
+{
+    struct prng r;
+    prng_seed(&r, hash_mix(w->cluster.seed));
+    if (w->faults & SIM_FAULT(CHURN)) return;
+    w->cluster.copies = (unsigned)min_u64(ONE_OF(&r, 1, 2, 2, 3), max_u64(w->cluster.n - 1, 1));
+    w->load.big_percent = (uint32_t)ONE_OF(&r, 5, 30);
+    if (w->cluster.seed % 8 == 7 && w->cluster.n >= 3) draw_placement(&r, &w->cluster);
+    describe(w);
 }
 
 /* ---- afterwards ---- */
@@ -181,7 +207,8 @@ static void say_states(struct sim_cluster *c)
 static void check_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct sim_server *s = ctx;
-    if (!log_has(s->node->log, index, off, len))
+    uint64_t until;
+    if (node__owes(s->node, index, &until) && !log_has(s->node->log, index, off, len))
         sim_fail(s->cluster, "server %u lacks bytes %u+%u of entry %llu, which belong to a file", s->at + 1, off, len,
                  ULL(index));
 }
@@ -231,6 +258,7 @@ void sim_swarm_heal(struct sim_cluster *c, struct sim_load *load)
     }
     if (sim_load_answered(load) < before + sim_load_clients(load) * 10) sim_fail(c, "too few operations were answered");
     sim_sleep(c, TOLD_MS);
+    sim_bands_await(c, ALIKE_MS);
     if (!sim_wait(c, alike, c, ALIKE_MS)) {
         say_states(c);
         sim_fail(c, "the servers do not converge within %u ms", ALIKE_MS);
@@ -260,6 +288,8 @@ void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim
         sums->repairs += st.repairs;
         sums->relayed_bytes += st.relayed_bytes;
     }
+    sums->confirmations += sim_bands_counts(c).confirmations;
+    sums->drops += sim_bands_counts(c).drops;
     sums->virtual_ms += sim_ms(c);
     sums->steps += sim_steps(c->world);
     sim_nemesis_count(m, &sums->faults);
@@ -268,12 +298,15 @@ void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim
 void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums)
 {
     struct sim_cluster *c = sim_cluster_new(&w->cluster);
+    struct sim_assigner assigner;
     sim_start_all(c);
+    sim_assigner_start(&assigner, c);
     struct sim_load *load = sim_load_new(c, &w->load);
     sim_wait(c, enough, load, w->quiet_ms);
     struct sim_nemesis *nemesis = sim_nemesis_new(c, load, w->faults, w->pause_ms);
     sim_wait(c, enough, load, w->run_ms);
     sim_nemesis_stop(nemesis);
+    sim_assigner_stop(&assigner);
     sim_swarm_heal(c, load);
     /* The append-only keys are changed by appends alone; the others also by files and transactions, if there are any. */
     bool all_keys = w->load.fs_percent == 0 && w->load.single_keys;

@@ -18,6 +18,7 @@ struct sim_swarm {
 /* What happened in some runs. */
 struct sim_sums {
     uint64_t runs, operations, entries, terms, crashes, snapshots, repairs, relayed_bytes, virtual_ms, steps;
+    uint64_t confirmations, drops; /* of bands, as checked against the disks */
     struct sim_linear_sums linear;
     struct sim_fault_counts faults;
 };
@@ -25,6 +26,8 @@ struct sim_sums {
 /* only: NULL, or the set of faults that the run has, all of them, instead of a drawn one. also: faults that it has in any
  * case. */
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out);
+/* Gives the run bands. A quarter of the seeds have them anyway. */
+void sim_swarm_add_bands(struct sim_swarm *w);
 /* Runs it, or ends in sim_fail(). Adds to *sums. */
 void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums);
 /* The end of a run: no more faults, so all has to come back. */

@@ -10,6 +10,7 @@
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/access.h"
+#include "kv/server/claims.h"
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
 #include "kv/server/place.h"
@@ -82,6 +83,17 @@ static void sm_live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, ui
     kv__pins_live_ranges(((struct kv_server *)arg)->store, index, emit, ctx);
 }
 
+static bool sm_band_from(void *arg, uint64_t index, struct band *out)
+{
+    const struct kv__store *st = ((struct kv_server *)arg)->store;
+    return index < kv__bands_open_first(st) && kv__band_from(st->map, index, out);
+}
+
+static bool sm_restore_band_from(void *arg, uint64_t index, struct band *out)
+{
+    return kv__band_from(kv__restore_map(((struct kv_server *)arg)->store), index, out);
+}
+
 static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t leader)
 {
     struct kv_server *s = arg;
@@ -132,8 +144,11 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
 static void store_band(void *arg, const struct band *band)
 {
     struct kv_server *s = arg;
+    node_band_changed(s->node, band);
     kv__place_band_changed(s, band->last);
 }
+
+static void store_replies_with(void *arg, struct node_range range) { node_linger(((struct kv_server *)arg)->node, range); }
 
 /* ---- time ---- */
 
@@ -201,7 +216,8 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     kv__leases_init(s);
     kv__admin_init(s);
     kv__place_init(s);
-    struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome};
+    struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome,
+                              .replies_with = store_replies_with};
     s->store = kv__store_new(&cb);
     kv__defrag_init(s);
     return s;
@@ -228,6 +244,9 @@ static int start(struct kv_server *s, struct buf *why)
         .fatal = sm_fatal,
         .lost = kv__lost_ranges,
         .relayed = sm_relayed,
+        .band_from = sm_band_from,
+        .restore_band_from = sm_restore_band_from,
+        .claims = kv__claims_propose,
     };
     int err = node_new(s->disk, s->net, s->clock, &s->config.node, &sm, &s->node, why);
     if (err) {

@@ -154,6 +154,8 @@ int kv__restore_end(struct kv__store *st, uint64_t index)
     return 0;
 }
 
+const struct omap *kv__restore_map(const struct kv__store *st) { return st->restore->map; }
+
 void kv__restore_ranges(struct kv__store *st, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len),
                         void *ctx)
 {

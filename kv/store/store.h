@@ -28,6 +28,8 @@ struct kv__store_cb {
     void (*outcome)(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code, const struct kv_reply *reply);
     /* An operation has created or changed this band. May be NULL. */
     void (*band)(void *arg, const struct band *band);
+    /* The reply to the change being applied contains these bytes of a band, which the change may also delete. May be NULL. */
+    void (*replies_with)(void *arg, struct node_range range);
 };
 
 struct kv__store {
@@ -79,6 +81,7 @@ void kv__restore_begin(struct kv__store *st);
 int kv__restore_block(struct kv__store *st, struct slice block);
 int kv__restore_end(struct kv__store *st, uint64_t index);
 void kv__restore_cancel(struct kv__store *st);
+const struct omap *kv__restore_map(const struct kv__store *st);
 void kv__restore_ranges(struct kv__store *st, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len),
                         void *ctx);
 

@@ -48,6 +48,13 @@ static void put_piece(void *ctx, const struct fs_piece *piece)
 
 static void count_piece(void *ctx, const struct fs_piece *piece) { ++*(uint32_t *)ctx; }
 
+static void announce_piece(void *ctx, const struct fs_piece *piece)
+{
+    const struct kv__store *st = ctx;
+    if (piece->kind == FS_PIECE_LOG && piece->loc.index < kv__bands_open_first(st))
+        st->cb.replies_with(st->cb.arg, (struct node_range){piece->loc.index, piece->loc.off, piece->len});
+}
+
 /* 0, or an error of the step, but -ENOENT is a result. */
 static int get(struct kv__store *st, const struct kv_step *s, struct buf *out, uint64_t *bytes)
 {
@@ -67,6 +74,7 @@ static int get(struct kv__store *st, const struct kv_step *s, struct buf *out, u
     if (out->n + (uint64_t)pieces * PIECE_BYTES_MIN > KV_TXN_ANSWER_MAX) return -EFBIG;
     put_u32(out, (uint32_t)attr.size);
     put_u32(out, pieces);
+    if (st->cb.replies_with && kv__bands_count(st)) fs_read(&st->fs, attr.ino, 0, (uint32_t)attr.size, announce_piece, st);
     fs_read(&st->fs, attr.ino, 0, (uint32_t)attr.size, put_piece, out);
     return out->n > KV_TXN_ANSWER_MAX ? -EFBIG : 0;
 }

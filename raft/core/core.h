@@ -265,6 +265,8 @@ struct raft_status {
 };
 /* A leader lacked what is committed here: the others' entries are of another history, also where index and term are the same. */
 bool raft_forsaken(const struct raft *r);
+/* Fenced: a committed no-op that the leader has appended since this node started; 0 if it knows none yet. */
+uint64_t raft_fence_goal(const struct raft *r);
 /* The highest index that is known to be committed. It can lie beyond a follower's own log. */
 uint64_t raft_known_commit(const struct raft *r);
 void raft_status(const struct raft *r, struct raft_status *out);

@@ -14,6 +14,8 @@ const char *raft_role_name(enum raft_role role)
 
 bool raft_forsaken(const struct raft *r) { return r->forsaken; }
 
+uint64_t raft_fence_goal(const struct raft *r) { return r->fence_goal; }
+
 uint64_t raft_known_commit(const struct raft *r) { return max_u64(r->commit, r->announced); }
 
 void raft_status(const struct raft *r, struct raft_status *out)

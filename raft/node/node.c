@@ -33,6 +33,7 @@ void node__restored(struct node *n, uint64_t index)
 {
     memset(n->digests, 0, sizeof n->digests);
     n->doubt.index = 0;
+    node__linger_forget(n);
     if (n->cfg.watch) n->cfg.watch->restored(n->cfg.watch->arg, index, n->sm.digest(n->sm.arg));
 }
 
@@ -114,6 +115,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
     }
     if (up->flags & RAFT_UP_CONFIG) node__members_append(n, up);
     if (up->flags & RAFT_UP_HARD) log_set_hard(n->log, &up->hard);
+    if (up->flags & RAFT_UP_HARD) node__surplus_standing(n, up->hard.standing);
     for (uint32_t i = 0; i < up->nmsgs; i++) {
         struct raft_msg *m = &up->msgs[i];
         if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(node__own_room(n));
@@ -429,13 +431,15 @@ static void log_trimmed(void *arg, uint64_t first)
     struct node *n = arg;
     struct raft_event ev = event(n, RAFT_EV_LOG_TRIMMED);
     ev.index = first;
-    if (n->core) node__step(n, &ev);
+    if (!n->core) return;
+    node__step(n, &ev);
+    node__surplus_trimmed(n);
 }
 
 static void log_live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
 {
     struct node *n = arg;
-    n->sm.live_ranges(n->sm.arg, index, emit, ctx);
+    if (!node__linger_ranges(n, index, emit, ctx)) n->sm.live_ranges(n->sm.arg, index, emit, ctx);
 }
 
 static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len) { node__mend(arg, index, off, len); }
@@ -542,6 +546,7 @@ static void init_reads_and_timers(struct node *n)
     list_init(&n->reads_asked);
     list_init(&n->reads_ready);
     list_init(&n->fetches);
+    node__forward_init(n);
     n->tick = (struct timer){.fire = tick_fired, .arg = n};
     n->turn = (struct timer){.fire = turn_fired, .arg = n};
     n->slow = (struct timer){.fire = slow_fired, .arg = n};
@@ -598,6 +603,9 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     else if (n->cluster_id) log_set_identity(n->log, n->cluster_id); /* it ended right after its first snapshot */
     n->damaged = rec.damaged;
     if (rec.raft.hard.standing == RAFT_UNFORMED) await_others(n);
+    node__holding_init(n);
+    node__surplus_init(n);
+    node__surplus_standing(n, rec.raft.hard.standing);
     n->core = make_core(n, &rec.raft);
     bool stray = raft_members_now(n->core)->n == 0;
     if (stray && !n->cfg.join && n->cfg.nmembers == 0) {
@@ -616,6 +624,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);
     node__refill_begin(n, 0);
+    node_check_space(n); /* It may lead, and admit data by its own report, before the first second is over. */
     return 0;
 }
 
@@ -629,7 +638,11 @@ void node_free(struct node *n)
     node__ckpt_abort(n);
     node__snap_in_abort(n);
     node__fetch_stop(n);
+    node__forward_free(n);
     node__refill_free(n);
+    node__holding_free(n);
+    node__linger_forget(n);
+    node__surplus_free(n);
     node__scrub_free(n);
     node__peers_stop(n);
     node__relay_free(n);

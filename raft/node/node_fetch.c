@@ -6,9 +6,15 @@
  * A range is lost when every member of the cluster has said that it lacks it; while one has not, it is asked again. Nothing
  * is written down about that: who reads such a range asks anew, so a copy that turns up is found.
  *
- * FETCH       u64 request, u64 index, u32 offset, u32 length
- * FETCH_RESP  u64 request, i32 error, bytes. -ENODATA is QE_CORRUPT where no part is stored, so that halving is useless. */
+ * Of a band that has settled, only its keepers and holders have to say so. The others are asked last.
+ *
+ * FETCH       u64 request, u64 index, u32 offset, u32 length, and the u64 settled generation of its band unless that is 0
+ * FETCH_RESP  u64 request, i32 error, bytes. -ENODATA is QE_CORRUPT where no part is stored, so that halving is useless.
+ *             -ENXIO is the same from a member that does not hold the band, and -ESTALE from one that knows a later
+ *             settled generation. */
 #include "raft/node/node_priv.h"
+
+#define LAST_RESORT (UINT64_C(1) << 40) /* more than any number of requested bytes */
 
 /* ---- asking ---- */
 
@@ -38,12 +44,13 @@ static bool ask(struct fetch *f, uint32_t place)
     struct node *n = f->node;
     struct peer *p = &n->peers[place];
     f->tried |= 1u << place;
-    uint8_t payload[24];
+    uint8_t payload[32];
     store_u64(payload, f->id);
     store_u64(payload + 8, f->index);
     store_u32(payload + 16, f->off);
     store_u32(payload + 20, f->n);
-    struct slice v = slice_of(payload, sizeof payload);
+    store_u64(payload + 24, f->settled);
+    struct slice v = slice_of(payload, f->settled ? sizeof payload : 24);
     if (conn_send(p->out, RAFT_FRAME_FETCH, &v, 1)) return false;
     f->at_peer = p->member.id;
     f->deadline = clock_now(n->clock) + time_for(n, f->at_peer);
@@ -70,6 +77,14 @@ static uint32_t holders(const struct node *n, uint64_t ids[RAFT_PEERS_MAX])
     return count;
 }
 
+static bool is_responsible(const struct band *b, uint64_t id) { return band_has(&b->keepers, id) || band_has(&b->holders, id); }
+
+static uint64_t settled_generation(const struct node *n, uint64_t index)
+{
+    struct band b;
+    return node__band_at(n, index, &b) ? b.settled_generation : 0;
+}
+
 /* By the configuration here; or, for a node that is yet to get the newest one, by the leader's. */
 uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max)
 {
@@ -79,62 +94,79 @@ uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max)
         memcpy(all, f->holders, sizeof all);
     else
         count = holders(f->node, all);
+    struct band b;
+    bool banded = f->settled && node__band_at(f->node, f->index, &b);
     for (uint32_t i = 0; i < count && silent < max; i++)
-        if (all[i] != f->node->cfg.id && !lacks(f, all[i])) ids[silent++] = all[i];
+        if (all[i] != f->node->cfg.id && !lacks(f, all[i]) && (!banded || is_responsible(&b, all[i]))) ids[silent++] = all[i];
     if (f->first && !f->holders_told && silent < max) ids[silent++] = f->first;
     return silent;
 }
 
+/* Lower is better. The leader's link and disk also serve the clients. */
+static uint64_t load_of(const struct node *n, const struct peer *p, bool spare_leader)
+{
+    uint64_t load = asked_of(n, p->member.id);
+    if (clock_now(n->clock) < p->avoid_until) return load + 2 * LAST_RESORT;
+    return spare_leader && p->member.id == n->leader ? load + LAST_RESORT : load;
+}
+
+/* Asks the least busy member that was not asked yet, preferring those that have a copy of the band. */
+static bool ask_best(struct fetch *f, bool spare_leader)
+{
+    struct node *n = f->node;
+    struct band b;
+    struct band_members copies = f->settled && node__band_at(n, f->index, &b) ? band_copies(&b) : (struct band_members){0};
+    uint64_t least = UINT64_MAX;
+    uint32_t best = 0;
+    for (uint32_t i = 0; i < n->npeers && !raft_forsaken(n->core); i++) {
+        const struct peer *p = &n->peers[i];
+        if (!p->used || !p->up || !p->is_member || f->tried & 1u << i) continue;
+        uint64_t load = load_of(n, p, spare_leader) + (band_has(&copies, p->member.id) ? 0 : 3 * LAST_RESORT);
+        if (load < least) least = load, best = i;
+    }
+    return least != UINT64_MAX && ask(f, best);
+}
+
 /* Asks the next peer that is up and was not asked yet, guests too. Where none is left: QE_GONE if every member has said that
- * it lacks it, else -ENOTCONN: bytes are never taken for gone because somebody could not be asked. Of another history nobody is
- * asked: there other bytes have the same place. */
+ * it lacks it, else -ENOTCONN: bytes are never taken for gone because somebody could not be asked, or because their band has
+ * moved between two answers. Of another history nobody is asked: there other bytes have the same place. */
 static void ask_next(struct fetch *f)
 {
     struct node *n = f->node;
     uint64_t silent;
+    if (f->settled && ask_best(f, false)) return;
     for (int pass = f->first ? 0 : 1; pass < 2 && !raft_forsaken(n->core); pass++)
         for (uint32_t i = 0; i < n->npeers; i++) {
             const struct peer *p = &n->peers[i];
             bool due = p->used && p->up && !(f->tried & 1u << i) && (pass || p->member.id == f->first);
             if (due && ask(f, i)) return;
         }
-    finish(f, node__fetch_silent(f, &silent, 1) ? -ENOTCONN : QE_GONE, (struct slice){NULL, 0});
+    bool moved = f->moved || (!f->first && f->settled != settled_generation(n, f->index));
+    finish(f, moved || node__fetch_silent(f, &silent, 1) ? -ENOTCONN : QE_GONE, (struct slice){NULL, 0});
+}
+
+/* An installation fetches only data that has no keepers in its snapshot, whatever the old state says. */
+static struct fetch *fetch_new(struct node *n, uint64_t first, struct node_range range,
+                               void (*done)(struct fetch *f, int err, struct slice bytes), void *arg)
+{
+    struct fetch *f = xcalloc(1, sizeof *f);
+    *f = (struct fetch){.node = n, .id = ++n->fetch_id, .index = range.index, .off = range.off, .n = range.n, .first = first,
+                        .settled = first ? 0 : settled_generation(n, range.index), .done = done, .arg = arg};
+    list_push_back(&n->fetches, &f->link);
+    return f;
 }
 
 void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, uint32_t len,
                  void (*done)(struct fetch *f, int err, struct slice bytes), void *arg)
 {
-    struct fetch *f = xcalloc(1, sizeof *f);
-    *f = (struct fetch){
-        .node = n, .id = ++n->fetch_id, .index = index, .off = off, .n = len, .first = first, .done = done, .arg = arg};
-    list_push_back(&n->fetches, &f->link);
-    ask_next(f);
-}
-
-/* Lower is better. The leader's link and disk also serve the clients. */
-static uint64_t load_of(const struct node *n, const struct peer *p, bool spare_leader)
-{
-    const uint64_t last_resort = UINT64_C(1) << 40;
-    uint64_t load = asked_of(n, p->member.id);
-    if (clock_now(n->clock) < p->avoid_until) return load + 2 * last_resort;
-    return spare_leader && p->member.id == n->leader ? load + last_resort : load;
+    ask_next(fetch_new(n, first, (struct node_range){index, off, len}, done, arg));
 }
 
 void node__fetch_spread(struct node *n, struct node_range range, bool spare_leader,
-                        void (*done)(struct fetch *f, int err, struct slice bytes))
+                        void (*done)(struct fetch *f, int err, struct slice bytes), void *arg)
 {
-    struct fetch *f = xcalloc(1, sizeof *f);
-    uint64_t least = UINT64_MAX;
-    uint32_t best = 0;
-    *f = (struct fetch){.node = n, .id = ++n->fetch_id, .index = range.index, .off = range.off, .n = range.n, .done = done};
-    list_push_back(&n->fetches, &f->link);
-    for (uint32_t i = 0; i < n->npeers && !raft_forsaken(n->core); i++) {
-        const struct peer *p = &n->peers[i];
-        if (!p->used || !p->up || !p->is_member) continue;
-        uint64_t load = load_of(n, p, spare_leader);
-        if (load < least) least = load, best = i;
-    }
-    if (least == UINT64_MAX || !ask(f, best)) ask_next(f);
+    struct fetch *f = fetch_new(n, 0, range, done, arg);
+    if (!ask_best(f, spare_leader)) ask_next(f);
 }
 
 static bool is_all_dead(const struct fetch *f, int err, struct slice told)
@@ -166,11 +198,14 @@ static void lacking(struct fetch *f, uint64_t id, int err, struct slice told)
 {
     f->partly |= has_a_part(f, err, told);
     f->dead |= is_all_dead(f, err, told);
+    f->moved |= err == -ESTALE;
     if (err == -ENODATA) err = QE_CORRUPT;
     if (err == QE_CORRUPT && f->first == id) take_holders(f, told);
-    if ((err == QE_CORRUPT || err == QE_GONE) && f->nlacks < NODE_PEERS && !lacks(f, id)) f->lacks[f->nlacks++] = id;
+    if ((err == QE_CORRUPT || err == QE_GONE || err == -ENXIO) && f->nlacks < NODE_PEERS && !lacks(f, id)) f->lacks[f->nlacks++] = id;
     if (err == QE_GONE && f->first == id && told.n)
         finish(f, QE_GONE, told);
+    else if (f->moved && f->first)
+        finish(f, -ESTALE, told);
     else
         ask_next(f);
 }
@@ -229,7 +264,7 @@ void node__fetch_stop(struct node *n)
 struct answer {
     struct node *node;
     struct conn *conn;
-    uint64_t id, peer;
+    uint64_t id, peer, settled;
     struct log_read read;
     uint8_t told[1 + 8 * RAFT_PEERS_MAX]; /* of a range that is not all here */
     uint8_t bytes[];
@@ -322,6 +357,15 @@ static void tell_holders(struct answer *a, struct slice *told)
     *told = slice_of(a->told, 1 + 8 * count);
 }
 
+/* Distinguishes live data that this node has lost from data that it has dropped or never had to keep. */
+static int why_absent(const struct answer *a)
+{
+    struct band b;
+    if (!node__band_at(a->node, a->read.index, &b)) return QE_CORRUPT;
+    if (b.settled_generation > a->settled) return -ESTALE;
+    return band_wanted_by(&b, a->node->cfg.id) ? QE_CORRUPT : -ENXIO;
+}
+
 static void answer_read(struct log_read *r, int err)
 {
     struct answer *a = r->arg;
@@ -329,6 +373,8 @@ static void answer_read(struct log_read *r, int err)
     struct slice bytes = slice_of(a->bytes, err ? 0 : r->n);
     bool absent = err == QE_GONE;
     if (absent) err = which_are_here(a, &bytes);
+    if (absent && err == QE_CORRUPT) err = why_absent(a);
+    if (err == QE_CORRUPT && log_awaits_store(a->node->log)) err = -EAGAIN; /* The data may come back with its disk. */
     if (err == QE_CORRUPT) tell_holders(a, &bytes);
     if (err == QE_CORRUPT && absent && p && p->level > LEVEL_0_3) err = -ENODATA;
     if (p && p->in == a->conn) answer(a->conn, a->id, err, bytes);
@@ -340,6 +386,7 @@ void node__fetch_frame(struct node *n, struct conn *c, struct slice payload)
     struct reader r = reader_of(payload);
     uint64_t id = get_u64(&r), index = get_u64(&r);
     uint32_t off = get_u32(&r), len = get_u32(&r);
+    uint64_t settled = reader_left(&r) ? get_u64(&r) : 0;
     if (!reader_done(&r) || len == 0 || len > FETCH_BYTES_MAX) {
         conn_close(c);
         return;
@@ -352,7 +399,7 @@ void node__fetch_frame(struct node *n, struct conn *c, struct slice payload)
         return;
     }
     struct answer *a = xmalloc(sizeof *a + len);
-    *a = (struct answer){.node = n, .conn = c, .id = id, .peer = ((struct peer *)c->arg)->member.id};
+    *a = (struct answer){.node = n, .conn = c, .id = id, .peer = ((struct peer *)c->arg)->member.id, .settled = settled};
     a->read = (struct log_read){.index = index, .off = off, .n = len, .p = a->bytes, .done = answer_read, .arg = a};
     a->read.staged = !sure;
     log_read(n->log, &a->read);
@@ -366,6 +413,7 @@ struct repair {
     struct log_read mine;
     struct log_store store;
     bool partly; /* some of it may be good here */
+    bool corrupt;
 };
 
 /* A range that is read in two parts, one after the other. */
@@ -390,7 +438,7 @@ static void half_read(struct log_read *part, int err)
     want->done(want, err);
 }
 
-static void read_halves(struct node *n, struct log_read *want)
+void node__read_halves(struct node *n, struct log_read *want)
 {
     struct halves *h = xcalloc(1, sizeof *h);
     *h = (struct halves){.node = n, .want = want};
@@ -414,6 +462,8 @@ static void stored(struct log_store *s, int err)
                    (unsigned long long)s->index, err_text(err));
         mend_later(rp->node);
     }
+    if (err && rp->corrupt) node__holding_corrupt(rp->node, (struct node_range){s->index, s->off, rp->mine.n});
+    node__surplus_review(rp->node, s->index, s->index);
     free(rp);
 }
 
@@ -424,9 +474,10 @@ static void repaired(struct fetch *f, int err, struct slice bytes)
     if (err) {
         bool halves = rp->partly || f->partly;
         struct node *n = rp->node;
+        if (err == -ENOTCONN && rp->corrupt && !halves) node__holding_corrupt(n, (struct node_range){f->index, f->off, f->n});
         free(rp);
         if (halves)
-            read_halves(n, want);
+            node__read_halves(n, want);
         else
             want->done(want, err);
         return;
@@ -468,6 +519,13 @@ void node__repair_summary(struct node *n, uint64_t now)
     if (n->repair_log.until) node__slow_at(n, n->repair_log.until);
 }
 
+/* Data that is still being moved here is left to the refill. */
+static bool is_kept_here(const struct node *n, uint64_t index, bool corrupt)
+{
+    struct band b;
+    return !node__band_at(n, index, &b) || (corrupt ? band_wanted_by(&b, n->cfg.id) : band_owed_by(&b, n->cfg.id));
+}
+
 static void payload_read(struct log_read *r, int err)
 {
     struct repair *rp = r->arg;
@@ -475,6 +533,12 @@ static void payload_read(struct log_read *r, int err)
         bool here;
         rp->partly = err == QE_CORRUPT ? r->n > FETCH_HALVES_MIN
                                        : log_run(rp->node->log, r, r->off, r->n, &here) < r->n;
+        rp->corrupt = err == QE_CORRUPT;
+        if (!is_kept_here(rp->node, r->index, rp->corrupt)) {
+            node__forward(rp->node, rp->want, rp->partly);
+            free(rp);
+            return;
+        }
         if (rp->want->done != half_read) log_repair(rp->node, r, err); /* a part: the whole was told of */
         node__fetch(rp->node, 0, r->index, r->off, r->n, repaired, rp);
         return;

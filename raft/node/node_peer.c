@@ -361,6 +361,9 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_REPORT:
         node__report_received(p, payload);
         break;
+    case RAFT_FRAME_CLAIMS:
+        node__claims_received(p->node, p->member.id, payload);
+        break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);
         break;

@@ -4,9 +4,13 @@
 
 #include <stdlib.h>
 
+#include "raft/node/forward.h"
+#include "raft/node/holding.h"
+#include "raft/node/linger.h"
 #include "raft/node/refill.h"
 #include "raft/node/relay.h"
 #include "raft/node/scrub.h"
+#include "raft/node/surplus.h"
 #include "raft/raft.h"
 
 #define NODE_WIRE_VERSION 8u            /* HELLO_ACK adds one for each level in use above LEVEL_0_1, so older nodes refuse it */
@@ -27,6 +31,7 @@
 #define PULL_BYTES  (4u * MIB)          /* and their bytes, unless it is one range */
 #define PULL_RETRY_NS (1 * NS_PER_S)    /* ranges that a silent member may have are asked for again; twice as late each time, */
 #define PULL_RETRY_NS_MAX (16 * NS_PER_S)   /* up to this, or as soon as somebody connects */
+#define LOST_RETRY_NS (3600 * NS_PER_S) /* the longest interval between requests for a lost range */
 #define FETCH_TIMEOUT_NS (2 * NS_PER_S)
 #define FETCH_WAIT_NS (10 * NS_PER_S)   /* for a member that is gone, where nothing is committed meanwhile */
 #define FETCH_NS_A_BYTE  (2 * NS_PER_US) /* and for what was asked of the peer and has not come: a line of 4 Mbit/s */
@@ -106,6 +111,8 @@ struct fetch {
     uint64_t holders[RAFT_PEERS_MAX];   /* of `first`, a leader that has lost it: who else is a member */
     uint32_t nholders;
     bool holders_told;
+    uint64_t settled;                   /* the band's settled generation when the fetch began, or 0 */
+    bool moved;                         /* one that answered knows a later one, so the denials prove nothing */
     uint64_t at_peer;
     uint64_t deadline;
     void (*done)(struct fetch *f, int err, struct slice bytes);
@@ -133,6 +140,7 @@ struct snap_in {
     struct silent_members silent;
     uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */
     uint64_t older_bytes;               /* while planning: live data that is left before the newest, which cannot wait */
+    struct band band;                   /* see incoming_band() */
     bool defers;
     bool told_silent, asking;           /* the log says so; inside pull_more() */
     struct raft_members members;        /* n 0: it tells none */
@@ -215,6 +223,10 @@ struct node {
     } repair_log;
 
     struct refill refill;
+    struct holding holding;
+    struct surplus surplus;
+    struct forwarding forwarding;
+    struct linger linger;
     struct scrub scrub;
     struct relay relay;
     struct snap_in in;
@@ -291,7 +303,9 @@ void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, u
                  void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
 /* Asks the least busy member first; with `spare_leader`, the leader only if no other one answers. */
 void node__fetch_spread(struct node *n, struct node_range range, bool spare_leader,
-                        void (*done)(struct fetch *f, int err, struct slice bytes));
+                        void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
+/* Reads the range in two parts, after a fetch that ended with `partly`. */
+void node__read_halves(struct node *n, struct log_read *want);
 void node__fetch_frame(struct node *n, struct conn *c, struct slice payload);
 void node__fetch_resp(struct node *n, struct peer *p, struct slice payload);
 void node__fetch_peer_down(struct node *n, uint64_t id);

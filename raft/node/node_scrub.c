@@ -36,7 +36,7 @@ static uint64_t pass_bytes(const struct node *n)
 {
     struct log_stats stats;
     log_stats(n->log, &stats);
-    return max_u64(stats.live_bytes, stats.log_bytes) + stats.checkpoint_bytes;
+    return max_u64(min_u64(stats.live_bytes, stats.disk_bytes), stats.log_bytes) + stats.checkpoint_bytes;
 }
 
 /* Returns the bytes per second of a scheduled pass. A slow or busy disk, or small extents, keep it below the limit. */
@@ -201,7 +201,11 @@ static void check_data(struct node *n)
         node__scrub_continue(n);
         return;
     }
-    s->nbatch = log_list_used(n->log, &s->next, last_entry(n), s->batch);
+    uint64_t until; /* A restart replays the entries after the checkpoint, whoever holds their data. */
+    if (node__owes(n, s->next.index, &until) || s->next.index > n->ckpt_index)
+        s->nbatch = log_list_used(n->log, &s->next, min_u64(until, last_entry(n)), s->batch);
+    else
+        s->next = (struct log_position){.index = min_u64(until, n->ckpt_index) + 1};
     s->verify.done = batch_checked;
     log_verify_ranges(n->log, &s->verify, s->batch, s->nbatch);
 }

@@ -26,11 +26,19 @@ static void give_up(struct node *n, const char *reason)
     trace_warn(n->trace, "scrub: cannot repair entry %" PRIu64 " at byte %u: %s", r->range.index, r->range.off, reason);
 }
 
+static void postpone(struct node *n, const char *reason)
+{
+    const struct log_range *range = &n->scrub.repair.range;
+    node__holding_corrupt(n, (struct node_range){range->index, range->off, range->n});
+    give_up(n, reason);
+}
+
 static void stored(struct log_store *store, int err)
 {
     struct node *n = store->arg;
+    node__surplus_review(n, store->index, store->index);
     if (err)
-        give_up(n, err_text(err));
+        postpone(n, err_text(err));
     else
         node__scrub_count_repairs(n, 1);
     node__scrub_continue(n);
@@ -65,7 +73,7 @@ static void unavailable(struct node *n, int err, bool peer_has_part)
         note_lost(r);
         give_up(n, "no member has a good copy");
     } else {
-        give_up(n, "a member that may have a good copy does not answer");
+        postpone(n, "a member that may have a good copy does not answer");
     }
 }
 
@@ -104,7 +112,8 @@ static void suspect_checked(struct log_verify *v, bool intact)
 {
     struct node *n = v->arg;
     struct scrub *s = &n->scrub;
-    if (!intact && log_is_live(n->log, s->repair.range)) {
+    uint64_t until;
+    if (!intact && log_is_live(n->log, s->repair.range) && node__owes(n, s->repair.range.index, &until)) {
         s->renewal.needed = true;
         find_copy(n);
         return;

@@ -384,6 +384,37 @@ void node__snap_in_abort(struct node *n)
     in_reset(&n->in);
 }
 
+/* Finds the band of the incoming snapshot that contains the entry. Ranges ascend, so the last one is remembered. */
+static const struct band *incoming_band(struct node *n, uint64_t index)
+{
+    struct band *b = &n->in.band;
+    if (index > b->last && !(n->sm.restore_band_from && n->sm.restore_band_from(n->sm.arg, index, b)))
+        b->first = b->last = UINT64_MAX;
+    return b->first <= index ? b : NULL;
+}
+
+struct keeping {
+    struct node *node;
+    log_range_fn *emit;
+    void *ctx;
+};
+
+static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    const struct keeping *k = ctx;
+    struct node *n = k->node;
+    const struct band *b = incoming_band(n, index);
+    if (!b || !band_surplus_on(b, n->cfg.id) || n->in.index < n->applied || !node__may_drop(n, n->in.index))
+        k->emit(k->ctx, index, off, len);
+}
+
+static void ranges_to_keep(void *arg, log_range_fn *emit, void *ctx)
+{
+    struct node *n = arg;
+    n->in.band.last = 0;
+    n->sm.restore_ranges(n->sm.arg, keep_unless_surplus, &(struct keeping){n, emit, ctx});
+}
+
 /* There is no space for it beside the old state. What it stands for is committed, so what it does not refer to is dead: only
  * the old state still does, from which nobody is answered any more. That makes room for the next try, as does a checkpoint,
  * which lets go of the log. */
@@ -391,7 +422,7 @@ static void make_room(struct node *n)
 {
     trace_warn(n->trace, "node %llu: no space for snapshot %llu: discarding file data that it does not contain, then retrying",
                (unsigned long long)n->cfg.id, (unsigned long long)n->in.index);
-    log_keep_only(n->log, n->sm.restore_ranges, n->sm.arg);
+    log_keep_only(n->log, ranges_to_keep, n);
     n->in_pause_ns = min_u64(2 * max_u64(n->in_pause_ns, IN_PAUSE_NS / 2), IN_PAUSE_NS_MAX);
     n->ckpt_wanted = n->ckpt_awaited = n->applied > n->ckpt_index;
     node__wake(n);
@@ -534,15 +565,16 @@ static uint64_t bytes_before_newest(struct node *n)
 }
 
 /* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that
- * committed them, so their data is pulled first. */
+ * committed them, so their data is pulled first. A band that has settled no longer depends on that majority. */
 static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct node *n = ctx;
     bool discarded = index > log_sure(n->log) && index <= log_last(n->log), newest = len > n->in.older_bytes;
     n->in.older_bytes -= min_u64(n->in.older_bytes, len);
-    if (discarded || newest || !n->in.defers) {
+    const struct band *b = incoming_band(n, index);
+    if ((discarded || newest || !n->in.defers) && !(b && b->keepers.n)) {
         want_range(n, index, off, len);
-    } else if (!log_has(n->log, index, off, len)) {
+    } else if ((!b || band_owed_by(b, n->cfg.id)) && !log_has(n->log, index, off, len)) {
         n->in.deferred_bytes += len;
         n->in.deferred_ranges++;
     }
@@ -588,7 +620,7 @@ static void pulled(struct fetch *f, int err, struct slice bytes)
         pull_end(pl);
         return;
     }
-    if (err == QE_GONE && pull_rest(n, f, bytes)) {
+    if (err == -ESTALE || (err == QE_GONE && pull_rest(n, f, bytes))) { /* -ESTALE: its band has settled since */
         pull_end(pl);
         return;
     }

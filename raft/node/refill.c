@@ -19,7 +19,7 @@
 #define RECOUNT_NS    (5 * NS_PER_S)
 #define RECOUNT_SHARE 20u            /* repeated counts take at most this fraction of the time */
 #define SILENCE_NS    (3 * NS_PER_S) /* a member may be connecting or restarting, so a shorter wait is not reported */
-#define LOST_RETRY_NS (3600 * NS_PER_S)
+#define GIVE_UP_BYTES (16u * MIB)    /* A pass over a band ends when this much waits for silent members. */
 #define LOST_RANGES   1024u
 
 static uint64_t now(const struct node *n) { return clock_now(n->clock); }
@@ -39,7 +39,7 @@ static void set_missing(struct node *n, uint64_t bytes)
 }
 
 /* The entries that the node had at its start may since have been truncated. */
-static bool reached_goal(const struct node *n)
+bool node__refill_reached_goal(const struct node *n)
 {
     return n->applied >= min_u64(n->refill.goal, max_u64(log_last(n->log), raft_known_commit(n->core)));
 }
@@ -79,10 +79,12 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
         bool here;
         run = log_run(n->log, &entry, off, (uint32_t)min_u64(end - off, REQUEST_BYTES), &here);
         if (here) continue;
-        if (r->phase == REFILL_COUNT)
+        if (r->phase == REFILL_COUNT) {
             r->counted += run;
-        else
+            node__holding_lacks(n, r->cursor);
+        } else {
             node__ranges_push(&r->queue, r->cursor, off, run);
+        }
     }
 }
 
@@ -90,11 +92,16 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
 static void walk(struct node *n)
 {
     struct refill *r = &n->refill;
+    uint64_t last = r->band.last ? r->band.last : n->applied, wanted_until = r->band.last;
     for (uint32_t i = 0; i < STEP_ENTRIES && r->queue.n < REFILL_REQUESTS; i++) {
         r->cursor = log_next_payload(n->log, r->cursor);
-        if (r->cursor > n->applied) {
+        if (r->cursor > last) {
             r->cursor = UINT64_MAX;
             return;
+        }
+        if (r->cursor > wanted_until && !node__owes(n, r->cursor, &wanted_until)) {
+            r->cursor = wanted_until + 1;
+            continue;
         }
         n->sm.live_ranges(n->sm.arg, r->cursor, find_absent, n);
         r->cursor++;
@@ -106,7 +113,7 @@ static void enter(struct node *n, enum refill_phase phase)
     struct refill *r = &n->refill;
     r->phase = phase;
     r->phase_at = now(n);
-    r->cursor = r->counted = 0;
+    r->cursor = r->counted = r->band.last = 0;
     r->queue.n = r->queue_at = r->halves.n = r->lost.n = 0;
 }
 
@@ -117,6 +124,7 @@ static void stored(struct log_store *s, int err)
     struct node *n = s->arg;
     struct refill *r = &n->refill;
     uint32_t bytes = s->data->n;
+    node__surplus_review(n, s->index, s->index);
     blob_unref(s->data);
     *s = (struct log_store){0};
     r->nstores--;
@@ -126,6 +134,8 @@ static void stored(struct log_store *s, int err)
     r->pass.no_space |= err != 0;
     if (err) return;
     r->pass_bytes += bytes;
+    if (r->band.last) node__holding_stored(n, r->band.last, r->band.serial, bytes);
+    if (r->band.last && !r->band.owed) return;
     r->last = (struct refill_outcome){.lost_bytes = r->last.lost_bytes}; /* it is no longer stuck */
     r->waiting_since = 0;
     r->fetched_bytes += bytes;
@@ -206,8 +216,9 @@ static void received(struct fetch *f, int err, struct slice bytes)
 static bool is_busy(struct node *n)
 {
     struct refill *r = &n->refill;
-    if (r->seen_applied != n->applied) r->busy_until = now(n) + BUSY_NS;
+    if (r->seen_applied + r->band_entries < n->applied) r->busy_until = now(n) + BUSY_NS;
     r->seen_applied = n->applied;
+    r->band_entries = 0;
     return now(n) < r->busy_until || lags(n) || read_rate(n) >= BUSY_READS;
 }
 
@@ -244,7 +255,7 @@ static void request_queued(struct node *n)
         r->requests++;
         r->request_bytes += next.n;
         r->burst.bytes += next.n;
-        node__fetch_spread(n, next, is_busy(n), received);
+        node__fetch_spread(n, next, is_busy(n), received, NULL);
     }
 }
 
@@ -260,6 +271,16 @@ static void summarize(struct node *n)
     r->begun_at = now(n);
 }
 
+static void tell_lost(struct node *n)
+{
+    struct refill *r = &n->refill;
+    node__ranges_join(&r->lost);
+    trace_error(n->trace,
+                "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
+                n->cfg.id, r->pass.lost_bytes, r->lost.v[0].index, r->lost.v[0].off);
+    if (n->sm.lost) n->sm.lost(n->sm.arg, r->lost.v, r->lost.n);
+}
+
 static void report(struct node *n)
 {
     struct refill *r = &n->refill;
@@ -270,13 +291,7 @@ static void report(struct node *n)
     if (r->pass.no_space && !r->last.no_space)
         trace_warn(n->trace, "node %" PRIu64 ": no disk space for the remaining %" PRIu64 " bytes of file data",
                    n->cfg.id, r->missing);
-    if (r->pass.lost_bytes > r->last.lost_bytes) {
-        node__ranges_join(&r->lost);
-        trace_error(n->trace,
-                    "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
-                    n->cfg.id, r->pass.lost_bytes, r->lost.v[0].index, r->lost.v[0].off);
-        if (n->sm.lost) n->sm.lost(n->sm.arg, r->lost.v, r->lost.n);
-    }
+    if (r->pass.lost_bytes > r->last.lost_bytes) tell_lost(n);
     r->last = r->pass;
 }
 
@@ -296,6 +311,19 @@ static void end_fetch(struct node *n)
     if (!r->filled) set_filled(n, true);
 }
 
+static void end_band(struct node *n)
+{
+    struct refill *r = &n->refill;
+    enum pass_result result = r->pass.lost_bytes ? PASS_EXCUSED : PASS_COMPLETE;
+    bool members_changed = r->members_index != raft_members_now(n->core)->index;
+    bool may_turn_up = r->pass.lost_bytes && (members_changed || log_awaits_store(n->log));
+    if (r->pass.waiting_bytes || r->pass.no_space || may_turn_up) result = PASS_FAILED;
+    if (result == PASS_EXCUSED && !r->band.excused) tell_lost(n);
+    node__holding_fetched(n, r->band.last, r->band.serial, result);
+    enter(n, r->band.resumes);
+    step_at(n, result == PASS_FAILED ? now(n) + STEP_GAP_NS : 0);
+}
+
 static bool any_peer_up(const struct node *n)
 {
     for (uint32_t i = 0; i < n->npeers; i++)
@@ -307,33 +335,73 @@ static void fetch_step(struct node *n)
 {
     struct refill *r = &n->refill;
     /* Data that cannot fit must not take the space that is reserved for the log. */
-    r->pass.no_space |= log_disk_full(n->log) && log_lacks(n->log, r->missing, 0);
+    bool optional = r->band.last && !r->band.owed;
+    r->pass.no_space |= log_disk_full(n->log) && (optional || log_lacks(n->log, r->missing, 0));
     if (r->queue_at == r->queue.n && r->cursor != UINT64_MAX) {
         r->queue.n = r->queue_at = 0;
         walk(n);
     }
-    bool cut_off = r->pass.waiting_bytes && !any_peer_up(n);
-    if (r->pass.no_space || cut_off || (!has_queued(r) && r->cursor == UINT64_MAX)) {
-        if (!r->requests && !r->nstores) end_fetch(n);
+    bool cut_off =
+        r->pass.waiting_bytes && (!any_peer_up(n) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));
+    bool outdated = r->band.last && !node__holding_wants(n, r->band.last, r->band.serial);
+    if (r->pass.no_space || cut_off || outdated || (!has_queued(r) && r->cursor == UINT64_MAX)) {
+        if (r->requests || r->nstores) return;
+        if (r->band.last)
+            end_band(n);
+        else
+            end_fetch(n);
         return;
     }
     request_queued(n);
     if (!has_queued(r)) step_at(n, r->queue.n ? 0 : now(n) + STEP_GAP_NS);
 }
 
-static void begin_fetch(struct node *n)
+static void begin_pass(struct node *n)
 {
     struct refill *r = &n->refill;
     enter(n, REFILL_FETCH);
     r->pass = (struct refill_outcome){0};
     r->pass_bytes = 0;
-    r->conclusive = reached_goal(n);
     r->members_index = raft_members_now(n->core)->index;
+    step_at(n, 0);
+}
+
+/* Starts a pass over the next band that is due, and returns false if there is none. */
+static bool begin_band(struct node *n, bool urgent, uint64_t *due_at)
+{
+    struct refill *r = &n->refill;
+    const struct duty *d = node__holding_next(n, urgent, due_at);
+    if (!d) return false;
+    enum refill_phase resumes = r->phase;
+    begin_pass(n);
+    r->band = (struct refill_band){
+        .last = d->last, .serial = d->serial, .owed = d->owed, .excused = d->state == DUTY_EXCUSED, .resumes = resumes};
+    r->cursor = d->first;
+    for (size_t i = 0; i < d->corrupt.n; i++) {
+        struct node_range bad = d->corrupt.v[i];
+        if (log_is_live(n->log, (struct log_range){bad.index, bad.off, bad.n}))
+            node__ranges_push(&r->halves, bad.index, bad.off, bad.n);
+    }
+    return true;
+}
+
+/* Bands that have lost a copy here are fetched one by one first, so that each counts again as soon as it is complete.
+ */
+static bool bands_come_first(struct node *n)
+{
+    uint64_t due_at;
+    return node__refill_reached_goal(n) && (n->holding.losses_pending || node__holding_next(n, true, &due_at));
+}
+
+static void begin_fetch(struct node *n)
+{
+    struct refill *r = &n->refill;
+    begin_pass(n);
+    r->conclusive = node__refill_reached_goal(n);
     if (!r->announced)
         trace_info(n->trace, "node %" PRIu64 ": fetching %" PRIu64 " bytes of file data from the other members",
                    n->cfg.id, r->missing);
     r->announced = true;
-    step_at(n, 0);
 }
 
 static void count_step(struct node *n)
@@ -350,8 +418,9 @@ static void count_step(struct node *n)
         enter(n, REFILL_DONE);
         r->last = (struct refill_outcome){0};
         summarize(n);
+        if (!list_empty(&n->holding.incomplete)) step_at(n, 0);
         if (!r->filled) set_filled(n, true);
-    } else if (now(n) >= r->fetch_at) {
+    } else if (now(n) >= r->fetch_at && !bands_come_first(n)) {
         begin_fetch(n);
     } else { /* Reads and deletions reduce the count between two passes. */
         r->count_at = now(n) + max_u64(RECOUNT_NS, RECOUNT_SHARE * (now(n) - r->phase_at));
@@ -364,14 +433,26 @@ static void pause_step(struct node *n)
 {
     struct refill *r = &n->refill;
     if (r->requests || r->nstores) return; /* of a pass that a snapshot has interrupted */
-    if (!r->conclusive && reached_goal(n)) r->fetch_at = 0;
-    uint64_t due = min_u64(r->count_at, r->fetch_at);
+    if (!r->conclusive && node__refill_reached_goal(n)) r->fetch_at = 0;
+    uint64_t due = min_u64(r->count_at, r->fetch_at), band_due;
+    if (r->count_at && bands_come_first(n)) {
+        if (!n->holding.losses_pending) begin_band(n, true, &band_due);
+        return;
+    }
     if (now(n) < due) {
+        if (begin_band(n, false, &band_due)) return;
+        due = min_u64(due, band_due);
         step_at(n, r->conclusive ? due : min_u64(due, now(n) + POLL_NS));
         return;
     }
     enter(n, REFILL_COUNT);
     count_step(n);
+}
+
+static void done_step(struct node *n)
+{
+    uint64_t due;
+    if (!begin_band(n, false, &due) && due != UINT64_MAX) step_at(n, due);
 }
 
 static void step(struct timer *t)
@@ -393,6 +474,7 @@ static void step(struct timer *t)
         fetch_step(n);
         break;
     case REFILL_DONE:
+        done_step(n);
         break;
     }
 }
@@ -411,6 +493,8 @@ void node__refill_begin(struct node *n, uint64_t missing)
     r->announced = false;
     if (!r->fetched_bytes) r->begun_at = now(n);
     set_missing(n, missing);
+    node__holding_begin(n);
+    node__surplus_review(n, 0, UINT64_MAX);
     step_at(n, 0);
     set_filled(n, false);
 }
@@ -429,9 +513,23 @@ void node__refill_wake(struct node *n)
 {
     struct refill *r = &n->refill;
     r->backoff_ns = 0;
-    if (r->phase == REFILL_FETCH || !r->missing) return;
+    n->holding.woken_at = now(n);
+    if (!list_empty(&n->holding.incomplete)) node__refill_poll(n);
+    if ((r->phase == REFILL_FETCH && !r->band.last) || !r->missing) return;
     r->fetch_at = 0;
     step_at(n, 0);
+}
+
+void node__refill_poll(struct node *n)
+{
+    if (n->refill.phase == REFILL_PAUSE || n->refill.phase == REFILL_DONE) step_at(n, 0);
+}
+
+void node__refill_note_band_entry(struct node *n)
+{
+    struct refill *r = &n->refill;
+    r->band_entries += r->band_entry_after != n->applied;
+    r->band_entry_after = n->applied;
 }
 
 bool node__refill_waits_only_for(struct node *n, uint64_t id)
@@ -456,6 +554,7 @@ void node__refill_status(const struct node *n, struct node_status *out)
     uint64_t elapsed_ms = (now(n) - r->phase_at) / NS_PER_MS;
     out->filled = r->filled;
     out->missing_bytes = r->missing;
+    out->incoming_bytes = node__holding_incoming(n);
     if (r->phase == REFILL_FETCH && r->pass_bytes && elapsed_ms)
         out->refill_seconds = r->missing / max_u64(r->pass_bytes * (NS_PER_S / NS_PER_MS) / elapsed_ms, 1) + 1;
     if (r->last.no_space && !out->lacks_bytes) out->lacks_bytes = log_lacks(n->log, r->missing, 0);

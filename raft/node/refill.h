@@ -17,6 +17,9 @@
  * and a leader does not count the node as a copy. A member that does not reply has denied nothing, so the node waits
  * for it. Lost ranges are requested again at growing intervals, in case a copy reappears.
  *
+ * The walk covers only the data that the node owes (node__owes()). Between its passes, the same code fetches single
+ * bands for holding.h.
+ *
  * Memory is bounded by the request window, the pending stores and the ranges of one entry. */
 #ifndef QFS_RAFT_NODE_REFILL_H
 #define QFS_RAFT_NODE_REFILL_H
@@ -41,6 +44,13 @@ struct refill_outcome {
     bool no_space;
 };
 
+/* The band that a FETCH pass is confined to. */
+struct refill_band {
+    uint64_t last, serial; /* of its duty; `last` is 0 in any other pass */
+    bool owed, excused;
+    enum refill_phase resumes;
+};
+
 struct refill {
     struct timer timer;
     enum refill_phase phase;
@@ -52,6 +62,7 @@ struct refill {
     uint64_t phase_at, count_at, fetch_at, backoff_ns;
 
     /* The FETCH pass. */
+    struct refill_band band;
     bool conclusive;        /* it began after `goal` was applied */
     uint64_t members_index; /* of the configuration at its start */
     struct ranges queue;    /* those from `queue_at` on are still to be requested */
@@ -67,6 +78,8 @@ struct refill {
     struct log_store stores[REFILL_STORES]; /* a slot is free while its `done` is NULL */
 
     uint64_t seen_applied, busy_until; /* clients count as active for a moment after each applied entry */
+    uint64_t band_entries;             /* those since `seen_applied` that changed bands, which do not count */
+    uint64_t band_entry_after;
     struct {
         uint64_t begun_at, bytes, next_at;
         uint64_t ended_at, logged; /* the time and log_logged() at the end of the previous one */
@@ -83,6 +96,9 @@ void node__refill_begin(struct node *n, uint64_t missing);
 void node__refill_free(struct node *n);
 /* A member has connected or left, so a refill that waits for one tries again. */
 void node__refill_wake(struct node *n);
+void node__refill_poll(struct node *n); /* A band may have become due. */
+void node__refill_note_band_entry(struct node *n);
+bool node__refill_reached_goal(const struct node *n);
 /* Returns true if the node has all that the others have, except for this member, which is unreachable. */
 bool node__refill_waits_only_for(struct node *n, uint64_t id);
 bool node__refilling(const struct node *n); /* it is fetching data that it is not yet excused from having */

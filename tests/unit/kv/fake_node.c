@@ -396,3 +396,6 @@ int64_t node_change(struct node *n, const struct node_change *change, struct buf
 bool node_change_done(const struct node *n, int64_t index) { return n->c->commit >= (uint64_t)index; }
 
 const char *raft_standing_name(enum raft_standing s) { return s == RAFT_VOTER ? "voter" : "?"; }
+
+void node_band_changed(struct node *n, const struct band *band) {}
+void node_linger(struct node *n, struct node_range range) {}

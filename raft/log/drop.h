@@ -1,0 +1,21 @@
+/* drop.h - the log's support for bands: it deletes file data that is still live on other members. */
+#ifndef QFS_RAFT_LOG_DROP_H
+#define QFS_RAFT_LOG_DROP_H
+
+#include "raft/log/log.h"
+
+/* Deletes the stored bytes of the entries from `first` to `last`, which precede log_first(), and keeps their live
+ * counts. It visits at most `*budget` entries, subtracts them, and returns the index at which to continue. */
+uint64_t log_drop(struct log *log, uint64_t first, uint64_t last, uint32_t *budget);
+
+/* The state of log_commit_recorded(). It starts zeroed. */
+struct log_commit_record {
+    uint64_t index;            /* `meta` has at least this commit index */
+    uint64_t asked, after_seq; /* and will have that one, from the write after this */
+};
+
+/* Returns whether a restart would know that the entries up to `index` are durable and committed. If it would not, the
+ * log starts to record what it knows. */
+bool log_commit_recorded(struct log *log, struct log_commit_record *record, uint64_t index);
+
+#endif

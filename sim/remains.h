@@ -1,0 +1,18 @@
+/* remains.h - the log that a server would recover if it lost power now and no unsynced write survived. */
+#ifndef QFS_SIM_REMAINS_H
+#define QFS_SIM_REMAINS_H
+
+#include "sim/cluster.h"
+
+/* It runs on a copy of the disk and in a world of its own, so it does not disturb the run. */
+struct sim_remains {
+    struct sim_world *world;
+    struct sim_disk *disk;
+    struct log *log;
+};
+
+void sim_remains_open(struct sim_remains *r, const struct sim_server *s);
+int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *out);
+void sim_remains_close(struct sim_remains *r);
+
+#endif

@@ -1,0 +1,505 @@
+/* Bands: holders fetch and confirm, the others drop and forward reads, and no fault makes anybody drop a last copy. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "kv/server/server.h"
+#include "raft/node/node_priv.h"
+#include "sim/check_bands.h"
+#include "sim/scene.h"
+#include "sim/swarm.h"
+
+enum { VALUE_BYTES = 100000, VALUES = 12, BAND_BYTES = VALUES * VALUE_BYTES, PATIENCE_MS = 60000, PENDING = 1 };
+
+static uint8_t value[VALUE_BYTES];
+
+/* ---- the cluster ---- */
+
+/* Server 1 leads, and the servers are named by their ids. */
+static struct sim_cluster *cluster;
+
+static struct sim_server *server(unsigned id) { return &cluster->servers[id - 1]; }
+static struct kv_server *leader(void) { return server(1)->kv; }
+static struct log *log_of(unsigned id) { return server(id)->node->log; }
+
+#define AWAIT(condition)                                                                                               \
+    for (uint64_t until = sim_ms(cluster) + PATIENCE_MS; !(condition); sim_sleep(cluster, 1))                          \
+        if (sim_ms(cluster) > until) sim_fail(cluster, "line %d: never %s", __LINE__, #condition)
+
+static struct node_status status_of(unsigned id)
+{
+    struct node_status st;
+    sim_status(cluster, id - 1, &st);
+    return st;
+}
+
+static void put_values(char prefix, unsigned count)
+{
+    char key[16];
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "%c%u", prefix, i);
+        scene_put(cluster, key, value, sizeof value);
+    }
+}
+
+static void start(uint64_t seed, const char *title, unsigned n)
+{
+    struct sim_options o = scene_short_log(seed, title, n, n);
+    o.copies = 1;
+    o.node.log.compact_slack_bytes = 1;
+    cluster = sim_cluster_new(&o);
+    for (size_t i = 0; i < sizeof value; i++) value[i] = (uint8_t)prng_u64(&cluster->rng);
+    sim_start_all(cluster);
+    put_values('f', 1);
+    sim_sleep(cluster, 500);
+    if (sim_leader(cluster) != 0) node_transfer(cluster->servers[sim_leader(cluster)].node, 1);
+    AWAIT(sim_leader(cluster) == 0);
+}
+
+static void finish(void)
+{
+    sim_bands_await(cluster, PATIENCE_MS);
+    sim_cluster_free(cluster);
+}
+
+static void stop(unsigned id) { sim_server_end(cluster, id - 1, SIM_POWER_CUT); }
+static void restart(unsigned id) { sim_server_start(cluster, id - 1); }
+static void set_link(uint64_t bytes_per_s) { sim_net_config(cluster->net)->bytes_per_s = bytes_per_s; }
+
+/* ---- bands ---- */
+
+static struct band row(uint64_t last)
+{
+    struct band b;
+    assert_true(kv__band_from(leader()->store->map, last, &b));
+    return b;
+}
+
+static bool is_settled(uint64_t last)
+{
+    struct band b = row(last);
+    return band_settled(&b);
+}
+
+static bool has_confirmed(uint64_t last, unsigned id)
+{
+    struct band b = row(last);
+    return band_has(&b.confirmed, id);
+}
+
+static void apply(struct kv_op op)
+{
+    uint64_t before = leader()->store->applied;
+    kv__propose_own(leader(), &op);
+    AWAIT(leader()->store->applied > before && leader()->store->applied == log_last(log_of(1)) &&
+          list_empty(&leader()->queue));
+}
+
+/* `ids` has a digit for each holder. */
+static void assign(uint64_t first, uint64_t last, const char *ids)
+{
+    struct band_members holders = {0};
+    while (*ids) band_add(&holders, (uint64_t)(*ids++ - '0'));
+    apply(kv_op_band_assign(first, last, &holders, leader()->store->applied));
+}
+
+static void reassign(uint64_t last, const char *ids) { assign(row(last).first, last, ids); }
+
+/* Writes values and returns their band once it has settled. The log is then trimmed beyond it. */
+static uint64_t new_band(char prefix, const char *ids)
+{
+    put_values(prefix, VALUES);
+    uint64_t last = leader()->store->applied;
+    assign(kv__bands_open_first(leader()->store), last, ids);
+    AWAIT(is_settled(last));
+    put_values('f', 1);
+    put_values('f', 1);
+    sim_bands_await(cluster, PATIENCE_MS);
+    return last;
+}
+
+struct tally {
+    struct log *log;
+    uint64_t first, last, bytes;
+};
+
+static void add_stored(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct tally *t = ctx;
+    if (index >= t->first && index <= t->last && log_has(t->log, index, off, len)) t->bytes += len;
+}
+
+static uint64_t stored_bytes(unsigned id, uint64_t last)
+{
+    struct tally t = {.log = log_of(id), .first = row(last).first, .last = last};
+    fs_all_ranges(&leader()->store->fs, add_stored, &t);
+    return t.bytes;
+}
+
+/* Changes a byte in each segment of the server. */
+static void rot_segment(void *ctx, const char *name, uint64_t size)
+{
+    if (strncmp(name, "seg-", 4) == 0 || strncmp(name, "pay-", 4) == 0)
+        sim_disk_flip(ctx, name, 10 * DISK_BLOCK + 100, 1);
+}
+
+static void rot(unsigned id)
+{
+    server(id)->suspect = true;
+    disk_list(sim_disk_door(server(id)->disk), rot_segment, server(id)->disk);
+}
+
+/* ---- a client of the leader ---- */
+
+struct request {
+    struct kv_client *kv;
+    struct kv_call call;
+    int status;
+    struct buf data;
+};
+
+static void replied(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    r->status = reply->status < 0 ? reply->status : 0;
+    put_bytes(&r->data, reply->data);
+}
+
+static void send_request(struct request *r, struct kv_op op)
+{
+    const unsigned proc = SIM_CLIENT_PROC + 1;
+    const char *addr = server(1)->addr;
+    struct kv_client_config config = {.addrs = &addr, .naddrs = 1, .name = "reader", .seed = prng_u64(&cluster->rng)};
+    if (!sim_alive(cluster->world, proc)) sim_start(cluster->world, proc);
+    *r = (struct request){.status = PENDING, .call = {.op = op, .done = replied, .arg = r}};
+    r->kv = kv_client_new(sim_net_door(cluster->net, proc), sim_clock(cluster->world, proc), &config);
+    kv_call(r->kv, &r->call);
+}
+
+static struct kv_op get(const char *key) { return (struct kv_op){.code = KV_GET, .name = slice_str(key)}; }
+
+static void end_request(struct request *r, int status)
+{
+    struct kv_txn_result first;
+    AWAIT(r->status != PENDING);
+    assert_int_equal(r->status, status);
+    struct slice got = buf_slice(&r->data);
+    struct reader results = reader_of(got);
+    if (r->call.op.code == KV_TXN && kv_txn_next(&results, &first)) got = first.value;
+    if (!status && r->call.op.code != KV_CAS) assert_true(slice_eq(got, slice_of(value, sizeof value)));
+    sim_kill(cluster->world, SIM_CLIENT_PROC + 1);
+    kv_client_free(r->kv);
+    buf_free(&r->data);
+}
+
+static void expect(struct kv_op op, int status)
+{
+    struct request r;
+    send_request(&r, op);
+    end_request(&r, status);
+}
+
+static void read_values(char prefix)
+{
+    char key[16];
+    for (unsigned i = 0; i < VALUES; i++) {
+        snprintf(key, sizeof key, "%c%u", prefix, i);
+        expect(get(key), 0);
+    }
+}
+
+/* ---- the rows ---- */
+
+static void rows_follow_the_rules(uint64_t seed)
+{
+    start(seed, "rows follow the rules", 3);
+    uint64_t a = new_band('a', "12"), b = new_band('b', "23"), open = kv__bands_open_first(leader()->store);
+    struct band before = row(b);
+    assert_int_equal(kv__band_bytes(leader()->store, &before), BAND_BYTES);
+    assign(1, b, "12");                                 /* The keepers differ. */
+    assign(before.first + 1, b, "12");                  /* This is part of a band. */
+    assign(open + 1, open + 1, "12");                   /* It leaves a gap. */
+    assign(open, leader()->store->applied + 100, "12"); /* It is not committed. */
+    assign(before.first, b, "");                        /* It has no holder. */
+    apply(kv_op_band_assign(before.first, b, &(struct band_members){1, {1}}, before.generation - 1));
+    apply(kv_op_band_delete(b));
+    assert_int_equal(kv__bands_count(leader()->store), 2);
+    assert_int_equal(row(b).generation, before.generation);
+
+    reassign(a, "23");
+    AWAIT(is_settled(a));
+    assign(1, b, "23");
+    struct band merged = row(a);
+    assert_true(merged.first == 1 && merged.last == b && merged.keepers.n == 2);
+    assert_int_equal(kv__band_bytes(leader()->store, &merged), 2 * BAND_BYTES);
+    assert_int_equal(kv__bands_open_bytes(leader()->store), VALUE_BYTES);
+    finish();
+}
+
+/* ---- dropping and forwarding ---- */
+
+static void frees_space_and_forwards(uint64_t seed)
+{
+    start(seed, "frees space and forwards", 3);
+    uint64_t band = new_band('v', "23");
+    sim_sleep(cluster, 1000);
+    assert_int_equal(stored_bytes(1, band), 0);
+    assert_true(status_of(1).log.segments + 3 <= status_of(2).log.segments);
+    assert_true(status_of(1).log.moved_bytes < BAND_BYTES / 4);
+
+    read_values('v');
+    assert_int_equal(server(1)->node->forwarding.bytes, BAND_BYTES);
+    uint64_t passes = node_scrub(server(1)->node, 0);
+    AWAIT(status_of(1).scrub.record.passes == passes);
+    assert_int_equal(stored_bytes(1, band), 0);
+    assert_int_equal(status_of(1).repairs, 0);
+    assert_int_equal(status_of(1).scrub.record.last.unrepaired, 0);
+    struct kv_op cas = {.code = KV_CAS, .name = slice_str("v0"), .name2 = slice_of(value, sizeof value)};
+    expect(cas, 0);
+    finish();
+}
+
+static void transaction_reads_what_it_deletes(uint64_t seed)
+{
+    struct buf request = {0};
+    struct kv_txn txn = {.nsteps[KV_TXN_THEN] = 2};
+    txn.steps[KV_TXN_THEN][0] = (struct kv_step){.code = KV_GET, .key = slice_str("v3")};
+    txn.steps[KV_TXN_THEN][1] = (struct kv_step){.code = KV_DELETE, .key = slice_str("v3")};
+    assert_int_equal(kv_txn_encode(&txn, &request), 0);
+    start(seed, "a transaction reads what it deletes", 3);
+    new_band('v', "2");
+    uint64_t live = status_of(2).log.live_bytes;
+    struct request r;
+    struct forwarding *window = &server(1)->node->forwarding;
+    window->request_bytes += 64 * MIB; /* The leader's request waits behind others until the holder has applied. */
+    send_request(&r, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
+    AWAIT(status_of(2).log.live_bytes < live);
+    sim_sleep(cluster, 500);
+    window->request_bytes -= 64 * MIB;
+    assert_int_equal(scene_ask(cluster, &(struct kv_op){.code = KV_GET, .name = slice_str("v4")}), 0);
+    end_request(&r, 0);
+    AWAIT(status_of(2).log.live_bytes == live - VALUE_BYTES);
+    buf_free(&request);
+    finish();
+}
+
+static void reads_wait_for_keepers(uint64_t seed)
+{
+    struct request r;
+    start(seed, "reads wait for keepers", 5);
+    uint64_t band = new_band('v', "4");
+    stop(4);
+    send_request(&r, get("v0"));
+    put_values('w', 1);
+    assert_int_equal(scene_ask(cluster, &(struct kv_op){.code = KV_DELETE, .name = slice_str("v1")}), 0);
+    reassign(band, "2");
+    sim_sleep(cluster, 5000);
+    assert_int_equal(r.status, PENDING);
+    assert_false(is_settled(band));
+    assert_int_equal(status_of(2).incoming_bytes, BAND_BYTES - VALUE_BYTES);
+    assert_int_equal(status_of(2).missing_bytes, 0);
+    restart(4);
+    end_request(&r, 0);
+    finish();
+}
+
+/* A member that holds nothing is not waited for, and nobody drops a copy that may be the last. */
+static void lost_band_is_an_error(uint64_t seed)
+{
+    start(seed, "a lost band is an error", 5);
+    cluster->opt.loses_bands = true;
+    uint64_t lost = new_band('v', "4");
+    new_band('w', "23");
+    stop(5);
+    scene_wipe(cluster, 3);
+    scene_must_install(server(4));
+    expect(get("v0"), -EIO);
+    read_values('w');
+    AWAIT(row(lost).excused.n == 1);
+    struct band b = row(lost);
+    assert_false(band_surplus_on(&b, 5));
+    sim_cluster_free(cluster);
+}
+
+/* ---- the five rules ---- */
+
+static void unsettled_band_is_kept(uint64_t seed)
+{
+    start(seed, "an unsettled band is kept", 3);
+    uint64_t band = new_band('v', "2");
+    struct band old = row(band);
+    struct buf stale = {0};
+    stop(3);
+    reassign(band, "13");
+    band_claim_encode(&(struct band_claim){band, old.generation, BAND_COMPLETE}, &stale);
+    apply(kv_op_band_confirm(3, buf_slice(&stale)));
+    AWAIT(has_confirmed(band, 1));
+    stop(2);
+    restart(2);
+    put_values('f', 1);
+    sim_sleep(cluster, 1000);
+    assert_false(is_settled(band));
+    assert_int_equal(stored_bytes(2, band), BAND_BYTES);
+    restart(3);
+    buf_free(&stale);
+    finish();
+}
+
+static void confirms_only_what_is_durable(uint64_t seed)
+{
+    start(seed, "confirms only what is durable", 3);
+    uint64_t band = new_band('v', "23");
+    sim_disk_hang(server(3)->disk, true);
+    reassign(band, "23");
+    sim_sleep(cluster, 200);
+    assert_true(server(3)->node->applied >= row(band).generation);
+    assert_true(has_confirmed(band, 2));
+    assert_false(has_confirmed(band, 3));
+    sim_disk_hang(server(3)->disk, false);
+    finish();
+}
+
+/* The checkpoint of server 3 says that the band has settled without it. */
+static void restart_keeps_a_confirmed_copy(uint64_t seed)
+{
+    start(seed, "a restart keeps a confirmed copy", 3);
+    uint64_t band = new_band('v', "2");
+    server(3)->node->ckpt_retry_at = UINT64_MAX;
+    reassign(band, "3");
+    AWAIT(is_settled(band) && stored_bytes(2, band) == 0);
+    stop(3);
+    sim_isolate(cluster, 2, true);
+    restart(3);
+    assert_true(status_of(3).checkpoint_index < row(band).generation);
+    sim_sleep(cluster, 1000);
+    sim_isolate(cluster, 2, false);
+    read_values('v');
+    finish();
+}
+
+/* ---- lost copies ---- */
+
+static void emptied_holder_retracts(uint64_t seed)
+{
+    start(seed, "an emptied holder retracts", 5);
+    uint64_t held = new_band('v', "34"), other = new_band('w', "25");
+    set_link(256 * KIB);
+    scene_wipe(cluster, 2);
+    AWAIT(!has_confirmed(held, 3));
+    struct band b = row(held);
+    assert_int_equal(band_copies(&b).n, 1);
+    assert_int_equal(status_of(3).raft.standing, RAFT_FENCED);
+    AWAIT(status_of(3).raft.standing == RAFT_VOTER);
+    assert_int_equal(stored_bytes(3, held), BAND_BYTES);
+    assert_int_equal(stored_bytes(3, other), 0);
+    finish();
+}
+
+static void lost_confirmation_settles_nothing(uint64_t seed)
+{
+    start(seed, "a lost confirmation settles nothing", 5);
+    uint64_t band = new_band('v', "2");
+    stop(4);
+    reassign(band, "34");
+    AWAIT(has_confirmed(band, 3));
+    scene_wipe(cluster, 2);
+    server(3)->node->in_pause_until = UINT64_MAX; /* It gets no snapshot yet. */
+    sim_sleep(cluster, 1000);
+    restart(4);
+    AWAIT(stored_bytes(4, band) == BAND_BYTES);
+    sim_sleep(cluster, 2000);
+    assert_int_equal(stored_bytes(2, band), BAND_BYTES);
+    server(3)->node->in_pause_until = 0;
+    finish();
+}
+
+static void sole_holder_verifies(uint64_t seed)
+{
+    start(seed, "a sole holder verifies", 3);
+    uint64_t band = new_band('v', "23");
+    rot(3);
+    reassign(band, "3");
+    AWAIT(is_settled(band) && stored_bytes(2, band) == 0);
+    assert_true(log_uncovered(log_of(3)) >= LOG_VERIFY_RANGE_BYTES);
+    read_values('v');
+    finish();
+}
+
+static void rotten_holder_retracts(uint64_t seed)
+{
+    start(seed, "a rotten holder retracts", 3);
+    uint64_t band = new_band('v', "23");
+    stop(2);
+    rot(3);
+    uint64_t passes = node_scrub(server(3)->node, 0);
+    AWAIT(status_of(3).scrub.record.passes == passes && !has_confirmed(band, 3));
+    restart(2);
+    AWAIT(is_settled(band));
+    stop(2);
+    read_values('v');
+    restart(2);
+    finish();
+}
+
+static void fewest_copies_come_first(uint64_t seed)
+{
+    start(seed, "fewest copies come first", 5);
+    uint64_t safe = new_band('v', "234"), endangered = new_band('w', "2");
+    set_link(MIB);
+    stop(5);
+    reassign(safe, "235");
+    reassign(endangered, "25");
+    restart(5);
+    AWAIT(has_confirmed(endangered, 5));
+    assert_false(has_confirmed(safe, 5));
+    finish();
+}
+
+/* ---- random runs ---- */
+
+static void test_random_assignments(void **state)
+{
+    struct sim_sums sums = {0};
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        struct sim_swarm w;
+        const sim_fault_set faults = SIM_FAULT(KILL) | SIM_FAULT(POWER) | SIM_FAULT(LOST_DISK) | SIM_FAULT(SLOW_DISK);
+        sim_swarm_draw(seed, &faults, 0, &w);
+        w.cluster.n = 3;
+        w.run_ms = 4000;
+        w.cluster.node.checkpoint_bytes = 32 * KIB;
+        sim_swarm_add_bands(&w);
+        sim_swarm_run(&w, &sums);
+    }
+    assert_true(sums.confirmations > 0 && sums.drops > 0 && sums.crashes > 0);
+}
+
+#define SCENARIOS(X)                                                                                                   \
+    X(rows_follow_the_rules)                                                                                           \
+    X(frees_space_and_forwards)                                                                                        \
+    X(transaction_reads_what_it_deletes)                                                                               \
+    X(reads_wait_for_keepers)                                                                                          \
+    X(lost_band_is_an_error)                                                                                           \
+    X(unsettled_band_is_kept)                                                                                          \
+    X(confirms_only_what_is_durable)                                                                                   \
+    X(restart_keeps_a_confirmed_copy)                                                                                  \
+    X(emptied_holder_retracts)                                                                                         \
+    X(lost_confirmation_settles_nothing) \
+    X(sole_holder_verifies)                                                                                            \
+    X(rotten_holder_retracts)                                                                                          \
+    X(fewest_copies_come_first)
+
+#define DEFINE(name)                                                                                                   \
+    static void test_##name(void **state) { sim_seeds(1, 1, name); }
+SCENARIOS(DEFINE)
+
+int main(void)
+{
+#define LIST(name) cmocka_unit_test(test_##name),
+    const struct CMUnitTest tests[] = {SCENARIOS(LIST) cmocka_unit_test(test_random_assignments)};
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
