@@ -23,6 +23,8 @@ for n in 2 1; do
     expect 0 "^qfs1" q token create -C m1
     expect 1 "upgrade and start every member" q token list -C m1
     expect 1 "upgrade and start every member" q member remove -C m1 3 --revoke
+    expect 1 "earlier release, which cannot change an address" q address "$(addr 9)" --dir m1
+    expect 0 "^$(addr 1)\$" q address --dir m1
     expect 1 "formats of 0.3.0, in which every member keeps everything" q copies -C m1 2
 done
 expect 0 "^revoked .* reader$" q cert revoke -C m1 --name reader
