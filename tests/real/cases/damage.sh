@@ -79,7 +79,7 @@ for p in sys.argv[1:]:
 sys.exit("the file's bytes are not in the log")
 P
 single
-one kv get "$name" > "$WORK/got" 2>&1 && die "damaged bytes are answered"
+one kv get "$name" > "$WORK/got" 2>&1 & exits_with 1 $!
 grep -q 'Input/output error' "$WORK/got" || die "$(cat "$WORK/got")"
 one status | grep -a 'lost, at least in part: bytes 0 to 39999 of caf' || die "the status does not name the file"
 one status --json | python3 -c 'import base64, json, sys

@@ -19,5 +19,5 @@ node "$l" --election 3s
 wait $job || die "it says: $(cat "$WORK/out")"
 [ "$(grep -v warning: "$WORK/out")" = "node $gone: removed" ] || die "it says: $(cat "$WORK/out")"
 q member list -C "$C" | grep -q "^$gone " && die "$gone is still a member"
-q member remove "$gone" -C "$C" 2> "$WORK/err" && die "it is removed twice"
+q member remove "$gone" -C "$C" 2> "$WORK/err" & exits_with 1 $!
 grep -q "no node $gone" "$WORK/err" || die "$(cat "$WORK/err")"

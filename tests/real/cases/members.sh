@@ -9,11 +9,6 @@ C=$all
 m() { q member "$@" -C "$all"; }
 seats() { m list | awk '$2 ~ /voter|learner/ { printf "%s%s:%s", sep, $1, $2; sep = " " }'; }
 has_seats() { [ "$(seats)" = "$1" ] || die "the members are '$(seats)', not '$1'"; }
-refused() {     # TEXT COMMAND...: fails and says TEXT
-    want=$1; shift
-    if "$@" > "$WORK/out" 2> "$WORK/err"; then die "not refused: $*"; fi
-    grep -q "$want" "$WORK/err" || die "refused for another reason: $* ($(cat "$WORK/err"))"
-}
 for i in 1 2 3; do node $i --cluster "$list" --new; done
 until_ok 30 q kv put first value -C "$all"
 
@@ -33,7 +28,7 @@ writer() {
 writer & writer=$!
 
 say "a learner, then a voter"
-refused "does not answer at" m add 4="$(addr 4)"
+expect 3 "does not answer at" m add 4="$(addr 4)"
 node 4 --join "$(addr 1)"
 m add 4="$(addr 4)" --learner
 has_seats "1:voter 2:voter 3:voter 4:learner"
@@ -44,12 +39,12 @@ has_seats "1:voter 2:voter 3:voter 4:voter"
 m promote 4 | grep -q "already" || die "promoting twice is not told"
 
 say "nonsense is refused"
-refused "is node 4, not node 7" m add 7="$(addr 4)"
-refused "no node 9" m remove 9
-refused "no node 9" m promote 9
-refused "remove it first" m add 2=unix:/nowhere/else
-refused "no node 8" m replace 8 9="$(addr 5)"
-refused "another number" m replace 3 3="$(addr 5)"
+expect 1 "is node 4, not node 7" m add 7="$(addr 4)"
+expect 1 "no node 9" m remove 9
+expect 1 "no node 9" m promote 9
+expect 1 "remove it first" m add 2=unix:/nowhere/else
+expect 1 "no node 8" m replace 8 9="$(addr 5)"
+expect 1 "another number" m replace 3 3="$(addr 5)"
 
 say "a dead member is replaced, twice over"
 victim=$(for n in 1 2 3; do [ "$n" = "$(leader)" ] || { echo "$n"; break; }; done)
@@ -72,7 +67,7 @@ for n in $(echo "$now" | tr ' ' '\n' | cut -d: -f1); do
     q transfer "$n" -C "$all"
     [ "$(leader)" = "$n" ] || die "$n does not lead"
 done
-refused "is not a voter" q transfer "$old" -C "$all"
+expect 1 "is not a voter" q transfer "$old" -C "$all"
 
 say "what would lose quorum is refused, and the missing node named"
 l=$(leader)
@@ -81,7 +76,7 @@ dead=$(echo "$others" | head -1) alive=$(echo "$others" | tail -1)
 end "$dead"
 until_ok 10 sh -c "'$QFS' status -C '$all' | grep -q '^$dead .*no answer'"
 sleep 1         # the leader's patience with a silent member is an election timeout
-refused "node $dead is unreachable" m remove "$alive"
+expect 1 "node $dead is unreachable" m remove "$alive"
 
 say "its disk is emptied: it is refilled and votes again"
 rm -rf "$D/n$dead"
@@ -137,5 +132,5 @@ n=$(cat "$WORK/written")
 
 say "a node that was removed long ago still leads to those who know who is missing"
 end 5; end 6
-q member list -C "$(addr "$old")" > "$WORK/who" 2>&1 && die "it finds a leader"
+q member list -C "$(addr "$old")" > "$WORK/who" 2>&1 & exits_with 3 $!
 grep -q "1 of 3 voters answer, 2 are needed; missing: .*5.*6" "$WORK/who" || die "$(cat "$WORK/who")"

@@ -8,9 +8,9 @@ says() { grep -q -- "$1" "$WORK/out" || die "it does not say '$1': $(cat "$WORK/
 
 say "a new cluster of which one member is missing"
 for i in 1 2; do node $i --cluster "$list" --new; done
-q status -C "$a" > "$WORK/out" && die "status succeeds without a leader"
+q status -C "$a" > "$WORK/out" & exits_with 3 $!
 says "2 of 3 voters answer and have no data yet; a new cluster forms only when all of them run; missing: node 3"
-q member list -C "$a" 2> "$WORK/out" && die "there are members without a leader"
+q member list -C "$a" 2> "$WORK/out" & exits_with 3 $!
 says "a new cluster forms only when all of them run; missing: node 3"
 
 say "two addresses changed places in the list of one node: it says so, unless the others have told it better at once"
@@ -75,7 +75,7 @@ end 1; end 2
 rm -r "$D/n1"
 node 1 --join "$b"
 end 1
-q recover --from-survivor "$D/n1" --from-survivor "$D/n2" --address "$b" > "$WORK/out" 2>&1 && die "not asked"
+q recover --from-survivor "$D/n1" --from-survivor "$D/n2" --address "$b" > "$WORK/out" 2>&1 & exits_with 1 $!
 says "n1: node 1, was never part of a cluster"
 says "node 2 has the most recent log"
 

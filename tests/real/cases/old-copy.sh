@@ -41,9 +41,9 @@ node 3
 until_ok 20 grep -q "lacks entries that are committed here" "$D/log/n3"
 say "it keeps out of what they write, also when their log has outgrown its own"
 for i in $(seq 60); do q kv put "more$i" x -C "$C"; done
-q transfer 3 -C "$C" && die "it leads, with $(q kv get key20 -C "$C") instead of new"
+expect 1 "node 3 cannot take over" q transfer 3 -C "$C"
 for i in 1 2 3; do end $i; done
 q recover --from-survivor "$D/n3" --address "$(addr 3)" --yes > /dev/null
 node 3
-q kv get more60 -C "$(addr 3)" && die "it has taken what the others wrote"
+expect 4 "no such key" q kv get more60 -C "$(addr 3)"
 [ "$(q kv get key20 -C "$(addr 3)")" = newer ] || die "the third has not kept what was committed"

@@ -20,13 +20,13 @@ say "as long as that is so nothing can be written, and status says it"
 c=0; q status -C "$(addr "$l")" > "$WORK/out" || c=$?
 [ $c = 3 ] && grep -q "1 of 3 voters answer, 2 are needed; .*not counted, .*: node $f" "$WORK/out" || die "exit $c, $(cat "$WORK/out")"
 for i in 1 2 3; do end $i; done
-q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 && die "not asked"
+q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 & exits_with 1 $!
 cat "$WORK/out"
 [ "$(grep -c "entries up to .* fenced" "$WORK/out")" = 1 ] || die "none was being refilled"
 grep -q "node $l has the most recent log" "$WORK/out" || die "the wrong copy"
 
 say "a copy whose checkpoint has rotted is left out: no node could start on it"
 for k in "$D/n$l"/ckpt-*; do printf rot | dd of="$k" bs=1 seek=4396 conv=notrunc status=none; done
-q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 && die "not asked"
+q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 & exits_with 1 $!
 cat "$WORK/out"
 grep -q "unusable, no node can start from it" "$WORK/out" && grep -q "node $f has the most recent log" "$WORK/out" || die "it chose a copy that cannot start"

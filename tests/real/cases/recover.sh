@@ -15,14 +15,14 @@ for i in $(seq 31 40); do q kv put "k$i" "v$i" -C "$all"; done
 old=$(q status -C "$all" --json | sed -n 's/^ *"cluster": "\(.*\)",/\1/p' | head -1)
 
 say "as long as the node runs, and of what is no node, nothing is recovered"
-q recover --from-survivor "$D/n1" --address "$(addr 1)" --yes && die "of a running node"
-q recover --from-survivor "$D/log" --address "$(addr 1)" --yes && die "of no node's directory"
+expect 1 "is in use by process" q recover --from-survivor "$D/n1" --address "$(addr 1)" --yes
+expect 1 "is not a node's data directory" q recover --from-survivor "$D/log" --address "$(addr 1)" --yes
 end 1; end 2
 mv "$D/n2" "$WORK/lost2"        # 2 is lost; 1 and 3 are left, and 3 is behind
 
 say "without --yes nothing changes"
 before=$(cd "$D/n1" && cat meta | sha256sum)
-q recover --from-survivor "$D/n3" --from-survivor "$D/n1" --address "$(addr 1)" > "$WORK/out" 2> "$WORK/err" && die "not asked"
+q recover --from-survivor "$D/n3" --from-survivor "$D/n1" --address "$(addr 1)" > "$WORK/out" 2> "$WORK/err" & exits_with 1 $!
 cat "$WORK/out"
 grep -q "node 1 has the most recent log" "$WORK/out" || die "the wrong copy"
 grep -q "What may be lost" "$WORK/out" || die "it does not say what may be lost"
@@ -39,7 +39,7 @@ new=$(q status -C "$(addr 1)" --json | sed -n 's/^ *"cluster": "\(.*\)",/\1/p' |
 say "a former member is refused, with its data it cannot come back"
 node 3 --cluster "$list"
 until_ok 20 grep -q "refused a connection of node 3" "$D/log/n1"
-q member add 3="$(addr 3)" -C "$(addr 1)" 2> "$WORK/err" && die "a member of the old cluster was added"
+q member add 3="$(addr 3)" -C "$(addr 1)" 2> "$WORK/err" & exits_with 1 $!
 grep -q "belongs to another cluster" "$WORK/err" || die "$(cat "$WORK/err")"
 [ "$(q status -C "$(addr 1)" --json | grep -c '"seat": "voter"')" = 1 ] || die "it is not alone"
 end 3

@@ -24,7 +24,7 @@ kill -0 $other || die "down stopped a process that up did not start"
 kill $other
 [ -z "$(pgrep -f "quorumfs node.*$D/")" ] || die "a node is left"
 mountpoint -q "$M" && die "still mounted"
-q status -C "$D" && die "status of a stopped cluster must not succeed"
+expect 3 "the cluster is unavailable" q status -C "$D"
 up
 [ "$(cat "$M/f")" = hello ] || die "the file is gone after down and up"
 say "a dead mount is repaired"
@@ -62,7 +62,7 @@ say "a first start that was cut off before the node had written anything is gone
 D=$WORK/early M=$D/mnt
 q up --dir "$D" --nodes 1 --no-mount > /dev/null; q down --dir "$D" > /dev/null
 rm -r "$D/n1"; mkdir "$D/n1"
-! q up --dir "$D" --wait 5s > /dev/null 2> "$WORK/err" || die "an emptied node formed the cluster anew"
+q up --dir "$D" --wait 5s > /dev/null 2> "$WORK/err" & exits_with 3 $!
 grep -qF "quorumfs down --dir $D, touch $D/new" "$WORK/err" || die "no advice: $(cat "$WORK/err")"
 q down --dir "$D" > /dev/null; touch "$D/new"
 q up --dir "$D" --wait 20s > /dev/null || die "it waits for others"
