@@ -427,7 +427,8 @@ static void a_round_is_bounded_at_50000_bands(void **state)
     for (in.nbands = 0; in.nbands < BANDS_MAX; in.nbands++, in.open_first++) {
         plan_set set = (plan_set)((A | B | C) << in.nbands % 5);
         set = (set | set >> 5) & (A | B | C | D | E);
-        bands[in.nbands] = (struct plan_band){.first = in.open_first, .last = in.open_first, .bytes = GIB, .proven = true, .settled = true};
+        bands[in.nbands] = (struct plan_band){
+            .first = in.open_first, .last = in.open_first, .bytes = GIB, .proven = true, .settled = true};
         struct plan_band *b = &bands[in.nbands];
         b->holders = b->confirmed = b->keepers = b->copies = set;
     }
