@@ -1,9 +1,6 @@
 /* copies.c - see copies.h. */
 #include "kv/store/copies.h"
 
-#include "fs/rows.h"
-#include "fs/varint.h"
-
 static const uint8_t settings_key[] = {ROW_COPIES};
 
 struct member_key {
