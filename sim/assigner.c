@@ -4,7 +4,7 @@
 #include "kv/server/server.h"
 #include "sim/scene.h"
 
-#define SETTING_MS 60000u
+#define SETTING_MS   60000u
 #define BANDS_WANTED 8u /* With few bands, each is often reassigned before it has settled. */
 
 static struct band_members draw_holders(struct sim_assigner *a)

@@ -459,6 +459,7 @@ static void learn(struct sim_load *l, const struct sim_record *r, const struct k
 /* Lack of space is the one refusal that the log does not explain (check_reasons.c). */
 static void check_space(const struct sim_load *l, const struct sim_record *r)
 {
+    if (l->cluster->opt.placement.min > 1) return; /* Too few members may have been reachable. */
     for (unsigned i = 0; i < l->cluster->opt.n; i++) {
         uint64_t until = l->cluster->servers[i].short_until;
         if (until && until + min_u64(SIM_OLD_WORD_NS, UINT64_MAX - until) >= r->invoked) return;

@@ -65,7 +65,8 @@ void node__forward_init(struct node *n)
 
 static void free_all(struct list *forwards)
 {
-    for (struct list *l; (l = list_pop_front(forwards));) free(container_of(l, struct forward, link));
+    list_for_each_safe(l, next, forwards) free(container_of(l, struct forward, link));
+    list_init(forwards);
 }
 
 void node__forward_free(struct node *n)

@@ -83,13 +83,15 @@ static enum band_holding finding_of(const struct duty *d)
     return d->state == DUTY_EXCUSED ? BAND_EXCUSED : BAND_LACKING;
 }
 
-/* Starts or stops claiming, after a change of the duty or of its row. This may end the duty. */
+static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLETE && d->recorded == BAND_COMPLETE; }
+
+/* Starts or stops claiming, after a change of the duty or of its row. claim_step() also ends a fulfilled duty. */
 static void compare_with_row(struct node *n, struct duty *d)
 {
     bool differs = d->state != DUTY_UNCHECKED && finding_of(d) != d->recorded;
-    if (!differs) list_remove(&d->claim_link);
-    if (!differs && d->state == DUTY_COMPLETE) duty_end(&n->holding, d);
-    if (!differs || !list_empty(&d->claim_link)) return;
+    if (differs && !list_empty(&d->claim_link)) return;
+    list_remove(&d->claim_link);
+    if (!differs && !is_fulfilled(d)) return;
     d->claim_at = 0;
     list_push_front(&n->holding.claims, &d->claim_link);
     step_at(n, 0);
@@ -317,7 +319,7 @@ static uint64_t claim_step(struct node *n)
             next = min_u64(next, max_u64(d->claim_at, now(n) + POLL_NS));
             break;
         }
-        if (!is_current(n, d)) {
+        if (is_fulfilled(d) || !is_current(n, d)) {
             duty_end(h, d);
         } else if (claim.holding != BAND_LACKING && !may_confirm(n, d)) {
             next = now(n) + POLL_NS;

@@ -29,7 +29,7 @@ static void expire(struct timer *t)
     struct omap_iter it;
     for (omap_seek(&it, before, slice_of("", 1)); it.valid && !n->dead; omap_next(&it)) {
         struct lingering l;
-        uint64_t index;
+        uint64_t index = 0;
         memcpy(&l, omap_iter_value(&it).p, sizeof l);
         load_ordered(omap_iter_key(&it), &index);
         if (l.until > clock_now(n->clock)) continue;

@@ -7,8 +7,10 @@
 
 #include <cmocka.h>
 
+#include "kv/server/place.h"
 #include "kv/server/server.h"
 #include "raft/node/node_priv.h"
+#include "sim/assigner.h"
 #include "sim/check_bands.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
@@ -46,9 +48,9 @@ static void put_values(char prefix, unsigned count)
     }
 }
 
-static void start(uint64_t seed, const char *title, unsigned n)
+static void start_with(uint64_t seed, const char *title, unsigned n, unsigned members)
 {
-    struct sim_options o = scene_short_log(seed, title, n, n);
+    struct sim_options o = scene_short_log(seed, title, n, members);
     o.copies = 1;
     o.node.log.compact_slack_bytes = 1;
     cluster = sim_cluster_new(&o);
@@ -59,6 +61,8 @@ static void start(uint64_t seed, const char *title, unsigned n)
     if (sim_leader(cluster) != 0) node_transfer(cluster->servers[sim_leader(cluster)].node, 1);
     AWAIT(sim_leader(cluster) == 0);
 }
+
+static void start(uint64_t seed, const char *title, unsigned n) { start_with(seed, title, n, n); }
 
 static void finish(void)
 {
@@ -369,6 +373,7 @@ static void restart_keeps_a_confirmed_copy(uint64_t seed)
     start(seed, "a restart keeps a confirmed copy", 3);
     uint64_t band = new_band('v', "2");
     server(3)->node->ckpt_retry_at = UINT64_MAX;
+    put_values('w', 2); /* The replay has to read these from disk. */
     reassign(band, "3");
     AWAIT(is_settled(band) && stored_bytes(2, band) == 0);
     stop(3);
@@ -459,7 +464,63 @@ static void fewest_copies_come_first(uint64_t seed)
     finish();
 }
 
+static int64_t change_members(enum node_change_what what, unsigned id)
+{
+    struct node_change change = {.what = what, .id = id};
+    struct buf why = {0};
+    memcpy(change.addr, server(id)->addr, sizeof server(id)->addr);
+    int64_t result = node_change(server(1)->node, &change, &why);
+    buf_free(&why);
+    return result;
+}
+
+static void new_member_needs_no_band(uint64_t seed)
+{
+    start_with(seed, "a new member needs no band", 4, 3);
+    uint64_t band = new_band('v', "3");
+    stop(3);
+    AWAIT(change_members(NODE_CHANGE_ADD, 4) > 0);
+    reassign(band, "34");
+    AWAIT(change_members(NODE_CHANGE_PROMOTE, 4) > 0);
+    assert_int_equal(stored_bytes(4, band), 0);
+    restart(3);
+    finish();
+}
+
 /* ---- random runs ---- */
+
+static void offered_space_is_writable(uint64_t seed)
+{
+    struct sim_assigner assigner;
+    struct kv_copies_status status;
+    const sim_fault_set faults = SIM_FAULT(KILL) | SIM_FAULT(POWER) | SIM_FAULT(LOST_DISK);
+    struct sim_options o = scene_options(seed, "the offered space is writable");
+    o.n = 4;
+    o.disk.capacity = 6 * MIB;
+    o.node.log.segment_bytes = 512 * KIB;
+    o.unequal = true;
+    o.copies = 2;
+    o.placement = (struct kv_copies){.copies = 2, .min = 2, .out_after_s = 2};
+    cluster = sim_cluster_new(&o);
+    sim_start_all(cluster);
+    sim_assigner_start(&assigner, cluster);
+    put_values('v', VALUES);
+    sim_start(cluster->world, SIM_CLIENT_PROC);
+    const struct sim_load_options light = {.clients = 1, .width = 1, .think_ms = 20, .ttl_ms = 10000};
+    struct sim_load *load = sim_load_new(cluster, &light);
+    struct sim_nemesis *nemesis = sim_nemesis_new(cluster, load, faults, 500);
+    sim_sleep(cluster, 5000);
+    sim_nemesis_stop(nemesis);
+    sim_swarm_heal(cluster, load);
+    assert_true(cluster->crashes > 0);
+    sim_nemesis_free(nemesis);
+    sim_load_free(load);
+
+    kv__place_status(cluster->servers[sim_leader(cluster)].kv, &status);
+    assert_true(status.avail_bytes > o.disk.capacity);
+    put_values('w', (unsigned)(status.avail_bytes / VALUE_BYTES));
+    finish();
+}
 
 static void test_random_assignments(void **state)
 {
@@ -487,10 +548,12 @@ static void test_random_assignments(void **state)
     X(confirms_only_what_is_durable)                                                                                   \
     X(restart_keeps_a_confirmed_copy)                                                                                  \
     X(emptied_holder_retracts)                                                                                         \
-    X(lost_confirmation_settles_nothing) \
+    X(lost_confirmation_settles_nothing)                                                                               \
     X(sole_holder_verifies)                                                                                            \
     X(rotten_holder_retracts)                                                                                          \
-    X(fewest_copies_come_first)
+    X(fewest_copies_come_first)                                                                                        \
+    X(new_member_needs_no_band)                                                                                        \
+    X(offered_space_is_writable)
 
 #define DEFINE(name)                                                                                                   \
     static void test_##name(void **state) { sim_seeds(1, 1, name); }
