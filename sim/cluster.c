@@ -17,6 +17,7 @@
 #include "sim/box.h"
 #include "sim/check_bands.h"
 #include "sim/check_log.h"
+#include "sim/stores.h"
 #include "sim/story.h"
 
 #define BAND_BYTES (64u * KIB)
@@ -72,6 +73,7 @@ static void stop_effects(struct sim_server *s, enum sim_death how)
         sim_power_off(s->cluster->world, s->at);
         sim_disk_crash(s->disk);
     }
+    sim_stores_end(s->stores, how == SIM_POWER_CUT);
     s->gate.shut = true;
 }
 
@@ -95,6 +97,13 @@ static void gate_submit(struct disk *d, struct disk_io *io)
     struct sim_gate *g = gate_of(d);
     door_call(container_of(g, struct sim_server, gate));
     if (!g->shut) disk_submit(g->disk, io);
+}
+
+static bool store_call(void *server)
+{
+    struct sim_server *s = server;
+    door_call(s);
+    return !s->gate.shut;
 }
 
 static int64_t gate_try_read(struct disk *d, const char *name, uint64_t off, void *p, uint32_t n)
@@ -133,6 +142,7 @@ static void server_init(struct sim_cluster *c, unsigned i)
     d.seed = prng_u64(&c->rng);
     d.capacity = sim_capacity(c, i);
     s->disk = sim_disk_new(sim_clock(c->world, i), &d);
+    if (c->opt.stores) s->stores = sim_stores_new(s, store_call);
     s->gate = (struct sim_gate){.door = {&gate_ops}, .disk = sim_disk_door(s->disk)};
     s->trace = (struct trace){.level = sim_loudness() >= SIM_DEBUG ? TRACE_DEBUG : TRACE_INFO, .line = server_line, .arg = s};
 }
@@ -172,7 +182,10 @@ struct sim_cluster *sim_cluster_new(const struct sim_options *opt)
 void sim_cluster_free(struct sim_cluster *c)
 {
     sim_end_all(c, SIM_KILLED);
-    for (unsigned i = 0; i < c->opt.n; i++) sim_disk_free(c->servers[i].disk);
+    for (unsigned i = 0; i < c->opt.n; i++) {
+        sim_disk_free(c->servers[i].disk);
+        sim_stores_free(c->servers[i].stores);
+    }
     sim_bands_free(c->bands);
     sim_checks_free(c->checks);
     sim_net_free(c->net);
@@ -251,6 +264,7 @@ static struct node_config config_of(struct sim_server *s)
     struct node_config nc = c->opt.node;
     if (c->opt.vary) vary(s, &nc);
     nc.id = s->at + 1;
+    sim_stores_configure(s->stores, &nc.log.stores);
     nc.witness = nc.id == c->opt.witness;
     unsigned members = c->opt.members ? c->opt.members : c->opt.n;
     memcpy(nc.addr, s->addr, sizeof s->addr);

@@ -17,6 +17,7 @@
 
 struct sim_box;
 struct sim_checks;
+struct sim_stores;
 struct sim_bands;
 
 struct sim_options {
@@ -32,6 +33,7 @@ struct sim_options {
     struct kv_copies placement; /* Unless `copies` is 0 here, the leader's policy assigns the bands. */
     unsigned witness;           /* the id of the server that is one, or 0 */
     bool unequal;               /* Server i has a disk of 1 + i % 3 times the capacity. */
+    bool stores;                /* The servers have further disks. */
     enum kv_defrag defrag;
     struct sim_net_config net;
     struct sim_disk_config disk;
@@ -59,6 +61,7 @@ struct sim_server {
     unsigned at; /* its process; its id is at + 1 */
     char addr[24];
     struct sim_disk *disk;
+    struct sim_stores *stores; /* NULL without opt.stores */
     struct kv_server *kv; /* one of the two, NULL while it is down */
     struct sim_box *box;
     struct node *node;

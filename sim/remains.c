@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "sim/stores.h"
+
 #define PENDING 1
 
 static struct sim_disk *after_power_cut(const struct sim_disk *disk, struct clock *clock)
@@ -24,6 +26,9 @@ void sim_remains_open(struct sim_remains *r, const struct sim_server *s)
     r->world = sim_world_new(0);
     struct clock *clock = sim_clock(r->world, 0);
     r->disk = after_power_cut(s->disk, clock);
+    r->stores = sim_stores_copy(s->stores, clock, after_power_cut);
+    sim_stores_configure(r->stores, &config.stores);
+    config.stores.inspect = true;
     config.node_id = s->at + 1;
     config.spare_segments = 0;
     config.cb.failed = ignore_failure;
@@ -48,7 +53,9 @@ void sim_remains_close(struct sim_remains *r)
 {
     sim_kill(r->world, 0);
     sim_disk_kill(r->disk);
+    sim_stores_end(r->stores, false);
     log_close(r->log);
+    sim_stores_free(r->stores);
     sim_disk_free(r->disk);
     sim_world_free(r->world);
 }

@@ -8,6 +8,7 @@
 struct sim_remains {
     struct sim_world *world;
     struct sim_disk *disk;
+    struct sim_stores *stores;
     struct log *log;
 };
 

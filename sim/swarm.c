@@ -8,6 +8,7 @@
 #include "sim/assigner.h"
 #include "sim/check_bands.h"
 #include "sim/check_history.h"
+#include "sim/stores.h"
 
 #define OPERATIONS 8000u
 #define HEAL_MS    40000u
@@ -94,7 +95,7 @@ static void describe(struct sim_swarm *w)
     snprintf(w->cluster.text, sizeof w->cluster.text,
              "%u servers; %u clients, %u at once, think %u ms, ttl %u ms%s%s%s%s%s; faults (%u ms): %s; net %u us, slow %u%%, "
              "reset %u ppm, corrupt %u ppm, loss %u%%, double %u%%, reorder %u%% of frames %u-%u; disk %u us; segments "
-             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes; %u copies%s%s%s",
+             "%u KiB, cache %u KiB, trail %u KiB, checkpoint %u KiB; %s reads; links %u MiB/s, relay from %u bytes; %u copies%s%s%s%s",
              w->cluster.n, w->load.clients, w->load.width, (unsigned)w->load.think_ms, w->load.ttl_ms,
              w->load.mounts ? ", mounts" : "", w->load.rare ? ", rare operations" : "",
              w->load.snapshots ? ", snapshots" : "", w->load.volumes ? ", volumes" : "",
@@ -107,7 +108,8 @@ static void describe(struct sim_swarm *w)
              (unsigned)(w->cluster.node.checkpoint_bytes / KIB), w->cluster.node.lease_reads ? "lease" : "round",
              (unsigned)(net->machine_bytes_per_s / MIB), w->cluster.node.relay_bytes,
              w->cluster.copies ? w->cluster.copies : w->cluster.n, w->cluster.placement.copies ? " or more by policy" : "",
-             w->cluster.witness ? ", a witness" : "", w->cluster.vary ? "; each start with other options" : "");
+             w->cluster.witness ? ", a witness" : "", w->stores ? ", stores" : "",
+             w->cluster.vary ? "; each start with other options" : "");
 }
 
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)
@@ -136,6 +138,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->cluster.node.relay_bytes = (uint32_t)ONE_OF(&r, 0, 200, 4 * KIB);
     out->load.snapshots = seed % 3 == 0 && out->load.fs_percent;
     out->load.volumes = seed % 5 < 2 && out->load.fs_percent;
+    out->stores = !only && seed % 7 == 6;
     if (seed % 4 == 3) sim_swarm_add_bands(out);
     describe(out);
 }
@@ -295,19 +298,34 @@ void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim
     sim_nemesis_count(m, &sums->faults);
 }
 
+/* Unlike silent damage, the faults of stores are noticed, so afterwards even the suspects have all their data. */
+static void check_stores(struct sim_cluster *c, sim_fault_set faults)
+{
+    sim_stores_check(c);
+    if (faults & (SIM_FAULT(BAD_BLOCK) | SIM_FAULT(ROT) | SIM_FAULT(MISDIRECT) | SIM_FAULT(STALE))) return;
+    for (unsigned i = 0; i < c->opt.n; i++)
+        fs_all_ranges(&(struct fs){.map = kv_server_map(c->servers[i].kv)}, check_range, &c->servers[i]);
+}
+
 void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums)
 {
-    struct sim_cluster *c = sim_cluster_new(&w->cluster);
+    struct sim_options options = w->cluster;
+    options.stores = w->stores;
+    struct sim_cluster *c = sim_cluster_new(&options);
     struct sim_assigner assigner;
     sim_start_all(c);
     sim_assigner_start(&assigner, c);
     struct sim_load *load = sim_load_new(c, &w->load);
     sim_wait(c, enough, load, w->quiet_ms);
     struct sim_nemesis *nemesis = sim_nemesis_new(c, load, w->faults, w->pause_ms);
+    struct sim_store_faults store_faults;
+    sim_store_faults_start(&store_faults, nemesis);
     sim_wait(c, enough, load, w->run_ms);
+    sim_store_faults_stop(&store_faults);
     sim_nemesis_stop(nemesis);
     sim_assigner_stop(&assigner);
     sim_swarm_heal(c, load);
+    if (w->stores) check_stores(c, w->faults);
     /* The append-only keys are changed by appends alone; the others also by files and transactions, if there are any. */
     bool all_keys = w->load.fs_percent == 0 && w->load.single_keys;
     sim_check_linear(c, sim_load_history(load), all_keys ? "" : SIM_APPEND_ONLY, &sums->linear);

@@ -12,6 +12,7 @@ struct sim_swarm {
     struct sim_options cluster;
     struct sim_load_options load;
     sim_fault_set faults;
+    bool stores; /* sim_swarm_run() gives the servers stores, which have faults of their own */
     uint64_t run_ms, pause_ms, quiet_ms; /* quiet: before the first fault */
 };
 
