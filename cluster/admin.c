@@ -189,10 +189,11 @@ static int check_candidate(struct admin *j, uint64_t id, const char *addr)
         code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, v, (unsigned long long)id);
     } else if (status_value(buf_slice(&text), STATUS_CLUSTER, v, sizeof v) && strspn(v, "0") != strlen(v) &&
                strcmp(v, facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, ours, sizeof ours)) != 0) {
-        code = fail(EXIT_FAILED,
-                    "the node at %s belongs to another cluster (%s, this one is %s): if it survived a recovery, "
-                    "see `quorumfs recover --rejoin`; otherwise move its data directory aside and start it with a new one",
-                    addr, v, ours);
+        code =
+            fail(EXIT_FAILED,
+                 "the node at %s belongs to another cluster (%s, this one is %s): if it survived a recovery, "
+                 "see `quorumfs recover --rejoin`; otherwise move its data directory aside and start it with a new one",
+                 addr, v, ours);
     } else if (strverscmp(diagnose_supported(buf_slice(&text)), diagnose_level(&j->f.nodes[j->f.leader], ours)) < 0) {
         code = fail(EXIT_FAILED,
                     "the node at %s runs quorumfs %s, which cannot read the formats that this cluster "
@@ -272,9 +273,20 @@ int admin_add(struct admin *j, uint64_t id, const char *addr)
     return admin_promote(j, id);
 }
 
+static bool majority_remains(const struct admin *j, uint64_t id)
+{
+    unsigned voters = 0, heard = 0;
+    for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
+        voters += n->votes && n->member.id != id;
+        heard += n->votes && n->member.id != id && (n->answered || !n->silent);
+    }
+    return heard > voters / 2;
+}
+
+/* No data moves for a removal that the leader is going to refuse. */
 static int drain_and_remove(struct admin *j, uint64_t id, bool succeeded)
 {
-    int code = drain_run(j, id, succeeded);
+    int code = majority_remains(j, id) ? drain_run(j, id, succeeded) : EXIT_OK;
     return code ? code : drain_abort(j, id, ask(j, KV_ADMIN_REMOVE, id, NULL, "removed"));
 }
 

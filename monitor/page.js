@@ -174,7 +174,7 @@ function copiesLines(c) {
   const survives = c.survives ? `the loss of ${c.survives} member${c.survives > 1 ? "s" : ""}` : "no failure";
   const amounts = c.bytes_by_copies.flatMap((size, n) => size ? [`${bytes(size)} with ${copies(n)}`] : []).reverse();
   const rate = c.move_bytes_per_second ? ` at ${bytes(c.move_bytes_per_second)}/s` : "";
-  return [`The setting is ${c.setting}, which keeps ${copies(c.copies)}. The data survives ${survives}.`,
+  return [`Setting: ${c.setting} (${copies(c.copies)}). The data survives ${survives}.`,
     ...amounts.length ? [amounts.join(", ")] : [], ...c.moving_bytes ? [`Moving ${bytes(c.moving_bytes)}${rate}`] : []];
 }
 

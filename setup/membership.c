@@ -16,6 +16,7 @@
 #define PROMOTE_MS 3600000 /* the other learner may still be catching up */
 #define CONTACT_S  15      /* without contact between the leader and the new node */
 #define PROGRESS_S 2
+#define CUTTING_S  120 /* for the leader to assign the existing data to the members */
 
 /* The caller closes the client, also after a failure. */
 static int reach(const struct machine *m, uint64_t timeout_ms, struct admin *a)
@@ -57,7 +58,7 @@ static void show_progress(const struct node_facts *own, const struct node_facts 
 
 struct catching_up {
     uint64_t goal; /* the commit index at the start */
-    time_t contact, shown;
+    time_t contact, shown, fitted;
     bool done;
 };
 
@@ -74,7 +75,12 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
         c->shown = now;
     }
     if (c->done) return EXIT_OK;
-    if (facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES))
+    /* Until the data has been assigned, a new node expects to keep all of it. */
+    struct kv_copies_status copies;
+    bool may_shrink = copies_of_cluster(f, &copies) && copies.placing && now - c->fitted < CUTTING_S;
+    if (!facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES))
+        c->fitted = now;
+    else if (!may_shrink)
         return fail(EXIT_FAILED, "%s needs %" PRIu64 " MiB more free space; add it and repeat the command", m->data,
                     facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES) / MIB + 1);
     if (now - c->contact < CONTACT_S) return EXIT_OK;
@@ -86,7 +92,7 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
 
 static int catch_up(const struct machine *m)
 {
-    struct catching_up c = {.contact = time(NULL)};
+    struct catching_up c = {.contact = time(NULL), .fitted = time(NULL)};
     int code = EXIT_OK;
     while (!code && !c.done) {
         struct admin a;
