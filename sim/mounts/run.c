@@ -1,4 +1,5 @@
 /* run.c - sets up a run with mounts, injects their faults and checks progress. See mounts.h. */
+#include "sim/assigner.h"
 #include "sim/mounts/world.h"
 
 #include <stdlib.h>
@@ -181,18 +182,23 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
                                                 .ttl_ms = swarm->load.ttl_ms,
                                                 .snapshots = swarm->load.snapshots};
     struct sim_options options = swarm->cluster;
+    /* Checking bands against the disks is slow, so fewer of these runs have them. */
+    if (options.seed % 5 != 3) options.copies = options.witness = options.placement.copies = options.placement.min = 0;
     /* Leases need clocks of bounded drift, which the nemesis provides only where reads use the leader's lease. */
     options.defrag = KV_DEFRAG_EAGER;
     if (swarm->faults & SIM_FAULT(DRIFT)) options.node.lease_reads = true;
     struct world w = {.cluster = sim_cluster_new(&options), .sums = mount_sums, .faults = swarm->faults != 0};
     w.in_volume = swarm->load.volumes;
+    struct sim_assigner assigner;
     sim_start_all(w.cluster);
+    sim_assigner_start(&assigner, w.cluster);
     struct sim_load *load = sim_load_new(w.cluster, &background);
     populate(&w);
     sim_sleep(w.cluster, swarm->quiet_ms);
     struct sim_nemesis *nemesis = sim_nemesis_new(w.cluster, load, swarm->faults, (w.solo ? 32 : 4) * swarm->pause_ms);
     sim_wait(w.cluster, has_enough, &w, RUN_MS);
     sim_nemesis_stop(nemesis);
+    sim_assigner_stop(&assigner);
     check_progress(&w);
     sim_swarm_heal(w.cluster, load);
     sim__check_mounts(&w);
