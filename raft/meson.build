@@ -63,6 +63,7 @@ raft_sources = files(
   'node/relay_chain.c',
   'node/relay_pace.c',
   'node/relay_pieces.c',
+  'node/thrift.c',
   'node/relay_stage.c',
 )
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])

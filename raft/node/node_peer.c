@@ -45,6 +45,7 @@ static void drop_deferred(struct peer *p)
         }
     }
     p->ndeferred = 0;
+    node__thrift_discard(p);
 }
 
 /* A greeting that does not get away would be waited for for ever: the connection is closed, and dialled again. */
@@ -577,10 +578,9 @@ static void pump_deferred(struct peer *p)
     }
 }
 
-void node__send(struct node *n, const struct raft_msg *m)
+void node__send_now(struct peer *p, const struct raft_msg *m)
 {
-    struct peer *p = node__peer(n, m->to);
-    if (!p || !p->up) return;
+    struct node *n = p->node;
     if (m->type != RAFT_MSG_APPEND || m->n == 0 || (list_empty(&p->deferred) && log_first(n->log) <= m->index + 1)) {
         if (transmit(p, m)) return;
     }
@@ -592,6 +592,12 @@ void node__send(struct node *n, const struct raft_msg *m)
     list_push_back(&p->deferred, &d->link);
     p->ndeferred++;
     pump_deferred(p);
+}
+
+void node__send(struct node *n, const struct raft_msg *m)
+{
+    struct peer *p = node__peer(n, m->to);
+    if (p && p->up && !node__thrift_collect(p, m)) node__send_now(p, m);
 }
 
 /* ---- life ---- */

@@ -10,6 +10,7 @@
 #include "raft/node/refill.h"
 #include "raft/node/relay.h"
 #include "raft/node/scrub.h"
+#include "raft/node/thrift.h"
 #include "raft/node/surplus.h"
 #include "raft/raft.h"
 
@@ -85,6 +86,7 @@ struct peer {
     struct timer redial;
     struct list deferred;
     uint32_t ndeferred;
+    struct thrift thrift;
     struct snap_out snap;
     struct relay_peer relay;
     uint64_t in_cluster;                /* the cluster id its HELLO named */
@@ -266,6 +268,7 @@ struct peer *node__peer(struct node *n, uint64_t id);
 void node__peer_join(struct node *n, const struct raft_member *m, const char *other);
 void node__peer_leave(struct peer *p);
 void node__send(struct node *n, const struct raft_msg *m);
+void node__send_now(struct peer *p, const struct raft_msg *m); /* bypasses thrift.h */
 void node__hang_up(struct conn **c);                    /* closes it without a callback; it may be NULL */
 bool node__peer_relays(const struct peer *p);           /* it is connected, and both nodes support relaying */
 void node__send_relay_hello(struct peer *p, struct conn *c);

@@ -30,6 +30,8 @@ test('sim-cache-data',
   suite: 'unit', timeout: 600)
 test('sim-nearby', executable('test_sim_nearby', 'test_sim_nearby.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-thrift', executable('test_sim_thrift', 'test_sim_thrift.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['sim', 'slow'], timeout: 900)
 test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
