@@ -1,6 +1,7 @@
 /* store_dir.c - the steps that examine one directory, one operation at a time.
  *
  *     each second:       PROBE, READ_MARKER, FIND_RETIRE, FIND_NEW
+ *     failed, but `new`: TEST_REPAIR
  *     without a store:   LIST, CHECK_TAIL, RECONCILE if one was attached, or else RELEASE
  *     to accept data:    CREATE_MARKER, WRITE_MARKER, REMOVE_NEW
  *     unknown segments:  SYNC_SEGMENT, SCAN_SEGMENT
@@ -11,7 +12,8 @@
 
 #include "raft/log/log_priv.h"
 
-#define SCAN_PAGES (16u * MIB / PAGE_BYTES) /* more than the largest batch */
+#define SCAN_PAGES    (16u * MIB / PAGE_BYTES) /* more than the largest batch */
+#define REPAIR_PROBES 5u
 
 void raft__store_dir_report(struct store_dir *d, enum log_disk_state problem, const char *format, ...)
 {
@@ -169,6 +171,9 @@ static void prepare(struct store_dir *d)
     case STORE_FIND_NEW:
         prepare_pages(d, DISK_READ, d->step == STORE_FIND_NEW ? LOG_STORE_NEW : LOG_STORE_RETIRE, 0, 1);
         break;
+    case STORE_TEST_REPAIR:
+        prepare_named(d, DISK_ALLOC, LOG_STORE_NEW);
+        break;
     case STORE_LIST:
         buf_clear(&d->files);
         d->io = (struct disk_io){.op = DISK_LIST, .lane = DISK_LANE_LOG, .p = &d->files};
@@ -273,16 +278,21 @@ static enum store_step found_retire(struct store_dir *d, bool found)
     return STORE_FIND_NEW;
 }
 
+static enum store_step try_again(struct store_dir *d)
+{
+    raft__store_dir_detach(d);
+    d->failed = false;
+    d->probe_due = true;
+    return STORE_IDLE;
+}
+
+/* A file `new` that a failed disk could not remove counts again once it can be written. */
 static enum store_step found_new(struct store_dir *d, bool found)
 {
     bool appeared = found && !d->has_new;
     d->has_new = found;
-    if (d->failed && appeared) {
-        raft__store_dir_detach(d);
-        d->failed = false;
-        d->probe_due = true;
-        return STORE_IDLE;
-    }
+    if (d->failed && appeared) return try_again(d);
+    if (d->failed && found && ++d->failed_probes % REPAIR_PROBES == 0) return STORE_TEST_REPAIR;
     if (d->store) return found && d->active && !d->failed ? STORE_REMOVE_NEW : STORE_IDLE;
     d->parked &= d->marker.id == d->parked_id;
     return d->parked ? STORE_IDLE : STORE_LIST;
@@ -314,6 +324,8 @@ static enum store_step next_step(struct store_dir *d, int64_t result)
         return found_retire(d, exists(result));
     case STORE_FIND_NEW:
         return found_new(d, exists(result));
+    case STORE_TEST_REPAIR:
+        return exists(result) ? try_again(d) : STORE_IDLE;
     case STORE_LIST:
         return result < 0 ? gone(d, (int)result) : STORE_MATCH;
     case STORE_CHECK_TAIL:

@@ -61,6 +61,7 @@ enum store_step {
     STORE_READ_MARKER,
     STORE_FIND_RETIRE,
     STORE_FIND_NEW,
+    STORE_TEST_REPAIR,
     STORE_LIST,
     STORE_MATCH,
     STORE_CHECK_TAIL,
@@ -108,6 +109,7 @@ struct store_dir {
     struct list ops; /* struct store_op of store_io.c */
     uint32_t quiet_ticks[DISK_LANES];
     uint32_t read_errors, full_ticks;
+    uint32_t failed_probes;
 };
 
 struct store_list {

@@ -412,6 +412,26 @@ static void test_a_read_only_disk_is_evacuated(void **state)
     }
 }
 
+static void test_a_repaired_disk_is_used_again(void **state)
+{
+    for (int stale_request = 0; stale_request < 2; stale_request++) {
+        struct fixture f;
+        set_up(&f, 24, "ab");
+        fill(&f, 30);
+        if (stale_request) sim_store_touch(&f.place[0], LOG_STORE_NEW); /* The node cannot remove it now. */
+        sim_disk_break(f.disk[0], WRITES, -EROFS);
+        fill(&f, 60);
+        run_s(&f, 10);
+        assert_state(&f, 0, FAILED);
+        sim_disk_break(f.disk[0], 0, 0);
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        run_s(&f, 7);
+        assert_state(&f, 0, OK);
+        assert_whole(&f);
+        tear_down(&f);
+    }
+}
+
 static void test_each_write_error_of_a_move_is_survived(void **state)
 {
     for (unsigned nth = 1; nth <= 12; nth++) {
@@ -656,6 +676,7 @@ int main(void)
         cmocka_unit_test(test_an_emptied_disk_is_refilled_and_replaced),
         cmocka_unit_test(test_a_dead_disk_is_refilled_and_forgotten),
         cmocka_unit_test(test_a_read_only_disk_is_evacuated),
+        cmocka_unit_test(test_a_repaired_disk_is_used_again),
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
