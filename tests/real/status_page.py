@@ -106,6 +106,8 @@ def main(driver, page, cluster):
                    "scrub_percent": 40}
         cells = browser.evaluate("upkeepCells(arguments[0])", secured)
         assert cells == [7, "on", "1970-01-02 00:00 UTC", "never", "running, 40 %"], cells
+        browser.wait_for("#copies", r"Setting: all \(3 copies\)\. The data survives the loss of 1 member")
+        browser.wait_for("#disks", r"3\s+\S+/n3\s+ok")
         check_rates(browser)
         check_charts(browser, Path(cluster))
         check_failures(browser, Path(cluster))

@@ -10,7 +10,7 @@ figure() {
 }
 holds() { [ "$(figure "$1")" = True ]; }
 settled_with() { holds "c['bytes_by_copies'][$1] == sum(c['bytes_by_copies']) > 0 and not c['moving_bytes']"; }
-via=m1
+via="m1"
 three_machines
 head -c 3M /dev/urandom >data
 cp data m1/mnt/big
@@ -52,7 +52,7 @@ expect 2 "does not apply to a witness" q join --dir m4 --store disk
 say "a dead member with last copies stays, and the files are listed"
 expect 0 "will survive no failure" q copies -C m1 1
 until_ok 60 settled_with 1
-via=m4
+via="m4"
 largest() { figure "max(m, key=lambda i: m[i]['last_copy_bytes'])"; }
 holder=$(largest)
 halt "m$holder"
