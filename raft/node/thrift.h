@@ -7,7 +7,7 @@
 #ifndef QFS_RAFT_NODE_THRIFT_H
 #define QFS_RAFT_NODE_THRIFT_H
 
-#include "base/doors.h"
+#include "base/base.h"
 #include "raft/core/core.h"
 
 #define THRIFT_NS (5 * NS_PER_MS)
