@@ -94,7 +94,7 @@ static int complete_data(struct recovery *r, struct survivor *best)
     struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
     for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
         uint64_t last = kv_fork_includes(&best->fork, c->sure, c->sure_term) ? c->sure : best->sure;
-        if (c != best && c->rec.cluster_id) d.sources[d.nsources++] = (struct recover_source){c->log, last};
+        if (c != best && c->rec.cluster_id) d.sources[d.nsources++] = (struct recover_source){.log = c->log, .last = last};
     }
     if (recover_data(&d, r->yes)) return EXIT_FAILED;
     if (d.found)
@@ -266,9 +266,9 @@ static int check_options(struct recovery *r, struct cluster *rejoin)
 static int run(struct recovery *r, const struct cluster *rejoin)
 {
     for (unsigned i = 0; i < r->ndirs; i++)
-        if (survivors_add(&r->all, r->dirs[i])) return EXIT_FAILED;
+        if (survivors_add(&r->all, r->dirs[i], r->copy_to != NULL)) return EXIT_FAILED;
     if (r->rejoin) return recover_rejoin(&r->all.v[0], rejoin, r->address, r->yes);
-    if (r->copy_to) return survivors_add(&r->all, r->copy_to) ? EXIT_FAILED : recover_copy_to_last(&r->all, r->yes);
+    if (r->copy_to) return survivors_add(&r->all, r->copy_to, false) ? EXIT_FAILED : recover_copy_to_last(&r->all, r->yes);
     return recover(r);
 }
 

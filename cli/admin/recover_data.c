@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "raft/log/salvage.h"
+
 #define RUN_BYTES     (1u * MIB)
 #define STORING_BYTES (16u * MIB)
 
@@ -40,6 +42,16 @@ static void await_stores(struct transfer *t, uint64_t limit)
     while (t->storing > limit && !t->all->err) io_loop_run(t->all->loop);
 }
 
+/* Takes the reference to `data`. */
+static void store_range(struct transfer *t, struct node_range range, struct blob *data)
+{
+    struct log_store *store = xmalloc(sizeof *store);
+    *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
+    t->storing += range.n;
+    log_store(t->r->target->log, store);
+    await_stores(t, STORING_BYTES);
+}
+
 /* Returns false if the source cannot read the range. */
 static bool copy_range(struct transfer *t, struct log *source, struct node_range range)
 {
@@ -54,11 +66,7 @@ static bool copy_range(struct transfer *t, struct log *source, struct node_range
         blob_unref(data);
         return false;
     }
-    struct log_store *store = xmalloc(sizeof *store);
-    *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
-    t->storing += range.n;
-    log_store(t->r->target->log, store);
-    await_stores(t, STORING_BYTES);
+    store_range(t, range, data);
     return true;
 }
 
@@ -72,7 +80,7 @@ static bool has_prefix(const struct log *log, struct node_range *range)
 
 static bool source_has_prefix(const struct recover_source *source, struct node_range *range)
 {
-    return range->index <= source->last && has_prefix(source->log, range);
+    return source->log && range->index <= source->last && has_prefix(source->log, range);
 }
 
 /* Handles a prefix of a range that the target lacks, and returns its length. */
@@ -89,15 +97,85 @@ static uint32_t complete_prefix(struct transfer *t, struct node_range range)
 }
 
 /* The target's disk need not be large enough for the bands of other members. */
+static bool is_wanted(const struct survivor *target, uint64_t index)
+{
+    struct band band;
+    return !kv_offline_band(target->state, index, &band) || band_wanted_by(&band, survivor_id(target));
+}
+
 static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct transfer *t = ctx;
-    const struct survivor *target = t->r->target;
-    struct band band;
-    if (kv_offline_band(target->state, index, &band) && !band_wanted_by(&band, survivor_id(target))) return;
+    if (!is_wanted(t->r->target, index)) return;
     for (uint32_t end = off + len; off < end && !has_failed(t);) {
         struct node_range range = {index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
-        off += has_prefix(target->log, &range) ? range.n : complete_prefix(t, range);
+        off += has_prefix(t->r->target->log, &range) ? range.n : complete_prefix(t, range);
+    }
+}
+
+/* ---- sources without a log ---- */
+
+struct salvaged {
+    struct transfer *t;
+    struct buf wanted; /* the live struct node_range of which the target lacks something, ascending */
+    uint64_t last;
+    struct node_range record;
+    const uint8_t *bytes;
+};
+
+static void note_wanted(void *salvaged, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct salvaged *s = salvaged;
+    const struct survivor *target = s->t->r->target;
+    if (is_wanted(target, index) && !log_has(target->log, index, off, len))
+        buf_append(&s->wanted, &(struct node_range){index, off, len}, sizeof(struct node_range));
+}
+
+static void take_part(const struct salvaged *s, uint32_t off, uint32_t len)
+{
+    uint32_t end = (uint32_t)min_u64((uint64_t)off + len, (uint64_t)s->record.off + s->record.n);
+    for (off = (uint32_t)max_u64(off, s->record.off); off < end && !has_failed(s->t);) {
+        struct node_range range = {s->record.index, off, end - off};
+        bool lacks = !has_prefix(s->t->r->target->log, &range);
+        if (lacks) s->t->r->found += range.n;
+        if (lacks && s->t->copy) {
+            struct blob *data = blob_new(range.n);
+            memcpy(data->p, s->bytes + (off - s->record.off), range.n);
+            store_range(s->t, range, data);
+        }
+        off += range.n;
+    }
+}
+
+static int take_record(void *salvaged, uint64_t index, uint32_t off, struct slice bytes)
+{
+    struct salvaged *s = salvaged;
+    const struct node_range *wanted = (const struct node_range *)s->wanted.p;
+    size_t count = s->wanted.n / sizeof *wanted, at = 0;
+    if (index > s->last) return 0;
+    for (size_t end = count; at < end;) {
+        size_t middle = (at + end) / 2;
+        if (wanted[middle].index < index)
+            at = middle + 1;
+        else
+            end = middle;
+    }
+    s->record = (struct node_range){index, off, (uint32_t)bytes.n};
+    s->bytes = bytes.p;
+    for (; at < count && wanted[at].index == index; at++) take_part(s, wanted[at].off, wanted[at].n);
+    return s->t->err ? s->t->err : s->t->all->err;
+}
+
+static void salvage_sources(struct transfer *t)
+{
+    const struct recover_data *r = t->r;
+    for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !has_failed(t); s++) {
+        struct salvaged salvaged = {.t = t, .last = s->last};
+        if (!s->log) kv_offline_ranges(r->target->state, note_wanted, &salvaged);
+        int err = salvaged.wanted.n ? log_salvage(s->disk, take_record, &salvaged) : 0;
+        await_stores(t, 0);
+        buf_free(&salvaged.wanted);
+        if (err) t->err = err;
     }
 }
 
@@ -105,7 +183,10 @@ int recover_data(struct recover_data *r, bool copy)
 {
     struct transfer t = {.r = r, .all = r->target->all, .copy = copy};
     r->found = r->absent = 0;
+    salvage_sources(&t);
+    uint64_t uncopied = copy ? 0 : r->found;
     kv_offline_ranges(r->target->state, complete_range, &t);
+    r->absent -= min_u64(r->absent, uncopied);
     await_stores(&t, 0);
     if (!has_failed(&t)) return EXIT_OK;
     return fail(EXIT_FAILED,

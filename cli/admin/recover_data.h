@@ -7,8 +7,9 @@
 #include "cluster/at_risk.h"
 
 struct recover_source {
-    struct log *log;
-    uint64_t last; /* Its later entries may differ from the target's. */
+    struct log *log;   /* NULL if it has none that can be opened */
+    struct disk *disk; /* whose segments are then searched */
+    uint64_t last;     /* Its later entries may differ from the target's. */
 };
 
 struct recover_data {

@@ -9,6 +9,7 @@
 #include "cluster/admin.h"
 #include "cluster/words.h"
 #include "kv/status_keys.h"
+#include "raft/log/salvage.h"
 #include "setup/recovered.h"
 
 #include <stdlib.h>
@@ -114,15 +115,18 @@ int recover_rejoin(struct survivor *s, const struct cluster *cluster, const char
 static int add_source(struct recover_data *d, const struct survivor *s)
 {
     struct kv_fork fork;
-    uint64_t last = s->sure;
-    if (!s->rec.cluster_id) return fail(EXIT_FAILED, "no file data can be read from %s", s->dir);
-    if (s->rec.cluster_id != d->target->rec.cluster_id) {
-        if (!kv_offline_fork(d->target->state, s->rec.cluster_id, &fork))
+    struct recover_source source = {.log = s->log, .disk = s->disk, .last = s->log ? s->sure : UINT64_MAX};
+    uint64_t cluster = s->log ? s->rec.cluster_id : 0;
+    int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
+    if (!cluster) return fail(EXIT_FAILED, "%s: %s", s->dir, err && err != -ENOENT ? err_text(err) : "it has no file data");
+    if (cluster != d->target->rec.cluster_id) {
+        if (!kv_offline_fork(d->target->state, cluster, &fork))
             return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
                         d->target->dir);
-        if (!kv_fork_includes(&fork, s->sure, s->sure_term)) last = fork.committed;
+        if (!s->log || !kv_fork_includes(&fork, s->sure, s->sure_term)) source.last = fork.committed;
     }
-    d->sources[d->nsources++] = (struct recover_source){s->log, last};
+    if (!s->log) printf("%s: all its segments are searched for file data\n", s->dir);
+    d->sources[d->nsources++] = source;
     return EXIT_OK;
 }
 

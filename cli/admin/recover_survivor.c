@@ -99,21 +99,22 @@ static int open_log(struct survivor *s, struct buf *why)
     return err;
 }
 
-int survivors_add(struct survivors *all, const char *dir)
+int survivors_add(struct survivors *all, const char *dir, bool may_be_store)
 {
     struct buf why = {0};
     struct stat st;
     check(all->n <= RAFT_PEERS_MAX);
-    if (stat(machine_path(dir, "meta").text, &st))
+    bool is_store = may_be_store && stat(machine_path(dir, LOG_STORE_MARKER).text, &st) == 0 && S_ISREG(st.st_mode);
+    if (!is_store && stat(machine_path(dir, "meta").text, &st))
         return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(-errno));
     struct survivor *s = &all->v[all->n++];
     *s = (struct survivor){.all = all, .dir = dir};
-    int err = open_log(s, &why);
+    int err = is_store ? io_disk_open(all->loop, dir, &s->disk, &why) : open_log(s, &why);
     if (err == QE_CORRUPT) {
         printf("%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n, (const char *)why.p);
     } else if (err) {
         fail(EXIT_FAILED, "%s: %.*s", dir, (int)why.n, (const char *)why.p);
-    } else {
+    } else if (!is_store) {
         describe(s);
         show(s);
     }

@@ -35,8 +35,9 @@ struct survivors {
 
 void survivors_init(struct survivors *all);
 void survivors_close(struct survivors *all);
-/* Opens the next directory, and prints what it holds. A damaged one is not an error. */
-int survivors_add(struct survivors *all, const char *dir);
+/* Opens the next directory, and prints what it holds. A damaged one is not an error. With `may_be_store`, it may also
+ * be a store on its own, which gets no log. */
+int survivors_add(struct survivors *all, const char *dir, bool may_be_store);
 
 static inline uint64_t survivor_id(const struct survivor *s) { return s->config.node_id; }
 /* Returns whether a node of some cluster could start on it. */

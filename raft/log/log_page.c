@@ -110,7 +110,7 @@ int raft__seg_head_get(const uint8_t *page, enum page_kind kind, uint64_t number
     *h = (struct seg_head){.cluster = load_u64(d + 8), .node = load_u64(d + 16), .number = number, .kind = kind,
                            .pages = load_u32(d + 36), .first_seq = load_u64(d + 40), .prev_seg = load_u64(d + 48),
                            .hint = load_u64(d + 56)};
-    return h->first_seq < NUMBER_MAX && h->prev_seg < NUMBER_MAX ? 0 : QE_CORRUPT;
+    return h->first_seq < NUMBER_MAX && (kind != PAGE_LOG || h->prev_seg < NUMBER_MAX) ? 0 : QE_CORRUPT;
 }
 
 /* ---- batches ---- */

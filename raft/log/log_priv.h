@@ -147,6 +147,8 @@ struct spare {
     bool ready;
 };
 
+/* Blocks. Pages that are missing or unreadable become zeros. */
+int raft__pages_load(struct disk *disk, const char *name, uint32_t page0, uint32_t n, struct pages *mem);
 bool raft__parse_no(const char *hex, uint64_t *no);
 void raft__seg_name(char *out, enum page_kind kind, uint64_t no);
 static inline struct seg *raft__seg_at(const struct log *log, uint32_t slot);

@@ -50,21 +50,26 @@ struct scan {
 
 /* ---- the chain ---- */
 
+int raft__pages_load(struct disk *disk, const char *name, uint32_t page0, uint32_t n, struct pages *mem)
+{
+    raft__pages_reserve(mem, n);
+    memset(mem->p, 0, (size_t)n * PAGE_BYTES);
+    int64_t got = disk_load(disk, name, (uint64_t)page0 * PAGE_BYTES, mem->p, (size_t)n * PAGE_BYTES);
+    if (got >= 0 || got == -ENOENT) return 0;
+    if (got != -EIO) return (int)got;
+    for (uint32_t i = 0; i < n; i++) {          /* unreadable blocks count as damaged ones */
+        uint8_t *p = mem->p + (size_t)i * PAGE_BYTES;
+        got = disk_load(disk, name, (uint64_t)(page0 + i) * PAGE_BYTES, p, PAGE_BYTES);
+        if (got < 0) memset(p, 0, PAGE_BYTES);
+    }
+    return 0;
+}
+
 static int load(struct scan *sc, const struct seg *s, uint32_t page0, uint32_t n)
 {
     char name[DISK_NAME_MAX];
     raft__seg_name(name, s->kind, s->no);
-    raft__pages_reserve(&sc->mem, n);
-    memset(sc->mem.p, 0, (size_t)n * PAGE_BYTES);
-    int64_t got = disk_load(sc->log->disk, name, (uint64_t)page0 * PAGE_BYTES, sc->mem.p, (size_t)n * PAGE_BYTES);
-    if (got >= 0 || got == -ENOENT) return 0;
-    if (got != -EIO) return (int)got;
-    for (uint32_t i = 0; i < n; i++) {          /* unreadable blocks count as damaged ones */
-        uint8_t *p = sc->mem.p + (size_t)i * PAGE_BYTES;
-        got = disk_load(sc->log->disk, name, (uint64_t)(page0 + i) * PAGE_BYTES, p, PAGE_BYTES);
-        if (got < 0) memset(p, 0, PAGE_BYTES);
-    }
-    return 0;
+    return raft__pages_load(sc->log->disk, name, page0, n, &sc->mem);
 }
 
 static int read_info(struct scan *sc, struct chain_seg *c)

@@ -1,0 +1,173 @@
+/* log_salvage.c - see salvage.h.
+ *
+ * A batch records the entry before it and the commit index. By log matching, that proves all entries of that entry's
+ * term up to the lower of the two indexes. The last entry of a term is also proven by the first entry of the next. */
+#include "raft/log/log_priv.h"
+#include "raft/log/salvage.h"
+
+struct file {
+    enum page_kind kind;
+    uint64_t no;
+    uint32_t pages;
+};
+
+/* The entry (index + 1, next_term) follows the entry (index, term). */
+struct succession {
+    uint64_t index, term, next_term;
+};
+
+struct salvage {
+    struct disk *disk;
+    struct buf files; /* by ascending number */
+    struct pages mem;
+    struct omap *proven; /* term to the u64 index up to which its entries are committed */
+    struct buf successions, bytes;
+    log_salvage_fn *emit;
+    void *ctx;
+};
+
+/* ---- files ---- */
+
+static void add_file(void *files, const char *name, uint64_t size)
+{
+    const size_t prefix = strlen("seg-");
+    struct file f = {.pages = (uint32_t)min_u64(size / PAGE_BYTES, LOG_SEGMENT_MAX / PAGE_BYTES)};
+    if (strncmp(name, "seg-", prefix) != 0 && strncmp(name, "pay-", prefix) != 0) return;
+    f.kind = name[0] == 's' ? PAGE_LOG : PAGE_PAYLOAD;
+    if (f.pages && raft__parse_no(name + prefix, &f.no)) buf_append(files, &f, sizeof f);
+}
+
+static int by_number(const void *a, const void *b)
+{
+    const struct file *x = a, *y = b;
+    return (x->no > y->no) - (x->no < y->no);
+}
+
+static size_t count_files(const struct salvage *s) { return s->files.n / sizeof(struct file); }
+static const struct file *file_at(const struct salvage *s, size_t i) { return (const struct file *)s->files.p + i; }
+
+static int begin(struct salvage *s, struct disk *disk)
+{
+    *s = (struct salvage){.disk = disk, .proven = omap_new()};
+    int err = disk_list(disk, add_file, &s->files);
+    if (s->files.n) qsort(s->files.p, count_files(s), sizeof(struct file), by_number);
+    return err;
+}
+
+static void end(struct salvage *s)
+{
+    buf_free(&s->files);
+    buf_free(&s->successions);
+    buf_free(&s->bytes);
+    raft__pages_free(&s->mem);
+    omap_free(s->proven);
+}
+
+static int load(struct salvage *s, const struct file *f, uint32_t pages)
+{
+    char name[DISK_NAME_MAX];
+    raft__seg_name(name, f->kind, f->no);
+    return raft__pages_load(s->disk, name, 0, pages, &s->mem);
+}
+
+typedef int batch_fn(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h);
+
+static int each_batch(struct salvage *s, enum page_kind kind, batch_fn *visit)
+{
+    int err = 0;
+    for (size_t i = 0; i < count_files(s) && !err; i++) {
+        const struct file *f = file_at(s, i);
+        if (f->kind != kind) continue;
+        err = load(s, f, f->pages);
+        for (uint32_t page = 1; page < f->pages && !err;) {
+            struct batch_head h;
+            bool sound = raft__batch_get(s->mem.p, f->pages, kind, f->no, page, &h) == 0;
+            if (sound) err = visit(s, kind, s->mem.p + (size_t)page * PAGE_BYTES, &h);
+            page += sound ? h.npages : 1;
+        }
+    }
+    return err;
+}
+
+/* ---- what is committed ---- */
+
+static uint64_t proven_upto(const struct salvage *s, uint64_t term)
+{
+    struct slice index;
+    return omap_get(s->proven, slice_of(&term, sizeof term), &index) ? load_u64(index.p) : 0;
+}
+
+static void prove(struct salvage *s, uint64_t term, uint64_t index)
+{
+    uint8_t row[sizeof index];
+    store_u64(row, max_u64(index, proven_upto(s, term)));
+    omap_put(s->proven, slice_of(&term, sizeof term), slice_of(row, sizeof row));
+}
+
+static int note_proofs(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h)
+{
+    struct succession previous = {.index = h->base_index, .term = h->base_term};
+    uint32_t pos = BATCH_HEAD, at;
+    struct record r;
+    prove(s, h->base_term, min_u64(h->base_index, h->committed));
+    for (uint32_t i = 0; i < h->records && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
+        previous.next_term = r.term;
+        if (r.index == previous.index + 1 && r.term != previous.term)
+            buf_append(&s->successions, &previous, sizeof previous);
+        previous = (struct succession){.index = r.index, .term = r.term};
+    }
+    return 0;
+}
+
+static void prove_ends_of_terms(struct salvage *s)
+{
+    const struct succession *all = (const struct succession *)s->successions.p;
+    for (size_t i = s->successions.n / sizeof *all; i-- > 0;)
+        if (proven_upto(s, all[i].next_term) > all[i].index) prove(s, all[i].term, all[i].index);
+}
+
+/* ---- reporting ---- */
+
+static int report(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h)
+{
+    uint32_t pos = BATCH_HEAD, at;
+    struct record r;
+    int err = 0;
+    for (uint32_t i = 0; i < h->records && !err && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
+        bool committed = kind == PAGE_LOG ? r.index <= proven_upto(s, r.term) : r.kind == KIND_PIECE;
+        if (!committed || r.len == 0) continue;
+        buf_reserve(&s->bytes, r.len);
+        raft__stream_get(batch, at, s->bytes.p, r.len);
+        err = s->emit(s->ctx, r.index, r.off, slice_of(s->bytes.p, r.len));
+    }
+    return err;
+}
+
+int log_salvage(struct disk *disk, log_salvage_fn *emit, void *ctx)
+{
+    struct salvage s;
+    int err = begin(&s, disk);
+    s.emit = emit;
+    s.ctx = ctx;
+    if (!err) err = each_batch(&s, PAGE_LOG, note_proofs);
+    prove_ends_of_terms(&s);
+    if (!err) err = each_batch(&s, PAGE_LOG, report);
+    if (!err) err = each_batch(&s, PAGE_PAYLOAD, report);
+    end(&s);
+    return err;
+}
+
+int log_salvage_cluster(struct disk *disk, uint64_t *cluster)
+{
+    struct salvage s;
+    struct seg_head head;
+    int err = begin(&s, disk);
+    *cluster = 0;
+    for (size_t i = count_files(&s); i-- > 0 && !err && !*cluster;) {
+        const struct file *f = file_at(&s, i);
+        err = load(&s, f, 1);
+        if (!err && raft__seg_head_get(s.mem.p, f->kind, f->no, &head) == 0) *cluster = head.cluster;
+    }
+    end(&s);
+    return err ? err : *cluster ? 0 : -ENOENT;
+}
