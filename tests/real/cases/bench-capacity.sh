@@ -15,6 +15,8 @@ if [ "$TIER" = long ]; then
     [ "$(awk -F '|' '/written per byte/ && $5 + 0 >= 1 && $5 + 0 <= 1.25' table | wc -l)" = 1 ] || die "write amplification"
     bench fragments 0.02
     [ "$(awk -F '|' '/settled/ && $6 + 0 >= 1 && $6 + 0 <= 2' table | wc -l)" = 2 ] || die "read amplification"
+    bench copies 0.02 --rounds 1 --rate 100mbit
+    [ "$(grep -Ec '^\| .* \| [0-9.]+(x| %) \|$' table)" = 7 ] || die "the copies table lacks figures"
     for suite in tls backup locks; do
         bench $suite 0.01 --rounds 1
         [ "$(grep -Ec '^\| .* \| [0-9.,]+ \|$' table)" -ge 2 ] || die "the $suite table has no figures"
