@@ -43,6 +43,7 @@ mkdir -p "$M" "$WORK/m2"
 "$OLD" mount --pidfile "$WORK/m.pid" --log "$D/log/old-mount" "$C" "$M"
 q mount --pidfile "$WORK/m2.pid" --log "$D/log/new-mount" "$C" "$WORK/m2"
 touch "$M/old" "$M/new"
+[ "$RELEASE" != 0.3.0 ] || head -c 3000000 /dev/urandom | tee "$WORK/large" >"$M/large"
 writer "$M/old" &
 old_writer=$!
 writer "$WORK/m2/new" &
@@ -122,4 +123,19 @@ node 3 "${options[@]}"
 QFS=$OLD node 4 --join "$C"
 expect 1 "runs quorumfs $RELEASE" q member add "4=$(addr 4)" -C "$C" --timeout 5s
 agree
+
+if [ "$RELEASE" = 0.3.0 ]; then
+    say "with two copies, one member gives up the data that $RELEASE stored, and both mounts read it with any member down"
+    stored() { find "$D"/n[123] \( -name 'seg-*' -o -name 'pay-*' \) -printf '%s\n' | awk '{ sum += $1 } END { print sum }'; }
+    before=$(stored)
+    q copies 2 -C "$C"
+    has_dropped() { (($(stored) < before - 2000000)); }
+    until_ok 90 has_dropped
+    for i in 1 2 3; do
+        stop $i
+        q kv -C "$C" --timeout 60s get large | cmp - "$WORK/large"
+        for mount in "$M" "$WORK/m2"; do cmp "$WORK/large" "$mount/large"; done
+        node $i "${options[@]}"
+    done
+fi
 umount "$M" "$WORK/m2"
