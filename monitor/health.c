@@ -119,9 +119,7 @@ static bool is_low_on_space(const struct node_facts *n)
 static bool refuses_writes(const struct cluster_facts *f)
 {
     unsigned with_space = 0;
-    struct kv_copies_status copies;
     if (!health_has_quorum(f)) return false;
-    if (copies_of_cluster(f, &copies) && (copies.placing || copies.settings.min > 1)) return !copies.avail_bytes;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
     return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);
@@ -216,9 +214,13 @@ json_t *health_problems(const struct cluster_facts *f)
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }
     struct kv_copies_status copies;
-    if (copies_of_cluster(f, &copies)) placement_problems(problems, &copies);
-    if (refuses_writes(f))
+    bool has_copies = copies_of_cluster(f, &copies);
+    if (has_copies) placement_problems(problems, &copies);
+    if (has_copies && placement_limits_space(&copies)) {
+        if (health_has_quorum(f) && !copies.avail_bytes) json_array_append_new(problems, placement_shortage(&copies));
+    } else if (refuses_writes(f)) {
         json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
+    }
     check_clocks(problems, f);
     return problems;
 }

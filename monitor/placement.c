@@ -1,6 +1,7 @@
 /* placement.c - see placement.h. */
 #include "monitor/placement.h"
 
+#include "base/format.h"
 #include "cluster/copies.h"
 
 static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
@@ -100,4 +101,40 @@ void placement_problems(json_t *problems, const struct kv_copies_status *status)
         if (m->stuck && m->held_bytes)
             json_array_append_new(
                 problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id, copies_obstacle(m)));
+}
+
+bool placement_limits_space(const struct kv_copies_status *status)
+{
+    return status->placing || status->settings.copies != KV_COPIES_ALL || status->settings.min > 1;
+}
+
+static bool takes_data(const struct kv_member_copies *m)
+{
+    return m->reachable && !m->witness && m->state != KV_MEMBER_DRAINING;
+}
+
+static unsigned count_takers(const struct kv_copies_status *status, uint64_t min_free_bytes)
+{
+    unsigned count = 0;
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        count += takes_data(m) && m->free_bytes >= min_free_bytes;
+    return count;
+}
+
+/* The members with the most free space are not named, as long as they are too few for all copies. */
+json_t *placement_shortage(const struct kv_copies_status *status)
+{
+    unsigned takers = count_takers(status, 0), copies = (unsigned)min_u64(status->effective, takers);
+    if (takers == 0) return json_string("writes fail, because no storage member is running");
+    if (takers < status->settings.min)
+        return json_sprintf("writes fail, because they need %s and too few members are running",
+                            counted(status->settings.min, "copy", "copies").text);
+    struct buf ids = {0};
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        if (takes_data(m) && count_takers(status, m->free_bytes) >= copies)
+            buf_printf(&ids, "%s%" PRIu64, ids.n ? ", " : "", m->id);
+    json_t *text = json_sprintf("writes fail, because too few members have disk space for %s (fullest: node %.*s)",
+                                counted(copies, "copy", "copies").text, (int)ids.n, (const char *)ids.p);
+    buf_free(&ids);
+    return text;
 }

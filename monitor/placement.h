@@ -14,5 +14,9 @@ void placement_print_rules(FILE *to, const struct kv_copies *settings);
 json_t *placement_json(const struct kv_copies_status *status);
 /* Appends a sentence to `problems` for each missing copy and each move that cannot proceed. */
 void placement_problems(json_t *problems, const struct kv_copies_status *status);
+/* Returns whether the number of copies decides how much data fits. Otherwise a majority of the disks does. */
+bool placement_limits_space(const struct kv_copies_status *status);
+/* Returns a new sentence that says why no space is available. */
+json_t *placement_shortage(const struct kv_copies_status *status);
 
 #endif

@@ -247,7 +247,16 @@ static void test_only_a_missing_copy_degrades_the_cluster(void **state)
     expect_copies_problem(&s, "1.0M of file data has no reachable copy");
     s = two_copies();
     s.avail_bytes = 0;
-    expect_copies_problem(&s, "writes fail");
+    s.members[1].free_bytes = MIB;
+    expect_copies_problem(&s, "writes fail, because too few members have disk space for 2 copies (fullest: node 1, 3)");
+    s.placing = false;
+    s.settings.copies = KV_COPIES_AUTO;
+    s.effective = 3;
+    s.members[0].free_bytes = MIB;
+    expect_copies_problem(&s, "writes fail, because too few members have disk space for 3 copies (fullest: node 3)");
+    s.settings.min = 3;
+    s.members[0].reachable = false;
+    expect_copies_problem(&s, "writes fail, because they need 3 copies and too few members are running");
     expect_verdict("", "disk.1 retiring 9 5 1 /a", "", "ok", NULL);
     expect_verdict("", "disk.1 missing 0 0 0 /my disk", "", "degraded",
                    "node 2 cannot use the disk /my disk (missing)");
