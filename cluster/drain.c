@@ -107,9 +107,11 @@ static int refuse(struct admin *j, const struct view *v)
                     "gone for ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
                     id, id);
     return fail(EXIT_FAILED,
-                "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. Add or start a member, "
-                "delete files, or lower `quorumfs copies`. With --force, it is removed anyway and that data %s",
+                "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it is "
+                "removed anyway and that data %s",
                 id, sized(v->member.held_bytes).text, copies_obstacle(&v->member),
+                v->member.stuck == KV_STUCK_SOURCE ? "Bring back the members and disks that `quorumfs status` reports"
+                                                   : "Add or start a member, delete files, or lower `quorumfs copies`",
                 v->member.last_copy_bytes ? "is lost or has fewer copies" : "has fewer copies");
 }
 

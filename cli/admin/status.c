@@ -98,6 +98,14 @@ static void print_lost(void *ctx, const char *key, const char *val)
            val + at);
 }
 
+static void print_absent_disk(void *found, const struct node_facts *n, const struct disk_facts *disk)
+{
+    if (!disk->faulty) return;
+    printf("The disk %s of node %llu may still hold this data. Bring it back before you delete the files.\n", disk->path,
+           (unsigned long long)n->member.id);
+    *(bool *)found = true;
+}
+
 /* What needs somebody: members that are waited for, files that have lost bytes. */
 static void print_needs(const struct cluster_facts *f)
 {
@@ -129,6 +137,7 @@ static void print_needs(const struct cluster_facts *f)
     if (!lost) return;
     bool silent = false;
     for (unsigned i = 0; i < f->n; i++) {
+        disks_each(&f->nodes[i], print_absent_disk, &silent);
         if (f->nodes[i].answered || f->nodes[i].seat[0] == '-') continue;
         printf("Node %llu does not answer and may still hold this data. Start it before you delete the files.\n",
                (unsigned long long)f->nodes[i].member.id);

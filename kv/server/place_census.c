@@ -14,12 +14,13 @@ static plan_set relied_on(const struct plan *p, const struct plan_band *b)
 }
 
 /* Any member may have an unproven band. A sole holder counts before it has the band, because the others then drop it.
- */
+ * If no copy is whole, the keepers still have the remaining parts, or a disk that may come back. */
 static plan_set last_copies(const struct plan *p, const struct plan_band *b)
 {
     plan_set trusted = plan_copies(p, b) & p->complete, result = plan_count(b->holders) == 1 ? b->holders : 0;
     if (plan_count(trusted) > 1) return result;
-    return result | (trusted ? trusted : b->proven ? b->copies : p->all);
+    if (trusted) return result | trusted;
+    return result | (!b->proven ? p->all : b->copies ? b->copies : b->keepers);
 }
 
 static void count_band(const struct plan *p, const struct plan_band *b, struct kv_copies_status *out)

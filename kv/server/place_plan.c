@@ -234,7 +234,7 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
         return holders;
     }
     unsigned needed = p->k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
-    if (possible) p->advancing |= leaving;
+    if (possible && copies) p->advancing |= leaving;
     if (possible < needed) note_stuck(p, leaving, plan_count(members) < needed ? KV_STUCK_MEMBERS : KV_STUCK_SPACE);
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
     for (; possible && open & ~holders; possible--) holders |= best_taker(p, prefer(open & ~holders, copies), b->bytes);
@@ -257,7 +257,7 @@ static void mend(struct plan *p, const struct plan_band *b)
 static void note_unsettled(struct plan *p, const struct plan_band *b)
 {
     plan_set leaving = (b->proven ? b->keepers : p->all) & ~b->holders;
-    if (b->proven && b->copies && !(b->copies & p->reachable))
+    if (b->proven && !(b->copies & p->reachable))
         note_stuck(p, leaving, KV_STUCK_SOURCE);
     else if (b->holders & ~b->confirmed & ~p->reachable)
         note_stuck(p, leaving, KV_STUCK_MEMBERS);

@@ -363,6 +363,8 @@ static int why_absent(const struct answer *a)
     struct band b;
     if (!node__band_at(a->node, a->read.index, &b)) return QE_CORRUPT;
     if (b.settled_generation > a->settled) return -ESTALE;
+    /* A keeper that is being replaced may have the last copy on an absent disk, so the new holders must wait for it. */
+    if (band_has(&b.keepers, a->node->cfg.id) && log_awaits_store(a->node->log)) return -EAGAIN;
     return band_wanted_by(&b, a->node->cfg.id) ? QE_CORRUPT : -ENXIO;
 }
 

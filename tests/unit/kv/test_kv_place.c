@@ -375,6 +375,20 @@ static void counts_a_future_sole_holder_as_a_last_copy(void **state)
     assert_int_equal(status.members[2].last_copy_bytes, MIB);
 }
 
+/* A member retracts its confirmation when a disk is unmounted, or when it lacks any part of the band. */
+static void counts_a_damaged_last_copy(void **state)
+{
+    BEGIN(1, 8, 8, 8);
+    write_up_to(MIB);
+    in.settings.copies = 2;
+    bands[0] = (struct plan_band){.first = 1, .last = 1, .bytes = MIB, .holders = B | C, .keepers = A, .proven = true};
+    in.members[0].complete = false;
+    in.members[0].draining = true;
+    decide();
+    assert_int_equal(status.members[0].last_copy_bytes, MIB);
+    assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
+}
+
 /* ---- the witness ---- */
 
 static void begin_with_witness(void)
@@ -457,6 +471,7 @@ int main(void)
         cmocka_unit_test(drains_a_member_including_the_open_range),
         cmocka_unit_test(says_why_a_drain_is_stuck),
         cmocka_unit_test(counts_a_future_sole_holder_as_a_last_copy),
+        cmocka_unit_test(counts_a_damaged_last_copy),
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
         cmocka_unit_test(the_minimum_stops_writes_when_the_witness_is_full),
