@@ -1,4 +1,4 @@
-/* stage.h - large changes whose bytes reach the leader through the node on the client's machine (raft/stage.h).
+/* stage.h - large changes whose bytes reach the leader through the node on the client's machine (node_stage()).
  *
  *     client --STAGE(op)--> its own node ==pieces==> other followers ==> leader
  *            <--STAGE_RESP(id)--         <------------ acknowledgement ---'
@@ -11,7 +11,6 @@
 #define QFS_KV_STAGE_H
 
 #include "kv/proto/wire.h"
-#include "raft/stage.h"
 
 #define KV_STAGE_HEAD (KV_BATCH_HEAD + KV_RECORD_HEAD)
 

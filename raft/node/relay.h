@@ -8,7 +8,7 @@
  * follower cannot resolve it, the APPEND counts as lost, and the leader repeats it with the data. Small entries do not
  * wait for large ones, because those are not in the log yet and use separate connections.
  *
- * The data can also start at the follower on the writer's machine (raft/stage.h). It then travels in the same pieces.
+ * The data can also start at the follower on the writer's machine (node_stage()). It then travels in the same pieces.
  *
  *   relay_chain.c    the leader: chooses the chain and tracks transfers
  *   relay_pace.c     the leader: detects stalled and slow followers
@@ -17,7 +17,7 @@
 #ifndef QFS_RAFT_RELAY_H
 #define QFS_RAFT_RELAY_H
 
-#include "raft/stage.h"
+#include "raft/raft.h"
 
 #define RELAY_HELLO      "+relay" /* the address field of a HELLO that opens a connection for pieces */
 #define RELAY_REFERENCE  0x80u    /* in an entry's kind: the body is a u64 transfer id and the entry's first bytes */

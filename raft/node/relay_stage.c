@@ -1,4 +1,4 @@
-/* relay_stage.c - the stages that a node holds, and the origin's choice of a route. See raft/stage.h.
+/* relay_stage.c - the stages that a node holds, and the origin's choice of a route. See node_stage().
  *
  * The route normally passes the other followers and ends at the leader. The origin times its stages, and sends directly
  * to the leader for a while if that is much faster. The leader then serves the other followers itself. */

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "raft/stage.h"
-
 struct fake_cluster *fake_cluster;
 
 struct node {
