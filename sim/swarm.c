@@ -139,7 +139,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->load.snapshots = seed % 3 == 0 && out->load.fs_percent;
     out->load.volumes = seed % 5 < 2 && out->load.fs_percent;
     out->stores = !only && seed % 7 == 6;
-    if (seed % 4 == 3) sim_swarm_add_bands(out);
+    if (seed % 4 == 3 && !out->load.pieces) sim_swarm_add_bands(out); /* Runs with many extents are slow enough. */
     describe(out);
 }
 
