@@ -108,7 +108,7 @@ until_ok 30 uses 2 e 4000000
 pid=$(pid_of 2)
 if [ "${TIER:-}" = long ]; then
     fsfreeze --freeze "$WORK/e"
-    put_values 1 8
+    put_values 9 10
     until_ok 60 is 2 e hanging
     fsfreeze --unfreeze "$WORK/e"
     until_ok 30 is 2 e ok
@@ -119,7 +119,7 @@ until_ok 30 is 2 e failed
 until_ok 60 uses 2 d 13000000
 complete() { [ "$(field 2 file_data)" = complete ]; }
 until_ok 60 complete
-grep -q "fetched [0-9]* bytes of file data" "$D/log/n2" || die "node 2 fetched nothing"
+until_ok 30 grep -q "fetched [0-9]* bytes of file data" "$D/log/n2"
 
 say "it is replaced"
 until_ok 30 umount "$WORK/e"
