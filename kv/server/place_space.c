@@ -86,12 +86,23 @@ uint64_t plan_room(const struct plan *p, unsigned member)
     return minus(p->in->members[member].capacity, p->assigned[member] + p->reserve);
 }
 
-/* While too few storage members are present, writes continue with fewer copies. Below the minimum, the members that
- * merely keep the data until it settles have to make up the number. */
+/* Returns the members that lack data and have no space for it, as after the loss of a disk. */
+static plan_set undersized(const struct plan *p)
+{
+    plan_set result = 0;
+    plan_for_each(m, p->reachable & ~p->complete)
+    {
+        if ((p->placing ? p->assigned[m] : p->open_bytes) > p->in->members[m].capacity) result |= plan_one(m);
+    }
+    return result;
+}
+
+/* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
+ * that merely keep the data until it settles have to make up the number. */
 uint64_t plan_available(const struct plan *p)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
-    plan_set takers = p->eligible & p->present;
+    plan_set takers = p->eligible & p->present & (plan_set)~undersized(p);
     unsigned k = (unsigned)min_u64(p->k, plan_count(takers));
     plan_for_each(m, p->present) room[m] = plan_room(p, m);
     if (k < p->min) {

@@ -389,6 +389,25 @@ static void counts_a_damaged_last_copy(void **state)
     assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
 }
 
+/* Writes continue without a dead member, so they must also continue beside one that has lost a disk. */
+static void a_member_that_lost_a_disk_does_not_stop_writes(void **state)
+{
+    for (unsigned witnesses = 0; witnesses <= 1; witnesses++) {
+        BEGIN(KV_COPIES_AUTO, 8, 8, 8);
+        in.members[2].witness = witnesses;
+        write_up_to(4 * GIB);
+        in.members[0].capacity = GIB;
+        assert_int_equal(write_up_to(GIB), 0); /* It has all its data, and is merely full. */
+        in.members[0].complete = false;
+        plan_survey(&plan, &in);
+        assert_in_range(plan_available(&plan), 3 * GIB, 4 * GIB);
+        in.settings.min = 3 - witnesses;
+        in.members[2].capacity = 0;
+        plan_survey(&plan, &in);
+        assert_int_equal(plan_available(&plan), 0);
+    }
+}
+
 /* ---- the witness ---- */
 
 static void begin_with_witness(void)
@@ -472,6 +491,7 @@ int main(void)
         cmocka_unit_test(says_why_a_drain_is_stuck),
         cmocka_unit_test(counts_a_future_sole_holder_as_a_last_copy),
         cmocka_unit_test(counts_a_damaged_last_copy),
+        cmocka_unit_test(a_member_that_lost_a_disk_does_not_stop_writes),
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
         cmocka_unit_test(the_minimum_stops_writes_when_the_witness_is_full),
