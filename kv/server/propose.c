@@ -94,7 +94,7 @@ static void pending_free(struct kv_server *s, struct kv__pending *p)
     if (p->batch.blob) s->writes_bytes -= p->batch.blob->n;
     kv__batch_free(&p->batch);
     p->n = p->work = 0;
-    p->sealed = false;
+    p->sealed = p->refused = false;
     p->transfer = p->holders.stage = 0;
     if (s->node && p->cap <= FREE_PENDING_WAITERS && list_empty(&s->free_pending)) {
         list_push_back(&s->free_pending, &p->link);
@@ -159,7 +159,7 @@ static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size
     struct list *batches = kv__bulk_route(s, c, bytes, staged);
     if (!list_empty(batches) && !staged) {
         struct kv__pending *p = container_of(batches->prev, struct kv__pending, link);
-        bool open = !p->sealed && !p->holders.stage;
+        bool open = !p->sealed && !p->refused && !p->holders.stage;
         if (open && p->batch.blob->n + bytes <= KV_ENTRY_BYTES && p->work + work <= KV_ENTRY_CHANGES) return p;
     }
     struct kv__pending *p = pending_new(s);
@@ -317,6 +317,19 @@ static void send_all_away(struct kv_server *s, struct list *from)
     for (struct list *l; (l = list_pop_front(&lost));) send_away(s, container_of(l, struct kv__pending, link));
 }
 
+/* A leader refuses batches while it hands over, and takes them again if that fails. A waiting batch would then overtake
+ * the earlier changes of its clients. It keeps its place until its turn, because a relay may be using its bytes. */
+static void refuse_waiting(struct list *batches)
+{
+    list_for_each(link, batches)
+    {
+        struct kv__pending *p = container_of(link, struct kv__pending, link);
+        p->refused = true;
+        for (uint32_t i = 0; i < p->n; i++)
+            if (p->waiters[i].conn) p->waiters[i].conn->away = true;
+    }
+}
+
 void kv__propose_orphan(struct kv_server *s)
 {
     kv__bulk_release(s);
@@ -345,7 +358,7 @@ static void propose_queue(struct kv_server *s)
     if (!list_empty(&s->queue) && grows(s)) return;
     for (struct list *l; (l = list_pop_front(&s->queue));) {
         struct kv__pending *p = container_of(l, struct kv__pending, link);
-        if (!s->leading) {
+        if (!s->leading || p->refused) {
             send_away(s, p);
             continue;
         }
@@ -362,6 +375,8 @@ static void propose_queue(struct kv_server *s)
             return;
         }
         if (index < 0 || !s->leading || s->term != p->term) {   /* the proposal itself may have ended the leadership */
+            refuse_waiting(&s->queue);
+            refuse_waiting(&s->bulk.batches);
             send_away(s, p);
             continue;
         }

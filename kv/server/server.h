@@ -128,6 +128,7 @@ struct kv__pending {
     struct kv__waiter *waiters;
     uint32_t n, cap;
     bool sealed;                            /* it takes no more changes */
+    bool refused;                           /* It follows a batch that was sent away, and will be sent away too. */
     uint64_t transfer;                      /* of node_relay(); 0: none */
     struct node_holders holders;            /* if the batch is a stage, which takes no more changes either */
     uint32_t work;                          /* n, where a dear change counts as several */

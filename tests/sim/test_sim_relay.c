@@ -201,6 +201,32 @@ static void test_one_client_keeps_its_order(void **state)
     end(r);
 }
 
+/* A leader that is handing over sends changes away. Later ones, which are being relayed then, must follow them even if
+ * the hand-over fails. on_put() checks the order. */
+static void test_a_failed_transfer_keeps_the_order(void **state)
+{
+    for (unsigned staged = 0; staged < 2; staged++) {
+        struct run *r = begin(5);
+        struct sim_cluster *c = r->cluster;
+        unsigned target = r->followers[3];
+        uint64_t term = c->servers[r->leader].node->term;
+        r->appends = true;
+        r->nearby = staged;
+        start_writer(r, &r->bulk, staged ? r->followers[0] : r->leader, VALUE_BYTES, WIDTH_MAX);
+        sim_sleep(c, 300);
+        sim_cut(c->net, r->leader, target, true);
+        for (unsigned i = 0; i < 3; i++) {
+            unsigned before = r->bulk.replies;
+            node_transfer(c->servers[r->leader].node, target + 1);
+            sim_sleep(c, 200);
+            assert_in_range(r->bulk.replies - before, 0, WIDTH_MAX); /* The leader refuses changes. */
+            sim_sleep(c, 500);
+        }
+        assert_int_equal(c->servers[r->leader].node->term, term);
+        end(r);
+    }
+}
+
 /* Returns the speed in percent of a link. `sync_ns` is the wait of a small change that follows the writes. */
 static uint64_t write_back(uint64_t link, uint64_t one_way_ns, uint64_t *sync_ns)
 {
@@ -758,6 +784,7 @@ int main(void)
         cmocka_unit_test(test_writer_is_last),
         cmocka_unit_test(test_small_changes_pass),
         cmocka_unit_test(test_one_client_keeps_its_order),
+        cmocka_unit_test(test_a_failed_transfer_keeps_the_order),
         cmocka_unit_test(test_failed_relay),
         cmocka_unit_test(test_slow_relay_from_the_start),
         cmocka_unit_test(test_link_speed_returns),
