@@ -26,8 +26,8 @@
 /* What is to be done about a node that cannot go on from its disk: in these words wherever that is said. It may be the last
  * that has the data. */
 #define LOG_EMPTY_IT                                                                                                     \
-    "move the data directory aside; if other members have the data, restart with an empty one to rebuild the node from " \
-    "them"
+    "move the data directory aside and keep it, because it may hold last copies; restart with a new one to rebuild the " \
+    "node, and use `quorumfs recover --copy-to` if data is then missing"
 
 struct log;
 

@@ -13,7 +13,7 @@
 #include "raft/log/log_priv.h"
 
 #define AFTER_REPLACING "if the disk was replaced or emptied, run: touch %s/" LOG_STORE_NEW
-#define NOT_OURS        "; correct --store, or delete its files if nothing needs them"
+#define NOT_OURS        "; correct --store, or move its files aside, since they may be last copies"
 
 static struct store *store_by_id(const struct log *log, uint64_t id)
 {

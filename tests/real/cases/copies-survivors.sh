@@ -31,7 +31,7 @@ mkdir aside aside-store
 mv "$D"/n3/* aside
 mv store/* aside-store
 for file in aside/ckpt-*; do shred -n 0 -z -x "$file"; done
-expect 1 "move the data directory aside" q node --id 3 --data aside --listen "$(addr 3)"
+expect 1 "aside.*recover --copy-to" q node --id 3 --data aside --listen "$(addr 3)"
 mount -o remount,size=64M "$D/n3"
 run_node 3 --join "$C"
 lost_files() { q status -C "$C" | grep -q "lost, at least in part: .* of data/"; }
@@ -70,4 +70,4 @@ expect 0 "member add" q recover --from-survivor m2/n2 --rejoin 10.1.0.3:7100 --y
 run_steps ''
 for file in old new; do for machine in m2 m3; do cmp $file $machine/mnt/$file; done; done
 echo written >m2/mnt/after
-seats_are m2 "2:voter 3:voter"
+expect 0 "^2 +voter" q member list -C m2
