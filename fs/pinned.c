@@ -123,7 +123,8 @@ bool fs__pinned_at(const struct omap_iter *it, struct pinned_range *out)
         at += used;
     }
     if (at != key.n || numbers[2] > UINT32_MAX || value.n != sizeof out->len) return false;
-    *out = (struct pinned_range){.newest = numbers[0], .loc = {numbers[1], (uint32_t)numbers[2]}, .len = load_u32(value.p)};
+    *out = (struct pinned_range){
+        .newest = numbers[0], .loc = {numbers[1], (uint32_t)numbers[2]}, .len = load_u32(value.p)};
     return true;
 }
 
@@ -144,8 +145,8 @@ bool fs__pinned_sweeping(const struct omap *map)
     return pins.sweeping;
 }
 
-/* Finds the first obsolete range whose `newest` is at least range->newest. Among pinned ranges with the same `newest`, the needed
- * ones come first. */
+/* Finds the first obsolete range whose `newest` is at least range->newest. Among pinned ranges with the same `newest`,
+ * the needed ones come first. */
 static bool next_obsolete(const struct omap *map, const struct pins *pins, struct pinned_range *range)
 {
     uint8_t key[RANGE_KEY_MAX];

@@ -62,8 +62,8 @@ static int step_files(const struct fs *fs, const struct fs_search *search, struc
 
 /* ---- snapshots ---- */
 
-/* Each row is shown by a run of consecutive snapshots. `opens` counts the runs that begin at a snapshot, less those that
- * end before it. */
+/* Each row is shown by a run of consecutive snapshots. `opens` counts the runs that begin at a snapshot, less those
+ * that end before it. */
 struct snapshot_marks {
     struct fs_snapshot *all;
     int32_t *opens;

@@ -97,7 +97,8 @@ int recovered_rejoin(const struct machine *m, const char *address, const struct 
         text_shell_quote(&cluster, m->dir);
     }
     put_u8(&cluster, 0);
-    printf("Replace the old mount, start the node, and give it a vote:\n%s     quorumfs member add '%" PRIu64 "=%s'%s\n",
+    printf("Replace the old mount, start the node, and give it a vote:\n%s     quorumfs member add '%" PRIu64
+           "=%s'%s\n",
            (char *)start.p, m->node.id, address, (char *)cluster.p);
     buf_free(&start);
     buf_free(&cluster);

@@ -20,8 +20,8 @@ struct recover_data {
     uint64_t found, absent;        /* the result of recover_data(): bytes that a source has, and that none has */
 };
 
-/* Looks for the data that the target should have and lacks. With `copy`, it also stores it there, durably. It returns an
- * exit code and has printed any error. */
+/* Looks for the data that the target should have and lacks. With `copy`, it also stores it there, durably. It returns
+ * an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);
 /* Lists what has data on no survivor. Returns the bytes of that data. */
 uint64_t recover_lost(struct recover_data *r, struct at_risk *out);

@@ -40,7 +40,8 @@ static int ask_fork(const struct admin *j, const struct survivor *s, struct kv_f
     if (err == -ENOENT || err == -EOPNOTSUPP)
         return fail(EXIT_FAILED, "that cluster has no record of a recovery from the cluster of %s; nothing was changed",
                     s->dir);
-    if (err) return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot ask the cluster: %s", err_text(err));
+    if (err)
+        return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot ask the cluster: %s", err_text(err));
     return EXIT_OK;
 }
 
@@ -118,7 +119,8 @@ static int add_source(struct recover_data *d, const struct survivor *s)
     struct recover_source source = {.log = s->log, .disk = s->disk, .last = s->log ? s->sure : UINT64_MAX};
     uint64_t cluster = s->log ? s->rec.cluster_id : 0;
     int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
-    if (!cluster) return fail(EXIT_FAILED, "%s: %s", s->dir, err && err != -ENOENT ? err_text(err) : "it has no file data");
+    if (!cluster)
+        return fail(EXIT_FAILED, "%s: %s", s->dir, err && err != -ENOENT ? err_text(err) : "it has no file data");
     if (cluster != d->target->rec.cluster_id) {
         if (!kv_offline_fork(d->target->state, cluster, &fork))
             return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
@@ -146,7 +148,8 @@ int recover_copy_to_last(struct survivors *all, bool yes)
         printf("%s lacks nothing that the other directories have.\n", dir);
     if (d.absent) printf("It also lacks %s that they do not have.\n", sized(d.absent).text);
     if (kv_offline_has_bands(d.target->state))
-        printf("Only the data that is assigned to this member was compared. If `quorumfs scrub` still finds lost data,\n"
-               "repeat the command for the members that report it.\n");
+        printf(
+            "Only the data that is assigned to this member was compared. If `quorumfs scrub` still finds lost data,\n"
+            "repeat the command for the members that report it.\n");
     return yes || !d.found ? EXIT_OK : unchanged();
 }

@@ -1,5 +1,5 @@
-/* recover_return.h - brings the data of a stopped node back into a cluster that has continued without it. Both functions
- * return an exit code and have printed any error. Without `yes`, they change nothing and fail. */
+/* recover_return.h - brings the data of a stopped node back into a cluster that has continued without it. Both
+ * functions return an exit code and have printed any error. Without `yes`, they change nothing and fail. */
 #ifndef QFS_CLI_ADMIN_RECOVER_RETURN_H
 #define QFS_CLI_ADMIN_RECOVER_RETURN_H
 

@@ -3,7 +3,6 @@
 #define QFS_KV_PROTO_RECOVERY_H
 
 #include "kv/proto/ops.h"
-#include "raft/band.h"
 #include "raft/raft.h"
 
 /* ---- files at risk ---- */

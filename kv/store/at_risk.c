@@ -50,7 +50,8 @@ static void list_file(void *listing, uint64_t ino, uint64_t bytes)
 static void list_snapshot(void *listing, const struct fs_snapshot *snapshot)
 {
     const struct listing *l = listing;
-    kv_at_risk_encode(&(struct kv_at_risk){.is_snapshot = true, .id = snapshot->id, .name = snapshot->name}, l->records);
+    kv_at_risk_encode(&(struct kv_at_risk){.is_snapshot = true, .id = snapshot->id, .name = snapshot->name},
+                      l->records);
 }
 
 int kv__at_risk_step(const struct fs *fs, uint32_t (*lost)(void *ctx, struct fs_loc loc, uint32_t len), void *ctx,

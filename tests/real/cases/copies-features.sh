@@ -51,7 +51,7 @@ for n in 1 2 3; do
     end $n
     run_node $n 7<&-
     healthy
-    [ "$(field $n backups)" = 0 ] || die "node $n has replayed the pin, so the restart tests nothing"
+    [ "$(field "$n" backups)" = 0 ] || die "node $n has replayed the pin, so the restart tests nothing"
 done
 cat <&7 >>full.tar
 exec 7<&-

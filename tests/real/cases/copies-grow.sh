@@ -23,8 +23,8 @@ until_ok 30 compgen -G "$M/quorumfs-verify.*/*"
 for n in 4 5; do
     disk $n "$size"
     run_node $n --join "$(addr 1)"
-    q member add "$n=$(addr $n)" -C "$C"
-    C=$C,$n=$(addr $n)
+    q member add "$n=$(addr "$n")" -C "$C"
+    C=$C,$n=$(addr "$n")
 done
 await "min(member[4]['held_bytes'], member[5]['held_bytes']) > $files * $MIB / 3"
 touch stop
