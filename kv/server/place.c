@@ -185,6 +185,8 @@ void kv__place_tick(struct kv_server *s)
     if (!is_enabled(s)) return;
     place_view_tick(&pl->view, s);
     if (pl->view.only_witnesses) warn_only_witnesses(s);
+    /* A leader that needs its space for data that it lacks gains none by waiting for bands to settle. */
+    if (pl->majority.since && !node_own_report(s->node)->complete) node_hand_over(s->node);
     pl->idle_ticks += pl->idle_ticks < IDLE_TICKS;
     pl->expects_change = false;
     if (++pl->moving_ticks == RATE_TICKS) {

@@ -1,25 +1,27 @@
 #!/usr/bin/env bash
 # limit: 300
-# The only copy of some data is on a store that is unmounted while its node runs. Nothing may give that copy up.
+# A store of the leader is unmounted while the node runs. Nothing may give up a last copy on it, and writes continue.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 C=$(addr 1),$(addr 2),$(addr 3)
 options=(--segment 256K --checkpoint 512K --trail 64K --election 2s --no-defrag --new)
-options+=(--cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)")
+start() { node "$1" "${options[@]}" --cluster "$members" "${@:2}"; }
+members=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 store_has() { [ "$(du -sk "$WORK/store" | cut -f1)" -ge "$1" ]; }
 shows() { q status -C "$C" | grep -Eq -- "$1"; }
+put_values() { for i in $(seq "$1" "$2"); do q kv -C "$C" --timeout 30s put "v$i" "@$WORK/value"; done; }
 has_values() { for i in $(seq 8); do q kv -C "$C" --timeout "$1" get "v$i" | cmp -s - "$WORK/value" || return 1; done; }
 
 mkdir -p "$D"/n{1,2,3} "$WORK/medium" "$WORK/store"
 for n in 1 2 3; do mount -t tmpfs -o size=12M none "$D/n$n"; done
 mount -t tmpfs -o size=64M none "$WORK/medium"
 mount --bind "$WORK/medium" "$WORK/store"
-node 1 "${options[@]}" --store "$WORK/store"
-node 2 "${options[@]}"
-node 3 "${options[@]}"
+start 1 --store "$WORK/store"
+start 2
+start 3
 until_ok 30 q copies -C "$C" 1
 head -c 1000000 /dev/urandom >"$WORK/value"
-for i in $(seq 8); do q kv -C "$C" --timeout 60s put "v$i" "@$WORK/value"; done
+put_values 1 8
 until_ok 60 store_has 4000
 until_ok 30 shows "^  1 copy: 7.6M"
 q transfer -C "$C" 1 >/dev/null
@@ -40,3 +42,22 @@ expect 0 "node 1: removed" q member remove -C "$C" 1
 end 1
 C=$(addr 2),$(addr 3)
 has_values 60s || die "data was lost with the member"
+end 2
+end 3
+
+say "writes continue when the leader of a mirror with a witness loses its store"
+C=$(addr 4),$(addr 5),$(addr 6)
+members=4=$(addr 4),5=$(addr 5),6=$(addr 6)
+mkdir "$D"/n{4,5,6}
+mount -t tmpfs -o size=8M none "$D/n4"
+mount -t tmpfs -o size=64M none "$WORK/store"
+start 4 --store "$WORK/store"
+start 5
+start 6 --witness
+put_values 1 12
+until_ok 60 store_has 10000
+q transfer -C "$C" 4 >/dev/null
+umount --lazy "$WORK/store"
+until_ok 30 shows "node 4 lacks"
+put_values 13 16
+has_values 60s || die "data was lost with the store"
