@@ -5,7 +5,7 @@
 #ifndef QFS_RAFT_LOG_SALVAGE_H
 #define QFS_RAFT_LOG_SALVAGE_H
 
-#include "base/doors.h"
+#include "base/base.h"
 
 /* Both functions block, change nothing and skip damaged pages. */
 
