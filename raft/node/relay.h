@@ -86,6 +86,7 @@ struct relay_stage {
     uint64_t number;                /* counts the stages of this node */
     struct node_holders holders;    /* on the leader */
     bool sending, direct;           /* on the origin: it is not acknowledged yet; it passes no follower */
+    bool delivered;                 /* on the origin: the connection to the leader has been empty since it was sent */
     uint64_t sent_at;
 };
 

@@ -280,14 +280,16 @@ void relay__stage_acked(struct node *n, uint64_t stage, bool ends_chain)
     n->sm.relayed(n->sm.arg);
 }
 
-/* A slow link may take any time for a stage, as long as bytes keep arriving. */
-static bool is_stalled(struct node *n, const struct relay_stage *s, uint64_t now)
+/* A slow link may take any time for a stage, as long as bytes keep arriving. Once the connection has been empty,
+ * further bytes belong to other transfers, and show no progress of this one. */
+static bool is_stalled(struct node *n, struct relay_stage *s, uint64_t now)
 {
     struct relay_staging *st = &n->relay.staging;
     const struct peer *leader = node__peer(n, n->leader);
     struct conn *c = leader ? relay__conn(leader) : NULL;
     uint64_t flow = c ? conn_flow(c) : 0;
-    if (flow && flow != st->flow) st->flowed_at = now;
+    s->delivered |= !flow;
+    if (!s->delivered && flow != st->flow) st->flowed_at = now;
     st->flow = flow;
     return !c || now >= max_u64(start_of(st, s), st->flowed_at) + SILENCE_NS;
 }
@@ -296,7 +298,7 @@ void relay__check_stages(struct timer *timer)
 {
     struct node *n = timer->arg;
     struct relay_staging *st = &n->relay.staging;
-    const struct relay_stage *first = oldest(st, true);
+    struct relay_stage *first = oldest(st, true);
     uint64_t now = clock_now(n->clock), sending_bytes = st->sending_bytes;
     if (n->dead) return;
     bool stalled = first && first->direct && is_stalled(n, first, now);

@@ -558,6 +558,34 @@ static void test_staging_falls_back(void **state)
     }
 }
 
+static bool leader_has_part_of_own_stage(void *arg)
+{
+    const struct run *r = arg;
+    const struct relay_stage *stages = r->cluster->servers[r->leader].node->relay.staging.stages;
+    for (unsigned i = 0; stages && i < RELAY_SLOTS; i++)
+        if (stages[i].assembly.data && stages[i].assembly.missing && stages[i].holders.ids[0] == r->followers[1] + 1)
+            return true;
+    return false;
+}
+
+/* The last follower of the chain also forwards the other one's stages, so its connection to the leader is never idle
+ * for long. */
+static void test_a_lost_stage_is_noticed_beside_other_traffic(void **state)
+{
+    struct run *r = begin_staging(LEVEL_NEWEST, 1, 1);
+    struct writer other;
+    r->appends = false;
+    start_writer(r, &other, r->followers[0], VALUE_BYTES / 2, 1);
+    sim_sleep(r->cluster, 300);
+    assert_true(sim_wait(r->cluster, leader_has_part_of_own_stage, r, 1000));
+    relay__drop_stages(r->cluster->servers[r->leader].node);
+    sim_sleep(r->cluster, 2000);
+    assert_int_equal(stage_stats(r).fallbacks, 1);
+    assert_in_range(r->bulk.longest_gap, NS_PER_S, 2 * NS_PER_S);
+    stop_writer(&other);
+    end(r);
+}
+
 static void test_staging_resumes_after_a_restart(void **state)
 {
     struct run *r = begin_staging(LEVEL_NEWEST, 0, 2);
@@ -798,6 +826,7 @@ int main(void)
         cmocka_unit_test(test_writers_on_all_hosts_share_all_links),
         cmocka_unit_test(test_small_changes_wait_for_staged_ones),
         cmocka_unit_test(test_staging_falls_back),
+        cmocka_unit_test(test_a_lost_stage_is_noticed_beside_other_traffic),
         cmocka_unit_test(test_staging_resumes_after_a_restart),
         cmocka_unit_test(test_stages_avoid_a_slow_follower),
         cmocka_unit_test(test_older_nodes_do_not_stage),
