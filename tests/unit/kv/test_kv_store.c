@@ -63,7 +63,7 @@ static void on_live(void *arg, uint64_t index, int64_t delta)
 static struct rig *rig_new(void)
 {
     struct rig *g = xcalloc(1, sizeof *g);
-    g->st = kv__store_new(&(struct kv__store_cb){g, on_live, on_outcome});
+    g->st = kv__store_new(&(struct kv__store_cb){.arg = g, .live = on_live, .outcome = on_outcome});
     return g;
 }
 
