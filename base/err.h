@@ -8,7 +8,7 @@
 /* identity_error() covers the range from QE_IDENTITY to QE_PEER_ROLE. */
 #define QE_NET_MAP(X)                                                                                                  \
     X(QE_HOST, 2101, "unknown host: the name could not be resolved")                                                   \
-    X(QE_TLS, 2102, "TLS failed: the peer hung up, or does not use TLS 1.3 (0.1.0 does not)")                          \
+    X(QE_TLS, 2102, "TLS failed: the peer does not use TLS 1.3 (0.1.0 does not) or sent bad data")                     \
     X(QE_IDENTITY, 2103, "the identity file cannot be used")                                                           \
     X(QE_CERT_MISSING, 2104, "a TLS certificate is required: pass --identity FILE or set QUORUMFS_IDENTITY")           \
     X(QE_CERT_EXPIRED, 2105, "this identity has expired, or is not valid yet by the peer's clock")                     \
