@@ -244,6 +244,9 @@ uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]);
 /* Leader: whether the log of this member has reported that it lacks space for so many bytes. */
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes);
 
+/* The highest format level that the node supports. */
+static inline enum format_level node_config_level(const struct node_config *c) { return c->level ? c->level : LEVEL_NEWEST; }
+
 /* What this node knows about the format levels in the cluster. */
 struct node_formats {
     enum format_level used;                    /* the highest given to node_raise_level(), possibly before a restart */

@@ -150,9 +150,9 @@ enum kv_space {
     X(LOCK, 70, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_INO | A_MODE | A_FLAGS | A_DATA, R_DATA) \
     /* FLAGS 1 says that the table was never delegated. */ \
     X(LOCK_RETURN, 71, CHANGE, 0_2, VARIES, CLIENT, NEVER, A_INO | A_FLAGS | A_DATA, R_DATA) \
-    /* Recalls all delegations. */ \
     /* After a crash of the mount. DATA: for each file a u64 inode, a u32 count and the held locks. */ \
     X(LOCK_RECLAIM, 180, CHANGE, 0_4, VARIES, CLIENT, NEVER, A_DATA, 0) \
+    /* Recalls all delegations. */ \
     X(LOCK_RECALL, 72, CHANGE, 0_2, READER, CLIENT, NEVER, 0, 0) \
     /* Ends session INO. */ \
     X(LOCK_EVICT, 73, CHANGE, 0_2, ADMIN, LEADER, NEVER, A_INO, 0) \

@@ -201,7 +201,7 @@ static void on_hello(struct kv__conn *c, struct slice payload)
         kv__conn_refuse(c, QE_FRAME, "the client's handshake cannot be decoded");
         return;
     }
-    if (h.version < KV_VERSION_LEGACY || h.version > kv_version_of(s->config.node.level ? s->config.node.level : LEVEL_NEWEST))
+    if (h.version < KV_VERSION_LEGACY || h.version > kv_version_of(node_config_level(&s->config.node)))
         kv__conn_refuse(c, QE_VERSION, "client and server speak different protocol versions");
     else if (h.cluster && cluster && h.cluster != cluster)
         kv__conn_refuse(c, QE_CLUSTER, "this node belongs to another cluster");

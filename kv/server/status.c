@@ -246,7 +246,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     line(out, STATUS_VERSION " %s", QFS_VERSION);
     line(out, STATUS_FORMATS " %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
     line(out, STATUS_FORMAT_LEVEL " %s", level_release(kv__level(s)));
-    line(out, STATUS_FORMAT_SUPPORTED " %s", level_release(s->config.node.level ? s->config.node.level : LEVEL_NEWEST));
+    line(out, STATUS_FORMAT_SUPPORTED " %s", level_release(node_config_level(&s->config.node)));
     number(out, STATUS_ID, s->config.node.id);
     line(out, "addr %s", s->config.listen);
     number(out, STATUS_PROCESS, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */

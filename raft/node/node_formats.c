@@ -8,7 +8,7 @@
 /* 0.1.0 ignores the announcement, and 0.2.0 compares only this prefix. From 0.3.0 on, a dot and the level follow it. */
 #define PREFIX "+extended"
 
-enum format_level node__own_level(const struct node *n) { return n->cfg.level ? n->cfg.level : LEVEL_NEWEST; }
+enum format_level node__own_level(const struct node *n) { return node_config_level(&n->cfg); }
 
 const char *node__level_text(enum format_level level)
 {
