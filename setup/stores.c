@@ -1,6 +1,8 @@
 /* stores.c - see stores.h. */
 #include "setup/stores.h"
 
+#include <sys/stat.h>
+
 #include "monitor/disks.h"
 #include "setup/data.h"
 #include "setup/host.h"
@@ -39,6 +41,14 @@ static int check_new(const char *command, const struct machine *m, const char *p
     return code ? code : data_check_store(path, m->has_left || m->stage >= STAGE_MEMBER);
 }
 
+/* The usual cause is a disk that has not been mounted yet. */
+static void warn_if_on_root(const char *path)
+{
+    struct stat store, root;
+    if (stat(path, &store) == 0 && stat("/", &root) == 0 && store.st_dev == root.st_dev)
+        fail(EXIT_OK, "warning: the store %s is on the root filesystem, which it may fill; is its disk mounted?", path);
+}
+
 int stores_choose(struct setup *s, struct machine *m)
 {
     const struct setup_request *r = &s->request;
@@ -51,6 +61,7 @@ int stores_choose(struct setup *s, struct machine *m)
         if (code || find(&m->stores, path) >= 0) continue;
         code = check_new(r->command, m, path);
         if (!code) code = settings_make_directory(s, path, 0700);
+        if (!code) warn_if_on_root(path);
         if (!code) memcpy(m->stores.path[m->stores.n++], path, strlen(path) + 1);
     }
     return code;

@@ -19,6 +19,7 @@ refute test -e d1 -o -e m1 -o -e 1
 
 say "stores survive a restart, and a repeated command adds one"
 expect 0 "^store: $WORK/disk one$" init --store "disk one" --store "./disk one"
+[ "$(stat -c %d .)" != "$(stat -c %d /)" ] || grep -q "disk one is on the root filesystem" <<<"$said"
 echo kept >m1/mnt/file
 until_ok 30 state_is "disk one" ok
 init --store d2 >/dev/null
