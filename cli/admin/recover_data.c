@@ -190,8 +190,9 @@ int recover_data(struct recover_data *r, bool copy)
     await_stores(&t, 0);
     if (!has_failed(&t)) return EXIT_OK;
     if (t.err == -ENOSPC && r->target->config.stores.n)
-        fail(EXIT_FAILED, "the data goes to the disk of the data directory first. After --copy-to, start the node so that "
-                          "it moves that data to its stores, and stop it again");
+        fail(EXIT_FAILED,
+             "the data goes to the disk of the data directory first. After --copy-to, start the node so that "
+             "it moves that data to its stores, and stop it again");
     return fail(EXIT_FAILED,
                 "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat the command",
                 r->target->dir, err_text(t.err ? t.err : t.all->err));

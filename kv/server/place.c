@@ -65,12 +65,12 @@ static void survey(struct kv_server *s, struct plan *p)
     in->cut = NULL;
     plan_survey(p, in);
     bool only_witnesses = pl->view.only_witnesses;
-    pl->space = (struct kv__place_space){
-        .bounded = p->placing || only_witnesses || in->settings.copies != KV_COPIES_ALL || in->settings.min > 1,
-        .placing = p->placing,
-        .deleting_is_futile = only_witnesses || plan_count(p->eligible & p->present) < p->min,
-        .available = only_witnesses ? 0 : plan_available(p),
-        .size = plan_size(p)};
+    pl->space = (struct kv__place_space){.bounded = p->placing || only_witnesses ||
+                                                    in->settings.copies != KV_COPIES_ALL || in->settings.min > 1,
+                                         .placing = p->placing,
+                                         .deleting_is_futile = only_witnesses || plan_count(plan_takers(p)) < p->min,
+                                         .available = only_witnesses ? 0 : plan_available(p),
+                                         .size = plan_size(p)};
     pl->surveyed = true;
     pl->is_provisional = pl->view.awaits_reports;
     pl->added_bytes = 0;

@@ -107,6 +107,8 @@ void plan_describe(const struct plan *p, struct kv_copies_status *out);
  * k copies on different members. */
 uint64_t plan_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, unsigned k);
 uint64_t plan_room(const struct plan *p, unsigned member);
+/* Returns the storage members whose space counts for new data. */
+plan_set plan_takers(const struct plan *p);
 /* Returns how much more data the cluster can take. */
 uint64_t plan_available(const struct plan *p);
 /* Returns how much data the disks could take if they were empty and needed no reserve. */

@@ -97,12 +97,14 @@ static plan_set undersized(const struct plan *p)
     return result;
 }
 
+plan_set plan_takers(const struct plan *p) { return p->eligible & p->present & (plan_set)~undersized(p); }
+
 /* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
  * that merely keep the data until it settles have to make up the number. */
 uint64_t plan_available(const struct plan *p)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
-    plan_set takers = p->eligible & p->present & (plan_set)~undersized(p);
+    plan_set takers = plan_takers(p);
     unsigned k = (unsigned)min_u64(p->k, plan_count(takers));
     plan_for_each(m, p->present) room[m] = plan_room(p, m);
     if (k < p->min) {

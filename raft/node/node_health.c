@@ -117,7 +117,8 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
-    n->report.complete = n->refill.filled && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
+    bool has_data = n->refill.filled && !(n->refill.missing && log_awaits_store(n->log));
+    n->report.complete = has_data && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
 }
 
 void node_check_space(struct node *n)

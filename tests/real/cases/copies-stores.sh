@@ -61,3 +61,24 @@ umount --lazy "$WORK/store"
 until_ok 30 shows "node 4 lacks"
 put_values 13 16
 has_values 60s || die "data was lost with the store"
+for n in 4 5 6; do end $n; done
+
+say "a lack of space that an unmounted store causes deletes no snapshot"
+C=$(addr 7)
+members=7=$C
+mkdir "$D/n7"
+mount -t tmpfs -o size=8M none "$D/n7"
+mount -t tmpfs -o size=64M none "$WORK/store"
+start 7 --store "$WORK/store"
+until_ok 30 q copies -C "$C" auto
+until_ok 30 shows "has [3-6][0-9]\.[0-9]M free"
+put_values 1 12
+until_ok 60 store_has 10000
+q snapshot schedule -C "$C" --every 1s --keep 1000 >/dev/null
+has_snapshot() { q snapshot list -C "$C" | grep -q ^every-; }
+until_ok 30 has_snapshot
+for i in 1 2; do q kv -C "$C" delete "v$i"; done
+umount --lazy "$WORK/store"
+until_ok 30 shows "has 0 bytes free"
+expect 1 "nearly full" q kv -C "$C" put v1 "@$WORK/value"
+expect 0 "^retained: 1.9M" q snapshot list -C "$C"
