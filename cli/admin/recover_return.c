@@ -9,7 +9,7 @@
 #include "cluster/admin.h"
 #include "cluster/words.h"
 #include "kv/status_keys.h"
-#include "raft/log/salvage.h"
+#include "raft/salvage.h"
 #include "setup/recovered.h"
 
 #include <stdlib.h>
