@@ -119,7 +119,7 @@ static int admit_again(struct kv__query *q, uint64_t now)
 static void review_changes(struct kv__conn *c, uint64_t now)
 {
     uint64_t successor = 0; /* of the change that was proposed last */
-    bool stopped = false;
+    bool stopped = c->away; /* The client repeats them after an earlier change, which they must not overtake. */
     list_for_each_safe(link, next, &c->blocked.changes)
     {
         struct kv__query *q = query_of(link);

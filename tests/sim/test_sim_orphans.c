@@ -148,6 +148,37 @@ static void a_silent_mount_delays_one_write_and_blocks_none(void **state)
     stop();
 }
 
+/* After a redirect, the client repeats all its changes. One that waits at the leader must not run before the others. */
+static void a_waiting_change_follows_a_redirected_one(void **state)
+{
+    unsigned waiting = 0;
+    struct fs_attr attr;
+    start(false);
+    uint64_t volume = make_volume((struct fs_amount){.bytes = (uint64_t)LIMIT_PIECES * PIECE});
+    struct kv_server *leader = rig.cluster->servers[sim_leader(rig.cluster)].kv;
+    b.keeps_open = true;
+    for (unsigned round = 0; round < 2 * LIMIT_PIECES / FILE_PIECES; round++) scratch(&rig.b, volume, FILE_PIECES);
+    uint64_t file = rig_make(&rig.kv, volume, "g", S_IFREG);
+    rig_begin(&rig.kv, (struct kv_op){.code = KV_WRITE, .ino = file, .data = slice_of(data, PIECE)});
+    sim_sleep(rig.cluster, 50);
+    rig_pause(&rig.kv, true);
+    list_for_each(link, &leader->conns)
+    {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (list_empty(&c->blocked.changes)) continue;
+        kv__send_redirect(c, container_of(c->blocked.changes.next, struct kv__query, link)->call.id);
+        waiting++;
+    }
+    assert_int_equal(waiting, 1);
+    b.keeps_open = false;
+    sim_sleep(rig.cluster, 5000);
+    assert_int_equal(fs_getattr(&leader->store->fs, file, &attr), 0);
+    assert_int_equal(attr.size, 0);
+    rig_pause(&rig.kv, false);
+    assert_int_equal(rig_finish(&rig.kv), 0);
+    stop();
+}
+
 static void open_files_count_until_they_are_closed(void **state)
 {
     for (unsigned own = 0; own < 2; own++) {
@@ -220,6 +251,7 @@ int main(void)
         cmocka_unit_test(deleted_files_leave_the_quota_at_once),
         cmocka_unit_test(a_mount_without_leases_can_release_while_it_waits),
         cmocka_unit_test(a_silent_mount_delays_one_write_and_blocks_none),
+        cmocka_unit_test(a_waiting_change_follows_a_redirected_one),
         cmocka_unit_test(open_files_count_until_they_are_closed),
         cmocka_unit_test(an_unlinked_file_cannot_outgrow_the_limit),
         cmocka_unit_test(deleted_files_leave_the_disks_at_once),
