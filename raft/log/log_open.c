@@ -153,6 +153,11 @@ static int open_log(struct log *log, const struct listing *ls, struct scan_resul
     if (err) return err;
     if (im) list_push_front(&log->images, &im->link);
     log->next_no = 1 + max_u64(ls->most, max_u64(log->meta.dur_seg, im ? im->next_seg : 0));
+    if (log->next_no >= NUMBER_MAX / 2) { /* New segments would soon get the numbers of a store. */
+        say(why, "segment number %llx is impossibly large; if a file has that name, move it out of the data directory",
+            (unsigned long long)log->next_no - 1);
+        return QE_CORRUPT;
+    }
     err = raft__scan(log, im, found);
     if (err == 0 && damaged && (found->damaged || log->last < damaged)) err = QE_CORRUPT;
     if (err == QE_CORRUPT && !damaged && im) damaged = im->index; /* its list of places cannot be read */

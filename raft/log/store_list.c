@@ -57,7 +57,8 @@ static bool get_store(struct reader *r, struct store *store)
     store->number = get_u16(r);
     uint8_t flags = get_u8(r);
     struct slice path = get_slice16(r);
-    if (r->bad || !store->number || store->since >= NUMBER_MAX || !path.n || path.n >= LOG_STORE_PATH_MAX) return false;
+    if (r->bad || !store->number || store->since >= NUMBER_MAX / 2 || !path.n || path.n >= LOG_STORE_PATH_MAX)
+        return false;
     store->own_filesystem = flags & FLAG_OWN_FILESYSTEM;
     store->adopted = flags & FLAG_ADOPTED;
     store->retired = flags & FLAG_RETIRED;

@@ -5,7 +5,8 @@ uint64_t raft__store_file_number(const char *name)
 {
     uint64_t no;
     bool is_segment = strncmp(name, "pay-", 4) == 0 && raft__parse_no(name + 4, &no);
-    return is_segment && no >= NUMBER_MAX && no >> STORE_NUMBER_SHIFT <= STORE_NUMBER_MAX ? no : 0;
+    bool possible = no >= NUMBER_MAX && no % NUMBER_MAX < NUMBER_MAX / 2;
+    return is_segment && possible && no >> STORE_NUMBER_SHIFT <= STORE_NUMBER_MAX ? no : 0;
 }
 
 static struct seg *add_unscanned(struct log *log, uint64_t no, uint32_t pages)
