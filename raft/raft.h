@@ -243,6 +243,8 @@ struct node_seat {
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]);
 /* Leader: whether the log of this member has reported that it lacks space for so many bytes. */
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes);
+/* Whether a store that is absent or not yet scanned may have data that the node lacks. */
+bool node_awaits_store(const struct node *n);
 
 /* The highest format level that the node supports. */
 static inline enum format_level node_config_level(const struct node_config *c) { return c->level ? c->level : LEVEL_NEWEST; }

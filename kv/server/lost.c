@@ -38,6 +38,12 @@ static void say(const struct kv_server *s, const struct kv__lost_part *p, const 
 
 /* ---- what is known ---- */
 
+/* A node that waits for a disk keeps asking, so that it stops reporting the loss as soon as the disk is back. */
+static uint64_t next_pass_at(struct kv_server *s)
+{
+    return clock_now(s->clock) + (node_awaits_store(s->node) ? 0 : ASK_NS);
+}
+
 struct wanted {
     uint64_t index;
     bool found;
@@ -100,7 +106,7 @@ static void add(struct kv_server *s, const struct kv__lost_part *p, bool aloud)
     } else {
         l->more = true;
     }
-    if (!l->ask_at) l->ask_at = clock_now(s->clock) + ASK_NS;
+    if (!l->ask_at) l->ask_at = next_pass_at(s);
 }
 
 void kv__lost_read(struct kv_server *s, uint64_t ino, uint64_t off, const struct kv__piece *p)
@@ -185,6 +191,8 @@ static void ask_at(struct kv_server *s, uint64_t at)
         if (!still(l, &i)) return;
         say(s, &l->v[i], "can be read again");
         forget(l, i);
+        l->next = i < l->n ? i : 0; /* Others have probably returned with it. */
+        kv__lost_tick(s);
         return;
     }
     l->at = piece.file_off;
@@ -205,7 +213,7 @@ void kv__lost_tick(struct kv_server *s)
         ask_at(s, l->asked.off);
     } else {
         l->next = 0;
-        l->ask_at = now + ASK_NS;
+        l->ask_at = next_pass_at(s);
     }
 }
 

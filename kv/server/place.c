@@ -274,6 +274,7 @@ struct kv__place_space kv__place_space(struct kv_server *s)
     space.available = minus(space.available, pl->added_bytes);
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (pl->is_provisional) space.available = max_u64(space.available, node_room(s->node));
+    space.deleting_is_futile |= node_awaits_store(s->node); /* The survey learns of that only a second later. */
     space.deleting_is_futile |= pl->majority.since && clock_now(s->clock) - pl->majority.since >= MAJORITY_WAIT_NS;
     return space;
 }

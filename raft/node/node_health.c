@@ -66,6 +66,8 @@ bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes)
     return (id == n->cfg.id ? node__own_room(n) : raft_follower_room(n->core, id)) < bytes;
 }
 
+bool node_awaits_store(const struct node *n) { return log_awaits_store(n->log); }
+
 /* Measures the lag in time, because a number of entries says nothing about their size. */
 static void sample_lag(struct node *n)
 {

@@ -38,6 +38,7 @@ expect 1 "node 1 stays a member.*no member that has the data is reachable" q mem
 grep -Eq "^  /?v[0-9] " <<<"$said" || die "no file is listed: $said"
 mount --bind "$WORK/medium" "$WORK/store"
 until_ok 60 has_values 10s
+until_ok 30 q status -C "$C" --check
 expect 0 "node 1: removed" q member remove -C "$C" 1
 end 1
 C=$(addr 2),$(addr 3)
@@ -79,6 +80,7 @@ has_snapshot() { q snapshot list -C "$C" | grep -q ^every-; }
 until_ok 30 has_snapshot
 for i in 1 2; do q kv -C "$C" delete "v$i"; done
 umount --lazy "$WORK/store"
-until_ok 30 shows "has 0 bytes free"
-expect 1 "nearly full" q kv -C "$C" put v1 "@$WORK/value"
+n=0
+is_refused() { n=$((n + 1)) && q kv -C "$C" put "new$n" "@$WORK/value" 2>&1 | grep -q "nearly full"; }
+until_ok 60 is_refused
 expect 0 "^retained: 1.9M" q snapshot list -C "$C"
