@@ -172,6 +172,13 @@ const struct kv_reply *sim__get(struct witness *w, struct slice key, struct kv__
     return &res->reply;
 }
 
+/* Pinned trees and the feed are not replicated state, so a server may say that it lacks what the witness has. */
+static bool lacks_local_state(const struct sim_record *r)
+{
+    if (r->code == KV_FEED_POLL) return r->status == QE_GONE;
+    return (r->code == KV_SNAPSHOT_SCAN || r->code == KV_SNAPSHOT_READ) && r->status == -ESTALE;
+}
+
 static void answer_queries(struct witness *w, uint64_t upto)
 {
     struct kv__result res = {0};
@@ -180,6 +187,7 @@ static void answer_queries(struct witness *w, uint64_t upto)
         struct sim_record *r = w->queries[w->next_query];
         struct kv_op op;
         check(kv_op_decode(buf_slice(&r->op), &op) == 0);
+        if (lacks_local_state(r)) continue;
         kv__query(w->store, &op, &none, &res);
         if (res.more) continue; /* a search in several turns is of several states */
         if (res.reply.index > r->index) sim__wrong(w, r, "answered at an index before the first");
@@ -223,6 +231,7 @@ static void execute(struct witness *w)
             if (kv__store_apply(w->store, i, blob_slice(a->data)))
                 sim_fail(w->cluster, "entry %llu cannot be executed", (unsigned long long)i);
             sim__after_batch(w);
+            sim__check_locks(w);
         }
         if (a->digested && a->digest != kv__store_digest(w->store))
             sim_fail(w->cluster, "the servers' state at index %llu does not match the log", (unsigned long long)i);

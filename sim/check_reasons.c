@@ -99,6 +99,7 @@ void sim__after_batch(struct witness *w)
         if (!r || !kv__refusal(w->records[i].op, &err) || w->found[r - w->history->v] != w->index) continue;
         if (err == -ENOSPC || kv_op_decode(buf_slice(&r->op), &asked)) continue;
         if (err == -EDQUOT && w->unlinked_at && w->unlinked_at >= answered_before(w, r)) continue;
+        if (asked.code == KV_MEMBER_DRAIN && (err == -EPERM || err == -ENOENT)) continue; /* by the leader's view of the members */
         if (asked.code != KV_CAS || (compare(w, &asked) != err && !changed_since(w, r, asked.name)))
             sim__wrong(w, r, "refused without a reason");
     }
@@ -216,6 +217,14 @@ static void check_pace(struct witness *w, const struct sim_record *r)
     if (now - asked < w->pace) w->pace = now - asked;
 }
 
+/* The holder of a lock that others want is evicted before its timeout. */
+static void evicted(struct witness *w, uint64_t id)
+{
+    struct life *l = life_of(w, id);
+    struct kv__session still;
+    if (l && !kv__session_load(w->store->map, id, &still)) l->over = true;
+}
+
 static void check_life(struct witness *w, const struct kv__record *rec, const struct kv_reply *reply)
 {
     struct life *l = life_of(w, rec->session);
@@ -230,6 +239,7 @@ static void check_life(struct witness *w, const struct kv__record *rec, const st
     } else if (kv_op_decode(rec->op, &op) == 0) {
         if (op.code == KV_SESSION_OPEN) opened(w, reply->off, op.len);
         if (op.code == KV_SESSION_EXPIRE) expired(w, op.ino);
+        if (op.code == KV_LOCK_EVICT) evicted(w, op.ino);
     }
 }
 

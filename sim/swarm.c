@@ -8,6 +8,7 @@
 #include "sim/assigner.h"
 #include "sim/check_bands.h"
 #include "sim/check_history.h"
+#include "sim/feature_admin.h"
 #include "sim/stores.h"
 
 #define OPERATIONS 8000u
@@ -112,6 +113,8 @@ static void describe(struct sim_swarm *w)
              w->cluster.vary ? "; each start with other options" : "");
 }
 
+static void add_features(struct sim_swarm *w);
+
 void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also, struct sim_swarm *out)
 {
     struct prng r;
@@ -140,6 +143,7 @@ void sim_swarm_draw(uint64_t seed, const sim_fault_set *only, sim_fault_set also
     out->load.volumes = seed % 5 < 2 && out->load.fs_percent;
     out->stores = !only && seed % 7 == 6;
     if (seed % 4 == 3 && !out->load.pieces) sim_swarm_add_bands(out); /* Runs with many extents are slow enough. */
+    add_features(out);
     describe(out);
 }
 
@@ -162,6 +166,23 @@ void sim_swarm_add_bands(struct sim_swarm *w)
     w->load.big_percent = (uint32_t)ONE_OF(&r, 5, 30);
     if (w->cluster.seed % 8 == 7 && w->cluster.n >= 3) draw_placement(&r, &w->cluster);
     describe(w);
+}
+
+/* Gives the run what its features need, and drops those that it cannot have. */
+static void add_features(struct sim_swarm *w)
+{
+    struct prng r;
+    bool *on = w->features.on;
+    prng_seed(&r, hash_mix(w->cluster.seed + 4));
+    if (w->load.pieces) return; /* Runs with many extents are slow enough. */
+    sim_features_draw(w->cluster.seed, &w->features);
+    if (w->cluster.n < 3 || w->faults & SIM_FAULT(CHURN)) on[SIM_DRAINS] = false;
+    if (on[SIM_DRAINS]) sim_swarm_add_bands(w);
+    if (on[SIM_DRAINS] && !w->cluster.placement.copies) draw_placement(&r, &w->cluster);
+    if (w->cluster.placement.copies) on[SIM_LEVELS] = false; /* The settings need the newest level from the start. */
+    if (!on[SIM_FEED] && !on[SIM_LOCKS] && !on[SIM_UNNAMED]) return;
+    w->load.mounts = true;
+    w->load.clients = (unsigned)max_u64(w->load.clients, on[SIM_LOCKS] ? 4 : 2); /* Every second client is a mount. */
 }
 
 /* ---- afterwards ---- */
@@ -310,24 +331,34 @@ static void check_stores(struct sim_cluster *c, sim_fault_set faults)
 void sim_swarm_run(const struct sim_swarm *w, struct sim_sums *sums)
 {
     struct sim_options options = w->cluster;
+    struct sim_load_options load_options = w->load;
+    struct sim_features features = w->features;
     options.stores = w->stores;
+    if (options.seed >= SIM_FEATURE_SEEDS) load_options.features = &features;
+    if (features.on[SIM_LEVELS]) options.node.level = features.first_level;
+    sim_features_describe(&features, &options);
     struct sim_cluster *c = sim_cluster_new(&options);
     struct sim_assigner assigner;
     sim_start_all(c);
     sim_assigner_start(&assigner, c);
-    struct sim_load *load = sim_load_new(c, &w->load);
+    struct sim_load *load = sim_load_new(c, &load_options);
     sim_wait(c, enough, load, w->quiet_ms);
     struct sim_nemesis *nemesis = sim_nemesis_new(c, load, w->faults, w->pause_ms);
     struct sim_store_faults store_faults;
     sim_store_faults_start(&store_faults, nemesis);
+    struct sim_admin admin;
+    sim_admin_start(&admin, nemesis, &features);
     sim_wait(c, enough, load, w->run_ms);
+    sim_admin_stop(&admin);
     sim_store_faults_stop(&store_faults);
     sim_nemesis_stop(nemesis);
     sim_assigner_stop(&assigner);
     sim_swarm_heal(c, load);
     if (w->stores) check_stores(c, w->faults);
+    sim_admin_check(&admin);
+    for (unsigned f = 0; f < SIM_FEATURES; f++) sums->features[f] += features.counts[f];
     /* The append-only keys are changed by appends alone; the others also by files and transactions, if there are any. */
-    bool all_keys = w->load.fs_percent == 0 && w->load.single_keys;
+    bool all_keys = w->load.fs_percent == 0 && w->load.single_keys && !features.on[SIM_FLAGS];
     sim_check_linear(c, sim_load_history(load), all_keys ? "" : SIM_APPEND_ONLY, &sums->linear);
     sim_sums_add(c, load, nemesis, sums);
     sim_nemesis_free(nemesis);

@@ -12,6 +12,7 @@ struct sim_swarm {
     struct sim_options cluster;
     struct sim_load_options load;
     sim_fault_set faults;
+    struct sim_features features; /* only sim_swarm_run() uses them */
     bool stores; /* sim_swarm_run() gives the servers stores, which have faults of their own */
     uint64_t run_ms, pause_ms, quiet_ms; /* quiet: before the first fault */
 };
@@ -20,6 +21,7 @@ struct sim_swarm {
 struct sim_sums {
     uint64_t runs, operations, entries, terms, crashes, snapshots, repairs, relayed_bytes, virtual_ms, steps;
     uint64_t confirmations, drops; /* of bands, as checked against the disks */
+    uint64_t features[SIM_FEATURES]; /* see enum sim_feature */
     struct sim_linear_sums linear;
     struct sim_fault_counts faults;
 };

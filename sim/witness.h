@@ -46,6 +46,9 @@ void sim__after_batch(struct witness *w);
 void sim__said_gone(struct witness *w, const struct sim_record *r, const struct kv_reply *draft);
 void sim__after_all(struct witness *w);
 
+/* check_locks.c */
+void sim__check_locks(const struct witness *w);
+
 /* check_snapshots.c. The first follows each record. The second ends the check and deletes the snapshots of w->store. */
 void sim__snapshots_follow(struct witness *w);
 void sim__snapshots_finish(struct witness *w);

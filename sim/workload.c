@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "sim/check_history.h"
+#include "sim/feature_ops.h"
 #include "sim/story.h"
 #include "sim/watchers.h"
 
@@ -39,6 +40,7 @@ struct client {
     unsigned nowed;
     bool owes, mount, closing;
     struct sim_event closed;
+    struct sim_feature_user user;
 };
 
 struct sim_load {
@@ -411,6 +413,16 @@ static void volume_operation(struct client *c, struct call *call, struct kv_op *
     }
 }
 
+static bool feature_operation(struct client *c, struct call *call, struct kv_op *op)
+{
+    struct sim_load *l = c->load;
+    struct sim_feature_args args = {.session = kv_client_session(c->kv), .file = any_ino(l), .data = &call->data};
+    args.dir = any_dir(l);
+    args.members = l->cluster->opt.n;
+    args.name = any_name(l, &call->name);
+    return sim_feature_op(&c->user, &args, op);
+}
+
 /* ---- calls ---- */
 
 static void pump(struct client *c);
@@ -486,6 +498,7 @@ static void done(struct kv_call *kc, const struct kv_reply *reply)
     if (call->last && r->status) c->left++;
     sim_story_answered(l->cluster, r, reply);
     learn(l, r, reply);
+    if (l->opt.features) sim_feature_reply(&c->user, r, reply);
     if (r->code == KV_OWED && reply->status >= 0) {
         struct reader in = reader_of(reply->data);
         for (c->nowed = 0; c->nowed < 8 && reader_left(&in) >= 8;) c->owed[c->nowed++] = get_u64(&in);
@@ -520,6 +533,8 @@ static void begin(struct client *c, struct call *call)
         call->last = c->left == 1;
         if (call->last)
             append_token(c, call, &op);
+        else if (l->opt.features && feature_operation(c, call, &op))
+            check(op.code);
         else if (l->opt.snapshots && prng_chance(&l->rng, 10))
             snapshot_operation(c, call, &op);
         else if (l->opt.volumes && prng_chance(&l->rng, 3))
@@ -530,6 +545,10 @@ static void begin(struct client *c, struct call *call)
             fs_query(c, call, &op);
         else
             fs_change(c, call, &op);
+        if (l->opt.features && kv__op_info(op.code)->level > sim_level_in_use(l->cluster)) {
+            op = (struct kv_op){0};
+            append_token(c, call, &op);
+        }
         if (c->left != UINT64_MAX) c->left--;
     }
     call->record = l->history.n;
@@ -597,6 +616,8 @@ static void client_start(struct client *c)
     c->kv = kv_client_new(sim_net_door(cl->net, proc), sim_clock(cl->world, proc), &cfg);
     if (l->opt.staging) kv_client_read_nearby(c->kv, UINT32_MAX); /* The leader answers all reads. */
     c->think = (struct timer){.fire = think_over, .arg = c};
+    c->user = (struct sim_feature_user){.features = l->opt.features, .mount = c->mount};
+    prng_seed(&c->user.rng, hash_mix(cfg.seed));
     c->tokens = 0;
     c->owes = false;
     c->nowed = 0;

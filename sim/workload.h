@@ -5,6 +5,7 @@
 #define QFS_TESTS_SIM_WORKLOAD_H
 
 #include "sim/cluster.h"
+#include "sim/feature.h"
 #include "sim/history.h"
 
 struct sim_load_options {
@@ -19,6 +20,7 @@ struct sim_load_options {
     bool volumes;     /* some directories are volumes with small limits */
     bool rare;        /* also operations that are seldom asked for, values larger than a segment, calls with a deadline */
     bool pieces;      /* some files get more extents than one entry of the log may free */
+    struct sim_features *features; /* If set, the clients use these features, and add their counts to it. */
     struct kv_stage_stats *staging; /* If set, the clients run on the servers' machines, and add their counts to it. */
 };
 

@@ -346,6 +346,25 @@ static void test_churn(void **state)
         fail_msg("only %llu changes", (unsigned long long)sums.faults.n[SIM_FAULT_CHURN]);
 }
 
+static const char *missing_feature(void)
+{
+    for (unsigned f = 0; f < SIM_FEATURES; f++)
+        if (!sums.features[f]) return sim_feature_name(f);
+    return NULL;
+}
+
+/* It stops once every feature has had an effect, which usually takes the first two seeds. */
+static void test_features(void **state)
+{
+    static const unsigned offsets[] = {21, 31, 7, 4, 3, 27};
+    sums = (struct sim_sums){0};
+    for (size_t i = 0; i < sizeof offsets / sizeof *offsets && missing_feature(); i++) {
+        sim_seeds(SIM_FEATURE_SEEDS + offsets[i], 1, swarm);
+        if (getenv("QFS_SEED")) return;
+    }
+    if (missing_feature()) fail_msg("no run has exercised %s", missing_feature());
+}
+
 /* Leaders change all the time while clients die: whoever leads in the end has cleaned up after them. */
 static void deposed(uint64_t seed)
 {
@@ -373,6 +392,7 @@ int main(void)
         cmocka_unit_test(test_reads_as_of),
         cmocka_unit_test(test_tiny_pieces),
         cmocka_unit_test(test_churn),
+        cmocka_unit_test(test_features),
         cmocka_unit_test(test_swarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,42 @@
+/* feature.c - see feature.h. */
+#include "sim/feature.h"
+
+#include <stdio.h>
+
+#include "kv/server/server.h"
+
+const char *sim_feature_name(enum sim_feature feature)
+{
+    static const char *const names[SIM_FEATURES] = {
+        [SIM_SCRUBS] = "scrubs",         [SIM_DRAINS] = "drains",       [SIM_FEED] = "change feed",
+        [SIM_PINS] = "backup pins",      [SIM_LOCKS] = "file locks",    [SIM_FLAGS] = "inode flags",
+        [SIM_UNNAMED] = "unnamed files", [SIM_LEVELS] = "mixed levels", [SIM_TOKENS] = "tokens",
+    };
+    return names[feature];
+}
+
+void sim_features_draw(uint64_t seed, struct sim_features *out)
+{
+    struct prng rng;
+    *out = (struct sim_features){0};
+    if (seed < SIM_FEATURE_SEEDS) return;
+    prng_seed(&rng, hash_mix(seed + 2));
+    for (unsigned f = 0; f < SIM_FEATURES; f++) out->on[f] = prng_chance(&rng, f == SIM_DRAINS ? 40 : 60);
+    out->first_level = (enum format_level)prng_between(&rng, LEVEL_0_1, LEVEL_NEWEST - 1);
+}
+
+void sim_features_describe(const struct sim_features *features, struct sim_options *options)
+{
+    for (unsigned f = 0; f < SIM_FEATURES; f++) {
+        size_t used = strlen(options->text);
+        if (features->on[f]) snprintf(options->text + used, sizeof options->text - used, "; %s", sim_feature_name(f));
+    }
+}
+
+enum format_level sim_level_in_use(const struct sim_cluster *c)
+{
+    enum format_level level = LEVEL_0_1;
+    for (unsigned i = 0; i < c->opt.n; i++)
+        if (c->servers[i].kv) level = level_max(level, c->servers[i].kv->store->level);
+    return level;
+}
