@@ -3,7 +3,7 @@
 
 uint64_t raft__store_file_number(const char *name)
 {
-    uint64_t no;
+    uint64_t no = 0;
     bool is_segment = strncmp(name, "pay-", 4) == 0 && raft__parse_no(name + 4, &no);
     bool possible = no >= NUMBER_MAX && no % NUMBER_MAX < NUMBER_MAX / 2;
     return is_segment && possible && no >> STORE_NUMBER_SHIFT <= STORE_NUMBER_MAX ? no : 0;
