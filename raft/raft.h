@@ -6,6 +6,7 @@
 #include "raft/band.h"
 #include "raft/core/core.h"
 #include "raft/log/log.h"
+#include "raft/log/salvage.h"
 #include "raft/log/verify.h"
 
 /* Frame types of raft/ (base/frame.h). */

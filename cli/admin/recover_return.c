@@ -9,7 +9,6 @@
 #include "cluster/admin.h"
 #include "cluster/words.h"
 #include "kv/status_keys.h"
-#include "raft/salvage.h"
 #include "setup/recovered.h"
 
 #include <stdlib.h>

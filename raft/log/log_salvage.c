@@ -1,9 +1,9 @@
-/* log_salvage.c - see raft/salvage.h.
+/* log_salvage.c - see salvage.h.
  *
  * A batch records the entry before it and the commit index. By log matching, that proves all entries of that entry's
  * term up to the lower of the two indexes. The last entry of a term is also proven by the first entry of the next. */
 #include "raft/log/log_priv.h"
-#include "raft/salvage.h"
+#include "raft/log/salvage.h"
 
 struct file {
     enum page_kind kind;

@@ -2,8 +2,8 @@
  *
  * Records name their log index and offset, so they need no checkpoint. A LOG segment may also hold entries that were
  * never committed, whose indexes were used again. Only those that a later batch proves to be committed are reported. */
-#ifndef QFS_RAFT_SALVAGE_H
-#define QFS_RAFT_SALVAGE_H
+#ifndef QFS_RAFT_LOG_SALVAGE_H
+#define QFS_RAFT_LOG_SALVAGE_H
 
 #include "base/base.h"
 
