@@ -370,6 +370,7 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
 }
 
 const struct identity *node_member_identity(struct node *n, uint64_t id) { return NULL; }
+bool node_awaits_store(const struct node *n) { return false; }
 
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) { return 0; }
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes) { return false; }
