@@ -28,7 +28,7 @@ relays first
 
 say "freeze the relay"
 excluded=$(exclusions)
-for _ in 1 2 3; do
+for _ in $(seq 20); do # On a busy machine, the leader can leave it out of the chain before the put starts.
     kill -STOP "$(pid_of 3)"
     put frozen
     kill -CONT "$(pid_of 3)"
