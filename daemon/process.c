@@ -453,6 +453,8 @@ static void open_log(struct process *p)
     if (mount_hides(config->mount.mountpoint, p->log.path)) p->log.path[0] = '\0';
 }
 
+enum { PIDFILE_WAIT_MS = 3000, PIDFILE_POLL_MS = 20 };
+
 /* The descriptor stays open, and so the file locked, until the process exits. */
 static void lock_pidfile(struct process *p, const char *path)
 {
@@ -461,6 +463,11 @@ static void lock_pidfile(struct process *p, const char *path)
     /* This mount is going to replace the restarted one, which may still have files to serve. */
     if (lock == QE_BUSY && succession_is_restarted(holder, p->args->config.mount.mountpoint) && unlink(path) == 0)
         lock = pidfile_lock(path, &holder);
+    /* umount(8) returns before the process of that mount has ended. */
+    for (unsigned waited_ms = 0; lock == QE_BUSY && waited_ms < PIDFILE_WAIT_MS; waited_ms += PIDFILE_POLL_MS) {
+        usleep(PIDFILE_POLL_MS * 1000);
+        lock = pidfile_lock(path, &holder);
+    }
     if (lock >= 0) p->pidfile_fd = lock;
     if (lock == QE_BUSY)
         report(p, EXIT_FAILED, "a mount process with the pid file %s is already running (pid %d)", path, holder);
