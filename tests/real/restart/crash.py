@@ -85,7 +85,7 @@ class Restart(Served):
             with frozen_nodes():
                 closer = threading.Thread(target=suppressed, args=(os.close, fd))
                 closer.start()
-                wait_until(lambda: not os.path.exists(f"/proc/self/fd/{fd}"))
+                wait_until(lambda: not os.path.lexists(f"/proc/self/fd/{fd}"))
                 self.crash()
             closer.join()
             wait_until(lambda: can_lock(self.other / "file") and free_bytes(self.other / "file"))
