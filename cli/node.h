@@ -10,7 +10,7 @@ struct node_args {
     const char *data, *http, *ca, *advertise;
     const char *members, *join; /* the values of --cluster and --join */
     struct option_list stores;
-    struct cluster cluster;     /* whichever of the two was given */
+    struct cluster cluster; /* whichever of the two was given */
     enum trace_level level;
     bool validate; /* only check the options and the identity */
 };

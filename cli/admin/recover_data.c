@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-
 #define RUN_BYTES     (1u * MIB)
 #define STORING_BYTES (16u * MIB)
 
