@@ -201,7 +201,7 @@ static enum outcome start_damaged(struct cluster *c, unsigned i)
 {
     struct node_status st;
     if (server_start(c, i)) {
-        assert_non_null(strstr(c->servers[i].why, "mpty")); /* Empty the data directory ... */
+        assert_non_null(strstr(c->servers[i].why, "aside"));
         return REFUSED;
     }
     node_status(kv_server_node(c->servers[i].kv), &st);
