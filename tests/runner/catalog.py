@@ -9,6 +9,7 @@ from . import TOP
 from .execute import Test
 
 TIERS = ("quick", "default", "long")
+MOUNT_VARIANTS = ("writeback", "inotify")
 CASE_LIMIT = 600
 LINT_LIMIT = 3600
 FUZZ_SECONDS = 60
@@ -74,12 +75,16 @@ def programs(build, selection, wanted):
 def case_variants(path, headers):
     """Yields (name, tier, environment) for each run of a case."""
     name = os.path.splitext(os.path.basename(path))[0]
-    tier, writeback = headers.get("tier", "default"), headers.get("writeback", "no")
-    if tier not in TIERS or writeback not in ("yes", "no", "long"):
-        sys.exit(f"test: {path}: 'tier' must be quick, default or long, and 'writeback' must be yes, no or long")
+    tier = headers.get("tier", "default")
+    if tier not in TIERS:
+        sys.exit(f"test: {path}: 'tier' must be quick, default or long")
     yield name, tier, {}
-    if writeback != "no":
-        yield name + "-writeback", "long" if "long" in (tier, writeback) else "default", {"MOUNT_OPTIONS": "writeback"}
+    for option in MOUNT_VARIANTS:
+        repeat = headers.get(option, "no")
+        if repeat not in ("yes", "no", "long"):
+            sys.exit(f"test: {path}: '{option}' must be yes, no or long")
+        if repeat != "no":
+            yield f"{name}-{option}", "long" if "long" in (tier, repeat) else "default", {"MOUNT_OPTIONS": option}
 
 
 def private_mounts():
@@ -98,7 +103,7 @@ def cases(build, selection, base):
     for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
         with open(path, errors="replace") as f:
             text = f.read()
-        headers = dict(re.findall(r"^# (limit|tier|alone|show|writeback): (\S+)$", text, re.M))
+        headers = dict(re.findall(r"^# (limit|tier|alone|show|writeback|inotify): (\S+)$", text, re.M))
         targets = ("quorumfs", *(tool for tool in tools if os.path.basename(tool) in text))
         for name, tier, env in case_variants(path, headers):
             if selection.includes("real/" + name, tier):

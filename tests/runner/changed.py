@@ -37,6 +37,7 @@ COVERAGE = {
     "CONTRIBUTING.md": (None, None),
 }
 SHARED = "base", "cli", "cluster"
+VARIANT = "(-writeback|-inotify)?$"
 ALWAYS = r"\w+/(tidy|manual)$|lint$"
 
 
@@ -61,10 +62,10 @@ def pattern_of(path):
     """Returns a regular expression for the names of the tests that cover a file, or None for the quick tier."""
     folder, stem = path.partition("/")[0], os.path.splitext(os.path.basename(path))[0]
     if path.startswith("tests/real/cases/"):
-        return f"real/{re.escape(stem)}(-writeback)?$"
+        return f"real/{re.escape(stem)}{VARIANT}"
     if path.startswith("tests/real/") and not path.startswith("tests/real/lib/"):
         users = cases_that_mention(path.removeprefix("tests/real/"))
-        return f"real/({'|'.join(map(re.escape, users))})(-writeback)?$" if users else None
+        return f"real/({'|'.join(map(re.escape, users))}){VARIANT}" if users else None
     if folder == "tests" and path.endswith(".c") and re.match("test_|fuzz_", stem):
         return r"\w+/" + stem.removeprefix("test_").replace("_", "[-_]") + r"(-\w+)?$"
     if folder not in COVERAGE:

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 600
 # writeback: yes
+# inotify: long
 # ACLs, set-id bits, capabilities, inode flags, whiteouts, O_TMPFILE and file times behave on two mounts as on ext4.
 . "$TOP/tests/real/lib/lib.sh"
 mkdir "$WORK/ext4"
@@ -10,4 +11,5 @@ mount -o loop,nodev "$WORK/image" "$WORK/ext4" || skip "cannot mount an ext4 ima
 up
 second_mount
 python3 "$TOP/tests/real/attributes.py" "$WORK/ext4" "$M" "$WORK/m2" "$(sized 25 300)"
+replayed "$M" "$WORK/m2"
 agree

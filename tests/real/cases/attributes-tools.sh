@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
+# inotify: long
 # setfacl, setcap, chattr, rsync and overlayfs work on a mount, and other mounts and kv clients obey what they set.
 . "$TOP/tests/real/lib/lib.sh"
 as_user() { setpriv --reuid 4321 --regid 4321 --clear-groups "$@"; }
@@ -118,6 +119,7 @@ fi
 
 say "flags and ACLs survive a restart"
 cd /
+replayed "$M" "$WORK/m2"
 umount "$WORK/m2"
 agree
 down

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
+# inotify: long
 # File data and mappings are coherent when several processes use each of two mounts.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
+# inotify: long
 # LMDB and SQLite in WAL mode run with several processes on one mount.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/sharing/run.sh"

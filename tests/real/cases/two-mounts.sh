@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
+# inotify: yes
 # tier: quick
 # Two mounts of one cluster: what a command finished on one, the next command sees on the other, with no sleep.
 . "$TOP/tests/real/lib/lib.sh"
@@ -48,5 +49,6 @@ echo aaaa > "$M/s"; touch -d 2020-01-01 "$M/s"; exec 6<"$m2/s"; cat "$m2/s" >/de
 echo bbbb > "$M/s"; touch -d 2020-01-01 "$M/s"
 [ "$(cat "$m2/s")" = bbbb ] || die "old pages after open"
 [ "$(cat <&6)" = bbbb ] || die "old pages on an open descriptor"; exec 6<&-
+replayed "$M" "$m2"
 umount "$m2"
 agree; down

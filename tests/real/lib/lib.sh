@@ -42,22 +42,27 @@ cleanup() {
 }
 trap cleanup EXIT
 
-# MOUNT_OPTIONS=writeback runs a case in write-back mode. up, mount_at and second_mount apply it.
+# MOUNT_OPTIONS=writeback or MOUNT_OPTIONS=inotify runs a case with that option. up, mount_at and second_mount apply it.
 MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
-case $MOUNT_OPTIONS in "" | writeback) ;; *) die "MOUNT_OPTIONS must be empty or writeback" ;; esac
+case $MOUNT_OPTIONS in "" | writeback | inotify) ;; *) die "MOUNT_OPTIONS must be empty, writeback or inotify" ;; esac
 writeback() { [ "$MOUNT_OPTIONS" = writeback ]; }
 mount_at() { q mount ${MOUNT_OPTIONS:+-o "$MOUNT_OPTIONS"} "$@"; }
+# replayed MOUNT... requires, with MOUNT_OPTIONS=inotify, that one of the mounts has replayed a change of another.
+replayed() {
+    [ "$MOUNT_OPTIONS" = inotify ] || return 0
+    for m in "$@"; do q stats --json "$m"; done | grep '"inotify_events": [1-9]' || die "no mount has replayed a change"
+}
 # sized USUAL LONG prints LONG under scripts/test --long, and USUAL otherwise.
 sized() { if [ "${TIER:-}" = long ]; then echo "$2"; else echo "$1"; fi; }
 # expect CODE PATTERN COMMAND... requires the exit code, and the extended regular expression in stdout or stderr. It leaves
-# the output in $said.
+# the output in $said. CODE may be a pattern such as '[13]'.
 expect() {
     local want=$1 pattern=$2 got=0 file=$WORK/expect.$BASHPID
     shift 2
     "$@" >"$file" 2>&1 || got=$?
     said=$(cat "$file")
     rm "$file"
-    [ "$got" = "$want" ] && grep -Eq -- "$pattern" <<<"$said" ||
+    [[ $got == $want ]] && grep -Eq -- "$pattern" <<<"$said" ||
         die "expected exit code $want and '$pattern' from '$*', but got $got and: $said"
 }
 # refute CONDITION... requires that a test such as grep is false. An error, such as a missing file, does not count.
@@ -74,8 +79,13 @@ exits_with() {
 }
 
 up() {
-    case " $* " in
+    case " $* $MOUNT_OPTIONS" in
     *" --no-mount "*) q up --dir "$D" "$@" ;;
+    *" inotify")
+        q up --dir "$D" --no-mount "$@"
+        mkdir -p "$M"
+        mount_at --pidfile "$D/mnt.pid" --log "$D/log/mnt.log" "$D" "$M"
+        ;;
     *) q up --dir "$D" ${MOUNT_OPTIONS:+--writeback} "$@" ;;
     esac
 }
