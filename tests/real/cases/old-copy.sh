@@ -41,6 +41,8 @@ node 3
 until_ok 20 grep -q "lacks entries that are committed here" "$D/log/n3"
 say "it keeps out of what they write, also when their log has outgrown its own"
 for i in $(seq 60); do q kv put "more$i" x -C "$C"; done
+# Node 3 counts as reachable for one election timeout after its last message. A transfer in that time fails by timeout.
+expect '[13]' "node 3 cannot take over|did not take over in time" q transfer 3 -C "$C"
 expect 1 "node 3 cannot take over" q transfer 3 -C "$C"
 for i in 1 2 3; do end $i; done
 q recover --from-survivor "$D/n3" --address "$(addr 3)" --yes > /dev/null

@@ -28,9 +28,9 @@ relays first
 
 say "freeze the relay"
 excluded=$(exclusions)
-for _ in $(seq 20); do # On a busy machine, the leader can leave it out of the chain before the put starts.
+for _ in $(seq 5); do # On a busy machine, the leader can leave it out of the chain before the put starts.
     kill -STOP "$(pid_of 3)"
-    put frozen
+    C=$(addr 1) put frozen # A client that tried the frozen node first would wait until the leader had given up on it.
     kill -CONT "$(pid_of 3)"
     agree
     [ "$(exclusions)" = "$excluded" ] || break
