@@ -146,6 +146,19 @@ kill $holder
 wait $holder || true
 umount "$P"
 
+say "a mount waits for the pid file of one that is still exiting"
+exec 7>"$WORK/held.pid"
+flock 7
+expect 1 'already running' q mount --pidfile "$WORK/held.pid" "$D" "$P" 7>&-
+inotifywait -e close_write "$WORK/held.pid" 7>&- 2>"$WORK/watch.log" &
+watcher=$!
+until_ok 20 grep -q established "$WORK/watch.log"
+"$QFS" mount --pidfile "$WORK/held.pid" "$D" "$P" 7>&- &
+wait $watcher # The mount has found the file locked.
+exec 7>&-
+wait $!
+umount "$P"
+
 say "bg returns without a cluster and mounts when it appears"
 down
 expect 0 'retrying in the background' mount -t quorumfs -o bg,wait=100ms "$D" "$P"
