@@ -85,9 +85,12 @@ def targets_of(tests):
     return [target for test in tests for target in test.targets]
 
 
-def build_and_lint(by_build, lint, jobs, results, prefix):
+def build_all(by_build, jobs, prefix):
     for build, tests in by_build.items():
         build.make(targets_of(tests), jobs, prefix)
+
+
+def run_lint(lint, results, prefix):
     for test in lint:
         test.command = [*prefix, *test.command]
     run_shared(lint, 1, results)
@@ -107,15 +110,18 @@ def run_tests(args, selection, base, results):
         sys.exit(0)
     main.make(targets_of(by_build.pop(main)) + (targets_of(cases) if args.names or args.one_build else main.tools()),
               args.jobs)
-    # Most cases spend their time waiting, so the second build and the linters use what they leave of the processors.
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        background = pool.submit(build_and_lint, by_build, lint, args.jobs, results, WHEN_IDLE if cases else ())
+    # Most cases spend their time waiting, so the second build and the linters run on the idle processors.
+    prefix = WHEN_IDLE if cases else ()
+    with concurrent.futures.ThreadPoolExecutor(1) as background:
+        built = background.submit(build_all, by_build, args.jobs, prefix)
+        linted = background.submit(run_lint, lint, results, prefix)
         run_shared(cases, args.jobs + 2, results)
-        background.result()
-    if fuzzers:
-        run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
-    run_shared(programs + fuzzers, args.jobs + 1, results)
-    run_alone(programs + cases, results)
+        built.result()
+        if fuzzers:
+            run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
+        run_shared(programs + fuzzers, args.jobs + 1, results)
+        run_alone(programs + cases, results)
+        linted.result()
     if args.record:
         record_durations(results)
 

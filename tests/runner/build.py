@@ -20,6 +20,7 @@ def share_compiler_cache():
     if shutil.which("ccache"):
         os.environ["CCACHE_DIR"] = subprocess.check_output(["ccache", "--get-config", "cache_dir"], text=True).strip()
         os.environ.update(CCACHE_NOHASHDIR="1", CCACHE_IGNOREOPTIONS="-Werror", CCACHE_SLOPPINESS="locale")
+        os.environ["CCACHE_DEPEND"] = "1"       # Otherwise each miss runs the preprocessor twice.
 
 
 def builder():

@@ -57,12 +57,13 @@ snapshot() { git --git-dir="$WORK/origin.git" --work-tree="$TOP" -c user.name=te
 snapshot add -A
 snapshot commit -qm snapshot
 git clone -q "file://$WORK/origin.git" clone
-# Only the long tier spends the time to optimize. Both builds use the same flags, so ccache compiles each file once.
-DEB_BUILD_OPTIONS=$(sized "noopt noautodbgsym" "") DEB_CFLAGS_APPEND=$(sized -g0 "")
-export DEB_BUILD_OPTIONS DEB_CFLAGS_APPEND CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=locale
+# Only the long tier compiles with Debian's flags. With those of scripts/test, the objects come from the compiler cache.
+build_type=$(sized debugoptimized plain)
+export MESON_OPTIONS=--buildtype=$build_type CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=locale
+[ "$TIER" = long ] || export DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_SET=-g1 DEB_CPPFLAGS_SET=
 clone/scripts/package
 mv clone/dist/quorumfs_*.deb quorumfs.deb
-(eval "$(dpkg-buildflags --export=sh)" && clone/scripts/build build -Dtests=false --buildtype=plain)
+(eval "$(dpkg-buildflags --export=sh)" && clone/scripts/build build -Dtests=false "--buildtype=$build_type")
 expect 0 '^$' git -C clone status --porcelain
 lintian --allow-root --fail-on error quorumfs.deb
 
