@@ -19,18 +19,15 @@ static void put_members(struct buf *out, const struct band_members *set)
 
 static void get_members(struct reader *r, struct band_members *set)
 {
-    set->n = (uint32_t)min_u64(get_u8(r), RAFT_PEERS_MAX);
-    for (uint32_t i = 0; i < set->n; i++) set->ids[i] = get_u64(r);
+    uint8_t count = get_u8(r);
+    r->bad |= count > RAFT_PEERS_MAX;
+    for (set->n = 0; set->n < count && !r->bad; set->n++) set->ids[set->n] = get_u64(r);
 }
 
-bool kv__band_from(const struct omap *map, uint64_t index, struct band *out)
+static bool decode(struct slice key, struct slice value, struct band *out)
 {
-    uint8_t from[KEY_MAX];
-    struct omap_iter it;
-    if (!omap_seek(&it, map, key_of(from, index)) || omap_iter_key(&it).p[0] != ROW_BAND) return false;
-    struct slice key = omap_iter_key(&it);
-    struct reader r = reader_of(omap_iter_value(&it));
-    load_ordered(slice_sub(key, 1, key.n - 1), &out->last);
+    struct reader r = reader_of(value);
+    unsigned used = load_ordered(slice_sub(key, 1, key.n - 1), &out->last);
     out->first = get_u64(&r);
     out->generation = get_u64(&r);
     out->settled_generation = get_u64(&r);
@@ -39,7 +36,31 @@ bool kv__band_from(const struct omap *map, uint64_t index, struct band *out)
     get_members(&r, &out->excused);
     get_members(&r, &out->keepers);
     get_members(&r, &out->lacking);
-    check(reader_done(&r) && out->holders.n > 0);
+    return used && key.n == 1 + used && reader_done(&r);
+}
+
+/* The ids of `part` must also ascend. */
+static bool is_subset(const struct band_members *part, const struct band_members *whole)
+{
+    for (uint32_t i = 0; i < part->n; i++)
+        if (!band_has(whole, part->ids[i]) || (i && part->ids[i] <= part->ids[i - 1])) return false;
+    return true;
+}
+
+bool kv__band_row_valid(struct slice key, struct slice value)
+{
+    struct band b = {0};
+    if (!decode(key, value, &b) || b.first > b.last || b.last >= b.generation || b.holders.n == 0) return false;
+    return is_subset(&b.confirmed, &b.holders) && is_subset(&b.excused, &b.holders) &&
+           is_subset(&b.lacking, &b.keepers);
+}
+
+bool kv__band_from(const struct omap *map, uint64_t index, struct band *out)
+{
+    uint8_t from[KEY_MAX];
+    struct omap_iter it;
+    if (!omap_seek(&it, map, key_of(from, index)) || omap_iter_key(&it).p[0] != ROW_BAND) return false;
+    check(decode(omap_iter_key(&it), omap_iter_value(&it), out));
     return true;
 }
 

@@ -51,6 +51,8 @@ bool kv__band_claim_has_effect(const struct kv__store *st, uint64_t member, cons
 
 /* ---- for the store ---- */
 
+/* The other functions rely on the rows, so an image is refused unless each of them passes this test. */
+bool kv__band_row_valid(struct slice key, struct slice value);
 void kv__bands_exec(struct kv__store *st, const struct kv_op *op, uint64_t index);
 /* Gives every band the generation `index` with the same holders, so that each has to confirm it again. */
 void kv__bands_review(struct kv__store *st, uint64_t index);

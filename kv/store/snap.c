@@ -118,6 +118,7 @@ int kv__restore_block(struct kv__store *st, struct slice block)
         struct slice key = get_bytes(&r, key_n), value = get_bytes(&r, value_n);
         if (r.bad || key.n == 0 || key.n > OMAP_KEY_MAX || value.n > OMAP_VALUE_MAX) return QE_CORRUPT;
         if (slice_cmp(slice_of(re->last, re->last_n), key) >= 0) return QE_CORRUPT;
+        if (key.p[0] == ROW_BAND && !kv__band_row_valid(key, value)) return QE_CORRUPT;
         memcpy(re->last, key.p, key.n);
         re->last_n = key.n;
         omap_put(re->map, key, value);

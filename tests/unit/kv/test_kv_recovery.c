@@ -1,4 +1,4 @@
-/* The list of files and snapshots that depend on certain members, and the record of a recovery. */
+/* The list of files and snapshots that depend on certain members, the record of a recovery, and malformed bands. */
 #include "world.h"
 
 #include <stdio.h>
@@ -196,6 +196,52 @@ static void a_fork_voids_confirmations_and_tells_which_entries_are_shared(void *
     assert_false(kv_fork_includes(&fork, 15, 3) || kv_fork_includes(&fork, 12, 5) || kv_fork_includes(&fork, 21, 6));
 }
 
+/* Returns the result of restoring an image that has only this row. */
+static int restore_with(struct slice key, struct slice value)
+{
+    struct kv__store *source = kv__store_new(&(struct kv__store_cb){0});
+    struct buf block = {0};
+    int err = 0;
+    omap_put(source->map, key, value);
+    void *image = kv__snap_begin(source);
+    kv__restore_begin(store);
+    for (; !err && kv__snap_next(image, &block); buf_clear(&block)) err = kv__restore_block(store, buf_slice(&block));
+    if (!err) err = kv__restore_end(store, 100);
+    kv__restore_cancel(store);
+    kv__snap_end(image);
+    kv__store_free(source);
+    buf_free(&block);
+    return err;
+}
+
+static void an_image_with_a_malformed_band_is_refused(void **state)
+{
+    enum { HOLDERS_AT = 3 * sizeof(uint64_t), CONFIRMED_AT = HOLDERS_AT + 1 + sizeof(uint64_t) };
+    static const struct {
+        size_t at;
+        uint8_t byte;
+    } damages[] = {{0, 99}, {sizeof(uint64_t), 0}, {HOLDERS_AT, 0}, {HOLDERS_AT, 200}, {CONFIRMED_AT + 1, 2}};
+    struct buf key = {0}, row = {0};
+    struct omap_iter it;
+    write_key(KV_PUT, "f");
+    assign("1", "1");
+    assert_true(omap_seek(&it, store->map, slice_of(&(uint8_t){ROW_BAND}, 1)));
+    put_bytes(&key, omap_iter_key(&it));
+    put_bytes(&row, omap_iter_value(&it));
+    for (size_t n = 0; n < row.n; n++) assert_int_equal(restore_with(buf_slice(&key), slice_of(row.p, n)), QE_CORRUPT);
+    assert_int_equal(restore_with(slice_of(key.p, 1), buf_slice(&row)), QE_CORRUPT);
+    for (size_t i = 0; i < sizeof damages / sizeof *damages; i++) {
+        uint8_t original = row.p[damages[i].at];
+        row.p[damages[i].at] = damages[i].byte;
+        assert_int_equal(restore_with(buf_slice(&key), buf_slice(&row)), QE_CORRUPT);
+        row.p[damages[i].at] = original;
+    }
+    assert_int_equal(restore_with(buf_slice(&key), buf_slice(&row)), 0);
+    assert_int_equal(kv__bands_count(store), 1);
+    buf_free(&key);
+    buf_free(&row);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -205,6 +251,7 @@ int main(void)
         TEST(exactly_the_snapshots_that_show_the_data_are_listed),
         TEST(a_long_list_has_pages_and_a_bad_position_is_refused),
         TEST(a_fork_voids_confirmations_and_tells_which_entries_are_shared),
+        TEST(an_image_with_a_malformed_band_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
