@@ -5,7 +5,7 @@
 #ifndef QFS_FS_ROWS_H
 #define QFS_FS_ROWS_H
 
-#include <stdbool.h>
+#include <stdint.h>
 
 /* clang-format off */
 #define ROW_KINDS(X) \
@@ -66,17 +66,14 @@ enum row_kind {
 #undef X
 };
 
-/* Two kinds with the same byte make this function fail to compile. */
-static inline bool row_kind_exists(unsigned byte)
-{
-    switch (byte) {
-#define X(name, byte) case ROW_##name:
-        ROW_KINDS(X)
-#undef X
-        return true;
-    default:
-        return false;
-    }
-}
+/* Each kind is a letter, so one bit of a 64-bit number can stand for it. The sum of these bits equals their union only
+ * if no two kinds have the same letter. */
+#define ROW_BIT(byte)         (UINT64_C(1) << ((byte) - 'A'))
+#define ROW_SUM(name, byte)   +ROW_BIT(byte) /* NOLINT(bugprone-macro-parentheses) */
+#define ROW_UNION(name, byte) | ROW_BIT(byte)
+_Static_assert((0 ROW_KINDS(ROW_SUM)) == (0 ROW_KINDS(ROW_UNION)), "two kinds of rows have the same byte");
+#undef ROW_BIT
+#undef ROW_SUM
+#undef ROW_UNION
 
 #endif
