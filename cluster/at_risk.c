@@ -1,8 +1,6 @@
 /* at_risk.c - see at_risk.h. */
 #include "cluster/at_risk.h"
 
-#include <jansson.h>
-
 #include "cluster/words.h"
 #include "util/text.h"
 
@@ -61,49 +59,34 @@ int at_risk_find(const struct cluster *cluster, const uint64_t *removed, unsigne
 
 /* ---- showing ---- */
 
-bool at_risk_any(const struct at_risk *list) { return list->records.n > 0; }
-
-static void add_record(json_t *files, json_t *snapshots, const struct kv_at_risk *record, bool repeats)
+/* Returns the bytes of the file's further records, and skips them. */
+static uint64_t rest_of_file(struct reader *in, uint64_t ino)
 {
-    struct buf name = {0};
-    text_escape(&name, record->name, "");
-    put_u8(&name, 0);
-    if (record->is_snapshot) {
-        json_object_set_new(snapshots, (const char *)name.p, json_null());
-    } else if (repeats) {
-        json_t *bytes = json_object_get(json_array_get(files, json_array_size(files) - 1), "bytes");
-        json_integer_set(bytes, json_integer_value(bytes) + (json_int_t)record->bytes);
-    } else {
-        json_array_append_new(files, json_pack("{sssI}", "path", (char *)name.p, "bytes", (json_int_t)record->bytes));
-    }
-    buf_free(&name);
-}
-
-json_t *at_risk_json(const struct at_risk *list)
-{
-    json_t *files = json_array(), *snapshots = json_array(), *names = json_object();
-    struct kv_at_risk record;
-    uint64_t previous = 0;
-    for (struct reader in = reader_of(buf_slice(&list->records)); kv_at_risk_next(&in, &record); previous = record.id)
-        add_record(files, names, &record, record.id == previous);
-    for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at))
-        json_array_append_new(snapshots, json_string(json_object_iter_key(at)));
-    json_decref(names);
-    return json_pack("{soso}", "files", files, "snapshots", snapshots);
+    struct kv_at_risk next;
+    uint64_t bytes = 0;
+    for (struct reader ahead = *in; kv_at_risk_next(&ahead, &next) && !next.is_snapshot && next.id == ino; *in = ahead)
+        bytes += next.bytes;
+    return bytes;
 }
 
 void at_risk_print(FILE *to, const struct at_risk *list)
 {
-    json_t *all = at_risk_json(list), *files = json_object_get(all, "files");
-    json_t *snapshots = json_object_get(all, "snapshots");
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        const json_t *file = json_array_get(files, i);
-        uint64_t bytes = (uint64_t)json_integer_value(json_object_get(file, "bytes"));
-        fprintf(to, "  %s (%s)\n", json_string_value(json_object_get(file, "path")), sized(bytes).text);
+    struct omap *snapshots = omap_new(); /* the ids of those that have been printed */
+    struct buf name = {0};
+    struct kv_at_risk record;
+    for (struct reader in = reader_of(buf_slice(&list->records)); kv_at_risk_next(&in, &record); buf_clear(&name)) {
+        struct slice id = slice_of(&record.id, sizeof record.id), unused;
+        text_escape(&name, record.name, "");
+        put_u8(&name, 0);
+        if (!record.is_snapshot) {
+            fprintf(to, "  %s (%s)\n", (char *)name.p, sized(record.bytes + rest_of_file(&in, record.id)).text);
+        } else if (!omap_get(snapshots, id, &unused)) {
+            fprintf(to, "  snapshot %s\n", (char *)name.p);
+            omap_put(snapshots, id, id);
+        }
     }
-    for (size_t i = 0; i < json_array_size(snapshots); i++)
-        fprintf(to, "  snapshot %s\n", json_string_value(json_array_get(snapshots, i)));
-    json_decref(all);
+    buf_free(&name);
+    omap_free(snapshots);
 }
 
 void at_risk_free(struct at_risk *list) { buf_free(&list->records); }

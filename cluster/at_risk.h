@@ -13,11 +13,8 @@ struct at_risk {
  * error. The timeout applies to each request. The caller frees `out` in any case. */
 int at_risk_find(const struct cluster *cluster, const uint64_t *removed, unsigned count, uint64_t timeout_ms,
                  struct at_risk *out);
-bool at_risk_any(const struct at_risk *list);
 /* Prints an indented line for each file and snapshot. */
 void at_risk_print(FILE *to, const struct at_risk *list);
-/* Returns {"files": [{"path", "bytes"}], "snapshots": [names]}. Names are escaped as for printing. */
-struct json_t *at_risk_json(const struct at_risk *list);
 void at_risk_free(struct at_risk *list);
 
 #endif
