@@ -37,7 +37,7 @@ has_grown() { (($(available) > free_before * 3 / 2)); }
 until_ok 60 has_grown
 echo "df offers $(available) bytes instead of $free_before; nodes 1 to 3 store $(stored 1 2 3) instead of $stored_before"
 healthy
-holds "survives == 2" || die "three copies should survive two failures"
+await "survives == 2"
 
 say "any two machines may fail"
 for pair in "1 2" "3 4"; do
