@@ -7,19 +7,18 @@
 
 #include "base/format.h"
 #include "io/store.h"
+#include "util/file.h"
 
-/* Symbolic links stay, because resolving them would touch a disk that may hang. */
+/* Drops the empty components and ".". Symbolic links stay, because resolving them would touch a disk that may hang. */
 static char *absolute_path(const char *path)
 {
-    char *cwd = path[0] == '/' ? NULL : getcwd(NULL, 0);
-    char *text = str_printf("%s/%s/", cwd ? cwd : "", path), *end = text;
-    free(cwd);
-    for (const char *c = text; *c; c++) {
-        while (c[0] == '/' && (c[1] == '/' || (c[1] == '.' && c[2] == '/'))) c++, c += *c == '.';
-        *end++ = *c;
-    }
-    end[end - text > 1 ? -1 : 0] = '\0';
-    return text;
+    struct buf result = {0};
+    char *text = file_absolute(path), *rest = NULL;
+    for (const char *name = strtok_r(text, "/", &rest); name; name = strtok_r(NULL, "/", &rest))
+        if (strcmp(name, ".") != 0) buf_printf(&result, "/%s", name);
+    if (!result.n) buf_printf(&result, "/");
+    free(text);
+    return (char *)result.p;
 }
 
 const char *stores_add(struct log_stores_config *config, const char *path)

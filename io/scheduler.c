@@ -16,8 +16,8 @@
 #include "io/io.h"
 
 #define SLICE_NS (100 * NS_PER_US) /* the shortest that Linux allows */
-#define PROCESSORS_MAX                                                                                                 \
-    16 /* The kernel adds up a counter of each processor, and a large machine usually has an idle one. */
+/* Above this, the load is not consulted. The kernel adds up a counter of each processor, and one is usually idle. */
+#define PROCESSORS_MAX 16
 
 /* The first version of struct sched_attr, which older C libraries do not declare. */
 struct attributes {

@@ -4,7 +4,7 @@
 
 #include "cluster/cluster.h"
 
-/* Returns "voter" or "learner", or why the node is neither now: "fenced", "unformed" or "none". */
+/* Returns "voter", "witness" or "learner", or why the node is none of them now: "fenced", "unformed" or "none". */
 const char *status_role(const struct cluster_facts *f, const struct node_facts *n);
 /* A line for each node: state, role, host, term, commit and applied index, disk. */
 void status_table(FILE *to, const struct cluster_facts *f);

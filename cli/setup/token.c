@@ -202,8 +202,7 @@ static const char *take_role(void *role, const char *value)
 static const struct option_row options[] = {
     {"--role ROLE", OPTION_CALL, FIELD(role),
      "node (default) stores data, or is a witness. A machine with the role read-write or read-only only mounts, and "
-     "admin can also "
-     "administer the cluster.",
+     "admin can also administer the cluster.",
      .call = take_role, .verbs = "create"},
     {"--replace MEMBER", OPTION_PATH, FIELD(replace),
      "the new machine takes the place of this member, whose machine is then revoked", .verbs = "create", .once = true},

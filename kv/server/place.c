@@ -47,8 +47,6 @@ struct kv__place {
     uint64_t warned_at;
 };
 
-static uint64_t minus(uint64_t a, uint64_t b) { return a - min_u64(a, b); }
-
 /* In a cluster that has no data yet, a row must not raise the format level before all members support it. */
 static bool is_enabled(const struct kv_server *s)
 {
@@ -271,7 +269,7 @@ struct kv__place_space kv__place_space(struct kv_server *s)
     if (s->store->level < LEVEL_0_4) return (struct kv__place_space){0};
     if (!pl->surveyed) survey(s, &plan);
     struct kv__place_space space = pl->space;
-    space.available = minus(space.available, pl->added_bytes);
+    space.available -= min_u64(space.available, pl->added_bytes);
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (pl->is_provisional) space.available = max_u64(space.available, node_room(s->node));
     space.deleting_is_futile |= node_awaits_store(s->node); /* The survey learns of that only a second later. */
@@ -354,8 +352,8 @@ int kv__place_may_remove(struct kv_server *s, uint64_t id, bool forced, struct b
     if (bytes) {
         buf_printf(why,
                    "node %" PRIu64 " may have the last copy of %" PRIu64
-                   " MiB of file data; `quorumfs member remove` of "
-                   "0.4.0 or later moves it away first, or gives it up with --force",
+                   " MiB of file data; `quorumfs member remove` of 0.4.0 or later moves it away first, or gives it up "
+                   "with --force",
                    id, (bytes + MIB - 1) / MIB);
         return awaits_report(&view->input, id) ? QE_BUSY : -EBUSY;
     }

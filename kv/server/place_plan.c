@@ -386,8 +386,7 @@ static uint64_t excess_bytes(const struct plan *p)
     return excess;
 }
 
-/* The fullest member is relieved first. The others wait for it, or they might pass bands on that they later get back.
- */
+/* The fullest member is relieved first. The others wait, or they might pass on bands that they later get back. */
 static void rebalance(struct plan *p)
 {
     plan_set sources = p->eligible & p->complete & ~indispensable(p, 1);

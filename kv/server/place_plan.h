@@ -113,8 +113,7 @@ plan_set plan_takers(const struct plan *p);
 uint64_t plan_available(const struct plan *p);
 /* Returns how much data the disks could take if they were empty and needed no reserve. */
 uint64_t plan_size(const struct plan *p);
-/* Returns the members whose logs will have space again once the new data has settled, so that writes can wait for them.
- */
+/* Returns the members whose logs will have space once the new data has settled, so that writes can wait for them. */
 plan_set plan_paced(const struct plan *p);
 
 /* Returns the members that are known to have all of the band. */

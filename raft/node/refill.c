@@ -385,8 +385,7 @@ static bool begin_band(struct node *n, bool urgent, uint64_t *due_at)
     return true;
 }
 
-/* Bands that have lost a copy here are fetched one by one first, so that each counts again as soon as it is complete.
- */
+/* Bands that have lost a copy here come first, one by one, so that each counts again as soon as it is complete. */
 static bool bands_come_first(struct node *n)
 {
     uint64_t due_at;

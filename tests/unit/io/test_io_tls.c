@@ -509,11 +509,8 @@ static void a_connection_through_a_proxy_stays_encrypted(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-#define LOCAL(name)                                                                                                    \
-    {                                                                                                                  \
-#name "_locally", name, setup_local, teardown, NULL                                                            \
-    }
+#define TEST(name)  cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define LOCAL(name) ((struct CMUnitTest){"locally: " #name, name, setup_local, teardown, NULL})
     const struct CMUnitTest tests[] = {
         TEST(frames_survive_backpressure_and_pauses),
         TEST(a_damaged_record_closes_the_connection),
