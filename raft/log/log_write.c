@@ -2,8 +2,8 @@
  *
  * One durable write is under way at a time; what is appended meanwhile is the next batch. A batch is whole pages behind the
  * last one, so a durable page is never written again, and goes to one segment; an entry that does not fit into what is left
- * of it goes to the next, and one that is larger than a segment is cut into several records. When the write is done its
- * entries are durable (`persisted`) and their places known.
+ * of it goes to the next, or is split into several records if it is larger than a segment or much space would stay unused.
+ * When the write is done its entries are durable (`persisted`) and their places known.
  *
  * No space for a segment: the entries wait, and so does the cluster for this node; deletions of others or compaction make
  * room. A write that finds no space is repeated (log_lane.c); any other failed write is fatal. */
@@ -22,6 +22,9 @@ static uint64_t room_fresh(const struct log *log)
 {
     return (uint64_t)(log->cfg.segment_bytes / PAGE_BYTES - 1) * PAGE_DATA - BATCH_HEAD;
 }
+
+/* A split costs one more synced write. The figures of df rely on this limit for the unused end of a segment. */
+static uint64_t unused_max(const struct log *log) { return max_u64(log->cfg.segment_bytes / 16, 32 * KIB); }
 
 static void flight_add(struct writer *w, uint64_t index, uint32_t off, uint32_t len, uint32_t pos)
 {
@@ -61,7 +64,7 @@ static bool build(struct log *log, uint32_t first)
             used += need;
             continue;
         }
-        if (used == 0 && need > room_fresh(log) && left >= PAGE_DATA) {
+        if (used == 0 && (need > room_fresh(log) ? left >= PAGE_DATA : left > unused_max(log))) {
             add_record(log, first, (uint32_t)(left - RECORD_HEAD));
             used = left;
         }
