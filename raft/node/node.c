@@ -623,7 +623,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     node__scrub_init(n);
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);
-    node__refill_begin(n, 0);
+    node__refill_start(n);
     node_check_space(n); /* It may lead, and admit data by its own report, before the first second is over. */
     return 0;
 }

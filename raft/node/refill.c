@@ -419,19 +419,33 @@ static void count_step(struct node *n)
         summarize(n);
         if (!list_empty(&n->holding.incomplete)) step_at(n, 0);
         if (!r->filled) set_filled(n, true);
-    } else if (now(n) >= r->fetch_at && !bands_come_first(n)) {
+    } else if (!r->replaying && now(n) >= r->fetch_at && !bands_come_first(n)) {
         begin_fetch(n);
     } else { /* Reads and deletions reduce the count between two passes. */
+        if (r->replaying) r->fetch_at = UINT64_MAX;
         r->count_at = now(n) + max_u64(RECOUNT_NS, RECOUNT_SHARE * (now(n) - r->phase_at));
         enter(n, REFILL_PAUSE);
         step_at(n, 0);
     }
 }
 
+/* A fenced node may need its data before a leader can be elected, so it replays only what it knows to be committed. */
+static bool has_replayed(const struct node *n)
+{
+    struct raft_status status;
+    if (node__refill_reached_goal(n)) return true;
+    raft_status(n->core, &status);
+    return status.standing != RAFT_VOTER && n->applied >= raft_known_commit(n->core);
+}
+
 static void pause_step(struct node *n)
 {
     struct refill *r = &n->refill;
     if (r->requests || r->nstores) return; /* of a pass that a snapshot has interrupted */
+    if (r->replaying && has_replayed(n)) {
+        r->replaying = false;
+        r->fetch_at = 0;
+    }
     if (!r->conclusive && node__refill_reached_goal(n)) r->fetch_at = 0;
     uint64_t due = min_u64(r->count_at, r->fetch_at), band_due;
     if (r->count_at && bands_come_first(n)) {
@@ -490,12 +504,19 @@ void node__refill_begin(struct node *n, uint64_t missing)
     r->count_at = r->fetch_at = r->backoff_ns = r->waiting_since = 0;
     r->last = (struct refill_outcome){0};
     r->announced = false;
+    r->replaying &= !missing; /* What a snapshot lacks was live at its index. */
     if (!r->fetched_bytes) r->begun_at = now(n);
     set_missing(n, missing);
     node__holding_begin(n);
     node__surplus_review(n, 0, UINT64_MAX);
     step_at(n, 0);
     set_filled(n, false);
+}
+
+void node__refill_start(struct node *n)
+{
+    n->refill.replaying = true;
+    node__refill_begin(n, 0);
 }
 
 void node__refill_free(struct node *n)

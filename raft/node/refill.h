@@ -57,6 +57,7 @@ struct refill {
     bool filled;
     uint64_t missing; /* bytes, as last counted, less those stored since */
     uint64_t goal;    /* until this entry is applied, deleted data may look live */
+    bool replaying;   /* That is so because the node has just started, and it fetches nothing yet. */
     uint64_t cursor;  /* the next entry of the walk; UINT64_MAX after the last */
     uint64_t counted;
     uint64_t phase_at, count_at, fetch_at, backoff_ns;
@@ -91,7 +92,8 @@ struct refill {
 struct node;
 struct fetch;
 
-/* Starts again after a start or an installation. `missing` is an estimate that holds until the first count ends. */
+void node__refill_start(struct node *n);
+/* Starts again after an installation or a change of disks. `missing` is an estimate until the first count ends. */
 void node__refill_begin(struct node *n, uint64_t missing);
 void node__refill_free(struct node *n);
 /* A member has connected or left, so a refill that waits for one tries again. */

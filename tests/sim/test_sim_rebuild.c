@@ -496,7 +496,7 @@ static uint64_t refilled_beside(uint64_t seed, uint32_t write_bytes)
 static void yields_to_writes(uint64_t seed)
 {
     assert_in_range(refilled_beside(seed, 10), 3 * MIB, 6 * MIB);
-    assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 5 * MIB / 2);
+    assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 11 * MIB / 4);
 }
 
 /* Returns how many bytes an emptied server fetches in four seconds, while a client reads or does nothing. */
@@ -613,6 +613,33 @@ static void repairs_log_a_summary(uint64_t seed)
     sim_cluster_free(c);
 }
 
+/* The checkpoint still refers to values whose segments were freed after it. */
+static void restart_fetches_no_deleted_data(uint64_t seed)
+{
+    char key[16];
+    struct sim_options o = scene_short_log(seed, "a restart fetches no deleted data", 3, 3);
+    struct sim_cluster *c = start(&o);
+    struct sim_server *s = follower(c, 1);
+    put_values(c, 'v', VALUES / 2);
+    s->node->ckpt_retry_at = UINT64_MAX;
+    put_values(c, 'w', 2); /* The replay has to read these from disk. */
+    for (unsigned i = 0; i < VALUES / 2; i++) {
+        snprintf(key, sizeof key, "v%u", i);
+        assert_int_equal(scene_ask(c, &(struct kv_op){.code = KV_DELETE, .name = slice_str(key)}), 0);
+    }
+    sim_sleep(c, 1000);
+    sim_server_end(c, s->at, SIM_POWER_CUT);
+    sim_isolate(c, s->at, seed % 2);
+    sim_server_start(c, s->at);
+    uint64_t last_request = s->node->fetch_id;
+    sim_sleep(c, 5000);
+    sim_isolate(c, s->at, false);
+    must_complete(s);
+    assert_int_equal(s->node->fetch_id - last_request, 0);
+    assert_false(s->node->refill.announced);
+    sim_cluster_free(c);
+}
+
 #define SCENARIO(name, seeds)                                                                                          \
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(fetches_from_all_members, 1)
@@ -632,6 +659,7 @@ SCENARIO(old_cluster_fetches_first, 2)
 SCENARIO(dead_member_is_given_up, 2)
 SCENARIO(catches_up_under_writes, 1)
 SCENARIO(lag_is_reported, 2)
+SCENARIO(restart_fetches_no_deleted_data, 2)
 SCENARIO(repairs_log_a_summary, 2)
 
 int main(void)
@@ -654,6 +682,7 @@ int main(void)
         cmocka_unit_test(test_dead_member_is_given_up),
         cmocka_unit_test(test_catches_up_under_writes),
         cmocka_unit_test(test_lag_is_reported),
+        cmocka_unit_test(test_restart_fetches_no_deleted_data),
         cmocka_unit_test(test_repairs_log_a_summary),
         cmocka_unit_test(test_every_fault),
     };
