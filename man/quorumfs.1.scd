@@ -113,7 +113,7 @@ to correct *--address*, *--data* or *--http*.
 
 ## leave
 
-Undoes *init* or *join*: it unmounts, moves the node's data to the other members, removes the node,
+Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
 revokes the machine, and deletes its identities and settings. The data directory and the stores are kept.
 
 It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone of a member, it leaves the

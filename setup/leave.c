@@ -52,19 +52,21 @@ static void explain_copy(const struct machine *m)
         printf("%s is a copy of another machine, whose identities stay valid\n", machine_subject(m));
 }
 
-/* The mount goes first, because a write-back mount may need this node to store its last changes. */
+/* The mount stays during the drain, which can take days. It goes before the node does, because a write-back mount may
+ * need this node to store its last changes. */
 static int withdraw(struct machine *m, bool force, bool *revoke)
 {
-    bool revoked = is_revoked(m);
+    bool revoked = is_revoked(m), abandons = false;
     int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force || revoked) : EXIT_OK;
     if (code) return code;
     bool ask = may_be_member(m) && !m->is_copy && !revoked;
     int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
+    if (ask && !refusal) refusal = membership_drain(m, force, &abandons);
     if (refusal && !force) return refusal;
     bool mounted = mount_is_at(host_mount_point(m).text);
     if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
-    if (code) return code;
-    if (ask && !refusal) refusal = membership_exit(m, force);
+    if (code) return ask && !refusal ? membership_remains(m, code) : code;
+    if (ask && !refusal) refusal = membership_exit(m, force, abandons);
     if (refusal && !force) {
         if (mounted) host_of(m)->mount(m);
         return refusal;

@@ -242,12 +242,31 @@ int membership_check_exit(const struct machine *m, bool forced)
     return code;
 }
 
-int membership_exit(const struct machine *m, bool forced)
+int membership_drain(const struct machine *m, bool forced, bool *abandons)
 {
     struct admin a;
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
     a.force = forced;
     if (!code) code = drain_run(&a, m->node.id, false);
+    *abandons = a.abandons;
+    admin_close(&a);
+    return code;
+}
+
+int membership_remains(const struct machine *m, int code)
+{
+    struct admin a;
+    if (reach(m, ADMIN_TIMEOUT_MS, &a) == EXIT_OK) drain_abort(&a, m->node.id, code);
+    admin_close(&a);
+    return code;
+}
+
+int membership_exit(const struct machine *m, bool forced, bool abandons)
+{
+    struct admin a;
+    int code = reach(m, ADMIN_TIMEOUT_MS, &a);
+    a.force = forced;
+    a.abandons = abandons;
     const struct node_facts *heir = !code && is_only_voter(m, &a.f) ? other_learner(&a.f, m->node.id) : NULL;
     if (heir) code = drain_abort(&a, m->node.id, admin_promote(&a, heir->member.id));
     if (heir && !code) code = admin_find_leader(&a);

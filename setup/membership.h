@@ -16,8 +16,12 @@ bool membership_survives_exit(const struct cluster_facts *f, uint64_t id);
 /* Refuses if the cluster has no leader, has no other member, or would lose its majority or its last storage member.
  * With `forced`, it does not advise --force. */
 int membership_check_exit(const struct machine *m, bool forced);
-/* Moves the node's data away, and removes it. With `forced`, it does so even if the data cannot move. */
-int membership_exit(const struct machine *m, bool forced);
+/* Moves the node's data away. With `forced`, it gives up on data that cannot move, and sets `abandons`. */
+int membership_drain(const struct machine *m, bool forced, bool *abandons);
+/* For a command that fails with `code` after the drain: says so if the node is still draining. It returns `code`. */
+int membership_remains(const struct machine *m, int code);
+/* Removes the node after membership_drain(). */
+int membership_exit(const struct machine *m, bool forced, bool abandons);
 /* For a node that leaves without being removed: lists the files whose only copy it has. */
 void membership_list_last_copies(const struct machine *m);
 

@@ -22,7 +22,7 @@ static const struct command_line command_line = {
     .name = "leave",
     .usage = "usage: quorumfs leave [--dir DIR] [--force]\n"
              "\n"
-             "Unmounts the cluster, moves this machine's data to the other members, removes its node, and deletes its "
+             "Moves this machine's data to the other members, unmounts the cluster, removes its node, and deletes its "
              "identities and settings. The data directory and the stores are kept. An interrupted command can be "
              "repeated.\n",
     .options = options,

@@ -72,7 +72,20 @@ expect 0 "stays a member" q member remove -C m4 "$holder" --cancel
 expect 0 "is not being removed" q member remove -C m4 "$holder" --cancel
 until_ok 60 settled_with 1
 holder=$(largest)
-expect 0 "moving data off node $holder: " q leave --dir "m$holder"
+
+say "an interrupted leave keeps the mount"
+# A full pipe holds the command at its first line of progress.
+mkfifo progress
+exec 7<>progress
+refute dd if=/dev/zero of=progress oflag=nonblock bs=4k status=none
+"$QFS" leave --dir "m$holder" 2>&7 &
+leaving=$!
+until_ok 30 holds "m[$holder]['state'] == 'draining'"
+kill $leaving
+exits_with 143 $leaving
+exec 7<&-
+cmp data "m$holder/mnt/big"
+expect 0 "node $holder: removed" q leave --dir "m$holder"
 cmp data m4/mnt/big
 
 say "--force gives up the last copies, and the last storage member stays"

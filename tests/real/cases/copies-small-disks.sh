@@ -14,8 +14,10 @@ for n in 2 3; do
     as_host host$n join "$(q token create -C m1)" --dir m$n --address "$(addr $n)" --data /run/disk$n
 done
 
+mounted_by=$(cat m1/mnt.pid)
 expect 1 "cannot move: the other members have too little free space" q leave --dir m1
 grep -q "^  file[1-9] " <<<"$said"
+[ "$(cat m1/mnt.pid)" = "$mounted_by" ] || die "the mount was restarted"
 expect 0 "^copies: 1" q copies -C m1
 refute grep -q draining <<<"$said"
 seats_are m1 "1:voter 2:voter 3:voter"
