@@ -258,7 +258,7 @@ static const struct metric metrics[] = {
     {"data_moving_bytes", "gauge", placed, "moving_bytes", "File data that has yet to be copied to another member."},
     {"cluster_size_bytes", "gauge", placed, "size_bytes", "The size of the filesystem, as df shows it."},
     {"cluster_available_bytes", "gauge", placed, "available_bytes", "The space for new file data, as df shows it."},
-    {"member_held_bytes", "gauge", placed, "held_bytes", "File data that is assigned to the member."},
+    {"member_held_bytes", "gauge", placed, "held_bytes", "File data that the member keeps or is to fetch."},
     {"member_last_copy_bytes", "gauge", placed, "last_copy_bytes", "File data that only this member has."},
     {"member_move_blocked", "gauge", stuck, NULL, "1 if the member's data should move away, but cannot."},
     {"log_disk_bytes", "gauge", plain, STATUS_LOG_DISK_BYTES, "Size of the log on disk."},

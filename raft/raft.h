@@ -231,6 +231,7 @@ struct node_report {
     uint64_t free_bytes;                /* their free space, less the log's reserve */
     uint64_t capacity;                  /* see log_capacity() */
     uint64_t complete;                  /* 1 if it is filled and keeps up with the log */
+    uint64_t lost_bytes;                /* live data that it should have, and of which it found no copy */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

@@ -1,14 +1,17 @@
 /* place_census.c - counts the copies of the data, for status and for the check before a member is removed. */
 #include "kv/server/place_plan.h"
 
-/* Returns the members that the cluster relies on for the band. */
-static plan_set relied_on(const struct plan *p, const struct plan_band *b)
+/* Returns the members that keep the band or are to fetch it. Every member keeps an unproven band, but new data does not
+ * count for one that is draining, or its drain would never end. */
+static plan_set held_by(const struct plan *p, const struct plan_band *b)
 {
     plan_set members = b->holders | b->keepers;
     if (b->proven || !p->placing) return members;
-    plan_for_each(m, p->all & ~p->eligible & ~p->witnesses)
+    plan_for_each(m, p->all)
     {
-        if (b->first <= p->in->members[m].drain_index) members |= plan_one(m);
+        const struct plan_member *member = &p->in->members[m];
+        if (member->draining ? !member->witness && b->first <= member->drain_index : member->reachable)
+            members |= plan_one(m);
     }
     return members;
 }
@@ -23,15 +26,44 @@ static plan_set last_copies(const struct plan *p, const struct plan_band *b)
     return result | (!b->proven ? p->all : b->copies ? b->copies : b->keepers);
 }
 
-static void count_band(const struct plan *p, const struct plan_band *b, struct kv_copies_status *out)
+/* Returns how much of the band its excused holders lack. Each reports only its total, which `lost` spreads over its
+ * bands. One that has just restarted reports nothing yet, and is taken to lack everything. */
+static uint64_t take_lost(const struct plan *p, const struct plan_band *b, uint64_t lost[RAFT_PEERS_MAX])
 {
-    unsigned copies = plan_count(plan_copies(p, b) & p->reachable);
-    if (b->bytes == 0) return;
-    if (!b->proven) copies = (unsigned)min_u64(copies, p->k); /* The others are about to drop it. */
-    out->bytes_by_copies[copies] += b->bytes;
-    if (copies < p->k) out->short_bytes += b->bytes;
+    plan_set excused = b->excused & p->reachable;
+    uint64_t bytes = excused ? b->bytes : 0;
+    plan_for_each(m, excused)
+    {
+        if (p->in->members[m].lost_bytes) bytes = min_u64(bytes, lost[m]);
+    }
+    plan_for_each(m, excused) lost[m] -= min_u64(lost[m], bytes);
+    return bytes;
+}
+
+/* Without bands, data is lost if every complete member reports it. */
+static uint64_t lost_everywhere(const struct plan *p)
+{
+    uint64_t bytes = p->complete && !p->in->nbands ? p->in->open_bytes : 0;
+    plan_for_each(m, p->complete) bytes = min_u64(bytes, p->in->members[m].lost_bytes);
+    return bytes;
+}
+
+static void count_bytes(const struct plan *p, uint64_t bytes, unsigned copies, struct kv_copies_status *out)
+{
+    if (bytes == 0) return;
+    out->bytes_by_copies[copies] += bytes;
+    if (copies < p->k) out->short_bytes += bytes;
     out->survives = (uint32_t)min_u64(out->survives, copies ? copies - 1 : 0);
-    plan_for_each(m, relied_on(p, b)) out->members[m].held_bytes += b->bytes;
+}
+
+static void count_band(const struct plan *p, const struct plan_band *b, uint64_t lost, struct kv_copies_status *out)
+{
+    plan_set reachable = plan_copies(p, b) & p->reachable;
+    unsigned copies = plan_count(reachable);
+    if (!b->proven) copies = (unsigned)min_u64(copies, p->k); /* The others are about to drop it. */
+    count_bytes(p, b->bytes - lost, copies, out);
+    count_bytes(p, lost, b->proven ? plan_count(reachable & b->confirmed & ~b->excused) : 0, out);
+    plan_for_each(m, held_by(p, b)) out->members[m].held_bytes += b->bytes;
     plan_for_each(m, last_copies(p, b)) out->members[m].last_copy_bytes += b->bytes;
 }
 
@@ -51,6 +83,7 @@ static void describe_member(const struct plan *p, unsigned m, struct kv_member_c
 void plan_describe(const struct plan *p, struct kv_copies_status *out)
 {
     const struct plan_input *in = p->in;
+    uint64_t lost[RAFT_PEERS_MAX] = {0};
     unsigned voters = 0;
     for (unsigned m = 0; m < in->nmembers; m++) voters += in->members[m].voter;
     /* The newest writes are certain to be only on a majority. */
@@ -61,8 +94,9 @@ void plan_describe(const struct plan *p, struct kv_copies_status *out)
                                      .moving_bytes = p->waiting_bytes,
                                      .bands = in->nbands,
                                      .nmembers = in->nmembers};
-    for (size_t i = 0; i < in->nbands; i++) count_band(p, &in->bands[i], out);
-    count_band(p, &(struct plan_band){.first = in->open_first, .bytes = in->open_bytes}, out);
+    plan_for_each(m, p->all) lost[m] = in->members[m].lost_bytes;
+    for (size_t i = 0; i < in->nbands; i++) count_band(p, &in->bands[i], take_lost(p, &in->bands[i], lost), out);
+    count_band(p, &(struct plan_band){.first = in->open_first, .bytes = in->open_bytes}, lost_everywhere(p), out);
     plan_for_each(m, p->reachable) out->moving_bytes += p->incoming[m];
     plan_for_each(m, p->all) describe_member(p, m, &out->members[m]);
 }

@@ -41,14 +41,16 @@ struct plan_member {
     bool complete;        /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
     uint64_t capacity;    /* the live bytes that it could store in all */
     uint64_t disk_bytes;  /* the size of its disks; 0 until it has reported */
+    uint64_t lost_bytes;  /* live data that it should have, and of which it found no copy */
     uint64_t drain_index; /* The cluster may rely on it for unsettled data up to this index. */
 };
 
 struct plan_band {
     uint64_t first, last, bytes;
     plan_set holders, confirmed, keepers;
-    plan_set copies; /* see band_copies() */
-    bool proven;     /* Some generation has settled. Until then, every member keeps the band. */
+    plan_set copies;  /* see band_copies() */
+    plan_set excused; /* those of them that lack ranges of which they found no copy */
+    bool proven;      /* Some generation has settled. Until then, every member keeps the band. */
     bool settled;
     bool departed; /* It has a holder that is no longer a member. */
     bool stale;    /* for the caller */

@@ -60,6 +60,7 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .complete = member->reachable && report->complete,
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
+                                .lost_bytes = report->lost_bytes,
                                 .drain_index = member->drain_index};
 }
 
@@ -137,6 +138,7 @@ static struct plan_band load_band(const struct place_view *v, const struct omap 
                               .confirmed = set_of(v, &row.confirmed),
                               .keepers = set_of(v, &row.keepers),
                               .copies = set_of(v, &copies),
+                              .excused = set_of(v, &row.excused),
                               .proven = row.settled_generation != 0,
                               .settled = band_settled(&row),
                               .departed = plan_count(holders) < row.holders.n};

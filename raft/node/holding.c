@@ -278,6 +278,65 @@ static uint64_t check_step(struct node *n)
     return UINT64_MAX;
 }
 
+/* ---- lost data ---- */
+
+uint64_t node__holding_lost(const struct node *n)
+{
+    uint64_t bytes = 0;
+    list_for_each(l, &n->holding.incomplete)
+    {
+        const struct duty *d = container_of(l, struct duty, link);
+        if (d->state == DUTY_EXCUSED) bytes += d->missing;
+    }
+    return bytes;
+}
+
+/* A range that is partly absent also counts as corrupt, so this omits that part. */
+static uint64_t live_corrupt_bytes(const struct node *n, const struct duty *d)
+{
+    uint64_t bytes = 0;
+    for (const struct node_range *r = d->corrupt.v; r && r < d->corrupt.v + d->corrupt.n; r++) {
+        const struct log_range range = {r->index, r->off, r->n};
+        if (log_is_live(n->log, range)) bytes += r->n - absent_bytes(n, &range);
+    }
+    return bytes;
+}
+
+/* Returns false if the budget has ended before the band. */
+static bool recount_band(struct node *n, struct duty *d, uint32_t *budget)
+{
+    struct holding *h = &n->holding;
+    struct log_range batch[LOG_VERIFY_RANGES];
+    if (h->recount.serial != d->serial) {
+        h->recount.serial = d->serial;
+        h->recount.at = (struct log_position){.index = d->first};
+        h->recount.missing = 0;
+    }
+    while (h->recount.at.index <= d->last) {
+        if (*budget == 0) return false;
+        uint32_t count = log_list_used(n->log, &h->recount.at, d->last, batch);
+        for (uint32_t i = 0; i < count; i++) h->recount.missing += absent_bytes(n, &batch[i]);
+        *budget -= (uint32_t)min_u64(*budget, max_u64(count, 1));
+    }
+    d->missing = h->recount.missing + live_corrupt_bytes(n, d);
+    h->recount.serial = 0;
+    if (!d->missing) { /* A pass ends the excuse. */
+        d->backoff_ns = 0;
+        node__refill_poll(n);
+    }
+    return true;
+}
+
+void node__holding_recount(struct node *n)
+{
+    struct holding *h = &n->holding;
+    uint32_t budget = STEP_RANGES;
+    if (n->dead || n->in.active) return;
+    for (struct duty *d; (d = duty_from(h, h->recount.last)); h->recount.last = d->last + 1)
+        if (d->state == DUTY_EXCUSED && !recount_band(n, d, &budget)) return;
+    h->recount.last = 0;
+}
+
 /* ---- claiming ---- */
 
 /* A restart must find the assignment, or it would drop the data under an older row. It must also know that the band's
@@ -396,6 +455,8 @@ void node__holding_fetched(struct node *n, uint64_t last, uint64_t serial, enum 
         enter(n, d, DUTY_COMPLETE);
     } else if (result == PASS_EXCUSED && d->state != DUTY_EXCUSED) {
         enter(n, d, DUTY_EXCUSED);
+        node_own_report(n)->lost_bytes += d->missing;
+        node__report_send(n); /* The leader needs the amount when the claim arrives. */
     }
 }
 

@@ -53,6 +53,11 @@ struct holding {
         uint32_t nbatch;
         bool busy, singly; /* singly: the batch has failed, and its ranges are verified one by one */
     } check;
+
+    struct { /* of an excused duty; they take turns */
+        uint64_t last, serial, missing;
+        struct log_position at;
+    } recount;
 };
 
 /* What a refill pass has found out about a band. */
@@ -75,6 +80,9 @@ void node__holding_lacks(struct node *n, uint64_t index); /* The refill has foun
 /* The range is unreadable here and could not be repaired. */
 void node__holding_corrupt(struct node *n, struct node_range range);
 uint64_t node__holding_incoming(const struct node *n); /* bytes that are still to be moved here */
+uint64_t node__holding_lost(const struct node *n);     /* bytes that it is excused from having */
+/* Continues to count the lost bytes again, because deletions and overwrites reduce them. */
+void node__holding_recount(struct node *n);
 
 /* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only owed bands
  * that have not been tried yet. */

@@ -110,6 +110,14 @@ bool node_reclaiming(struct node *n, uint64_t promised)
     return short_there ? follower_reclaims(n) : short_here;
 }
 
+/* The refill's figure covers data outside bands, and is updated less often. */
+static uint64_t count_lost(struct node *n)
+{
+    if (n->report.lost_bytes) node__holding_recount(n);
+    uint64_t in_bands = node__holding_lost(n);
+    return in_bands ? in_bands : min_u64(n->refill.last.lost_bytes, n->refill.missing);
+}
+
 static void update_report(struct node *n)
 {
     struct log_space space;
@@ -119,6 +127,7 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
+    n->report.lost_bytes = count_lost(n);
     bool has_data = n->refill.filled && !(n->refill.missing && log_awaits_store(n->log));
     n->report.complete = has_data && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
 }

@@ -11,6 +11,8 @@
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/store/copies.h"
+#include "raft/log/log_priv.h"
+#include "raft/node/node_priv.h"
 #include "sim/scene.h"
 
 enum { SEGMENT_BYTES = 128 * KIB, VALUE_BYTES = 60000, WIDTH = 4, PATIENCE_MS = 300000, NO_WITNESS = 0 };
@@ -305,7 +307,7 @@ static void goes_out_and_returns(uint64_t seed)
     put(70);
     AWAIT(is_at_rest);
     rig.subject = (unsigned)(seed % 5);
-    uint64_t held = member(rig.subject).held_bytes;
+    uint64_t held = member(rig.subject).held_bytes - kv__bands_open_bytes(leader()->store);
     sim_server_end(rig.c, rig.subject, SIM_POWER_CUT);
     sim_sleep(rig.c, 20000);
     REQUIRE(member(rig.subject).state == KV_MEMBER_IN && status().short_bytes == held && status().survives == 1);
@@ -374,6 +376,110 @@ static void gives_up_last_copies_only_by_force(uint64_t seed)
     end();
 }
 
+static bool lost_data_has_new_holders(void)
+{
+    const struct kv__store *store = leader()->store;
+    for (struct band b = {0}; kv__band_from(store->map, b.last + 1, &b);)
+        if (!band_settled(&b)) return false;
+    return rows_forget_subject();
+}
+
+static uint64_t unreadable_bytes(unsigned first, unsigned end)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = first; i < end; i++) {
+        send_for_value(requests, KV_GET, i);
+        if (result(requests) == -EIO) bytes += VALUE_BYTES;
+    }
+    return bytes;
+}
+
+static void counts_lost_data_until_it_is_deleted(uint64_t seed)
+{
+    BEGIN(3, NO_WITNESS, 16, 16, 16);
+    rig.c->opt.loses_bands = true;
+    set_copies(1, 1, 60);
+    put(30);
+    AWAIT(is_at_rest);
+    rig.subject = (leading() + 1) % 3;
+    uint64_t lost = member(rig.subject).last_copy_bytes;
+    sim_server_end(rig.c, rig.subject, SIM_KILLED);
+    REQUIRE(lost > 0 && administer(KV_ADMIN_REMOVE_FORCED, rig.subject) == 0);
+    AWAIT(lost_data_has_new_holders);
+    REQUIRE(status().bytes_by_copies[0] == lost);
+    restart_leader(); /* It may find some data again that it had dropped. */
+    sim_sleep(rig.c, 10000);
+    lost = unreadable_bytes(rig.first, rig.next);
+    REQUIRE(lost > 0);
+    for (; rig.first < rig.next; delete_oldest(1)) {
+        sim_sleep(rig.c, 2000);
+        uint64_t counted = status().bytes_by_copies[0];
+        REQUIRE(counted <= lost && counted + VALUE_BYTES > lost);
+        REQUIRE(status().bytes_by_copies[1] == live_bytes() - counted);
+        lost -= unreadable_bytes(rig.first, rig.first + 1);
+    }
+    REQUIRE(lost == 0 && status().bytes_by_copies[0] == 0);
+    end();
+}
+
+static void collect_index(void *indexes, uint64_t index, uint32_t off, uint32_t len) { put_u64(indexes, index); }
+
+/* Even seeds have bands, and odd ones a full copy on every member. */
+static void counts_only_the_lost_part(uint64_t seed)
+{
+    struct buf indexes = {0};
+    BEGIN(3, NO_WITNESS, 32, 32, 32);
+    rig.c->opt.loses_bands = true;
+    set_copies(2 + seed % 2, 1, 60);
+    put(40);
+    sim_sleep(rig.c, 10000);
+    fs_all_ranges(&leader()->store->fs, collect_index, &indexes);
+    for (struct sim_server *s = rig.c->servers; s < rig.c->servers + 3; s++) {
+        s->suspect = true;
+        REQUIRE(load_u64(indexes.p + 8) < log_first(s->node->log));
+        log_drop(s->node->log, load_u64(indexes.p), load_u64(indexes.p + 8), &(uint32_t){UINT32_MAX});
+        node__refill_begin(s->node, 0);
+    }
+    buf_free(&indexes);
+    sim_sleep(rig.c, 600000); /* Lost data is by now requested only rarely. */
+    REQUIRE(status().bytes_by_copies[0] == 2 * VALUE_BYTES);
+    delete_oldest(1);
+    sim_sleep(rig.c, 8000);
+    REQUIRE(status().bytes_by_copies[0] == VALUE_BYTES);
+    delete_oldest(1);
+    sim_sleep(rig.c, 8000);
+    REQUIRE(status().bytes_by_copies[0] == 0 && status().bytes_by_copies[status().effective] == live_bytes());
+    end();
+}
+
+/* The first size leaves half of a segment over. The second fills 91 % of it, and the rest is mostly padding. */
+static void offers_only_what_fits(uint64_t seed)
+{
+    static const uint32_t sizes[] = {MIB / 2, 190000};
+    static uint8_t value[MIB / 2];
+    struct sim_options o = scene_options(seed, __func__);
+    char key[16];
+    o.n = 1;
+    o.disk.capacity = 24 * MIB;
+    o.node.log.segment_bytes = MIB;
+    rig = (typeof(rig)){.c = sim_cluster_new(&o)};
+    sim_start_all(rig.c);
+    scene_put(rig.c, "first", value, 1);
+    sim_sleep(rig.c, 3000);
+    uint64_t offered = kv__space_statfs(leader()).avail, written = 0;
+    for (struct kv_op op = {.code = KV_PUT, .data = slice_of(value, sizes[seed % 2])};; written += op.data.n) {
+        snprintf(key, sizeof key, "v%u", rig.next++);
+        op.name = slice_str(key);
+        int err = scene_ask(rig.c, &op);
+        if (err == -ENOSPC) break;
+        REQUIRE(err == 0);
+    }
+    REQUIRE(offered > 12 * MIB && written >= offered);
+    /* On a disk this small, the fixed margins of df would hide a larger overhead. */
+    REQUIRE(rig.c->servers[0].node->log->table.waste < written / 12);
+    sim_cluster_free(rig.c);
+}
+
 static bool storage_member_leads(void) { return leading() + 1 != rig.c->opt.witness; }
 
 static void begin_with_witness(uint64_t seed, uint32_t min)
@@ -383,7 +489,9 @@ static void begin_with_witness(uint64_t seed, uint32_t min)
     REQUIRE(df().total == 24 * MIB && df().avail > 18 * MIB);
     put(100);
     AWAIT(is_at_rest);
-    REQUIRE(member(2).witness && member(2).held_bytes == 0 && storage_member_leads());
+    rig.subject = 2;
+    AWAIT(subject_holds_nothing);
+    REQUIRE(member(2).witness && storage_member_leads());
     rig.subject = (unsigned)(seed % 2);
     sim_server_end(rig.c, rig.subject, SIM_POWER_CUT);
 }
@@ -503,6 +611,9 @@ SCENARIO(fills_unequal_disks_and_gets_the_space_back, 1)
 SCENARIO(goes_out_and_returns, 2)
 SCENARIO(drains_across_a_leader_change, 2)
 SCENARIO(gives_up_last_copies_only_by_force, 1)
+SCENARIO(counts_lost_data_until_it_is_deleted, 1)
+SCENARIO(counts_only_the_lost_part, 2)
+SCENARIO(offers_only_what_fits, 2)
 SCENARIO(witness_outlasts_its_disk, 2)
 SCENARIO(witness_with_a_minimum_of_two, 2)
 SCENARIO(witness_does_not_limit_a_reservation, 1)
@@ -518,6 +629,9 @@ int main(void)
         cmocka_unit_test(test_goes_out_and_returns),
         cmocka_unit_test(test_drains_across_a_leader_change),
         cmocka_unit_test(test_gives_up_last_copies_only_by_force),
+        cmocka_unit_test(test_counts_lost_data_until_it_is_deleted),
+        cmocka_unit_test(test_counts_only_the_lost_part),
+        cmocka_unit_test(test_offers_only_what_fits),
         cmocka_unit_test(test_witness_outlasts_its_disk),
         cmocka_unit_test(test_witness_with_a_minimum_of_two),
         cmocka_unit_test(test_witness_does_not_limit_a_reservation),

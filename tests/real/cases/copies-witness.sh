@@ -11,7 +11,7 @@ form 160M 160M w${witness_mib}M
 say "the witness gives data up once both machines have it"
 put_files healthy $((witness_mib + 4))
 placed 2
-holds "member[3]['witness'] and member[3]['held_bytes'] == 0" || die "$(q copies -C "$C")"
+await "member[3]['witness'] and member[3]['held_bytes'] == 0"
 until_ok 60 stores_less $((witness_mib * MIB / 3)) 3
 (($(available) > 4 * witness_mib * MIB)) || die "df offers only $(available) bytes"
 

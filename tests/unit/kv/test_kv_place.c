@@ -329,7 +329,7 @@ static void drains_a_member_including_the_open_range(void **state)
     uint64_t before = held(2);
     drain(2);
     decide();
-    assert_int_equal(held(2), before + 3 * MIB);
+    assert_int_equal(held(2), before);
     assert_int_equal(status.members[2].stuck, KV_STUCK_NOT);
     for (unsigned rounds = 0; held(2); rounds++) {
         assert_true(rounds < ROUNDS_MAX);
@@ -363,6 +363,23 @@ static void says_why_a_drain_is_stuck(void **state)
     come_to_rest();
     assert_int_equal(held(0), GIB);
     assert_int_equal(held(1) + held(2), 0);
+}
+
+static void members_hold_the_data_that_has_not_settled(void **state)
+{
+    BEGIN(2, 8, 8, 8, 8);
+    in.open_bytes = 5 * MIB;
+    set_up(3, false);
+    decide();
+    assert_true(held(0) == 5 * MIB && held(1) == 5 * MIB && held(2) == 5 * MIB && held(3) == 0);
+    come_to_rest();
+    assert_int_equal(held(0) + held(1) + held(2), 10 * MIB);
+    drain(0);
+    come_to_rest();
+    in.open_first += 10;
+    in.open_bytes = MIB;
+    decide();
+    assert_int_equal(held(0), 0); /* New writes must not keep a drain from ending. */
 }
 
 static void counts_a_future_sole_holder_as_a_last_copy(void **state)
@@ -489,6 +506,7 @@ int main(void)
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),
         cmocka_unit_test(says_why_a_drain_is_stuck),
+        cmocka_unit_test(members_hold_the_data_that_has_not_settled),
         cmocka_unit_test(counts_a_future_sole_holder_as_a_last_copy),
         cmocka_unit_test(counts_a_damaged_last_copy),
         cmocka_unit_test(a_member_that_lost_a_disk_does_not_stop_writes),
