@@ -61,15 +61,20 @@ enum disk_op {
     DISK_REMOVE,     /* -ENOENT is no error */
     /* Only a store has the following. It may be absent, so it opens its directory on request. */
     DISK_PROBE,      /* fills in the struct disk_probe at p. It opens and locks the directory if necessary (QE_BUSY), and
-                      * with `durable` creates it. -ESTALE: the path no longer leads to the open directory */
+                      * with `durable` creates it, except where it would have a `doubt`.
+                      * -ESTALE: the path no longer leads to the open directory */
     DISK_LIST,       /* appends a struct disk_file for each file to the struct buf at p */
     DISK_RELEASE,    /* closes the directory, so that it can be unmounted; nothing else may be under way */
 };
 
+/* With this file in a directory, the operator declares that it is not the mount point of an absent disk. */
+#define STORE_CONSENT "use-this-filesystem"
+
 struct disk_probe {
     uint64_t total, avail;
     uint64_t filesystem;                   /* equal for directories that share their free space */
-    bool with_data, on_root;               /* it is on the filesystem of the data directory; on that of "/" */
+    bool with_data;                        /* it is on the filesystem of the data directory */
+    const char *doubt;                     /* why it may be the mount point of an absent disk, or NULL; static */
 };
 
 struct disk_file {

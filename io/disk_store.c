@@ -1,37 +1,18 @@
 /* disk_store.c - see disk_store.h. */
 #include "io/disk_store.h"
 
-#include <fcntl.h>
-#include <linux/btrfs.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
-#include <unistd.h>
 
+#include "io/disk_site.h"
 #include "io/io_priv.h"
-
-/* Each btrfs subvolume has a device number of its own, although they share their space. */
-static uint64_t filesystem_of(int dir)
-{
-    struct btrfs_ioctl_fs_info_args info = {0};
-    struct statfs fs;
-    struct stat st;
-    bool btrfs = fstatfs(dir, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC;
-    if (btrfs && ioctl(dir, BTRFS_IOC_FS_INFO, &info) == 0) return hash64(0, info.fsid, sizeof info.fsid);
-    return fstat(dir, &st) == 0 ? st.st_dev : 0;
-}
 
 struct io__store *io__store_new(const char *path, const struct io__files *data)
 {
     struct io__store *store = xcalloc(1, sizeof *store + strlen(path) + 1);
-    int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     memcpy(store->path, path, strlen(path) + 1);
-    store->data_filesystem = filesystem_of(io__files_dir(data));
-    store->root_filesystem = filesystem_of(root);
-    if (root >= 0) close(root);
+    store->data_filesystem = io__filesystem_of(io__files_dir(data));
     return store;
 }
 
@@ -47,17 +28,28 @@ void io__store_free(struct io__store *store)
     free(store);
 }
 
+/* The path is judged while the directory is open, so that probe() notices a mount or unmount in between. */
+static int open_store(struct io__store *store, bool create)
+{
+    create = create && !io__site_doubt(store->path, store->data_filesystem);
+    int err = io__files_open_store(store->path, create, &store->files);
+    if (err) return err;
+    store->filesystem = io__filesystem_of(io__files_dir(store->files));
+    store->doubt = io__site_doubt(store->path, store->data_filesystem);
+    return 0;
+}
+
 static int probe(struct io__store *store, bool create, struct disk_probe *out)
 {
     struct stat opened, named;
-    int err = store->files ? 0 : io__files_open_store(store->path, create, &store->files);
+    int err = store->files ? 0 : open_store(store, create);
     if (err) return err;
     int dir = io__files_dir(store->files);
     if (fstat(dir, &opened) < 0 || stat(store->path, &named) < 0) return errno == ENOENT ? -ESTALE : -errno;
     if (opened.st_dev != named.st_dev || opened.st_ino != named.st_ino) return -ESTALE;
-    out->filesystem = filesystem_of(dir);
-    out->with_data = out->filesystem == store->data_filesystem;
-    out->on_root = out->filesystem == store->root_filesystem;
+    out->filesystem = store->filesystem;
+    out->with_data = store->filesystem == store->data_filesystem;
+    out->doubt = store->doubt;
     return io__files_space(store->files, &out->total, &out->avail);
 }
 

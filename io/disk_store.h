@@ -8,7 +8,9 @@ struct io__files;
 
 struct io__store {
     struct io__files *files; /* NULL while the directory is not open */
-    uint64_t data_filesystem, root_filesystem;
+    uint64_t data_filesystem;
+    uint64_t filesystem; /* These two describe the open directory. */
+    const char *doubt;
     char path[];
 };
 

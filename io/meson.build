@@ -7,6 +7,7 @@ io_sources = files(
   'cow.c',
   'disk.c',
   'disk_files.c',
+  'disk_site.c',
   'disk_store.c',
   'grant.c',
   'huge.c',
@@ -34,6 +35,6 @@ io_sources = files(
   'watch.c',
   'work.c',
 )
-io_lib = static_library('qfs_io', io_sources, include_directories: root, dependencies: [util_dep, libuv, openssl, threads])
-io_dep = declare_dependency(link_with: io_lib, include_directories: root, dependencies: [util_dep, libuv, openssl, threads])
+io_lib = static_library('qfs_io', io_sources, include_directories: root, dependencies: [util_dep, libmount, libuv, openssl, threads])
+io_dep = declare_dependency(link_with: io_lib, include_directories: root, dependencies: [util_dep, libmount, libuv, openssl, threads])
 executable('bench_io', '../bench/bench_io.c', dependencies: io_dep, build_by_default: false)

@@ -18,17 +18,18 @@
 
 bool data_exists(const char *dir) { return access(machine_path(dir, MARKER).text, F_OK) == 0; }
 
-static bool is_store(const char *dir) { return access(machine_path(dir, LOG_STORE_MARKER).text, F_OK) == 0; }
+bool data_is_store(const char *dir) { return access(machine_path(dir, LOG_STORE_MARKER).text, F_OK) == 0; }
 
 /* Returns the file that shows that a node has used the directory, or NULL. */
 static const char *marker_of(const char *dir)
 {
-    return data_exists(dir) ? MARKER : is_store(dir) ? LOG_STORE_MARKER : NULL;
+    return data_exists(dir) ? MARKER : data_is_store(dir) ? LOG_STORE_MARKER : NULL;
 }
 
 static bool is_content(const char *name)
 {
-    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strcmp(name, LOST_FOUND) != 0;
+    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strcmp(name, LOST_FOUND) != 0 &&
+           strcmp(name, STORE_CONSENT) != 0;
 }
 
 bool data_is_empty(const char *dir)
@@ -114,8 +115,8 @@ int data_check_new(const struct machine *m)
 int data_check_store(const char *path, bool reusable)
 {
     struct machine_path dir = machine_path(path, is_divided(path) ? INNER : ".");
-    if (data_is_empty(dir.text) || (reusable && is_store(dir.text))) return EXIT_OK;
-    if (is_store(dir.text))
+    if (data_is_empty(dir.text) || (reusable && data_is_store(dir.text))) return EXIT_OK;
+    if (data_is_store(dir.text))
         return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
                     path);
     return fail(EXIT_FAILED, "%s is not an empty directory; give --store a new one, such as %s/quorumfs", path, path);

@@ -6,6 +6,7 @@
 #include "cluster/machine.h"
 
 bool data_exists(const char *dir);
+bool data_is_store(const char *dir);
 /* The lost+found directory of a new filesystem does not count. */
 bool data_is_empty(const char *dir);
 /* Returns true if `path` is `dir` or lies below it. Both are absolute. */

@@ -1,11 +1,12 @@
 /* stores.c - see stores.h. */
 #include "setup/stores.h"
 
-#include <sys/stat.h>
-
+#include "io/store.h"
 #include "monitor/disks.h"
 #include "setup/data.h"
 #include "setup/host.h"
+#include "util/file.h"
+#include "util/text.h"
 
 #define ASK_MS 5000
 #define INNER  "/data" /* see data_make_empty() */
@@ -26,6 +27,21 @@ static int refuse_overlap(const char *path, const char *what, const char *other)
     return fail(EXIT_FAILED, "the store %s and %s %s must not contain each other", path, what, other);
 }
 
+static int refuse_unmounted(const struct machine *m, const char *path)
+{
+    struct buf dir = {0};
+    bool kept = m->stage >= STAGE_MEMBER && data_is_store(path);
+    const char *doubt = kept ? NULL : io_store_doubt(path, m->data);
+    if (!doubt) return EXIT_OK;
+    text_shell_quote(&dir, path);
+    fail(EXIT_FAILED,
+         "the store %s was refused, because %s. Mount its disk, and repeat the command. To keep file data on this "
+         "filesystem anyway, first run: mkdir -p %.*s && touch %.*s/" STORE_CONSENT,
+         path, doubt, (int)dir.n, (const char *)dir.p, (int)dir.n, (const char *)dir.p);
+    buf_free(&dir);
+    return EXIT_FAILED;
+}
+
 /* A member's node decides itself whether a directory with data is one of its stores. */
 static int check_new(const char *command, const struct machine *m, const char *path)
 {
@@ -38,15 +54,8 @@ static int check_new(const char *command, const struct machine *m, const char *p
     if (!code) code = refuse_overlap(path, "the mount point", host_mount_point(m).text);
     for (unsigned i = 0; !code && i < m->stores.n; i++) code = refuse_overlap(path, "the store", m->stores.path[i]);
     if (!code) code = host_of(m)->check_data(path);
-    return code ? code : data_check_store(path, m->has_left || m->stage >= STAGE_MEMBER);
-}
-
-/* The usual cause is a disk that has not been mounted yet. */
-static void warn_if_on_root(const char *path)
-{
-    struct stat store, root;
-    if (stat(path, &store) == 0 && stat("/", &root) == 0 && store.st_dev == root.st_dev)
-        fail(EXIT_OK, "warning: the store %s is on the root filesystem, which it may fill; is its disk mounted?", path);
+    if (!code) code = data_check_store(path, m->has_left || m->stage >= STAGE_MEMBER);
+    return code ? code : refuse_unmounted(m, path);
 }
 
 int stores_choose(struct setup *s, struct machine *m)
@@ -61,10 +70,19 @@ int stores_choose(struct setup *s, struct machine *m)
         if (code || find(&m->stores, path) >= 0) continue;
         code = check_new(r->command, m, path);
         if (!code) code = settings_make_directory(s, path, 0700);
-        if (!code) warn_if_on_root(path);
         if (!code) memcpy(m->stores.path[m->stores.n++], path, strlen(path) + 1);
     }
     return code;
+}
+
+/* The operator's consent must not move aside with the earlier data. */
+static int make_empty(char path[PATH_MAX])
+{
+    bool consent = io_store_has_consent(path);
+    int code = data_make_empty(path);
+    if (code || !consent || io_store_has_consent(path)) return code;
+    int err = file_replace(machine_path(path, STORE_CONSENT).text, slice_str(""), 0644);
+    return err ? fail(EXIT_FAILED, "cannot create %s/" STORE_CONSENT ": %s", path, err_text(err)) : EXIT_OK;
 }
 
 int stores_prepare(struct machine *m, const struct machine *before)
@@ -74,7 +92,7 @@ int stores_prepare(struct machine *m, const struct machine *before)
         char path[PATH_MAX];
         memcpy(path, m->stores.path[i], sizeof *m->stores.path);
         if (before && find(&before->stores, path) >= 0) continue;
-        if (m->stage < STAGE_MEMBER) code = data_make_empty(path);
+        if (m->stage < STAGE_MEMBER) code = make_empty(path);
         if (!code) code = host_of(m)->give(path);
         memcpy(m->stores.path[i], path, sizeof *m->stores.path);
     }

@@ -16,7 +16,7 @@ static int probe(struct sim_store *s, struct disk_probe *out)
     if (s->open != at_path(s)) return -ESTALE;
     *out = (struct disk_probe){.filesystem = s->filesystem ? s->filesystem : (uintptr_t)s->open,
                                .with_data = s->mounted && s->with_data,
-                               .on_root = !s->mounted};
+                               .doubt = s->mounted ? NULL : "it is on the root filesystem"};
     return disk_space(sim_disk_door(s->open), &out->total, &out->avail);
 }
 

@@ -127,6 +127,7 @@ bool raft__space_is_ckpts(const struct log *log)
     const struct seg_take *w = &log->w.take, *p = &log->pay.take;
     uint64_t total, avail, coming = (uint64_t)(log->making != NULL) + (w->busy && !w->spare) + (p->busy && !p->spare);
     if (raft__installing(log) || disk_space(log->disk, &total, &avail)) return false;
+    if (raft__data_at_limit(log)) return true;
     return avail / max_u64(log->cfg.sharers, 1) < (1 + coming) * log->cfg.segment_bytes + next_image(log);
 }
 
@@ -386,6 +387,7 @@ void raft__space_check(struct log *log)
     if (disk_space(log->disk, &total, &avail)) return;
     avail /= max_u64(log->cfg.sharers, 1);
     log->disk_bytes = total / max_u64(log->cfg.sharers, 1);
+    avail -= min_u64(avail, raft__data_kept_free(log));
     /* Room for three segments (the last that took values stays, and may be nearly empty), the spares that are yet to be made, and the
      * next checkpoint beside the present one. */
     uint64_t spares = log->cfg.spare_segments - min_u64(raft__spares_ready(log), log->cfg.spare_segments);
@@ -396,6 +398,7 @@ void raft__space_check(struct log *log)
     if (log->room == 0) need += log->cfg.segment_bytes;
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
+    raft__data_limit(log, need);
     if (log->room) log->gc.futile = 0;
     if (log_tight(log) && !tight) raft__gc_wake(log);
     if (log->gc.ready && !log->gc.armed && log->gc.victim == SEG_NONE && raft__victim_next(log)) raft__gc_wake(log);
@@ -408,6 +411,7 @@ uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
 {
     uint64_t total, avail, need = bytes + ranges * RECORD_HEAD;
     if (disk_space(log->disk, &total, &avail)) return 0;
+    avail -= min_u64(avail, raft__data_kept_free(log));
     avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */
     avail += raft__stores_free_bytes(log);
     return need - min_u64(need, avail);

@@ -193,7 +193,7 @@ void raft__write_turn(struct log *log)
         clock_arm(log->clock, &log->retry, clock_now(log->clock) + RETRY_NS);
         return;
     }
-    if (raft__spares_ready(log) == 0 && waits_for_ckpt(log)) {
+    if (raft__spares_ready(log) == 0 && (waits_for_ckpt(log) || raft__data_at_limit(log))) {
         raft__gc_wake(log);
         rolled(log, -ENOSPC, SEG_NONE);
         return;

@@ -162,10 +162,7 @@ void raft__stores_open(struct log *log)
 {
     struct stores *all = &log->stores;
     if (!log->cfg.stores.n && !all->nknown) return;
-    for (uint32_t i = 0; i < all->nknown; i++) {
-        log->next_no = max_u64(log->next_no, all->known[i]->since + 1);
-        all->had_own_disks |= all->known[i]->own_filesystem;
-    }
+    for (uint32_t i = 0; i < all->nknown; i++) log->next_no = max_u64(log->next_no, all->known[i]->since + 1);
     follow_cluster(log);
     all->opening = true;
     all->scan_budget = START_SCAN_BYTES + START_SCAN_CHECKPOINTS * log_ckpt_file_bytes(log);

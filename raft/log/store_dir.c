@@ -6,7 +6,7 @@
  *     to accept data:    CREATE_MARKER, WRITE_MARKER, REMOVE_NEW
  *     unknown segments:  SYNC_SEGMENT, SCAN_SEGMENT
  *
- * log_open() runs the same steps with blocking calls, except for those that change the directory. */
+ * log_open() runs the same steps with blocking calls, except for those that change the directory's files. */
 #include <stdarg.h>
 #include <stdio.h>
 

@@ -13,7 +13,7 @@
 #define COPY_BYTES   (16u * KIB)
 #define MARKER_BYTES 44u
 
-enum { FLAG_OWN_FILESYSTEM = 1, FLAG_ADOPTED = 2, FLAG_RETIRED = 4 };
+enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2 };
 
 /* ---- markers ---- */
 
@@ -59,7 +59,6 @@ static bool get_store(struct reader *r, struct store *store)
     struct slice path = get_slice16(r);
     if (r->bad || !store->number || store->since >= NUMBER_MAX / 2 || !path.n || path.n >= LOG_STORE_PATH_MAX)
         return false;
-    store->own_filesystem = flags & FLAG_OWN_FILESYSTEM;
     store->adopted = flags & FLAG_ADOPTED;
     store->retired = flags & FLAG_RETIRED;
     memcpy(store->path, path.p, path.n);
@@ -126,8 +125,7 @@ static void encode(const struct stores *all, uint8_t *copy)
         put_u64(&b, store->since);
         put_u64(&b, store->horizon);
         put_u16(&b, (uint16_t)store->number);
-        put_u8(&b, (uint8_t)((store->own_filesystem ? FLAG_OWN_FILESYSTEM : 0) | (store->adopted ? FLAG_ADOPTED : 0) |
-                             (store->retired ? FLAG_RETIRED : 0)));
+        put_u8(&b, (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0)));
         put_slice16(&b, slice_str(store->path));
     }
     check(b.n <= COPY_BYTES - 4);

@@ -5,8 +5,9 @@
  *   a known store, of the recorded generation | attached; the checkpoint describes it
  *   any other of this node and cluster        | adopted: an older copy, or one of a lost data directory; scanned
  *   of another node or cluster                | left alone
+ *   none, and its disk may be unmounted       | left alone until it is mounted, or the operator consents
  *   none, and the path is new                 | becomes a new store
- *   none, and a store was or may be there     | left alone until the operator creates the file `new` or `retire` */
+ *   none, and a store was there               | left alone until the operator creates the file `new` or `retire` */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -31,20 +32,10 @@ static struct store *absent_from(const struct log *log, const char *path)
     return NULL;
 }
 
-/* Any empty directory could be the mount point of such a store. */
-static bool disk_is_absent(const struct log *log)
-{
-    for (uint32_t i = 0; i < log->stores.nknown; i++) {
-        const struct store *store = log->stores.known[i];
-        if (!store->dir && store->own_filesystem && !store->retired) return true;
-    }
-    return false;
-}
+/* log_open() makes new stores in its second pass, so that their space counts from the start. */
+static bool makes_stores(const struct log *log) { return log->stores.adopting && !log->cfg.stores.inspect; }
 
-bool raft__store_may_create(const struct store_dir *d)
-{
-    return !d->log->stores.opening && !absent_from(d->log, d->path) && !disk_is_absent(d->log);
-}
+bool raft__store_may_create(const struct store_dir *d) { return makes_stores(d->log) && !absent_from(d->log, d->path); }
 
 void raft__store_report_absent(struct store_dir *d, int err)
 {
@@ -60,7 +51,7 @@ void raft__store_report_absent(struct store_dir *d, int err)
         raft__store_dir_report(d, LOG_DISK_MISSING, "its files are not there; mount the disk, or " AFTER_REPLACING,
                                d->path);
     else if (err == -ENOENT)
-        raft__store_dir_report(d, LOG_DISK_MISSING, "the directory does not exist; mount the disk and create it");
+        raft__store_dir_report(d, LOG_DISK_MISSING, "the directory does not exist; mount its disk, or create it");
     else
         raft__store_dir_report(d, LOG_DISK_FAILED,
                                "the directory cannot be read: %s; check the disk and the permissions", err_text(err));
@@ -73,7 +64,6 @@ static void attach(struct store_dir *d, struct store *store)
     if (displaced && displaced != store && store->path[0]) /* They may have changed places. */
         memcpy(displaced->path, store->path, sizeof store->path);
     snprintf(store->path, sizeof store->path, "%s", d->path);
-    store->own_filesystem = !d->probe.with_data && !d->probe.on_root;
     store->retired = store->swept = store->expendable = false;
     store->dir = d;
     d->store = store;
@@ -151,9 +141,6 @@ static void create(struct store_dir *d)
     if (!store) return;
     store->since = log->next_no++;
     trace_info(log->trace, "log: store %s: it is new, with %" PRIu64 " bytes free", d->path, d->probe.avail);
-    if (d->probe.with_data || d->probe.on_root)
-        trace_warn(log->trace, "log: store %s: it is on the %s; is its disk mounted?", d->path,
-                   d->probe.with_data ? "filesystem of the data directory" : "root filesystem");
     attach(d, store);
 }
 
@@ -172,23 +159,22 @@ static uint32_t inspect_files(const struct store_dir *d, bool *is_data_dir)
 
 static void match_empty(struct store_dir *d, struct store *former)
 {
-    struct log *log = d->log;
-    bool on_system_disk = d->probe.with_data || d->probe.on_root;
-    if (former && (d->has_new || d->has_retire || former->generation == 0)) {
-        raft__store_forget(log, former);
+    bool replaced = d->has_new && !d->probe.doubt;
+    if (former && (replaced || d->has_retire || former->generation == 0)) {
+        raft__store_forget(d->log, former);
         former = NULL;
     }
     if (d->has_retire)
         raft__store_dir_report(d, LOG_DISK_RETIRED, STORE_RETIRED);
-    else if (former)
+    else if (former && !d->has_new)
         raft__store_report_absent(d, -ENOENT);
-    else if (d->has_new || !on_system_disk || !log->stores.had_own_disks)
-        create(d);
-    else
+    else if (d->probe.doubt)
         raft__store_dir_report(d, LOG_DISK_MISSING,
-                               "it is empty and not on a disk of its own; mount the disk, or to use "
-                               "the directory as it is, run: touch %s/" LOG_STORE_NEW,
-                               d->path);
+                               "%s; mount its disk, or to keep file data on this filesystem anyway, run: "
+                               "touch %s/" STORE_CONSENT,
+                               d->probe.doubt, d->path);
+    else
+        create(d);
 }
 
 void raft__store_match(struct store_dir *d)
@@ -213,7 +199,7 @@ void raft__store_match(struct store_dir *d)
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it has the data of an unknown store" NOT_OURS);
     } else if (d->marker_err != -ENOENT) {
         raft__store_report_absent(d, d->marker_err);
-    } else if (!d->log->stores.opening) {
+    } else if (makes_stores(d->log)) {
         match_empty(d, former);
     } else if (former) {
         raft__store_report_absent(d, -ENOENT);

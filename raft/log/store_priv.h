@@ -40,8 +40,7 @@ struct store {
     uint64_t since;      /* a checkpoint describes the store only if its next_seg is higher */
     uint64_t horizon;    /* if not 0, unscanned data of entries from this one on may be of another history */
     uint32_t number;
-    bool own_filesystem; /* it was on neither the root filesystem nor that of the data directory */
-    bool adopted;        /* its unscanned data may belong to entries that this log has yet to receive */
+    bool adopted; /* its unscanned data may belong to entries that this log has yet to receive */
     bool retired;
     char path[LOG_STORE_PATH_MAX];
 
@@ -127,9 +126,9 @@ struct stores {
     struct store_list list;
     bool opening; /* log_open() is running */
     bool adopting;
-    bool had_own_disks;   /* at the start, so an empty directory on a system disk is probably a bare mount point */
     bool changed;         /* the callback is due */
     uint64_t scan_budget; /* bytes that log_open() may still scan */
+    uint64_t data_limit;  /* of log.file_bytes; 0: none. See raft__data_limit(). */
     struct prng rng;
     struct list refused;            /* disk_io.link of operations that fail at the next turn */
     struct list outgoing, draining; /* seg.move of those that leave the data directory; that leave a store */
@@ -212,10 +211,13 @@ bool raft__store_writable(const struct log *log, const struct store *store);
 struct store_dir *raft__store_choose(const struct log *log, uint32_t *bytes);
 bool raft__stores_have_room(const struct log *log);
 bool raft__stores_can_take(const struct log *log, uint64_t bytes);
-bool raft__stores_starting(const struct log *log);    /* one may be about to accept data */
-bool raft__data_has_room(const struct log *log);      /* for the data of a store */
-bool raft__data_takes_payload(const struct log *log); /* if no store has room */
-bool raft__stores_relieve(const struct log *log);     /* data is leaving the data directory's filesystem */
+bool raft__stores_starting(const struct log *log);        /* one may be about to accept data */
+bool raft__data_has_room(const struct log *log);          /* for the data of a store */
+bool raft__data_takes_payload(const struct log *log);     /* if no store has room */
+uint64_t raft__data_kept_free(const struct log *log);     /* the bytes of its filesystem that the log must not use */
+void raft__data_limit(struct log *log, uint64_t reserve); /* after each update of log.room */
+bool raft__data_at_limit(const struct log *log);          /* it may not get another segment */
+bool raft__stores_relieve(const struct log *log);         /* data is leaving the data directory's filesystem */
 uint64_t raft__stores_free_bytes(const struct log *log);
 uint64_t raft__stores_size(const struct log *log);
 uint64_t raft__stores_used(const struct log *log);            /* on those that accept data */

@@ -5,6 +5,7 @@
 
 #define SEGMENTS_MIN 64u /* A small disk gets smaller segments. */
 #define SLACK_BYTES  (UINT64_C(4) * PAGE_BYTES)
+#define KEPT_DIVISOR 10u /* see raft__data_kept_free() */
 
 static struct store_dir *first_dir(const struct log *log) { return log->stores.dirs; }
 static struct store_dir *end_dir(const struct log *log) { return log->stores.dirs + log->cfg.stores.n; }
@@ -35,12 +36,15 @@ static uint64_t free_bytes(const struct store_dir *d, bool with_reserve)
     return d->probe.avail - min_u64(d->probe.avail, kept);
 }
 
-/* Returns true for one directory of each filesystem that adds space to that of the data directory. */
+/* Returns true for one directory of each filesystem that adds space to that of the data directory. It is the one with
+ * the most free space, which differs if they have quotas. */
 static bool adds_space(const struct store_dir *d)
 {
     if (!takes_data(d) || d->probe.with_data) return false;
-    for (const struct store_dir *other = first_dir(d->log); other < d; other++)
-        if (takes_data(other) && other->probe.filesystem == d->probe.filesystem) return false;
+    for (const struct store_dir *other = first_dir(d->log); other < end_dir(d->log); other++) {
+        if (!takes_data(other) || other->probe.filesystem != d->probe.filesystem) continue;
+        if (other->probe.avail > d->probe.avail || (other->probe.avail == d->probe.avail && other < d)) return false;
+    }
     return true;
 }
 
@@ -143,6 +147,8 @@ bool raft__stores_starting(const struct log *log)
     return false;
 }
 
+/* ---- the data directory in place of stores ---- */
+
 static bool wants_stores(const struct log *log)
 {
     for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
@@ -158,10 +164,43 @@ bool raft__data_has_room(const struct log *log)
     return !log_tight(log) && (!wants_stores(log) || 2 * log->room > log->disk_bytes / 2);
 }
 
+static bool lacks_store(const struct log *log)
+{
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (d->problem >= LOG_DISK_MISSING) return true;
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (!log->stores.known[i]->dir && !log->stores.known[i]->retired) return true;
+    return false;
+}
+
+/* New writes stay in the data directory while no store can take them. If the loss of a store is the cause, they must
+ * not fill its filesystem. */
+uint64_t raft__data_kept_free(const struct log *log)
+{
+    bool stands_in = lacks_store(log) && raft__stores_free_bytes(log) < log->cfg.segment_bytes;
+    return stands_in ? log->disk_bytes / KEPT_DIVISOR : 0;
+}
+
+/* A follower gets entries even if it reports no room. The log may then grow by its reserve, as on a full disk. The
+ * limit is on its own files, so that a filesystem that others have filled beyond the kept part does not block it. */
+void raft__data_limit(struct log *log, uint64_t reserve)
+{
+    if (log->room || !raft__data_kept_free(log))
+        log->stores.data_limit = 0;
+    else if (!log->stores.data_limit)
+        log->stores.data_limit = log->file_bytes + reserve;
+}
+
+bool raft__data_at_limit(const struct log *log)
+{
+    return log->stores.data_limit && log->file_bytes + log->cfg.segment_bytes > log->stores.data_limit;
+}
+
 bool raft__data_takes_payload(const struct log *log)
 {
     bool drains = victim(log) && victim(log)->store && log->gc.moving;
-    if (raft__installing(log) || (victim(log) && !victim(log)->store)) return true;
+    if (raft__installing(log)) return !raft__data_at_limit(log);
+    if (victim(log) && !victim(log)->store) return true;
     return raft__data_has_room(log) || (!drains && !wants_stores(log));
 }
 
@@ -185,6 +224,7 @@ void log_space(struct log *log, struct log_space *out)
     log_room(log);
     *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
     if (disk_space(log->disk, &out->total, &out->avail)) out->total = out->avail = 0;
+    out->avail -= min_u64(out->avail, raft__data_kept_free(log));
     out->total += raft__stores_size(log);
     out->avail += out->store_free;
 }

@@ -72,7 +72,9 @@ mount -t tmpfs -o size=8M none "$D/n7"
 mount -t tmpfs -o size=64M none "$WORK/store"
 start 7 --store "$WORK/store"
 until_ok 30 q copies -C "$C" auto
-until_ok 30 shows "has [3-6][0-9]\.[0-9]M free"
+head -c 4000000 /dev/zero >"$WORK/large" # The data directory alone has no room for it.
+q kv -C "$C" put large "@$WORK/large"
+q kv -C "$C" delete large
 put_values 1 12
 until_ok 60 store_has 10000
 q snapshot schedule -C "$C" --every 1s --keep 1000 >/dev/null

@@ -52,6 +52,8 @@ end 3
 
 say "a witness has the newest log, and the storage machine rejoins with its store"
 q init --dir m1 --address 10.1.0.1 >/dev/null
+mkdir store2
+mount -t tmpfs -o size=256M none store2
 join 2 --store "$WORK/store2"
 join 3 --witness
 C=m3

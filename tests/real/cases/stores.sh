@@ -39,7 +39,7 @@ expect 2 "it is the data directory" node_with --store "$D/n1/"
 expect 2 "path is empty" node_with --store ""
 expect 2 "more than 255 bytes" node_with --store "/$(printf 'x%.0s' $(seq 255))"
 
-say "an existing node gets stores, and takes more than its data disk holds"
+say "an existing node gets stores once their disks are mounted, and takes more than its data disk holds"
 mkdir -p "$D/n1"
 mount -t tmpfs -o size=16M none "$D/n1"
 new_disk a 24M
@@ -48,7 +48,19 @@ C=$(addr 1)
 node 1 "${options[@]}" --cluster "1=$C" --new
 put_values 1 2
 end 1
-start 1 a b
+umount "$WORK/a" "$WORK/b"
+touch "$WORK/a/new"
+start 1 a b b/inner
+for name in a b b/inner; do until_ok 30 is 1 $name missing; done
+expect 0 "mount its disk.*touch $WORK/a/use-this-filesystem" q status -C "$C"
+rm "$WORK/a/new"
+for name in a b; do
+    is_empty "$WORK/$name"
+    plug $name
+done
+for name in a b b/inner; do until_ok 30 is 1 $name ok; done
+touch "$WORK/b/inner/retire"
+until_ok 30 is 1 b/inner retired
 put_values 3 12
 until_ok 30 uses 1 a 9000000
 until_ok 30 uses 1 b 9000000

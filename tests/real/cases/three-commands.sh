@@ -71,6 +71,7 @@ say "leave restores the configuration and keeps the data"
 expect 1 "stop the programs that use it" on 3 "cd /mnt/quorumfs; quorumfs leave"
 on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; test "$(cat /etc/fstab)" = "# a comment"
     test ! -e /etc/quorumfs.enabled; rmdir /mnt/quorumfs; cksum </var/lib/quorumfs/meta >meta.sum'
+on 3 "mount -t tmpfs none /srv"
 on 3 "quorumfs join $(on 2 "quorumfs token create") --mount '/mnt/my data' --store '/srv/disk 1' --store /srv/d2; cksum </var/lib/quorumfs.old1/meta | cmp - meta.sum"
 expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
 

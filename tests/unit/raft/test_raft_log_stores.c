@@ -196,6 +196,17 @@ static void test_a_checkpoint_does_not_delay_a_new_store(void **state)
     tear_down(&f);
 }
 
+static void test_a_new_store_counts_from_the_start(void **state)
+{
+    struct fixture f;
+    struct log_space space;
+    set_up(&f, 25, "");
+    restart(&f, "ab");
+    log_space(f.r->log, &space);
+    assert_in_range(space.store_free, 2 * (STORE_BYTES - 128 * KIB), 2 * STORE_BYTES);
+    tear_down(&f);
+}
+
 static void test_a_filesystem_counts_once(void **state)
 {
     struct fixture f;
@@ -210,6 +221,10 @@ static void test_a_filesystem_counts_once(void **state)
     assert_int_equal(space.total, 16 * MIB + STORE_BYTES);
     assert_in_range(space.store_free, STORE_BYTES - 128 * KIB, STORE_BYTES);
     assert_int_equal(log_room(f.r->log), space.log_room + space.store_free / 2);
+    sim_disk_capacity(f.disk[0], MIB); /* like a ZFS dataset with a quota */
+    run_s(&f, 2);
+    log_space(f.r->log, &space);
+    assert_in_range(space.store_free, STORE_BYTES - 128 * KIB, STORE_BYTES);
     tear_down(&f);
 }
 
@@ -318,6 +333,32 @@ static void test_an_unmounted_disk_gives_its_data_back(void **state)
         assert_whole(&f);
         tear_down(&f);
     }
+}
+
+static void test_a_bare_mount_point_never_becomes_a_store(void **state)
+{
+    struct fixture f;
+    set_up(&f, 26, "");
+    f.place[0].mounted = NULL;
+    restart(&f, "a");
+    fill(&f, 40);
+    assert_state(&f, 0, MISSING);
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 3);
+    assert_state(&f, 0, OK);
+    assert_true(disk_at(&f, 0).used > 0);
+
+    f.place[0].mounted = NULL;
+    sim_store_touch(&f.place[0], LOG_STORE_NEW);
+    fill(&f, 20);
+    restart(&f, "a");
+    run_s(&f, 2);
+    assert_state(&f, 0, MISSING);
+    assert_true(log_awaits_store(f.r->log));
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 2);
+    assert_whole(&f);
+    tear_down(&f);
 }
 
 static void test_forgetting_an_option_loses_nothing(void **state)
@@ -490,6 +531,59 @@ static void test_fetched_data_does_not_fill_the_data_disk(void **state)
     run_s(&f, 2);
     assert_true(absent(&f, true) > 0);
     assert_whole(&f);
+    tear_down(&f);
+}
+
+/* A follower gets entries whatever room it reports. */
+static void test_a_node_without_its_stores_leaves_space_on_the_data_disk(void **state)
+{
+    enum { DATA_BYTES = 6 * MIB };
+    struct fixture f;
+    set_up(&f, 27, "a");
+    struct rig *r = f.r;
+    sim_disk_capacity(r->disk, DATA_BYTES);
+    f.place[0].mounted = NULL;
+    run_s(&f, 2);
+    while (log_room(r->log) > 0) append(&f, 4);
+    assert_in_range(DATA_BYTES - sim_disk_used(r->disk), DATA_BYTES / 10, DATA_BYTES / 5);
+    assert_true(log_lacks(r->log, DATA_BYTES / 10, 1) > 0);
+    for (unsigned i = 0; i < 120; i++) rig_append_version(r, r->term, ENTRY_BYTES, RAFT_COMMAND);
+    run_s(&f, 2);
+    assert_true(log_blocked(r->log));
+    assert_true(DATA_BYTES - sim_disk_used(r->disk) >= DATA_BYTES / 10 - r->cfg.segment_bytes);
+    rig_apply_to(r, r->durable);
+    assert_true(rig_ckpt_start(r));
+    rig_ckpt_commit(r);
+    run_s(&f, 2);
+    assert_false(r->ckpt || r->ckpt_failed);
+
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 5);
+    assert_int_equal(r->durable, r->last);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_snapshot_does_not_fill_the_data_disk(void **state)
+{
+    enum { DATA_BYTES = 6 * MIB, RANGE_BYTES = 64 * KIB };
+    struct fixture f;
+    struct bytes_got got = {0};
+    set_up(&f, 28, "a");
+    struct rig *r = f.r;
+    sim_disk_capacity(r->disk, DATA_BYTES);
+    f.place[0].mounted = NULL;
+    run_s(&f, 2);
+    assert_non_null(log_ckpt_begin(r->log, 1000, 1, true));
+    for (uint64_t index = 1; !got.err; index++) {
+        struct log_store s = {.index = index, .data = blob_new(RANGE_BYTES), .done = rig_store_done, .arg = &got};
+        memset(s.data->p, 1, RANGE_BYTES);
+        log_store(r->log, &s);
+        for (got.done = false; !got.done;) assert_true(rig_step(r));
+        blob_unref(s.data);
+    }
+    assert_int_equal(got.err, -ENOSPC);
+    assert_in_range(DATA_BYTES - sim_disk_used(r->disk), DATA_BYTES / 10 - r->cfg.segment_bytes, DATA_BYTES / 5);
     tear_down(&f);
 }
 
@@ -666,11 +760,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_data_of_an_existing_node_moves_to_the_emptiest_store),
         cmocka_unit_test(test_a_checkpoint_does_not_delay_a_new_store),
+        cmocka_unit_test(test_a_new_store_counts_from_the_start),
         cmocka_unit_test(test_a_filesystem_counts_once),
         cmocka_unit_test(test_a_full_data_disk_delays_entries),
         cmocka_unit_test(test_a_full_store_is_compacted),
         cmocka_unit_test(test_a_crash_at_each_step_of_a_move),
         cmocka_unit_test(test_an_unmounted_disk_gives_its_data_back),
+        cmocka_unit_test(test_a_bare_mount_point_never_becomes_a_store),
         cmocka_unit_test(test_forgetting_an_option_loses_nothing),
         cmocka_unit_test(test_disks_change_places),
         cmocka_unit_test(test_an_emptied_disk_is_refilled_and_replaced),
@@ -680,6 +776,8 @@ int main(void)
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
+        cmocka_unit_test(test_a_node_without_its_stores_leaves_space_on_the_data_disk),
+        cmocka_unit_test(test_a_snapshot_does_not_fill_the_data_disk),
         cmocka_unit_test(test_an_older_copy_counts_only_for_what_it_has),
         cmocka_unit_test(test_a_foreign_store_is_left_alone),
         cmocka_unit_test(test_the_list_and_a_marker_can_be_lost),
