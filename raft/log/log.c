@@ -311,6 +311,8 @@ void log_stats(const struct log *log, struct log_stats *out)
     const struct image *newest = raft__image_newest(log);
     if (newest) out->checkpoint_bytes = newest->payload_bytes;
     list_for_each(l, &log->images) out->disk_bytes += container_of(l, struct image, link)->pages * PAGE_BYTES;
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (log->stores.known[i]->readable) out->disk_bytes += log->stores.known[i]->bytes;
     out->segments = log->nseg - log->table.nvacant;
     out->spares = raft__spares_ready(log);
     if (n == 0) return;

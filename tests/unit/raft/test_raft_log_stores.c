@@ -171,6 +171,9 @@ static void test_data_of_an_existing_node_moves_to_the_emptiest_store(void **sta
     assert_in_range(sim_disk_used(f.r->disk), 1, before / 3);
     assert_in_range(disk_at(&f, 1).used - disk_at(&f, 0).used, 128 * KIB, 384 * KIB);
     assert_in_range(disk_at(&f, 0).used, 128 * KIB, STORE_BYTES);
+    struct log_stats stats;
+    log_stats(f.r->log, &stats);
+    assert_true(stats.disk_bytes > disk_at(&f, 0).used + disk_at(&f, 1).used); /* A scrub estimates its pass from it. */
     assert_whole(&f);
     restart(&f, "ba");
     assert_whole(&f);
