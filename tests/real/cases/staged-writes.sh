@@ -20,6 +20,7 @@ stages() {
 # stays_away HOST: the data is staged, and the host does not receive it again from the others.
 stays_away() {
     local before
+    q transfer -C "$C" 1 || return # On a busy machine, an election may have made this host the leader's.
     before=$(received "$1")
     stages "$1" && agree && (($(received "$1") - before < BYTES / 10))
 }
