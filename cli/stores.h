@@ -8,7 +8,7 @@
 const char *stores_add(struct log_stores_config *config, const char *path);
 /* Opens the stores that were added. It cannot fail, because the log reports those that are unusable. */
 void stores_open(struct io_loop *loop, struct disk *data, struct log_stores_config *config);
-/* For offline tools: adds and opens the stores at the paths where the node last used them. They will only be read. */
+/* For offline tools: adds and opens the stores at the paths where the node last used them. They are only inspected. */
 void stores_open_recorded(struct io_loop *loop, struct disk *data, struct log_stores_config *config);
 /* To be called after io_disk_close() and before the log is closed. If a disk hangs, the process exits with `code`. */
 void stores_close(struct log_stores_config *config, int code);

@@ -57,7 +57,8 @@ to correct *--address*, *--data* or *--http*.
 
 *--store* _DIR_
 	Also keep file data in this empty directory, on another disk. Give the option once for each disk.
-	Repeating the command adds stores, and restarts the node.
+	Repeating the command adds stores, and restarts the node. The command refuses a directory whose disk
+	seems not to be mounted; see *--store* of *node*.
 
 *--remove-store* _DIR_
 	In a repeated command, stop using a store that *status* shows as retired.
@@ -205,6 +206,10 @@ reloads its identity.
 	Create the file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a
 	disk, and remove the option when *status* shows it as retired. Neither step needs a restart. Releases
 	before 0.4.0 refuse a data directory that has used a store.
+
+	A new store waits for its disk to be mounted if it is on the filesystem of *--data*, of /, or of a system
+	directory such as /var or /home, or below an unmounted entry of /etc/fstab. Create
+	_DIR_/use-this-filesystem to use it there anyway.
 
 *--listen* _ADDR_
 	The address for peers and clients. Required.
@@ -371,7 +376,7 @@ acknowledged writes. *--rejoin* and *--copy-to* bring the data of other director
 	Make the directory a member of the cluster that was recovered from another survivor.
 
 *--copy-to* _DIR_
-	Copy the file data that the stopped member in _DIR_ should have and lacks.
+	Copy the file data that the stopped member in _DIR_ should have and lacks, to its stores if it has any.
 
 *--address* _ADDR_
 	The address of the node. On a machine made by *init* or *join*, the default is the

@@ -101,6 +101,10 @@ static int complete_data(struct recovery *r, struct survivor *best)
         printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,
                r->yes ? "was" : "will be");
     show_lost_files(&d);
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
+        if ((!c->log || c->ckpt_err) && kv_offline_has_bands(best->state))
+            printf("\n%s cannot rejoin, but may have the only copy of some data. Reading that fails until you give this\n"
+                   "directory to `quorumfs recover --from-survivor DIR --copy-to DIR` for the recovered cluster.\n", c->dir);
     return EXIT_OK;
 }
 
@@ -150,7 +154,8 @@ static int show_steps(const struct recovery *r, const struct survivor *c, uint64
     printf("\n%s is now cluster %016" PRIx64 " with node %" PRIu64 " as its only %s.\n", c->dir, cluster, survivor_id(c),
            r->members.n > 1 ? "voter" : "member");
     if (recovered_find_machine(c->dir, &m)) return recovered_continue(&m, r->address, rejoin);
-    printf("Start it:\n  quorumfs node --id %" PRIu64 " --data %s --listen %s\n", survivor_id(c), c->dir, r->address);
+    printf("Start it:\n");
+    survivor_print_start(c, r->address, NULL);
     if (rejoin)
         printf("Then bring each other survivor back with its data:\n"
                "  quorumfs recover --from-survivor DIR --rejoin %s --yes\n", r->address);
@@ -265,10 +270,12 @@ static int check_options(struct recovery *r, struct cluster *rejoin)
 
 static int run(struct recovery *r, const struct cluster *rejoin)
 {
+    /* The target is first, so that an earlier directory of its node cannot lock its stores. */
+    if (r->copy_to && survivors_add(&r->all, r->copy_to, false)) return EXIT_FAILED;
     for (unsigned i = 0; i < r->ndirs; i++)
         if (survivors_add(&r->all, r->dirs[i], r->copy_to != NULL)) return EXIT_FAILED;
     if (r->rejoin) return recover_rejoin(&r->all.v[0], rejoin, r->address, r->yes);
-    if (r->copy_to) return survivors_add(&r->all, r->copy_to, false) ? EXIT_FAILED : recover_copy_to_last(&r->all, r->yes);
+    if (r->copy_to) return recover_copy_to_first(&r->all, r->yes);
     return recover(r);
 }
 

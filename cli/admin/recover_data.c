@@ -13,6 +13,7 @@ struct transfer {
     uint64_t storing; /* bytes that are not durable yet */
     int err, read_err;
     bool reading;
+    bool writing; /* the target's stores are in use */
 };
 
 static bool has_failed(const struct transfer *t) { return t->err || t->all->err; }
@@ -45,6 +46,8 @@ static void store_range(struct transfer *t, struct node_range range, struct blob
 {
     struct log_store *store = xmalloc(sizeof *store);
     *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
+    if (!t->writing) log_inspect_stores(t->r->target->log, false);
+    t->writing = true;
     t->storing += range.n;
     log_store(t->r->target->log, store);
     await_stores(t, STORING_BYTES);
@@ -186,11 +189,13 @@ int recover_data(struct recover_data *r, bool copy)
     kv_offline_ranges(r->target->state, complete_range, &t);
     r->absent -= min_u64(r->absent, uncopied);
     await_stores(&t, 0);
+    log_inspect_stores(r->target->log, true);
     if (!has_failed(&t)) return EXIT_OK;
     if (t.err == -ENOSPC && r->target->config.stores.n)
         fail(EXIT_FAILED,
-             "the data goes to the disk of the data directory first. After --copy-to, start the node so that "
-             "it moves that data to its stores, and stop it again");
+             "the stores of %s are full or unavailable. Mount them, or start the node once with a further "
+             "--store",
+             r->target->dir);
     return fail(EXIT_FAILED,
                 "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat the command",
                 r->target->dir, err_text(t.err ? t.err : t.all->err));

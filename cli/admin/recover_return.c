@@ -68,10 +68,9 @@ static int show_steps(struct admin *j, const struct survivor *s, const char *add
     admin_leader_first(j, &members);
     printf("\n%s now belongs to the recovered cluster, with all its data.\n", s->dir);
     if (recovered_find_machine(s->dir, &m)) return recovered_rejoin(&m, address, &members);
-    printf("Start the node with its usual tuning, --store and --witness options, and then give it a vote:\n"
-           "  quorumfs node --id %" PRIu64 " --data %s --listen %s --join %s\n"
-           "  quorumfs member add %" PRIu64 "=%s -C %s\n",
-           id, s->dir, address, members.members[0].addr, id, address, members.members[0].addr);
+    printf("Start the node with its usual tuning and --witness options, and then give it a vote:\n");
+    survivor_print_start(s, address, members.members[0].addr);
+    printf("  quorumfs member add %" PRIu64 "=%s -C %s\n", id, address, members.members[0].addr);
     return EXIT_OK;
 }
 
@@ -79,7 +78,7 @@ static int rejoin(struct admin *j, struct survivor *s, const char *address, bool
 {
     char text[32];
     uint64_t cluster = strtoull(facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, text, sizeof text), NULL, 16);
-    if (cluster == s->rec.cluster_id) return show_steps(j, s, address);
+    if (cluster == s->rec.cluster_id) return yes ? show_steps(j, s, address) : unchanged();
     int code = check_rejoin(j, s);
     if (code) return code;
     printf("node %" PRIu64 " can rejoin at %s. It keeps its file data, and discards the log entries after %" PRIu64
@@ -131,14 +130,14 @@ static int add_source(struct recover_data *d, const struct survivor *s)
     return EXIT_OK;
 }
 
-int recover_copy_to_last(struct survivors *all, bool yes)
+int recover_copy_to_first(struct survivors *all, bool yes)
 {
-    struct recover_data d = {.target = &all->v[all->n - 1]};
+    struct recover_data d = {.target = all->v};
     const char *dir = d.target->dir;
     if (!survivor_is_usable(d.target))
         return fail(EXIT_FAILED, "--copy-to needs the directory of a working member, which %s is not", dir);
     int code = survivor_replay(d.target, d.target->sure);
-    for (const struct survivor *s = all->v; s < d.target && !code; s++) code = add_source(&d, s);
+    for (const struct survivor *s = all->v + 1; s < all->v + all->n && !code; s++) code = add_source(&d, s);
     if (!code) code = recover_data(&d, yes);
     if (code) return code;
     if (d.found)

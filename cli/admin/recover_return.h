@@ -8,7 +8,7 @@
 /* Makes the directory a fenced member of the cluster that `recover` has made from another survivor. `address` may be
  * NULL. */
 int recover_rejoin(struct survivor *s, const struct cluster *cluster, const char *address, bool yes);
-/* Copies the file data that the last directory should have and lacks from all the others. */
-int recover_copy_to_last(struct survivors *all, bool yes);
+/* Copies the file data that the first directory should have and lacks from all the others. */
+int recover_copy_to_first(struct survivors *all, bool yes);
 
 #endif

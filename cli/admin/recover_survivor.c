@@ -5,8 +5,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/format.h"
 #include "cli/stores.h"
 #include "setup/recovered.h"
+#include "util/text.h"
 
 /* ---- what the log reports ---- */
 
@@ -64,6 +66,18 @@ static void describe(struct survivor *s)
     s->ckpt_err = node_stored_members(s->log, &s->members, &s->fork.cluster);
 }
 
+static void show_absent_stores(const struct survivor *s)
+{
+    const struct log_disk *disks;
+    uint32_t n = log_disks(s->log, &disks);
+    for (const struct log_disk *disk = disks; disk < disks + n; disk++)
+        if (disk->state >= LOG_DISK_MISSING)
+            printf(
+                "  the store %s is %s, so its data does not count here. Mount it if the disk still exists; the node\n"
+                "  also uses that data if the disk returns later\n",
+                disk->path, log_disk_state_name(disk->state));
+}
+
 static void show(const struct survivor *s)
 {
     if (!s->rec.cluster_id) {
@@ -76,7 +90,7 @@ static void show(const struct survivor *s)
            s->dir, survivor_id(s), s->rec.cluster_id, s->last, s->last_term, s->rec.raft.snapshot_index,
            standing == RAFT_VOTER ? "intact" : raft_standing_name(standing),
            s->rec.damaged ? ", DAMAGED: later entries are lost" : "");
-    if (log_awaits_store(s->log)) printf("  one of its stores is missing or unreadable, so its data does not count\n");
+    show_absent_stores(s);
     if (s->ckpt_err)
         printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(s->ckpt_err));
 }
@@ -136,6 +150,7 @@ void survivors_close(struct survivors *all)
         if (s->disk) io_disk_close(s->disk);
         stores_close(&s->config.stores, EXIT_FAILED);
         if (s->log) log_close(s->log);
+        for (uint32_t i = 0; i < s->config.stores.n; i++) recovered_restore_owner(s->config.stores.dirs[i].path);
         stores_free(&s->config.stores);
         if (s->disk) recovered_restore_owner(s->dir);
     }
@@ -146,6 +161,23 @@ const char *survivor_address_of(const struct survivor *s, uint64_t id)
 {
     int at = raft_members_find(&s->members, id);
     return at < 0 ? "" : s->members.m[at].addr;
+}
+
+static void put_option(struct buf *line, const char *name, const char *value)
+{
+    buf_printf(line, " %s ", name);
+    text_shell_quote(line, value);
+}
+
+void survivor_print_start(const struct survivor *s, const char *address, const char *join)
+{
+    struct buf line = {0};
+    put_option(&line, "--data", s->dir);
+    put_option(&line, "--listen", address);
+    if (join) put_option(&line, "--join", join);
+    for (uint32_t i = 0; i < s->config.stores.n; i++) put_option(&line, "--store", s->config.stores.dirs[i].path);
+    printf("  quorumfs node --id %" PRIu64 "%.*s\n", survivor_id(s), (int)line.n, (const char *)line.p);
+    buf_free(&line);
 }
 
 /* ---- replaying ---- */

@@ -44,6 +44,8 @@ static inline uint64_t survivor_id(const struct survivor *s) { return s->config.
 static inline bool survivor_is_usable(const struct survivor *s) { return s->rec.cluster_id && !s->ckpt_err; }
 /* Returns the address that its configuration has for a member, or "". */
 const char *survivor_address_of(const struct survivor *s, uint64_t id);
+/* Prints the command that starts its node. `join` may be NULL. */
+void survivor_print_start(const struct survivor *s, const char *address, const char *join);
 
 /* Builds the state after the entry `last`. */
 int survivor_replay(struct survivor *s, uint64_t last);

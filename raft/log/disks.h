@@ -54,6 +54,8 @@ uint32_t log_disks(struct log *log, const struct log_disk **out);
 
 /* Blocks. Passes the paths at which the stores of a data directory were last seen. */
 void log_store_paths(struct disk *data, void (*each)(void *arg, const char *path), void *arg);
+/* Changes log_stores_config.inspect, so that an offline tool can write to the stores with log_store(). */
+void log_inspect_stores(struct log *log, bool inspect);
 /* Returns true while a store that is absent, failed or not yet scanned may hold data that log_has() does not find. */
 bool log_awaits_store(const struct log *log);
 /* To be called regularly while the node has all the data that it needs. The log then stops waiting for stores that hold

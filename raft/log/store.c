@@ -108,7 +108,7 @@ static void soon_fired(struct timer *t)
         struct disk_io *io = container_of(l, struct disk_io, link);
         io->done(io, -EIO);
     }
-    if (log->failed) return;
+    if (log->failed || log->cfg.stores.inspect) return;
     follow_cluster(log);
     for (uint32_t i = 0; i < log->cfg.stores.n; i++) raft__store_dir_advance(&all->dirs[i]);
     raft__store_list_turn(log);
@@ -126,6 +126,16 @@ static void tick_fired(struct timer *t)
     raft__log_wake(log);
     raft__stores_wake(log);
     clock_arm(log->clock, t, clock_now(log->clock) + TICK_NS);
+}
+
+void log_inspect_stores(struct log *log, bool inspect)
+{
+    log->cfg.stores.inspect = inspect;
+    raft__stores_wake(log);
+    if (inspect)
+        clock_disarm(log->clock, &log->stores.tick);
+    else
+        clock_arm(log->clock, &log->stores.tick, clock_now(log->clock) + TICK_NS);
 }
 
 /* ---- opening and closing ---- */
@@ -166,6 +176,7 @@ void raft__stores_open(struct log *log)
     follow_cluster(log);
     all->opening = true;
     all->scan_budget = START_SCAN_BYTES + START_SCAN_CHECKPOINTS * log_ckpt_file_bytes(log);
+    if (log->cfg.stores.inspect) all->scan_budget = UINT64_MAX; /* An offline tool has no background. */
     open_dirs(log);
     all->adopting = true; /* only now, so that an older copy cannot displace its original */
     open_dirs(log);
@@ -179,8 +190,7 @@ void raft__stores_open(struct log *log)
         else
             trace_warn(log->trace, "log: store %s: " STORE_NOT_GIVEN, store->path);
     }
-    raft__stores_wake(log);
-    clock_arm(log->clock, &all->tick, clock_now(log->clock) + TICK_NS);
+    log_inspect_stores(log, false);
 }
 
 void raft__stores_free(struct log *log)

@@ -57,6 +57,7 @@ before=$(cksum <"$D/n2/meta")
 expect 1 "nothing was changed" rejoin 2
 [ "$before" = "$(cksum <"$D/n2/meta")" ] || die "the directory has changed"
 for _ in first repeated; do expect 0 "member add 2=" rejoin 2 --yes; done
+expect 1 "nothing was changed" rejoin 2
 run_node 2 --join "$C"
 q member add "2=$(addr 2)" -C "$C"
 C=$(addr 1),$(addr 2)
