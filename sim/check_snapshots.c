@@ -114,11 +114,16 @@ void sim__snapshots_follow(struct witness *w)
         buf_append(&w->snapshots, &(struct oracle){snapshot.id, omap_snapshot(w->store->map)}, sizeof *oracles);
 }
 
-/* Snapshots have rows of their own, and they count in the references and the counters, which fs_check() verifies. */
+/* fs_check() verifies these rows. An open pin takes over the references that a snapshot gives up. */
+static bool is_accounting(struct slice key)
+{
+    return key.p[0] == ROW_PAYLOAD || key.p[0] == ROW_COUNTERS || key.p[0] == ROW_PINNED;
+}
+
 static bool is_unaffected(struct slice key)
 {
-    static const char kinds[] = {ROW_SNAPSHOT, ROW_SAVED, ROW_SNAPSHOT_NAME, ROW_PAYLOAD, ROW_COUNTERS};
-    return !memchr(kinds, key.p[0], sizeof kinds);
+    static const char kinds[] = {ROW_SNAPSHOT, ROW_SAVED, ROW_SNAPSHOT_NAME};
+    return !memchr(kinds, key.p[0], sizeof kinds) && !is_accounting(key);
 }
 
 /* Returns whether `map` is `before` without its snapshots. */
@@ -128,12 +133,11 @@ static bool is_without_snapshots(const struct omap *map, const struct omap *befo
     omap_seek(&seen, map, slice_of("", 1));
     for (omap_seek(&expected, before, slice_of("", 1)); expected.valid; omap_next(&expected)) {
         if (!is_unaffected(omap_iter_key(&expected))) continue;
-        while (seen.valid && (omap_iter_key(&seen).p[0] == ROW_PAYLOAD || omap_iter_key(&seen).p[0] == ROW_COUNTERS))
-            omap_next(&seen);
+        while (seen.valid && is_accounting(omap_iter_key(&seen))) omap_next(&seen);
         if (!same_row(&seen, &expected)) return false;
         omap_next(&seen);
     }
-    while (seen.valid && omap_iter_key(&seen).p[0] == ROW_PAYLOAD) omap_next(&seen);
+    while (seen.valid && is_accounting(omap_iter_key(&seen))) omap_next(&seen);
     return !seen.valid;
 }
 

@@ -345,6 +345,7 @@ struct sim_nemesis *sim_nemesis_new(struct sim_cluster *c, struct sim_load *l, s
     m->mend = (struct sim_event){.run = sim__mend_members, .arg = m};
     m->churn = (struct sim_event){.run = sim__churn, .arg = m};
     m->changes = kinds & (SIM_FAULT(MEMBERS) | SIM_FAULT(CHURN));
+    m->drains = kinds & SIM_FAULT(CHURN) && c->opt.placement.copies;
     for (unsigned i = 0; i < c->opt.n; i++) {
         struct lasting *s = &m->servers[i];
         s->nemesis = m;

@@ -4,6 +4,9 @@
  * The budget: whatever is damaged or lost and whoever gets or loses a vote, of each configuration that any server knows, and of the
  * next, a majority of the voters has sound disks: so enough know what was committed, whichever of them takes effect. The
  * disk of a server that has been removed is nobody's loss: it may be emptied, and the server be added again without a memory. */
+#include "kv/server/place.h"
+#include "kv/server/server.h"
+#include "kv/store/copies.h"
 #include "raft/node/node_priv.h"
 #include "sim/nemesis_priv.h"
 
@@ -84,6 +87,45 @@ static bool affordable(const struct sim_nemesis *m, const struct raft_members *n
     return sound_majority(c, &next, next.seat, 0) && sim__members_spare(m, 0);
 }
 
+static unsigned others_that_take_data(const struct kv_copies_status *status, uint64_t id)
+{
+    unsigned count = 0;
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        count += m->id != id && !m->witness && m->state != KV_MEMBER_DRAINING;
+    return count;
+}
+
+/* Starts the member's drain, and returns true once it may be removed. With a minimum of one copy no disk is destroyed,
+ * so the leader's check for last copies must be enough without a drain. */
+static bool has_drained(struct sim_nemesis *m, struct sim_server *leader, uint64_t id)
+{
+    struct kv_server *kv = leader->kv;
+    struct kv_copies_status status;
+    struct buf why = {0};
+    if (leader->gate.shut || !kv->leading || kv->store->level < LEVEL_0_4) return false;
+    kv__place_status(kv, &status);
+    const struct kv_member_copies *member = kv_copies_member(&status, id);
+    if (!member || others_that_take_data(&status, id) < status.settings.min) return false;
+    bool skips_drain = status.settings.min == 1 && prng_chance(&m->rng, 30);
+    if (!skips_drain && member->state != KV_MEMBER_DRAINING) {
+        struct kv_op op = kv__op_member_mark(id, MEMBER_DRAINING, MEMBER_DRAINING); /* A drain needs a session. */
+        sim_say(m->cluster, "server %u is being drained", (unsigned)id);
+        kv__propose_own(kv, &op);
+        return false;
+    }
+    bool allowed = (skips_drain || !member->held_bytes) && kv__place_may_remove(kv, id, false, &why) == 0;
+    buf_free(&why);
+    return allowed;
+}
+
+/* Returns a member that is draining, or else `otherwise`. */
+static unsigned draining_member(const struct sim_cluster *c, unsigned l, unsigned otherwise)
+{
+    for (unsigned i = 0; i < c->opt.n; i++)
+        if (kv__member_flags(kv_server_map(c->servers[l].kv), i + 1) & MEMBER_DRAINING) return i;
+    return otherwise;
+}
+
 /* What brings server i nearer to a vote or, as long as more than `keep` vote, takes it away. */
 static bool ask(struct sim_nemesis *m, unsigned l, unsigned i, unsigned keep)
 {
@@ -95,6 +137,7 @@ static bool ask(struct sim_nemesis *m, unsigned l, unsigned i, unsigned keep)
     if (at >= 0) change.what = ms->seat[at] == RAFT_VOTING ? NODE_CHANGE_REMOVE : NODE_CHANGE_PROMOTE;
     if (change.what == NODE_CHANGE_REMOVE && voters_of(ms) <= keep) return false;
     if (!affordable(m, ms, &change)) return false;
+    if (change.what == NODE_CHANGE_REMOVE && m->drains && !has_drained(m, &c->servers[l], i + 1)) return false;
     memcpy(change.addr, c->servers[i].addr, sizeof c->servers[i].addr);
     static const char *const verbs[] = {"", "added", "promoted", "removed"};
     bool taken = node_change(c->servers[l].node, &change, &why) > 0;
@@ -175,6 +218,7 @@ static bool change_one(struct sim_nemesis *m, unsigned l)
         node_transfer(c->servers[l].node, i + 1);
         return true;
     }
+    if (m->drains && prng_chance(&m->rng, 70)) i = draining_member(c, l, i);
     if (none < c->opt.n && prng_chance(&m->rng, 40)) i = none;
     if (!disks_whole(m) || !no_member(c, l, i) || !prng_chance(&m->rng, 20)) return ask(m, l, i, 1);
     empty(m, i);

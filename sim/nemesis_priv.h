@@ -22,6 +22,7 @@ struct sim_nemesis {
     sim_fault_set kinds;
     uint64_t pause_ms;
     bool changes; /* of members */
+    bool drains;  /* A member's data is moved away before it is removed. */
     struct prng rng;
     struct sim_event next, heal, watch, mend, churn;
     uint64_t bout_ends; /* of the changes of members under way */

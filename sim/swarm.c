@@ -161,10 +161,11 @@ void sim_swarm_add_bands(struct sim_swarm *w)
 {
     struct prng r;
     prng_seed(&r, hash_mix(w->cluster.seed));
-    if (w->faults & SIM_FAULT(CHURN)) return;
+    bool churns = w->faults & SIM_FAULT(CHURN); /* Only the policy can drain a member before its removal. */
+    if (churns && (w->cluster.seed < SIM_FEATURE_SEEDS || w->cluster.n < 3)) return;
     w->cluster.copies = (unsigned)min_u64(ONE_OF(&r, 1, 2, 2, 3), max_u64(w->cluster.n - 1, 1));
     w->load.big_percent = (uint32_t)ONE_OF(&r, 5, 30);
-    if (w->cluster.seed % 8 == 7 && w->cluster.n >= 3) draw_placement(&r, &w->cluster);
+    if ((churns || w->cluster.seed % 8 == 7) && w->cluster.n >= 3) draw_placement(&r, &w->cluster);
     describe(w);
 }
 
@@ -176,9 +177,10 @@ static void add_features(struct sim_swarm *w)
     prng_seed(&r, hash_mix(w->cluster.seed + 4));
     if (w->load.pieces) return; /* Runs with many extents are slow enough. */
     sim_features_draw(w->cluster.seed, &w->features);
-    if (w->cluster.n < 3 || w->faults & SIM_FAULT(CHURN)) on[SIM_DRAINS] = false;
+    if (w->cluster.n < 3) on[SIM_DRAINS] = false;
     if (on[SIM_DRAINS]) sim_swarm_add_bands(w);
     if (on[SIM_DRAINS] && !w->cluster.placement.copies) draw_placement(&r, &w->cluster);
+    if (w->faults & SIM_FAULT(CHURN)) on[SIM_DRAINS] = false; /* Clients would cancel the drains of the nemesis. */
     if (w->cluster.placement.copies) on[SIM_LEVELS] = false; /* The settings need the newest level from the start. */
     if (!on[SIM_FEED] && !on[SIM_LOCKS] && !on[SIM_UNNAMED]) return;
     w->load.mounts = true;

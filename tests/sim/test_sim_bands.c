@@ -538,6 +538,26 @@ static void test_random_assignments(void **state)
     assert_true(sums.confirmations > 0 && sums.drops > 0 && sums.crashes > 0);
 }
 
+static struct sim_sums churned;
+
+static void churn(uint64_t seed)
+{
+    struct sim_swarm w;
+    sim_swarm_draw(seed, NULL, SIM_FAULT(CHURN), &w);
+    w.cluster.n = (unsigned)max_u64(w.cluster.n, 4);
+    w.load.pieces = false;
+    w.load.think_ms = 50; /* The run ends after a fixed number of operations, and drains take time. */
+    w.features.on[SIM_LEVELS] = false;
+    sim_swarm_add_bands(&w);
+    sim_swarm_run(&w, &churned);
+}
+
+static void test_members_come_and_go(void **state)
+{
+    sim_seeds(SIM_FEATURE_SEEDS + 3, 1, churn);
+    assert_true(churned.drops > 0 && churned.faults.n[SIM_FAULT_CHURN] > 0);
+}
+
 #define SCENARIOS(X)                                                                                                   \
     X(rows_follow_the_rules)                                                                                           \
     X(frees_space_and_forwards)                                                                                        \
@@ -562,7 +582,8 @@ SCENARIOS(DEFINE)
 int main(void)
 {
 #define LIST(name) cmocka_unit_test(test_##name),
-    const struct CMUnitTest tests[] = {SCENARIOS(LIST) cmocka_unit_test(test_random_assignments)};
+    const struct CMUnitTest tests[] = {SCENARIOS(LIST) cmocka_unit_test(test_random_assignments),
+                                       cmocka_unit_test(test_members_come_and_go)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
