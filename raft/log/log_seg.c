@@ -399,6 +399,7 @@ void raft__space_check(struct log *log)
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     raft__data_limit(log, need);
+    log->stores.crowded = avail <= next / 2;
     if (log->room) log->gc.futile = 0;
     if (log_tight(log) && !tight) raft__gc_wake(log);
     if (log->gc.ready && !log->gc.armed && log->gc.victim == SEG_NONE && raft__victim_next(log)) raft__gc_wake(log);
@@ -422,5 +423,6 @@ uint64_t log_room(struct log *log)
     if (clock_now(log->clock) >= log->space_at + SPACE_NS) raft__space_check(log); /* others may use the disk, too */
     uint64_t in_stores = raft__stores_free_bytes(log);
     in_stores -= min_u64(in_stores, raft__stores_retiring(log));
+    if (log->stores.crowded && !raft__stores_relieve(log)) in_stores = 0;
     return log->room == UINT64_MAX ? log->room : log->room + in_stores / 2;
 }

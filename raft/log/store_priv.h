@@ -127,6 +127,7 @@ struct stores {
     bool opening; /* log_open() is running */
     bool adopting;
     bool changed;         /* the callback is due */
+    bool crowded;         /* the data directory lacks the space for a checkpoint, without which no data moves */
     uint64_t scan_budget; /* bytes that log_open() may still scan */
     uint64_t data_limit;  /* of log.file_bytes; 0: none. See raft__data_limit(). */
     struct prng rng;

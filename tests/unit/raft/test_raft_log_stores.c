@@ -252,6 +252,20 @@ static void test_a_full_data_disk_delays_entries(void **state)
     tear_down(&f);
 }
 
+static void test_stores_give_no_room_while_other_files_fill_the_data_disk(void **state)
+{
+    struct fixture f;
+    set_up(&f, 29, "a");
+    fill(&f, 20);
+    sim_disk_capacity(f.r->disk, sim_disk_used(f.r->disk));
+    run_s(&f, 2);
+    assert_int_equal(log_room(f.r->log), 0);
+    sim_disk_capacity(f.r->disk, sim_disk_used(f.r->disk) + 128 * KIB); /* less than the log's reserve */
+    run_s(&f, 2);
+    assert_true(log_disk_full(f.r->log) && log_room(f.r->log) > MIB);
+    tear_down(&f);
+}
+
 static void test_a_full_store_is_compacted(void **state)
 {
     struct fixture f;
@@ -766,6 +780,7 @@ int main(void)
         cmocka_unit_test(test_a_new_store_counts_from_the_start),
         cmocka_unit_test(test_a_filesystem_counts_once),
         cmocka_unit_test(test_a_full_data_disk_delays_entries),
+        cmocka_unit_test(test_stores_give_no_room_while_other_files_fill_the_data_disk),
         cmocka_unit_test(test_a_full_store_is_compacted),
         cmocka_unit_test(test_a_crash_at_each_step_of_a_move),
         cmocka_unit_test(test_an_unmounted_disk_gives_its_data_back),
