@@ -50,9 +50,10 @@ put_values 1 2
 end 1
 umount "$WORK/a" "$WORK/b"
 touch "$WORK/a/new"
-start 1 a b b/inner
+printf 'none %s tmpfs nofail 0 0\n' "$WORK/a" "$WORK/b" >"$WORK/fstab"
+LIBMOUNT_FSTAB=$WORK/fstab start 1 a b b/inner
 for name in a b b/inner; do until_ok 30 is 1 $name missing; done
-expect 0 "mount its disk.*touch $WORK/a/use-this-filesystem" q status -C "$C"
+expect 0 "is not mounted; mount its disk.*touch $WORK/a/use-this-filesystem" q status -C "$C"
 rm "$WORK/a/new"
 for name in a b; do
     is_empty "$WORK/$name"
