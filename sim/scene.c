@@ -62,6 +62,7 @@ struct sim_options scene_short_log(uint64_t seed, const char *title, unsigned n,
     o.n = n;
     o.members = members;
     o.node.log.segment_bytes = 384 * KIB;
+    o.node.log.whole_entries = true;
     o.node.log.cache_bytes = 8 * KIB;
     o.node.log.trail_bytes = 4 * KIB;
     o.node.checkpoint_bytes = 64 * KIB;

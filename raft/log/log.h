@@ -57,6 +57,7 @@ struct log_config {
     uint64_t cluster_id;                /* 0 while not known; see log_set_identity */
     uint64_t node_id;
     uint32_t segment_bytes;             /* multiple of 4096; 16 MiB by default */
+    bool whole_entries;                 /* Only an entry larger than a segment is split, as up to 0.3.0. For tests. */
     uint32_t spare_segments;            /* pre-written ones kept ready */
     uint32_t sharers;                   /* logs on this disk, which fill it alike; 0: this one only */
     uint32_t spare_keep;                /* so many spent ones are kept to be written again, if that is more */

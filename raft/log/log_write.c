@@ -24,7 +24,10 @@ static uint64_t room_fresh(const struct log *log)
 }
 
 /* A split costs one more synced write. The figures of df rely on this limit for the unused end of a segment. */
-static uint64_t unused_max(const struct log *log) { return max_u64(log->cfg.segment_bytes / 16, 32 * KIB); }
+static uint64_t unused_max(const struct log *log)
+{
+    return log->cfg.whole_entries ? UINT64_MAX : max_u64(log->cfg.segment_bytes / 16, 32 * KIB);
+}
 
 static void flight_add(struct writer *w, uint64_t index, uint32_t off, uint32_t len, uint32_t pos)
 {

@@ -496,7 +496,7 @@ static uint64_t refilled_beside(uint64_t seed, uint32_t write_bytes)
 static void yields_to_writes(uint64_t seed)
 {
     assert_in_range(refilled_beside(seed, 10), 3 * MIB, 6 * MIB);
-    assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 11 * MIB / 4);
+    assert_in_range(refilled_beside(seed, VALUE_BYTES), MIB / 2, 5 * MIB / 2);
 }
 
 /* Returns how many bytes an emptied server fetches in four seconds, while a client reads or does nothing. */

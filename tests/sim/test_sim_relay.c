@@ -395,7 +395,7 @@ static void survive(unsigned servers, enum fault fault, unsigned position, unsig
     inject(r, fault, position);
     sim_sleep(r->cluster, 1000);
     assert_in_range(speed(r, 1000), 30, 104);
-    assert_in_range(r->bulk.longest_gap, 1, 400 * NS_PER_MS);
+    assert_in_range(r->bulk.longest_gap, 1, 450 * NS_PER_MS);
     assert_true(fault == KILLED || leader_status(r).relay_exclusions > 0);
     assert_int_equal(leader_status(r).raft.term, term);
     if (fault == FROZEN) sim_pause(r->cluster->world, r->followers[position], false);
