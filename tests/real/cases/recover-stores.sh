@@ -80,6 +80,7 @@ expect 1 "the store $store is missing.*Mount it" recover
 expect 0 "^  v1 " echo "$said"
 expect 0 "--store '$store'$" recover --yes
 [ -z "$(ls -A "$store")" ] || die "the mount point was written to"
+mount -o remount,size=64M "$D/n1" # The node sets space aside for the data that it lacks.
 run_node 1 --store "$store"
 put_values 13 13
 expect 1 "Input/output error" q kv -C "$C" get v1
