@@ -72,10 +72,9 @@ static void show_absent_stores(const struct survivor *s)
     uint32_t n = log_disks(s->log, &disks);
     for (const struct log_disk *disk = disks; disk < disks + n; disk++)
         if (disk->state >= LOG_DISK_MISSING)
-            printf(
-                "  the store %s is %s, so its data does not count here. Mount it if the disk still exists; the node\n"
-                "  also uses that data if the disk returns later\n",
-                disk->path, log_disk_state_name(disk->state));
+            printf("  the store %s is %s, so its data does not count here. Mount it, now or after the recovery.\n"
+                   "  If it has another path now, --copy-to accepts that as a further --from-survivor.\n",
+                   disk->path, log_disk_state_name(disk->state));
 }
 
 static void show(const struct survivor *s)
