@@ -41,7 +41,7 @@ layers=()
 # create N [ORIGINAL] gives host N a fresh copy of the root directory, or a copy of the disk of another host.
 create() {
     local root=$WORK/host$1 layer
-    if mountpoint -q "$root"; then umount "$root"; fi
+    if mountpoint -q "$root"; then umount -R "$root"; fi
     layer=$(mktemp -d "$WORK/layer.XXXXXX")
     mkdir -p "$root" "$layer/upper" "$layer/work"
     [ -z "${2:-}" ] || cp -a "${layers[$2]}/upper" "$layer"
@@ -95,7 +95,7 @@ cleanup() {
     done
     [ $code = 0 ] || tail -n 15 "$WORK"/console?
     find "${cgroups[@]}" -depth -type d -delete
-    umount "$WORK"/host?
+    umount -R "$WORK"/host?
     rm -rf --one-file-system "$WORK"
     if [ $code = 0 ]; then echo "1 passed, 0 failed, 0 skipped"; else echo "0 passed, 1 failed, 0 skipped"; fi
     exit $code
