@@ -59,6 +59,29 @@ static const struct {
     {"snapshot", "cluster json hourly daily weekly every keep off path timeout"},
     {"undelete", "cluster list from to timeout"},
     {"backup", "cluster dir path timeout stall-timeout verify quiet snapshot since"},
+    /* 0.4.0 */
+    {"init", "address mount writeback dir data store remove-store http mount-options"},
+    {"join", "address mount writeback dir witness data store remove-store http mount-options"},
+    {"token", "role volume ttl cluster dir replace json timeout"},
+    {"node", "id data listen cluster no-defrag scrub-interval scrub-rate heartbeat election no-lease-reads "
+             "checkpoint eager trail join http segment trace new ca validate store witness advertise"},
+    {"cert", "ca name role out days serial cluster timeout volume if-due machine machines dir"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful "
+           "columns csv-escape record-lines task-records output-header hosts launcher slots wait ports"},
+    {"volume", "size files json cluster timeout no-snapshots dir"},
+    {"volume-plugin", "socket timeout state"},
+    {"status", "dir cluster json check timeout"},
+    {"locks", "cluster json timeout dir"},
+    {"snapshot", "cluster json hourly daily weekly every keep off path timeout dir"},
+    {"undelete", "cluster list from to timeout dir replace dry-run"},
+    {"copies", "min repair-after cluster dir timeout json"},
+    {"scrub", "cluster node rate timeout json dir"},
+    {"member", "dir cluster timeout learner json revoke force cancel"},
+    {"address", "peer dir"},
+    {"recover", "from-survivor address yes survivor rejoin copy-to"},
 };
 
 const char *options_released(const char *command, unsigned nth)
