@@ -673,6 +673,12 @@ static void thinner_line(uint64_t seed)
 
 static void test_thinner_line(void **state) { sim_seeds(1, 4, thinner_line); }
 
+static bool fetches(void *server)
+{
+    const struct node *n = ((struct sim_server *)server)->node;
+    return n && node__refilling(n) && n->refill.requests;
+}
+
 /* While a server is refilled its connection to the leader breaks, the leader's to it does not: it goes on with the snapshot that
  * it has. (The leader began to send it anew, had no last block to ask by, and sent none, for which it was hung up on.) */
 static void breaks_one_way(uint64_t seed)
@@ -689,7 +695,7 @@ static void breaks_one_way(uint64_t seed)
     unsigned l = (unsigned)sim_leader(c);
     sim_net_config(c->net)->bytes_per_s = MIB;
     struct sim_server *w = scene_wipe(c, (l + 1) % 3);
-    if (!sim_wait(c, scene_refills, w, 30000)) sim_fail(c, "no snapshot");
+    if (!sim_wait(c, fetches, w, 30000)) sim_fail(c, "no snapshot");
     struct peer *p = node__peer(c->servers[l].node, w->at + 1);
     uint64_t up_at = p->up_at;
     conn_close(p->in);
