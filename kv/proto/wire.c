@@ -69,7 +69,9 @@ int kv__ack_decode(struct slice in, struct kv__ack *a)
     }
     a->level = a->version > KV_VERSION_LEGACY ? get_u8(&r) : LEVEL_0_1;
     if (a->version == kv_version_of(LEVEL_0_2)) a->level += LEVEL_0_1;
-    a->feed_wanted = a->version >= kv_version_of(LEVEL_0_4) && get_u8(&r);
+    uint8_t feed_wanted = a->version >= kv_version_of(LEVEL_0_4) ? get_u8(&r) : 0;
+    if (feed_wanted > 1) return QE_FRAME;
+    a->feed_wanted = feed_wanted;
     if (a->level < LEVEL_0_1 || a->level > LEVEL_NEWEST || kv_version_of(a->level) > max_u64(a->version, KV_VERSION_LEGACY))
         return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;

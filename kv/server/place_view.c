@@ -99,8 +99,10 @@ void place_view_tick(struct place_view *v, struct kv_server *s)
 
 void place_view_forget_bands(struct place_view *v)
 {
+    static const struct plan_band none[1]; /* Loops add the count to this pointer, which C forbids for NULL. */
     free(v->bands);
-    v->input.bands = v->bands = NULL;
+    v->bands = NULL;
+    v->input.bands = none;
     v->input.nbands = v->capacity = 0;
 }
 
@@ -151,6 +153,7 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
     if (count > v->capacity) {
         v->capacity = count + count / 2;
         v->bands = xrealloc(v->bands, v->capacity * sizeof *v->bands);
+        v->input.bands = v->bands;
     }
     for (size_t to = 0; to < count; to++) {
         uint64_t bytes, last = kv__band_at(st, to, &bytes);
@@ -161,7 +164,6 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
         b.bytes = bytes;
         v->bands[to] = b;
     }
-    v->input.bands = v->bands;
     v->input.nbands = count;
 }
 
