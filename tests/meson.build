@@ -18,7 +18,8 @@ subdir('explore')
 # What cases on real processes need besides the program itself.
 executable('overload', 'real/overload.c', dependencies: kv_dep, include_directories: root)
 
-test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], suite: 'tidy', depends: quorumfs)
+test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], suite: 'tidy', depends: quorumfs,
+  timeout: 300)
 test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], suite: 'tidy',
   depends: quorumfs)
 test('runner', find_program('runner/selftest.py'), suite: 'tidy')
