@@ -160,6 +160,7 @@ struct seg_take {
     uint64_t no, was;                   /* its number; that of the spare it is made of */
     uint32_t pages;
     bool busy, spare;
+    bool borrows;                       /* a new file would take the space of the next checkpoint */
     void (*done)(struct log *log, int err, uint32_t slot);
 };
 void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,
@@ -508,6 +509,7 @@ struct log {
     uint64_t room;                      /* see log_room() */
     uint64_t disk_bytes;                /* this log's share of the disk's size */
     uint64_t tight_until;               /* a snapshot had no room: see log_keep_only() */
+    uint32_t borrowed;                  /* segments that compaction has made from the space of the next checkpoint */
     bool denied;                        /* there was no space for a segment, and has not been for all spares since */
     uint64_t spare_retry_at;
     uint64_t space_at;                  /* when the disk was asked how much space it has */

@@ -267,6 +267,7 @@ static void taken(struct disk_io *io, int64_t result)
         t->done(log, (int)result, SEG_NONE);
         return;
     }
+    log->borrowed += t->borrows && !t->spare;
     struct seg *s = raft__seg_add(log, t->kind, t->no, t->pages);
     raft__gc_wake(log);                 /* to top up the spares */
     t->done(log, 0, s->slot);
@@ -287,9 +288,10 @@ void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, en
     t->log = log;
     t->kind = kind;
     t->done = done;
+    t->spare = takes_spare(log, kind);
+    t->borrows = kind == PAGE_PAYLOAD && raft__space_is_ckpts(log);
     t->busy = true;
     t->io.done = taken;
-    t->spare = takes_spare(log, kind);
     take_submit(t, lane);
 }
 
@@ -345,7 +347,9 @@ void raft__seg_maybe_free(struct log *log, struct seg *s)
         free_in_store(log, s);
         return;
     }
-    bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < spares_to_keep(log);
+    /* As a spare, borrowed space would go to the log, and then no checkpoint could free that log. */
+    bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < spares_to_keep(log) && !log->borrowed;
+    if (log->borrowed) log->borrowed--;
     struct seg_op *op = op_new(log, keep ? DISK_RENAME : DISK_REMOVE, keep ? spare_ready : removed);
     raft__seg_name(op->io.name, s->kind, s->no);
     op->bytes = (uint64_t)s->pages * PAGE_BYTES;
@@ -400,7 +404,7 @@ void raft__space_check(struct log *log)
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     raft__data_limit(log, need);
     log->stores.crowded = avail <= next / 2;
-    if (log->room) log->gc.futile = 0;
+    if (log->room) log->gc.futile = log->borrowed = 0;
     if (log_tight(log) && !tight) raft__gc_wake(log);
     if (log->gc.ready && !log->gc.armed && log->gc.victim == SEG_NONE && raft__victim_next(log)) raft__gc_wake(log);
 }

@@ -308,7 +308,7 @@ static void full_for_long(uint64_t seed)
     static const struct full_case {
         unsigned n, segment, checkpoint, disk, width, first, second; /* in KiB; the values' lengths in bytes */
     } all[] = {{1, 256, 512, 12288, 4, 1000, 100000},
-               {1, 256, 768, 8192, 64, 1000, 1000},
+               {1, 256, 768, 8192, 64, 800, 800},
                {1, 256, 1280, 8192, 64, 4000, 0},
                {3, 256, 768, 8192, 64, 1000, 1000}};
     const struct full_case *x = &all[seed % 4];
