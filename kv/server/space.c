@@ -5,8 +5,8 @@
 
 #include "kv/server/place.h"
 
-/* The log adds headers and padding, and leaves up to a sixteenth of each segment unused. For large writes, that
- * makes an overhead of up to a thirteenth. */
+/* The log adds headers and padding, and leaves up to a sixteenth of each segment unused. On a nearly full disk, it
+ * compacts segments in which all that exceeds a thirteenth. */
 enum { OVERHEAD_DIVISOR = 12 };
 
 /* node_room() can understate the free space by two segments. It omits the rest of the open segment, and it counts a

@@ -5,14 +5,14 @@
  *
  *   SPARSE  below compact_live_percent  once their dead bytes exceed compact_slack_bytes
  *   DENSE   below 75 %                  while less than a third of the disk is free, and they hide much of that
- *   PACKED  below 90 %                  while the disk is nearly full
+ *   PACKED  below 93 %                  while the disk is nearly full; df assumes no more overhead than this leaves
  *
  * With stores, segments whose data belongs on another disk come first, however full they are. */
 #include "raft/log/log_priv.h"
 
 enum {
     DENSE_PERCENT = 75,
-    PACKED_PERCENT = 90,
+    PACKED_PERCENT = 93,
     DENSE_FREE_DIVISOR = 3,    /* of the disk */
     DENSE_HIDDEN_DIVISOR = 8,  /* of the free space */
     PACKED_FREE_DIVISOR = 100, /* of the disk */

@@ -452,10 +452,10 @@ static void counts_only_the_lost_part(uint64_t seed)
     end();
 }
 
-/* Whole values of these sizes would leave a half and a fifth of each segment unused. */
+/* The first size leaves half of a segment over. The second fills 91 % of it, and the rest is mostly padding. */
 static void offers_only_what_fits(uint64_t seed)
 {
-    static const uint32_t sizes[] = {MIB / 2, 2 * MIB / 5};
+    static const uint32_t sizes[] = {MIB / 2, 190000};
     static uint8_t value[MIB / 2];
     struct sim_options o = scene_options(seed, __func__);
     char key[16];
