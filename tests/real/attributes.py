@@ -187,6 +187,13 @@ def same_result(expected, actual, state):
     return expected == actual or (protected and expected == "EPERM" and actual in ("EACCES", "EISDIR", "ENOTDIR"))
 
 
+def is_current(state, path, name, value):
+    """An access ACL of three entries is stored as the mode alone."""
+    if name == ACCESS and (path, name) not in state and (path, "mode") in state and len(value) == 28:
+        return state[path, "mode"].endswith("".join(map(str, value[6::8])))
+    return state.get((path, name)) == value.hex()
+
+
 def run_round(seed, local, mounts, outcomes):
     rng = random.Random(seed)
     populate(local, seed)
@@ -194,7 +201,7 @@ def run_round(seed, local, mounts, outcomes):
     before = snapshot(local), snapshot(mounts[1])
     for step in range(STEPS):
         user, call = rng.choice(USERS), rng.choice(candidates(rng))
-        if call[0] is os.setxattr and before[0].get(call[1:3]) == call[3].hex():
+        if call[0] is os.setxattr and is_current(before[0], *call[1:]):
             continue  # ext4 does not count an equal value as a change
         rng.shuffle(mounts)
         os.umask(rng.choice([0, 0o022, 0o077]))

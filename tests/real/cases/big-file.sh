@@ -16,10 +16,12 @@ umount "$M"; q down --dir "$D"; up
 truncate -s 100M "$M/big"; [ "$(stat -c %s "$M/big")" = 104857600 ]
 [ "$(sha256sum < "$M/big")" = "$want_head" ] || die "contents after truncation"
 freed() { [ "$(used)" -lt $1 ]; }
+# In segments of 16 MiB, each node may keep 10 spares, and 8 for the trail and the log since its last checkpoint.
+kept=$((3 * 18 * 16 + 1))
 say "truncated to 100 MiB: the space comes back"
-until_ok 120 freed $((before + 3 * 100 + 900))
+until_ok 120 freed $((kept + 3 * (100 + 64 + 16)))      # Compaction leaves 64 MiB of dead data.
 rm "$M/big"
 say "deleted"
-until_ok 120 freed $((before + 600))
+until_ok 120 freed $kept
 echo "$before MiB before, $(used) MiB at the end"
 agree; down
