@@ -5,6 +5,9 @@
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 command -v systemd-analyze >/dev/null || skip "this case needs systemd-analyze"
+# This is the checksum that dpkg has recorded for 0.3.0.
+[ "$(md5sum <"$TOP/packaging/node.conf")" = "dd4b490542cb5b84cf6cb128995f7273  -" ] ||
+    die "packaging/node.conf has changed, so dpkg would stop each upgrade with a question"
 mkdir units
 for file in "$TOP"/debian/*.service; do
     name=${file##*/}
