@@ -2,6 +2,7 @@
 import fcntl
 import os
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -137,8 +138,13 @@ class Upgrade(Served):
             with self.subTest(call=call), open(self.top / "file", "w+b", buffering=0) as file:
                 file.write(call.encode())
                 os.fsync(file.fileno())
+                guard = self.guard()
+                if call == "kill":      # The upgrade kills the previous guard only if that has not exited yet.
+                    os.kill(guard, signal.SIGSTOP)
                 tracer = self.kill_at(self.pid(), call, count)
                 self.upgrade()
+                if call == "kill":
+                    os.kill(guard, signal.SIGCONT)
                 self.await_kill(tracer)
                 self.assertGreater(self.stat("restarts"), 0)
                 self.assertEqual(os.pread(file.fileno(), 100, 0), call.encode())
