@@ -13,7 +13,7 @@ from . import TOP, processes
 
 EXIT_SKIPPED = 77
 LOG_LINES_SHOWN = 60
-FROZEN_LIMIT = 180              # seconds; a session expires after 120
+FROZEN_LIMIT = 120              # seconds
 DURATIONS = os.path.join(TOP, "tests", "runner", "durations.txt")
 
 

@@ -21,10 +21,10 @@ def q(*words):
     return subprocess.run([QFS, *map(str, words)], check=True, text=True, stdout=subprocess.PIPE).stdout
 
 
-def wait_for(condition, seconds=60):
-    deadline = time.time() + seconds
+def wait_for(condition):
+    deadline = time.time() + 60
     while not condition():
-        assert time.time() < deadline, f"a condition was not met within {seconds} s"
+        assert time.time() < deadline, "a condition was not met within a minute"
         time.sleep(0.05)
 
 
@@ -163,7 +163,7 @@ def revoked():
 def expired():
     mount = Mount("expired")
     pause_with_changes([mount])
-    wait_for(lambda: str(mount.point) not in q("status", "-C", CLUSTER), seconds=180)
+    time.sleep(70)      # The length of the pause is the fault. A child process would wait for the paused mount.
     mount.signal(signal.SIGCONT)
     check_late(mount)
     assert "the session expired" in mount.log.read_text()
