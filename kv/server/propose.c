@@ -426,6 +426,7 @@ static void keep_blocked(struct kv_server *s, struct kv__waiter *w)
 static void send_outcome(struct kv_server *s, const struct kv__waiter *w, enum kv_code code, struct kv_reply reply)
 {
     reply.update = kv__leases_update(s);
+    if (w->code == KV_SESSION_OPEN && reply.status == 0) w->conn->session = reply.off;
     kv__send_reply(w->conn, w->id, code ? code : w->code, &reply);
 }
 

@@ -6,6 +6,7 @@
 
 say "open files delay neither the mount of up nor another one that was detached"
 up
+expect 0 '^mounts: 1$' q status -C "$D" # An idle mount counts from its start.
 second_mount
 exec 3>"$M/first" 4>"$WORK/m2/second"
 echo one >&3
