@@ -135,7 +135,9 @@ struct kv_op sim__draw_op(struct actor *a)
     bool change = chance(a, a->change_percent);
     if (!a->top && a->world->in_volume) {
         const struct fs_volume settings = {.limit.bytes = VOLUME_BYTES};
-        if (chance(a, 50)) return kv_op_volume_create(FS_ROOT_INO, slice_str(TOP_NAME), &settings, 0, 0);
+        /* Real mounts create no volumes, so the cache would keep the absence of one that its own session creates. */
+        if (chance(a, 50) || !a->world->volume_exists)
+            return kv_op_volume_create(FS_ROOT_INO, slice_str(TOP_NAME), &settings, 0, 0);
         return (struct kv_op){.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str(TOP_NAME)};
     }
     if (!a->top) {
@@ -162,6 +164,8 @@ static void learn_foreign(struct actor *a, struct slice listing)
 
 void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *reply)
 {
+    if (op->code == KV_VOLUME_CREATE && (reply->status == 0 || reply->status == -EEXIST))
+        a->world->volume_exists = true;
     if (reply->status < 0) return;
     if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
     if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;

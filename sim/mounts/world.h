@@ -72,7 +72,8 @@ struct world {
     unsigned nthreads, names, known;
     uint32_t ttl_ms, rest_percent;
     bool faults, finishing;
-    bool in_volume;          /* The directory TOP_NAME is a volume. */
+    bool in_volume; /* The directory TOP_NAME is a volume. */
+    bool volume_exists;
     bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
     struct event *events;
     size_t nevents, capacity;
