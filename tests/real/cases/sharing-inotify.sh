@@ -5,7 +5,8 @@
 . "$TOP/tests/real/lib/lib.sh"
 # shellcheck source=tests/real/sharing/run.sh
 . "$TOP/tests/real/sharing/run.sh"
-mount_twice -o inotify
+# Before Linux 6.6, verify needs -o strict, because a read can see a running write in the page cache.
+if printf '6.6\n%s\n' "$(uname -r)" | sort -VC; then mount_twice -o inotify; else mount_twice -o inotify,strict; fi
 run_python names
 q verify --time "$(sized 6s 60s)" "$MOUNT_A" "$MOUNT_B"
 for mount in "$MOUNT_A" "$MOUNT_B"; do
