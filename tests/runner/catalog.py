@@ -97,8 +97,9 @@ def private_mounts():
 
 def cases(build, selection, base):
     """Yields the selected cases of tests/real. Each needs quorumfs and the build targets that its text mentions."""
+    # The system's programs come first, because a version manager's wrapper can take ten times as long to start Python.
     common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
-              "PATH": "/usr/sbin:/sbin:" + os.environ["PATH"]}
+              "PATH": "/usr/sbin:/usr/bin:/sbin:" + os.environ["PATH"]}
     tools, launcher = build.tools(), private_mounts()
     for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
         with open(path, errors="replace") as f:

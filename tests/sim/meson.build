@@ -5,14 +5,14 @@ endforeach
 
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: {'space': ['sim', 'slow'], 'damage': ['unit', 'slow']}.get(name, 'unit'), timeout: 600)
+    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow']}.get(name, 'unit'), timeout: 600)
 endforeach
 
 test('sim-place', executable('test_sim_place', 'test_sim_place.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
 
 test('sim-rebuild', executable('test_sim_rebuild', 'test_sim_rebuild.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: ['unit', 'slow'], timeout: 600)
+  suite: ['optimized', 'slow'], timeout: 600)
 
 foreach name : ['locks', 'lock_faults']
   test('sim-' + name.replace('_', '-'),
@@ -39,7 +39,7 @@ test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: ['unit', 'slow'], timeout: 600)
+  suite: ['optimized', 'slow'], timeout: 600)
 foreach name : ['writeback', 'writeback_timing']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

@@ -25,7 +25,7 @@ static struct {
 
 /* ---- the job's surroundings ---- */
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker requires these names */
+/* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
 void __real_kv_call(struct kv_client *c, struct kv_call *call);
 void __wrap_kv_call(struct kv_client *c, struct kv_call *call);
 void __wrap_io_loop_run(struct io_loop *loop);
@@ -49,7 +49,7 @@ void __wrap_kv_call(struct kv_client *c, struct kv_call *call)
     if (rig.job && kv_is_change(call->op.code) && rig.changes_left && --rig.changes_left == 0)
         backup_fail(rig.job, -EINTR, "killed");
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+/* NOLINTEND(clang-diagnostic-reserved-identifier) */
 
 /* ---- building trees ---- */
 
