@@ -10,6 +10,7 @@
 #include "kv/status_keys.h"
 #include "cluster/member_name.h"
 #include "monitor/table.h"
+#include "util/json.h"
 
 json_t *report_string(const char *text)
 {
@@ -20,11 +21,6 @@ json_t *report_string(const char *text)
     string = json_stringn((const char *)ascii.p, ascii.n);
     buf_free(&ascii);
     return string;
-}
-
-static void set_number(json_t *object, const char *key, uint64_t value)
-{
-    json_object_set_new(object, key, json_integer((json_int_t)value));
 }
 
 static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
@@ -59,16 +55,16 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     bool answered = n->answered && !n->stranger;
     json_t *member = json_pack("{s:o, s:o, s:b}", "address", report_string(n->member.addr), "seat",
                                report_string(n->seat), "answered", answered);
-    set_number(member, "id", n->member.id);
+    json_set_number(member, "id", n->member.id);
     if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", report_string(value));
     json_object_set_new(member, "member_role", json_string(status_role(f, n)));
     json_object_set_new(member, "disks", disks_json(n));
-    if (f->leader >= 0 && n->is_member) set_number(member, "lag", health_lag(f, n));
+    if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
     if (!answered) return member;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         json_object_set_new(member, texts[i], report_string(facts_value(n, texts[i], value, sizeof value)));
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        set_number(member, numbers[i], facts_number(n, numbers[i]));
+        json_set_number(member, numbers[i], facts_number(n, numbers[i]));
     return member;
 }
 
@@ -83,10 +79,10 @@ static void add_mount(void *root, const struct mount_facts *m)
 static void add_volume(void *list, const struct fs_volume *volume, const char *path)
 {
     json_t *entry = json_pack("{s:o}", "path", report_string(path));
-    set_number(entry, "bytes", volume->used.bytes);
-    set_number(entry, "files", volume->used.files);
-    if (volume->limit.bytes) set_number(entry, "max_bytes", volume->limit.bytes);
-    if (volume->limit.files) set_number(entry, "max_files", volume->limit.files);
+    json_set_number(entry, "bytes", volume->used.bytes);
+    json_set_number(entry, "files", volume->used.files);
+    if (volume->limit.bytes) json_set_number(entry, "max_bytes", volume->limit.bytes);
+    if (volume->limit.files) json_set_number(entry, "max_files", volume->limit.files);
     json_array_append_new(list, entry);
 }
 
@@ -98,12 +94,12 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
                              problems, "leader", "members", members, "mounts", "mount_details");
     json_object_set_new(root, "volumes", json_array());
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
-    set_number(root, "survives", health_survives(f));
+    json_set_number(root, "survives", health_survives(f));
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
-    set_number(root, "sampled_ms", sampled_ms);
+    json_set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {
-        set_number(root, "leader", f->nodes[f->leader].member.id);
+        json_set_number(root, "leader", f->nodes[f->leader].member.id);
         facts_each_mount(&f->nodes[f->leader], add_mount, root);
         volume_status_each(&f->nodes[f->leader], add_volume, json_object_get(root, "volumes"));
     }

@@ -3,6 +3,7 @@
 
 #include "base/format.h"
 #include "cluster/copies.h"
+#include "util/json.h"
 
 static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
 {
@@ -51,17 +52,12 @@ void placement_print_rules(FILE *to, const struct kv_copies *settings)
             counted(settings->min, "copy", "copies").text, exact_time(settings->out_after_s).text);
 }
 
-static void set_number(json_t *object, const char *key, uint64_t value)
-{
-    json_object_set_new(object, key, json_integer((json_int_t)value));
-}
-
 static json_t *member_json(const struct kv_member_copies *m)
 {
     json_t *object = json_pack("{sI sb sb ss ss?}", "id", (json_int_t)m->id, "witness", m->witness, "reachable",
                                m->reachable, "state", copies_member_state(m), "obstacle", copies_obstacle(m));
-    set_number(object, "held_bytes", m->held_bytes);
-    set_number(object, "last_copy_bytes", m->last_copy_bytes);
+    json_set_number(object, "held_bytes", m->held_bytes);
+    json_set_number(object, "last_copy_bytes", m->last_copy_bytes);
     return object;
 }
 
@@ -69,15 +65,15 @@ json_t *placement_json(const struct kv_copies_status *status)
 {
     json_t *object = json_pack("{ss}", "setting", copies_setting(&status->settings).text);
     json_t *by_copies = json_array(), *members = json_array();
-    set_number(object, "copies", status->effective);
-    set_number(object, "min", status->settings.min);
-    set_number(object, "repair_after_seconds", status->settings.out_after_s);
-    set_number(object, "survives", status->survives);
-    set_number(object, "size_bytes", status->size_bytes);
-    set_number(object, "available_bytes", status->avail_bytes);
-    set_number(object, "short_bytes", status->short_bytes);
-    set_number(object, "moving_bytes", status->moving_bytes);
-    set_number(object, "move_bytes_per_second", status->move_rate);
+    json_set_number(object, "copies", status->effective);
+    json_set_number(object, "min", status->settings.min);
+    json_set_number(object, "repair_after_seconds", status->settings.out_after_s);
+    json_set_number(object, "survives", status->survives);
+    json_set_number(object, "size_bytes", status->size_bytes);
+    json_set_number(object, "available_bytes", status->avail_bytes);
+    json_set_number(object, "short_bytes", status->short_bytes);
+    json_set_number(object, "moving_bytes", status->moving_bytes);
+    json_set_number(object, "move_bytes_per_second", status->move_rate);
     for (uint32_t copies = 0; copies <= status->nmembers; copies++)
         json_array_append_new(by_copies, json_integer((json_int_t)status->bytes_by_copies[copies]));
     for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));

@@ -1,5 +1,6 @@
 /* stats.c - see stats.h. quorumfs(1) describes the JSON fields. */
 #include "mount/state.h"
+#include "util/json.h"
 
 #include <jansson.h>
 #include <linux/fuse.h>
@@ -43,11 +44,6 @@ void mount__stats_end(const struct request *r)
     operation->max_ns = max_u64(operation->max_ns, elapsed);
 }
 
-static void set_count(json_t *object, const char *key, uint64_t value)
-{
-    json_object_set_new(object, key, json_integer((json_int_t)value));
-}
-
 static void set_ratio(json_t *object, const char *key, uint64_t amount, uint64_t per)
 {
     json_object_set_new(object, key, json_real(per ? (double)amount / (double)per : 0));
@@ -60,11 +56,11 @@ static json_t *describe_operations(const struct mount_stats *stats, uint64_t upt
         const struct operation_stats *operation = &stats->operations[opcode];
         if (operation->count == 0) continue;
         json_t *one = json_object();
-        set_count(one, "count", operation->count);
+        json_set_number(one, "count", operation->count);
         set_ratio(one, "per_second", operation->count * (NS_PER_S / NS_PER_MS), uptime_ms);
         set_ratio(one, "mean_us", operation->total_ns, operation->count * NS_PER_US);
-        set_count(one, "max_us", operation->max_ns / NS_PER_US);
-        set_count(one, "total_us", operation->total_ns / NS_PER_US);
+        json_set_number(one, "max_us", operation->max_ns / NS_PER_US);
+        json_set_number(one, "total_us", operation->total_ns / NS_PER_US);
         json_object_set_new(all, operation_names[opcode], one);
     }
     return all;
@@ -88,37 +84,37 @@ static json_t *describe(const struct mount *m)
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
     const char *snapshot = m->root.route.snapshot;
     if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
-    set_count(root, "uptime_ms", uptime_ms);
-    set_count(root, "restarts", m->ledger.head->restarts);
-    set_count(root, "upgrades", m->ledger.head->upgrades);
-    set_count(root, "waiting_requests", m->nactive - 1);
+    json_set_number(root, "uptime_ms", uptime_ms);
+    json_set_number(root, "restarts", m->ledger.head->restarts);
+    json_set_number(root, "upgrades", m->ledger.head->upgrades);
+    json_set_number(root, "waiting_requests", m->nactive - 1);
     json_object_set_new(root, "waiting_reason", describe_waiting(m));
-    set_count(root, "cache_hits", cache.hits);
-    set_count(root, "cache_misses", cache.misses);
+    json_set_number(root, "cache_hits", cache.hits);
+    json_set_number(root, "cache_misses", cache.misses);
     set_ratio(root, "cache_hit_rate", cache.hits, cache.hits + cache.misses);
-    set_count(root, "cache_bytes", cache.bytes);
-    set_count(root, "cache_limit_bytes", cache.limit_bytes);
-    set_count(root, "read_local_bytes", reads.local_bytes);
-    set_count(root, "read_follower_bytes", reads.follower_bytes);
-    set_count(root, "read_leader_bytes", reads.leader_bytes);
-    set_count(root, "read_fallbacks", reads.fallbacks);
-    set_count(root, "write_local_bytes", kv_client_stage_stats(m->client).staged_bytes);
-    set_count(root, "write_fallbacks", kv_client_stage_stats(m->client).fallbacks);
-    set_count(root, "leases", cache.leases);
-    set_count(root, "exclusive_leases", cache.exclusive_leases);
-    set_count(root, "recalls", cache.recalls);
-    set_count(root, "conflicts", cache.conflicts);
-    set_count(root, "local_changes", cache.local_changes);
-    set_count(root, "synchronous_changes", cache.synchronous_changes);
-    set_count(root, "uncommitted_bytes", cache.uncommitted_bytes);
-    set_count(root, "losses", cache.losses);
-    set_count(root, "late_changes", cache.late_changes);
-    set_count(root, "rescued_changes", cache.rescued_changes);
-    set_count(root, "rescued_files", cache.rescued_files);
+    json_set_number(root, "cache_bytes", cache.bytes);
+    json_set_number(root, "cache_limit_bytes", cache.limit_bytes);
+    json_set_number(root, "read_local_bytes", reads.local_bytes);
+    json_set_number(root, "read_follower_bytes", reads.follower_bytes);
+    json_set_number(root, "read_leader_bytes", reads.leader_bytes);
+    json_set_number(root, "read_fallbacks", reads.fallbacks);
+    json_set_number(root, "write_local_bytes", kv_client_stage_stats(m->client).staged_bytes);
+    json_set_number(root, "write_fallbacks", kv_client_stage_stats(m->client).fallbacks);
+    json_set_number(root, "leases", cache.leases);
+    json_set_number(root, "exclusive_leases", cache.exclusive_leases);
+    json_set_number(root, "recalls", cache.recalls);
+    json_set_number(root, "conflicts", cache.conflicts);
+    json_set_number(root, "local_changes", cache.local_changes);
+    json_set_number(root, "synchronous_changes", cache.synchronous_changes);
+    json_set_number(root, "uncommitted_bytes", cache.uncommitted_bytes);
+    json_set_number(root, "losses", cache.losses);
+    json_set_number(root, "late_changes", cache.late_changes);
+    json_set_number(root, "rescued_changes", cache.rescued_changes);
+    json_set_number(root, "rescued_files", cache.rescued_files);
     json_object_set_new(root, "inotify", json_boolean(m->replays_changes));
-    set_count(root, "inotify_events", m->ledger.head->inotify.events);
-    set_count(root, "inotify_missed", m->ledger.head->inotify.missed);
-    set_count(root, "inotify_gaps", m->ledger.head->inotify.gaps);
+    json_set_number(root, "inotify_events", m->ledger.head->inotify.events);
+    json_set_number(root, "inotify_missed", m->ledger.head->inotify.missed);
+    json_set_number(root, "inotify_gaps", m->ledger.head->inotify.gaps);
     json_object_set_new(root, "operations", describe_operations(&m->stats, uptime_ms));
     return root;
 }
