@@ -184,6 +184,8 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
     struct sim_options options = swarm->cluster;
     /* Checking bands against the disks is slow, so fewer of these runs have them. */
     if (options.seed % 5 != 3) options.copies = options.witness = options.placement.copies = options.placement.min = 0;
+    /* A node's share of the smallest disk must hold twice the credit of all write-back mounts, or it counts as full. */
+    options.disk.capacity *= 4;
     /* Leases need clocks of bounded drift, which the nemesis provides only where reads use the leader's lease. */
     options.defrag = KV_DEFRAG_EAGER;
     if (swarm->faults & SIM_FAULT(DRIFT)) options.node.lease_reads = true;
