@@ -21,6 +21,7 @@ with os.scandir(d) as it:               # deleting while listing skips nothing
 assert n == count and os.listdir(d) == [], (n, len(os.listdir(d)))
 os.rmdir(d)
 P
+sync "$M"
 agree
 [ "$(field "$(leader)" files)" = 0 ] || die "files are left: $(field "$(leader)" files)"
 down

@@ -58,6 +58,7 @@ expect 0 '^data$' cat "$V/file"
 expect 0 '^2$' listed /teams/web files
 expect 1 'busy' rmdir "$M/empty"
 mv "$M/empty" "$M/a \"b\""
+sync "$M" # Monitoring shows only what a write-back mount has committed.
 expect 0 '^quorumfs_volume_limit_bytes\{.*volume="/teams/web"\} 2097152$' get metrics
 expect 0 '^quorumfs_volume_used_files\{.*volume="/a \\"b\\""\} 0$' get metrics
 expect 0 '"path":"/teams/web","bytes":1049088,"files":2,"max_bytes":2097152' get status.json

@@ -587,7 +587,7 @@ static void fetched_map_outputs(void **state)
         int status;
         if (round == 1) {
             free(addr);
-            addr = str_printf("127.0.0.1:%u", 20000 + (unsigned)getpid() % 20000);
+            addr = str_printf("127.0.0.1:%u", 20000 + (unsigned)getpid() % 12000); /* below the ephemeral ports */
         }
         /* No map task ends before all workers are there (with the coordinator's there are four directories). */
         char *map = str_printf("echo $MR_TASK >> '%s'; %s"

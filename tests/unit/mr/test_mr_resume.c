@@ -458,7 +458,7 @@ static void status_and_cancel(void **state)
         const char *dir = arena(0);
         struct mr_options o = options();
         o.map =
-            local ? "while test -e hold; do echo x; sleep 0.01; done" : "while test -e hold; do sleep 0.01; done; cat";
+            local ? "while test -e hold; do printf 'x\\t1\\n'; sleep 0.01; done" : "while test -e hold; do sleep 0.01; done; cat";
         o.local = local;
         shell_in(dir, "touch hold");
         pid_t job = start(dir, &o, NULL);
