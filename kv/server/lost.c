@@ -38,12 +38,6 @@ static void say(const struct kv_server *s, const struct kv__lost_part *p, const 
 
 /* ---- what is known ---- */
 
-/* A node that waits for a disk keeps asking, so that it stops reporting the loss as soon as the disk is back. */
-static uint64_t next_pass_at(struct kv_server *s)
-{
-    return clock_now(s->clock) + (node_awaits_store(s->node) ? 0 : ASK_NS);
-}
-
 struct wanted {
     uint64_t index;
     bool found;
@@ -106,7 +100,8 @@ static void add(struct kv_server *s, const struct kv__lost_part *p, bool aloud)
     } else {
         l->more = true;
     }
-    if (!l->ask_at) l->ask_at = next_pass_at(s);
+    if (!l->ask_at) l->ask_at = clock_now(s->clock) + ASK_NS;
+    l->awaited_store |= node_awaits_store(s->node);
 }
 
 void kv__lost_read(struct kv_server *s, uint64_t ino, uint64_t off, const struct kv__piece *p)
@@ -202,10 +197,13 @@ static void ask_at(struct kv_server *s, uint64_t at)
     node_payload(s->node, &l->read);
 }
 
+/* A pass during which a store was absent is repeated at once, so that the loss is not reported after its return. */
 void kv__lost_tick(struct kv_server *s)
 {
     struct kv__lost *l = &s->lost;
     uint64_t now = clock_now(s->clock);
+    l->awaited_store = l->n && (l->awaited_store || node_awaits_store(s->node));
+    if (l->awaited_store) l->ask_at = now;
     if (!l->n || l->bytes || now < l->ask_at) return;
     sort_out(s);
     if (l->next < l->n) {
@@ -213,7 +211,8 @@ void kv__lost_tick(struct kv_server *s)
         ask_at(s, l->asked.off);
     } else {
         l->next = 0;
-        l->ask_at = next_pass_at(s);
+        l->ask_at = now + (l->awaited_store ? 0 : ASK_NS);
+        l->awaited_store = false;
     }
 }
 

@@ -143,6 +143,7 @@ struct kv__lost {
     struct kv__lost_part v[KV_LOST_MAX];
     uint32_t n, next;                       /* next: the one to be read again */
     bool more;                              /* there was no room for some */
+    bool awaited_store;                     /* a store has been absent since the last pass ended */
     uint64_t ask_at;                        /* when they are all read again */
     struct kv__lost_part asked;             /* what is being read again, bytes NULL: none is; at: and from where */
     uint64_t at;

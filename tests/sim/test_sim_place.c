@@ -14,6 +14,7 @@
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
+#include "sim/stores.h"
 
 enum { SEGMENT_BYTES = 128 * KIB, VALUE_BYTES = 60000, WIDTH = 4, PATIENCE_MS = 300000, NO_WITNESS = 0 };
 
@@ -180,10 +181,9 @@ static int administer(enum kv_admin_what what, unsigned i)
 /* ---- clusters ---- */
 
 /* The list of disk sizes in MiB ends with 0. The first `members` servers form the cluster. `witness` is an id. */
-static void begin(uint64_t seed, const char *title, unsigned members, unsigned witness, const unsigned *disks)
+static void begin_with(struct sim_options o, unsigned members, unsigned witness, const unsigned *disks)
 {
     const char *addrs[SIM_SERVERS_MAX];
-    struct sim_options o = scene_options(seed, title);
     for (o.n = 0; disks[o.n];) o.n++;
     o.members = members;
     o.witness = witness;
@@ -195,11 +195,16 @@ static void begin(uint64_t seed, const char *title, unsigned members, unsigned w
         if (i < members) sim_server_start(rig.c, i);
     }
     if (!sim_alive(rig.c->world, SIM_CLIENT_PROC)) sim_start(rig.c->world, SIM_CLIENT_PROC);
-    const struct kv_client_config config = {.addrs = addrs, .naddrs = members, .name = "writer", .seed = seed};
+    const struct kv_client_config config = {.addrs = addrs, .naddrs = members, .name = "writer", .seed = o.seed};
     rig.client =
         kv_client_new(sim_net_door(rig.c->net, SIM_CLIENT_PROC), sim_clock(rig.c->world, SIM_CLIENT_PROC), &config);
     put(1);
     sim_sleep(rig.c, 3000);
+}
+
+static void begin(uint64_t seed, const char *title, unsigned members, unsigned witness, const unsigned *disks)
+{
+    begin_with(scene_options(seed, title), members, witness, disks);
 }
 #define BEGIN(members, witness, ...) begin(seed, __func__, members, witness, (const unsigned[]){__VA_ARGS__, 0})
 
@@ -603,6 +608,33 @@ static void witness_joins_hands_over_and_is_never_left_alone(uint64_t seed)
     end();
 }
 
+static void mount_stores(struct sim_stores *stores, bool mounted)
+{
+    for (unsigned i = 0; i < stores->n; i++) stores->places[i].mounted = mounted ? stores->disks[i] : NULL;
+}
+
+/* The node reads the lost parts again in passes, and the store may return at any point of a pass. */
+static void reports_no_loss_once_the_store_is_back(uint64_t seed)
+{
+    struct sim_options o = scene_options(seed, "a store returns");
+    o.stores = true;
+    o.node.checkpoint_bytes = SEGMENT_BYTES;
+    o.node.log.trail_bytes = 4 * KIB;
+    begin_with(o, 1, NO_WITNESS, (const unsigned[]){16, 0});
+    put(8);
+    sim_sleep(rig.c, 60000);
+    for (unsigned outage_ms = 3000; outage_ms < 15000; outage_ms += 1000) {
+        mount_stores(rig.c->servers[0].stores, false);
+        sim_sleep(rig.c, outage_ms);
+        REQUIRE(leader()->lost.n > 0);
+        mount_stores(rig.c->servers[0].stores, true);
+        sim_sleep(rig.c, 10000);
+        REQUIRE(leader()->lost.n == 0);
+    }
+    verify();
+    end();
+}
+
 #define SCENARIO(name, seeds)                                                                                          \
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(grows, 2)
@@ -613,6 +645,7 @@ SCENARIO(drains_across_a_leader_change, 2)
 SCENARIO(gives_up_last_copies_only_by_force, 1)
 SCENARIO(counts_lost_data_until_it_is_deleted, 1)
 SCENARIO(counts_only_the_lost_part, 2)
+SCENARIO(reports_no_loss_once_the_store_is_back, 1)
 SCENARIO(offers_only_what_fits, 2)
 SCENARIO(witness_outlasts_its_disk, 2)
 SCENARIO(witness_with_a_minimum_of_two, 2)
@@ -631,6 +664,7 @@ int main(void)
         cmocka_unit_test(test_gives_up_last_copies_only_by_force),
         cmocka_unit_test(test_counts_lost_data_until_it_is_deleted),
         cmocka_unit_test(test_counts_only_the_lost_part),
+        cmocka_unit_test(test_reports_no_loss_once_the_store_is_back),
         cmocka_unit_test(test_offers_only_what_fits),
         cmocka_unit_test(test_witness_outlasts_its_disk),
         cmocka_unit_test(test_witness_with_a_minimum_of_two),
