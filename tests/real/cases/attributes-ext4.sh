@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
-# writeback: yes
+# writeback: long
 # inotify: long
 # ACLs, set-id bits, capabilities, inode flags, whiteouts, O_TMPFILE and file times behave on two mounts as on ext4.
 . "$TOP/tests/real/lib/lib.sh"

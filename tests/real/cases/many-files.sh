@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
-# writeback: yes
+# writeback: long
 # Many small files in one directory list, stat and delete correctly.
 . "$TOP/tests/real/lib/lib.sh"
 count=$(sized 3000 20000)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
-# writeback: yes
+# writeback: long
 # Word count and inverted index over 16 documents, through the mount, with workers killed on the way and the leader, too.
 . "$TOP/tests/real/lib/lib.sh"
 text=$WORK/text; "$TOP/tests/real/corpus.py" "$text"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
-# writeback: yes
+# writeback: long
 # `quorumfs verify`, a compile and PostgreSQL run through repeated upgrades without an error.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
-# writeback: yes
+# writeback: long
 # A job on a mount outlives its coordinator: killed, frozen and replaced from another mount, by hand and by a standby; workers join
 # from another mount and leave; status, cancel, Ctrl-C; a failing task's command reruns just that task.
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
-# writeback: yes
+# writeback: long
 # git and sqlite, as people use them.
 . "$TOP/tests/real/lib/lib.sh"
 up

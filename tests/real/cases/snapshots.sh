@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
-# writeback: yes
+# writeback: long
 # Named snapshots on real mounts: browsing, undelete, diff, incremental backups, the schedule and restarts.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

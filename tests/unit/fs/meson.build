@@ -2,5 +2,5 @@ fs_test_lib = static_library('test_fs_helpers', 'world.c', 'model.c', dependenci
 foreach name : ['attributes', 'check', 'data', 'fragments', 'inode', 'keys', 'model', 'ops', 'payload', 'reserve', 'session',
                  'snapshots']
   test('fs-' + name, executable('test_fs_' + name, 'test_fs_' + name + '.c', dependencies: [fs_dep, cmocka],
-    link_with: fs_test_lib), suite: name == 'model' ? ['optimized', 'slow'] : 'unit', timeout: 300)
+    link_with: fs_test_lib), suite: {'model': ['optimized', 'slow'], 'session': 'optimized'}.get(name, 'unit'), timeout: 300)
 endforeach

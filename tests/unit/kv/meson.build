@@ -6,5 +6,5 @@ foreach name : ['access', 'confine', 'enroll', 'feed', 'group', 'limits', 'machi
 endforeach
 foreach name, objects : kv_tests
   test('kv-' + name, executable('test_kv_' + name, 'test_kv_' + name + '.c', objects: objects, dependencies: [kv_dep, cmocka]),
-    suite: name == 'limits' ? ['optimized', 'slow'] : 'unit', timeout: 300)
+    suite: {'limits': ['optimized', 'slow'], 'watch': 'optimized'}.get(name, 'unit'), timeout: 300)
 endforeach
