@@ -7,6 +7,7 @@
 #include "cluster/member_name.h"
 #include "cluster/revocation.h"
 #include "kv/status_keys.h"
+#include "util/json.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -74,17 +75,17 @@ static void print_list_json(const struct admin *j)
         const struct node_facts *n = &j->f.nodes[i];
         if (!n->is_member) continue;
         json_t *m = json_object();
-        json_object_set_new(m, "id", json_integer((json_int_t)n->member.id));
+        json_set_number(m, "id", n->member.id);
         json_object_set_new(m, "address", json_string(n->member.addr));
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "witness", json_boolean(copies_is_witness(&j->f, n)));
         json_object_set_new(m, "leads", json_boolean((int)i == j->f.leader));
         json_object_set_new(m, "answered", json_boolean(n->answered && !n->stranger));
         json_object_set_new(m, "fenced", json_boolean(n->fenced));
-        json_object_set_new(m, "entries", json_integer((json_int_t)n->match));
+        json_set_number(m, "entries", n->match);
         json_array_append_new(members, m);
     }
-    json_object_set_new(root, "leader", json_integer((json_int_t)j->f.nodes[j->f.leader].member.id));
+    json_set_number(root, "leader", j->f.nodes[j->f.leader].member.id);
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }

@@ -9,6 +9,7 @@
 #include "cluster/member_name.h"
 #include "cli/options.h"
 #include "kv/status_keys.h"
+#include "util/json.h"
 
 #define ASK_MS             5000u
 #define POLL_MS            200u
@@ -142,7 +143,7 @@ static json_t *target_json(const struct target *t)
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         char key[32];
         snprintf(key, sizeof key, "scrub_last_%s", fields[i]);
-        json_object_set_new(object, fields[i], json_integer((json_int_t)facts_number(t->node, key)));
+        json_set_number(object, fields[i], facts_number(t->node, key));
     }
     return object;
 }

@@ -12,6 +12,7 @@
 #include "cluster/address.h"
 #include "cluster/machine.h"
 #include "cluster/member_name.h"
+#include "util/json.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -168,7 +169,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         json_t *m = json_object();
-        json_object_set_new(m, "id", json_integer((json_int_t)n->member.id));
+        json_set_number(m, "id", n->member.id);
         json_object_set_new(m, "address", json_string(n->member.addr));
         char host[IDENTITY_NAME_MAX + 1];
         if (facts_host(f, n->member.id, host)) json_object_set_new(m, "host", json_string(host));
@@ -185,7 +186,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
                         led ? json_integer((json_int_t)f->nodes[f->leader].member.id) : json_null());
     json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
     json_object_set_new(root, "health", json_string(health_name(f, problems)));
-    json_object_set_new(root, "survives", json_integer(health_survives(f)));
+    json_set_number(root, "survives", health_survives(f));
     struct kv_copies_status copies;
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_object_set(root, "problems", problems);
