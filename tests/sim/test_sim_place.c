@@ -181,7 +181,7 @@ static int administer(enum kv_admin_what what, unsigned i)
 /* ---- clusters ---- */
 
 /* The list of disk sizes in MiB ends with 0. The first `members` servers form the cluster. `witness` is an id. */
-static void begin_with(struct sim_options o, unsigned members, unsigned witness, const unsigned *disks)
+static void begin(struct sim_options o, unsigned members, unsigned witness, const unsigned *disks)
 {
     const char *addrs[SIM_SERVERS_MAX];
     for (o.n = 0; disks[o.n];) o.n++;
@@ -201,12 +201,8 @@ static void begin_with(struct sim_options o, unsigned members, unsigned witness,
     put(1);
     sim_sleep(rig.c, 3000);
 }
-
-static void begin(uint64_t seed, const char *title, unsigned members, unsigned witness, const unsigned *disks)
-{
-    begin_with(scene_options(seed, title), members, witness, disks);
-}
-#define BEGIN(members, witness, ...) begin(seed, __func__, members, witness, (const unsigned[]){__VA_ARGS__, 0})
+#define BEGIN(members, witness, ...)                                                                                   \
+    begin(scene_options(seed, __func__), members, witness, (const unsigned[]){__VA_ARGS__, 0})
 
 static void end(void)
 {
@@ -620,7 +616,7 @@ static void reports_no_loss_once_the_store_is_back(uint64_t seed)
     o.stores = true;
     o.node.checkpoint_bytes = SEGMENT_BYTES;
     o.node.log.trail_bytes = 4 * KIB;
-    begin_with(o, 1, NO_WITNESS, (const unsigned[]){16, 0});
+    begin(o, 1, NO_WITNESS, (const unsigned[]){16, 0});
     put(8);
     sim_sleep(rig.c, 60000);
     for (unsigned outage_ms = 3000; outage_ms < 15000; outage_ms += 1000) {
