@@ -35,15 +35,11 @@ subdir('io')
 subdir('mount')
 subdir('mr')
 subdir('sim')
-subdir('verify')
-subdir('backup')
-subdir('cluster')
+subdir('admin')
 subdir('daemon')
-subdir('monitor')
-subdir('setup')
 subdir('cli')
 
-quorumfs_deps = [setup_dep, daemon_dep, mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
+quorumfs_deps = [recover_dep, setup_dep, daemon_dep, mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

@@ -2,7 +2,7 @@
  *
  * The directory gets a checkpoint with the state of a copy of itself, plus files of 1 GiB that were written in calls of
  * 1 MiB, one per log entry. Their segments are links to sparse files, so the added data must never be read. */
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 #include "kv/store/store.h"
 #include "raft/log/log_priv.h"
 

@@ -6,7 +6,7 @@
  *   kvload CLUSTER failover SIZE CLIENTS SECS PID     kills PID (SIGKILL) under load; the time to the first
  * acknowledged put that was issued after it Prints "RESULT ops= secs= rate= p50us= p99us= maxus= errs=" or "FAILOVER
  * ms=". */
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* populate.c - creates many small files with large transactions, for bench/run capacity.
  *
  * File number 1234567 is data/dir-001234/file-01234567.txt. */
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>

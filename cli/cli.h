@@ -2,7 +2,7 @@
 #ifndef QFS_CLI_H
 #define QFS_CLI_H
 
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 
 int cmd_init(int argc, char **argv);
 int cmd_join(int argc, char **argv);

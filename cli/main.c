@@ -3,7 +3,7 @@
 #include "base/format.h"
 #include "cli/help_text.h"
 #include "cli/options.h"
-#include "cluster/identity.h"
+#include "admin/client/identity.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
 /* node.c - the options of `quorumfs node`. */
-#include "cli/node.h"
-#include "cluster/identity.h"
-#include "cluster/reissue.h"
-#include "monitor/monitor.h"
+#include "daemon/node_process.h"
+#include "admin/client/identity.h"
+#include "admin/client/reissue.h"
+#include "admin/monitor/monitor.h"
 #include "cli/options.h"
-#include "cli/stores.h"
+#include "admin/client/stores.h"
 #include "io/authority.h"
-#include "cluster/address.h"
+#include "admin/client/address.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,14 +47,19 @@ static const char *take_segment(void *field, const char *value)
     return NULL;
 }
 
-#define FIELD(member) OPTION_FIELD(struct node_args, member)
+struct node_options {
+    struct node_args node; /* first, because the callbacks of the options take it */
+    struct option_list stores;
+};
+
+#define FIELD(member) OPTION_FIELD(struct node_options, node.member)
 
 _Static_assert(KV_DEFRAG_OFF == 1 && TRACE_DEBUG == 0, "the values that --no-defrag and --trace store");
 
 static const struct option_row options[] = {
     {"--id N", OPTION_NUMBER, FIELD(config.node.id), "this member's number", .min = 1},
     {"--data DIR", OPTION_TEXT, FIELD(data), "its data directory, which is created if it is missing"},
-    {"--store DIR", OPTION_LIST, FIELD(stores),
+    {"--store DIR", OPTION_LIST, OPTION_FIELD(struct node_options, stores),
      "keep file data on this further disk, and only the log and metadata in --data; repeat it for each disk"},
     {"--listen ADDR", OPTION_TEXT, FIELD(config.listen), "the address for peers and clients: HOST:PORT, *:PORT or unix:/PATH"},
     {"--cluster LIST", OPTION_TEXT, FIELD(members),
@@ -178,29 +183,30 @@ static int parse_members(struct node_args *a)
     return EXIT_OK;
 }
 
-static int add_stores(struct node_args *a)
+static int add_stores(struct node_args *a, const struct option_list *paths)
 {
     struct log_stores_config *stores = &a->config.node.log.stores;
     stores->data_path = a->data;
-    for (size_t i = 0; i < a->stores.count; i++) {
-        const char *fault = stores_add(stores, a->stores.items[i]);
-        if (fault) return usage_error("node", "cannot use --store '%s': %s", a->stores.items[i], fault);
+    for (size_t i = 0; i < paths->count; i++) {
+        const char *fault = stores_add(stores, paths->items[i]);
+        if (fault) return usage_error("node", "cannot use --store '%s': %s", paths->items[i], fault);
     }
     return EXIT_OK;
 }
 
 int cmd_node(int argc, char **argv)
 {
-    struct node_args a = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO};
-    int code = options_parse(&command_line, argc, argv, &a, NULL);
-    if (!code && a.http) code = monitor_check_address("node", a.http);
-    if (!code) code = check_options(&a);
-    if (!code) code = add_stores(&a);
-    if (!code) code = check_identity(&a);
-    if (!code) code = parse_members(&a);
-    if (!code && a.ca) code = check_ca(a.ca);
-    if (!code && !a.validate) code = node_process_run(&a);
-    stores_free(&a.config.node.log.stores);
-    free(a.stores.items);
+    struct node_options o = {.node = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO}};
+    struct node_args *a = &o.node;
+    int code = options_parse(&command_line, argc, argv, &o, NULL);
+    if (!code && a->http) code = monitor_check_address("node", a->http);
+    if (!code) code = check_options(a);
+    if (!code) code = add_stores(a, &o.stores);
+    if (!code) code = check_identity(a);
+    if (!code) code = parse_members(a);
+    if (!code && a->ca) code = check_ca(a->ca);
+    if (!code && !a->validate) code = node_process_run(a);
+    stores_free(&a->config.node.log.stores);
+    free(o.stores.items);
     return code;
 }

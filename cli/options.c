@@ -7,6 +7,7 @@
 
 #include "base/format.h"
 #include "cli/help_text.h"
+#include "util/text.h"
 
 enum { FOUND_OPERAND = 1, FOUND_HELP = 'h', FOUND_ROW = 256 };
 
@@ -71,7 +72,7 @@ static const char *store_quantity(const struct option_row *row, void *field, con
 
 static const char *store_choice(const struct option_row *row, void *field, const char *value, char *phrase)
 {
-    int position = value ? options_word_position(row->choices, value) : -1;
+    int position = value ? text_word_position(row->choices, value) : -1;
     if (position < 0) return options_word_choices(row->choices, phrase, PHRASE_MAX);
     store_integer(field, row->field.size, row->min + (unsigned)position);
     return NULL;
@@ -170,7 +171,7 @@ static int next_option(const struct parser *p, int argc, char **argv, int at)
         struct option older[OPTIONS_MAX + 2] = {p->longs[0]}, *next = older + 1;
         if (!names) break;
         for (const struct option *o = p->longs + 1; o->name; o++)
-            if (options_word_position(names, o->name) >= 0) *next++ = *o;
+            if (text_word_position(names, o->name) >= 0) *next++ = *o;
         optind = at;
         found = getopt_long(argc, argv, p->shorts, older, NULL);
     }
@@ -257,7 +258,7 @@ static int take_verb(struct parsed_line *out)
     char verbs[PHRASE_MAX], hint[PHRASE_MAX];
     options_word_choices(line->verbs, verbs, sizeof verbs);
     if (!out->count) return usage_error(line->name, "expected a subcommand: %s", verbs);
-    int position = options_word_position(line->verbs, out->operands[0]);
+    int position = text_word_position(line->verbs, out->operands[0]);
     if (position < 0)
         return usage_error(line->name, "unknown subcommand '%s'; use %s%s", out->operands[0], verbs,
                            options_word_suggestion(line->verbs, "", slice_str(out->operands[0]), hint, sizeof hint));

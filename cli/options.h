@@ -126,8 +126,6 @@ const char *options_verb_suggestion(const char *command, const char *word, char 
 
 /* ---- options_words.c ---- */
 
-/* Returns the position of `word` in a list separated by spaces, or -1. */
-int options_word_position(const char *list, const char *word);
 /* Formats such a list as "a, b or c". */
 const char *options_word_choices(const char *list, char *out, size_t size);
 /* Returns "; did you mean 'PREFIXWORD'?" if `word` resembles a word of the list, and otherwise "". */

@@ -1,6 +1,7 @@
 /* options_words.c - lists of words, and the option names of earlier releases. */
 #include "cli/help_text.h"
 #include "cli/options.h"
+#include "util/text.h"
 
 /* Scripts may abbreviate these names, so the list of a release never changes. The oldest list comes first. */
 static const struct {
@@ -91,16 +92,6 @@ const char *options_released(const char *command, unsigned nth)
     return NULL;
 }
 
-int options_word_position(const char *list, const char *word)
-{
-    for (int position = 0; *list; position++) {
-        size_t length = strcspn(list, " ");
-        if (length == strlen(word) && memcmp(list, word, length) == 0) return position;
-        list += length + (list[length] == ' ');
-    }
-    return -1;
-}
-
 const char *options_word_choices(const char *list, char *out, size_t size)
 {
     out[0] = '\0';
@@ -123,5 +114,5 @@ const char *options_word_suggestion(const char *list, const char *prefix, struct
 
 bool option_applies(const struct option_row *row, const char *verb)
 {
-    return !row->verbs || (verb && options_word_position(row->verbs, verb) >= 0);
+    return !row->verbs || (verb && text_word_position(row->verbs, verb) >= 0);
 }

@@ -1,6 +1,6 @@
 /* verify.c - `quorumfs verify`: its command line and its report. */
 #include "cli/options.h"
-#include "verify/verify.h"
+#include "admin/verify/verify.h"
 
 #include <jansson.h>
 

@@ -1,11 +1,15 @@
 daemon_sources = files(
   'identify.c',
   'log.c',
+  'node_process.c',
   'process.c',
   'succession.c',
   'upgrade.c',
   'upkeep.c',
+  'volume/driver.c',
+  'volume/plugin.c',
+  'volume/protocol.c',
 )
-daemon_deps = [cluster_dep, mount_dep]
+daemon_deps = [monitor_dep, mount_dep]
 daemon_lib = static_library('qfs_daemon', daemon_sources, include_directories: root, dependencies: daemon_deps)
 daemon_dep = declare_dependency(link_with: daemon_lib, include_directories: root, dependencies: daemon_deps)

@@ -7,12 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/identity.h"
+#include "admin/client/identity.h"
 #include "daemon/log.h"
-#include "cluster/mount_record.h"
+#include "admin/client/mount_record.h"
 #include "daemon/upgrade.h"
 #include "daemon/upkeep.h"
-#include "cluster/machine.h"
+#include "admin/client/machine.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */

@@ -2,7 +2,7 @@
 #ifndef QFS_DAEMON_PROCESS_H
 #define QFS_DAEMON_PROCESS_H
 
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 #include "daemon/config.h"
 
 /* The exit code with which a helper reports any failure to mount(8). */
@@ -13,7 +13,7 @@ struct mount_args {
     bool helper; /* started by mount(8) */
     bool foreground, dry_run, sloppy, verbose, upgrade;
     struct mount_config config;
-    struct buf fixed_options; /* the lines for the record of the mount (cluster/mount_record.h) */
+    struct buf fixed_options; /* the lines for the record of the mount (admin/client/mount_record.h) */
 };
 
 struct succession;

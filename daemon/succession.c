@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cluster/mount_table.h"
+#include "admin/client/mount_table.h"
 
 #define VARIABLE(name) "QUORUMFS_MOUNT_" name
 #define CRASH_WINDOW_S 60u

@@ -4,7 +4,7 @@
  * The budget: whatever is damaged or lost and whoever gets or loses a vote, of each configuration that any server knows, and of the
  * next, a majority of the voters has sound disks: so enough know what was committed, whichever of them takes effect. The
  * disk of a server that has been removed is nobody's loss: it may be emptied, and the server be added again without a memory. */
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/store/copies.h"
 #include "raft/node/node_priv.h"

@@ -1,5 +1,7 @@
 util_sources = files(
   'file.c',
+  'number.c',
+  'pidfile.c',
   'text.c',
 )
 util_deps = [base_dep, dependency('libutf8proc')]

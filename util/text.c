@@ -128,3 +128,13 @@ void text_shell_quote(struct buf *out, const char *word)
     }
     put_u8(out, '\'');
 }
+
+int text_word_position(const char *list, const char *word)
+{
+    for (int position = 0; *list; position++) {
+        size_t length = strcspn(list, " ");
+        if (length == strlen(word) && memcmp(list, word, length) == 0) return position;
+        list += length + (list[length] == ' ');
+    }
+    return -1;
+}

@@ -27,4 +27,7 @@ struct text_shown text_show(struct slice value);
 /* Appends `word`, quoted for a POSIX shell. */
 void text_shell_quote(struct buf *out, const char *word);
 
+/* Returns the position of `word` in a list separated by spaces, or -1. */
+int text_word_position(const char *list, const char *word);
+
 #endif

@@ -1,10 +1,10 @@
 /* cert.c - `quorumfs cert`: creates a CA, and issues, renews and revokes identities. */
 #include "cli/admin/revoke.h"
-#include "cluster/identity.h"
+#include "admin/client/identity.h"
 #include "cli/options.h"
-#include "cluster/enroll.h"
-#include "cluster/machine.h"
-#include "cluster/renewal.h"
+#include "admin/client/enroll.h"
+#include "admin/client/machine.h"
+#include "admin/client/renewal.h"
 #include "io/authority.h"
 
 #define CA_DAYS    3650

@@ -1,10 +1,10 @@
 /* copies.c - `quorumfs copies`: shows or sets how many members keep each byte. */
-#include "cluster/copies.h"
+#include "admin/client/copies.h"
 
 #include "cli/options.h"
-#include "cluster/admin.h"
-#include "cluster/diagnose.h"
-#include "monitor/placement.h"
+#include "admin/client/admin.h"
+#include "admin/client/diagnose.h"
+#include "admin/monitor/placement.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
 

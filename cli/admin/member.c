@@ -1,11 +1,11 @@
-/* member.c - `quorumfs member` and `quorumfs transfer`. The changes themselves are in cluster/admin.c. */
+/* member.c - `quorumfs member` and `quorumfs transfer`. The changes themselves are in admin/client/admin.c. */
 #include "cli/options.h"
-#include "cluster/address.h"
-#include "cluster/admin.h"
-#include "cluster/copies.h"
-#include "cluster/drain.h"
-#include "cluster/member_name.h"
-#include "cluster/revocation.h"
+#include "admin/client/address.h"
+#include "admin/client/admin.h"
+#include "admin/client/copies.h"
+#include "admin/client/drain.h"
+#include "admin/client/member_name.h"
+#include "admin/client/revocation.h"
 #include "kv/status_keys.h"
 #include "util/json.h"
 

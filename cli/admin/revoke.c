@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/identity.h"
-#include "cluster/revocation.h"
+#include "admin/client/identity.h"
+#include "admin/client/revocation.h"
 
 struct revocation {
     const struct cluster *cluster;

@@ -5,8 +5,8 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#include "cluster/diagnose.h"
-#include "cluster/member_name.h"
+#include "admin/client/diagnose.h"
+#include "admin/client/member_name.h"
 #include "cli/options.h"
 #include "kv/status_keys.h"
 #include "util/json.h"

@@ -8,7 +8,7 @@
 #include "cli/backup/backup_file.h"
 #include "cli/backup/backup_meter.h"
 #include "cli/backup/catalog.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 #include "kv/path.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };

@@ -2,7 +2,7 @@
 #ifndef QFS_CLI_BACKUP_METER_H
 #define QFS_CLI_BACKUP_METER_H
 
-#include "backup/backup.h"
+#include "admin/backup/backup.h"
 
 struct backup_meter {
     const struct backup_job *job;

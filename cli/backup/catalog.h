@@ -3,7 +3,7 @@
 #ifndef QFS_CLI_CATALOG_H
 #define QFS_CLI_CATALOG_H
 
-#include "backup/backup.h"
+#include "admin/backup/backup.h"
 #include "cli/cli.h"
 
 struct catalog {

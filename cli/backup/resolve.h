@@ -6,7 +6,7 @@
 #define QFS_CLI_RESOLVE_H
 
 #include "cli/backup/catalog.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 
 struct resolver {
     struct scope *scope;

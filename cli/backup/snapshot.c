@@ -6,7 +6,7 @@
 
 #include "cli/backup/catalog.h"
 #include "cli/kv.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, MS_PER_S = 1000 };
 enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };

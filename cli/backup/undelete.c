@@ -9,7 +9,7 @@
 #include "base/format.h"
 #include "cli/backup/choice.h"
 #include "cli/kv.h"
-#include "cluster/identity.h"
+#include "admin/client/identity.h"
 #include "kv/path.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100 };

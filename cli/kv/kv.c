@@ -1,7 +1,7 @@
 /* kv.c - `quorumfs kv`: single operations on keys. A key is the path of a file in the mount. */
 #include "cli/kv.h"
 #include "cli/options.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 
 #include <fcntl.h>
 #include <stdio.h>

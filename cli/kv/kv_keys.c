@@ -1,6 +1,6 @@
 /* kv_keys.c - converts the keys that a user gives to the keys of the cluster. */
 #include "cli/kv.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 
 static int locate_key(struct scope *scope, struct slice given, struct buf *out)
 {

@@ -5,13 +5,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/address.h"
+#include "admin/client/address.h"
 #include "cli/mount/mount_caller.h"
-#include "cluster/mount_record.h"
+#include "admin/client/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
-#include "cluster/identity.h"
+#include "admin/client/identity.h"
 #include "cli/options.h"
-#include "cli/scope.h"
+#include "admin/client/scope.h"
 #include "daemon/identify.h"
 
 static const char usage[] =

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "cluster/cluster.h"
+#include "admin/client/cluster.h"
 #include "mount/restart.h"
 
 static int request_upgrade(const char *point)

@@ -7,7 +7,7 @@
 #include "base/address.h"
 #include "cli/cli.h"
 #include "cli/mr/ssh_names.h"
-#include "cluster/member_name.h"
+#include "admin/client/member_name.h"
 
 #define HOSTS_MAX  1000U
 #define NAME_BYTES SSH_NAME_BYTES "@"

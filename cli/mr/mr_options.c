@@ -6,6 +6,7 @@
 
 #include "cli/mr/mr_format.h"
 #include "cli/mr/mr_hosts.h"
+#include "util/text.h"
 
 #define TIMEOUT_MAX_S (30 * 86400)
 
@@ -286,7 +287,7 @@ static int take_operand(struct mr_args *a, const char *word)
 /* The inputs are left out, because operands add to them. */
 static bool defines_tasks(const struct option_row *row)
 {
-    return (row->tag & DEFINES) && options_word_position(row->verbs, "task") >= 0 &&
+    return (row->tag & DEFINES) && text_word_position(row->verbs, "task") >= 0 &&
            row->field.offset != offsetof(struct mr_args, inputs);
 }
 

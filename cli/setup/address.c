@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "cli/options.h"
-#include "setup/setup.h"
+#include "admin/setup/setup.h"
 
 struct address_args {
     const char *dir;

@@ -1,7 +1,7 @@
 /* down.c - the options of `quorumfs down`. */
 #include "cli/options.h"
-#include "cluster/identity.h"
-#include "setup/up.h"
+#include "admin/client/identity.h"
+#include "admin/setup/up.h"
 
 #define FIELD(member) OPTION_FIELD(struct down_args, member)
 

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "cli/options.h"
-#include "cluster/enroll.h"
-#include "cluster/machine.h"
-#include "setup/setup.h"
+#include "admin/client/enroll.h"
+#include "admin/client/machine.h"
+#include "admin/setup/setup.h"
 
 struct setup_args {
     struct setup_request request;

@@ -1,6 +1,6 @@
 /* leave.c - the options of `quorumfs leave`. */
 #include "cli/options.h"
-#include "setup/setup.h"
+#include "admin/setup/setup.h"
 
 struct leave_args {
     const char *dir;

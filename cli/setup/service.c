@@ -1,6 +1,6 @@
 /* service.c - the options of `quorumfs service`. */
 #include "cli/options.h"
-#include "setup/setup.h"
+#include "admin/setup/setup.h"
 
 static const struct option_row options[] = {{0}};
 

@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include "cli/options.h"
-#include "cluster/admin.h"
-#include "cluster/drain.h"
-#include "cluster/identity.h"
-#include "cluster/machine.h"
-#include "cluster/member_name.h"
-#include "cluster/revocation.h"
+#include "admin/client/admin.h"
+#include "admin/client/drain.h"
+#include "admin/client/identity.h"
+#include "admin/client/machine.h"
+#include "admin/client/member_name.h"
+#include "admin/client/revocation.h"
 
 struct token_args {
     const char *spec, *volume, *replace, *operand;

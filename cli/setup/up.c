@@ -1,8 +1,8 @@
 /* up.c - the options of `quorumfs up`. */
 #include "cli/options.h"
-#include "cluster/identity.h"
-#include "monitor/monitor.h"
-#include "setup/up.h"
+#include "admin/client/identity.h"
+#include "admin/monitor/monitor.h"
+#include "admin/setup/up.h"
 
 #define FIELD(member) OPTION_FIELD(struct up_args, member)
 

@@ -3,11 +3,11 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "cluster/address.h"
+#include "admin/client/address.h"
 #include "cli/kv.h"
 #include "cli/options.h"
-#include "cli/scope.h"
-#include "cli/volume/volumes.h"
+#include "admin/client/scope.h"
+#include "admin/client/volumes.h"
 
 #define TIMEOUT_MS 30000u /* longer than the revocation of a silent mount's leases */
 #define COLUMNS    "%10s  %10s  %10s  %10s  "

@@ -2,7 +2,7 @@
  * leader, answered when it is complete, refused or out of time; what it has to wait for - a learner that catches up,
  * another change - is looked at again after each turn that applied something, and by a timer. Nothing is lost if the
  * connection or the leader goes: the same request to the next leader goes on where it stands. */
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
 
 #include <stdarg.h>

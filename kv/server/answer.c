@@ -11,9 +11,9 @@
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/server/space.h"
+#include "kv/space/space.h"
 #include "kv/store/named.h"
 
 #include <stdlib.h>

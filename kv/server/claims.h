@@ -1,4 +1,4 @@
-/* claims.h - the leader proposes what holders report about their bands (raft/node/holding.h). */
+/* claims.h - the leader proposes what holders report about their bands (raft/data/holding.h). */
 #ifndef QFS_KV_SERVER_CLAIMS_H
 #define QFS_KV_SERVER_CLAIMS_H
 

@@ -14,7 +14,7 @@
  * Cluster time is the log's plus the time this node has led, so that an outage of the whole cluster ends no session. A
  * leader looks at the clock every KV_TICK_NS; where it has not, it stood still (a machine that slept), and nobody could
  * have renewed anything with it. The same holds while changes are under way and none is applied. */
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/server/upgrade.h"
 

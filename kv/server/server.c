@@ -13,7 +13,7 @@
 #include "kv/server/claims.h"
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
 #include "kv/server/server.h"
 #include "kv/server/machines.h"
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"

@@ -4,14 +4,14 @@
 
 #include <stdlib.h>
 
-#include "raft/node/forward.h"
-#include "raft/node/holding.h"
-#include "raft/node/linger.h"
-#include "raft/node/refill.h"
+#include "raft/data/forward.h"
+#include "raft/data/holding.h"
+#include "raft/data/linger.h"
+#include "raft/data/refill.h"
 #include "raft/node/relay.h"
-#include "raft/node/scrub.h"
+#include "raft/data/scrub.h"
 #include "raft/node/thrift.h"
-#include "raft/node/surplus.h"
+#include "raft/data/surplus.h"
 #include "raft/raft.h"
 
 #define NODE_WIRE_VERSION 8u            /* HELLO_ACK adds one for each level in use above LEVEL_0_1, so older nodes refuse it */
@@ -287,12 +287,18 @@ uint32_t node__members_recovered(struct node *n, uint64_t checkpoint, struct raf
 void node__name_cluster(struct node *n);
 void node__adopt_name(struct node *n, uint64_t cluster); /* if it has none */
 bool node__members_again(struct node *n);
-/* node_snap.c */
+/* checkpoint_write.c */
 void node__ckpt_maybe(struct node *n);
 void node__ckpt_abort(struct node *n);
+void node__ckpt_timeouts(struct node *n, uint64_t now);
+
+/* checkpoint_send.c */
 void node__snap_start(struct node *n, struct peer *p);
 void node__snap_stop(struct node *n, struct peer *p, bool failed);
 void node__snap_acked(struct node *n, struct peer *p, struct slice payload);
+void node__snap_send_timeouts(struct node *n, uint64_t now);
+
+/* node_snap.c */
 void node__snap_frame(struct node *n, struct peer *p, struct slice payload);
 void node__snap_in_abort(struct node *n);
 void node__snap_in_wanted(struct node *n);

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/address.h"
+#include "admin/client/address.h"
 #include "cli/kv.h"
 #include "io/io_priv.h"
 #include "kv/proto/wire.h"

@@ -36,7 +36,7 @@ COVERAGE = {
     "README.md": (None, "readme|three-commands"),
     "CONTRIBUTING.md": (None, None),
 }
-SHARED = "base", "cli", "cluster"
+SHARED = "base", "cli", "admin"
 VARIANT = "(-writeback|-inotify)?$"
 ALWAYS = r"\w+/(tidy|manual)$|lint$"
 

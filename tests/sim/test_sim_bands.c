@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "raft/node/node_priv.h"
 #include "sim/assigner.h"

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "kv/server/place.h"
+#include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/server/space.h"
+#include "kv/space/space.h"
 #include "kv/store/copies.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"

@@ -1,6 +1,7 @@
 """The include table, which tidy.py enforces. Add a row for each new folder or sub-folder."""
 
 # The top-level folders that each top-level folder may include. It must use their public header, FOLDER/FOLDER.h.
+# Each folder in admin/ counts as a top-level folder.
 FOLDERS = {
     "base": "",
     "raft": "base",
@@ -12,13 +13,15 @@ FOLDERS = {
     "mount": "base raft fs kv cache util",
     "mr": "base util io",
     "sim": "base raft fs kv cache",
-    "verify": "base util io",
-    "backup": "base fs kv util io",
-    "cluster": "base raft fs kv util io mount",
-    "daemon": "base raft fs kv util io mount cluster",
-    "monitor": "base raft fs kv util io cluster",
-    "setup": "base raft fs kv util io mount cluster monitor",
-    "cli": "base raft fs kv cache util io mount mr sim verify backup cluster daemon monitor setup",
+    "admin/verify": "base util io",
+    "admin/backup": "base fs kv util io",
+    "admin/client": "base raft fs kv util io mount",
+    "admin/monitor": "base raft fs kv util io admin/client",
+    "admin/setup": "base raft fs kv util io mount admin/client admin/monitor",
+    "admin/recover": "base raft fs kv util io admin/client admin/setup",
+    "daemon": "base raft fs kv util io mount admin/client admin/monitor",
+    "cli": "base raft fs kv cache util io mount mr sim daemon "
+           "admin/verify admin/backup admin/client admin/monitor admin/setup admin/recover",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
@@ -31,7 +34,7 @@ PRIVATE = {
 }
 
 # These folders are collections of modules, each with a public header of its own.
-MODULES = "util cluster daemon monitor setup"
+MODULES = "util daemon admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("base/address.h base/authority.h base/calendar.h base/format.h io/authority.h io/library.h io/store.h "
@@ -43,12 +46,14 @@ PUBLIC = ("base/address.h base/authority.h base/calendar.h base/format.h io/auth
 SUBFOLDERS = {
     "raft/core": "",
     "raft/log": "core",
-    "raft/node": ". core log",
+    "raft/data": ". core log node",
+    "raft/node": ". core data log",
     "kv/proto": ".",
     "kv/lock": ".",
     "kv/store": ". lock proto",
     "kv/client": ". proto",
-    "kv/server": ". lock proto store",
+    "kv/space": ". proto server store",
+    "kv/server": ". lock proto space store",
     "mount/caller": ".",
     "mount/inotify": ". kernel",
     "mount/kernel": ". caller ops/ops.h",
@@ -71,6 +76,7 @@ SUBFOLDERS = {
     "cli/mr": ".",
     "cli/setup": ".",
     "cli/volume": ".",
+    "daemon/volume": "",
     "sim/lab": ".",
     "sim/mounts": ".",
 }
@@ -79,8 +85,8 @@ SUBFOLDERS = {
 LIBRARIES = {
     "uv.h": "io",
     "ssl.h": "io",
-    "archive.h": "backup",
-    "archive_entry.h": "backup",
+    "archive.h": "admin/backup",
+    "archive_entry.h": "admin/backup",
     "fuse.h": "mount",
     "fuse_lowlevel.h": "mount",
     "fuse_opt.h": "mount",

@@ -41,7 +41,7 @@ def check_file(top, path):
             slip(path, i, "a line of more than 160 columns")
         if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", line):
             slip(path, i, "unfinished by its own words")
-        if top in ("cli", "cluster", "monitor", "setup") and re.search(r'\bfacts_(number|is|value)\([^,]+, "', line):
+        if top in ("cli", "admin/client", "admin/monitor", "admin/setup") and re.search(r'\bfacts_(number|is|value)\([^,]+, "', line):
             slip(path, i, "declare this status key in kv/status_keys.h")
         if "\t" in line:
             slip(path, i, "a tab")
@@ -50,7 +50,7 @@ def check_file(top, path):
 def check_include(top, path, i, kind, target):
     if top not in FOLDERS:
         return
-    folder, _, name = target.partition("/")
+    folder, name = re.match(r"((?:admin/)?[^/]*)/?(.*)", target).groups()
     if kind == "<":
         owners = layers.LIBRARIES.get(os.path.basename(target), top)
         if top not in owners.split():
@@ -63,8 +63,8 @@ def check_include(top, path, i, kind, target):
         slip(path, i, f"{top}/ may not include {folder}/ (tests/tidy/layers.py)")
     elif target in layers.PUBLIC.split() or folder in layers.MODULES.split():
         return
-    elif name != f"{folder}.h" and folder not in layers.PRIVATE.get(top, "").split():
-        slip(path, i, f"{target} is private; include {folder}/{folder}.h")
+    elif name != f"{os.path.basename(folder)}.h" and folder not in layers.PRIVATE.get(top, "").split():
+        slip(path, i, f"{target} is private; include {folder}/{os.path.basename(folder)}.h")
 
 
 def check_sibling(top, path, i, name):
@@ -74,7 +74,7 @@ def check_sibling(top, path, i, name):
 
 
 def check_product():
-    for folder in set(os.listdir(TOP)) - {*FOLDERS, "tests", "bench"}:
+    for folder in {*os.listdir(TOP), *(f"admin/{n}" for n in os.listdir(f"{TOP}/admin"))} - {*FOLDERS, "tests", "bench"}:
         if os.path.exists(f"{TOP}/{folder}/meson.build") and any(n.endswith(".c") for n in os.listdir(f"{TOP}/{folder}")):
             slips.append(f"{folder}/ has no row in tests/tidy/layers.py")
     with open(f"{BUILD}/quorumfs", "rb") as f:

@@ -7,7 +7,7 @@
 #include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 
-#include "backup/backup.h"
+#include "admin/backup/backup.h"
 #include "base/format.h"
 
 enum { FILE_BYTES = 1000, OWNER = 1234, SESSION_TTL_S = 60 };

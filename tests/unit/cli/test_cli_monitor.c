@@ -9,10 +9,10 @@
 #undef fail /* cli.h declares a function of this name. */
 
 #include "base/format.h"
-#include "cluster/drain.h"
+#include "admin/client/drain.h"
 #include "kv/status_keys.h"
-#include "monitor/health.h"
-#include "monitor/report.h"
+#include "admin/monitor/health.h"
+#include "admin/monitor/report.h"
 #include "kv/server/traffic.h"
 
 /* Lines that override the healthy status of the leader (node 1) and of node 2. */

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "kv/server/place_plan.h"
+#include "kv/space/place_plan.h"
 #include "kv/store/copies.h"
 
 #define GIB (UINT64_C(1) << 30)

@@ -10,12 +10,12 @@
 #undef fail /* cluster.h declares a function of this name. */
 
 #include "kv/status_keys.h"
-#include "setup/clone.h"
-#include "setup/config_block.h"
-#include "setup/data.h"
-#include "setup/host.h"
-#include "setup/membership.h"
-#include "setup/network.h"
+#include "admin/setup/clone.h"
+#include "admin/setup/config_block.h"
+#include "admin/setup/data.h"
+#include "admin/setup/host.h"
+#include "admin/setup/membership.h"
+#include "admin/setup/network.h"
 #include "util/file.h"
 
 #define BEGIN "# BEGIN quorumfs init or join; `quorumfs leave` removes these lines.\n"

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "verify/check.h"
+#include "admin/verify/check.h"
 
 enum { EVENTS = 7, HISTORIES = 50000 };
 

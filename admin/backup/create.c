@@ -1,0 +1,168 @@
+/* create.c - archives a snapshot, one page of its scan at a time. */
+#include "admin/backup/fetch.h"
+#include "admin/backup/increment.h"
+#include "admin/backup/writer.h"
+
+struct creation {
+    struct backup_job *job;
+    struct buf dir;
+    struct backup__tree trees[2];       /* the base of an increment, and the tree to archive */
+    struct backup__increment increment; /* if job->since is set */
+    struct buf members;                 /* the struct backup__member that have not been written */
+    struct omap *links;                 /* inode number to u32 names still to come and the first path */
+    struct backup__fetch fetch;
+    struct backup__writer *writer;
+};
+
+/* All backups of one directory in one named snapshot have the same id, so that an increment can name its base. */
+static uint64_t id_of(const struct creation *c, const struct fs_snapshot *snapshot)
+{
+    struct buf text = {0};
+    put_i64(&text, snapshot->time);
+    put_u64(&text, snapshot->index);
+    put_u32(&text, snapshot->id);
+    put_bytes(&text, buf_slice(&c->dir));
+    uint64_t id = hash64(0, text.p, text.n);
+    buf_free(&text);
+    return max_u64(id, 1);
+}
+
+static int open_trees(struct creation *c)
+{
+    struct backup_job *job = c->job;
+    kv_client_read_nearby(job->kv, KV_SMALL_READ);
+    int err = backup__tree_open(job, job->snapshot, &c->trees[1]);
+    if (err) return backup__read_failed(job, err, &c->dir);
+    job->index = c->trees[1].index;
+    job->id = job->snapshot ? id_of(c, job->snapshot) : io_random();
+    c->fetch.session = c->trees[1].handle;
+    if (!job->since) {
+        backup__tree_follow(job, &c->trees[1]);
+        return 0;
+    }
+    job->base_id = id_of(c, job->since);
+    backup__tree_open(job, job->since, &c->trees[0]);
+    return backup__increment_plan(&c->increment, job, c->trees, &c->dir);
+}
+
+static uint64_t estimate_size(struct creation *c)
+{
+    struct backup__request request = {0};
+    struct kv_statfs statfs = {0};
+    if (c->job->since || c->dir.n) return c->increment.bytes;
+    if (c->job->snapshot) return c->job->snapshot->bytes;
+    backup__start(c->job, &request, &(struct kv_op){.code = KV_STATFS});
+    if (backup__finish(c->job, &request) == 0) kv_statfs_decode(request.reply.data, &statfs);
+    buf_free(&request.data);
+    return statfs.used.bytes;
+}
+
+/* ---- choosing members ---- */
+
+/* Turns every name of an inode but the first into a hard link. */
+static void resolve_link(struct creation *c, struct backup__member *member)
+{
+    struct slice key = slice_of(&member->attr.ino, sizeof member->attr.ino), stored;
+    struct buf row = {0};
+    member->hard_link = omap_get(c->links, key, &stored);
+    uint32_t left = (member->hard_link ? load_u32(stored.p) : member->attr.nlink) - 1;
+    if (member->hard_link) {
+        member->link.n = member->xattrs.n = member->ranges.n = 0;
+        buf_append(&member->link, stored.p + sizeof left, stored.n - sizeof left);
+    }
+    put_u32(&row, left);
+    put_bytes(&row, buf_slice(member->hard_link ? &member->link : &member->path));
+    if (row.n > OMAP_VALUE_MAX)
+        backup__read_failed(c->job, -ENAMETOOLONG, &member->path);
+    else if (left)
+        omap_put(c->links, key, buf_slice(&row));
+    else
+        omap_del(c->links, key);
+    buf_free(&row);
+}
+
+static void take_member(struct creation *c, struct backup__member *member)
+{
+    if (member->path.n == 0 && !S_ISDIR(member->attr.mode)) backup__read_failed(c->job, -ENOTDIR, &c->dir);
+    if (c->job->since && !backup__increment_has(&c->increment, buf_slice(&member->path))) return;
+    if (member->attr.nlink > 1 && !S_ISDIR(member->attr.mode)) resolve_link(c, member);
+    backup__fetch_add(&c->fetch, buf_slice(&member->ranges));
+    buf_append(&c->members, member, sizeof *member);
+    *member = (struct backup__member){0};
+}
+
+/* ---- writing ---- */
+
+static void write_member(struct creation *c, struct backup__member *member)
+{
+    struct slice bytes;
+    for (uint64_t left = backup__writer_begin(c->writer, member); left && !c->job->err; left -= bytes.n) {
+        int err = backup__fetch_next(&c->fetch, left, &bytes);
+        if (err) {
+            backup__read_failed(c->job, err, &member->path);
+            return;
+        }
+        backup__writer_data(c->writer, bytes);
+        c->job->progress.bytes += bytes.n;
+    }
+    backup__writer_end(c->writer, member);
+    c->job->progress.entries++;
+}
+
+static void write_members(struct creation *c)
+{
+    struct backup__member *members = (struct backup__member *)c->members.p;
+    for (size_t i = 0; i < c->members.n / sizeof *members; i++) {
+        if (S_ISSOCK(members[i].attr.mode))
+            c->job->sockets++;
+        else if (!c->job->err)
+            write_member(c, &members[i]);
+        backup__member_free(&members[i]);
+    }
+    buf_clear(&c->members);
+}
+
+static void write_removals(struct creation *c)
+{
+    struct slice list = buf_slice(&c->increment.removed);
+    struct backup__member member = {
+        .attr = {.mode = S_IFREG | S_IRUSR | S_IWUSR, .size = list.n, .mtime = c->job->snapshot->time}};
+    put_bytes(&member.path, slice_str(INCREMENT_LIST_NAME));
+    if (list.n) buf_append(&member.ranges, &(struct kv_file_range){.len = list.n}, sizeof(struct kv_file_range));
+    if (backup__writer_begin(c->writer, &member)) backup__writer_data(c->writer, list);
+    backup__writer_end(c->writer, &member);
+    backup__member_free(&member);
+}
+
+static void write_tree(struct creation *c, int fd, bool compress)
+{
+    struct backup__scan scan;
+    c->job->progress.total_bytes = estimate_size(c);
+    c->writer = backup__writer_open(c->job, fd, compress);
+    if (c->job->since) write_removals(c);
+    backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
+    for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
+        if (scan.pages != page) write_members(c);
+        if (c->job->snapshot && backup__member_is_excluded(&scan.member))
+            backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
+                         scan.member.path.n ? backup__text(&scan.member.path) : ".");
+        take_member(c, &scan.member);
+    }
+    write_members(c);
+    backup__scan_close(&scan);
+    backup__writer_close(c->writer);
+}
+
+int backup_create(struct backup_job *job, const char *dir, int fd, bool compress)
+{
+    if (backup__libarchive_load(job)) return job->err;
+    struct creation c = {.job = job, .links = omap_new(), .fetch.job = job};
+    job->action = "back up";
+    if (backup__path_argument(job, dir, &c.dir) == 0 && open_trees(&c) == 0) write_tree(&c, fd, compress);
+    backup__fetch_free(&c.fetch);
+    backup__increment_free(&c.increment);
+    omap_free(c.links);
+    buf_free(&c.members);
+    buf_free(&c.dir);
+    return job->err;
+}

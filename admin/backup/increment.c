@@ -1,0 +1,99 @@
+/* increment.c - see increment.h. */
+#include "admin/backup/increment.h"
+
+static bool has_number(const struct omap *set, uint64_t number)
+{
+    struct slice value;
+    return omap_get(set, slice_of(&number, sizeof number), &value);
+}
+
+static void add_number(struct omap *set, uint64_t number)
+{
+    omap_put(set, slice_of(&number, sizeof number), slice_str(""));
+}
+
+static uint64_t hash_path(struct slice path) { return hash64(0, path.n ? path.p : (const uint8_t *)"", path.n); }
+
+bool backup__increment_has(const struct backup__increment *plan, struct slice path)
+{
+    return has_number(plan->paths, hash_path(path));
+}
+
+static void add_with_parents(struct backup__increment *plan, struct slice path)
+{
+    for (; path.n && !backup__increment_has(plan, path); kv_path_last(&path)) add_number(plan->paths, hash_path(path));
+}
+
+/* Archives have no sockets, so there is none to remove. */
+static void add_removal(struct backup__increment *plan, const struct backup__member *member)
+{
+    struct slice parent = buf_slice(&member->path);
+    if (S_ISSOCK(member->attr.mode)) return;
+    put_u8(&plan->removed, S_ISDIR(member->attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE);
+    put_bytes(&plan->removed, parent);
+    put_u8(&plan->removed, 0);
+    kv_path_last(&parent);
+    add_with_parents(plan, parent);
+}
+
+/* Only an empty directory can become a volume or cease to be one, so such a change replaces all directories there. */
+static bool keeps_directory(struct backup__increment *plan, const struct backup__member *older,
+                            const struct backup__member *newer)
+{
+    if (!older || !newer || !S_ISDIR(older->attr.mode) || !S_ISDIR(newer->attr.mode)) return false;
+    struct slice path = buf_slice(&newer->path);
+    if (path.n && plan->replacing && kv_path_contains(buf_slice(&plan->replaced), path)) return false;
+    plan->replacing = backup__member_is_volume(older) != backup__member_is_volume(newer);
+    buf_clear(&plan->replaced);
+    if (plan->replacing) put_bytes(&plan->replaced, path);
+    return !plan->replacing || path.n == 0;
+}
+
+static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct backup__increment *plan = ctx;
+    bool directories = keeps_directory(plan, older, newer);
+    /* A new limit does not change the volume's directory. */
+    if (newer && backup__member_is_volume(newer)) add_with_parents(plan, buf_slice(&newer->path));
+    if (older && newer && backup__unchanged(&older->attr, &newer->attr) && !has_number(plan->linked, newer->attr.ino))
+        return;
+    if (older && !directories) add_removal(plan, older);
+    if (!newer) return;
+    add_with_parents(plan, buf_slice(&newer->path));
+    if (S_ISREG(newer->attr.mode)) plan->bytes += newer->attr.size;
+    if (!S_ISDIR(newer->attr.mode) && newer->attr.nlink > 1) add_number(plan->linked, newer->attr.ino);
+}
+
+static void reverse_entries(struct buf *list)
+{
+    struct buf reversed = {0};
+    for (size_t end = list->n, start; end; end = start) {
+        const uint8_t *previous = memrchr(list->p, 0, end - 1);
+        start = previous ? (size_t)(previous - list->p) + 1 : 0;
+        buf_append(&reversed, list->p + start, end - start);
+    }
+    buf_free(list);
+    *list = reversed;
+}
+
+int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+                           struct buf *dir)
+{
+    *plan = (struct backup__increment){.paths = omap_new(), .linked = omap_new()};
+    add_number(plan->paths, hash_path(slice_str("")));
+    /* The first pass may have passed other names of a file before it found the new one. */
+    if (backup__scan_both(job, trees, dir, compare, plan) == 0 && omap_count(plan->linked)) {
+        plan->removed.n = plan->bytes = 0;
+        backup__scan_both(job, trees, dir, compare, plan);
+    }
+    reverse_entries(&plan->removed);
+    return job->err;
+}
+
+void backup__increment_free(struct backup__increment *plan)
+{
+    buf_free(&plan->removed);
+    buf_free(&plan->replaced);
+    omap_free(plan->paths);
+    omap_free(plan->linked);
+}

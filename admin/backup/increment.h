@@ -1,0 +1,29 @@
+/* increment.h - decides what an incremental backup contains. See "Backups" in docs/FORMATS.md.
+ *
+ * An increment starts with a list of the paths to remove, which includes the old versions of changed files. It then has
+ * each new or changed object, each volume, the directories above them, and all names of each file that it has. */
+#ifndef QFS_BACKUP_INCREMENT_H
+#define QFS_BACKUP_INCREMENT_H
+
+#include "admin/backup/scan.h"
+
+#define INCREMENT_LIST_NAME ".quorumfs-removed"
+/* An entry of the list is one of these bytes, a path and a zero byte. Entries precede their directories. */
+enum { REMOVED_FILE = 'f', REMOVED_DIRECTORY = 'd' };
+
+struct backup__increment {
+    struct buf removed;  /* the list */
+    struct omap *paths;  /* hashes of the paths to archive */
+    struct omap *linked; /* inodes that did not change but have a new path, because a directory was renamed */
+    uint64_t bytes;      /* of the files to archive */
+    struct buf replaced; /* if `replacing`, the directory being compared that is a volume in only one of the trees */
+    bool replacing;
+};
+
+/* Compares the older and the newer tree. Returns job->err. */
+int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+                           struct buf *dir);
+bool backup__increment_has(const struct backup__increment *plan, struct slice path);
+void backup__increment_free(struct backup__increment *plan);
+
+#endif

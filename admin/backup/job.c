@@ -1,0 +1,114 @@
+/* job.c - see job.h. */
+#include "admin/backup/job.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+static void replace_controls(char *text)
+{
+    for (char *p = text; *p; p++)
+        if (iscntrl((unsigned char)*p)) *p = '?';
+}
+
+int backup_fail(struct backup_job *job, int err, const char *format, ...)
+{
+    va_list args;
+    if (job->err) return job->err;
+    va_start(args, format);
+    vsnprintf(job->message, sizeof job->message, format, args);
+    va_end(args);
+    replace_controls(job->message);
+    io_loop_stop(job->loop);
+    job->err = err;
+    return err;
+}
+
+void backup__warn(struct backup_job *job, const char *format, ...)
+{
+    char text[BACKUP_MESSAGE_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    replace_controls(text);
+    job->warn(job, text);
+}
+
+/* ---- requests ---- */
+
+void backup__send(struct backup_job *job, struct kv_call *call)
+{
+    if (job->timeout_ms) call->deadline = clock_now(io_clock(job->loop)) + job->timeout_ms * NS_PER_MS;
+    kv_call(job->kv, call);
+}
+
+static void keep_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct backup__request *request = container_of(call, struct backup__request, call);
+    buf_clear(&request->data);
+    if (reply->data.n) put_bytes(&request->data, reply->data);
+    request->reply = *reply;
+    request->reply.data = buf_slice(&request->data);
+    request->pending = false;
+    io_loop_stop(call->arg);
+}
+
+void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op)
+{
+    request->call = (struct kv_call){.op = *op, .done = keep_reply, .arg = job->loop};
+    request->pending = true;
+    backup__send(job, &request->call);
+}
+
+int backup__finish(struct backup_job *job, struct backup__request *request)
+{
+    while (request->pending && !job->err) io_loop_run(job->loop);
+    if (request->pending) kv_cancel(job->kv, &request->call);
+    return request->reply.status;
+}
+
+int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct backup__request request = {.reply.status = job->err};
+    if (!job->err) backup__start(job, &request, op);
+    int status = backup__finish(job, &request);
+    *reply = request.reply;
+    return status;
+}
+
+static void stop_loop(struct timer *timer) { io_loop_stop(timer->arg); }
+
+void backup__run_for(struct backup_job *job, uint64_t ns)
+{
+    struct clock *clock = io_clock(job->loop);
+    struct timer timer = {.fire = stop_loop, .arg = job->loop};
+    clock_arm(clock, &timer, ns ? clock_now(clock) + ns : 0);
+    io_loop_run(job->loop);
+    clock_disarm(clock, &timer);
+}
+
+/* ---- paths ---- */
+
+const char *backup__text(struct buf *text)
+{
+    put_u8(text, 0);
+    text->n--;
+    return (const char *)text->p;
+}
+
+static int call_for_walk(void *job, const struct kv_op *op, struct kv_reply *reply)
+{
+    return backup__call(job, op, reply);
+}
+
+int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at)
+{
+    return kv_path_walk(call_for_walk, job, path, mode, at);
+}
+
+int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out)
+{
+    if (kv_path_normalize(dir, out)) return job->err;
+    return backup_fail(job, -EINVAL, PATH_FORMAT " contains '..'; give the path from the root of the cluster", dir);
+}

@@ -1,0 +1,39 @@
+/* job.h - waiting, requests and paths, for the files of backup/. */
+#ifndef QFS_BACKUP_JOB_H
+#define QFS_BACKUP_JOB_H
+
+#include "admin/backup/backup.h"
+#include "kv/path.h"
+
+/* Formats a path in a message. The limit leaves room for the cause. */
+#define PATH_FORMAT "'%.400s'"
+
+/* A request whose reply is kept. It starts zeroed and can be reused. */
+struct backup__request {
+    struct kv_call call;
+    struct kv_reply reply;
+    struct buf data;
+    bool pending;
+};
+
+/* Passes a message to job->warn, with its control characters replaced. */
+__attribute__((format(printf, 2, 3))) void backup__warn(struct backup_job *job, const char *format, ...);
+
+/* Sends a call with the job's timeout. */
+void backup__send(struct backup_job *job, struct kv_call *call);
+void backup__start(struct backup_job *job, struct backup__request *request, const struct kv_op *op);
+/* Returns the status of the reply. If the job fails first, the request is cancelled. */
+int backup__finish(struct backup_job *job, struct backup__request *request);
+/* Runs an operation whose reply has no data. */
+int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply);
+/* Runs the loop until a callback stops it, for at most `ns`. */
+void backup__run_for(struct backup_job *job, uint64_t ns);
+
+/* Returns the contents as a string. The terminator does not count towards text->n. */
+const char *backup__text(struct buf *text);
+/* See kv_path_walk(). */
+int backup__walk(struct backup_job *job, struct slice path, enum kv_path_mode mode, struct fs_attr *at);
+/* Normalizes the directory that the user named. Returns job->err. */
+int backup__path_argument(struct backup_job *job, const char *dir, struct buf *out);
+
+#endif

@@ -1,0 +1,167 @@
+/* replace.c - makes a file or tree equal to a snapshot by carrying out a plan.
+ *
+ * The removals come first, because they free space. Directories and unchanged files keep their inodes, so volumes,
+ * mounts and open files stay valid. Repeating an interrupted run makes a new plan for what is left. */
+#include "admin/backup/copier.h"
+#include "admin/backup/plan.h"
+#include "admin/backup/volumes.h"
+
+struct replacement {
+    struct backup__copier copier;
+    struct backup__plan plan;
+    size_t next; /* the first step that the copier has not reached */
+};
+
+/* ---- removals ---- */
+
+/* Makes the job fail if a file has been written or exchanged since the present state was saved, because no snapshot
+ * has those contents. A directory needs no check: it can be removed only when it is empty. */
+static int check_saved(struct backup_job *job, const struct backup__step *step, uint64_t parent, struct buf *path)
+{
+    struct kv_reply reply;
+    struct slice rest = buf_slice(path);
+    if (step->is_directory) return 0;
+    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = kv_path_last(&rest)}, &reply);
+    if (err && err != -ENOENT) return backup__restore_failed(job, err, backup__text(path));
+    if (!err && reply.attr.ino == step->ino && reply.attr.version == step->version) return 0;
+    return backup_fail(job, -EBUSY,
+                       PATH_FORMAT " has changed since the present state was saved; stop the programs that write there",
+                       backup__text(path));
+}
+
+/* A file is replaced in one step if its volume can hold the old and the new files together. */
+static bool has_space_for_both(struct replacement *r, uint64_t dir)
+{
+    struct backup__request request = {0};
+    struct kv_statfs space = {0};
+    const struct fs_amount *needed = &r->plan.needed;
+    backup__start(r->copier.job, &request, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = dir});
+    bool known = backup__finish(r->copier.job, &request) >= 0 && kv_statfs_decode(request.reply.data, &space) == 0;
+    buf_free(&request.data);
+    return known && (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
+           (!space.limit.files || space.used.files + needed->files <= space.limit.files);
+}
+
+static void remove_path(struct replacement *r, const struct backup__step *step, uint64_t parent)
+{
+    struct backup__copier *c = &r->copier;
+    struct buf shown = {0};
+    put_u8(&shown, '/');
+    put_bytes(&shown, buf_slice(&c->to));
+    if (c->to.n && step->path.n) put_u8(&shown, '/');
+    put_bytes(&shown, buf_slice(&step->path));
+    int err = check_saved(c->job, step, parent, &shown);
+    struct slice rest = buf_slice(&shown);
+    struct backup__inode *dir = backup__inode_existing(&c->pipeline, parent, rest);
+    const struct kv_op removal = {.code = step->is_directory ? KV_RMDIR : KV_UNLINK, .name = kv_path_last(&rest)};
+    if (!err) backup__inode_change(dir, &removal);
+    backup__inode_release(dir);
+    buf_free(&shown);
+}
+
+/* The steps are taken backwards, so that a directory is empty when its turn comes. */
+static void remove_surplus(struct replacement *r, uint64_t top_parent)
+{
+    uint64_t checked = 0;
+    bool has_space = false;
+    for (size_t i = r->plan.count; i-- > 0 && !r->copier.job->err;) {
+        struct backup__step *step = &r->plan.steps[i];
+        uint64_t parent = step->parent ? step->parent : top_parent;
+        if (step->action == ACTION_REPLACE && parent != checked) has_space = has_space_for_both(r, checked = parent);
+        if (step->action != ACTION_REMOVE && (step->action != ACTION_REPLACE || has_space)) continue;
+        remove_path(r, step, parent);
+        if (step->action == ACTION_REPLACE) step->action = ACTION_ADD;
+    }
+    backup__pipeline_drain(&r->copier.pipeline);
+}
+
+/* ---- copies ---- */
+
+static const struct backup__step *take_step(struct replacement *r, const struct backup__member *member)
+{
+    static const struct backup__step keep = {.action = ACTION_KEEP};
+    while (r->next < r->plan.count && r->plan.steps[r->next].action == ACTION_REMOVE) r->next++;
+    if (r->next == r->plan.count || !slice_eq(buf_slice(&r->plan.steps[r->next].path), buf_slice(&member->path)))
+        return &keep;
+    return &r->plan.steps[r->next++];
+}
+
+static void set_attributes(struct backup__copier *c, const struct backup__member *member,
+                           const struct backup__step *step)
+{
+    struct backup__inode *inode = backup__inode_existing(&c->pipeline, step->ino, buf_slice(&c->shown));
+    backup__copier_begin_change(c);
+    backup__inode_reset(inode, member->attr.mode);
+    for (struct reader in = reader_of(buf_slice(&step->surplus_xattrs)); reader_left(&in);)
+        backup__inode_change(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = get_slice32(&in)});
+    backup__inode_restore(inode, member, false);
+    backup__inode_release(inode);
+}
+
+static void enter_directory(struct replacement *r, const struct backup__member *member, struct slice name)
+{
+    struct backup__copier *c = &r->copier;
+    struct fs_attr dir;
+    int err = backup__copier_look_up(c, name, &dir);
+    if (!err && !S_ISDIR(dir.mode)) err = -ENOTDIR;
+    if (err) return (void)backup__restore_failed(c->job, err, backup__text(&c->shown));
+    backup__copier_enter(c, member, &dir);
+    bool is_stale = dir.mtime != member->attr.mtime || (member->path.n == 0 && r->plan.count);
+    backup__copier_current(c)->sets_mtime |= is_stale && !(dir.flags & FS_FLAGS_PROTECTING);
+}
+
+static void replace_object(struct backup__copier *c, struct backup__member *member, struct slice name)
+{
+    struct replacement *r = container_of(c, struct replacement, copier);
+    uint64_t parent = backup__inode_number(backup__copier_current(c)->inode);
+    bool is_top = member->path.n == 0;
+    /* The top directory is marked before anything is removed, so that a repeated run uses the same snapshot. */
+    bool top_stays = is_top && S_ISDIR(member->attr.mode) &&
+                     !(r->plan.count && r->plan.steps[0].path.n == 0 && r->plan.steps[0].action != ACTION_ATTRIBUTES);
+    if (top_stays) enter_directory(r, member, name);
+    if (top_stays && r->plan.count) backup__copier_begin_change(c);
+    if (is_top) remove_surplus(r, parent);
+    const struct backup__step *step = take_step(r, member);
+    if (step->action == ACTION_REPLACE && check_saved(c->job, step, parent, &c->shown)) return;
+    if (step->action == ACTION_ADD || step->action == ACTION_REPLACE) {
+        backup__copier_current(c)->sets_mtime |= !is_top;
+        backup__copier_copy(c, member, name, step->action == ACTION_REPLACE);
+    } else if (step->action == ACTION_SKIP) {
+        backup__warn(c->job, PATH_FORMAT " stays as it is, because snapshots leave out this volume",
+                     backup__text(&c->shown));
+        backup__copier_skip(c, member);
+    } else {
+        if (S_ISDIR(member->attr.mode) && !is_top) enter_directory(r, member, name);
+        if (step->action == ACTION_ATTRIBUTES) set_attributes(c, member, step);
+    }
+}
+
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx)
+{
+    struct replacement r = {0};
+    if (backup__copier_open(&r.copier, job, path, path) == 0 && backup__volumes_exclude(job, buf_slice(&r.copier.to)))
+        backup_fail(job, -EPERM,
+                    PATH_FORMAT " is in a volume that snapshots leave out, so its present state cannot be saved; "
+                                "restore it under another path with --to",
+                    path);
+    if (!job->err) backup__plan_make(&r.plan, job, NULL, &r.copier.to, report, ctx);
+    backup__plan_free(&r.plan);
+    return backup__copier_close(&r.copier);
+}
+
+int backup_replace(struct backup_job *job, const char *path)
+{
+    struct replacement r = {0};
+    if (backup__copier_open(&r.copier, job, path, path) == 0 &&
+        backup__plan_make(&r.plan, job, job->since, &r.copier.to, NULL, NULL) == 0) {
+        omap_free(r.copier.copies);
+        r.copier.copies = r.plan.links;
+        r.plan.links = NULL;
+        r.copier.revives_volumes = true;
+        backup__copier_run(&r.copier, replace_object);
+    }
+    backup__copier_close(&r.copier);
+    job->progress.entries = r.plan.changes;
+    backup__plan_free(&r.plan);
+    return job->err;
+}

@@ -1,0 +1,49 @@
+/* scan.h - the objects of a snapshot, one at a time. A directory precedes its entries, which are in byte order. */
+#ifndef QFS_BACKUP_SCAN_H
+#define QFS_BACKUP_SCAN_H
+
+#include "admin/backup/member.h"
+
+/* A tree that the cluster can scan: a named snapshot, or the one that this client has pinned. */
+struct backup__tree {
+    uint64_t handle; /* the OFF of SNAPSHOT_SCAN and SNAPSHOT_READ */
+    uint64_t index;
+    bool optional; /* If the tree lacks the path to scan, the scan is empty and does not fail. */
+};
+
+struct backup__scan {
+    struct backup__member member; /* the current object; the caller may take it and leave zeros */
+    uint64_t pages;
+    /* The remaining fields are private. */
+    struct backup_job *job;
+    struct backup__tree tree;
+    struct buf *path;
+    struct backup__request request;
+    bool requested;
+    struct buf page;
+    struct reader unread;
+};
+
+/* Pins the current state if `snapshot` is NULL. Returns 0 or an error, which the caller reports. */
+int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot, struct backup__tree *out);
+/* Lets the scans of a named snapshot find a current path under the names that its directories had then. A diff or an
+ * increment must not do this, because it treats a renamed directory as added. */
+void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree);
+/* Makes the job fail because a request about `path` has failed. */
+int backup__read_failed(struct backup_job *job, int err, struct buf *path);
+
+/* The paths of the objects are relative to `path`, which must outlive the scan. */
+void backup__scan_open(struct backup__scan *scan, struct backup_job *job, struct backup__tree tree, struct buf *path);
+/* Returns false at the end and after a failure of the job. */
+bool backup__scan_next(struct backup__scan *scan);
+void backup__scan_close(struct backup__scan *scan);
+
+/* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL.
+ * At least one of the trees must have `path`. */
+typedef void backup__pair_fn(void *ctx, struct backup__member *older, struct backup__member *newer);
+int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2], struct buf *path,
+                      backup__pair_fn *visit, void *ctx);
+/* Returns whether an object has neither been replaced nor changed. */
+bool backup__unchanged(const struct fs_attr *older, const struct fs_attr *newer);
+
+#endif

@@ -1,0 +1,84 @@
+/* versions.c - finds the versions of a path in the snapshots. */
+#include "admin/backup/scan.h"
+
+static int find_current(struct backup_job *job, struct slice path, struct backup__request *request,
+                        struct kv_scan_record *out)
+{
+    struct kv_reply root;
+    int err = backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root);
+    out->attr = root.attr;
+    if (!err) err = backup__walk(job, path, KV_PATH_FIND, &out->attr);
+    if (err || !S_ISLNK(out->attr.mode)) return err;
+    backup__start(job, request, &(struct kv_op){.code = KV_READLINK, .ino = out->attr.ino});
+    err = backup__finish(job, request);
+    out->value = request->reply.data;
+    return err;
+}
+
+static int find_in_snapshot(struct backup_job *job, const struct fs_snapshot *snapshot, struct slice path,
+                            struct backup__request *request, struct kv_scan_record *out)
+{
+    struct backup__tree tree;
+    backup__tree_open(job, snapshot, &tree);
+    backup__tree_follow(job, &tree);
+    backup__start(job, request, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = tree.handle, .name = path});
+    int err = backup__finish(job, request);
+    struct reader in = reader_of(request->reply.data);
+    /* A confined identity is refused a snapshot that is older than its volume. */
+    if (err == -EACCES && find_current(job, path, request, out) != -EACCES) return -ENOENT;
+    return err || kv_scan_record_next(&in, out) ? err : QE_FRAME;
+}
+
+int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path, struct fs_attr *out,
+                struct buf *link)
+{
+    struct backup__request request = {0};
+    struct kv_scan_record record = {0};
+    struct buf name = {0};
+    int err = backup__path_argument(job, path, &name);
+    if (!err)
+        err = snapshot ? find_in_snapshot(job, snapshot, buf_slice(&name), &request, &record)
+                       : find_current(job, buf_slice(&name), &request, &record);
+    *out = err ? (struct fs_attr){0} : record.attr;
+    if (link && S_ISLNK(out->mode)) put_bytes(link, record.value);
+    job->action = "find";
+    if (err == -ENOTDIR || err == -ESTALE) err = -ENOENT;
+    if (err && err != -ENOENT) backup__read_failed(job, err, &name);
+    buf_free(&request.data);
+    buf_free(&name);
+    return err;
+}
+
+static void count_pair(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct backup_count *count = ctx;
+    count->compared++;
+    count->missing += !newer;
+}
+
+int backup_count_missing(struct backup_job *job, const char *path, struct backup_count *out)
+{
+    struct backup__tree trees[2];
+    struct buf key = {0};
+    *out = (struct backup_count){0};
+    job->action = "compare";
+    backup__tree_open(job, job->since, &trees[0]);
+    backup__tree_open(job, job->snapshot, &trees[1]);
+    backup__tree_follow(job, &trees[0]);
+    backup__tree_follow(job, &trees[1]);
+    if (backup__path_argument(job, path, &key) == 0) backup__scan_both(job, trees, &key, count_pair, out);
+    buf_free(&key);
+    return job->err;
+}
+
+/* A cluster before 0.4.0 has no holds, so the job runs without one. */
+int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot)
+{
+    struct kv_reply reply;
+    const struct kv_op hold = kv_op_snapshot_hold(snapshot->id);
+    int err = kv_client_level(job->kv) >= LEVEL_0_4 ? backup__call(job, &hold, &reply) : 0;
+    if (err)
+        backup_fail(job, err, "cannot use the snapshot '%.*s': %s", (int)snapshot->name.n,
+                    (const char *)snapshot->name.p, err == -ESTALE ? "it has just been deleted" : err_text(err));
+    return job->err;
+}

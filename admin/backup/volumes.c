@@ -1,0 +1,166 @@
+/* volumes.c - see volumes.h. */
+#include "admin/backup/volumes.h"
+
+#include "admin/backup/pipeline.h"
+
+struct volume {
+    uint64_t id; /* 0: the restore has not created it */
+    struct fs_amount limit;
+};
+
+static struct slice key_of(uint64_t *hash, struct slice path)
+{
+    *hash = hash64(0, path.n ? path.p : (const uint8_t *)"", path.n);
+    return slice_of(hash, sizeof *hash);
+}
+
+static bool find(const struct backup__volumes *volumes, struct slice key, struct volume *out)
+{
+    struct slice row;
+    *out = (struct volume){0};
+    if (!omap_get(volumes->found, key, &row)) return false;
+    memcpy(out, row.p, sizeof *out);
+    return true;
+}
+
+static bool parse_limits(struct slice text, struct fs_amount *out)
+{
+    size_t first = backup__decimal(text, &out->bytes);
+    if (first == 0 || first + 1 >= text.n || text.p[first] != ' ') return false;
+    struct slice rest = slice_sub(text, first + 1, text.n - first - 1);
+    return backup__decimal(rest, &out->files) == rest.n && out->bytes <= FS_SIZE_MAX && out->files <= FS_SIZE_MAX;
+}
+
+static bool is_volume(struct backup_job *job, uint64_t ino, struct fs_volume *out)
+{
+    struct backup__request request = {0};
+    struct kv_volume entry = {0};
+    uint32_t flags = KV_VOLUME_ONLY_ONE | (kv_client_level(job->kv) >= LEVEL_0_4 ? KV_VOLUME_OPTIONS : 0);
+    backup__start(job, &request, &(struct kv_op){.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = flags});
+    int err = backup__finish(job, &request);
+    struct reader in = reader_of(request.reply.data);
+    bool found = !err && kv_volume_next(&in, &entry) && entry.volume.id == ino;
+    *out = entry.volume;
+    buf_free(&request.data);
+    return found;
+}
+
+/* Returns NULL for an error that ends the restore. */
+static const char *explain(int err)
+{
+    switch (err) {
+    case -EXDEV:
+        return "it is inside a volume, and volumes do not nest";
+    case -EACCES:
+        return "that needs an identity with the role admin";
+    case -EOPNOTSUPP:
+        return "volumes need release 0.3.0 on every node";
+    case -EMLINK:
+        return "the cluster has as many volumes as it can have";
+    case -ENOTEMPTY:
+        return "an earlier archive has filled it as a plain directory";
+    case -EINVAL:
+        return "the root of the cluster cannot be one; name a directory with --to";
+    default:
+        return NULL;
+    }
+}
+
+/* `path` is the absolute path of the directory `ino`. Returns whether it has become a volume. */
+static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struct fs_amount limit,
+                   struct fs_volume options)
+{
+    struct kv_reply reply;
+    struct fs_volume existing;
+    struct slice parent = slice_str(backup__text(path));
+    if (is_volume(job, ino, &existing)) {
+        if (existing.limit.bytes != limit.bytes || existing.limit.files != limit.files)
+            backup__warn(job, PATH_FORMAT " is a volume already and keeps its limits; the backup has others",
+                         backup__text(path));
+        return false;
+    }
+    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &reply);
+    if (options.no_snapshots && kv_client_level(job->kv) == LEVEL_0_3)
+        backup__warn(job,
+                     "snapshots will include the volume " PATH_FORMAT ", because leaving it out needs release 0.4.0",
+                     backup__text(path));
+    if (kv_client_level(job->kv) < LEVEL_0_4) options = (struct fs_volume){0};
+    const struct kv_op op = kv_op_volume_create(reply.attr.ino, kv_path_last(&parent), &options, 0, 0);
+    if (!err) err = ino == FS_ROOT_INO ? -EINVAL : backup__call(job, &op, &reply);
+    if (explain(err))
+        backup__warn(job, PATH_FORMAT " is restored as a plain directory without its limits, not as a volume: %s",
+                     backup__text(path), explain(err));
+    else if (err)
+        backup__restore_failed(job, err, backup__text(path));
+    job->changed |= !err;
+    return !err;
+}
+
+void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino)
+{
+    uint64_t hash;
+    struct volume volume;
+    struct fs_amount limit;
+    struct buf path = {0};
+    struct slice text, key = key_of(&hash, buf_slice(&member->path));
+    bool is_new = !find(volumes, key, &volume);
+    bool has_limits = backup__member_get_xattr(member, KV_SNAPSHOT_VOLUME_XATTR, &text) && parse_limits(text, &limit);
+    if (has_limits) volume.limit = limit;
+    put_u8(&path, '/');
+    put_bytes(&path, buf_slice(volumes->target));
+    if (volumes->target->n && member->path.n) put_u8(&path, '/');
+    put_bytes(&path, buf_slice(&member->path));
+    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member)};
+    if (is_new && create(volumes->job, &path, ino, volume.limit, options)) volume.id = ino;
+    if (is_new && volume.id && !has_limits)
+        backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
+                     backup__text(&path));
+    omap_put(volumes->found, key, slice_of(&volume, sizeof volume));
+    buf_free(&path);
+}
+
+void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path, uint64_t ino)
+{
+    struct fs_volume existing;
+    const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member),
+                                      .predecessor = member->attr.ino};
+    if (!is_volume(job, ino, &existing) && create(job, path, ino, (struct fs_amount){0}, options))
+        backup__warn(job, PATH_FORMAT " is a volume again, but without limits; see `quorumfs volume set`",
+                     backup__text(path));
+}
+
+bool backup__volumes_exclude(struct backup_job *job, struct slice path)
+{
+    struct fs_volume volume;
+    struct fs_attr dir = {.ino = FS_ROOT_INO, .mode = S_IFDIR};
+    kv_path_last(&path);
+    while (path.n && backup__walk(job, kv_path_next(&path), KV_PATH_FIND, &dir) == 0)
+        if (is_volume(job, dir.ino, &volume)) return volume.no_snapshots;
+    return false;
+}
+
+bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)
+{
+    uint64_t hash;
+    struct volume volume;
+    struct slice key = key_of(&hash, path);
+    if (find(volumes, key, &volume)) omap_del(volumes->found, key);
+    return volume.id != 0;
+}
+
+void backup__volumes_set_limits(struct backup__volumes *volumes)
+{
+    struct omap_iter it;
+    for (omap_seek(&it, volumes->found, slice_of("", 1)); it.valid && !volumes->job->err; omap_next(&it)) {
+        struct volume volume;
+        struct kv_reply reply;
+        memcpy(&volume, omap_iter_value(&it).p, sizeof volume);
+        const struct kv_op op = {.code = KV_VOLUME_SET,
+                                 .ino = volume.id,
+                                 .len = volume.limit.bytes,
+                                 .off = volume.limit.files,
+                                 .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES};
+        int err = volume.id ? backup__call(volumes->job, &op, &reply) : 0;
+        if (err) backup_fail(volumes->job, err, "cannot set the limits of the restored volumes: %s", err_text(err));
+    }
+}

@@ -1,0 +1,28 @@
+/* volumes.h - recreates the volumes of a backup.
+ *
+ * A volume gets its limits when the restore has succeeded, because its files may exceed them: a limit can be lowered,
+ * and an increment can raise it. Where a volume cannot be recreated, the job warns once and uses the directory. */
+#ifndef QFS_BACKUP_VOLUMES_H
+#define QFS_BACKUP_VOLUMES_H
+
+#include "admin/backup/member.h"
+
+struct backup__volumes {
+    struct backup_job *job;
+    struct buf *target; /* the path of the restore's top directory */
+    struct omap *found; /* the hash of a member's path to what is known about its volume */
+};
+
+/* Makes the directory `ino` a volume, or notes new limits for one. The member is a volume, no change is in flight, and
+ * a directory that is not yet a volume must still be empty. */
+void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino);
+/* Makes the empty directory `ino`, at the absolute `path`, the successor of a snapshot's volume. */
+void backup__volumes_revive(struct backup_job *job, const struct backup__member *member, struct buf *path,
+                            uint64_t ino);
+/* Returns whether a directory above the current `path` is a volume that snapshots leave out. */
+bool backup__volumes_exclude(struct backup_job *job, struct slice path);
+/* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */
+bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path);
+void backup__volumes_set_limits(struct backup__volumes *volumes);
+
+#endif

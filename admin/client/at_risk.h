@@ -1,0 +1,20 @@
+/* at_risk.h - lists the files and snapshots that lose data together with certain members. */
+#ifndef QFS_CLUSTER_AT_RISK_H
+#define QFS_CLUSTER_AT_RISK_H
+
+#include "admin/client/cluster.h"
+
+/* A zeroed list is empty. */
+struct at_risk {
+    struct buf records; /* see kv_at_risk_next() */
+};
+
+/* Asks the leader what would lose data if these members were removed now. It returns an exit code and has printed any
+ * error. The timeout applies to each request. The caller frees `out` in any case. */
+int at_risk_find(const struct cluster *cluster, const uint64_t *removed, unsigned count, uint64_t timeout_ms,
+                 struct at_risk *out);
+/* Prints an indented line for each file and snapshot. */
+void at_risk_print(FILE *to, const struct at_risk *list);
+void at_risk_free(struct at_risk *list);
+
+#endif

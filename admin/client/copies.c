@@ -1,0 +1,87 @@
+/* copies.c - see copies.h. */
+#include "admin/client/copies.h"
+
+#include <stdlib.h>
+
+#include "kv/status_keys.h"
+
+#define ENCODED_MAX 2048
+
+bool copies_of_node(const struct node_facts *n, struct kv_copies_status *out)
+{
+    char digits[2 * ENCODED_MAX + 1];
+    uint8_t bytes[ENCODED_MAX];
+    const char *at = facts_value(n, STATUS_COPIES, digits, sizeof digits);
+    size_t count = strspn(at, "0123456789abcdef") / 2;
+    for (size_t i = 0; i < count; i++) bytes[i] = (uint8_t)strtoul((char[]){at[2 * i], at[2 * i + 1], 0}, NULL, 16);
+    if (count && kv_copies_status_decode(slice_of(bytes, count), out) == 0) return true;
+    *out = (struct kv_copies_status){0};
+    return false;
+}
+
+bool copies_of_cluster(const struct cluster_facts *f, struct kv_copies_status *out)
+{
+    *out = (struct kv_copies_status){0};
+    return f->leader >= 0 && copies_of_node(&f->nodes[f->leader], out);
+}
+
+bool copies_is_witness(const struct cluster_facts *f, const struct node_facts *n)
+{
+    struct kv_copies_status status;
+    copies_of_cluster(f, &status);
+    const struct kv_member_copies *member = kv_copies_member(&status, n->member.id);
+    return (member && member->witness) || facts_number(n, STATUS_WITNESS);
+}
+
+unsigned copies_storage_members(const struct kv_copies_status *status)
+{
+    unsigned count = 0;
+    for (uint32_t i = 0; i < status->nmembers; i++) count += !status->members[i].witness;
+    return count;
+}
+
+struct words copies_setting(const struct kv_copies *settings)
+{
+    struct words w;
+    if (settings->copies == KV_COPIES_ALL) return (struct words){"all"};
+    if (settings->copies == KV_COPIES_AUTO) return (struct words){"auto"};
+    snprintf(w.text, sizeof w.text, "%" PRIu32, settings->copies);
+    return w;
+}
+
+const char *copies_member_state(const struct kv_member_copies *member)
+{
+    return member->state == KV_MEMBER_DRAINING ? "draining" : member->state == KV_MEMBER_OUT ? "out" : "in";
+}
+
+const char *copies_obstacle(const struct kv_member_copies *member)
+{
+    switch (member->stuck) {
+    case KV_STUCK_SPACE:
+        return "the other members have too little free space";
+    case KV_STUCK_MEMBERS:
+        return "too few other storage members are reachable";
+    case KV_STUCK_SOURCE:
+        return "no member that has the data is reachable";
+    default:
+        return NULL;
+    }
+}
+
+struct words copies_progress(uint64_t bytes, uint64_t rate)
+{
+    struct words w = sized(bytes);
+    if (rate)
+        snprintf(w.text, sizeof w.text, "%.12s at %.12s/s, about %.24s left", sized(bytes).text, sized(rate).text,
+                 timed(bytes / rate + 1).text);
+    return w;
+}
+
+int copies_call(const struct cluster *cluster, struct kv_op op, uint64_t timeout_ms)
+{
+    struct cli_client client;
+    cli_client_open(&client, cluster, "copies");
+    int status = cli_call(&client, &op, timeout_ms, NULL, NULL);
+    cli_client_close(&client);
+    return status;
+}

@@ -1,0 +1,27 @@
+/* copies.h - reads from the leader's status where the file data is, and words it. */
+#ifndef QFS_CLUSTER_COPIES_H
+#define QFS_CLUSTER_COPIES_H
+
+#include "admin/client/words.h"
+
+/* Returns false, and zeroes `out`, unless the node leads a cluster of LEVEL_0_4. */
+bool copies_of_node(const struct node_facts *n, struct kv_copies_status *out);
+/* The same for the leader, if there is one. */
+bool copies_of_cluster(const struct cluster_facts *f, struct kv_copies_status *out);
+bool copies_is_witness(const struct cluster_facts *f, const struct node_facts *n);
+/* The number of members that are not witnesses. */
+unsigned copies_storage_members(const struct kv_copies_status *status);
+
+/* "auto", "all" or a number. */
+struct words copies_setting(const struct kv_copies *settings);
+/* "in", "out" or "draining". */
+const char *copies_member_state(const struct kv_member_copies *member);
+/* Why the member's data does not move, or NULL. */
+const char *copies_obstacle(const struct kv_member_copies *member);
+/* Such as "1.5G at 100M/s, about 15 s left". */
+struct words copies_progress(uint64_t bytes, uint64_t rate);
+
+/* Sends an operation of kv/proto/copies.h, and returns its status. */
+int copies_call(const struct cluster *cluster, struct kv_op op, uint64_t timeout_ms);
+
+#endif

@@ -1,0 +1,142 @@
+/* diagnose.c - see diagnose.h. */
+#include "admin/client/diagnose.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "admin/client/identity.h"
+#include "kv/status_keys.h"
+#include "admin/client/member_name.h"
+#include "admin/client/words.h"
+
+void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->err) fprintf(to, "cannot connect to %s: %s\n", n->member.addr, err_text(n->err));
+}
+
+bool diagnose_is_revoked(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->err == QE_CERT_REVOKED) return true;
+    return false;
+}
+
+bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f)
+{
+    if (!diagnose_is_revoked(f)) return false;
+    fprintf(to,
+            "%sthe cluster has revoked this identity. Use another one, or if this whole machine was replaced or "
+            "revoked, run `quorumfs leave` here and join with a new token\n",
+            prefix);
+    return true;
+}
+
+static bool answered(const struct cluster_facts *f, uint64_t id)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->member.id == id && n->answered) return true;
+    return false;
+}
+
+/* A node reports its leader for a moment after that has stopped, but its connections close at once. */
+static bool sees_majority(const struct cluster_facts *f, const struct node_facts *n)
+{
+    return n->answered && !n->stranger && facts_number(n, STATUS_PEERS_CONNECTED) + 1 > f->voters / 2;
+}
+
+bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
+{
+    char addr[ADDR_MAX];
+    for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++) {
+        uint64_t leader = facts_number(n, STATUS_LEADER);
+        if (!leader || !sees_majority(f, n)) continue;
+        if (!answered(f, leader))
+            fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
+                    leader, facts_value(n, STATUS_LEADER_ADDR, addr, sizeof addr));
+        else if (leader == n->member.id)
+            fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
+                    leader);
+        else
+            continue;
+        fputs(". Check this machine's name resolution, routes and firewall.\n", to);
+        return true;
+    }
+    return false;
+}
+
+static void warn_about_mount(void *to, const struct mount_facts *mount)
+{
+    char date[IO_DATE_MAX];
+    if (cli_expires_soon(mount->expires))
+        fprintf(to, "warning: the certificate of the mount %s expires on %s\n", mount->name,
+                io_date(mount->expires, date));
+}
+
+const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX])
+{
+    if (strcmp(facts_value(n, STATUS_FORMAT_LEVEL, out, IO_DATE_MAX), "-") != 0) return out;
+    return level_release(facts_is(n, STATUS_FORMATS, "extended") ? LEVEL_0_2 : LEVEL_0_1);
+}
+
+const char *diagnose_supported(struct slice status)
+{
+    char value[IO_DATE_MAX];
+    if (status_value(status, STATUS_FORMAT_SUPPORTED, value, sizeof value)) {
+        enum format_level level = LEVEL_NEWEST;
+        while (level > LEVEL_0_1 && strverscmp(level_release(level), value) > 0) level--;
+        return level_release(level);
+    }
+    if (status_value(status, STATUS_FORMAT_LEVEL, value, sizeof value)) return level_release(LEVEL_0_3);
+    return level_release(status_value(status, STATUS_FORMATS, value, sizeof value) ? LEVEL_0_2 : LEVEL_0_1);
+}
+
+static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
+{
+    enum { WARNING_S = 7 * 24 * 3600 };
+    char date[IO_DATE_MAX];
+    uint64_t retained = facts_number(leader, STATUS_SNAPSHOT_BYTES),
+             expired_at = facts_number(leader, STATUS_SNAPSHOTS_EXPIRED_AT);
+    if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
+        fprintf(to,
+                "warning: the disks were full, so the oldest scheduled snapshots were deleted early, last on %s; add "
+                "space or "
+                "keep fewer snapshots\n",
+                io_date((int64_t)expired_at, date));
+    /* Large writes already fail before a disk counts as full. */
+    if (retained && (facts_number(leader, STATUS_DISK_FULL) || retained > facts_number(leader, STATUS_DISK_AVAIL)))
+        fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
+                sized(retained).text);
+}
+
+void diagnose_warnings(FILE *to, const struct cluster_facts *f)
+{
+    char date[IO_DATE_MAX];
+    struct identity self;
+    bool plaintext = false, secured = false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        int64_t expires = (int64_t)facts_number(n, STATUS_TLS_EXPIRES);
+        if (facts_is(n, STATUS_TLS, "on"))
+            secured = true;
+        else if (n->answered && !address_is_local(n->member.addr))
+            plaintext = true;
+        if (cli_expires_soon(expires))
+            fprintf(to, "warning: the certificate of node %" PRIu64 " expires on %s; %s\n", n->member.id,
+                    io_date(expires, date),
+                    facts_joined(f) ? "its log says why it has not been renewed"
+                                    : "replace its identity file and send it SIGHUP");
+    }
+    if (f->leader >= 0) facts_each_mount(&f->nodes[f->leader], warn_about_mount, to);
+    if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
+        fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
+    if (plaintext)
+        fputs("warning: TLS is off, so anyone who can connect to a node can read and change everything; see `quorumfs "
+              "cert --help`\n",
+              to);
+    if (f->leader < 0) return;
+    const struct node_facts *leader = &f->nodes[f->leader];
+    const char *level = diagnose_level(leader, date);
+    if (strcmp(level, level_release(LEVEL_NEWEST)) != 0)
+        fprintf(to, "note: the cluster uses the formats of %s until every member is upgraded and running\n", level);
+    warn_of_snapshots(to, leader);
+}

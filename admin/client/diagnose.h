@@ -1,0 +1,23 @@
+/* diagnose.h - explains network and TLS problems from the status replies of a cluster's nodes. */
+#ifndef QFS_CLUSTER_DIAGNOSE_H
+#define QFS_CLUSTER_DIAGNOSE_H
+
+#include "admin/client/cluster.h"
+
+/* Prints the reason for each node that did not answer. */
+void diagnose_unreachable(FILE *to, const struct cluster_facts *f);
+/* Returns true if a node has refused this process's identity as revoked. */
+bool diagnose_is_revoked(const struct cluster_facts *f);
+/* In that case, prints what to do and returns true. The cluster may well be healthy. */
+bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f);
+/* If the nodes that answered follow a leader, but this machine reaches too little of the cluster, prints that and
+ * returns true. */
+bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f);
+/* Warns about nodes without TLS, certificates that expire soon, and an unfinished upgrade. */
+void diagnose_warnings(FILE *to, const struct cluster_facts *f);
+/* Returns the release whose formats a node writes. The result may point to `out`. */
+const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX]);
+/* Returns the newest release whose formats the node with this status text can read. */
+const char *diagnose_supported(struct slice status);
+
+#endif

@@ -1,0 +1,199 @@
+/* drain.c - see drain.h. */
+#include "admin/client/drain.h"
+
+#include "admin/client/at_risk.h"
+#include "admin/client/copies.h"
+
+#define CALL_MS     30000
+#define POLL_MS     200
+#define PROGRESS_NS (2 * NS_PER_S)
+#define REPORTS_NS  (3 * NS_PER_S)
+#define STUCK_NS    (5 * NS_PER_S) /* a new leader needs the members' reports before it can move anything */
+
+enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded)
+{
+    const struct kv_member_copies *member = kv_copies_member(status, id);
+    if (!member || status->nmembers == 1) return DRAIN_DONE;
+    unsigned storage = copies_storage_members(status);
+    bool down = !member->reachable && !answers;
+    if (!member->witness && !succeeded && storage <= status->settings.min) return DRAIN_TOO_FEW;
+    if (!status->placing) return DRAIN_DONE;
+    if (down && member->last_copy_bytes) return DRAIN_STRANDED;
+    if (down) return DRAIN_DONE; /* The repair that follows its removal uses the same sources as a drain. */
+    bool others_keep_all = status->effective >= storage;
+    return member->last_copy_bytes || (member->held_bytes && !others_keep_all) ? DRAIN_MOVE : DRAIN_DONE;
+}
+
+/* A member as the leader last described it. */
+struct view {
+    struct kv_copies_status status;
+    struct kv_member_copies member;
+    enum drain_step step;
+};
+
+static struct view look(struct admin *j, uint64_t id, bool succeeded)
+{
+    struct view v = {.member.id = id};
+    const struct node_facts *n = facts_find(&j->f, id);
+    copies_of_cluster(&j->f, &v.status);
+    if (kv_copies_member(&v.status, id)) v.member = *kv_copies_member(&v.status, id);
+    v.step = drain_step(&v.status, id, n && n->answered && !n->stranger, succeeded);
+    return v;
+}
+
+static uint64_t now(const struct admin *j) { return clock_now(io_clock(j->loop)); }
+
+/* Until the members have reported to a new leader, it assumes that any of them may have the last copy. */
+static int look_steadily(struct admin *j, uint64_t id, bool succeeded, struct view *v)
+{
+    int code = EXIT_OK;
+    for (uint64_t end = now(j) + REPORTS_NS; !code; code = admin_find_leader(j)) {
+        *v = look(j, id, succeeded);
+        if (v->step != DRAIN_STRANDED || now(j) >= end) break;
+        pause_ms(POLL_MS);
+    }
+    return code;
+}
+
+static int set_draining(struct admin *j, uint64_t id, bool on)
+{
+    struct cluster members = j->cluster;
+    if (j->f.leader >= 0) admin_leader_first(j, &members);
+    int err = copies_call(&members, kv_op_member_drain(id, on), CALL_MS);
+    if (!err) return EXIT_OK;
+    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s moving the data of node %" PRIu64 ": %s",
+                on ? "start" : "stop", id,
+                err == -EACCES  ? "that needs the role admin"
+                : err == -EPERM ? "no other storage member would remain"
+                                : err_text(err));
+}
+
+void drain_list_last_copies(const struct cluster_facts *f, uint64_t id)
+{
+    struct kv_copies_status status;
+    copies_of_cluster(f, &status);
+    const struct kv_member_copies *member = kv_copies_member(&status, id);
+    if (!member || !member->last_copy_bytes || status.nmembers == 1) return;
+    fprintf(stderr, "node %" PRIu64 " has the only copy of %s of file data\n", id, sized(member->last_copy_bytes).text);
+    struct cluster leader = {.members[0] = f->nodes[f->leader].member, .n = 1};
+    struct at_risk files = {0};
+    if (at_risk_find(&leader, &id, 1, CALL_MS, &files) == EXIT_OK) at_risk_print(stderr, &files);
+    at_risk_free(&files);
+}
+
+/* ---- refusals ---- */
+
+static int refuse_too_few(const struct view *v)
+{
+    if (copies_storage_members(&v->status) == 1)
+        return fail(EXIT_FAILED,
+                    "node %" PRIu64 " is the last storage member, and a witness keeps no file data. Nothing was "
+                    "changed; add a storage member first",
+                    v->member.id);
+    return fail(EXIT_FAILED,
+                "without node %" PRIu64 ", writes would fail, because they need %" PRIu32 " copies. Nothing was "
+                "changed; add a storage member first, or lower `quorumfs copies --min`",
+                v->member.id, v->status.settings.min);
+}
+
+static int refuse(struct admin *j, const struct view *v)
+{
+    uint64_t id = v->member.id;
+    if (v->step == DRAIN_TOO_FEW) return refuse_too_few(v);
+    drain_list_last_copies(&j->f, id);
+    if (v->step == DRAIN_STRANDED)
+        return fail(EXIT_FAILED,
+                    "node %" PRIu64 " does not answer, and stays a member. Start it and repeat the command. If it is "
+                    "gone for ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
+                    id, id);
+    return fail(EXIT_FAILED,
+                "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it is "
+                "removed anyway and that data %s",
+                id, sized(v->member.held_bytes).text, copies_obstacle(&v->member),
+                v->member.stuck == KV_STUCK_SOURCE ? "Bring back the members and disks that `quorumfs status` reports"
+                                                   : "Add or start a member, delete files, or lower `quorumfs copies`",
+                v->member.last_copy_bytes ? "is lost or has fewer copies" : "has fewer copies");
+}
+
+int drain_check(struct admin *j, uint64_t id, bool succeeded)
+{
+    struct view v;
+    if (j->force) return EXIT_OK;
+    int code = look_steadily(j, id, succeeded, &v);
+    return code || v.step == DRAIN_DONE || v.step == DRAIN_MOVE ? code : refuse(j, &v);
+}
+
+int drain_abort(struct admin *j, uint64_t id, int code)
+{
+    if (code == EXIT_FAILED && j->started_drain && set_draining(j, id, false) == EXIT_OK)
+        j->started_drain = false;
+    else if (code && (j->started_drain || look(j, id, false).member.state == KV_MEMBER_DRAINING))
+        fail(code,
+             "node %" PRIu64 " is still draining; repeat the command, or keep the node with `quorumfs member remove "
+             "%" PRIu64 " --cancel`",
+             id, id);
+    return code;
+}
+
+/* ---- moving the data ---- */
+
+/* Returns 0 when `v` shows that the data has moved, or that it cannot. */
+static int await_move(struct admin *j, struct view *v, bool succeeded)
+{
+    uint64_t id = v->member.id, least = UINT64_MAX, unstuck = now(j), show_at = now(j);
+    for (bool seen = false; v->step == DRAIN_MOVE;) {
+        if (v->member.held_bytes < least && !j->strict)
+            j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
+        least = v->member.held_bytes;
+        if (!v->member.stuck) unstuck = now(j);
+        if (now(j) - unstuck >= STUCK_NS) break;
+        if (seen && v->member.state != KV_MEMBER_DRAINING) {
+            j->started_drain = false;
+            return fail(EXIT_FAILED, "the removal of node %" PRIu64 " was cancelled", id);
+        }
+        seen = v->member.state == KV_MEMBER_DRAINING;
+        if (now(j) >= j->deadline)
+            return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->member.held_bytes).text);
+        if (now(j) >= show_at) {
+            fprintf(stderr, "moving data off node %" PRIu64 ": %s\n", id,
+                    copies_progress(v->member.held_bytes, v->status.move_rate).text);
+            show_at = now(j) + PROGRESS_NS;
+        }
+        pause_ms(POLL_MS);
+        int code = admin_find_leader(j);
+        if (!code) code = look_steadily(j, id, succeeded, v);
+        if (code) return code;
+    }
+    return EXIT_OK;
+}
+
+int drain_run(struct admin *j, uint64_t id, bool succeeded)
+{
+    struct view v = look(j, id, succeeded);
+    if (j->abandons) return EXIT_OK;
+    /* --force overrides the minimum, but still saves the data. */
+    succeeded |= j->force && copies_storage_members(&v.status) > 1;
+    int code = look_steadily(j, id, succeeded, &v);
+    if (!code && v.step == DRAIN_MOVE && v.member.state != KV_MEMBER_DRAINING) {
+        code = set_draining(j, id, true);
+        j->started_drain = !code;
+    }
+    if (!code) code = await_move(j, &v, succeeded);
+    if (!code && v.step != DRAIN_DONE && (!j->force || v.step == DRAIN_TOO_FEW)) code = refuse(j, &v);
+    if (code || v.step == DRAIN_DONE) return drain_abort(j, id, code);
+    drain_list_last_copies(&j->f, id);
+    fail(EXIT_OK, "warning: removing node %" PRIu64 " anyway, %s", id,
+         v.member.last_copy_bytes ? "which loses that data" : "which leaves some data with fewer copies");
+    j->abandons = true;
+    return EXIT_OK;
+}
+
+int drain_cancel(struct admin *j, uint64_t id)
+{
+    const struct node_facts *n = facts_find(&j->f, id);
+    if (!n || !n->is_member) return fail(EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", id);
+    bool draining = look(j, id, false).member.state == KV_MEMBER_DRAINING;
+    int code = draining ? set_draining(j, id, false) : EXIT_OK;
+    if (!code) admin_say(j, id, slice_str(draining ? "stays a member, and keeps data again" : "is not being removed"));
+    return code;
+}

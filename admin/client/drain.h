@@ -1,0 +1,33 @@
+/* drain.h - moves a member's file data to the other members before it is removed.
+ *
+ * The cluster records a drain, so it continues if the command is interrupted, and a repeated command waits for it
+ * again. A command that is refused cancels the drain that it has started. Functions that return an exit code have
+ * printed the error, and need a successful admin_find_leader(). */
+#ifndef QFS_CLUSTER_DRAIN_H
+#define QFS_CLUSTER_DRAIN_H
+
+#include "admin/client/admin.h"
+
+enum drain_step {
+    DRAIN_DONE,     /* the member can be removed */
+    DRAIN_MOVE,     /* its data must move first */
+    DRAIN_STRANDED, /* it is down, and has the only copy of some data */
+    DRAIN_TOO_FEW,  /* the remaining storage members could not accept writes */
+};
+
+/* Decides what the removal of a member needs. `answers` says that it has replied to this command, and `succeeded` that
+ * a node that is not a member yet will take its place. */
+enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded);
+
+/* Refuses a removal that cannot succeed, and changes nothing. */
+int drain_check(struct admin *j, uint64_t id, bool succeeded);
+/* Returns 0 once the member can be removed. With j->force, it gives up on data that cannot move, lists the files that
+ * lose their last copy, and sets j->abandons. */
+int drain_run(struct admin *j, uint64_t id, bool succeeded);
+/* Call it after a step that follows drain_run() has failed with `code`. It returns `code`. */
+int drain_abort(struct admin *j, uint64_t id, int code);
+int drain_cancel(struct admin *j, uint64_t id);
+/* Lists on stderr the files whose only copy is on the member, if there are any. */
+void drain_list_last_copies(const struct cluster_facts *f, uint64_t id);
+
+#endif

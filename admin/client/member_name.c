@@ -1,0 +1,72 @@
+/* member_name.c - see member_name.h. */
+#include "admin/client/member_name.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+#include "kv/status_keys.h"
+
+const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDENTITY_NAME_MAX + 1])
+{
+    char key[sizeof STATUS_HOST_PREFIX + 20];
+    snprintf(key, sizeof key, STATUS_HOST_PREFIX "%" PRIu64, id);
+    if (f->leader >= 0 && status_value(buf_slice(&f->nodes[f->leader].text), key, out, IDENTITY_NAME_MAX + 1))
+        return out;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->answered && !n->stranger && status_value(buf_slice(&n->text), key, out, IDENTITY_NAME_MAX + 1))
+            return out;
+    return NULL;
+}
+
+bool facts_joined(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (!n->stranger && facts_number(n, STATUS_TLS_CA)) return true;
+    return false;
+}
+
+static bool is_number(const char *text) { return !text[strspn(text, "0123456789")]; }
+
+bool member_text_valid(const char *text)
+{
+    uint64_t id;
+    return is_number(text) ? parse_u64(text, &id) && id : text[0] != '-' && !strchr(text, '=');
+}
+
+static bool has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name)
+{
+    char host[IDENTITY_NAME_MAX + 1];
+    struct address a;
+    if (facts_host(f, n->member.id, host) && strcasecmp(host, name) == 0) return true;
+    return address_parse(n->member.addr, &a) && strcasecmp(a.host, name) == 0;
+}
+
+/* Without a name, it prints all members. */
+static void print_members(const struct cluster_facts *f, const char *name)
+{
+    char text[IDENTITY_NAME_MAX + 1];
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member || (name && !has_name(f, n, name))) continue;
+        const char *host = facts_host(f, n->member.id, text);
+        fprintf(stderr, "  %" PRIu64 "  %s%sat %s, %s\n", n->member.id, host ? host : "", host ? " " : "",
+                n->member.addr, n->answered ? "running" : "does not reply");
+    }
+}
+
+int member_resolve(const struct cluster_facts *f, const char *text, uint64_t *id)
+{
+    unsigned found = 0;
+    if (is_number(text) && parse_u64(text, id)) return EXIT_OK;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member || !has_name(f, n, text)) continue;
+        *id = n->member.id;
+        found++;
+    }
+    if (found == 1) return EXIT_OK;
+    if (found)
+        fail(EXIT_FAILED, "the name '%s' is ambiguous; give the id of one of these members:", text);
+    else
+        fail(EXIT_FAILED, "no member is called '%s'; the members are:", text);
+    print_members(f, found ? text : NULL);
+    return EXIT_FAILED;
+}

@@ -1,0 +1,38 @@
+/* reissue.c - see reissue.h. */
+#include "admin/client/reissue.h"
+
+#include <dirent.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "base/format.h"
+#include "admin/client/machine.h"
+#include "io/authority.h"
+
+void reissue_file(const char *path, const char *ca, const struct trace *trace)
+{
+    struct buf why = {0};
+    int result = io_identity_reissue(path, ca, &why);
+    const char *outcome = result < 0 ? "cannot reissue" : "reissued";
+    if (result && trace)
+        trace_warn(trace, "%s the identity %s: %s", outcome, path, (char *)why.p);
+    else if (result)
+        fail(EXIT_OK, "%s the identity %s: %s", outcome, path, (char *)why.p);
+    buf_free(&why);
+}
+
+void reissue_directory(const char *ca, const struct trace *trace)
+{
+    DIR *dir = opendir(ca);
+    for (const struct dirent *e; dir && (e = readdir(dir));)
+        if (fnmatch("*.pem", e->d_name, 0) == 0) reissue_file(machine_path(ca, e->d_name).text, ca, trace);
+    if (dir) closedir(dir);
+}
+
+void reissue_machine_file(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    char *ca = slash ? str_printf("%.*s", (int)(slash - path), path) : str_printf(".");
+    if (machine_exists(machine_path(ca, "..").text)) reissue_file(path, ca, NULL);
+    free(ca);
+}

@@ -1,0 +1,116 @@
+/* volumes.c - see volumes.h. */
+#include "admin/client/volumes.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "kv/path.h"
+
+#define PARENT_UMASK 022
+
+/* A directory above a volume is created as by mkdir(1), so a default ACL takes the place of the umask. */
+static int call_for_walk(void *ctx, const struct kv_op *given, struct kv_reply *reply)
+{
+    struct volumes *v = ctx;
+    struct kv_op op = *given;
+    if (op.code == KV_MKNOD) {
+        /* A refused command must leave no directories behind. An empty name gets every refusal before EINVAL. */
+        const struct kv_op trial = {.code = KV_VOLUME_CREATE, .ino = op.ino};
+        int err = cli_call(&v->client, &trial, v->timeout_ms, NULL, NULL);
+        if (err != -EINVAL) return err < 0 ? err : QE_FRAME;
+        op.mode = S_IFDIR | ACCESSPERMS;
+        op.uid = geteuid();
+        op.gid = getegid();
+        op.caller = (struct fs_caller){.known = true, .umask = PARENT_UMASK, .uid = op.uid, .gid = op.gid};
+    }
+    return cli_call(&v->client, &op, v->timeout_ms, reply, NULL);
+}
+
+int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino)
+{
+    struct fs_attr at = {.ino = FS_ROOT_INO};
+    int err = kv_path_walk(call_for_walk, v, path, make ? KV_PATH_CREATE : KV_PATH_FIND, &at);
+    *ino = at.ino;
+    return err;
+}
+
+int volumes_find(struct volumes *v, const char *path, struct fs_attr *out)
+{
+    *out = (struct fs_attr){.ino = FS_ROOT_INO};
+    return kv_path_walk(call_for_walk, v, slice_str(path), KV_PATH_FIND, out);
+}
+
+int volumes_fetch(struct volumes *v, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_VOLUME_LIST, .flags = KV_VOLUME_OPTIONS};
+    for (;;) {
+        struct kv_reply reply;
+        size_t start = entries->n;
+        int err = cli_call(&v->client, &op, v->timeout_ms, &reply, entries);
+        if (err < 0 || entries->n == start) return err;
+        struct reader in = reader_of(slice_sub(buf_slice(entries), start, entries->n - start));
+        for (struct kv_volume entry; kv_volume_next(&in, &entry);) op.ino = entry.volume.id;
+        if (in.bad) return QE_FRAME;
+    }
+}
+
+int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, struct kv_volume *out)
+{
+    struct kv_reply reply;
+    uint64_t ino;
+    int err = volumes_walk(v, slice_str(path), false, &ino);
+    if (err) return err;
+    const struct kv_op op = {.code = KV_VOLUME_LIST, .ino = ino - 1, .flags = KV_VOLUME_ONLY_ONE | KV_VOLUME_OPTIONS};
+    err = cli_call(&v->client, &op, v->timeout_ms, &reply, entry);
+    if (err < 0) return err;
+    struct reader in = reader_of(buf_slice(entry));
+    return kv_volume_next(&in, out) && out->volume.id == ino ? 0 : -ENODEV;
+}
+
+int volumes_call_at(struct volumes *v, const char *path, struct kv_op op)
+{
+    const char *slash = strrchr(path, '/');
+    int err = volumes_walk(v, slice_of(path, (size_t)(slash - path)), false, &op.ino);
+    op.name = slice_str(slash + 1);
+    return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
+int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings)
+{
+    struct slice above = slice_str(path), name = kv_path_last(&above);
+    uint64_t parent;
+    int err = volumes_walk(v, above, false, &parent);
+    if ((!err || err == -ENOENT) && settings->no_snapshots && above.n && kv_client_level(v->client.kv) < LEVEL_0_4)
+        return -EOPNOTSUPP;
+    if (err == -ENOENT) err = volumes_walk(v, above, true, &parent);
+    if (err) return err;
+    const struct kv_op op = kv_op_volume_create(parent, name, settings, geteuid(), getegid());
+    return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
+const char *volumes_explain(int err)
+{
+    switch (err) {
+    case -EEXIST:
+        return "it is a volume already; `quorumfs volume set` changes its limits";
+    case -ENODEV:
+        return "it is not a volume; `quorumfs volume list` shows the volumes";
+    case -ENOENT:
+        return "there is no such volume; `quorumfs volume list` shows the volumes";
+    case -ENOTEMPTY:
+        return "the directory is not empty; move or remove its contents first";
+    case -EXDEV:
+        return "it is inside a volume, and volumes do not nest";
+    case -EMLINK:
+        return "the cluster has as many volumes as it can have; delete one first";
+    case -EACCES:
+    case -EROFS:
+        return "permission denied: this needs an identity with the role admin";
+    case -EOPNOTSUPP:
+        return "volumes need release 0.3.0, and those without snapshots 0.4.0; upgrade and start all nodes first";
+    case -ETIMEDOUT:
+        return NO_ANSWER_TEXT;
+    default:
+        return err_text(err);
+    }
+}

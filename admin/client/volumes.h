@@ -1,0 +1,26 @@
+/* volumes.h - what `quorumfs volume` and the volume plugin share. Paths have the form "/a/b". Functions return 0 or a
+ * negative error, and print nothing. */
+#ifndef QFS_CLUSTER_VOLUMES_H
+#define QFS_CLUSTER_VOLUMES_H
+
+#include "admin/client/cluster.h"
+
+struct volumes {
+    struct cli_client client;
+    uint64_t timeout_ms;
+};
+
+/* Finds the inode of a path. With `make`, missing directories are created. */
+int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino);
+int volumes_find(struct volumes *v, const char *path, struct fs_attr *out);
+/* Appends all volumes, or the one at a path, in the format of kv_volume_next(). -ENODEV: it is not a volume. */
+int volumes_fetch(struct volumes *v, struct buf *entries);
+int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, struct kv_volume *out);
+/* Sends an operation whose INO and NAME are the directory and the last name of the path. */
+int volumes_call_at(struct volumes *v, const char *path, struct kv_op op);
+/* Takes the limit and the options from `settings`. It also creates the missing directories above the volume. */
+int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings);
+/* Describes an error of these functions, with the next step. */
+const char *volumes_explain(int err);
+
+#endif

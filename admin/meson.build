@@ -1,0 +1,6 @@
+subdir('verify')
+subdir('backup')
+subdir('client')
+subdir('monitor')
+subdir('setup')
+subdir('recover')

@@ -1,0 +1,232 @@
+/* health.c - decides whether a cluster is healthy. docs/MONITORING.md lists the rules. */
+#include "admin/monitor/health.h"
+#include "admin/client/diagnose.h"
+#include "admin/client/catch_up.h"
+#include "admin/client/copies.h"
+#include "kv/status_keys.h"
+#include "admin/monitor/disks.h"
+#include "admin/monitor/placement.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define LAG_ENTRIES_MAX   10000
+#define LAG_SECONDS_MAX   10
+#define LOW_SPACE_PERCENT 5
+#define LOW_SPACE_BYTES   (UINT64_C(1) << 30)
+#define CLOCK_ERROR_MAX_S 60
+#define EXPIRY_MARGIN_S   (UINT64_C(7) * 24 * 3600)
+
+/* Fenced voters follow a leader, but their acknowledgements do not count. */
+static bool has_majority(const struct cluster_facts *f) { return f->leader >= 0 && f->sound > f->voters / 2; }
+
+static bool lacks_space_for_entries(const struct node_facts *n)
+{
+    return facts_number(n, STATUS_LOG_BLOCKED) || facts_number(n, STATUS_SNAPSHOT_LACKS_BYTES);
+}
+
+const char *health_outage(const struct cluster_facts *f)
+{
+    unsigned storing = 0;
+    if (!has_majority(f)) return NULL;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        storing += n->votes && !n->stranger && facts_is(n, STATUS_STANDING, "voter") && !lacks_space_for_entries(n);
+    if (storing <= f->voters / 2) return "too few of the running voters have disk space for new log entries";
+    if (facts_number(&f->nodes[f->leader], STATUS_COMMIT_STALLED))
+        return "the leader cannot commit, because too few voters are storing its entries";
+    return NULL;
+}
+
+bool health_has_quorum(const struct cluster_facts *f) { return has_majority(f) && !health_outage(f); }
+
+static bool is_working(const struct node_facts *n)
+{
+    return n->votes && !n->stranger && !n->silent && !n->fenced && !health_node_fault(n) && !catch_up_pending(n) &&
+           !facts_number(n, STATUS_MISSING_BYTES);
+}
+
+static unsigned count_working(const struct cluster_facts *f)
+{
+    unsigned working = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) working += is_working(n);
+    return working;
+}
+
+unsigned health_survives(const struct cluster_facts *f)
+{
+    unsigned working = count_working(f), majority = f->voters / 2 + 1;
+    unsigned spare = health_has_quorum(f) && working > majority ? working - majority : 0;
+    struct kv_copies_status copies;
+    return copies_of_cluster(f, &copies) && copies.placing ? (unsigned)min_u64(spare, copies.survives) : spare;
+}
+
+struct words health_summary(const struct cluster_facts *f)
+{
+    struct words w = {"the cluster is unavailable"};
+    unsigned survives = health_survives(f);
+    if (!health_has_quorum(f)) return diagnose_is_revoked(f) ? (struct words){"the cluster refuses this identity"} : w;
+    snprintf(w.text, sizeof w.text, "survives %.24s: %u of %.24s working",
+             survives ? counted(survives, "failure", "failures").text : "no failure", count_working(f),
+             counted(f->voters, "voter", "voters").text);
+    return w;
+}
+
+uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
+{
+    if (f->leader < 0 || n == &f->nodes[f->leader]) return 0;
+    uint64_t commit = facts_number(&f->nodes[f->leader], STATUS_COMMIT);
+    return commit > n->match ? commit - n->match : 0;
+}
+
+const char *health_node_fault(const struct node_facts *n)
+{
+    if (!n->answered) return "does not answer";
+    if (facts_is(n, STATUS_STANDING, "unformed")) return "has not joined a cluster yet";
+    if (facts_is(n, STATUS_STANDING, "fenced")) return "has lost data and is being rebuilt";
+    if (facts_number(n, STATUS_LEADER) == 0) return "has no leader";
+    if (lacks_space_for_entries(n)) return "has a full disk and cannot store new entries";
+    if (facts_is(n, STATUS_DISK, "late")) return "has a stalled disk";
+    if (facts_number(n, STATUS_COMMIT_STALLED)) return "leads but cannot commit";
+    return NULL;
+}
+
+/* The leader's word also covers the members of older releases, which do not report it themselves. */
+static bool needs_snapshot(const struct cluster_facts *f, const struct node_facts *n)
+{
+    char key[32], value[64];
+    snprintf(key, sizeof key, "peer.%" PRIu64, n->member.id);
+    return strncmp(facts_value(&f->nodes[f->leader], key, value, sizeof value), "snapshot ", strlen("snapshot ")) == 0;
+}
+
+static const char *replication_fault(const struct cluster_facts *f, const struct node_facts *n)
+{
+    if (n->stranger) return "belongs to another cluster";
+    const char *fault = health_node_fault(n);
+    if (fault || f->leader < 0) return fault;
+    if (n->silent) return "is not reachable from the leader";
+    bool lags = health_lag(f, n) > LAG_ENTRIES_MAX || facts_number(n, STATUS_BEHIND_SECONDS) >= LAG_SECONDS_MAX;
+    return lags || needs_snapshot(f, n) ? "lags far behind the leader" : NULL;
+}
+
+static bool is_low_on_space(const struct node_facts *n)
+{
+    uint64_t limit = min_u64(facts_number(n, STATUS_DISK_TOTAL) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
+    return facts_number(n, STATUS_DISK_AVAIL) < limit || lacks_space_for_entries(n);
+}
+
+/* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
+static bool refuses_writes(const struct cluster_facts *f)
+{
+    unsigned with_space = 0;
+    if (!health_has_quorum(f)) return false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
+    return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);
+}
+
+static bool certificate_expires(const struct node_facts *n)
+{
+    uint64_t expires = facts_number(n, STATUS_TLS_EXPIRES);
+    return expires && expires < (uint64_t)time(NULL) + EXPIRY_MARGIN_S;
+}
+
+static void add(json_t *problems, const struct node_facts *n, const char *fault)
+{
+    if (fault) json_array_append_new(problems, json_sprintf("node %" PRIu64 " %s", n->member.id, fault));
+}
+
+/* ---- clocks ---- */
+
+static bool has_clock(const struct node_facts *n)
+{
+    return n->is_member && !n->stranger && facts_number(n, STATUS_CLOCK);
+}
+
+static int64_t clock_offset(const struct node_facts *n) { return (int64_t)facts_number(n, STATUS_CLOCK) - n->asked_at; }
+
+/* A member counts twice as much as this machine, which is often a member too. */
+static unsigned agreement(const struct cluster_facts *f, int64_t offset)
+{
+    unsigned weight = llabs(offset) <= CLOCK_ERROR_MAX_S;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (has_clock(n) && llabs(clock_offset(n) - offset) <= CLOCK_ERROR_MAX_S) weight += 2;
+    return weight;
+}
+
+static void add_clock(json_t *problems, const char *subject, int64_t error)
+{
+    if (llabs(error) <= CLOCK_ERROR_MAX_S) return;
+    json_array_append_new(problems, json_sprintf("%s has a clock that is %lld s %s", subject, llabs(error),
+                                                 error > 0 ? "ahead" : "behind"));
+}
+
+/* The time that most machines agree with counts as correct. */
+static void check_clocks(json_t *problems, const struct cluster_facts *f)
+{
+    int64_t correct = 0;
+    char subject[32];
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (has_clock(n) && llabs(clock_offset(n)) > CLOCK_ERROR_MAX_S &&
+            agreement(f, clock_offset(n)) > agreement(f, correct))
+            correct = clock_offset(n);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        snprintf(subject, sizeof subject, "node %" PRIu64, n->member.id);
+        if (has_clock(n)) add_clock(problems, subject, clock_offset(n) - correct);
+    }
+    add_clock(problems, "compared with the nodes, this machine", -correct);
+}
+
+/* ---- cloned nodes ---- */
+
+/* The peers notice two copies that both connect to them. Two copies that were both asked show it themselves. */
+static bool is_cloned(const struct cluster_facts *f, const struct node_facts *member)
+{
+    uint64_t process = facts_number(member, STATUS_PROCESS);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (n->stranger) continue;
+        if (facts_number(n, STATUS_DUPLICATE_ID) == member->member.id) return true;
+        uint64_t other = n->member.id == member->member.id ? facts_number(n, STATUS_PROCESS) : 0;
+        if (process && other && other != process && !member->stranger) return true;
+    }
+    return false;
+}
+
+/* ---- the verdict ---- */
+
+json_t *health_problems(const struct cluster_facts *f)
+{
+    json_t *problems = json_array();
+    const char *outage = has_majority(f) ? health_outage(f) : "no leader with a quorum is reachable";
+    if (outage) json_array_append_new(problems, json_string(outage));
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member) continue;
+        add(problems, n, replication_fault(f, n));
+        char *lack = n->stranger ? NULL : catch_up_text(n);
+        add(problems, n, lack);
+        free(lack);
+        if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
+        disks_problems(problems, n);
+        if (is_low_on_space(n)) add(problems, n, "is low on disk space");
+        if (facts_number(n, STATUS_LOST_PARTS)) add(problems, n, "reports lost file data");
+        if (facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED))
+            add(problems, n, "has damage that its last scrub could not repair");
+        if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
+    }
+    struct kv_copies_status copies;
+    bool has_copies = copies_of_cluster(f, &copies);
+    if (has_copies) placement_problems(problems, &copies);
+    if (has_copies && placement_limits_space(&copies)) {
+        if (health_has_quorum(f) && !copies.avail_bytes) json_array_append_new(problems, placement_shortage(&copies));
+    } else if (refuses_writes(f)) {
+        json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
+    }
+    check_clocks(problems, f);
+    return problems;
+}
+
+const char *health_name(const struct cluster_facts *f, const json_t *problems)
+{
+    if (!health_has_quorum(f)) return "unavailable";
+    return json_array_size(problems) ? "degraded" : "ok";
+}

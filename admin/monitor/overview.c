@@ -1,0 +1,108 @@
+/* overview.c - the JSON document that the status page shows. */
+#include <stdlib.h>
+
+#include "admin/client/copies.h"
+#include "admin/monitor/disks.h"
+#include "admin/monitor/health.h"
+#include "admin/monitor/placement.h"
+#include "admin/monitor/report.h"
+#include "admin/monitor/volume_status.h"
+#include "kv/status_keys.h"
+#include "admin/client/member_name.h"
+#include "admin/monitor/table.h"
+#include "util/json.h"
+
+json_t *report_string(const char *text)
+{
+    json_t *string = json_string(text);
+    if (string) return string;
+    struct buf ascii = {0};
+    for (const uint8_t *p = (const uint8_t *)text; *p; p++) put_u8(&ascii, *p <= INT8_MAX ? *p : '?');
+    string = json_stringn((const char *)ascii.p, ascii.n);
+    buf_free(&ascii);
+    return string;
+}
+
+static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
+{
+    static const char *const texts[] = {STATUS_ROLE, STATUS_STANDING,   STATUS_VERSION, STATUS_COMMIT_US_BUCKETS,
+                                        STATUS_TLS,  STATUS_SCRUB_STATE};
+    static const char *const numbers[] = {STATUS_TERM,
+                                          STATUS_APPLIED,
+                                          STATUS_DISK_TOTAL,
+                                          STATUS_DISK_AVAIL,
+                                          STATUS_LOG_DISK_BYTES,
+                                          STATUS_MISSING_BYTES,
+                                          STATUS_SYNC_US_P99,
+                                          STATUS_BYTES,
+                                          STATUS_FILES,
+                                          STATUS_DIRS,
+                                          STATUS_SNAPSHOTS,
+                                          STATUS_SNAPSHOT_BYTES,
+                                          STATUS_READS,
+                                          STATUS_WRITES,
+                                          STATUS_READ_BYTES,
+                                          STATUS_WRITE_BYTES,
+                                          STATUS_COMMITS,
+                                          STATUS_COMMIT_US_SUM,
+                                          STATUS_TLS_EXPIRES,
+                                          STATUS_SCRUB_PERCENT,
+                                          STATUS_SCRUB_DUE,
+                                          STATUS_SCRUB_LAST_FINISHED,
+                                          STATUS_SCRUB_LAST_REPAIRED,
+                                          STATUS_SCRUB_LAST_UNREPAIRED};
+    char value[1024];
+    bool answered = n->answered && !n->stranger;
+    json_t *member = json_pack("{s:o, s:o, s:b}", "address", report_string(n->member.addr), "seat",
+                               report_string(n->seat), "answered", answered);
+    json_set_number(member, "id", n->member.id);
+    if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", report_string(value));
+    json_object_set_new(member, "member_role", json_string(status_role(f, n)));
+    json_object_set_new(member, "disks", disks_json(n));
+    if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
+    if (!answered) return member;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        json_object_set_new(member, texts[i], report_string(facts_value(n, texts[i], value, sizeof value)));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        json_set_number(member, numbers[i], facts_number(n, numbers[i]));
+    return member;
+}
+
+static void add_mount(void *root, const struct mount_facts *m)
+{
+    json_t *details = json_pack("{s:o, s:o, s:I}", "name", report_string(m->name), "mode",
+                                m->mode ? report_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
+    json_array_append_new(json_object_get(root, "mounts"), report_string(m->name));
+    json_array_append_new(json_object_get(root, "mount_details"), details);
+}
+
+static void add_volume(void *list, const struct fs_volume *volume, const char *path)
+{
+    json_t *entry = json_pack("{s:o}", "path", report_string(path));
+    json_set_number(entry, "bytes", volume->used.bytes);
+    json_set_number(entry, "files", volume->used.files);
+    if (volume->limit.bytes) json_set_number(entry, "max_bytes", volume->limit.bytes);
+    if (volume->limit.files) json_set_number(entry, "max_files", volume->limit.files);
+    json_array_append_new(list, entry);
+}
+
+void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
+{
+    struct kv_copies_status copies;
+    json_t *problems = health_problems(f), *members = json_array();
+    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
+                             problems, "leader", "members", members, "mounts", "mount_details");
+    json_object_set_new(root, "volumes", json_array());
+    json_object_set_new(root, "summary", json_string(health_summary(f).text));
+    json_set_number(root, "survives", health_survives(f));
+    json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
+    json_set_number(root, "sampled_ms", sampled_ms);
+    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
+    if (f->leader >= 0) {
+        json_set_number(root, "leader", f->nodes[f->leader].member.id);
+        facts_each_mount(&f->nodes[f->leader], add_mount, root);
+        volume_status_each(&f->nodes[f->leader], add_volume, json_object_get(root, "volumes"));
+    }
+    json_dumpf(root, to, JSON_COMPACT);
+    json_decref(root);
+}

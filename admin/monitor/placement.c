@@ -1,0 +1,136 @@
+/* placement.c - see placement.h. */
+#include "admin/monitor/placement.h"
+
+#include "base/format.h"
+#include "admin/client/copies.h"
+#include "util/json.h"
+
+static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
+{
+    for (unsigned copies = RAFT_PEERS_MAX + 1; copies-- > 0;)
+        if (status->bytes_by_copies[copies])
+            fprintf(to, "  %s: %s\n", copies ? counted(copies, "copy", "copies").text : "no reachable copy",
+                    sized(status->bytes_by_copies[copies]).text);
+}
+
+void placement_print(FILE *to, const struct kv_copies_status *status)
+{
+    const struct kv_copies *settings = &status->settings;
+    fprintf(to, "copies: %s", copies_setting(settings).text);
+    if (settings->copies != status->effective) fprintf(to, " (now %" PRIu32 ")", status->effective);
+    if (status->survives)
+        fprintf(to, "; the data survives the loss of %s\n", counted(status->survives, "member", "members").text);
+    else
+        fputs("; the data survives no failure\n", to);
+    print_bytes_by_copies(to, status);
+    if (status->moving_bytes)
+        fprintf(to, "moving: %s\n", copies_progress(status->moving_bytes, status->move_rate).text);
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
+        if (m->state == KV_MEMBER_IN) continue;
+        fprintf(to, "  node %" PRIu64 " is %s, with %s left to move\n", m->id, copies_member_state(m),
+                sized(m->held_bytes).text);
+    }
+}
+
+/* The largest unit that expresses the time exactly, in the form that an option takes. */
+static struct words exact_time(uint32_t seconds)
+{
+    static const struct {
+        uint32_t seconds;
+        char letter;
+    } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+    struct words w;
+    size_t i = 0;
+    while (seconds % units[i].seconds) i++;
+    snprintf(w.text, sizeof w.text, "%" PRIu32 "%c", seconds / units[i].seconds, units[i].letter);
+    return w;
+}
+
+void placement_print_rules(FILE *to, const struct kv_copies *settings)
+{
+    fprintf(to, "min: writes need %s\nrepair-after: a silent member's data is copied again after %s\n",
+            counted(settings->min, "copy", "copies").text, exact_time(settings->out_after_s).text);
+}
+
+static json_t *member_json(const struct kv_member_copies *m)
+{
+    json_t *object = json_pack("{sI sb sb ss ss?}", "id", (json_int_t)m->id, "witness", m->witness, "reachable",
+                               m->reachable, "state", copies_member_state(m), "obstacle", copies_obstacle(m));
+    json_set_number(object, "held_bytes", m->held_bytes);
+    json_set_number(object, "last_copy_bytes", m->last_copy_bytes);
+    return object;
+}
+
+json_t *placement_json(const struct kv_copies_status *status)
+{
+    json_t *object = json_pack("{ss}", "setting", copies_setting(&status->settings).text);
+    json_t *by_copies = json_array(), *members = json_array();
+    json_set_number(object, "copies", status->effective);
+    json_set_number(object, "min", status->settings.min);
+    json_set_number(object, "repair_after_seconds", status->settings.out_after_s);
+    json_set_number(object, "survives", status->survives);
+    json_set_number(object, "size_bytes", status->size_bytes);
+    json_set_number(object, "available_bytes", status->avail_bytes);
+    json_set_number(object, "short_bytes", status->short_bytes);
+    json_set_number(object, "moving_bytes", status->moving_bytes);
+    json_set_number(object, "move_bytes_per_second", status->move_rate);
+    for (uint32_t copies = 0; copies <= status->nmembers; copies++)
+        json_array_append_new(by_copies, json_integer((json_int_t)status->bytes_by_copies[copies]));
+    for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));
+    json_object_set_new(object, "bytes_by_copies", by_copies);
+    json_object_set_new(object, "members", members);
+    return object;
+}
+
+/* With full copies, the rules about single members already report everything. */
+void placement_problems(json_t *problems, const struct kv_copies_status *status)
+{
+    uint64_t unreachable = status->bytes_by_copies[0];
+    if (!status->placing) return;
+    if (unreachable)
+        json_array_append_new(problems, json_sprintf("%s of file data has no reachable copy", sized(unreachable).text));
+    if (status->short_bytes > unreachable)
+        json_array_append_new(problems, json_sprintf("%s of file data has fewer than %s",
+                                                     sized(status->short_bytes - unreachable).text,
+                                                     counted(status->effective, "copy", "copies").text));
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        if (m->stuck && m->held_bytes)
+            json_array_append_new(
+                problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id, copies_obstacle(m)));
+}
+
+bool placement_limits_space(const struct kv_copies_status *status)
+{
+    return status->placing || status->settings.copies != KV_COPIES_ALL || status->settings.min > 1;
+}
+
+static bool takes_data(const struct kv_member_copies *m)
+{
+    return m->reachable && !m->witness && m->state != KV_MEMBER_DRAINING;
+}
+
+static unsigned count_takers(const struct kv_copies_status *status, uint64_t min_free_bytes)
+{
+    unsigned count = 0;
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        count += takes_data(m) && m->free_bytes >= min_free_bytes;
+    return count;
+}
+
+/* The members with the most free space are not named, as long as they are too few for all copies. */
+json_t *placement_shortage(const struct kv_copies_status *status)
+{
+    unsigned takers = count_takers(status, 0), copies = (unsigned)min_u64(status->effective, takers);
+    if (takers == 0) return json_string("writes fail, because no storage member is running");
+    if (takers < status->settings.min)
+        return json_sprintf("writes fail, because they need %s and too few members are running",
+                            counted(status->settings.min, "copy", "copies").text);
+    struct buf ids = {0};
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        if (takes_data(m) && count_takers(status, m->free_bytes) >= copies)
+            buf_printf(&ids, "%s%" PRIu64, ids.n ? ", " : "", m->id);
+    json_t *text = json_sprintf("writes fail, because too few members have disk space for %s (fullest: node %.*s)",
+                                counted(copies, "copy", "copies").text, (int)ids.n, (const char *)ids.p);
+    buf_free(&ids);
+    return text;
+}

@@ -1,0 +1,22 @@
+/* placement.h - shows the copies of the file data and their moves, for `copies`, `status` and the status page. */
+#ifndef QFS_MONITOR_PLACEMENT_H
+#define QFS_MONITOR_PLACEMENT_H
+
+#include <jansson.h>
+
+#include "admin/client/cluster.h"
+
+/* Prints the number of copies, the bytes that have each number, and what is moving. */
+void placement_print(FILE *to, const struct kv_copies_status *status);
+/* Prints the minimum and the delay before a repair. */
+void placement_print_rules(FILE *to, const struct kv_copies *settings);
+/* Returns a new object, whose fields docs/COPIES.md lists. */
+json_t *placement_json(const struct kv_copies_status *status);
+/* Appends a sentence to `problems` for each missing copy and each move that cannot proceed. */
+void placement_problems(json_t *problems, const struct kv_copies_status *status);
+/* Returns whether the number of copies decides how much data fits. Otherwise a majority of the disks does. */
+bool placement_limits_space(const struct kv_copies_status *status);
+/* Returns a new sentence that says why no space is available. */
+json_t *placement_shortage(const struct kv_copies_status *status);
+
+#endif

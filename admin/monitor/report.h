@@ -1,0 +1,17 @@
+/* report.h - the documents that the HTTP server derives from node status. Both name each value that they copy, because
+ * the full status contains the names of damaged files. */
+#ifndef QFS_MONITOR_REPORT_H
+#define QFS_MONITOR_REPORT_H
+
+#include <jansson.h>
+
+#include "admin/client/cluster.h"
+
+/* Writes the Prometheus text format, version 0.0.4. */
+void report_metrics(FILE *to, const struct cluster_facts *f);
+/* Writes the JSON document that the status page shows. `sampled_ms` is the monotonic time of the survey. */
+void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms);
+/* Returns a new JSON string for any text. Unless the text is UTF-8, each byte outside ASCII becomes a question mark. */
+json_t *report_string(const char *text);
+
+#endif

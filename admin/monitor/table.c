@@ -1,0 +1,57 @@
+/* table.c - see table.h. */
+#include "admin/monitor/table.h"
+
+#include <inttypes.h>
+
+#include "admin/client/copies.h"
+#include "admin/client/diagnose.h"
+#include "kv/status_keys.h"
+#include "admin/client/member_name.h"
+
+#define ROW "%-4s %-10s %-8s %-*s%6s %12s %12s %9s %9s %10s  %s%s\n"
+
+const char *status_role(const struct cluster_facts *f, const struct node_facts *n)
+{
+    if (facts_is(n, STATUS_STANDING, "unformed")) return "unformed";
+    if (facts_is(n, STATUS_STANDING, "fenced")) return "fenced";
+    return !n->is_member ? "none" : !n->votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
+}
+
+/* The column is left out if no host name is known. */
+static int host_width(const struct cluster_facts *f)
+{
+    char host[IDENTITY_NAME_MAX + 1];
+    size_t width = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (facts_host(f, n->member.id, host)) width = max_u64(width, max_u64(strlen(host), strlen("host")) + 1);
+    return (int)width;
+}
+
+static void print_row(FILE *to, const struct cluster_facts *f, const struct node_facts *n, int width)
+{
+    char b[5][64], log[SIZE_TEXT_MAX], live[SIZE_TEXT_MAX], sync[80], name[IDENTITY_NAME_MAX + 1], id[24] = "?",
+                                                                                                   instead[48] = "";
+    const char *host = !width ? "" : !n->stranger && facts_host(f, n->member.id, name) ? name : "-";
+    if (n->member.id) snprintf(id, sizeof id, "%" PRIu64, n->member.id);
+    if (n->instead) snprintf(instead, sizeof instead, "  (node %" PRIu64 " is there)", n->instead);
+    if (!n->answered) {
+        fprintf(to, ROW, id, "no answer", "-", width, host, "-", "-", "-", "-", "-", "-", n->member.addr, instead);
+        return;
+    }
+    snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], sizeof b[0]));
+    fprintf(to, ROW, id, facts_value(n, STATUS_ROLE, b[1], sizeof b[1]), status_role(f, n), width, host,
+            facts_value(n, STATUS_TERM, b[2], sizeof b[2]), facts_value(n, STATUS_COMMIT, b[3], sizeof b[3]),
+            facts_value(n, STATUS_APPLIED, b[4], sizeof b[4]), size_text(facts_number(n, STATUS_LOG_DISK_BYTES), log),
+            size_text(facts_number(n, STATUS_LOG_LIVE_BYTES), live), sync, n->member.addr,
+            n->is_member ? "" : "  (no member)");
+}
+
+void status_table(FILE *to, const struct cluster_facts *f)
+{
+    int width = host_width(f);
+    fprintf(to, ROW, "node", "state", "role", width, width ? "host" : "", "term", "commit", "applied", "log", "live",
+            "fsync p99", "address", "");
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) print_row(to, f, n, width);
+    diagnose_unreachable(to, f);
+    facts_strangers(to, f);
+}

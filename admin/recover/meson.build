@@ -1,0 +1,8 @@
+recover_sources = files(
+  'recover.c',
+  'recover_data.c',
+  'recover_return.c',
+  'recover_survivor.c',
+)
+recover_lib = static_library('qfs_recover', recover_sources, include_directories: root, dependencies: setup_dep)
+recover_dep = declare_dependency(link_with: recover_lib, include_directories: root, dependencies: setup_dep)

@@ -1,0 +1,217 @@
+/* recover.c - `quorumfs recover`: a majority of the voters is lost for good, and a copy that is left becomes a cluster
+ * of its own.
+ *
+ * Nothing can tell what the lost members had acknowledged beyond the copies at hand. So this shows what each copy has,
+ * takes the one whose log goes furthest (last term, then last index, as an election would), says what may be lost, and
+ * with --yes writes at the end of that log a configuration with this one voter under a new cluster id, in a new term.
+ * The former members refuse to talk to it: they know another cluster. The other copies are not touched. If the members
+ * store different data, the other survivors stay members, as learners, so that the cluster waits for their data until
+ * they rejoin (recover_return.h). A crash in between leaves the copy as it was, or with the new id and without the new
+ * configuration: it cannot lead then, and the command is repeated. */
+#include "base/format.h"
+#include "admin/client/address.h"
+#include "admin/recover/recover_data.h"
+#include "admin/recover/recover_return.h"
+#include "admin/recover/recover.h"
+#include "admin/client/words.h"
+#include "admin/setup/recovered.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The former cluster may have had later terms than these copies know. A survivor can rejoin only if it has seen none of
+ * the new cluster's terms. */
+#define TERM_GAP 1000000u
+
+/* ---- the copies ---- */
+
+/* Of two that go equally far one that was being refilled may lack bytes of files. */
+static bool better(const struct survivor *a, const struct survivor *b)
+{
+    if (a->last_term != b->last_term) return a->last_term > b->last_term;
+    if (a->last != b->last) return a->last > b->last;
+    return a->rec.raft.hard.standing == RAFT_VOTER && b->rec.raft.hard.standing != RAFT_VOTER;
+}
+
+/* One without a cluster's name was emptied, and has nothing yet. NULL: they all are. */
+static struct survivor *best_of(struct survivors *all)
+{
+    struct survivor *best = NULL;
+    for (struct survivor *c = all->v; c < all->v + all->n; c++)
+        if (survivor_is_usable(c) && (!best || better(c, best))) best = c;
+    return best;
+}
+
+static void show_loss(const struct survivor *best)
+{
+    printf("\nnode %llu has the most recent log. Everything up to entry %llu is kept, including unacknowledged writes.\n"
+           "What may be lost: writes that the lost members had acknowledged after that entry. The copies do not show\n"
+           "whether there were any. Sessions, locks and mounts of the old cluster end. Revisions after %llu will be reused:\n"
+           "restart watches, and do not pass one of those revisions to --from.\n",
+           (unsigned long long)survivor_id(best), (unsigned long long)best->last, (unsigned long long)best->last);
+    if (best->rec.raft.hard.standing != RAFT_VOTER)
+        printf("This copy was being repaired (%s): acknowledged writes before that entry may also be missing.\n",
+               raft_standing_name(best->rec.raft.hard.standing));
+}
+
+static void show_lost_files(struct recover_data *d)
+{
+    struct at_risk lost = {0};
+    uint64_t bytes = recover_lost(d, &lost);
+    if (bytes) {
+        printf("\n%s of file data that the log refers to is in none of these copies. Reading it will fail in:\n",
+               sized(bytes).text);
+        at_risk_print(stdout, &lost);
+        printf("If another member's directory still exists, name it too%s.\n",
+               kv_offline_has_bands(d->target->state) ? ", or give its id to --survivor" : "");
+    }
+    at_risk_free(&lost);
+}
+
+/* The chosen copy gets the file data that it should have and lacks. */
+static int complete_data(struct recovery *r, struct survivor *best)
+{
+    struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
+        uint64_t last = kv_fork_includes(&best->fork, c->sure, c->sure_term) ? c->sure : best->sure;
+        if (c != best && c->rec.cluster_id) d.sources[d.nsources++] = (struct recover_source){.log = c->log, .last = last};
+    }
+    if (recover_data(&d, r->yes)) return EXIT_FAILED;
+    if (d.found)
+        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,
+               r->yes ? "was" : "will be");
+    show_lost_files(&d);
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
+        if ((!c->log || c->ckpt_err) && kv_offline_has_bands(best->state))
+            printf("\n%s cannot rejoin, but may have the only copy of some data. Reading that fails until you give this\n"
+                   "directory to `quorumfs recover --from-survivor DIR --copy-to DIR` for the recovered cluster.\n", c->dir);
+    return EXIT_OK;
+}
+
+/* ---- the new beginning ---- */
+
+static int keep_member(struct recovery *r, const struct survivor *best, uint64_t id)
+{
+    if (raft_members_find(&r->members, id) >= 0) return EXIT_OK;
+    if (r->members.n == RAFT_PEERS_MAX) return fail(EXIT_FAILED, "a cluster has at most %d members", RAFT_PEERS_MAX);
+    const char *address = survivor_address_of(best, id);
+    raft_members_add(&r->members, id, strcmp(address, r->members.m[0].addr) == 0 ? "" : address, RAFT_LEARNER);
+    return EXIT_OK;
+}
+
+static int choose_members(struct recovery *r, const struct survivor *best)
+{
+    int code = EXIT_OK;
+    raft_members_add(&r->members, survivor_id(best), r->address ? r->address : "", RAFT_VOTING);
+    r->members.told[0] = true;
+    if (r->elsewhere.n && kv_offline_level(best->state) < LEVEL_0_4)
+        return fail(EXIT_FAILED, "--survivor needs a cluster that ran release 0.4.0; give the directory to --from-survivor");
+    for (const uint64_t *id = r->elsewhere.ids; id < r->elsewhere.ids + r->elsewhere.n && !code; id++) {
+        if (*id == survivor_id(best) || (best->members.n && raft_members_find(&best->members, *id) < 0))
+            return fail(EXIT_FAILED, "--survivor %" PRIu64 " is not one of the other members of the cluster", *id);
+        code = keep_member(r, best, *id);
+    }
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n && !code; c++)
+        if (survivor_is_usable(c) && kv_offline_has_bands(best->state)) code = keep_member(r, best, survivor_id(c));
+    return code;
+}
+
+static void show_learners(const struct recovery *r)
+{
+    struct buf ids = {0};
+    for (uint32_t i = 1; i < r->members.n; i++) buf_printf(&ids, "%s%" PRIu64, i > 1 ? ", " : "", r->members.m[i].id);
+    if (ids.n)
+        printf("\nThese survivors stay members, because they may have the only copy of some data: node %.*s.\n"
+               "Reads of that data wait until they have rejoined. Do not delete their directories.\n",
+               (int)ids.n, (const char *)ids.p);
+    buf_free(&ids);
+}
+
+static int show_steps(const struct recovery *r, const struct survivor *c, uint64_t cluster)
+{
+    struct machine m;
+    bool rejoin = kv_offline_level(c->state) >= LEVEL_0_4;
+    printf("\n%s is now cluster %016" PRIx64 " with node %" PRIu64 " as its only %s.\n", c->dir, cluster, survivor_id(c),
+           r->members.n > 1 ? "voter" : "member");
+    if (recovered_find_machine(c->dir, &m)) return recovered_continue(&m, r->address, rejoin);
+    printf("Start it:\n");
+    survivor_print_start(c, r->address, NULL);
+    if (rejoin)
+        printf("Then bring each other survivor back with its data:\n"
+               "  quorumfs recover --from-survivor DIR --rejoin %s --yes\n", r->address);
+    printf("Keep the other copies until you have checked your files. Add further nodes with new data directories:\n"
+           "  quorumfs node --id N --data DIR --listen ADDR --join %s\n"
+           "  quorumfs member add N=ADDR -C %s\n"
+           "Mount again; mounts of the old cluster are refused, as are its members.\n"
+           "If the cluster uses TLS, give each command its --identity. If `init` or `join` made node %" PRIu64 ", instead put this\n"
+           "directory back on that machine and repeat the command there.\n",
+           r->address, r->address, survivor_id(c));
+    return EXIT_OK;
+}
+
+static int write_new(struct recovery *r, struct survivor *c)
+{
+    struct buf bytes = {0};
+    uint64_t cluster = io_random() | 1, term = c->last_term;
+    for (unsigned i = 0; i < r->all.n; i++) term = max_u64(term, r->all.v[i].rec.raft.hard.term);
+    c->fork.next_term = term += TERM_GAP;
+    if (survivor_move_to(c, cluster, &(struct raft_hard){.term = term, .vote = survivor_id(c), .standing = RAFT_VOTER}))
+        return EXIT_FAILED;
+    if (kv_offline_level(c->state) >= LEVEL_0_4)
+        survivor_append(c, term, RAFT_COMMAND, kv_fork_entry(&c->fork, clock_wall(io_clock(r->all.loop))));
+    raft_members_encode(&r->members, cluster, &bytes);
+    struct blob *config = blob_new(bytes.n);
+    memcpy(config->p, bytes.p, bytes.n);
+    buf_free(&bytes);
+    survivor_append(c, term, RAFT_CONFIG, config);
+    return survivor_sync(c) ? EXIT_FAILED : show_steps(r, c, cluster);
+}
+
+static int recover(struct recovery *r)
+{
+    const struct survivor *first = NULL;
+    bool broken = false;
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
+        broken |= !c->log || c->ckpt_err;
+        if (!c->rec.cluster_id) continue;
+        if (!first) first = c;
+        if (c->rec.cluster_id != first->rec.cluster_id)
+            return fail(EXIT_FAILED,
+                        "%s and %s belong to different clusters. If `recover` was interrupted, the copy that it chose\n"
+                        "already belongs to a new cluster: repeat the command with only that copy, and give the ids of\n"
+                        "the others to --survivor",
+                        first->dir, c->dir);
+    }
+    struct survivor *best = best_of(&r->all);
+    if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
+    if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
+    show_loss(best);
+    if (!r->address && recovered_find_machine(best->dir, &r->machine)) r->address = r->machine.node.addr;
+    if (!r->address && r->yes)
+        return fail(EXIT_FAILED, "%s is not this machine's data directory; repeat the command on its machine, or give --address", best->dir);
+    if (survivor_replay(best, best->last) || choose_members(r, best) || complete_data(r, best)) return EXIT_FAILED;
+    show_learners(r);
+    if (r->yes) return write_new(r, best);
+    fflush(stdout);
+    return fail(EXIT_FAILED, "nothing was changed. If a majority of the members is permanently lost, repeat the command with --yes");
+}
+
+static int run(struct recovery *r, const struct cluster *rejoin)
+{
+    /* The target is first, so that an earlier directory of its node cannot lock its stores. */
+    if (r->copy_to && survivors_add(&r->all, r->copy_to, false)) return EXIT_FAILED;
+    for (unsigned i = 0; i < r->ndirs; i++)
+        if (survivors_add(&r->all, r->dirs[i], r->copy_to != NULL)) return EXIT_FAILED;
+    if (r->rejoin) return recover_rejoin(&r->all.v[0], rejoin, r->address, r->yes);
+    if (r->copy_to) return recover_copy_to_first(&r->all, r->yes);
+    return recover(r);
+}
+
+int recover_run(struct recovery *r, const struct cluster *rejoin)
+{
+    survivors_init(&r->all);
+    int code = run(r, rejoin);
+    fflush(stdout);
+    survivors_close(&r->all);
+    return code;
+}

@@ -1,0 +1,22 @@
+/* recover.h - rewrites the data directories of stopped members after a majority of the voters is lost. */
+#ifndef QFS_RECOVER_RECOVER_H
+#define QFS_RECOVER_RECOVER_H
+
+#include "admin/client/machine.h"
+#include "admin/recover/recover_survivor.h"
+
+struct recovery {
+    const char *dirs[RAFT_PEERS_MAX];
+    unsigned ndirs;
+    struct band_members elsewhere; /* survivors whose directories were not given */
+    const char *address, *rejoin, *copy_to;
+    struct machine machine; /* supplies the address if none was given */
+    bool yes;
+    struct survivors all;
+    struct raft_members members; /* of the new cluster; the voter is first */
+};
+
+/* `rejoin` is the parsed form of r->rejoin, if that is set. Returns an exit code. */
+int recover_run(struct recovery *r, const struct cluster *rejoin);
+
+#endif

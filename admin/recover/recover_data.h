@@ -1,0 +1,29 @@
+/* recover_data.h - compares and completes the file data of stopped nodes. The one with the newest log may have been in
+ * the middle of a refill, while one with an older log has the data. */
+#ifndef QFS_CLI_ADMIN_RECOVER_DATA_H
+#define QFS_CLI_ADMIN_RECOVER_DATA_H
+
+#include "admin/recover/recover_survivor.h"
+#include "admin/client/at_risk.h"
+
+struct recover_source {
+    struct log *log;   /* NULL if it has none that can be opened */
+    struct disk *disk; /* whose segments are then searched */
+    uint64_t last;     /* Its later entries may differ from the target's. */
+};
+
+struct recover_data {
+    struct survivor *target; /* after survivor_replay() */
+    struct recover_source sources[RAFT_PEERS_MAX];
+    unsigned nsources;
+    struct band_members elsewhere; /* survivors whose directories are not here */
+    uint64_t found, absent;        /* the result of recover_data(): bytes that a source has, and that none has */
+};
+
+/* Looks for the data that the target should have and lacks. With `copy`, it also stores it there, durably. It returns
+ * an exit code and has printed any error. */
+int recover_data(struct recover_data *r, bool copy);
+/* Lists what has data on no survivor. Returns the bytes of that data. */
+uint64_t recover_lost(struct recover_data *r, struct at_risk *out);
+
+#endif

@@ -1,0 +1,247 @@
+/* recover_survivor.c - see recover_survivor.h. */
+#include "admin/recover/recover_survivor.h"
+
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "admin/client/stores.h"
+#include "admin/setup/recovered.h"
+#include "util/text.h"
+
+/* ---- what the log reports ---- */
+
+static void persisted(void *survivor, uint64_t index, uint64_t term)
+{
+    struct survivor *s = survivor;
+    s->durable = index;
+    io_loop_stop(s->all->loop);
+}
+
+static void hard_persisted(void *survivor, const struct raft_hard *hard)
+{
+    struct survivor *s = survivor;
+    s->hard_durable = true;
+    io_loop_stop(s->all->loop);
+}
+
+static void failed(void *survivor, int err, const char *what)
+{
+    struct survivors *all = ((struct survivor *)survivor)->all;
+    all->err = err;
+    all->err_what = what;
+    io_loop_stop(all->loop);
+}
+
+static void trimmed(void *arg, uint64_t first) {}
+static void live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx) {}
+
+static int log_result(const struct survivor *s)
+{
+    const struct survivors *all = s->all;
+    return all->err ? fail(EXIT_FAILED, "%s: %s failed: %s", s->dir, all->err_what, err_text(all->err)) : EXIT_OK;
+}
+
+/* ---- opening ---- */
+
+static uint64_t term_at(const struct raft_recovered *raft, uint64_t index)
+{
+    uint32_t after = raft->last >= raft->first && index > raft->snapshot_index ? raft->nruns : 0;
+    while (after && raft->runs[after - 1].first > index) after--;
+    return after ? raft->runs[after - 1].term : raft->snapshot_term;
+}
+
+/* The configuration names the former cluster even if an interrupted `recover` has replaced the id in `meta`. */
+static void describe(struct survivor *s)
+{
+    const struct raft_recovered *raft = &s->rec.raft;
+    s->last = s->durable = max_u64(raft->last, raft->snapshot_index);
+    s->last_term = term_at(raft, s->last);
+    s->sure = min_u64(log_sure(s->log), s->last);
+    s->sure_term = term_at(raft, s->sure);
+    s->fork = (struct kv_fork){.cluster = s->rec.cluster_id, .committed = s->sure, .last = s->last};
+    s->fork.nruns = raft->last >= raft->first ? (uint32_t)min_u64(raft->nruns, KV_FORK_RUNS) : 0;
+    for (uint32_t i = 0; i < s->fork.nruns; i++) s->fork.runs[i] = raft->runs[raft->nruns - s->fork.nruns + i];
+    s->ckpt_err = node_stored_members(s->log, &s->members, &s->fork.cluster);
+}
+
+static void show_absent_stores(const struct survivor *s)
+{
+    const struct log_disk *disks;
+    uint32_t n = log_disks(s->log, &disks);
+    for (const struct log_disk *disk = disks; disk < disks + n; disk++)
+        if (disk->state >= LOG_DISK_MISSING)
+            printf("  the store %s is %s, so its data does not count here. Mount it, now or after the recovery.\n"
+                   "  If it has another path now, --copy-to accepts that as a further --from-survivor.\n",
+                   disk->path, log_disk_state_name(disk->state));
+}
+
+static void show(const struct survivor *s)
+{
+    if (!s->rec.cluster_id) {
+        printf("%s: node %" PRIu64 ", was never part of a cluster, or was emptied: unusable\n", s->dir, survivor_id(s));
+        return;
+    }
+    enum raft_standing standing = s->rec.raft.hard.standing;
+    printf("%s: node %" PRIu64 " of cluster %016" PRIx64 ", entries up to %" PRIu64 " (term %" PRIu64
+           "), checkpoint at %" PRIu64 ", %s%s\n",
+           s->dir, survivor_id(s), s->rec.cluster_id, s->last, s->last_term, s->rec.raft.snapshot_index,
+           standing == RAFT_VOTER ? "intact" : raft_standing_name(standing),
+           s->rec.damaged ? ", DAMAGED: later entries are lost" : "");
+    show_absent_stores(s);
+    if (s->ckpt_err)
+        printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(s->ckpt_err));
+}
+
+static int open_log(struct survivor *s, struct buf *why)
+{
+    struct io_loop *loop = s->all->loop;
+    s->config = (struct log_config){.cb = {.arg = s,
+                                           .persisted = persisted,
+                                           .hard_persisted = hard_persisted,
+                                           .failed = failed,
+                                           .trimmed = trimmed,
+                                           .live_ranges = live_ranges},
+                                    .trace = &s->all->trace};
+    int err = io_disk_open(loop, s->dir, &s->disk, why);
+    if (!err) err = log_owner(s->disk, &s->config.node_id);
+    if (!err) stores_open_recorded(loop, s->disk, &s->config.stores);
+    if (!err) err = log_open(s->disk, io_clock(loop), &s->config, &s->log, &s->rec, why);
+    if (err && why->n == 0) put_bytes(why, slice_str(err_text(err)));
+    return err;
+}
+
+int survivors_add(struct survivors *all, const char *dir, bool may_be_store)
+{
+    struct buf why = {0};
+    struct stat st;
+    check(all->n <= RAFT_PEERS_MAX);
+    bool is_store = may_be_store && stat(machine_path(dir, LOG_STORE_MARKER).text, &st) == 0 && S_ISREG(st.st_mode);
+    if (!is_store && stat(machine_path(dir, "meta").text, &st))
+        return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(-errno));
+    struct survivor *s = &all->v[all->n++];
+    *s = (struct survivor){.all = all, .dir = dir};
+    int err = is_store ? io_disk_open(all->loop, dir, &s->disk, &why) : open_log(s, &why);
+    if (err == QE_CORRUPT) {
+        printf("%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n, (const char *)why.p);
+    } else if (err) {
+        fail(EXIT_FAILED, "%s: %.*s", dir, (int)why.n, (const char *)why.p);
+    } else if (!is_store) {
+        describe(s);
+        show(s);
+    }
+    buf_free(&why);
+    return err && err != QE_CORRUPT ? EXIT_FAILED : EXIT_OK;
+}
+
+void survivors_init(struct survivors *all)
+{
+    *all = (struct survivors){.loop = io_loop_new()};
+    io_trace_fd(&all->trace, STDERR_FILENO, TRACE_ERROR);
+}
+
+/* A disk's thread may still write from the log's buffers, so the disk is closed first. */
+void survivors_close(struct survivors *all)
+{
+    for (struct survivor *s = all->v; s < all->v + all->n; s++) {
+        kv_offline_free(s->state);
+        if (s->disk) io_disk_close(s->disk);
+        stores_close(&s->config.stores, EXIT_FAILED);
+        if (s->log) log_close(s->log);
+        for (uint32_t i = 0; i < s->config.stores.n; i++) recovered_restore_owner(s->config.stores.dirs[i].path);
+        stores_free(&s->config.stores);
+        if (s->disk) recovered_restore_owner(s->dir);
+    }
+    io_loop_free(all->loop);
+}
+
+const char *survivor_address_of(const struct survivor *s, uint64_t id)
+{
+    int at = raft_members_find(&s->members, id);
+    return at < 0 ? "" : s->members.m[at].addr;
+}
+
+static void put_option(struct buf *line, const char *name, const char *value)
+{
+    buf_printf(line, " %s ", name);
+    text_shell_quote(line, value);
+}
+
+void survivor_print_start(const struct survivor *s, const char *address, const char *join)
+{
+    struct buf line = {0};
+    put_option(&line, "--data", s->dir);
+    put_option(&line, "--listen", address);
+    if (join) put_option(&line, "--join", join);
+    for (uint32_t i = 0; i < s->config.stores.n; i++) put_option(&line, "--store", s->config.stores.dirs[i].path);
+    printf("  quorumfs node --id %" PRIu64 "%.*s\n", survivor_id(s), (int)line.n, (const char *)line.p);
+    buf_free(&line);
+}
+
+/* ---- replaying ---- */
+
+struct replay {
+    struct log_fetch fetch;
+    struct survivor *survivor;
+    bool done;
+    int err;
+};
+
+static int apply_cached(struct survivor *s, uint64_t index)
+{
+    struct log_entry e;
+    if (!log_cached(s->log, index, &e)) return -EAGAIN;
+    return e.kind == RAFT_COMMAND && e.data ? kv_offline_apply(s->state, index, blob_slice(e.data)) : 0;
+}
+
+static void fetched(struct log_fetch *fetch, int err)
+{
+    struct replay *r = fetch->arg;
+    r->err = err ? err : apply_cached(r->survivor, fetch->first);
+    r->done = true;
+    io_loop_stop(r->survivor->all->loop);
+}
+
+static int apply_entry(struct survivor *s, uint64_t index)
+{
+    struct replay r = {.survivor = s, .err = apply_cached(s, index)};
+    if (r.err != -EAGAIN) return r.err;
+    r.fetch = (struct log_fetch){.first = index, .last = index, .done = fetched, .arg = &r};
+    log_fetch(s->log, &r.fetch);
+    while (!r.done) io_loop_run(s->all->loop);
+    return r.err;
+}
+
+int survivor_replay(struct survivor *s, uint64_t last)
+{
+    int err = kv_offline_open(s->log, &s->state);
+    for (uint64_t index = s->rec.raft.snapshot_index + 1; index <= last && !err; index++) err = apply_entry(s, index);
+    if (!err) return EXIT_OK;
+    return fail(EXIT_FAILED, "%s: cannot replay its log: %s. Repeat the command without this directory", s->dir,
+                err_text(err));
+}
+
+/* ---- writing ---- */
+
+void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, struct blob *data)
+{
+    s->last_term = term;
+    log_append(s->log, &(struct log_entry){.index = ++s->last, .term = term, .kind = (uint8_t)kind, .data = data});
+    blob_unref(data);
+}
+
+int survivor_move_to(struct survivor *s, uint64_t cluster, const struct raft_hard *hard)
+{
+    s->hard_durable = false;
+    log_set_identity(s->log, cluster);
+    log_set_hard(s->log, hard);
+    while (!s->all->err && !s->hard_durable) io_loop_run(s->all->loop);
+    return log_result(s);
+}
+
+int survivor_sync(struct survivor *s)
+{
+    while (!s->all->err && s->durable < s->last) io_loop_run(s->all->loop);
+    return log_result(s);
+}

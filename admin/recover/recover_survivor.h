@@ -1,0 +1,59 @@
+/* recover_survivor.h - the data directories of stopped nodes that `recover` has opened. Functions that return an exit
+ * code have printed the error. */
+#ifndef QFS_CLI_ADMIN_RECOVER_SURVIVOR_H
+#define QFS_CLI_ADMIN_RECOVER_SURVIVOR_H
+
+#include "admin/client/cluster.h"
+
+struct survivors;
+
+struct survivor {
+    struct survivors *all;
+    const char *dir;
+    struct disk *disk;
+    struct log_config config;
+    struct log *log; /* NULL if the directory is too damaged to open */
+    struct log_recovered rec;
+    int ckpt_err;                /* its checkpoint cannot be read, so a node would not start on it */
+    uint64_t last, last_term;    /* its newest entry */
+    uint64_t sure, sure_term;    /* the newest entry that it knows to be committed */
+    struct kv_fork fork;         /* what a cluster that continues this log records, except for `next_term` */
+    struct raft_members members; /* its newest configuration, which may be empty */
+    struct kv_offline *state;    /* NULL until survivor_replay() */
+    uint64_t durable;            /* the newest entry that has been appended and synced */
+    bool hard_durable;
+};
+
+struct survivors {
+    struct io_loop *loop;
+    struct trace trace;
+    struct survivor v[RAFT_PEERS_MAX + 1];
+    unsigned n;
+    int err; /* is set when a log fails, which also stops the loop */
+    const char *err_what;
+};
+
+void survivors_init(struct survivors *all);
+void survivors_close(struct survivors *all);
+/* Opens the next directory, and prints what it holds. A damaged one is not an error. With `may_be_store`, it may also
+ * be a store on its own, which gets no log. */
+int survivors_add(struct survivors *all, const char *dir, bool may_be_store);
+
+static inline uint64_t survivor_id(const struct survivor *s) { return s->config.node_id; }
+/* Returns whether a node of some cluster could start on it. */
+static inline bool survivor_is_usable(const struct survivor *s) { return s->rec.cluster_id && !s->ckpt_err; }
+/* Returns the address that its configuration has for a member, or "". */
+const char *survivor_address_of(const struct survivor *s, uint64_t id);
+/* Prints the command that starts its node. `join` may be NULL. */
+void survivor_print_start(const struct survivor *s, const char *address, const char *join);
+
+/* Builds the state after the entry `last`. */
+int survivor_replay(struct survivor *s, uint64_t last);
+/* Appends an entry after the last one, and takes the reference to `data`. */
+void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, struct blob *data);
+/* Makes the directory one of another cluster, and waits until that is durable. */
+int survivor_move_to(struct survivor *s, uint64_t cluster, const struct raft_hard *hard);
+/* Waits until the appended entries are durable. */
+int survivor_sync(struct survivor *s);
+
+#endif

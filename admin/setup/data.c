@@ -1,0 +1,196 @@
+/* data.c - see data.h. */
+#include "admin/setup/data.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "admin/client/files.h"
+#include "admin/setup/host.h"
+#include "util/file.h"
+
+#define MARKER        "meta" /* the file that every data directory has */
+#define INNER         "data"
+#define LOST_FOUND    "lost+found"
+#define DATA_PATH_MAX (PATH_MAX - 64) /* leaves space for the names of files */
+
+bool data_exists(const char *dir) { return access(machine_path(dir, MARKER).text, F_OK) == 0; }
+
+bool data_is_store(const char *dir) { return access(machine_path(dir, LOG_STORE_MARKER).text, F_OK) == 0; }
+
+/* Returns the file that shows that a node has used the directory, or NULL. */
+static const char *marker_of(const char *dir)
+{
+    return data_exists(dir) ? MARKER : data_is_store(dir) ? LOG_STORE_MARKER : NULL;
+}
+
+static bool is_content(const char *name)
+{
+    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strcmp(name, LOST_FOUND) != 0 &&
+           strcmp(name, STORE_CONSENT) != 0;
+}
+
+bool data_is_empty(const char *dir)
+{
+    DIR *entries = opendir(dir);
+    if (!entries) return errno == ENOENT;
+    bool empty = true;
+    for (const struct dirent *e; empty && (e = readdir(entries));) empty = !is_content(e->d_name);
+    closedir(entries);
+    return empty;
+}
+
+bool data_is_within(const char *path, const char *dir)
+{
+    size_t n = strlen(dir);
+    return n && strncmp(path, dir, n) == 0 && (!path[n] || path[n] == '/' || dir[n - 1] == '/');
+}
+
+/* Appends one name to a path that is resolved as far as it exists. The root is "". */
+static void descend(struct buf *path, const char *name)
+{
+    char resolved[PATH_MAX];
+    if (strcmp(name, ".") == 0) return;
+    if (strcmp(name, "..") == 0) {
+        while (path->n && path->p[--path->n] != '/') continue;
+        return;
+    }
+    buf_printf(path, "/%s", name);
+    if (!realpath((char *)path->p, resolved)) return;
+    buf_clear(path);
+    if (resolved[1]) buf_printf(path, "%s", resolved);
+}
+
+int data_resolve(const char *command, const char *given, char out[PATH_MAX])
+{
+    struct buf path = {0};
+    char *absolute = file_absolute(given), *save = NULL;
+    for (char *name = strtok_r(absolute, "/", &save); name; name = strtok_r(NULL, "/", &save)) descend(&path, name);
+    buf_printf(&path, "%s", path.n ? "" : "/");
+    int code = EXIT_OK;
+    if (path.n >= DATA_PATH_MAX)
+        code = usage_error(command, "the path of the data directory is too long");
+    else if (strpbrk((char *)path.p, "'\"\\\n\r"))
+        code =
+            usage_error(command, "the data directory %s must not contain a quote, a backslash or a line break", path.p);
+    else
+        memcpy(out, path.p, path.n + 1);
+    buf_free(&path);
+    free(absolute);
+    return code;
+}
+
+/* ---- checks ---- */
+
+static int check_location(const struct machine *m, const char *path)
+{
+    struct machine_path point = host_mount_point(m);
+    if (data_is_within(path, point.text) || data_is_within(point.text, path))
+        return fail(EXIT_FAILED, "the data directory %s and the mount point %s must not contain each other", path,
+                    point.text);
+    return host_of(m)->check_data(path);
+}
+
+static bool is_divided(const char *dir) { return access(machine_path(dir, INNER ".old1").text, F_OK) == 0; }
+
+static int refuse_other_files(const char *path)
+{
+    return fail(EXIT_FAILED, "%s is not an empty directory; give --data a new one, such as %s/quorumfs", path, path);
+}
+
+int data_check_new(const struct machine *m)
+{
+    int code = check_location(m, m->data);
+    if (code) return code;
+    struct machine_path dir = machine_path(m->data, is_divided(m->data) ? INNER : ".");
+    if (!data_exists(dir.text))
+        return !m->data_given || data_is_empty(dir.text) ? EXIT_OK : refuse_other_files(m->data);
+    if (m->has_left && !pidfile_holder(machine_path(dir.text, "lock").text)) return EXIT_OK;
+    return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
+                m->data);
+}
+
+int data_check_store(const char *path, bool reusable)
+{
+    struct machine_path dir = machine_path(path, is_divided(path) ? INNER : ".");
+    if (data_is_empty(dir.text) || (reusable && data_is_store(dir.text))) return EXIT_OK;
+    if (data_is_store(dir.text))
+        return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
+                    path);
+    return fail(EXIT_FAILED, "%s is not an empty directory; give --store a new one, such as %s/quorumfs", path, path);
+}
+
+/* With a copy in both places, the node could start from the older one and forget what it has acknowledged. */
+int data_check_move(const struct machine *m, const char *path)
+{
+    struct cluster members;
+    int code = check_location(m, path);
+    if (code) return code;
+    if (data_exists(m->data))
+        return fail(
+            EXIT_FAILED,
+            "the node's data is in %s, and nothing was changed. To move it, stop the node with `%s%s`, move the "
+            "directory to %s, and repeat the command",
+            m->data, m->system ? "systemctl stop quorumfs" : "quorumfs down", machine_option(m).text, path);
+    if (data_exists(path)) return EXIT_OK;
+    if (!data_is_empty(path)) return refuse_other_files(path);
+    if (cluster_load(m->dir, &members) == 0 && members.n > 1) return EXIT_OK;
+    return fail(EXIT_FAILED, "neither %s nor %s holds the node's data, and there is no other member to rebuild it from",
+                m->data, path);
+}
+
+/* ---- earlier data ---- */
+
+static struct machine_path numbered(const char *path, unsigned n)
+{
+    struct machine_path result;
+    snprintf(result.text, sizeof result.text, "%.*s.old%u", PATH_MAX, path, n);
+    return result;
+}
+
+int data_rename_aside(const char *path)
+{
+    unsigned n = 1;
+    while (access(numbered(path, n).text, F_OK) == 0) n++;
+    if (rename(path, numbered(path, n).text) != 0) return -errno;
+    printf("the earlier data is now in %s\n", numbered(path, n).text);
+    return file_sync_parent(path);
+}
+
+static int move_entry(const char *from, const char *to, const char *name)
+{
+    return rename(machine_path(from, name).text, machine_path(to, name).text) == 0 ? 0 : -errno;
+}
+
+/* The marker moves last, so that a repeated command completes an interrupted move. */
+static int divide(const char *dir, const char *marker)
+{
+    struct machine_path aside = numbered(machine_path(dir, INNER).text, 1);
+    int err = file_make_directories(aside.text, 0700, 0700);
+    if (err) return err;
+    DIR *entries = opendir(dir);
+    if (!entries) return -errno;
+    for (const struct dirent *e; !err && (e = readdir(entries));)
+        if (is_content(e->d_name) && strcmp(e->d_name, marker) != 0 && strcmp(e->d_name, INNER ".old1") != 0)
+            err = move_entry(dir, aside.text, e->d_name);
+    closedir(entries);
+    if (!err) err = move_entry(dir, aside.text, marker);
+    if (!err) printf("the earlier data is now in %s\n", aside.text);
+    return err ? err : file_sync_directory(dir);
+}
+
+int data_make_empty(char dir[PATH_MAX])
+{
+    const char *marker = marker_of(dir);
+    int err = marker ? data_rename_aside(dir) : 0;
+    if (err == -EBUSY || err == -EXDEV || err == -EACCES) err = divide(dir, marker);
+    if (!err && is_divided(dir)) {
+        size_t length = strlen(dir);
+        snprintf(dir + length, PATH_MAX - length, "/" INNER);
+        if (marker_of(dir)) err = data_rename_aside(dir);
+    }
+    if (err) return fail(EXIT_FAILED, "cannot move the earlier data out of %s: %s", dir, err_text(err));
+    return files_make_directory(dir, 0700);
+}

@@ -1,0 +1,410 @@
+/* host_system.c - runs a machine's node as quorumfs.service, and its mount from /etc/fstab. Other lines of node.conf
+ * and fstab are kept. */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/fs.h>
+#include <mntent.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "admin/client/mount_record.h"
+#include "admin/client/files.h"
+#include "admin/setup/host.h"
+#include "admin/setup/up.h"
+#include "mount/mount.h"
+#include "base/format.h"
+#include "admin/setup/config_block.h"
+#include "admin/setup/data.h"
+#include "admin/setup/setup.h"
+#include "admin/setup/systemd.h"
+
+#define USER         "quorumfs"
+#define NODE_CONF    MACHINE_SYSTEM_DIR "/node.conf"
+#define FSTAB        "/etc/fstab"
+#define SUSPENDED    MACHINE_SYSTEM_DIR "/suspended" /* holds the block of FSTAB while the machine is suspended */
+#define DEFAULT_DATA "/var/lib/quorumfs"
+
+int system_check(const char *command)
+{
+    if (geteuid() != 0) return fail(EXIT_FAILED, "%s needs root; use sudo, or keep everything in --dir DIR", command);
+    if (access("/run/systemd/system", F_OK) != 0)
+        return fail(EXIT_FAILED, "this machine does not run systemd; use `quorumfs %s --dir DIR`", command);
+    if (getpwnam(USER) && access("/usr/libexec/quorumfs/run-node", X_OK) == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, SYSTEMD_UNIT " is not installed; install the Debian package, or use --dir DIR");
+}
+
+/* ---- the configuration files ---- */
+
+/* NULL only removes the block. */
+static int write_block(const char *path, const char *lines)
+{
+    char *text = NULL;
+    int code = files_read(path, &text);
+    char *changed = config_block_replace(text, lines);
+    if (!code && strcmp(text, changed) != 0) code = files_write(path, slice_str(changed), 0644);
+    free(changed);
+    free(text);
+    return code;
+}
+
+/* Reads a file without its block. The caller frees the text, also after a failure. */
+static int read_outside_block(const char *path, char **text)
+{
+    char *whole = NULL;
+    int code = files_read(path, &whole);
+    *text = config_block_replace(whole, NULL);
+    free(whole);
+    return code;
+}
+
+/* Leaves `out` as it is, and returns false, unless the text assigns the setting. */
+static bool take_setting(const char *text, const char *name, char *out, size_t size)
+{
+    char *value = config_setting(text, name);
+    bool found = value != NULL;
+    if (found) snprintf(out, size, "%s", value);
+    free(value);
+    return found;
+}
+
+static bool has_id(const char *text)
+{
+    char id[32];
+    return take_setting(text, "ID", id, sizeof id) && id[0];
+}
+
+/* ---- the node ---- */
+
+static int load(struct machine *m)
+{
+    char *text = NULL, witness[8] = "", stores[2 * MACHINE_STORES_TEXT] = "";
+    int code = files_read(NODE_CONF, &text);
+    if (m->node.id && m->stage >= STAGE_MEMBER && m->stage <= STAGE_DONE && has_id(text)) {
+        take_setting(text, "DATA", m->data, sizeof m->data);
+        take_setting(text, "LISTEN", m->listen, sizeof m->listen);
+        take_setting(text, "HTTP", m->http, sizeof m->http);
+        take_setting(text, "WITNESS", witness, sizeof witness);
+        take_setting(text, "STORES", stores, sizeof stores);
+        m->witness = strcmp(witness, "yes") == 0;
+        if (!machine_stores_parse(stores, &m->stores))
+            code = fail(EXIT_FAILED, "STORES in " NODE_CONF " has more than %u paths, or one that is too long",
+                        LOG_STORES_MAX);
+    }
+    free(text);
+    return code;
+}
+
+static int check_unused(const struct machine *m)
+{
+    char *text = NULL, id[32] = "";
+    int code = read_outside_block(NODE_CONF, &text);
+    take_setting(text, "ID", id, sizeof id);
+    free(text);
+    if (code || !id[0] || m->role != ROLE_NODE) return code;
+    return fail(EXIT_FAILED, NODE_CONF " already configures node %s of a cluster, which was left unchanged", id);
+}
+
+static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
+{
+    char *text = NULL;
+    int code = read_outside_block(NODE_CONF, &text);
+    if (!take_setting(text, "DATA", data, PATH_MAX) || !data[0]) snprintf(data, PATH_MAX, DEFAULT_DATA);
+    if (!take_setting(text, "HTTP", http, ADDR_MAX)) http[0] = '\0';
+    free(text);
+    return code;
+}
+
+/* In a private /tmp the node would even start, and lose its data whenever it stops. */
+static int check_data(const char *path)
+{
+    static const struct {
+        const char *dir, *property;
+    } closed[] = {{"/home", "ProtectHome"}, {"/root", "ProtectHome"},   {"/run/user", "ProtectHome"},
+                  {"/tmp", "PrivateTmp"},   {"/var/tmp", "PrivateTmp"}, {"/dev", "PrivateDevices"}};
+    for (size_t i = 0; i < sizeof closed / sizeof *closed; i++)
+        if (data_is_within(path, closed[i].dir) && systemd_unit_is(closed[i].property, "|yes|read-only|tmpfs|"))
+            return fail(EXIT_FAILED,
+                        SYSTEMD_UNIT " cannot use the data directory %s, because it has %s set; choose one "
+                                     "outside %s, such as /srv/quorumfs",
+                        path, closed[i].property, closed[i].dir);
+    return EXIT_OK;
+}
+
+static int give_to_user(const char *path)
+{
+    const struct passwd *user = getpwnam(USER);
+    if (user && lchown(path, user->pw_uid, user->pw_gid) == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot give %s to the user " USER ": %s", path, err_text(-errno));
+}
+
+static int give(const char *path) { return give_to_user(machine_path(path, ".").text); }
+
+/* The node reads the CA, and replaces the identities when it renews them. */
+static int place_data(struct machine *m)
+{
+    static const char *const names[] = {"ca.key", "ca.crt", "node.pem", "admin.pem", "mount.pem", "."};
+    struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
+    int code = files_make_directory(m->data, 0700);
+    if (!code) code = give(m->data);
+    for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)
+        code = give_to_user(machine_path(tls.text, names[i]).text);
+    return code;
+}
+
+/* Without --http, a setting outside the block stays in force. */
+static int configure_node(const struct machine *m)
+{
+    char members[HOST_MEMBERS_BYTES], data[PATH_MAX], http[ADDR_MAX], stores[MACHINE_STORES_TEXT];
+    struct buf lines = {0};
+    bool joins = host_members(m, members);
+    int code = defaults(data, http);
+    buf_printf(&lines,
+               "ID=%" PRIu64 "\nCLUSTER='%s'\nJOIN='%s'\nLISTEN='%s'\nDATA='%s'\nIDENTITY=%s\nCA=%s/" MACHINE_TLS "\n",
+               m->node.id, joins ? "" : members, joins ? members : "", m->listen, m->data,
+               machine_identity(m->dir, ROLE_NODE).text, m->dir);
+    if (m->http_given || strcmp(m->http, http) != 0) buf_printf(&lines, "HTTP='%s'\n", m->http);
+    if (m->stores.n) buf_printf(&lines, "STORES='%s'\n", machine_stores_format(&m->stores, stores));
+    if (m->witness) buf_printf(&lines, "WITNESS=yes\n");
+    if (m->has_moved) buf_printf(&lines, "OPTIONS=\"$OPTIONS --advertise %s\"\n", m->node.addr);
+    if (m->founder && m->stage == STAGE_ENROLLED) buf_printf(&lines, "OPTIONS=\"$OPTIONS --new\"\n");
+    if (!code) code = write_block(NODE_CONF, (char *)lines.p);
+    buf_free(&lines);
+    return code;
+}
+
+static int poll_node(struct io_loop *loop, void *started)
+{
+    if (!systemd_unit_is("SubState", "|auto-restart|failed|dead|")) return EXIT_OK;
+    fail(EXIT_FAILED,
+         "the node exited during start-up; correct the cause and repeat the command. Its journal ends with:");
+    systemd_print_log(*(time_t *)started);
+    return EXIT_FAILED;
+}
+
+/* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge.
+ *
+ * A reload of systemd, which `enable` implies, examines every mount point, and takes minutes while the cluster is
+ * unavailable. It is therefore done only for a new DATA or STORES, which the generator reads. */
+static int start_node(const struct machine *m, bool restart)
+{
+    char *text = NULL;
+    time_t started = time(NULL);
+    int code = files_read(NODE_CONF, &text);
+    if (!code && (restart || m->stage != STAGE_DONE || !has_id(text))) code = configure_node(m);
+    char data[PATH_MAX] = DEFAULT_DATA, before[MACHINE_STORES_TEXT] = "", stores[MACHINE_STORES_TEXT];
+    take_setting(text, "DATA", data, sizeof data);
+    take_setting(text, "STORES", before, sizeof before);
+    free(text);
+    if (!code && !systemd_unit_is("UnitFileState", "|enabled|"))
+        code = systemd_control("enable", SYSTEMD_UNIT);
+    else if (!code && (strcmp(data, m->data) != 0 || strcmp(before, machine_stores_format(&m->stores, stores)) != 0))
+        code = systemd_control("daemon-reload", NULL);
+    restart |= systemd_unit_is("SubState", "|auto-restart|");
+    if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
+    return code ? code
+                : host_await_node(m, &(struct node_wait){poll_node, &started, .log = "`journalctl -u quorumfs`"});
+}
+
+static int stop_node(const struct machine *m) { return systemd_control("stop", SYSTEMD_UNIT); }
+
+/* ---- the mount ---- */
+
+/* Returns true if the table has an entry for the mount point or, if that is NULL, for any quorumfs mount. */
+static bool has_entry(char *text, const char *point)
+{
+    bool found = false;
+    FILE *table = text[0] ? fmemopen(text, strlen(text), "r") : NULL;
+    for (const struct mntent *e; !found && table && (e = getmntent(table));)
+        found = point ? strcmp(e->mnt_dir, point) == 0 : strstr(e->mnt_type, "quorumfs") != NULL;
+    if (table) fclose(table);
+    return found;
+}
+
+static int check_mount(const struct machine *m)
+{
+    char *text = NULL;
+    int code = read_outside_block(FSTAB, &text);
+    if (!code && has_entry(text, m->mount))
+        code = fail(EXIT_FAILED, FSTAB " already has an entry for %s; choose another --mount", m->mount);
+    free(text);
+    return code;
+}
+
+/* While nothing is mounted, an immutable mount point keeps even root from writing to the local disk. */
+static int set_immutable(const char *point, bool on)
+{
+    int flags = 0, fd = open(point, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool done = fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0;
+    flags = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
+    int err = done && ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 ? 0 : -errno;
+    if (fd >= 0) close(fd);
+    return err;
+}
+
+static int protect(const char *point)
+{
+    int code = files_make_directory(point, 0755);
+    int err = code ? 0 : set_immutable(point, true);
+    if (!err) return code;
+    chmod(point, 0555);
+    return fail(EXIT_OK, "warning: cannot make %s immutable (%s), so root can write to it while it is not mounted",
+                point, err_text(err));
+}
+
+/* The entry needs no `nofail`, because mounting does not wait for the cluster. */
+static int configure_mount(const struct machine *m)
+{
+    char *saved = NULL;
+    struct buf line = {0};
+    int code = files_read(SUSPENDED, &saved);
+    buf_printf(&line, MACHINE_SYSTEM_DIR " ");
+    for (const char *c = m->mount; *c; c++) buf_printf(&line, strchr(" \t\\", *c) ? "\\%03o" : "%c", *c);
+    buf_printf(&line, " quorumfs _netdev,nowait%s%s%s 0 0\n", m->writeback ? ",writeback" : "",
+               m->mount_options[0] ? "," : "", m->mount_options);
+    if (!code) code = write_block(FSTAB, saved[0] && m->stage == STAGE_DONE ? saved : (char *)line.p);
+    buf_free(&line);
+    free(saved);
+    return code ? code : systemd_control("daemon-reload", NULL);
+}
+
+static int start_mount(const struct machine *m)
+{
+    char *text = NULL;
+    int code = files_read(FSTAB, &text);
+    if (!code && !mount_is_at(m->mount)) code = protect(m->mount);
+    if (!code && (m->stage != STAGE_DONE || !has_entry(text, m->mount))) code = configure_mount(m);
+    free(text);
+    if (!code) code = files_remove(SUSPENDED);
+    return code ? code : systemd_control("start", m->mount);
+}
+
+static int unmount(const struct machine *m, bool force)
+{
+    char record[PATH_MAX];
+    if (mount_is_at(m->mount) && force) umount2(m->mount, MNT_FORCE | MNT_DETACH | UMOUNT_NOFOLLOW);
+    if (mount_is_at(m->mount) && umount2(m->mount, UMOUNT_NOFOLLOW) != 0)
+        return fail(EXIT_FAILED, "cannot unmount %s: %s; stop the programs that use it, or use --force", m->mount,
+                    err_text(-errno));
+    int code = EXIT_OK;
+    while (!code && mount_record_find_unmounted(MOUNT_RECORDS_SYSTEM, record))
+        code = up_stop_mount(record, UP_WAIT_MS, force);
+    return code;
+}
+
+/* Leaves nothing that starts at boot, or that fails without the package. */
+static int deactivate(const struct machine *m)
+{
+    int code = write_block(FSTAB, NULL);
+    if (!code && m->node.id) code = systemd_control("disable", SYSTEMD_UNIT);
+    if (!code && m->node.id) code = stop_node(m);
+    if (!code) code = systemd_control("daemon-reload", NULL);
+    if (!code) set_immutable(m->mount, false);
+    return code;
+}
+
+static int remove_all(const struct machine *m)
+{
+    int code = deactivate(m);
+    if (!code) code = write_block(NODE_CONF, NULL);
+    if (!code) code = files_remove(SUSPENDED);
+    return code ? code : systemd_control("daemon-reload", NULL);
+}
+
+const struct host system_host = {.load = load,
+                                 .check_unused = check_unused,
+                                 .defaults = defaults,
+                                 .check_data = check_data,
+                                 .check_mount = check_mount,
+                                 .place_data = place_data,
+                                 .give = give,
+                                 .start_node = start_node,
+                                 .stop_node = stop_node,
+                                 .mount = start_mount,
+                                 .unmount = unmount,
+                                 .remove = remove_all};
+
+/* ---- suspending, for the removal of the package ---- */
+
+static bool is_set_up(const struct machine *m) { return m->stage >= STAGE_ENROLLED && m->stage < STAGE_LEFT; }
+
+static int save_block(void)
+{
+    char *text = NULL;
+    int code = files_read(FSTAB, &text);
+    char *lines = config_block_lines(text);
+    if (!code && (lines || access(SUSPENDED, F_OK) != 0))
+        code = files_write(SUSPENDED, slice_str(lines ? lines : ""), 0644);
+    free(lines);
+    free(text);
+    return code;
+}
+
+static void warn_of_own_entries(void)
+{
+    char *text = NULL;
+    if (read_outside_block(FSTAB, &text) == EXIT_OK && has_entry(text, NULL))
+        fail(EXIT_OK,
+             "warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
+    free(text);
+}
+
+/* Saving the machine keeps the edits of node.conf that a purge would lose. The mount point is removed, so that no
+ * program writes to the local disk in its place. */
+static int suspend(struct machine *m)
+{
+    if (m->node.id)
+        fail(EXIT_OK,
+             "warning: this machine is still a member of its cluster, as node %" PRIu64
+             ", and the cluster survives fewer "
+             "failures while that node is stopped. Its data stays in %s. To return, install the package again or run "
+             "`quorumfs service resume`. Otherwise run `quorumfs member remove %" PRIu64 " --revoke` on another member",
+             m->node.id, m->data, m->node.id);
+    int code = machine_save(m, m->stage);
+    if (!code) code = save_block();
+    if (!code) code = unmount(m, false);
+    if (!code) code = deactivate(m);
+    if (!code) rmdir(m->mount);
+    return code;
+}
+
+int setup_suspend(void)
+{
+    struct machine m;
+    int lock = -1, code = host_open("service", NULL, &m, &lock);
+    if (code) return code;
+    warn_of_own_entries();
+    if (is_set_up(&m)) code = suspend(&m);
+    if (lock >= 0) close(lock);
+    return code;
+}
+
+/* The mount does not need this machine's node, so it is started even if the node fails. */
+static int resume(const struct machine *m)
+{
+    if (m->stage != STAGE_DONE)
+        return fail(EXIT_FAILED, "`quorumfs %s` was interrupted; repeat it",
+                    m->stage == STAGE_LEAVING ? "leave"
+                    : m->founder              ? "init"
+                                              : "join");
+    int code = host_select_identity(m);
+    if (!code && m->node.id) code = start_node(m, false);
+    if (!code && m->node.id) printf("node %" PRIu64 " is running at %s\n", m->node.id, m->node.addr);
+    if (start_mount(m) != EXIT_OK) return EXIT_FAILED;
+    printf("mounted at %s\n", m->mount);
+    return code;
+}
+
+int setup_resume(void)
+{
+    struct machine m;
+    int lock = -1, code = host_open("service", NULL, &m, &lock);
+    if (code) return code;
+    if (is_set_up(&m)) code = resume(&m);
+    if (lock >= 0) close(lock);
+    return code;
+}

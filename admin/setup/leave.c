@@ -1,0 +1,124 @@
+/* leave.c - `quorumfs leave`: undoes `init` or `join`, and keeps the data. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "admin/setup/host.h"
+#include "admin/setup/identities.h"
+#include "admin/client/files.h"
+#include "admin/client/revocation.h"
+#include "admin/setup/membership.h"
+#include "admin/setup/setup.h"
+#include "admin/setup/clone.h"
+#include "mount/mount.h"
+
+static bool may_be_member(const struct machine *m)
+{
+    return m->node.id && m->stage >= STAGE_ENROLLED && !(m->founder && m->stage == STAGE_ENROLLED);
+}
+
+/* If only the admin's certificate is revoked, the node still votes, and the cluster may need it. */
+static bool is_revoked(const struct machine *m)
+{
+    if (!may_be_member(m) || !host_is_refused(m, ROLE_ADMIN)) return false;
+    bool revoked = host_is_refused(m, ROLE_NODE);
+    return host_select_identity(m) == EXIT_OK && revoked;
+}
+
+/* The node is asked at the address that the cluster has, because the original may have moved since it was copied. */
+static int check_copy(struct machine *m, bool force)
+{
+    char addr[ADDR_MAX];
+    int code = membership_address(m, addr);
+    if (code && !force) return code;
+    enum clone_verdict verdict = clone_examine(m, addr);
+    m->is_copy = verdict != CLONE_ORIGINAL;
+    if (verdict != CLONE_UNSURE || force) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "this machine does not run node %" PRIu64
+                " at its address %s, so it may be a clone, and nothing was changed. "
+                "If it is the original, run `quorumfs address` first. With --force it leaves, and node %" PRIu64
+                " stays a member",
+                m->node.id, addr, m->node.id);
+}
+
+static void explain_copy(const struct machine *m)
+{
+    if (m->node.id)
+        printf("%s is treated as a copy of node %" PRIu64
+               ", which stays a member. If the original no longer exists, run "
+               "`quorumfs member remove %" PRIu64 " --revoke` on a member\n",
+               machine_subject(m), m->node.id, m->node.id);
+    else
+        printf("%s is a copy of another machine, whose identities stay valid\n", machine_subject(m));
+}
+
+/* The mount stays during the drain, which can take days. It goes before the node does, because a write-back mount may
+ * need this node to store its last changes. */
+static int withdraw(struct machine *m, bool force, bool *revoke)
+{
+    bool revoked = is_revoked(m), abandons = false;
+    int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force || revoked) : EXIT_OK;
+    if (code) return code;
+    bool ask = may_be_member(m) && !m->is_copy && !revoked;
+    int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
+    if (ask && !refusal) refusal = membership_drain(m, force, &abandons);
+    if (refusal && !force) return refusal;
+    bool mounted = mount_is_at(host_mount_point(m).text);
+    if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
+    if (code) return ask && !refusal ? membership_remains(m, code) : code;
+    if (ask && !refusal) refusal = membership_exit(m, force, abandons);
+    if (refusal && !force) {
+        if (mounted) host_of(m)->mount(m);
+        return refusal;
+    }
+    if (refusal) membership_list_last_copies(m);
+    if (refusal)
+        fail(EXIT_OK,
+             "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
+             "`quorumfs member remove %" PRIu64 " --revoke` on a member",
+             m->node.id, m->node.id);
+    *revoke = m->stage >= STAGE_ENROLLED && (!m->node.id || (ask && !refusal));
+    if (revoked)
+        printf("the cluster has already revoked this machine\n");
+    else if (m->is_copy)
+        explain_copy(m);
+    return machine_save(m, STAGE_LEAVING);
+}
+
+/* The identities are missing if an earlier attempt has revoked and deleted them. */
+static int revoke_identities(const struct machine *m, bool force)
+{
+    struct machine_path identity = machine_identity(m->dir, m->role == ROLE_NODE ? ROLE_ADMIN : m->role);
+    if (m->is_copy || !m->owns_tls || access(identity.text, F_OK) != 0) return EXIT_OK;
+    int code = revocation_leave(m);
+    return code && !force ? fail(code, "repeat the command, or add --force to leave without the revocation") : EXIT_OK;
+}
+
+static int leave(struct machine *m, bool force)
+{
+    bool revoke = true;
+    int code = m->stage < STAGE_LEAVING ? withdraw(m, force, &revoke) : EXIT_OK;
+    if (!code && revoke) code = revoke_identities(m, force);
+    if (!code) code = host_of(m)->remove(m);
+    if (!code && m->owns_tls) code = identities_remove(m);
+    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
+    if (!code) code = clone_unbind(m);
+    m->has_left |= m->node.id != 0;
+    return code ? code : machine_save(m, STAGE_LEFT);
+}
+
+int setup_leave(const char *dir, bool force)
+{
+    struct machine m;
+    int lock = -1, code = host_open("leave", dir, &m, &lock);
+    if (code) return code;
+    if (m.stage == STAGE_NONE)
+        return fail(EXIT_FAILED,
+                    "%s was not set up by `quorumfs init` or `join`; to remove a node, use `quorumfs member remove`",
+                    machine_subject(&m));
+    if (m.stage != STAGE_LEFT) code = leave(&m, force);
+    close(lock);
+    if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
+    for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
+    return code;
+}

@@ -1,0 +1,11 @@
+/* readdress.h - changes the address of a member, for `quorumfs address` and for a repeated `init` or `join`. */
+#ifndef QFS_SETUP_READDRESS_H
+#define QFS_SETUP_READDRESS_H
+
+#include "admin/client/machine.h"
+#include "admin/setup/setup.h"
+
+/* The caller holds the machine's lock. Prints its error and returns an exit code. */
+int readdress(struct machine *m, const struct address_request *request);
+
+#endif

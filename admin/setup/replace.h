@@ -1,0 +1,18 @@
+/* replace.h - the steps of `join` for a token that replaces a member. Each can be repeated, prints its error and
+ * returns an exit code. */
+#ifndef QFS_SETUP_REPLACE_H
+#define QFS_SETUP_REPLACE_H
+
+#include "admin/client/machine.h"
+
+/* An unfinished `join` may be repeated with another token, or without one. This restores the member from the one that
+ * was used. */
+int replace_recall(const struct machine *m, struct token_grant *grant);
+/* Makes the machine a witness if it replaces one, unless it has stores. */
+int replace_inherit(struct machine *m, const struct token_grant *grant);
+/* Removes the old member first if the new one needs its address or its place in a full cluster. */
+int replace_make_way(const struct machine *m, const struct token_grant *grant);
+/* Gives the new member the old one's role, and then removes and revokes the old one. */
+int replace_finish(const struct machine *m, const struct token_grant *grant);
+
+#endif

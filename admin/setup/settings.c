@@ -1,0 +1,219 @@
+/* settings.c - see settings.h. */
+#include "admin/setup/settings.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "admin/client/address.h"
+#include "admin/client/files.h"
+#include "admin/monitor/monitor.h"
+#include "mount/mount.h"
+#include "admin/setup/data.h"
+#include "admin/setup/host.h"
+#include "admin/setup/network.h"
+#include "admin/setup/readdress.h"
+#include "admin/setup/stores.h"
+
+#define HTTP_OFF "off"
+
+/* ---- directories ---- */
+
+int settings_make_directory(struct setup *s, const char *path, mode_t mode)
+{
+    char prefix[PATH_MAX];
+    for (size_t end = 1; end <= strlen(path) && end < sizeof prefix; end++) {
+        if (path[end] && path[end] != '/') continue;
+        snprintf(prefix, sizeof prefix, "%.*s", (int)end, path);
+        if (access(prefix, F_OK) != 0 && errno == ENOENT) buf_append(&s->created, prefix, end + 1);
+    }
+    return files_make_directory(path, mode);
+}
+
+void settings_finish(struct setup *s)
+{
+    for (size_t at = s->refused ? s->created.n : 0; at > 0;) {
+        for (at--; at > 0 && s->created.p[at - 1];) at--;
+        rmdir((char *)s->created.p + at);
+    }
+    buf_free(&s->created);
+}
+
+/* ---- single settings ---- */
+
+static int check_path(const char *command, const char *path)
+{
+    if (!path || !strpbrk(path, "\n,")) return EXIT_OK;
+    return usage_error(command, "the path '%s' must not contain a comma or a line break", path);
+}
+
+int settings_check_syntax(const struct setup_request *r)
+{
+    int code = check_path(r->command, r->dir);
+    if (!code) code = check_path(r->command, r->mount);
+    if (code || !r->http || strcmp(r->http, HTTP_OFF) == 0) return code;
+    const char *fault = strpbrk(r->http, "'\n") ? "it contains a quote or a line break" : address_fault(r->http, true);
+    if (fault) return usage_error(r->command, "--http needs HOST:PORT, not '%s': %s", r->http, fault);
+    return monitor_check_address(r->command, r->http);
+}
+
+static int choose_mount(struct setup *s, struct machine *m)
+{
+    const char *given = s->request.mount ? s->request.mount : m->system ? SYSTEM_MOUNT : NULL;
+    struct machine_path wanted = machine_path(m->dir, "mnt");
+    if (given) snprintf(wanted.text, sizeof wanted.text, "%s", given);
+    int code = check_path(s->request.command, wanted.text);
+    if (!code && !mount_is_at(wanted.text)) code = settings_make_directory(s, wanted.text, 0755);
+    char *point = code ? NULL : mount_point(wanted.text);
+    if (!point) return code ? code : fail(EXIT_FAILED, "cannot mount at %s: %s", wanted.text, err_text(-errno));
+    if (mount_is_at(point) || !data_is_empty(point) || access(machine_path(point, "lost+found").text, F_OK) == 0 ||
+        strcmp(point, m->dir) == 0)
+        code =
+            fail(EXIT_FAILED, "%s is not an empty directory with nothing mounted on it; choose another --mount", point);
+    snprintf(m->mount, sizeof m->mount, "%s", given ? point : "");
+    free(point);
+    return code ? code : host_of(m)->check_mount(m);
+}
+
+static void take_mount_options(const struct setup_request *r, struct machine *m)
+{
+    if (r->mount_options) snprintf(m->mount_options, sizeof m->mount_options, "%s", r->mount_options);
+}
+
+/* An option takes precedence over node.conf. Once the node is a member, the settings in force are the default. */
+static int take_node_options(const struct setup_request *r, struct machine *m)
+{
+    char data[PATH_MAX], http[ADDR_MAX];
+    bool unsettled = m->stage < STAGE_MEMBER;
+    int code = host_of(m)->defaults(data, http);
+    if (r->http) snprintf(m->http, sizeof m->http, "%s", strcmp(r->http, HTTP_OFF) == 0 ? "" : r->http);
+    m->http_given |= r->http != NULL;
+    m->data_given |= r->data != NULL;
+    if (unsettled && !m->http_given) memcpy(m->http, http, sizeof http);
+    const char *path = r->data ? r->data : unsettled && !m->data_given ? data : "";
+    return code || !path[0] ? code : data_resolve(r->command, path, m->data);
+}
+
+static int prepare_new_data(struct setup *s, const struct machine *m)
+{
+    if (!m->data[0]) return EXIT_OK;
+    int code = data_check_new(m);
+    return code ? code : settings_make_directory(s, m->data, 0700);
+}
+
+int settings_choose(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    take_mount_options(&s->request, m);
+    if (m->role != ROLE_NODE) return choose_mount(s, m);
+    s->guessed = m->founder && !s->request.address;
+    int code = network_choose(s->request.command, s->request.address, m);
+    if (!code) code = take_node_options(&s->request, m);
+    if (!code) code = network_check_port(m);
+    if (!code) code = network_check_http(m->http);
+    if (!code) code = choose_mount(s, m);
+    if (!code) code = prepare_new_data(s, m);
+    return code ? code : stores_choose(s, m);
+}
+
+/* ---- corrections ---- */
+
+/* The mount's settings can change until it has been configured. */
+static int correct_mount(struct setup *s, struct machine *changed)
+{
+    const struct setup_request *r = &s->request;
+    char *point = r->mount ? mount_point(r->mount) : NULL;
+    bool other_point = r->mount && (!point || strcmp(point, host_mount_point(changed).text) != 0);
+    free(point);
+    const char *option = other_point ? "--mount" : r->writeback && !changed->writeback ? "--writeback" : NULL;
+    if (!option) return EXIT_OK;
+    if (changed->stage >= STAGE_MEMBER)
+        return fail(EXIT_FAILED, "%s is already set up without this %s, and was left unchanged%s",
+                    machine_subject(changed), option, changed->system ? "; edit /etc/fstab to change the mount" : "");
+    changed->writeback |= r->writeback;
+    return other_point ? choose_mount(s, changed) : EXIT_OK;
+}
+
+/* The data may be in a subdirectory of the one that was given; see data_make_empty(). */
+static bool is_same_data(const struct machine *m, const char *wanted)
+{
+    char resolved[PATH_MAX];
+    const char *data = realpath(m->data, resolved) ? resolved : m->data;
+    return strcmp(data, wanted) == 0 || strcmp(m->data, wanted) == 0 ||
+           (data_is_within(data, wanted) && strncmp(data + strlen(wanted), "/data", strlen("/data")) == 0 &&
+            !strchr(data + strlen(wanted) + 1, '/') && m->has_left);
+}
+
+/* The cluster does not depend on this node yet, so it can start again from nothing. */
+static int correct_new_node(struct setup *s, struct machine *changed, bool other_data)
+{
+    struct machine *m = &s->machine;
+    int code = other_data ? prepare_new_data(s, changed) : EXIT_OK;
+    if (!code) code = host_of(m)->stop_node(m);
+    if (!code && other_data && data_exists(m->data)) printf("%s is no longer used, and can be deleted\n", m->data);
+    if (!code && other_data) code = data_make_empty(changed->data);
+    if (!code) code = host_of(m)->place_data(changed);
+    if (code) return code;
+    *m = *changed;
+    s->restart = true;
+    return machine_save(m, m->stage);
+}
+
+/* A member keeps its old address until the other settings work, because the cluster must agree to a new one. */
+static int correct_member(struct setup *s, struct machine *changed, bool other_data, bool other_address)
+{
+    struct machine *m = &s->machine;
+    bool new_disk = s->request.data && !other_data && !data_exists(m->data);
+    int code = other_data || new_disk ? data_check_move(m, changed->data) : EXIT_OK;
+    if (!code && new_disk) code = host_of(m)->place_data(changed);
+    s->restart = new_disk;
+    changed->node = m->node;
+    memcpy(changed->listen, m->listen, sizeof m->listen);
+    if (!code && (other_data || strcmp(changed->http, m->http) != 0)) code = host_reconfigure(m, changed);
+    return code || !other_address ? code : readdress(m, &(struct address_request){.address = s->request.address});
+}
+
+/* The earlier stage makes the command configure the mount again, also after an interruption. */
+static int correct_mount_options(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (!s->request.mount_options || strcmp(s->request.mount_options, m->mount_options) == 0) return EXIT_OK;
+    int code = m->stage >= STAGE_MEMBER ? host_of(m)->unmount(m, false) : EXIT_OK;
+    if (code) return code;
+    take_mount_options(&s->request, m);
+    return machine_save(m, m->stage == STAGE_DONE ? STAGE_MEMBER : m->stage);
+}
+
+static int correct_locations(struct setup *s)
+{
+    struct machine *m = &s->machine, changed = *m;
+    int code = correct_mount(s, &changed);
+    if (!code && s->request.address) code = network_choose(s->request.command, s->request.address, &changed);
+    if (!code && m->role == ROLE_NODE) code = take_node_options(&s->request, &changed);
+    if (code) return code;
+    bool other_address = strcmp(changed.node.addr, m->node.addr) != 0, other_http = strcmp(changed.http, m->http) != 0;
+    bool other_data = !is_same_data(m, changed.data);
+    if (!other_data) memcpy(changed.data, m->data, sizeof m->data);
+    /* The node itself may hold the port. */
+    bool same_http_port =
+        strcmp(m->http + address_host_part(m->http).n, changed.http + address_host_part(changed.http).n) == 0;
+    if (!same_http_port) code = network_check_http(changed.http);
+    if (code) return code;
+    if (m->stage >= STAGE_MEMBER) return correct_member(s, &changed, other_data, other_address);
+    if (other_address || other_http || other_data) return correct_new_node(s, &changed, other_data);
+    *m = changed;
+    return machine_save(m, m->stage);
+}
+
+int settings_correct(struct setup *s)
+{
+    struct machine *m = &s->machine, trial = *m;
+    if (s->request.witness && !m->witness)
+        return fail(EXIT_FAILED,
+                    "%s is already set up without --witness, and was left unchanged; run `quorumfs leave%s`, and join "
+                    "again",
+                    machine_subject(m), machine_option(m).text);
+    int code = stores_choose(s, &trial); /* A bad store must be refused before anything else changes. */
+    if (!code) code = correct_locations(s);
+    if (!code) code = stores_correct(s);
+    return code ? code : correct_mount_options(s);
+}

@@ -1,0 +1,275 @@
+/* setup.c - `quorumfs init` and `quorumfs join`.
+ *
+ * Both first refuse everything that they can foresee, so that a mistake does not spend a token. They then go through
+ * the stages of machine.h, and a repeated command continues at the stage that was recorded last. */
+#include "admin/setup/setup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "admin/client/copies.h"
+#include "admin/client/enroll.h"
+#include "admin/client/files.h"
+#include "admin/setup/host.h"
+#include "admin/setup/identities.h"
+#include "admin/setup/membership.h"
+#include "admin/setup/replace.h"
+#include "admin/setup/up.h"
+#include "mount/mount.h"
+#include "admin/setup/clone.h"
+#include "admin/setup/data.h"
+#include "admin/setup/network.h"
+#include "admin/setup/settings.h"
+#include "admin/setup/stores.h"
+
+#define MOUNT_ASK_MS 60000
+#define SCHEDULE_MS  60000
+#define FIRST_TOKENS 2
+
+/* ---- checks ---- */
+
+static int check_role(const struct setup *s)
+{
+    const struct setup_request *r = &s->request;
+    enum role role = s->machine.role;
+    const char *option = r->address ? "--address" : r->data ? "--data" : r->http ? "--http" : NULL;
+    if (!option)
+        option = r->witness ? "--witness" : r->store_count ? "--store" : r->remove_store ? "--remove-store" : NULL;
+    if (option && role != ROLE_NODE)
+        return usage_error(r->command, "%s does not apply: with the role %s, this machine runs no node", option,
+                           identity_role_name(role));
+    if (r->writeback && role == ROLE_READ_ONLY)
+        return usage_error(r->command, "--writeback does not apply to a read-only token");
+    if (access("/dev/fuse", R_OK | W_OK) == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, "mounting needs /dev/fuse: %s; load the module fuse, or give the container the device",
+                err_text(-errno));
+}
+
+/* The nonce survives a repetition, because the cluster may have recorded it with the token. */
+static int begin(struct setup *s)
+{
+    struct machine *m = &s->machine, earlier = *m;
+    bool repeated = earlier.stage == STAGE_STARTED;
+    *m = (struct machine){.system = earlier.system, .has_left = earlier.has_left, .founder = s->request.founder};
+    memcpy(m->dir, earlier.dir, sizeof m->dir);
+    memcpy(m->first_dir, earlier.dir, sizeof m->dir);
+    m->role = s->request.founder ? ROLE_NODE : s->request.token.grant.role;
+    m->writeback = s->request.writeback;
+    m->witness = s->request.witness;
+    m->owns_tls = repeated && earlier.owns_tls;
+    memcpy(m->token, s->request.token.grant.id, sizeof m->token);
+    for (size_t at = 0; at < sizeof m->nonce; at += sizeof(uint64_t))
+        store_u64(m->nonce + at, repeated ? load_u64(earlier.nonce + at) : io_random());
+    struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
+    int code = check_role(s);
+    if (!code && !m->owns_tls && identities_exist(m))
+        code = fail(EXIT_FAILED, "%s already holds a CA or identities, which were left unchanged; move them away first",
+                    tls.text);
+    if (!code) code = host_of(m)->check_unused(m);
+    if (!code) code = settings_choose(s);
+    if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
+    return code ? code : machine_save(m, STAGE_STARTED);
+}
+
+/* An unfinished `join` may also be repeated with a new token of the same cluster, which then stays unused. */
+static bool is_repetition(const struct setup *s)
+{
+    const struct machine *m = &s->machine;
+    struct cluster known;
+    if (m->founder || s->request.founder) return m->founder == s->request.founder;
+    if (!s->request.has_token || memcmp(m->token, s->request.token.grant.id, sizeof m->token) == 0) return true;
+    return m->stage < STAGE_DONE && m->role == s->request.token.grant.role && cluster_load(m->dir, &known) == 0 &&
+           machine_shares_address(&known, &s->request.members);
+}
+
+static int resume(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (m->stage == STAGE_LEAVING) return fail(EXIT_FAILED, "`quorumfs leave` was interrupted; repeat it first");
+    if (!is_repetition(s))
+        return fail(EXIT_FAILED,
+                    "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave%s` first",
+                    machine_subject(m), machine_option(m).text);
+    int code = check_role(s);
+    if (!code) code = host_of(m)->load(m);
+    if (!code) code = host_select_identity(m);
+    if (!code && m->node.id && m->stage >= STAGE_MEMBER) code = clone_refuse_running(m, m->node.addr);
+    return code ? code : settings_correct(s);
+}
+
+/* ---- the stages ---- */
+
+static int enroll(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = m->founder ? identities_create(m) : identities_request(m, &s->request.token, &s->request.members);
+    if (m->founder) m->node.id = 1;
+    if (!code && m->data[0]) code = data_make_empty(m->data);
+    if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
+    if (!code) code = stores_prepare(m, NULL);
+    if (!code) code = clone_bind(m);
+    return code ? code : machine_save(m, STAGE_ENROLLED);
+}
+
+static int schedule_snapshots(const struct cluster *cluster)
+{
+    static const struct kv_schedule schedule = {
+        .keep = {[KV_SNAPSHOT_HOURLY] = 24, [KV_SNAPSHOT_DAILY] = 7, [KV_SNAPSHOT_WEEKLY] = 4}};
+    struct cli_client client;
+    struct buf encoded = {0};
+    kv_schedule_encode(&schedule, &encoded);
+    struct kv_op op = {.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)};
+    cli_client_open(&client, cluster, "init");
+    int err = cli_call(&client, &op, SCHEDULE_MS, NULL, NULL);
+    cli_client_close(&client);
+    buf_free(&encoded);
+    if (err) return fail(EXIT_FAILED, "cannot schedule snapshots: %s; repeat the command", err_text(err));
+    printf(
+        "snapshots: %u hourly, %u daily and %u weekly ones are kept; change that with `quorumfs snapshot schedule`\n",
+        schedule.keep[KV_SNAPSHOT_HOURLY], schedule.keep[KV_SNAPSHOT_DAILY], schedule.keep[KV_SNAPSHOT_WEEKLY]);
+    return EXIT_OK;
+}
+
+/* The operator may have chosen otherwise since an interrupted command. */
+static int choose_copies(const struct cluster *cluster)
+{
+    struct kv_copies settings = {.copies = KV_COPIES_AUTO};
+    int err =
+        copies_call(cluster, kv_op_copies_set(&settings, KV_COPIES_SET_COPIES | KV_COPIES_SET_IF_UNSET), SCHEDULE_MS);
+    return err ? fail(EXIT_FAILED, "cannot set the number of copies: %s; repeat the command", err_text(err)) : EXIT_OK;
+}
+
+/* Gives a new cluster its first settings. Each step must be safe to repeat. */
+static int configure_new_cluster(const struct machine *m)
+{
+    struct cluster cluster;
+    int code = cluster_parse("init", m->dir, &cluster);
+    if (!code && geteuid() != 0) up_own_root(&cluster);
+    if (!code) code = choose_copies(&cluster);
+    return code ? code : schedule_snapshots(&cluster);
+}
+
+static int form_cluster(const struct machine *m)
+{
+    int err = machine_write_members(m->dir, &m->node, 1);
+    if (err) return fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err));
+    int code = identities_register(m);
+    return code ? code : configure_new_cluster(m);
+}
+
+/* The second start_node() stores the settings without --new, with which an emptied node would form a second cluster. */
+static int run_node(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = m->stage == STAGE_ENROLLED ? replace_inherit(m, &s->request.token.grant) : EXIT_OK;
+    if (!code) code = host_of(m)->start_node(m, s->restart);
+    if (!code) code = replace_recall(m, &s->request.token.grant);
+    if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, &s->request.token.grant);
+    if (!code && m->stage == STAGE_ENROLLED) {
+        code = m->founder ? form_cluster(m) : membership_enter(m);
+        if (!code) code = machine_save(m, STAGE_MEMBER);
+        if (!code && m->founder) code = host_of(m)->start_node(m, false);
+    }
+    if (!code)
+        printf("node %" PRIu64 ": running at %s%s, with its data in %s\n", m->node.id, m->node.addr,
+               m->witness ? " as a witness" : "", m->data);
+    for (unsigned i = 0; !code && i < m->stores.n; i++) printf("store: %s\n", m->stores.path[i]);
+    if (!code && m->http[0]) printf("status page: http://%s/\n", m->http);
+    if (!code && s->guessed) network_name_choice(m);
+    fflush(stdout);
+    if (code || m->founder) return code;
+    return s->request.token.grant.replaces ? replace_finish(m, &s->request.token.grant) : membership_promote(m);
+}
+
+static void print_mode(const struct machine *m)
+{
+    if (machine_writes_back(m))
+        puts("mode: write-back; as on a local disk, a change is durable once `fsync` returns");
+    else
+        puts("mode: default; every change is durable when it returns. Write-back mode is much faster for small files");
+}
+
+static int run_mount(struct machine *m)
+{
+    struct machine_path point = host_mount_point(m);
+    int code = m->stage < STAGE_MEMBER ? machine_save(m, STAGE_MEMBER) : EXIT_OK;
+    if (!code) code = host_of(m)->mount(m);
+    int err = code ? 0 : mount_ask(point.text, MOUNT_ASK_MS);
+    if (err)
+        return fail(EXIT_UNREACHABLE, "the mount at %s does not work: %s; see `quorumfs status`", point.text,
+                    err_text(err));
+    if (!code) code = machine_save(m, STAGE_DONE);
+    if (code) return code;
+    if (m->role != ROLE_READ_ONLY) print_mode(m);
+    printf("mounted at %s\n", point.text);
+    return EXIT_OK;
+}
+
+static int invite(const struct machine *m)
+{
+    struct cluster cluster;
+    int code = cluster_parse("init", m->dir, &cluster);
+    if (code) return code;
+    printf("\nRun one of these commands on each of the next two machines%s. Each works once, within an hour.\n\n",
+           m->system ? ", as root" : ", with --dir DIR if it has no systemd");
+    for (unsigned i = 0; !code && i < FIRST_TOKENS; i++)
+        code =
+            token_print_new(&cluster, &(struct token_wish){.role = ROLE_NODE, .life_ms = TOKEN_LIFE_MS},
+                            ENROLL_TIMEOUT_MS, "    quorumfs join ", machine_writes_back(m) ? MACHINE_WRITEBACK : "");
+    return code;
+}
+
+static bool is_new(const struct machine *m) { return m->stage <= STAGE_STARTED || m->stage == STAGE_LEFT; }
+
+static int run_stages(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    int code = is_new(m) ? begin(s) : resume(s);
+    if (!code && m->stage == STAGE_STARTED) code = enroll(s);
+    if (code) return code;
+    s->refused = false;
+    code = host_select_identity(m);
+    if (!code && m->role == ROLE_NODE) code = run_node(s);
+    if (!code) code = run_mount(m);
+    return code || !m->founder ? code : invite(m);
+}
+
+static int run_locked(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    struct machine_path lock_file = machine_path(m->dir, "up.pid");
+    bool had_lock_file = m->system || access(lock_file.text, F_OK) == 0;
+    int lock = host_lock(m);
+    if (lock < 0) return EXIT_FAILED;
+    int code = machine_load(s->request.dir, m); /* Another command may have finished just before the lock was taken. */
+    if (!code) code = run_stages(s);
+    if (s->refused && !had_lock_file) unlink(lock_file.text);
+    close(lock);
+    return code;
+}
+
+static int check_tokenless(const struct setup_request *r)
+{
+    struct machine m;
+    bool exists = machine_exists(r->dir ? r->dir : MACHINE_SYSTEM_DIR);
+    int code = exists ? machine_load(r->dir, &m) : EXIT_OK;
+    if (code || (exists && !is_new(&m))) return code;
+    return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member");
+}
+
+int setup_run(const struct setup_request *request)
+{
+    struct setup s = {.request = *request, .refused = true};
+    const char *dir = request->dir;
+    int code = request->founder || request->has_token ? EXIT_OK : check_tokenless(request);
+    if (!code) code = settings_check_syntax(request);
+    if (!code && !dir) code = system_check(request->command);
+    if (!code) code = settings_make_directory(&s, dir ? dir : MACHINE_SYSTEM_DIR, 0755);
+    if (!code) code = machine_load(dir, &s.machine);
+    if (!code && dir && s.machine.system)
+        code = usage_error(request->command, "%s is for the systemd service; choose another --dir", s.machine.dir);
+    if (!code) code = run_locked(&s);
+    settings_finish(&s);
+    return code;
+}

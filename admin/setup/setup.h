@@ -1,0 +1,48 @@
+/* setup.h - the commands that set up a machine as part of a secured cluster. They write the files and start the
+ * services that the recipe in docs/MANUAL-SETUP.md describes. */
+#ifndef QFS_SETUP_SETUP_H
+#define QFS_SETUP_SETUP_H
+
+#include "admin/client/cluster.h"
+#include "kv/enroll.h"
+
+#define SYSTEM_MOUNT "/mnt/quorumfs"
+
+/* The arguments of `quorumfs init` or `join`. An option that was not given is NULL. */
+struct setup_request {
+    const char *command;
+    const char *address, *mount, *dir, *data, *http, *mount_options;
+    const char *const *stores, *remove_store;
+    size_t store_count;
+    bool writeback, witness;
+    bool founder;           /* the command is `init` */
+    bool has_token;         /* without one, `join` only repeats an earlier `join` */
+    struct token token;     /* of `join` */
+    struct cluster members; /* in the token */
+};
+/* These functions print their errors and return an exit code. */
+int setup_run(const struct setup_request *request);
+/* `dir` is NULL for the machine that systemd runs. */
+int setup_leave(const char *dir, bool force);
+/* These work on the machine that systemd runs, and do nothing unless it was set up. */
+int setup_suspend(void);
+int setup_resume(void);
+
+struct address_request {
+    const char *dir, *address; /* each may be NULL */
+    const char *const *peers;
+    size_t peer_count;
+};
+int setup_address(const struct address_request *request);
+
+struct setup_up {
+    const char *http; /* may be NULL */
+    uint64_t wait_ms;
+    bool no_mount, writeback;
+};
+/* `quorumfs up` in a directory made by `init` or `join`. It does not wait for the other machines. */
+int setup_up(const char *dir, const struct setup_up *options);
+/* For `quorumfs down` in such a directory: replaces the members with the node that runs here, if there is one. */
+int setup_local_members(struct cluster *cluster);
+
+#endif

@@ -1,0 +1,209 @@
+/* node_process.c - the process that runs one node: start-up, signals and shutdown. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "admin/client/identity.h"
+#include "admin/monitor/monitor.h"
+#include "daemon/node_process.h"
+#include "admin/client/stores.h"
+#include "admin/client/renewal.h"
+#include "io/authority.h"
+#include "kv/enroll.h"
+#include "admin/client/address.h"
+
+#define FILES_RESERVED   512 /* for the disk, the peers and libraries */
+#define FILES_OF_STORE   264
+#define CLIENT_FILES_MIN 64
+#define ADDRESS_CHECK_NS (60 * NS_PER_S)
+#define JOIN_PROBE_NS    (10 * NS_PER_S)
+
+struct process {
+    const struct node_args *args;
+    struct kv_server_config config;
+    struct io_loop *loop;
+    struct kv_server *server;
+    struct renewal *renewal;
+    struct trace trace;
+    struct kv_status_call probes[RAFT_PEERS_MAX];
+    struct timer address_check;
+    bool address_missing;
+    int code;
+    bool stopping;
+};
+
+static void stopped(void *arg)
+{
+    struct process *p = arg;
+    io_loop_stop(p->loop);
+}
+
+/* A second signal does not wait for the transfer of leadership. */
+static void on_signal(void *arg, int signum)
+{
+    struct process *p = arg;
+    if (p->stopping)
+        stopped(p);
+    else
+        kv_server_stop(p->server, stopped, p);
+    p->stopping = true;
+}
+
+/* Returns NULL without --ca, and after logging an error. */
+static struct authority *load_authority(struct process *p)
+{
+    struct buf why = {0};
+    struct authority *authority = p->args->ca ? io_authority_open(p->loop, p->args->ca, &why) : NULL;
+    if (why.n) trace_error(&p->trace, "cannot load the CA: %s", (char *)why.p);
+    buf_free(&why);
+    return authority;
+}
+
+static void reload(void *arg)
+{
+    struct process *p = arg;
+    if (!io_tls_reload(p->loop)) trace_info(&p->trace, "received SIGHUP, but this node has no identity to reload");
+    load_authority(p);
+}
+
+static void on_hangup(void *arg, int signum)
+{
+    struct process *p = arg;
+    reload(p);
+    renewal_check(p->renewal);
+}
+
+static uint32_t list_members(void *arg, struct raft_member out[RAFT_PEERS_MAX])
+{
+    struct process *p = arg;
+    return node_members(kv_server_node(p->server), out);
+}
+
+static void on_fatal(void *arg, int err, const char *text)
+{
+    struct process *p = arg;
+    p->code = fail(EXIT_FAILED, "this node stops: %s (%s)", text, err_text(err));
+    io_loop_stop(p->loop);
+}
+
+/* Each client needs a file descriptor. */
+static void bound_clients(struct process *p)
+{
+    uint64_t reserved = FILES_RESERVED + (uint64_t)p->config.node.log.stores.n * FILES_OF_STORE;
+    uint64_t files = io_files_max(), left = max_u64(files, reserved + CLIENT_FILES_MIN) - reserved;
+    p->config.strangers_max = (uint32_t)min_u64(KV_STRANGERS_MAX, left / 8);
+    p->config.clients_max = (uint32_t)min_u64(KV_CLIENTS_MAX, left - left / 8);
+    if (p->config.clients_max < KV_CLIENTS_MAX)
+        trace_warn(&p->trace,
+                   "this node serves at most %u clients, because it may open only %" PRIu64 " files (ulimit -n)",
+                   p->config.clients_max, files);
+}
+
+static void announce(struct process *p)
+{
+    char date[IO_DATE_MAX];
+    const struct identity *self = net_identity(io_net(p->loop));
+    trace_info(&p->trace, "node %" PRIu64 ": quorumfs " QFS_VERSION " started, listening on %s, data in %s",
+               p->config.node.id, p->config.listen, p->args->data);
+    if (self)
+        trace_line(&p->trace, cli_expires_soon(self->expires) ? TRACE_WARN : TRACE_INFO,
+                   "TLS is on: the identity is %s, serial %s, and expires on %s", self->name, self->serial,
+                   io_date(self->expires, date));
+    else if (!address_is_local(p->config.listen))
+        trace_warn(&p->trace, "TLS is off: anyone who can connect to %s can read and change everything; use --identity",
+                   p->config.listen);
+}
+
+/* A node that listens on all interfaces would otherwise only find that nobody connects to it. */
+static void check_address(struct timer *t)
+{
+    struct process *p = t->arg;
+    struct raft_member own;
+    struct clock *clock = io_clock(p->loop);
+    bool missing = node_member(kv_server_node(p->server), p->config.node.id, &own) && address_is_missing(own.addr);
+    if (missing && !p->address_missing)
+        trace_warn(&p->trace,
+                   "this machine does not have the address %s, at which the members look for it; unless that is "
+                   "forwarded here, run `quorumfs address NEW_ADDRESS`",
+                   own.addr);
+    p->address_missing = missing;
+    clock_arm(clock, t, clock_now(clock) + ADDRESS_CHECK_NS);
+}
+
+static void probe_done(struct kv_status_call *call, int err, struct slice text) {}
+
+/* A joining node only waits to be dialled. Dialling the cluster once makes the network layer log wrong addresses and
+ * certificates, and tells it whether the peers are remote. */
+static void probe_cluster(struct process *p)
+{
+    struct clock *clock = io_clock(p->loop);
+    for (unsigned i = 0; i < p->args->cluster.n; i++) {
+        p->probes[i] = (struct kv_status_call){.done = probe_done, .deadline = clock_now(clock) + JOIN_PROBE_NS};
+        memcpy(p->probes[i].addr, p->args->cluster.members[i].addr, ADDR_MAX);
+        kv_status(io_net(p->loop), clock, &p->probes[i]);
+    }
+}
+
+static void serve(struct process *p)
+{
+    const char *http = p->args->http;
+    struct monitor *monitor = http ? monitor_start(p->loop, http, p->server, p->config.listen) : NULL;
+    if (http && !monitor) {
+        p->code = EXIT_FAILED;
+        return;
+    }
+    io_on_signal(p->loop, SIGTERM, on_signal, p);
+    io_on_signal(p->loop, SIGINT, on_signal, p);
+    announce(p);
+    if (p->args->join) probe_cluster(p);
+    struct authority *authority = load_authority(p);
+    if (authority) kv_server_use_authority(p->server, authority);
+    p->renewal = renewal_start(p->loop, &(struct renewal_config){p->args->ca, &p->trace, list_members, reload, p});
+    p->address_check = (struct timer){.fire = check_address, .arg = p};
+    if (p->args->ca) check_address(&p->address_check);
+    io_loop_run(p->loop);
+    clock_disarm(io_clock(p->loop), &p->address_check);
+    renewal_stop(p->renewal);
+    p->renewal = NULL;
+    monitor_stop(monitor);
+}
+
+static void open_and_serve(struct process *p, struct buf *why)
+{
+    struct disk *disk;
+    const char *data = p->args->data;
+    if (io_disk_open(p->loop, data, &disk, why)) {
+        p->code = fail(EXIT_FAILED, "data directory %s: %.*s", data, (int)why->n, why->p);
+        return;
+    }
+    stores_open(p->loop, disk, &p->config.node.log.stores);
+    if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
+        p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
+    else
+        serve(p);
+    if (p->code && p->args->ca && address_is_missing(p->config.listen))
+        fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
+             p->config.listen);
+    io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
+    stores_close(&p->config.node.log.stores, p->code);
+    kv_server_free(p->server);
+}
+
+int node_process_run(const struct node_args *args)
+{
+    struct buf why = {0};
+    struct process p = {.args = args, .config = args->config, .loop = io_loop_new()};
+    reuse_data_buffers();
+    io_prefer_latency();
+    io_trace_fd(&p.trace, STDERR_FILENO, args->level);
+    io_loop_trace(p.loop, &p.trace);
+    io_on_signal(p.loop, SIGHUP, on_hangup, &p);
+    p.config.trace = p.config.node.trace = &p.trace;
+    p.config.node.seed = io_random();
+    p.config.fatal = on_fatal;
+    p.config.fatal_arg = &p;
+    bound_clients(&p);
+    open_and_serve(&p, &why);
+    io_loop_free(p.loop);
+    buf_free(&why);
+    return p.code;
+}

@@ -1,0 +1,19 @@
+/* node_process.h - what the option parser of `quorumfs node` passes to the process that runs the node. */
+#ifndef QFS_DAEMON_NODE_H
+#define QFS_DAEMON_NODE_H
+
+#include "admin/client/cluster.h"
+
+struct node_args {
+    struct kv_server_config config;
+    const char *data, *http, *ca, *advertise;
+    const char *members, *join; /* the values of --cluster and --join */
+    struct cluster cluster;     /* whichever of the two was given */
+    enum trace_level level;
+    bool validate; /* only check the options and the identity */
+};
+
+/* Runs the node until it is stopped, and returns the exit code. */
+int node_process_run(const struct node_args *args);
+
+#endif

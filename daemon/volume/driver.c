@@ -1,0 +1,266 @@
+/* driver.c - see driver.h.
+ *
+ * An engine would let a container write to the local disk under a missing mount, so every call first checks the mount.
+ * Another host may still use a volume that this one removes, so removal only renames it. */
+#include "daemon/volume/driver.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "admin/client/scope.h"
+#include "admin/client/volumes.h"
+#include "util/text.h"
+
+#define REMOVED ".removed"
+
+struct call {
+    const struct driver *driver;
+    const json_t *request;
+    const char *name;
+    struct volumes volumes;
+    char directory[PATH_MAX];                  /* in the cluster */
+    char path[PATH_MAX + DRIVER_NAME_MAX + 1]; /* of the volume, in the cluster */
+    struct buf entries;
+    enum driver_outcome failure; /* what an error reply means */
+};
+
+json_t *driver_error(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    json_t *text = json_vsprintf(format, args);
+    va_end(args);
+    return json_pack("{so}", "Err", text ? text : json_string("the request failed"));
+}
+
+static json_t *failure(struct call *c, int err)
+{
+    if (err == -ETIMEDOUT) c->failure = DRIVER_SILENT;
+    return driver_error("volume %s: %s", c->name ? c->name : "list", volumes_explain(err));
+}
+
+static json_t *local_path(const struct call *c, const char *name)
+{
+    return json_sprintf("%s/%s", c->driver->directory, name);
+}
+
+bool driver_name_is_valid(const char *name)
+{
+    if (!name || !isalnum((unsigned char)name[0]) || strlen(name) > DRIVER_NAME_MAX) return false;
+    for (const char *p = name; *p; p++)
+        if (!isalnum((unsigned char)*p) && !strchr("_.-", *p)) return false;
+    return true;
+}
+
+static int find(struct call *c, struct fs_volume *out)
+{
+    struct kv_volume entry = {0};
+    buf_clear(&c->entries);
+    int err = volumes_fetch_one(&c->volumes, c->path, &c->entries, &entry);
+    *out = entry.volume;
+    if (err == -ENOENT || err == -ENOTDIR) c->failure = DRIVER_ABSENT;
+    if (err != -ENODEV) return err;
+    /* Create can make a volume of an empty directory. Anything else is data that a local volume would hide. */
+    struct fs_attr attr;
+    int found = volumes_find(&c->volumes, c->path, &attr);
+    if (!found && S_ISDIR(attr.mode) && attr.size == 0) c->failure = DRIVER_ABSENT;
+    return found ? found : err;
+}
+
+/* ---- the calls ---- */
+
+struct settings {
+    struct fs_volume volume;
+    bool names_snapshots;
+    struct kv_op attributes; /* a SETATTR of the volume's root */
+};
+
+static bool parse_id(const char *text, uint32_t *out)
+{
+    uint64_t id = 0;
+    bool valid = parse_u64(text, &id) && id < UINT32_MAX;
+    *out = (uint32_t)id;
+    return valid;
+}
+
+static bool parse_mode(const char *text, uint32_t *out)
+{
+    unsigned long mode = strtoul(text, NULL, 8);
+    *out = (uint32_t)mode;
+    return text[0] && !text[strspn(text, "01234567")] && mode <= ALLPERMS;
+}
+
+/* Returns NULL, or what the option needs. */
+static const char *parse_option(const char *key, const char *text, struct settings *s)
+{
+    struct fs_amount *limit = &s->volume.limit;
+    if (strcmp(key, "size") == 0)
+        return parse_bytes(text, &limit->bytes) && limit->bytes <= FS_SIZE_MAX ? NULL : "a size such as 10G";
+    if (strcmp(key, "files") == 0)
+        return parse_u64(text, &limit->files) && limit->files <= FS_SIZE_MAX ? NULL : "a number";
+    if (strcmp(key, "uid") == 0) {
+        s->attributes.flags |= FS_SET_UID;
+        return parse_id(text, &s->attributes.uid) ? NULL : "a numeric user id";
+    }
+    if (strcmp(key, "gid") == 0) {
+        s->attributes.flags |= FS_SET_GID;
+        return parse_id(text, &s->attributes.gid) ? NULL : "a numeric group id";
+    }
+    if (strcmp(key, "mode") == 0) {
+        s->attributes.flags |= FS_SET_MODE;
+        return parse_mode(text, &s->attributes.mode) ? NULL : "an octal mode such as 0770";
+    }
+    check(strcmp(key, "snapshots") == 0);
+    s->names_snapshots = true;
+    s->volume.no_snapshots = text_word_position("false no off 0", text) >= 0;
+    return s->volume.no_snapshots || text_word_position("true yes on 1", text) >= 0 ? NULL : "true or false";
+}
+
+static json_t *parse_options(const json_t *options, struct settings *s)
+{
+    const char *key;
+    json_t *value;
+    if (options && !json_is_null(options) && !json_is_object(options)) return driver_error("Opts must be an object");
+    json_object_foreach((json_t *)options, key, value)
+    {
+        const char *text = json_is_string(value) ? json_string_value(value) : "";
+        if (text_word_position("size files uid gid mode snapshots", key) < 0)
+            return driver_error("unknown option '%s'; the options are size, files, uid, gid, mode and snapshots", key);
+        const char *needed = parse_option(key, text, s);
+        if (needed) return driver_error("the option %s needs %s, not '%s'", key, needed, text);
+    }
+    return NULL;
+}
+
+/* The directory gets its owner and mode first, so that no engine sees the volume without them. */
+static int prepare_directory(struct call *c, struct kv_op attributes)
+{
+    int err = volumes_walk(&c->volumes, slice_str(c->path), true, &attributes.ino);
+    return err ? err : cli_call(&c->volumes.client, &attributes, c->volumes.timeout_ms, NULL, NULL);
+}
+
+/* Each host that uses a volume may create it. The owner and the mode of an existing one stay, because containers change
+ * them. */
+static json_t *create(struct call *c)
+{
+    struct settings s = {.attributes.code = KV_SETATTR};
+    struct fs_volume existing;
+    json_t *refusal = parse_options(json_object_get(c->request, "Opts"), &s);
+    if (refusal) return refusal;
+    int err = find(c, &existing);
+    if (err) {
+        bool is_new = c->failure == DRIVER_ABSENT;
+        c->failure = DRIVER_REFUSED;
+        if (!is_new && err != -ENODEV) return failure(c, err);
+        err = is_new && s.attributes.flags ? prepare_directory(c, s.attributes) : 0;
+        if (!err) err = volumes_create(&c->volumes, c->path, &s.volume);
+        if (err != -EEXIST) return err ? failure(c, err) : json_object();
+        err = find(c, &existing);
+    }
+    if (err) return failure(c, err);
+    const struct fs_amount *limit = &s.volume.limit;
+    if ((limit->bytes && limit->bytes != existing.limit.bytes) ||
+        (limit->files && limit->files != existing.limit.files))
+        return driver_error("volume %s exists with other limits; `quorumfs volume set` changes them", c->name);
+    if (s.names_snapshots && s.volume.no_snapshots != existing.no_snapshots)
+        return driver_error("volume %s exists with another value of snapshots, which cannot be changed", c->name);
+    return json_object();
+}
+
+static json_t *retire(struct call *c)
+{
+    struct fs_volume volume;
+    char removed[PATH_MAX + sizeof REMOVED], name[FS_NAME_MAX + 1];
+    struct kv_op rename = {.code = KV_RENAME, .flags = FS_RENAME_NOREPLACE};
+    snprintf(removed, sizeof removed, "%s/" REMOVED, c->directory);
+    int err = find(c, &volume);
+    if (err == -ENOENT) return json_object();
+    if (!err) err = volumes_walk(&c->volumes, slice_str(removed), true, &rename.ino2);
+    snprintf(name, sizeof name, "%s.%" PRIu64, c->name, volume.id);
+    rename.name2 = slice_str(name);
+    if (!err) err = volumes_call_at(&c->volumes, c->path, rename);
+    return err ? failure(c, err) : json_object();
+}
+
+/* The inode number proves that the local path leads to the volume, and that the mount process is alive. */
+static json_t *mountpoint(struct call *c)
+{
+    struct fs_volume volume;
+    struct stat st;
+    int err = find(c, &volume);
+    if (err) return failure(c, err);
+    json_t *path = local_path(c, c->name);
+    err = stat(json_string_value(path), &st) ? -errno : st.st_ino == volume.id ? 0 : -ESTALE;
+    if (!err) return json_pack("{so}", "Mountpoint", path);
+    json_decref(path);
+    c->failure = err == -ETIMEDOUT ? DRIVER_SILENT : DRIVER_UNMOUNTED;
+    return driver_error("the mount at %s does not work (%s); mount the cluster again", c->driver->directory,
+                        err_text(err));
+}
+
+static json_t *get(struct call *c)
+{
+    struct fs_volume v;
+    int err = find(c, &v);
+    if (err) return failure(c, err);
+    return json_pack("{s{ss so s{sI sI sI sI sb}}}", "Volume", "Name", c->name, "Mountpoint", local_path(c, c->name),
+                     "Status", "bytes", (json_int_t)v.used.bytes, "max_bytes", (json_int_t)v.limit.bytes, "files",
+                     (json_int_t)v.used.files, "max_files", (json_int_t)v.limit.files, "snapshots", !v.no_snapshots);
+}
+
+static json_t *list(struct call *c)
+{
+    struct kv_volume entry;
+    char path[PATH_MAX + 2];
+    size_t length = strlen(c->directory);
+    int err = volumes_fetch(&c->volumes, &c->entries);
+    if (err) return failure(c, err);
+    json_t *volumes = json_array();
+    for (struct reader in = reader_of(buf_slice(&c->entries)); kv_volume_next(&in, &entry);) {
+        snprintf(path, sizeof path, "/%.*s", (int)entry.key.n, (const char *)entry.key.p);
+        if (strncmp(path, c->directory, length) != 0 || path[length] != '/') continue;
+        const char *name = path + length + 1;
+        if (driver_name_is_valid(name))
+            json_array_append_new(volumes, json_pack("{ss so}", "Name", name, "Mountpoint", local_path(c, name)));
+    }
+    return json_pack("{so}", "Volumes", volumes);
+}
+
+/* ---- dispatching ---- */
+
+static json_t *with_cluster(struct call *c, json_t *(*answer)(struct call *c))
+{
+    struct scope scope;
+    struct mount_entry mount;
+    const char *directory = c->driver->directory;
+    if (!mount_table_locate(directory, &mount, c->directory) ||
+        scope_parse(&scope, "volume-plugin", mount.source, NULL)) {
+        c->failure = DRIVER_UNMOUNTED;
+        return driver_error("the cluster is not mounted at %s; mount it and try again", directory);
+    }
+    c->volumes.timeout_ms = c->driver->timeout_ms;
+    cli_client_open(&c->volumes.client, &scope.cluster, "volume-plugin");
+    int code = scope_open(&scope, &c->volumes.client, c->volumes.timeout_ms);
+    if (!code) code = scope_locate(&scope, directory, c->directory);
+    snprintf(c->path, sizeof c->path, "%s/%s", c->directory, c->name ? c->name : "");
+    if (code) c->failure = code == EXIT_UNREACHABLE ? DRIVER_SILENT : DRIVER_UNMOUNTED;
+    json_t *reply = code ? driver_error("the mount at %s does not answer; see the plugin's log", directory) : answer(c);
+    cli_client_close(&c->volumes.client);
+    buf_free(&c->entries);
+    return reply;
+}
+
+json_t *driver_call(const struct driver *d, enum driver_verb verb, const json_t *request, enum driver_outcome *outcome)
+{
+    static json_t *(*const answers[])(struct call * c) = {
+        [DRIVER_CREATE] = create,   [DRIVER_REMOVE] = retire, [DRIVER_MOUNT] = mountpoint,
+        [DRIVER_PATH] = mountpoint, [DRIVER_GET] = get,       [DRIVER_LIST] = list};
+    struct call c = {.driver = d, .request = request, .failure = DRIVER_REFUSED};
+    if (verb != DRIVER_LIST) c.name = json_string_value(json_object_get(request, "Name"));
+    json_t *reply = with_cluster(&c, answers[verb]);
+    *outcome = json_object_get(reply, "Err") ? c.failure : DRIVER_DONE;
+    return reply;
+}

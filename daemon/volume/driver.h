@@ -1,0 +1,35 @@
+/* driver.h - carries out one call of Docker's volume plugin protocol in the cluster. It keeps no state between calls,
+ * and it can block for as long as a mount does. */
+#ifndef QFS_DAEMON_VOLUME_DRIVER_H
+#define QFS_DAEMON_VOLUME_DRIVER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define DRIVER_NAME_MAX 200 /* leaves space for the suffix of a removed volume */
+
+struct driver {
+    const char *directory; /* absolute, and inside a mount of the cluster; each volume is an entry of it */
+    uint64_t timeout_ms;
+};
+
+enum driver_verb { DRIVER_CREATE, DRIVER_REMOVE, DRIVER_MOUNT, DRIVER_PATH, DRIVER_GET, DRIVER_LIST };
+
+enum driver_outcome {
+    DRIVER_DONE,
+    DRIVER_ABSENT,    /* The cluster has confirmed that there is no such volume. */
+    DRIVER_REFUSED,   /* The request is wrong, or the cluster has refused it. */
+    DRIVER_UNMOUNTED, /* The mount is missing or dead. */
+    DRIVER_SILENT,    /* The mount or the cluster has not replied in time. */
+};
+
+/* Returns whether Docker and Podman accept the name, and it is not too long. */
+bool driver_name_is_valid(const char *name);
+/* Returns a reply with the member "Err". */
+__attribute__((format(printf, 1, 2))) json_t *driver_error(const char *format, ...);
+/* Returns the reply, which is an error unless the outcome is DRIVER_DONE. Except for DRIVER_LIST, the request has a
+ * valid Name. */
+json_t *driver_call(const struct driver *d, enum driver_verb verb, const json_t *request, enum driver_outcome *outcome);
+
+#endif

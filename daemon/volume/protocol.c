@@ -1,0 +1,204 @@
+/* protocol.c - see protocol.h. */
+#include "daemon/volume/protocol.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/format.h"
+#include "admin/client/cluster.h"
+#include "admin/client/mount_table.h"
+#include "util/file.h"
+
+#define BRIEF_MS         3000u   /* outlasts an election, and Podman waits 5 s for a reply */
+#define MOUNT_WAIT_MS    100000u /* Docker waits two minutes for the reply to Mount. */
+#define RETRY_MS         250
+#define GRACE_MS         1500u /* for the driver to report its own timeout */
+#define ANONYMOUS_LENGTH 64u
+
+struct result {
+    enum driver_outcome outcome;
+    json_t *reply;
+};
+
+static uint64_t now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / NS_PER_MS;
+}
+
+/* ---- calling the driver ---- */
+
+/* It writes the outcome as one byte, and then the reply as one line. */
+static _Noreturn void run_child(const struct driver *d, enum driver_verb verb, const json_t *request, int out)
+{
+    enum driver_outcome outcome;
+    struct buf text = {0};
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(out, STDOUT_FILENO);
+    closefrom(STDERR_FILENO + 1);
+    json_t *reply = driver_call(d, verb, request, &outcome);
+    buf_printf(&text, "%c%s\n", '0' + outcome, json_dumps(reply, JSON_COMPACT));
+    _exit(file_write_all(STDOUT_FILENO, text.p, text.n) != 0);
+}
+
+static bool read_line(int fd, uint64_t deadline, struct buf *line)
+{
+    char bytes[4096];
+    while (line->n == 0 || line->p[line->n - 1] != '\n') {
+        uint64_t now = now_ms();
+        if (now >= deadline) return false;
+        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)min_u64(deadline - now, INT_MAX)) <= 0) continue;
+        ssize_t n = read(fd, bytes, sizeof bytes);
+        if (n <= 0) return false;
+        buf_append(line, bytes, (size_t)n);
+    }
+    return true;
+}
+
+/* The driver runs in a process of its own, because only SIGKILL ends a call into a mount that has no quorum. */
+static struct result attempt(const struct protocol *p, enum driver_verb verb, const json_t *request,
+                             uint64_t timeout_ms)
+{
+    struct result result = {DRIVER_SILENT, NULL};
+    struct buf line = {0};
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC)) return (struct result){DRIVER_REFUSED, driver_error("cannot create a pipe: %m")};
+    pid_t child = fork();
+    if (child == 0) run_child(&(struct driver){p->driver.directory, timeout_ms}, verb, request, ends[1]);
+    if (child < 0) result = (struct result){DRIVER_REFUSED, driver_error("cannot start a process: %m")};
+    close(ends[1]);
+    if (child > 0 && read_line(ends[0], timeout_ms ? now_ms() + timeout_ms + GRACE_MS : UINT64_MAX, &line))
+        result = (struct result){(enum driver_outcome)(line.p[0] - '0'),
+                                 json_loadb((const char *)line.p + 1, line.n - 1, 0, NULL)};
+    if (child > 0) {
+        kill(-child, SIGKILL);
+        kill(child, SIGKILL);
+        waitpid(child, NULL, 0);
+    }
+    close(ends[0]);
+    buf_free(&line);
+    if (!result.reply)
+        result.reply = driver_error("the mount at %s does not answer; check the cluster with `quorumfs status`",
+                                    p->driver.directory);
+    return result;
+}
+
+/* ---- what this host has seen ---- */
+
+static bool has_seen(const struct protocol *p, const char *name)
+{
+    char *path = str_printf("%s/%s", p->state, name);
+    bool seen = access(path, F_OK) == 0;
+    free(path);
+    return seen;
+}
+
+static void remember(const struct protocol *p, const char *name, bool exists)
+{
+    if (has_seen(p, name) == exists) return;
+    char *path = str_printf("%s/%s", p->state, name);
+    int err = exists ? file_make_directories(p->state, 0755, 0700) : unlink(path) ? -errno : 0;
+    int fd = exists && !err ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+    if (exists && !err) err = fd < 0 ? -errno : file_sync_directory(p->state);
+    if (fd >= 0) close(fd);
+    if (err && err != -ENOENT) fail(0, "warning: cannot update %s: %s; see --state", path, err_text(err));
+    free(path);
+}
+
+static struct result ask(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
+                         uint64_t timeout_ms)
+{
+    struct result result = attempt(p, verb, request, timeout_ms);
+    if (result.outcome != DRIVER_DONE && result.outcome != DRIVER_ABSENT) return result;
+    p->reached_by_plugin = true;
+    p->reached_by_engine = true;
+    if (name) remember(p, name, result.outcome == DRIVER_DONE && verb != DRIVER_REMOVE);
+    return result;
+}
+
+/* ---- the calls ---- */
+
+static uint64_t brief_ms(const struct protocol *p)
+{
+    return p->driver.timeout_ms ? min_u64(p->driver.timeout_ms, BRIEF_MS) : BRIEF_MS;
+}
+
+static bool is_anonymous(const char *name)
+{
+    return strlen(name) == ANONYMOUS_LENGTH && strspn(name, "0123456789abcdef") == ANONYMOUS_LENGTH;
+}
+
+static json_t *get(struct protocol *p, const json_t *request, const char *name)
+{
+    struct result result = ask(p, DRIVER_GET, request, name, brief_ms(p));
+    if (result.outcome == DRIVER_DONE || result.outcome == DRIVER_ABSENT) return result.reply;
+    if (is_anonymous(name) && !has_seen(p, name)) return result.reply;
+    json_t *problem = json_object_get(result.reply, "Err");
+    fail(0, "warning: assuming that the volume %s exists: %s", name, json_string_value(problem));
+    json_t *reply = json_pack("{s{ss s{sO}}}", "Volume", "Name", name, "Status", "unverified", problem);
+    json_decref(result.reply);
+    return reply;
+}
+
+/* Without an entry in the mount table, the path would lead to the local disk. */
+static bool is_mounted(const struct protocol *p)
+{
+    char rest[PATH_MAX];
+    struct mount_entry mount;
+    return mount_table_locate(p->driver.directory, &mount, rest);
+}
+
+static json_t *mount_volume(struct protocol *p, const json_t *request, const char *name)
+{
+    bool restarts = !p->reached_by_engine && has_seen(p, name), boots = !p->reached_by_plugin;
+    if (!restarts) return ask(p, DRIVER_MOUNT, request, name, p->driver.timeout_ms).reply;
+    uint64_t deadline = now_ms() + MOUNT_WAIT_MS;
+    struct result result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
+    if (boots && result.outcome == DRIVER_UNMOUNTED)
+        fail(0, "warning: a container with the volume %s waits for the mount", name);
+    while (boots && result.outcome == DRIVER_UNMOUNTED && now_ms() < deadline) {
+        json_decref(result.reply);
+        poll(NULL, 0, RETRY_MS);
+        result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
+    }
+    if (result.outcome != DRIVER_SILENT || !is_mounted(p)) return result.reply;
+    json_decref(result.reply);
+    fail(0, "warning: a container with the volume %s waits for the cluster", name);
+    return json_pack("{so}", "Mountpoint", json_sprintf("%s/%s", p->driver.directory, name));
+}
+
+json_t *protocol_call(struct protocol *p, const char *call, const json_t *request)
+{
+    static const char *const named_calls[] = {[DRIVER_CREATE] = "/VolumeDriver.Create",
+                                              [DRIVER_REMOVE] = "/VolumeDriver.Remove",
+                                              [DRIVER_MOUNT] = "/VolumeDriver.Mount",
+                                              [DRIVER_PATH] = "/VolumeDriver.Path",
+                                              [DRIVER_GET] = "/VolumeDriver.Get"};
+    if (strcmp(call, "/Plugin.Activate") == 0) {
+        p->reached_by_engine = false;
+        return json_pack("{s[s]}", "Implements", "VolumeDriver");
+    }
+    if (strcmp(call, "/VolumeDriver.Capabilities") == 0) return json_pack("{s{ss}}", "Capabilities", "Scope", "global");
+    if (strcmp(call, "/VolumeDriver.Unmount") == 0) return json_object();
+    if (strcmp(call, "/VolumeDriver.List") == 0) return ask(p, DRIVER_LIST, request, NULL, brief_ms(p)).reply;
+    for (enum driver_verb verb = 0; verb < sizeof named_calls / sizeof *named_calls; verb++) {
+        if (strcmp(call, named_calls[verb]) != 0) continue;
+        const char *name = json_string_value(json_object_get(request, "Name"));
+        if (!driver_name_is_valid(name))
+            return driver_error("the request needs a Name of up to %d letters, digits and characters of '_.-' that "
+                                "starts with a letter or digit",
+                                DRIVER_NAME_MAX);
+        if (verb == DRIVER_GET) return get(p, request, name);
+        if (verb == DRIVER_MOUNT) return mount_volume(p, request, name);
+        return ask(p, verb, request, name, verb == DRIVER_PATH ? brief_ms(p) : p->driver.timeout_ms).reply;
+    }
+    return NULL;
+}

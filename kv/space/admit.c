@@ -1,0 +1,256 @@
+/* admit.c - see admit.h. */
+#include "kv/space/place.h"
+#include "kv/space/space.h"
+#include "kv/store/trial.h"
+
+#define RELEASE_NS       (1500 * NS_PER_MS) /* A change waits this long for mounts to release files. */
+#define RELEASE_AGAIN_NS (50 * NS_PER_MS)   /* It waits only this long if such a wait has just been in vain. */
+#define RECENT_NS        (10 * NS_PER_S)
+#define REUSE_NS         (KV_REUSE_TICKS * KV_TICK_NS)
+#define RETRY_MIN_NS     (2 * NS_PER_MS)
+#define RETRY_MAX_NS     (100 * NS_PER_MS)
+#define ABANDONED_NS     (2 * NS_PER_S)
+
+/* One decision about one change. */
+struct applicant {
+    struct kv_server *server;
+    struct kv__conn *conn;
+    uint64_t session;
+    const struct kv_op *op;
+    uint64_t now;
+    struct kv__orphans orphans; /* as last counted */
+    bool counted;
+};
+
+/* ---- how long a change has waited ---- */
+
+struct wait {
+    uint64_t since, seen;
+};
+
+/* A change that is sent again has a new number, so it is recognized by its arguments. */
+static uint64_t identity_of(const struct applicant *a)
+{
+    const struct kv_op *op = a->op;
+    const uint64_t fields[] = {a->session, op->code, op->ino, op->ino2, op->off, op->off2, op->len, op->data.n};
+    uint64_t hash = hash64(0, fields, sizeof fields);
+    return op->name.n ? hash64(hash, op->name.p, op->name.n) : hash;
+}
+
+static struct wait wait_of(struct slice value)
+{
+    struct wait wait;
+    check(value.n == sizeof wait);
+    memcpy(&wait, value.p, sizeof wait);
+    return wait;
+}
+
+static uint64_t time_waited(const struct applicant *a)
+{
+    const struct omap *waits = a->server->admission.waits;
+    uint64_t key = identity_of(a);
+    struct slice value;
+    return waits && omap_get(waits, slice_of(&key, sizeof key), &value) ? a->now - wait_of(value).since : 0;
+}
+
+static void note_wait(const struct applicant *a)
+{
+    struct kv__admission *admission = &a->server->admission;
+    uint64_t key = identity_of(a), waited = time_waited(a);
+    const struct wait wait = {.since = a->now - waited, .seen = a->now};
+    if (!admission->waits) admission->waits = omap_new();
+    omap_put(admission->waits, slice_of(&key, sizeof key), slice_of(&wait, sizeof wait));
+    a->conn->applicant.retry_at = a->now + max_u64(RETRY_MIN_NS, min_u64(waited / 2, RETRY_MAX_NS));
+}
+
+static void end_wait(const struct applicant *a)
+{
+    if (!a->server->admission.waits) return;
+    uint64_t key = identity_of(a);
+    omap_del(a->server->admission.waits, slice_of(&key, sizeof key));
+}
+
+static void forget_abandoned(struct kv__admission *admission, uint64_t now)
+{
+    struct omap_iter it;
+    struct omap *kept = NULL;
+    if (!admission->waits) return;
+    for (omap_seek(&it, admission->waits, slice_of("", 1)); it.valid; omap_next(&it)) {
+        if (now - wait_of(omap_iter_value(&it)).seen >= ABANDONED_NS) continue;
+        if (!kept) kept = omap_new();
+        omap_put(kept, omap_iter_key(&it), omap_iter_value(&it));
+    }
+    omap_free(admission->waits);
+    admission->waits = kept;
+}
+
+/* ---- files that mounts have not released ---- */
+
+/* Asks the mounts. Returns 0 once the files that they still hold must be really open. */
+static int await_release(const struct applicant *a)
+{
+    struct kv__applicant *applicant = &a->conn->applicant;
+    struct kv__holder holder;
+    bool again = applicant->refused_at && a->now - applicant->refused_at < RECENT_NS;
+    if (time_waited(a) >= (again && !a->orphans.awaited ? RELEASE_AGAIN_NS : RELEASE_NS)) {
+        applicant->refused_at = a->now;
+        return 0;
+    }
+    kv__orphans_ask(a->server);
+    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+    return sends_again ? QE_LEASED : KV__ADMIT_WAIT;
+}
+
+bool kv__admit_overtakes(const struct kv__conn *c, const struct kv_op *op)
+{
+    const struct list *waiting = &c->blocked.changes;
+    struct kv__holder holder;
+    if (op->code != KV_RELEASE || op->data.n == 0 || list_empty(waiting)) return false;
+    return container_of(waiting->next, struct kv__query, link)->awaits_space &&
+           !kv__holder_load(c->server->store->map, c->session, &holder);
+}
+
+/* ---- quotas ---- */
+
+struct estimate {
+    const struct fs *fs;
+    struct fs_amount growth; /* an upper bound */
+    bool tight;
+};
+
+static bool may_exceed(uint64_t limit, uint64_t used, uint64_t growth)
+{
+    return limit && (growth > limit || used > limit - growth);
+}
+
+static void estimate_volume(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct estimate *e = ctx;
+    struct fs_volume v;
+    if (access < KV_ACCESS_WRITE || !fs_volume_get(e->fs, fs_volume_of(e->fs, ino), &v) || !v.unlinked.files) return;
+    e->tight |= may_exceed(v.limit.bytes, v.used.bytes + v.unlinked.bytes, e->growth.bytes) ||
+                may_exceed(v.limit.files, v.used.files + v.unlinked.files, e->growth.files);
+}
+
+static void estimate_any(void *ctx, uint64_t ino, enum kv_access access) { estimate_volume(ctx, ino, KV_ACCESS_WRITE); }
+
+/* Returns whether unlinked files could matter to a quota that the change is subject to. A step of a transaction takes
+ * more than 8 bytes and wastes less than a block, and each name in a key takes a byte. */
+static bool is_tight(const struct fs *fs, const struct kv_op *op)
+{
+    enum { BLOCK = 512, BLOCKS_PER_TXN_BYTE = BLOCK / 8 };
+    struct fs_volume first;
+    struct estimate e = {.fs = fs, .growth = {.bytes = op->data.n + BLOCK, .files = 1 + op->name.n}};
+    if (kv__op_info(op->code)->space == KV_SPACE_NEVER || !fs_volume_next(fs, 0, &first)) return false;
+    if (op->code == KV_FALLOCATE || op->code == KV_COPY_RANGE) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
+    if (op->code == KV_TXN) e.growth = (struct fs_amount){op->data.n * BLOCKS_PER_TXN_BYTE, op->data.n};
+    kv_footprint(fs, op, op->code == KV_TMPFILE ? estimate_any : estimate_volume, &e);
+    return e.tight;
+}
+
+/* Without a complete count, all of the volume's unlinked files count. */
+static struct fs_amount count_open(void *arg, uint64_t id)
+{
+    struct applicant *a = arg;
+    struct fs_volume volume;
+    a->orphans = kv__orphans_count(a->conn, id);
+    a->counted = true;
+    check(fs_volume_get(&a->server->store->fs, id, &volume));
+    return a->orphans.uncounted && a->orphans.held.files ? volume.unlinked : a->orphans.held;
+}
+
+static int admit_to_volume(struct applicant *a)
+{
+    struct kv__store *st = a->server->store;
+    if (st->level < LEVEL_0_4 || !is_tight(&st->fs, a->op)) return 0;
+    st->fs.open_unlinked = count_open;
+    st->fs.open_unlinked_arg = a;
+    int err = kv__trial(st, a->session, a->op);
+    st->fs.open_unlinked = NULL;
+    if (err != -EDQUOT || !a->counted || kv__trial(st, a->session, a->op) != 0) return 0; /* The store decides. */
+    int verdict = await_release(a);
+    return verdict ? verdict : -EDQUOT;
+}
+
+/* ---- disks ---- */
+
+static uint64_t recently_died(const struct kv__admission *admission)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < KV_REUSE_TICKS; i++) bytes += admission->died[i];
+    return bytes;
+}
+
+/* Less than a segment frees nothing on a disk, but a reservation ends with its file. */
+static int admit_to_disks(struct applicant *a)
+{
+    struct kv_server *s = a->server;
+    const struct fs *fs = &s->store->fs;
+    if (fs_inos_exhausted(fs)) return -ENOSPC;
+    uint64_t shortfall = kv__space_shortfall(s, a->op), useful = max_u64(shortfall, node_room_step(s->node));
+    uint64_t died = recently_died(&s->admission), retained = fs_snapshot_totals(fs).retained;
+    a->orphans = kv__orphans_count(a->conn, 0);
+    uint64_t held = a->orphans.held.bytes;
+    bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
+    bool may_expire = !kv__place_space(s).deleting_is_futile, snapshots = may_expire && kv__snapshots_may_help(s);
+    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
+    bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
+    bool reuses = (died >= useful || fs_unswept(fs)) && patient;
+    if (!releases && !reuses && !snapshots) return -ENOSPC;
+    if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
+    int verdict = releases ? await_release(a) : 0;
+    if (verdict) return verdict;
+    if (reuses || (may_expire && kv__snapshots_make_space(s, useful))) return KV__ADMIT_WAIT;
+    return -ENOSPC;
+}
+
+/* ---- copies from snapshots ---- */
+
+/* Returns false if the search has to continue in a later loop iteration. */
+static bool find_gaps(const struct applicant *a, struct buf *gaps)
+{
+    const struct kv__store *st = a->server->store;
+    const struct kv_op *op = a->op;
+    return op->code != KV_COPY_RANGE || st->level < LEVEL_0_4 ||
+           fs_copy_gaps_find(&st->fs, op->ino, op->off, op->len, gaps);
+}
+
+/* ---- the decision ---- */
+
+static int decide(struct applicant *a, int refusal)
+{
+    int verdict = refusal == -ENOSPC || !refusal ? admit_to_volume(a) : refusal;
+    return verdict || !refusal ? verdict : admit_to_disks(a);
+}
+
+int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int refusal)
+{
+    struct kv_server *s = c->server;
+    struct applicant a = {.server = s, .conn = c, .session = session, .op = op};
+    struct buf gaps = {0};
+    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) return refusal;
+    a.now = clock_now(s->clock);
+    bool searching = !find_gaps(&a, &gaps);
+    int verdict = searching ? KV__ADMIT_WAIT : decide(&a, refusal);
+    if (searching)
+        c->applicant.retry_at = a.now + RETRY_MIN_NS;
+    else if (verdict == KV__ADMIT_WAIT || verdict == QE_LEASED)
+        note_wait(&a);
+    else
+        end_wait(&a);
+    if (verdict == 0 && gaps.n) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_GAPS, .data = buf_slice(&gaps)});
+    buf_free(&gaps);
+    return verdict;
+}
+
+void kv__admit_note_death(struct kv_server *s, uint64_t bytes) { s->admission.died[s->admission.tick] += bytes; }
+
+void kv__admit_tick(struct kv_server *s)
+{
+    struct kv__admission *admission = &s->admission;
+    admission->tick = (admission->tick + 1) % KV_REUSE_TICKS;
+    admission->died[admission->tick] = 0;
+    forget_abandoned(admission, clock_now(s->clock));
+}
+
+void kv__admit_free(struct kv_server *s) { omap_free(s->admission.waits); }

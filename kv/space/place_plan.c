@@ -1,0 +1,412 @@
+/* place_plan.c - see place_plan.h. */
+#include "kv/space/place_plan.h"
+
+enum {
+    CUTS_MAX = 16, /* in one round; each walks the live ranges of a band */
+    /* A member is sent this many bands or segments at a time, whichever is more. A rebalance uses half. */
+    WINDOW_BANDS = 4,
+    WINDOW_SEGMENTS = 32,
+    FILL_SCALE = 1000000,
+    FILL_GAP = FILL_SCALE / 20, /* Members that differ by less are balanced. */
+    SMALL_DIVISOR = 4,          /* Bands below this part of the full size are merged. */
+    MERGE_RATIO = 8,            /* Holders verify a merged band again, so a large one does not take tiny ones. */
+};
+
+static bool can_act(const struct plan *p) { return p->nactions < PLAN_ACTIONS_MAX; }
+
+/* Two actions of a round never concern the same band, because the second would have no effect. */
+static bool is_taken(const struct plan *p, const struct plan_band *b)
+{
+    for (uint32_t i = 0; i < p->nactions; i++)
+        if (p->actions[i].first <= b->last && b->first <= p->actions[i].last) return true;
+    return false;
+}
+
+static void act(struct plan *p, uint64_t first, uint64_t last, plan_set holders)
+{
+    check(can_act(p) && first <= last && !(holders & ~p->all));
+    p->actions[p->nactions++] = (struct plan_action){.first = first, .last = last, .holders = holders};
+}
+
+static void reassign(struct plan *p, const struct plan_band *b, plan_set holders)
+{
+    check(holders);
+    act(p, b->first, b->last, holders);
+    plan_for_each(m, holders & ~b->holders)
+    {
+        p->assigned[m] += b->bytes;
+        if (b->proven && !(b->copies & plan_one(m))) p->incoming[m] += b->bytes;
+    }
+    plan_for_each(m, b->holders & ~holders) p->assigned[m] -= b->bytes;
+}
+
+/* ---- choosing members ---- */
+
+static uint64_t usable(const struct plan *p, unsigned member)
+{
+    uint64_t capacity = p->in->members[member].capacity;
+    return max_u64(capacity - min_u64(capacity, p->reserve), 1);
+}
+
+static uint64_t fill_with(const struct plan *p, unsigned member, uint64_t bytes)
+{
+    double fill = (double)bytes / (double)usable(p, member);
+    return (uint64_t)((fill < FILL_SCALE ? fill : FILL_SCALE) * FILL_SCALE);
+}
+
+static uint64_t fill_of(const struct plan *p, unsigned member) { return fill_with(p, member, p->assigned[member]); }
+
+static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes)
+{
+    plan_set result = 0;
+    plan_for_each(m, members) result |= plan_room(p, m) >= bytes ? plan_one(m) : 0;
+    return result;
+}
+
+/* Returns the members that have so much more room than the others that they need a copy of all further data. Leaving
+ * them out of a band of this size would waste space. */
+static plan_set indispensable(const struct plan *p, uint64_t bytes)
+{
+    uint64_t room[RAFT_PEERS_MAX] = {0};
+    plan_set takers = p->eligible & p->reachable;
+    plan_for_each(m, takers) room[m] = plan_room(p, m);
+    uint64_t bound = plan_bound(room, takers, p->k);
+    return bound > bytes ? with_room(p, takers, bound - bytes + 1) : 0;
+}
+
+static plan_set prefer(plan_set members, plan_set preferred)
+{
+    return members & preferred ? members & preferred : members;
+}
+
+static plan_set emptiest(const struct plan *p, plan_set members, uint64_t bytes)
+{
+    unsigned best = plan_first(members);
+    plan_for_each(m, members)
+    {
+        if (fill_with(p, m, p->assigned[m] + bytes) < fill_with(p, best, p->assigned[best] + bytes)) best = m;
+    }
+    return plan_one(best);
+}
+
+static plan_set best_taker(const struct plan *p, plan_set members, uint64_t bytes)
+{
+    return emptiest(p, prefer(members, indispensable(p, bytes)), bytes);
+}
+
+/* Returns the members that may be sent another band. */
+static plan_set with_window(const struct plan *p, plan_set members, unsigned divisor)
+{
+    uint64_t window = max_u64(WINDOW_BANDS * p->band_bytes, WINDOW_SEGMENTS * p->in->segment_bytes) / divisor;
+    plan_set result = 0;
+    plan_for_each(m, members) result |= p->incoming[m] < window ? plan_one(m) : 0;
+    return result;
+}
+
+/* ---- cutting ---- */
+
+/* The data exists already, so it gets holders even if they are full or absent. An absent holder keeps the band from
+ * settling, and the other members then keep their copies in its place. */
+static plan_set first_holders(const struct plan *p, uint64_t bytes)
+{
+    plan_set holders = 0;
+    while (plan_count(holders) < p->k) {
+        plan_set members = prefer(p->all & ~p->witnesses & ~holders, p->eligible);
+        members = prefer(prefer(members, ~p->out), p->reachable);
+        members = prefer(prefer(members, with_room(p, members, 1)), p->complete);
+        holders |= best_taker(p, members, bytes);
+    }
+    return holders;
+}
+
+static bool is_cut_due(const struct plan *p, uint64_t first)
+{
+    const struct plan_input *in = p->in;
+    if (p->open_bytes == 0) return false;
+    if (p->open_bytes >= p->cut_bytes || in->pressed) return true;
+    plan_for_each(m, p->all & ~p->eligible & ~p->witnesses)
+    {
+        if (first <= in->members[m].drain_index) return true;
+    }
+    bool can_settle = plan_count(p->eligible & p->complete) >= p->k;
+    bool frees_space = p->witnesses || in->nbands == 0 || p->open_bytes >= in->segment_bytes;
+    return in->open_idle && can_settle && frees_space;
+}
+
+static void cut(struct plan *p)
+{
+    const struct plan_input *in = p->in;
+    for (uint64_t first = in->open_first; in->cut && p->nactions < CUTS_MAX && is_cut_due(p, first);) {
+        uint64_t bytes, last = in->cut(in->arg, first, p->cut_bytes, &bytes);
+        check(bytes > 0 && bytes <= p->open_bytes);
+        plan_set holders = first_holders(p, bytes);
+        act(p, first, last, holders);
+        plan_for_each(m, holders) p->assigned[m] += bytes;
+        plan_for_each(m, p->all & ~holders) p->transit[m] += bytes;
+        p->open_bytes -= bytes;
+        first = last + 1;
+    }
+}
+
+/* ---- shedding ---- */
+
+static plan_set ready_holders(const struct plan *p, const struct plan_band *b)
+{
+    return b->holders & p->reachable & plan_copies(p, b);
+}
+
+static bool is_stalled(const struct plan *p, const struct plan_band *b)
+{
+    return !b->proven && b->holders & ~b->confirmed & ~p->complete;
+}
+
+/* Bands that are about to settle do not count, so the same shortage is not answered twice. If writes wait although the
+ * figures show space, one band goes at a time. */
+static void shed(struct plan *p)
+{
+    const struct plan_input *in = p->in;
+    const struct plan_band *end = in->bands + in->nbands;
+    uint64_t stalled[RAFT_PEERS_MAX] = {0};
+    bool insists = in->pressed;
+    for (const struct plan_band *b = in->bands; b < end; b++) {
+        if (is_stalled(p, b))
+            plan_for_each(m, p->reachable & ~b->holders) stalled[m] += b->bytes;
+        else if (!b->proven && b->bytes)
+            insists = false;
+    }
+    for (const struct plan_band *b = in->bands; b < end && can_act(p); b++) {
+        if (!is_stalled(p, b) || !b->bytes || plan_count(ready_holders(p, b)) < p->min) continue;
+        plan_set keeping = p->reachable & ~b->holders;
+        bool is_short = insists && keeping;
+        plan_for_each(m, keeping) is_short |= stalled[m] > plan_room(p, m);
+        if (!is_short) continue;
+        plan_for_each(m, keeping) stalled[m] -= b->bytes;
+        reassign(p, b, ready_holders(p, b));
+        insists = false;
+    }
+}
+
+/* ---- mending ---- */
+
+/* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */
+static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
+{
+    plan_set sound = b->holders & p->eligible & ~p->out;
+    plan_for_each(m, sound & ~plan_copies(p, b))
+    {
+        const struct plan_member *member = &p->in->members[m];
+        bool is_overfull = member->reachable && p->assigned[m] > member->capacity;
+        if (!member->present || is_overfull) sound &= (plan_set)~plan_one(m);
+    }
+    return sound;
+}
+
+static bool is_sound(const struct plan *p, const struct plan_band *b)
+{
+    return !b->departed && sound_holders(p, b) == b->holders && plan_count(b->holders) == p->k;
+}
+
+/* Adds the best of `members` to `holders`, until there are k. */
+static plan_set retain(const struct plan *p, const struct plan_band *b, plan_set holders, plan_set members)
+{
+    if (plan_count(holders | members) <= p->k) return holders | members;
+    while (plan_count(holders) < p->k) {
+        plan_set best = prefer(prefer(members & ~holders, p->reachable), plan_copies(p, b));
+        holders |= best_taker(p, best, 0);
+    }
+    return holders;
+}
+
+static void note_stuck(struct plan *p, plan_set members, enum kv_stuck why)
+{
+    plan_for_each(m, members) p->stuck[m] = why > p->stuck[m] ? why : p->stuck[m];
+}
+
+/* Adds new holders as far as the windows allow. An unproven band gets only members that have it, so that it settles. */
+static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set holders)
+{
+    plan_set copies = plan_copies(p, b), leaving = b->holders & ~holders;
+    plan_set members = p->eligible & (b->proven ? p->reachable : p->complete) & ~b->holders;
+    plan_set roomy = with_room(p, members, b->bytes);
+    if (plan_count(holders) >= p->k) return holders;
+    if (!(copies & p->reachable) && (copies || !b->proven)) {
+        note_stuck(p, leaving, KV_STUCK_SOURCE);
+        return holders;
+    }
+    unsigned needed = p->k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
+    if (possible && copies) p->advancing |= leaving;
+    if (possible < needed) note_stuck(p, leaving, plan_count(members) < needed ? KV_STUCK_MEMBERS : KV_STUCK_SPACE);
+    plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
+    for (; possible && open & ~holders; possible--) holders |= best_taker(p, prefer(open & ~holders, copies), b->bytes);
+    p->waiting_bytes += possible * b->bytes;
+    return holders;
+}
+
+/* A holder that should leave stays until it has a successor. */
+static void mend(struct plan *p, const struct plan_band *b)
+{
+    plan_set holders = recruit(p, b, retain(p, b, 0, sound_holders(p, b)));
+    holders = retain(p, b, holders, b->holders & ~holders);
+    if (!holders) holders = first_holders(p, b->bytes);
+    if (holders == b->holders && !b->departed) return;
+    p->advancing |= b->holders & ~holders;
+    if (can_act(p) && !is_taken(p, b)) reassign(p, b, holders);
+}
+
+/* Members that were replaced as holders wait for the band to settle. */
+static void note_unsettled(struct plan *p, const struct plan_band *b)
+{
+    plan_set leaving = (b->proven ? b->keepers : p->all) & ~b->holders;
+    if (b->proven && !(b->copies & p->reachable))
+        note_stuck(p, leaving, KV_STUCK_SOURCE);
+    else if (b->holders & ~b->confirmed & ~p->reachable)
+        note_stuck(p, leaving, KV_STUCK_MEMBERS);
+    else if (b->proven)
+        p->advancing |= leaving;
+}
+
+static unsigned urgency_of(const struct plan *p, const struct plan_band *b)
+{
+    return plan_count(plan_copies(p, b) & p->reachable);
+}
+
+static void mend_all(struct plan *p)
+{
+    const struct plan_band *end = p->in->bands + p->in->nbands;
+    plan_set urgencies = 0;
+    for (const struct plan_band *b = p->in->bands; b < end; b++) {
+        if (b->bytes && !b->settled) note_unsettled(p, b);
+        if (b->bytes && !is_sound(p, b)) urgencies |= plan_one(urgency_of(p, b));
+    }
+    plan_for_each(urgency, urgencies)
+    {
+        for (const struct plan_band *b = p->in->bands; b < end; b++)
+            if (b->bytes && urgency_of(p, b) == urgency && !is_sound(p, b)) mend(p, b);
+    }
+}
+
+/* ---- deleting and merging ---- */
+
+static bool is_at_rest(const struct plan *p, const struct plan_band *b)
+{
+    return b->settled && b->bytes && !(b->holders & ~(p->complete & p->eligible)) && !b->departed;
+}
+
+static bool should_merge(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
+{
+    uint64_t smaller = min_u64(a->bytes, b->bytes), larger = max_u64(a->bytes, b->bytes);
+    if (larger >= p->band_bytes / SMALL_DIVISOR || !is_at_rest(p, a) || !is_at_rest(p, b)) return false;
+    return larger / MERGE_RATIO <= smaller || larger < p->in->segment_bytes / MERGE_RATIO;
+}
+
+/* Only bands with the same keepers can merge, so the smaller one may have to move first. */
+static void merge(struct plan *p, const struct plan_band *a, const struct plan_band *b)
+{
+    const struct plan_band *small = a->bytes < b->bytes ? a : b, *large = small == a ? b : a;
+    plan_set takers = large->holders & ~small->holders;
+    if (is_taken(p, a) || is_taken(p, b)) return;
+    if (a->holders == b->holders)
+        act(p, a->first, b->last, a->holders);
+    else if (!p->waiting_bytes && is_sound(p, large) && with_window(p, with_room(p, takers, small->bytes), 2) == takers)
+        reassign(p, small, large->holders);
+}
+
+static void tidy(struct plan *p)
+{
+    const struct plan_band *end = p->in->bands + p->in->nbands;
+    for (const struct plan_band *b = p->in->bands; b < end && can_act(p); b++) {
+        if (b->bytes == 0) {
+            act(p, b->first, b->last, 0);
+        } else if (b + 1 < end && should_merge(p, b, b + 1)) {
+            merge(p, b, b + 1);
+            b++;
+        }
+    }
+}
+
+/* ---- rebalancing ---- */
+
+/* A learner gets no moves, which would delay its promotion. */
+static plan_set emptier_than(const struct plan *p, unsigned source)
+{
+    plan_set result = 0;
+    plan_for_each(m, p->eligible & p->complete)
+    {
+        if (p->in->members[m].voter && fill_of(p, m) + FILL_GAP < fill_of(p, source)) result |= plan_one(m);
+    }
+    return result;
+}
+
+/* Returns the members of `targets` that would still be the emptier one after the move. */
+static plan_set helped_by(const struct plan *p, unsigned source, plan_set targets, uint64_t bytes)
+{
+    uint64_t left = fill_with(p, source, p->assigned[source] - bytes);
+    plan_set result = 0;
+    plan_for_each(m, with_room(p, targets, bytes))
+    {
+        if (fill_with(p, m, p->assigned[m] + bytes) <= left) result |= plan_one(m);
+    }
+    return result;
+}
+
+/* Returns true if more should move than the windows allow. */
+static bool relieve(struct plan *p, unsigned source)
+{
+    const struct plan_band *end = p->in->bands + p->in->nbands;
+    plan_set targets = emptier_than(p, source);
+    bool waits = false;
+    for (const struct plan_band *b = p->in->bands; b < end && targets; b++) {
+        if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b) || is_taken(p, b))
+            continue;
+        plan_set takers = helped_by(p, source, targets & ~b->holders, b->bytes);
+        plan_set open = can_act(p) ? with_window(p, takers, 2) : 0;
+        waits |= takers != open;
+        targets &= (plan_set) ~(takers & ~open);
+        if (!open) continue;
+        reassign(p, b, (b->holders & ~plan_one(source)) | emptiest(p, open, b->bytes));
+        targets &= emptier_than(p, source);
+    }
+    return waits;
+}
+
+/* Estimates the rest of a rebalance. No member can have more than one copy of everything. */
+static uint64_t excess_bytes(const struct plan *p)
+{
+    uint64_t share[RAFT_PEERS_MAX] = {0}, assigned = 0, excess = 0;
+    plan_set members = p->eligible & p->complete;
+    plan_for_each(m, members) share[m] = usable(p, m);
+    plan_for_each(m, members) assigned += p->assigned[m];
+    uint64_t bound = plan_bound(share, members, p->k);
+    if (bound == 0) return 0;
+    plan_for_each(m, members)
+    {
+        uint64_t fair = (uint64_t)((double)min_u64(share[m], bound) / (double)bound * (double)assigned / p->k);
+        excess += p->assigned[m] - min_u64(p->assigned[m], fair);
+    }
+    return excess;
+}
+
+/* The fullest member is relieved first. The others wait, or they might pass on bands that they later get back. */
+static void rebalance(struct plan *p)
+{
+    plan_set sources = p->eligible & p->complete & ~indispensable(p, 1);
+    while (sources) {
+        unsigned fullest = plan_first(sources);
+        plan_for_each(m, sources) fullest = fill_of(p, m) > fill_of(p, fullest) ? m : fullest;
+        if (relieve(p, fullest)) {
+            p->waiting_bytes = excess_bytes(p);
+            return;
+        }
+        sources &= (plan_set)~plan_one(fullest);
+    }
+}
+
+void plan_decide(struct plan *p)
+{
+    if (!p->placing) return;
+    cut(p);
+    shed(p);
+    mend_all(p);
+    tidy(p);
+    if (!p->waiting_bytes) rebalance(p);
+}

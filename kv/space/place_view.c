@@ -1,0 +1,179 @@
+/* place_view.c - see place_view.h. */
+#include "kv/space/place_view.h"
+
+#include <stdlib.h>
+
+#include "kv/server/server.h"
+#include "kv/store/copies.h"
+
+enum { PRESENT_TICKS = 5 };
+
+/* ---- members ---- */
+
+int place_view_find(const struct place_view *v, uint64_t id)
+{
+    for (uint32_t m = 0; m < v->input.nmembers; m++)
+        if (v->members[m].id == id) return (int)m;
+    return -1;
+}
+
+/* The sets in the bands refer to positions, so a change of the list invalidates them. */
+static void follow_configuration(struct place_view *v, const struct node_seat *seats, uint32_t count)
+{
+    struct place_member members[RAFT_PEERS_MAX];
+    bool same = count == v->input.nmembers;
+    for (uint32_t m = 0; m < count && same; m++) same = v->members[m].id == seats[m].id;
+    if (same) return;
+    for (uint32_t m = 0; m < count; m++) {
+        int known = place_view_find(v, seats[m].id);
+        members[m] = known < 0 ? (struct place_member){.id = seats[m].id} : v->members[known];
+    }
+    memcpy(v->members, members, count * sizeof *members);
+    v->input.nmembers = count;
+    place_view_forget_bands(v);
+}
+
+static void take_report(struct place_member *member, struct kv_server *s)
+{
+    const struct node_report *report = node_member_report(s->node, member->id);
+    member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
+    if (!member->reachable) return;
+    member->report = *report;
+    member->has_reported = true;
+    member->silent_ticks = 0;
+}
+
+static struct plan_member describe(struct place_member *member, const struct node_seat *seat, struct kv_server *s)
+{
+    unsigned flags = kv__member_flags(s->store->map, member->id);
+    bool draining = flags & MEMBER_DRAINING || seat->leaving;
+    bool present = member->silent_ticks < PRESENT_TICKS && (member->reachable || !(flags & MEMBER_OUT));
+    const struct node_report *report = &member->report;
+    member->drain_index = !draining ? 0 : member->drain_index ? member->drain_index : s->store->applied;
+    return (struct plan_member){.id = member->id,
+                                .voter = seat->voter,
+                                .witness = member->reachable ? report->witness != 0 : (flags & MEMBER_WITNESS) != 0,
+                                .out = flags & MEMBER_OUT,
+                                .draining = draining,
+                                .reachable = member->reachable,
+                                .present = present,
+                                .complete = member->reachable && report->complete,
+                                .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
+                                .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
+                                .lost_bytes = report->lost_bytes,
+                                .drain_index = member->drain_index};
+}
+
+/* The data needs a holder, so the members that were storage members remain so. */
+static void refuse_only_witnesses(struct place_view *v, const struct omap *map)
+{
+    struct plan_member *members = v->input.members, *end = members + v->input.nmembers;
+    v->only_witnesses = members < end;
+    for (const struct plan_member *m = members; m < end; m++) v->only_witnesses &= m->witness;
+    if (!v->only_witnesses) return;
+    for (struct plan_member *m = members; m < end; m++) m->witness = kv__member_flags(map, m->id) & MEMBER_WITNESS;
+}
+
+void place_view_members(struct place_view *v, struct kv_server *s)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    follow_configuration(v, seats, node_seats(s->node, seats));
+    v->awaits_reports = false;
+    for (uint32_t m = 0; m < v->input.nmembers; m++) {
+        take_report(&v->members[m], s);
+        v->input.members[m] = describe(&v->members[m], &seats[m], s);
+        v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
+    }
+    refuse_only_witnesses(v, s->store->map);
+}
+
+/* Counting ticks instead of time keeps a paused or isolated node from blaming the others. */
+void place_view_tick(struct place_view *v, struct kv_server *s)
+{
+    for (uint32_t m = 0; m < v->input.nmembers && s->leader; m++)
+        v->members[m].silent_ticks += v->members[m].silent_ticks < UINT32_MAX;
+    place_view_members(v, s);
+}
+
+/* ---- bands ---- */
+
+void place_view_forget_bands(struct place_view *v)
+{
+    static const struct plan_band none[1]; /* Loops add the count to this pointer, which C forbids for NULL. */
+    free(v->bands);
+    v->bands = NULL;
+    v->input.bands = none;
+    v->input.nbands = v->capacity = 0;
+}
+
+static int compare_last(const void *last, const void *band)
+{
+    uint64_t a = *(const uint64_t *)last, b = ((const struct plan_band *)band)->last;
+    return (a > b) - (a < b);
+}
+
+void place_view_band_changed(struct place_view *v, uint64_t last)
+{
+    struct plan_band *b = v->bands ? bsearch(&last, v->bands, v->input.nbands, sizeof *b, compare_last) : NULL;
+    if (b) b->stale = true;
+}
+
+static plan_set set_of(const struct place_view *v, const struct band_members *ids)
+{
+    plan_set set = 0;
+    for (uint32_t i = 0; i < ids->n; i++) {
+        int m = place_view_find(v, ids->ids[i]);
+        if (m >= 0) set |= plan_one((unsigned)m);
+    }
+    return set;
+}
+
+static struct plan_band load_band(const struct place_view *v, const struct omap *map, uint64_t last)
+{
+    struct band row;
+    check(kv__band_from(map, last, &row) && row.last == last);
+    struct band_members copies = band_copies(&row);
+    plan_set holders = set_of(v, &row.holders);
+    return (struct plan_band){.first = row.first,
+                              .last = last,
+                              .holders = holders,
+                              .confirmed = set_of(v, &row.confirmed),
+                              .keepers = set_of(v, &row.keepers),
+                              .copies = set_of(v, &copies),
+                              .excused = set_of(v, &row.excused),
+                              .proven = row.settled_generation != 0,
+                              .settled = band_settled(&row),
+                              .departed = plan_count(holders) < row.holders.n};
+}
+
+/* Bands are added only at the end, so the list can be updated in place. */
+static void update_bands(struct place_view *v, const struct kv__store *st)
+{
+    size_t count = kv__bands_count(st), known = v->input.nbands, from = 0;
+    if (count > v->capacity) {
+        v->capacity = count + count / 2;
+        v->bands = xrealloc(v->bands, v->capacity * sizeof *v->bands);
+        v->input.bands = v->bands;
+    }
+    for (size_t to = 0; to < count; to++) {
+        uint64_t bytes, last = kv__band_at(st, to, &bytes);
+        while (from < known && (from < to || v->bands[from].last < last)) from++;
+        const struct plan_band *old = from < known && v->bands[from].last == last ? &v->bands[from] : NULL;
+        struct plan_band b = old && !old->stale ? *old : load_band(v, st->map, last);
+        if (old && old->stale && old->proven) v->moved_bytes += plan_count(b.copies & ~old->copies) * bytes;
+        b.bytes = bytes;
+        v->bands[to] = b;
+    }
+    v->input.nbands = count;
+}
+
+void place_view_update(struct place_view *v, struct kv_server *s)
+{
+    place_view_members(v, s);
+    update_bands(v, s->store);
+    v->input.settings = kv__copies_load(s->store->map);
+    v->input.open_first = kv__bands_open_first(s->store);
+    v->input.open_bytes = kv__bands_open_bytes(s->store);
+    v->input.segment_bytes = node_room_step(s->node);
+    v->input.band_bytes_max = s->config.band_bytes;
+}

@@ -1,0 +1,39 @@
+/* place_view.h - gathers the input of the placement policy from the map and from the members' reports.
+ *
+ * It keeps a compact copy of the band rows, so that a round reads only those that have changed. */
+#ifndef QFS_KV_SERVER_PLACE_VIEW_H
+#define QFS_KV_SERVER_PLACE_VIEW_H
+
+#include "kv/space/place_plan.h"
+
+struct kv_server;
+
+struct place_member {
+    uint64_t id;
+    struct node_report report; /* the latest one */
+    bool has_reported, reachable;
+    uint32_t silent_ticks; /* while there was a leader */
+    uint64_t drain_index;  /* the entry applied when it was first seen draining; 0: it is not draining */
+};
+
+struct place_view {
+    struct plan_input input;
+    struct place_member members[RAFT_PEERS_MAX]; /* in the order of input.members */
+    bool only_witnesses;                         /* Every member asks to be a witness. */
+    bool awaits_reports;                         /* The space of some member is not known yet. */
+    struct plan_band *bands;
+    size_t capacity;
+    uint64_t moved_bytes; /* confirmed by new holders; the caller resets it */
+};
+
+/* Updates the members in `input`. */
+void place_view_members(struct place_view *v, struct kv_server *s);
+/* Updates all of `input`, except for `open_idle`, `pressed` and `cut`. */
+void place_view_update(struct place_view *v, struct kv_server *s);
+void place_view_tick(struct place_view *v, struct kv_server *s);
+void place_view_band_changed(struct place_view *v, uint64_t last);
+void place_view_forget_bands(struct place_view *v);
+/* Returns the member's position, or -1. */
+int place_view_find(const struct place_view *v, uint64_t id);
+
+#endif

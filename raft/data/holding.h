@@ -1,0 +1,95 @@
+/* holding.h - what a node does about the bands that it holds (raft/band.h).
+ *
+ * The node has a *duty* for each band that it holds and has not confirmed, or of which it has found data missing. A
+ * duty concerns one generation, and ends when the node has all of the data and the band's row says so.
+ *
+ *     assignment, loss --> UNCHECKED -- nothing is missing --> COMPLETE
+ *                              |                                  ^
+ *                              +--> LACKING ----- a refill pass --+--> EXCUSED
+ *
+ * The check counts the absent ranges. On a sole holder, it also verifies the checksums of the others. The refill
+ * (refill.h) fetches the lacking bands one at a time, those with fewest copies first, and tries excused ones again.
+ *
+ * A node repeats its claim to the leader for as long as the row differs from what the node has found. Lost, repeated
+ * and reordered claims are therefore harmless, and a node retracts a confirmation that a lost disk has made false. */
+#ifndef QFS_RAFT_NODE_HOLDING_H
+#define QFS_RAFT_NODE_HOLDING_H
+
+#include "raft/log/drop.h"
+#include "raft/data/ranges.h"
+
+enum duty_state { DUTY_UNCHECKED, DUTY_LACKING, DUTY_EXCUSED, DUTY_COMPLETE };
+
+struct duty {
+    struct list link;       /* in holding.unchecked or holding.incomplete, unless it is complete */
+    struct list claim_link; /* in holding.claims while the row differs */
+    uint64_t first, last, generation;
+    uint64_t serial; /* changes when the result of a running check or pass no longer applies */
+    enum duty_state state;
+    enum band_holding recorded; /* in the row */
+    uint32_t copies;
+    bool owed; /* see band_owed_by() */
+    bool verifies;
+    uint64_t missing;      /* bytes, including `corrupt` */
+    struct ranges corrupt; /* stored here, but unreadable */
+    uint64_t failed_at, backoff_ns, claim_at;
+};
+
+struct holding {
+    struct timer timer;
+    struct omap *duties; /* last index to struct duty * */
+    struct list unchecked, incomplete, claims;
+    uint64_t serials;
+    uint64_t woken_at;   /* passes that failed before then are due again */
+    bool losses_pending; /* an unchecked duty stems from node__holding_lacks() */
+    bool recovered;      /* what the log found at its start has been synced */
+    struct log_commit_record commit;
+
+    struct { /* of the first unchecked duty */
+        uint64_t serial;
+        struct log_position at;
+        struct log_verify verify;
+        struct log_range batch[LOG_VERIFY_RANGES];
+        uint32_t nbatch;
+        bool busy, singly; /* singly: the batch has failed, and its ranges are verified one by one */
+    } check;
+
+    struct { /* of an excused duty; they take turns */
+        uint64_t last, serial, missing;
+        struct log_position at;
+    } recount;
+};
+
+/* What a refill pass has found out about a band. */
+enum pass_result { PASS_FAILED, PASS_EXCUSED, PASS_COMPLETE };
+
+struct node;
+
+/* Finds the first band that ends at or after the entry. */
+bool node__band_from(const struct node *n, uint64_t index, struct band *out);
+/* Finds the band that contains the entry. */
+bool node__band_at(const struct node *n, uint64_t index, struct band *out);
+/* Returns whether the cluster relies on this node for the entry's data. The same is true up to the entry `*until`. */
+bool node__owes(const struct node *n, uint64_t index, uint64_t *until);
+
+void node__holding_init(struct node *n);
+void node__holding_free(struct node *n);
+/* Forgets all findings, after a start, an installation or the loss of a disk. */
+void node__holding_begin(struct node *n);
+void node__holding_lacks(struct node *n, uint64_t index); /* The refill has found data of this entry absent. */
+/* The range is unreadable here and could not be repaired. */
+void node__holding_corrupt(struct node *n, struct node_range range);
+uint64_t node__holding_incoming(const struct node *n); /* bytes that are still to be moved here */
+uint64_t node__holding_lost(const struct node *n);     /* bytes that it is excused from having */
+/* Continues to count the lost bytes again, because deletions and overwrites reduce them. */
+void node__holding_recount(struct node *n);
+
+/* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only owed bands
+ * that have not been tried yet. */
+struct duty *node__holding_next(struct node *n, bool urgent, uint64_t *due_at);
+bool node__holding_wants(const struct node *n, uint64_t last, uint64_t serial); /* The pass is still of use. */
+void node__holding_stored(struct node *n, uint64_t last, uint64_t serial, uint64_t bytes);
+void node__holding_fetched(struct node *n, uint64_t last, uint64_t serial, enum pass_result result);
+void node__claims_received(struct node *n, uint64_t member, struct slice claims);
+
+#endif
