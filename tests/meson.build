@@ -16,7 +16,7 @@ subdir('fault')
 subdir('explore')
 
 # What cases on real processes need besides the program itself.
-executable('overload', 'real/overload.c', dependencies: kv_dep, include_directories: root)
+executable('overload', 'real/consensus/overload.c', dependencies: kv_dep, include_directories: root)
 
 test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], suite: 'tidy', depends: quorumfs,
   timeout: 300)

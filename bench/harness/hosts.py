@@ -176,7 +176,7 @@ ROWS: dict[str, tuple[Callable[[Trial], list[float]], list[str]]] = {
 
 
 def make_text(root: Path, size: int) -> Path:
-    run(sys.executable, TOP / "tests/real/corpus.py", root / "books")
+    run(sys.executable, TOP / "tests/real/lib/corpus.py", root / "books")
     text = b"".join(path.read_bytes() for path in sorted(root.glob("books/pg-*.txt")))
     text = text.decode(errors="ignore").replace("\ufeff", "").encode()
     (root / "source").write_bytes((text * (size // len(text) + 1))[:size].rpartition(b"\n")[0] + b"\n")

@@ -1,11 +1,11 @@
 """Lists the tests of each kind, and decides which of them a run includes."""
-import glob
 import os
 import re
 import subprocess
 import sys
 
 from . import TOP
+from .changed import all_cases
 from .execute import Test
 
 TIERS = ("quick", "default", "long")
@@ -101,7 +101,7 @@ def cases(build, selection, base):
     common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
               "PATH": "/usr/sbin:/usr/bin:/sbin:" + os.environ["PATH"]}
     tools, launcher = build.tools(), private_mounts()
-    for path in sorted(glob.glob(os.path.join(glob.escape(TOP), "tests", "real", "cases", "*"))):
+    for path in map(str, all_cases()):
         with open(path, errors="replace") as f:
             text = f.read()
         headers = dict(re.findall(r"^# (limit|tier|alone|show|writeback|inotify): (\S+)$", text, re.M))

@@ -8,35 +8,52 @@ from pathlib import Path
 from . import TOP
 
 SIMULATIONS = r"(sim|lab|fault)-"
-# For each folder, the start of the names of its test programs and of its real cases. Any other file selects the
-# quick tier, and so do the folders in SHARED.
+STORAGE = "copies disks upgrade"
+# For each folder, the start of the names of its test programs, and its areas in tests/real. A file selects the row of
+# each folder above it. A file without a row selects the quick tier, and so do the folders in SHARED.
 COVERAGE = {
-    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}",
-             "node-failures|members|rebuild|damage|scrub|relay|upgrade"),
-    "base": (r"base-", None),
-    "cli": (r"cli-", "cli-arguments|bad-input|mistakes|kv-cli|started-from"),
-    "cluster": (r"setup-", "init-join|machine|member|tls-|no-quorum|started-from"),
-    "fs": (r"fs-|kv-|fuzz-store|sim-(cluster|snapshots|volumes)", "shell-tools|attributes|snapshots|volumes"),
-    "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv-|two-mounts|locks$|upgrade"),
-    "cache": (r"mount-|sim-(cache|writeback|mounts|nearby)", "cache|writeback$|sharing-(data|names)"),
-    "io": (r"io-", "tls$|network-mistakes|up-down"),
-    "mount": (r"mount-|fuzz-ledger", "two-mounts|shell-tools|sharing-|subdir|mount-|inotify"),
-    "daemon": (r"mount-", "mount-"),
-    "mr": (r"mr-|fuzz-(mr|coord|worker|lab|data)", "mr-|mapreduce"),
-    "sim": (SIMULATIONS, "sim$"),
-    "verify": (r"verify", "verify"),
-    "backup": (r"backup-|fuzz-pax", "backup-|undelete|snapshots$|volume-backup"),
-    "setup": (r"setup-", "init-join|three-commands|up-down|machine|down-waits"),
-    "monitor": (r"cli-monitor", "monitoring|status-page"),
+    "admin/backup": (r"backup-|fuzz-pax", "backup volumes"),
+    "admin/client": (r"setup-|cli-", "cli consensus copies machines monitor tls"),
+    "admin/monitor": (r"cli-monitor", "copies monitor"),
+    "admin/recover": (None, "copies disks"),
+    "admin/setup": (r"setup-", "copies disks machines manual"),
+    "admin/verify": (r"verify", "sharing"),
+    "base": (r"base-", ""),
     "bench": (None, "bench"),
-    "debian": (None, "install|units"),
-    "packaging": (None, "install|units|monitoring"),
-    "docs": (None, "mr-examples|three-commands|three-machines"),
-    "man": (None, None),
-    "README.md": (None, "readme|three-commands"),
-    "CONTRIBUTING.md": (None, None),
+    "cache": (r"mount-|sim-(cache|writeback|mounts|nearby)", "fs sharing writeback"),
+    "cli": (r"cli-", "cli"),
+    "cli/admin": (None, "consensus copies disks monitor tls"),
+    "cli/backup": (None, "backup"),
+    "cli/kv": (None, "kv"),
+    "cli/mount": (None, "install restart"),
+    "cli/mr": (None, "mr"),
+    "cli/setup": (None, "machines"),
+    "cli/volume": (None, "volumes"),
+    "daemon": (r"mount-", "machines restart"),
+    "daemon/volume": (None, "volumes"),
+    "debian": (None, "install"),
+    "docs": (None, "manual"),
+    "fs": (r"fs-|kv-|fuzz-store|sim-(cluster|snapshots|volumes)", "backup fs volumes"),
+    "io": (r"io-", "disks links tls"),
+    "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv upgrade"),
+    "kv/client": (None, "consensus links"),
+    "kv/lock": (None, "locks"),
+    "kv/server": (None, "consensus labs sharing"),
+    "kv/space": (None, STORAGE),
+    "kv/store": (None, "backup copies locks sharing volumes"),
+    "man": (None, ""),
+    "mount": (r"mount-|fuzz-ledger", "fs inotify locks restart sharing volumes"),
+    "mr": (r"mr-|fuzz-(mr|coord|worker|lab|data)", "mr"),
+    "mr/lab": (None, "labs"),
+    "packaging": (None, "install monitor"),
+    "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", f"consensus links {STORAGE}"),
+    "raft/core": (None, "labs"),
+    "sim": (SIMULATIONS, "labs"),
+    "CONTRIBUTING.md": (None, ""),
+    "README.md": (None, "manual"),
 }
-SHARED = "base", "cli", "admin"
+SHARED = "base", "cli", "admin/client"
+HELPER_FOLDERS = "lib", "old"
 VARIANT = "(-writeback|-inotify)?$"
 ALWAYS = r"\w+/(tidy|manual)$|lint$"
 
@@ -54,32 +71,50 @@ def files_since(revision):
                    *git("ls-files", "-z", "--others", "--exclude-standard")})
 
 
-def cases_that_mention(word):
-    return [case.stem for case in Path(TOP, "tests/real/cases").iterdir() if word in case.read_text()]
+def all_cases(top=TOP):
+    """Returns the paths of the real cases. It is an error if no source folder selects one, or if two share a name."""
+    cases = sorted(path for path in Path(top, "tests/real").glob("*/*.sh") if path.parent.name not in HELPER_FOLDERS)
+    mapped = {area for _, areas in COVERAGE.values() for area in areas.split()}
+    names = [case.stem for case in cases]
+    for case in cases:
+        if case.parent.name not in mapped:
+            sys.exit(f"test: no folder selects {case}; add its area to COVERAGE in tests/runner/changed.py")
+        if names.count(case.stem) > 1:
+            sys.exit(f"test: another area also has a case named {case.name}; rename {case}")
+    return cases
+
+
+def cases_pattern(wanted):
+    return f"real/({'|'.join(re.escape(case.stem) for case in all_cases() if wanted(case))}){VARIANT}"
+
+
+def real_pattern(path):
+    """A case selects itself, and a helper selects its area. Both also select the cases that mention them."""
+    area = path.parent.name
+    if path.suffix == ".sh" and area not in HELPER_FOLDERS:
+        return cases_pattern(lambda case: case.name == path.name or str(path) in case.read_text())
+    return cases_pattern(lambda case: case.parent.name == area or str(path) in case.read_text())
 
 
 def pattern_of(path):
     """Returns a regular expression for the names of the tests that cover a file, or None for the quick tier."""
-    folder, stem = path.partition("/")[0], os.path.splitext(os.path.basename(path))[0]
-    if path.startswith("tests/real/cases/"):
-        return f"real/{re.escape(stem)}{VARIANT}"
-    if path.startswith("tests/real/") and not path.startswith("tests/real/lib/"):
-        users = cases_that_mention(path.removeprefix("tests/real/"))
-        return f"real/({'|'.join(map(re.escape, users))}){VARIANT}" if users else None
-    if folder == "tests" and path.endswith(".c") and re.match("test_|fuzz_", stem):
-        return r"\w+/" + stem.removeprefix("test_").replace("_", "[-_]") + r"(-\w+)?$"
-    if folder not in COVERAGE:
+    if path.is_relative_to("tests/real"):
+        return None if path.name == "lib.sh" else real_pattern(path)
+    if path.is_relative_to("tests") and path.suffix == ".c" and re.match("test_|fuzz_", path.stem):
+        return r"\w+/" + path.stem.removeprefix("test_").replace("_", "[-_]") + r"(-\w+)?$"
+    rows = [row for folder, row in COVERAGE.items() if path.is_relative_to(folder)]
+    if not rows:
         return None
-    programs, cases = COVERAGE[folder]
-    return "|".join([ALWAYS, *([f"(unit|asan)/({programs})"] if programs else []),
-                     *([f"real/({cases})"] if cases else [])])
+    areas = {area for _, names in rows for area in names.split()}
+    return "|".join([*(f"(unit|asan)/({programs})" for programs, _ in rows if programs),
+                     cases_pattern(lambda case: case.parent.name in areas)])
 
 
 class Changes:
     def __init__(self, files):
         self.files = files
-        self.patterns = {ALWAYS, *map(pattern_of, files)}
-        if any(path.partition("/")[0] in SHARED for path in files):
+        self.patterns = {ALWAYS, *map(pattern_of, map(Path, files))}
+        if any(Path(path).is_relative_to(folder) for path in files for folder in SHARED):
             self.patterns.add(None)
 
     def concern(self, name, tier):

@@ -11,7 +11,7 @@ from runner import catalog, changed, execute  # noqa: E402
 
 TESTS = {"lint": "default", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "default",
          "unit/sim-lock-faults": "quick", "real/mr-ssh": "default", "real/subdir": "default",
-         "real/subdir-writeback": "default", "real/mr-huge": "long", "real/cli-arguments": "default"}
+         "real/subdir-writeback": "default", "real/mr-record-limit": "long", "real/cli-arguments": "default"}
 
 
 def selected(*files, tier="default"):
@@ -24,12 +24,23 @@ class Selection(unittest.TestCase):
         self.assertEqual(selected("mr/job/job.c"), {"unit/mr-job", "real/mr-ssh"})
         self.assertEqual(selected("mr/job/job.c", "fs/inode.c", tier="quick"), {"unit/fs-ops"})
 
+    def test_storage_selects_the_cases_about_copies_and_disks(self):
+        for path in "kv/space/place.c", "raft/log/store.c", "raft/data/refill.c":
+            for case in "copies-witness", "stores", "recover", "power-cut":
+                self.assertTrue(changed.Changes([path]).concern("real/" + case, "default"), (path, case))
+
+    def test_a_case_that_no_folder_selects_is_an_error(self):
+        with tempfile.TemporaryDirectory() as top:
+            os.makedirs(top + "/tests/real/unknown")
+            open(top + "/tests/real/unknown/case.sh", "w").close()
+            self.assertRaisesRegex(SystemExit, "no folder selects", changed.all_cases, top)
+
     def test_a_test_selects_itself(self):
-        self.assertEqual(selected("tests/real/cases/subdir.sh"), {"real/subdir", "real/subdir-writeback"})
+        self.assertEqual(selected("tests/real/volumes/subdir.sh"), {"real/subdir", "real/subdir-writeback"})
         self.assertEqual(selected("tests/sim/test_sim_lock_faults.c"), {"unit/sim-lock-faults"})
 
     def test_a_helper_selects_the_cases_that_run_it(self):
-        self.assertEqual(selected("tests/real/cli_arguments.py"), {"real/cli-arguments"})
+        self.assertEqual(selected("tests/real/cli/cli_arguments.py"), {"real/cli-arguments"})
 
     def test_shared_code_selects_its_tests_and_the_quick_tier(self):
         self.assertEqual(selected("cli/main.c"), {"real/cli-arguments", "unit/fs-ops", "unit/sim-lock-faults"})

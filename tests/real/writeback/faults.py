@@ -1,4 +1,4 @@
-"""Interrupts write-back mounts of a real cluster. tests/real/cases/writeback-faults.sh names the scenario."""
+"""Interrupts write-back mounts of a real cluster. tests/real/writeback/writeback-faults.sh names the scenario."""
 import errno
 import fcntl
 import json

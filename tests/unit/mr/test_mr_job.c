@@ -170,7 +170,7 @@ static void check_books(const char *app, const char *const *inputs, const char *
 static void the_books(void **state)
 {
     assert_non_null(source);
-    char *cmd = str_printf("'%s/tests/real/corpus.py' books", source);
+    char *cmd = str_printf("'%s/tests/real/lib/corpus.py' books", source);
     char *glob = str_printf("%s/books/pg-*.txt", test_dir);
     const char *inputs[] = {glob};
     shell(cmd);

@@ -1,4 +1,0 @@
-#!/usr/bin/env bash
-# limit: 400
-# Nodes are upgraded from 0.2.0 one at a time while a 0.2.0 mount and a current mount keep writing.
-RELEASE=0.2.0 exec bash "$TOP/tests/real/cases/rolling-upgrade.sh"
