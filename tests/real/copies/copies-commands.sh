@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 400
 # `copies`, witnesses, and the removal of members, on a cluster made by `init`.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 # figure EXPRESSION evaluates it with `c`, the object of `copies --json`, and `m`, its members by id.
 figure() {
     q copies -C $via --json |
@@ -11,7 +11,7 @@ figure() {
 holds() { [ "$(figure "$1")" = True ]; }
 settled_with() { holds "c['bytes_by_copies'][$1] == sum(c['bytes_by_copies']) > 0 and not c['moving_bytes']"; }
 via="m1"
-three_machines
+make_cluster node node node
 head -c 3M /dev/urandom >data
 cp data m1/mnt/big
 

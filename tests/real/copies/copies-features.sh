@@ -6,7 +6,7 @@
 # three members, and the files that a forced removal damages are the ones that it names.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
-form 40M 40M 40M
+make_cluster --by-hand node,size=40M node,size=40M node,size=40M
 q copies 1 -C "$C"
 q volume create -C "$C" /scratch --no-snapshots
 

@@ -6,7 +6,7 @@
 . "$TOP/tests/real/lib/copies.sh"
 files=$(sized 24 200)
 size=$(sized 64M 400M)
-form "$size" "$size" "$size"
+make_cluster --by-hand node,size="$size" node,size="$size" node,size="$size"
 q copies auto -C "$C"
 mount_cluster "$WORK/m2"
 put_files old "$files"

@@ -5,7 +5,7 @@
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 files=60
-form 32M 32M 32M 32M 32M
+make_cluster --by-hand node,size=32M node,size=32M node,size=32M node,size=32M node,size=32M
 q copies 1 -C "$C"
 put_files data $files
 placed 1

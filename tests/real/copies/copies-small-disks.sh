@@ -2,8 +2,8 @@
 # limit: 400
 # tier: long
 # Machines join with less space than there is data, and a machine whose data does not fit on them cannot leave.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 as_host host1 init --dir m1 --address "$(addr 1)" >/dev/null
 q copies -C m1 1
 head -c 50M /dev/urandom >data

@@ -6,7 +6,7 @@
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 witness_mib=16
-form 160M 160M w${witness_mib}M
+make_cluster --by-hand node,size=160M node,size=160M witness,size=${witness_mib}M
 
 say "the witness gives data up once both machines have it"
 put_files healthy $((witness_mib + 4))

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 300
 # `init` and `join` set up, add and remove stores, and `status` shows them.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 init() { q init --dir m1 --address "$(addr 1)" "$@"; }
 state_is() { q status -C m1 | grep -E "^  node 1 +$2 .* $WORK/$1$"; }
 

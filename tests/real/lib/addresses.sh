@@ -1,12 +1,11 @@
 # shellcheck shell=bash
-# addresses.sh - like joined.sh, but machine N lives in mN and has an IP address of its own, 10.1.0.N.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# addresses.sh - like cluster.sh, but machine N lives in mN and has an IP address of its own, 10.1.0.N.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 for n in 1 2 3 4; do ip address add "10.1.0.$n/32" dev lo; done
 
 # join N [OPTION...]
 join() { as_host "host$1" join "$(q token create -C m1)" --dir "m$1" --address "10.1.0.$1" "${@:2}"; }
-healthy() { until_ok 60 q status --check -C "$1"; }
 # members DIR prints ID=ADDRESS for each member.
 members() {
     q member list --json -C "$1" |

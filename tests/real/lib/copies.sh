@@ -1,33 +1,8 @@
 # shellcheck shell=bash
-# copies.sh - for cases in which each node has a small filesystem of its own. Source it instead of lib.sh.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# copies.sh - for cases that check where the data is. Source it instead of lib.sh.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 MIB=1048576
-tuning=(--segment 256K --checkpoint 1M --trail 256K --election 1s)
-
-# disk NODE SIZE gives a node its filesystem.
-disk() {
-    mkdir -p "$D/n$1"
-    mount -t tmpfs -o "size=$2" none "$D/n$1"
-}
-run_node() { node "$@" "${tuning[@]}"; }
-# form SIZE... starts a cluster with a node for each size, and mounts it. A size that starts with "w" makes a witness.
-form() {
-    local n size
-    C=$(for n in $(seq $#); do echo "$n=$(addr "$n")"; done | paste -sd,)
-    for n in $(seq $#); do
-        size=${!n}
-        disk "$n" "${size#w}"
-        if [[ $size = w* ]]; then run_node "$n" --cluster "$C" --new --witness; else run_node "$n" --cluster "$C" --new; fi
-    done
-    healthy
-    mount_cluster "$M"
-}
-mount_cluster() {
-    mkdir -p "$1"
-    mount_at --pidfile "$WORK/${1##*/}.pid" --log "$D/log/${1##*/}" "$C" "$1"
-}
-healthy() { until_ok 90 q status -C "$C" --check; }
 
 # placement EXPRESSION prints a Python expression over the fields of `copies --json`, and holds fails unless it is true.
 placement() {

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # hosts.sh - three hosts with a node each, TLS and links of 100 Mbit/s. Source it instead of net.sh. The hosts differ only
 # in their network, so every process sees the mounts of all of them.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 addr() { echo "10.77.0.$1:7100"; }
 C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 
@@ -15,6 +15,7 @@ start() {
         "$QFS" node --id "$1" --data "$D/n$1" --listen "$(addr "$1")" --cluster "$C" \
         --identity "$WORK/node.pem" --election 1s --new 2>>"$D/log/n$1" &
 }
+run_node() { start "$1"; }
 # cut_node add|del HOST: stops or resumes the node's traffic to other hosts.
 cut_node() { on "$2" ip rule "$1" uidrange $NODE_UID-$NODE_UID blackhole; }
 port_bytes() {
@@ -50,10 +51,8 @@ start_hosts() {
     issue node node
     issue admin admin
     export QUORUMFS_IDENTITY=$WORK/admin.pem
-    for host in 1 2 3; do
-        add_host $host
-        start $host
-    done
+    for host in 1 2 3; do add_host $host; done
+    make_cluster --by-hand --no-mount node node node
     until_ok 60 q transfer -C "$C" 1
     agree
 }

@@ -1,14 +1,13 @@
 # shellcheck shell=bash
 # rebuild.sh - for cases that interrupt a rebuild. Source it instead of lib.sh. A slow link keeps the rebuild running.
-# shellcheck source=tests/real/lib/net.sh
-. "$TOP/tests/real/lib/net.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 # shellcheck disable=SC2034 # the cases use it
 options=(--election 2s --checkpoint 2M --trail 64K --segment 1M)
 ip link set lo mtu 1500
 
 slow_link() { tc qdisc add dev lo root tbf rate 40mbit burst 64k latency 30ms || skip "this kernel cannot slow a link down"; }
 fast_link() { tc qdisc del dev lo root; }
-healthy() { until_ok 90 q status -C "$C" --check; }
 is() { [ "$(field "$1" "$2")" = "$3" ]; }
 # lacks_less NODE BYTES is true while the node lacks some file data, but less than that.
 lacks_less() {

@@ -3,8 +3,8 @@
 # writeback: yes
 # The sharing tests, `quorumfs verify` and a word count run on three machines as `init` and `join` make them, with TLS
 # and scheduled snapshots. The schedule is faster than that of `init`, so that snapshots come and go during the tests.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 # shellcheck source=tests/real/lib/sharing.sh
 . "$TOP/tests/real/lib/sharing.sh"
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 200
 # A cluster that was set up by hand with an openssl CA learns its machines from the identities that connect.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 mkdir ca
 openssl req -x509 -newkey ed25519 -nodes -keyout ca/ca.key -subj /CN=own -days 999 -out ca/ca.crt 2>/dev/null
 # sign FILE NAME ROLE

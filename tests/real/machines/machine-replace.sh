@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # limit: 300
 # `token create --replace` and `join` replace a dead or a running machine, and commands accept host names.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
-three_machines
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+make_cluster node node node
 echo kept >m1/mnt/file
 
 say "commands accept host names"

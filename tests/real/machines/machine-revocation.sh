@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # limit: 300
 # Revoking a machine ends its identities and its tokens, and leaves those of other machines alone.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
-three_machines
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+make_cluster node node node
 
 say "tokens are listed and revoked"
 expect 0 '"tokens": \[\]' q token list -C m2 --json

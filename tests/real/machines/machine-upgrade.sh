@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # limit: 400
 # The machines, identities and tokens of a cluster that 0.3.0 has set up keep working, during and after the upgrade.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 NEW=$QFS
 OLD=$("$TOP/tests/real/old/build.sh" 0.3.0)
 upgrade() { halt "$1" && q up --dir "$1" --no-mount; }
 
 QFS=$OLD
-three_machines
+make_cluster node node node
 as_host laptop join "$(q token create -C m1 --role admin)" --dir laptop
 as_host reader join "$(q token create -C m1 --role read-only)" --dir reader
 q cert issue --ca m2/tls --name laptop --role admin --out reissued.pem

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # limit: 300
 # A machine that holds the CA returns by itself after its certificates have expired, and after a boot with a wrong clock.
-# shellcheck source=tests/real/lib/joined.sh
-. "$TOP/tests/real/lib/joined.sh"
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
 cc -shared -fPIC -o clock.so "$TOP/tests/real/lib/stepped_clock.c"
 export CLOCK_DAYS=$WORK/days
 set_clock() { ln -sfn -- "$1" days; }
@@ -10,7 +10,7 @@ shifted() { LD_PRELOAD=$WORK/clock.so "$QFS" "$@"; }
 serials() { for file in m3/tls/*.pem; do q cert show "$file"; done; }
 log() { logged "../../m3/log/$1.log" "$2"; }
 healthy() { until_ok 60 q status --check -C m1; }
-three_machines
+make_cluster node node node
 echo kept >m1/mnt/file
 
 say "a clock that makes valid certificates look due replaces none"
