@@ -29,6 +29,7 @@ kv_sources = files(
   'proto/op.c',
   'proto/recovery.c',
   'proto/snapshot.c',
+  'proto/status_parse.c',
   'proto/txn.c',
   'proto/volume.c',
   'proto/wire.c',

@@ -7,7 +7,6 @@
 #include "admin/client/catch_up.h"
 #include "admin/client/diagnose.h"
 #include "admin/client/drain.h"
-#include "kv/status_keys.h"
 #include "base/format.h"
 #include "admin/client/member_name.h"
 #include "admin/client/words.h"
@@ -60,7 +59,7 @@ static int no_leader(const struct admin *j)
 static bool all_have_a_leader(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++)
-        if (f->nodes[i].answered && f->nodes[i].votes && !facts_number(&f->nodes[i], STATUS_LEADER)) return false;
+        if (f->nodes[i].answered && f->nodes[i].votes && !status_nonzero(f->nodes[i].status.leader)) return false;
     return true;
 }
 
@@ -166,11 +165,10 @@ static bool is_voter(struct admin *j, uint64_t id)
 /* Is the node that is to be added there, and is it the one that is meant? */
 static int check_candidate(struct admin *j, uint64_t id, const char *addr)
 {
-    struct buf text = {0};
-    char v[64], ours[64];
-    uint64_t got;
+    struct status node = {0};
+    const struct status *leader = &j->f.nodes[j->f.leader].status;
     int code = EXIT_OK;
-    int err = cli_node_status(j->loop, addr, 3000, &text);
+    int err = facts_ask_node(j->loop, addr, 3000, &node);
     if (identity_error(err) || err == QE_HOST) {
         code = fail(EXIT_UNREACHABLE, "cannot connect to node %llu at %s: %s", (unsigned long long)id, addr,
                     err_text(err));
@@ -185,22 +183,22 @@ static int check_candidate(struct admin *j, uint64_t id, const char *addr)
                     "  quorumfs node --id %llu --data DIR --listen %s --join %s",
                     (unsigned long long)id, addr, err_text(err), (unsigned long long)id, addr,
                     j->f.nodes[j->f.leader].member.addr);
-    } else if (!status_value(buf_slice(&text), STATUS_ID, v, sizeof v) || !parse_u64(v, &got) || got != id) {
-        code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, v, (unsigned long long)id);
-    } else if (status_value(buf_slice(&text), STATUS_CLUSTER, v, sizeof v) && strspn(v, "0") != strlen(v) &&
-               strcmp(v, facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, ours, sizeof ours)) != 0) {
+    } else if (!status_equals(node.id, id)) {
+        code = fail(EXIT_FAILED, "the node at %s is node %s, not node %llu", addr, shown_number(node.id).text,
+                    (unsigned long long)id);
+    } else if (status_cluster_id(&node) && status_cluster_id(&node) != status_cluster_id(leader)) {
         code =
             fail(EXIT_FAILED,
                  "the node at %s belongs to another cluster (%s, this one is %s): if it survived a recovery, "
                  "see `quorumfs recover --rejoin`; otherwise move its data directory aside and start it with a new one",
-                 addr, v, ours);
-    } else if (strverscmp(diagnose_supported(buf_slice(&text)), diagnose_level(&j->f.nodes[j->f.leader], ours)) < 0) {
+                 addr, node.cluster, status_shown(leader->cluster));
+    } else if (strverscmp(diagnose_supported(&node), diagnose_level(leader)) < 0) {
         code = fail(EXIT_FAILED,
                     "the node at %s runs quorumfs %s, which cannot read the formats that this cluster "
                     "uses; upgrade it first",
-                    addr, diagnose_supported(buf_slice(&text)));
+                    addr, diagnose_supported(&node));
     }
-    buf_free(&text);
+    status_free(&node);
     return code;
 }
 
@@ -296,7 +294,7 @@ int admin_remove(struct admin *j, uint64_t id)
     for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
         if (!n->votes || n->member.id == id) continue;
         voters++;
-        running += !n->stranger && facts_is(n, STATUS_STANDING, "voter");
+        running += !n->stranger && status_is(n->status.standing, "voter");
     }
     bool fragile = voters < j->f.voters && running <= voters / 2 + 1;
     int code = drain_and_remove(j, id, j->replacing);

@@ -7,6 +7,7 @@
 #include "base/address.h"
 #include "io/io.h"
 #include "kv/kv.h"
+#include "kv/status.h"
 #include "util/number.h"
 #include "util/pidfile.h"
 
@@ -80,7 +81,7 @@ int cli_node_status(struct io_loop *loop, const char *addr, uint64_t timeout_ms,
 int cli_node_enroll(struct io_loop *loop, const char *addr, struct slice request, uint64_t timeout_ms,
                     struct buf *reply);
 int cli_node_admin(struct io_loop *loop, struct kv_admin_call *call, struct buf *text);
-/* The value behind "key " in such a text; false if there is none. */
+/* The value behind "key " in lines of "KEY VALUE"; false if there is none. */
 bool status_value(struct slice text, const char *key, char *out, size_t size);
 
 /* ---- who is in the cluster: facts.c ---- */
@@ -90,10 +91,11 @@ struct node_facts {
     struct raft_member member;             /* id 0: not known */
     bool answered, stranger;               /* stranger: it is of another cluster than whose word counts */
     uint64_t instead;                      /* not 0: it did not answer at its address, but this other node */
-    struct buf text;                       /* its status */
+    struct status status;                  /* empty unless it answered */
     int64_t asked_at;                      /* by this machine's clock, in seconds since 1970 */
     int err;                               /* why the request for it failed, or 0 */
     bool is_member, votes, fenced, silent; /* by the leader's words; is_member: by anybody's who answers */
+    bool needs_checkpoint;                 /* according to the leader, which also covers members of older releases */
     char seat[16];                         /* "voter", "learner", "joining", "leaving", "-": no member */
     uint64_t match;                        /* entries it has, by the leader's words */
 };
@@ -111,16 +113,8 @@ struct facts_source {
     void *arg;
 };
 void facts_collect(const struct facts_source *source, const struct cluster *cluster, struct cluster_facts *out);
-/* Values in a node's status. A missing number is 0, and a missing text is "-". */
-uint64_t facts_number(const struct node_facts *n, const char *key);
-bool facts_is(const struct node_facts *n, const char *key, const char *value);
-void facts_each_line(const struct node_facts *n, void (*line)(void *ctx, const char *key, const char *val), void *ctx);
-struct mount_facts {
-    const char *name, *mode; /* mode: NULL if the mount has not reported it */
-    int64_t expires;         /* of its certificate; 0 if unknown */
-};
-void facts_each_mount(const struct node_facts *leader, void (*mount)(void *ctx, const struct mount_facts *m),
-                      void *ctx);
+/* Asks one node for its status, and replaces *out. Returns 0 or a negative error, after which *out is empty. */
+int facts_ask_node(struct io_loop *loop, const char *addr, uint64_t timeout_ms, struct status *out);
 void facts_free(struct cluster_facts *f);
 /* Without a leader: which voters are there, and what is missing. The caller frees it. */
 char *facts_missing(const struct cluster_facts *f);
@@ -130,7 +124,6 @@ void facts_strangers(FILE *to, const struct cluster_facts *f);
 struct json_t;
 void put_json(struct json_t *root, size_t flags);
 struct node_facts *facts_find(struct cluster_facts *f, uint64_t id); /* NULL: no member, and not asked */
-const char *facts_value(const struct node_facts *n, const char *key, char *buf, size_t size); /* "-": it does not say */
 
 /* ---- processes ---- */
 

@@ -1,22 +1,10 @@
 /* copies.c - see copies.h. */
 #include "admin/client/copies.h"
 
-#include <stdlib.h>
-
-#include "kv/status_keys.h"
-
-#define ENCODED_MAX 2048
-
 bool copies_of_node(const struct node_facts *n, struct kv_copies_status *out)
 {
-    char digits[2 * ENCODED_MAX + 1];
-    uint8_t bytes[ENCODED_MAX];
-    const char *at = facts_value(n, STATUS_COPIES, digits, sizeof digits);
-    size_t count = strspn(at, "0123456789abcdef") / 2;
-    for (size_t i = 0; i < count; i++) bytes[i] = (uint8_t)strtoul((char[]){at[2 * i], at[2 * i + 1], 0}, NULL, 16);
-    if (count && kv_copies_status_decode(slice_of(bytes, count), out) == 0) return true;
-    *out = (struct kv_copies_status){0};
-    return false;
+    *out = n->status.copies ? *n->status.copies : (struct kv_copies_status){0};
+    return n->status.copies != NULL;
 }
 
 bool copies_of_cluster(const struct cluster_facts *f, struct kv_copies_status *out)
@@ -30,7 +18,7 @@ bool copies_is_witness(const struct cluster_facts *f, const struct node_facts *n
     struct kv_copies_status status;
     copies_of_cluster(f, &status);
     const struct kv_member_copies *member = kv_copies_member(&status, n->member.id);
-    return (member && member->witness) || facts_number(n, STATUS_WITNESS);
+    return (member && member->witness) || status_nonzero(n->status.witness);
 }
 
 unsigned copies_storage_members(const struct kv_copies_status *status)

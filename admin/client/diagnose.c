@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "admin/client/identity.h"
-#include "kv/status_keys.h"
 #include "admin/client/member_name.h"
 #include "admin/client/words.h"
 
@@ -42,18 +41,17 @@ static bool answered(const struct cluster_facts *f, uint64_t id)
 /* A node reports its leader for a moment after that has stopped, but its connections close at once. */
 static bool sees_majority(const struct cluster_facts *f, const struct node_facts *n)
 {
-    return n->answered && !n->stranger && facts_number(n, STATUS_PEERS_CONNECTED) + 1 > f->voters / 2;
+    return n->answered && !n->stranger && status_at_least(n->status.peers_connected, f->voters / 2);
 }
 
 bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
 {
-    char addr[ADDR_MAX];
     for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++) {
-        uint64_t leader = facts_number(n, STATUS_LEADER);
+        uint64_t leader = status_or(n->status.leader, 0);
         if (!leader || !sees_majority(f, n)) continue;
         if (!answered(f, leader))
             fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
-                    leader, facts_value(n, STATUS_LEADER_ADDR, addr, sizeof addr));
+                    leader, status_shown(n->status.leader_addr));
         else if (leader == n->member.id)
             fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
                     leader);
@@ -65,7 +63,7 @@ bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_fa
     return false;
 }
 
-static void warn_about_mount(void *to, const struct mount_facts *mount)
+static void warn_about_mount(FILE *to, const struct status_mount *mount)
 {
     char date[IO_DATE_MAX];
     if (cli_expires_soon(mount->expires))
@@ -73,30 +71,26 @@ static void warn_about_mount(void *to, const struct mount_facts *mount)
                 io_date(mount->expires, date));
 }
 
-const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX])
+const char *diagnose_level(const struct status *s)
 {
-    if (strcmp(facts_value(n, STATUS_FORMAT_LEVEL, out, IO_DATE_MAX), "-") != 0) return out;
-    return level_release(facts_is(n, STATUS_FORMATS, "extended") ? LEVEL_0_2 : LEVEL_0_1);
+    if (s->format_level) return s->format_level;
+    return level_release(status_is(s->formats, "extended") ? LEVEL_0_2 : LEVEL_0_1);
 }
 
-const char *diagnose_supported(struct slice status)
+const char *diagnose_supported(const struct status *s)
 {
-    char value[IO_DATE_MAX];
-    if (status_value(status, STATUS_FORMAT_SUPPORTED, value, sizeof value)) {
-        enum format_level level = LEVEL_NEWEST;
-        while (level > LEVEL_0_1 && strverscmp(level_release(level), value) > 0) level--;
-        return level_release(level);
-    }
-    if (status_value(status, STATUS_FORMAT_LEVEL, value, sizeof value)) return level_release(LEVEL_0_3);
-    return level_release(status_value(status, STATUS_FORMATS, value, sizeof value) ? LEVEL_0_2 : LEVEL_0_1);
+    enum format_level level = LEVEL_NEWEST;
+    if (!s->format_supported) return level_release(s->format_level ? LEVEL_0_3 : s->formats ? LEVEL_0_2 : LEVEL_0_1);
+    while (level > LEVEL_0_1 && strverscmp(level_release(level), s->format_supported) > 0) level--;
+    return level_release(level);
 }
 
 static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
 {
     enum { WARNING_S = 7 * 24 * 3600 };
     char date[IO_DATE_MAX];
-    uint64_t retained = facts_number(leader, STATUS_SNAPSHOT_BYTES),
-             expired_at = facts_number(leader, STATUS_SNAPSHOTS_EXPIRED_AT);
+    uint64_t retained = status_or(leader->status.snapshot_bytes, 0),
+             expired_at = status_or(leader->status.snapshots_expired_at, 0);
     if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
         fprintf(to,
                 "warning: the disks were full, so the oldest scheduled snapshots were deleted early, last on %s; add "
@@ -104,7 +98,7 @@ static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
                 "keep fewer snapshots\n",
                 io_date((int64_t)expired_at, date));
     /* Large writes already fail before a disk counts as full. */
-    if (retained && (facts_number(leader, STATUS_DISK_FULL) || retained > facts_number(leader, STATUS_DISK_AVAIL)))
+    if (retained && (status_nonzero(leader->status.disk_full) || status_below(leader->status.disk_avail, retained)))
         fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
                 sized(retained).text);
 }
@@ -115,8 +109,8 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
     struct identity self;
     bool plaintext = false, secured = false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        int64_t expires = (int64_t)facts_number(n, STATUS_TLS_EXPIRES);
-        if (facts_is(n, STATUS_TLS, "on"))
+        int64_t expires = (int64_t)status_or(n->status.tls_expires, 0);
+        if (status_is(n->status.tls, "on"))
             secured = true;
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;
@@ -126,7 +120,8 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
                     facts_joined(f) ? "its log says why it has not been renewed"
                                     : "replace its identity file and send it SIGHUP");
     }
-    if (f->leader >= 0) facts_each_mount(&f->nodes[f->leader], warn_about_mount, to);
+    for (size_t i = 0; f->leader >= 0 && i < f->nodes[f->leader].status.connected_mounts.n; i++)
+        warn_about_mount(to, &f->nodes[f->leader].status.connected_mounts.v[i]);
     if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
         fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
     if (plaintext)
@@ -135,7 +130,7 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
               to);
     if (f->leader < 0) return;
     const struct node_facts *leader = &f->nodes[f->leader];
-    const char *level = diagnose_level(leader, date);
+    const char *level = diagnose_level(&leader->status);
     if (strcmp(level, level_release(LEVEL_NEWEST)) != 0)
         fprintf(to, "note: the cluster uses the formats of %s until every member is upgraded and running\n", level);
     warn_of_snapshots(to, leader);

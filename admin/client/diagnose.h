@@ -15,9 +15,9 @@ bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_fact
 bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f);
 /* Warns about nodes without TLS, certificates that expire soon, and an unfinished upgrade. */
 void diagnose_warnings(FILE *to, const struct cluster_facts *f);
-/* Returns the release whose formats a node writes. The result may point to `out`. */
-const char *diagnose_level(const struct node_facts *n, char out[IO_DATE_MAX]);
-/* Returns the newest release whose formats the node with this status text can read. */
-const char *diagnose_supported(struct slice status);
+/* Returns the release whose formats a node writes. */
+const char *diagnose_level(const struct status *s);
+/* Returns the newest release whose formats a node can read. */
+const char *diagnose_supported(const struct status *s);
 
 #endif

@@ -4,24 +4,26 @@
 #include <inttypes.h>
 #include <strings.h>
 
-#include "kv/status_keys.h"
+static const char *host_in(const struct status *s, uint64_t id)
+{
+    for (size_t i = 0; i < s->hosts.n; i++)
+        if (s->hosts.v[i].id == id) return s->hosts.v[i].name;
+    return NULL;
+}
 
 const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDENTITY_NAME_MAX + 1])
 {
-    char key[sizeof STATUS_HOST_PREFIX + 20];
-    snprintf(key, sizeof key, STATUS_HOST_PREFIX "%" PRIu64, id);
-    if (f->leader >= 0 && status_value(buf_slice(&f->nodes[f->leader].text), key, out, IDENTITY_NAME_MAX + 1))
-        return out;
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->answered && !n->stranger && status_value(buf_slice(&n->text), key, out, IDENTITY_NAME_MAX + 1))
-            return out;
-    return NULL;
+    const char *name = f->leader >= 0 ? host_in(&f->nodes[f->leader].status, id) : NULL;
+    for (const struct node_facts *n = f->nodes; !name && n < f->nodes + f->n; n++)
+        if (!n->stranger) name = host_in(&n->status, id);
+    if (name) snprintf(out, IDENTITY_NAME_MAX + 1, "%s", name);
+    return name ? out : NULL;
 }
 
 bool facts_joined(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (!n->stranger && facts_number(n, STATUS_TLS_CA)) return true;
+        if (!n->stranger && status_nonzero(n->status.tls_ca)) return true;
     return false;
 }
 

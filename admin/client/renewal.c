@@ -15,7 +15,6 @@
 #include "admin/client/machine.h"
 #include "admin/client/reissue.h"
 #include "io/authority.h"
-#include "kv/status_keys.h"
 
 #define CHECK_MAX_S   60  /* files may be replaced */
 #define CLOCK_WATCH_S 2   /* how often to look for a step of the wall clock */
@@ -37,8 +36,7 @@ static bool file_is_due(const char *path, int64_t now)
 /* Returns by how many seconds a node's clock is ahead of this machine's. Releases before 0.3.0 do not report it. */
 static int64_t clock_offset(const struct node_facts *n)
 {
-    int64_t clock = (int64_t)(facts_number(n, STATUS_CLOCK) & INT64_MAX);
-    return clock ? clock - n->asked_at : 0;
+    return n->status.clock.known ? (int64_t)(n->status.clock.value & INT64_MAX) - n->asked_at : 0;
 }
 
 static bool has_offset(const struct node_facts *n, int64_t offset)

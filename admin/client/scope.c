@@ -14,7 +14,6 @@
 
 #include "admin/client/address.h"
 #include "admin/client/identity.h"
-#include "kv/status_keys.h"
 #include "mount/mount.h"
 
 #define PAGE_BYTES (256 * 1024)
@@ -123,14 +122,13 @@ static int follow_volume(const struct scope *s, char path[PATH_MAX])
 
 static bool ask_cluster_id(struct scope *s, const struct cluster *cluster, char id[64])
 {
-    struct buf text = {0};
+    struct status node = {0};
     bool found = false;
-    for (unsigned i = 0; i < cluster->n && !found; i++) {
-        buf_clear(&text);
-        found = cli_node_status(s->client->loop, cluster->members[i].addr, STATUS_MS, &text) == 0 &&
-                status_value(buf_slice(&text), STATUS_CLUSTER, id, 64) && id[strspn(id, "0")];
-    }
-    buf_free(&text);
+    for (unsigned i = 0; i < cluster->n && !found; i++)
+        found = facts_ask_node(s->client->loop, cluster->members[i].addr, STATUS_MS, &node) == 0 &&
+                status_cluster_id(&node);
+    if (found) snprintf(id, 64, "%s", node.cluster);
+    status_free(&node);
     return found;
 }
 

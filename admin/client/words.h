@@ -25,6 +25,23 @@ static inline struct words sized(uint64_t bytes)
     return w;
 }
 
+/* These three show a missing value of a node's status as "-". */
+static inline struct words shown_number(struct status_number n)
+{
+    struct words w = {"-"};
+    if (n.known) snprintf(w.text, sizeof w.text, "%" PRIu64, n.value);
+    return w;
+}
+
+static inline struct words shown_count(struct status_number n, const char *one, const char *several)
+{
+    struct words w;
+    snprintf(w.text, sizeof w.text, "%.20s %s", shown_number(n).text, status_equals(n, 1) ? one : several);
+    return w;
+}
+
+static inline struct words shown_size(struct status_number n) { return n.known ? sized(n.value) : (struct words){"-"}; }
+
 /* An estimate, such as "40 s", "12 min" or "5 h". */
 static inline struct words timed(uint64_t seconds)
 {

@@ -3,46 +3,13 @@
 
 #include "base/format.h"
 #include "admin/client/words.h"
-#include "kv/status_keys.h"
 #include "admin/monitor/report.h"
 
 #define ROW "  %-9s %-9s %8s %8s %8s  %s\n"
 
-struct visitor {
-    const struct node_facts *node;
-    disk_fn *visit;
-    void *ctx;
-};
-
-/* A state of a later release counts as a fault. */
-static bool is_healthy(const char *state)
-{
-    for (enum log_disk_state healthy = LOG_DISK_OK; healthy < LOG_DISK_MISSING; healthy++)
-        if (strcmp(state, log_disk_state_name(healthy)) == 0) return true;
-    return false;
-}
-
-/* Handles the lines "disk.N STATE SIZE FREE USED PATH". */
-static void take_line(void *arg, const char *key, const char *value)
-{
-    const struct visitor *visitor = arg;
-    char state[16], note_key[32], note[1024];
-    struct disk_facts disk = {.state = state};
-    int path = 0;
-    if (sscanf(key, STATUS_DISK ".%u", &disk.number) != 1) return;
-    if (sscanf(value, "%15s %" SCNu64 " %" SCNu64 " %" SCNu64 " %n", state, &disk.size, &disk.free, &disk.used,
-               &path) != 4)
-        return;
-    snprintf(note_key, sizeof note_key, STATUS_DISK_NOTE ".%u", disk.number);
-    if (status_value(buf_slice(&visitor->node->text), note_key, note, sizeof note)) disk.note = note;
-    disk.path = value + path;
-    disk.faulty = !is_healthy(state);
-    visitor->visit(visitor->ctx, visitor->node, &disk);
-}
-
 void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx)
 {
-    if (n->answered && !n->stranger) facts_each_line(n, take_line, &(struct visitor){n, visit, ctx});
+    for (size_t i = 0; !n->stranger && i < n->status.disks.n; i++) visit(ctx, n, &n->status.disks.v[i]);
 }
 
 struct table {
@@ -50,7 +17,7 @@ struct table {
     bool has_heading;
 };
 
-static void print_row(void *arg, const struct node_facts *n, const struct disk_facts *disk)
+static void print_row(void *arg, const struct node_facts *n, const struct status_disk *disk)
 {
     struct table *table = arg;
     char node[32], size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX], used[SIZE_TEXT_MAX];
@@ -70,7 +37,7 @@ void disks_print(FILE *to, const struct cluster_facts *f)
         if (n->is_member) disks_each(n, print_row, &table);
 }
 
-static void add_json(void *list, const struct node_facts *n, const struct disk_facts *disk)
+static void add_json(void *list, const struct node_facts *n, const struct status_disk *disk)
 {
     json_array_append_new(list,
                           json_pack("{so ss sb sb sI sI sI so?}", "path", report_string(disk->path), "state",
@@ -86,7 +53,7 @@ json_t *disks_json(const struct node_facts *n)
     return list;
 }
 
-static void add_problem(void *problems, const struct node_facts *n, const struct disk_facts *disk)
+static void add_problem(void *problems, const struct node_facts *n, const struct status_disk *disk)
 {
     struct buf text = {0};
     if (!disk->faulty) return;

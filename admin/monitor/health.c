@@ -3,7 +3,6 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/catch_up.h"
 #include "admin/client/copies.h"
-#include "kv/status_keys.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/placement.h"
 
@@ -23,7 +22,7 @@ static bool has_majority(const struct cluster_facts *f) { return f->leader >= 0 
 
 static bool lacks_space_for_entries(const struct node_facts *n)
 {
-    return facts_number(n, STATUS_LOG_BLOCKED) || facts_number(n, STATUS_SNAPSHOT_LACKS_BYTES);
+    return status_nonzero(n->status.log_blocked) || status_nonzero(n->status.snapshot_lacks_bytes);
 }
 
 const char *health_outage(const struct cluster_facts *f)
@@ -31,9 +30,9 @@ const char *health_outage(const struct cluster_facts *f)
     unsigned storing = 0;
     if (!has_majority(f)) return NULL;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        storing += n->votes && !n->stranger && facts_is(n, STATUS_STANDING, "voter") && !lacks_space_for_entries(n);
+        storing += n->votes && !n->stranger && status_is(n->status.standing, "voter") && !lacks_space_for_entries(n);
     if (storing <= f->voters / 2) return "too few of the running voters have disk space for new log entries";
-    if (facts_number(&f->nodes[f->leader], STATUS_COMMIT_STALLED))
+    if (status_nonzero(f->nodes[f->leader].status.commit_stalled))
         return "the leader cannot commit, because too few voters are storing its entries";
     return NULL;
 }
@@ -43,7 +42,7 @@ bool health_has_quorum(const struct cluster_facts *f) { return has_majority(f) &
 static bool is_working(const struct node_facts *n)
 {
     return n->votes && !n->stranger && !n->silent && !n->fenced && !health_node_fault(n) && !catch_up_pending(n) &&
-           !facts_number(n, STATUS_MISSING_BYTES);
+           !status_nonzero(n->status.missing_bytes);
 }
 
 static unsigned count_working(const struct cluster_facts *f)
@@ -75,28 +74,20 @@ struct words health_summary(const struct cluster_facts *f)
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (f->leader < 0 || n == &f->nodes[f->leader]) return 0;
-    uint64_t commit = facts_number(&f->nodes[f->leader], STATUS_COMMIT);
+    uint64_t commit = status_or(f->nodes[f->leader].status.commit, 0);
     return commit > n->match ? commit - n->match : 0;
 }
 
 const char *health_node_fault(const struct node_facts *n)
 {
     if (!n->answered) return "does not answer";
-    if (facts_is(n, STATUS_STANDING, "unformed")) return "has not joined a cluster yet";
-    if (facts_is(n, STATUS_STANDING, "fenced")) return "has lost data and is being rebuilt";
-    if (facts_number(n, STATUS_LEADER) == 0) return "has no leader";
+    if (status_is(n->status.standing, "unformed")) return "has not joined a cluster yet";
+    if (status_is(n->status.standing, "fenced")) return "has lost data and is being rebuilt";
+    if (!status_nonzero(n->status.leader)) return "has no leader";
     if (lacks_space_for_entries(n)) return "has a full disk and cannot store new entries";
-    if (facts_is(n, STATUS_DISK, "late")) return "has a stalled disk";
-    if (facts_number(n, STATUS_COMMIT_STALLED)) return "leads but cannot commit";
+    if (status_is(n->status.disk, "late")) return "has a stalled disk";
+    if (status_nonzero(n->status.commit_stalled)) return "leads but cannot commit";
     return NULL;
-}
-
-/* The leader's word also covers the members of older releases, which do not report it themselves. */
-static bool needs_snapshot(const struct cluster_facts *f, const struct node_facts *n)
-{
-    char key[32], value[64];
-    snprintf(key, sizeof key, "peer.%" PRIu64, n->member.id);
-    return strncmp(facts_value(&f->nodes[f->leader], key, value, sizeof value), "snapshot ", strlen("snapshot ")) == 0;
 }
 
 static const char *replication_fault(const struct cluster_facts *f, const struct node_facts *n)
@@ -105,14 +96,14 @@ static const char *replication_fault(const struct cluster_facts *f, const struct
     const char *fault = health_node_fault(n);
     if (fault || f->leader < 0) return fault;
     if (n->silent) return "is not reachable from the leader";
-    bool lags = health_lag(f, n) > LAG_ENTRIES_MAX || facts_number(n, STATUS_BEHIND_SECONDS) >= LAG_SECONDS_MAX;
-    return lags || needs_snapshot(f, n) ? "lags far behind the leader" : NULL;
+    bool lags = health_lag(f, n) > LAG_ENTRIES_MAX || status_at_least(n->status.behind_seconds, LAG_SECONDS_MAX);
+    return lags || n->needs_checkpoint ? "lags far behind the leader" : NULL;
 }
 
 static bool is_low_on_space(const struct node_facts *n)
 {
-    uint64_t limit = min_u64(facts_number(n, STATUS_DISK_TOTAL) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
-    return facts_number(n, STATUS_DISK_AVAIL) < limit || lacks_space_for_entries(n);
+    uint64_t limit = min_u64(status_or(n->status.disk_total, UINT64_MAX) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
+    return status_below(n->status.disk_avail, limit) || lacks_space_for_entries(n);
 }
 
 /* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
@@ -121,13 +112,13 @@ static bool refuses_writes(const struct cluster_facts *f)
     unsigned with_space = 0;
     if (!health_has_quorum(f)) return false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        with_space += n->votes && n->answered && !facts_number(n, STATUS_DISK_FULL);
-    return with_space <= f->voters / 2 || facts_number(&f->nodes[f->leader], STATUS_DISK_FULL);
+        with_space += n->votes && n->answered && !status_nonzero(n->status.disk_full);
+    return with_space <= f->voters / 2 || status_nonzero(f->nodes[f->leader].status.disk_full);
 }
 
 static bool certificate_expires(const struct node_facts *n)
 {
-    uint64_t expires = facts_number(n, STATUS_TLS_EXPIRES);
+    uint64_t expires = status_or(n->status.tls_expires, 0);
     return expires && expires < (uint64_t)time(NULL) + EXPIRY_MARGIN_S;
 }
 
@@ -140,10 +131,10 @@ static void add(json_t *problems, const struct node_facts *n, const char *fault)
 
 static bool has_clock(const struct node_facts *n)
 {
-    return n->is_member && !n->stranger && facts_number(n, STATUS_CLOCK);
+    return n->is_member && !n->stranger && status_nonzero(n->status.clock);
 }
 
-static int64_t clock_offset(const struct node_facts *n) { return (int64_t)facts_number(n, STATUS_CLOCK) - n->asked_at; }
+static int64_t clock_offset(const struct node_facts *n) { return (int64_t)n->status.clock.value - n->asked_at; }
 
 /* A member counts twice as much as this machine, which is often a member too. */
 static unsigned agreement(const struct cluster_facts *f, int64_t offset)
@@ -182,11 +173,11 @@ static void check_clocks(json_t *problems, const struct cluster_facts *f)
 /* The peers notice two copies that both connect to them. Two copies that were both asked show it themselves. */
 static bool is_cloned(const struct cluster_facts *f, const struct node_facts *member)
 {
-    uint64_t process = facts_number(member, STATUS_PROCESS);
+    uint64_t process = status_or(member->status.process, 0);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (n->stranger) continue;
-        if (facts_number(n, STATUS_DUPLICATE_ID) == member->member.id) return true;
-        uint64_t other = n->member.id == member->member.id ? facts_number(n, STATUS_PROCESS) : 0;
+        if (status_equals(n->status.duplicate_id, member->member.id)) return true;
+        uint64_t other = n->member.id == member->member.id ? status_or(n->status.process, 0) : 0;
         if (process && other && other != process && !member->stranger) return true;
     }
     return false;
@@ -208,8 +199,8 @@ json_t *health_problems(const struct cluster_facts *f)
         if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
         disks_problems(problems, n);
         if (is_low_on_space(n)) add(problems, n, "is low on disk space");
-        if (facts_number(n, STATUS_LOST_PARTS)) add(problems, n, "reports lost file data");
-        if (facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED))
+        if (status_nonzero(n->status.lost_parts)) add(problems, n, "reports lost file data");
+        if (status_nonzero(n->status.scrub_last_unrepaired))
             add(problems, n, "has damage that its last scrub could not repair");
         if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
     }

@@ -9,7 +9,6 @@ monitor_sources = files(
   'placement.c',
   'survey.c',
   'table.c',
-  'volume_status.c',
 )
 monitor_sources += custom_target('status-page', input: ['page.html', 'page.css', 'page.js'], output: 'page.c',
   command: [find_program('embed.py'), '@INPUT@'], capture: true)

@@ -11,7 +11,6 @@
 #include "admin/monitor/libmicrohttpd.h"
 #include "admin/monitor/report.h"
 #include "admin/monitor/survey.h"
-#include "kv/status_keys.h"
 
 /* Requests share a survey for this long, which bounds the load that they can put on the peers. */
 #define SURVEY_REUSE_MS 250
@@ -60,8 +59,11 @@ static bool survey_ready(struct monitor *m, const struct http_request *request)
 static void read_own_status(const struct monitor *m, struct cluster_facts *f)
 {
     *f = (struct cluster_facts){.n = 1, .leader = -1, .nodes[0].answered = true};
-    kv_server_status(m->node, &f->nodes[0].text);
-    f->nodes[0].member.id = facts_number(&f->nodes[0], STATUS_ID);
+    struct buf text = {0};
+    kv_server_status(m->node, &text);
+    status_parse(buf_slice(&text), &f->nodes[0].status);
+    buf_free(&text);
+    f->nodes[0].member.id = status_or(f->nodes[0].status.id, 0);
 }
 
 static enum http_status serve_metrics(struct monitor *m, struct http_request *request)

@@ -6,8 +6,6 @@
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
-#include "admin/monitor/volume_status.h"
-#include "kv/status_keys.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/table.h"
 #include "util/json.h"
@@ -23,35 +21,17 @@ json_t *report_string(const char *text)
     return string;
 }
 
+static json_t *describe_field(const struct status *s, const struct status_field *field)
+{
+    if (field->is_text) return report_string(status_shown(status_field_text(s, field)));
+    struct status_number number = status_field_number(s, field);
+    return number.known || field->page == STATUS_SHOWN_OR_ZERO ? json_integer((json_int_t)status_or(number, 0))
+                                                               : json_null();
+}
+
 static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
 {
-    static const char *const texts[] = {STATUS_ROLE, STATUS_STANDING,   STATUS_VERSION, STATUS_COMMIT_US_BUCKETS,
-                                        STATUS_TLS,  STATUS_SCRUB_STATE};
-    static const char *const numbers[] = {STATUS_TERM,
-                                          STATUS_APPLIED,
-                                          STATUS_DISK_TOTAL,
-                                          STATUS_DISK_AVAIL,
-                                          STATUS_LOG_DISK_BYTES,
-                                          STATUS_MISSING_BYTES,
-                                          STATUS_SYNC_US_P99,
-                                          STATUS_BYTES,
-                                          STATUS_FILES,
-                                          STATUS_DIRS,
-                                          STATUS_SNAPSHOTS,
-                                          STATUS_SNAPSHOT_BYTES,
-                                          STATUS_READS,
-                                          STATUS_WRITES,
-                                          STATUS_READ_BYTES,
-                                          STATUS_WRITE_BYTES,
-                                          STATUS_COMMITS,
-                                          STATUS_COMMIT_US_SUM,
-                                          STATUS_TLS_EXPIRES,
-                                          STATUS_SCRUB_PERCENT,
-                                          STATUS_SCRUB_DUE,
-                                          STATUS_SCRUB_LAST_FINISHED,
-                                          STATUS_SCRUB_LAST_REPAIRED,
-                                          STATUS_SCRUB_LAST_UNREPAIRED};
-    char value[1024];
+    char value[IDENTITY_NAME_MAX + 1];
     bool answered = n->answered && !n->stranger;
     json_t *member = json_pack("{s:o, s:o, s:b}", "address", report_string(n->member.addr), "seat",
                                report_string(n->seat), "answered", answered);
@@ -61,14 +41,12 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     json_object_set_new(member, "disks", disks_json(n));
     if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
     if (!answered) return member;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        json_object_set_new(member, texts[i], report_string(facts_value(n, texts[i], value, sizeof value)));
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-        json_set_number(member, numbers[i], facts_number(n, numbers[i]));
+    for (const struct status_field *field = status_fields; field->name; field++)
+        if (field->page != STATUS_HIDDEN) json_object_set_new(member, field->name, describe_field(&n->status, field));
     return member;
 }
 
-static void add_mount(void *root, const struct mount_facts *m)
+static void add_mount(json_t *root, const struct status_mount *m)
 {
     json_t *details = json_pack("{s:o, s:o, s:I}", "name", report_string(m->name), "mode",
                                 m->mode ? report_string(m->mode) : json_null(), "tls_expires", (json_int_t)m->expires);
@@ -76,7 +54,7 @@ static void add_mount(void *root, const struct mount_facts *m)
     json_array_append_new(json_object_get(root, "mount_details"), details);
 }
 
-static void add_volume(void *list, const struct fs_volume *volume, const char *path)
+static void add_volume(json_t *list, const struct fs_volume *volume, const char *path)
 {
     json_t *entry = json_pack("{s:o}", "path", report_string(path));
     json_set_number(entry, "bytes", volume->used.bytes);
@@ -100,8 +78,10 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
     if (f->leader >= 0) {
         json_set_number(root, "leader", f->nodes[f->leader].member.id);
-        facts_each_mount(&f->nodes[f->leader], add_mount, root);
-        volume_status_each(&f->nodes[f->leader], add_volume, json_object_get(root, "volumes"));
+        const struct status *s = &f->nodes[f->leader].status;
+        for (size_t i = 0; i < s->connected_mounts.n; i++) add_mount(root, &s->connected_mounts.v[i]);
+        for (size_t i = 0; i < s->volumes.n; i++)
+            add_volume(json_object_get(root, "volumes"), &s->volumes.v[i].volume, s->volumes.v[i].path);
     }
     json_dumpf(root, to, JSON_COMPACT);
     json_decref(root);

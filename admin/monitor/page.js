@@ -124,6 +124,7 @@ function memberRow(m, leader) {
 }
 
 function lastScrub(m) {
+  if (m.scrub_last_finished === null) return UNKNOWN;
   if (!m.scrub_last_finished) return "never";
   const damage = m.scrub_last_repaired + m.scrub_last_unrepaired;
   return `${date(m.scrub_last_finished)}, ` +

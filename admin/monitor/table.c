@@ -5,15 +5,14 @@
 
 #include "admin/client/copies.h"
 #include "admin/client/diagnose.h"
-#include "kv/status_keys.h"
 #include "admin/client/member_name.h"
 
 #define ROW "%-4s %-10s %-8s %-*s%6s %12s %12s %9s %9s %10s  %s%s\n"
 
 const char *status_role(const struct cluster_facts *f, const struct node_facts *n)
 {
-    if (facts_is(n, STATUS_STANDING, "unformed")) return "unformed";
-    if (facts_is(n, STATUS_STANDING, "fenced")) return "fenced";
+    if (status_is(n->status.standing, "unformed")) return "unformed";
+    if (status_is(n->status.standing, "fenced")) return "fenced";
     return !n->is_member ? "none" : !n->votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
 }
 
@@ -27,10 +26,14 @@ static int host_width(const struct cluster_facts *f)
     return (int)width;
 }
 
+static const char *size_cell(struct status_number bytes, char out[SIZE_TEXT_MAX])
+{
+    return bytes.known ? size_text(bytes.value, out) : "-";
+}
+
 static void print_row(FILE *to, const struct cluster_facts *f, const struct node_facts *n, int width)
 {
-    char b[5][64], log[SIZE_TEXT_MAX], live[SIZE_TEXT_MAX], sync[80], name[IDENTITY_NAME_MAX + 1], id[24] = "?",
-                                                                                                   instead[48] = "";
+    char log[SIZE_TEXT_MAX], live[SIZE_TEXT_MAX], sync[80], name[IDENTITY_NAME_MAX + 1], id[24] = "?", instead[48] = "";
     const char *host = !width ? "" : !n->stranger && facts_host(f, n->member.id, name) ? name : "-";
     if (n->member.id) snprintf(id, sizeof id, "%" PRIu64, n->member.id);
     if (n->instead) snprintf(instead, sizeof instead, "  (node %" PRIu64 " is there)", n->instead);
@@ -38,12 +41,11 @@ static void print_row(FILE *to, const struct cluster_facts *f, const struct node
         fprintf(to, ROW, id, "no answer", "-", width, host, "-", "-", "-", "-", "-", "-", n->member.addr, instead);
         return;
     }
-    snprintf(sync, sizeof sync, "%s us", facts_value(n, STATUS_SYNC_US_P99, b[0], sizeof b[0]));
-    fprintf(to, ROW, id, facts_value(n, STATUS_ROLE, b[1], sizeof b[1]), status_role(f, n), width, host,
-            facts_value(n, STATUS_TERM, b[2], sizeof b[2]), facts_value(n, STATUS_COMMIT, b[3], sizeof b[3]),
-            facts_value(n, STATUS_APPLIED, b[4], sizeof b[4]), size_text(facts_number(n, STATUS_LOG_DISK_BYTES), log),
-            size_text(facts_number(n, STATUS_LOG_LIVE_BYTES), live), sync, n->member.addr,
-            n->is_member ? "" : "  (no member)");
+    snprintf(sync, sizeof sync, "%.20s us", shown_number(n->status.sync_us_p99).text);
+    fprintf(to, ROW, id, status_shown(n->status.role), status_role(f, n), width, host,
+            shown_number(n->status.term).text, shown_number(n->status.commit).text,
+            shown_number(n->status.applied).text, size_cell(n->status.log_disk_bytes, log),
+            size_cell(n->status.log_live_bytes, live), sync, n->member.addr, n->is_member ? "" : "  (no member)");
 }
 
 void status_table(FILE *to, const struct cluster_facts *f)

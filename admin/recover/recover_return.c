@@ -8,7 +8,6 @@
 #include "admin/recover/recover_data.h"
 #include "admin/client/admin.h"
 #include "admin/client/words.h"
-#include "kv/status_keys.h"
 #include "admin/setup/recovered.h"
 
 #include <stdlib.h>
@@ -76,8 +75,7 @@ static int show_steps(struct admin *j, const struct survivor *s, const char *add
 
 static int rejoin(struct admin *j, struct survivor *s, const char *address, bool yes)
 {
-    char text[32];
-    uint64_t cluster = strtoull(facts_value(&j->f.nodes[j->f.leader], STATUS_CLUSTER, text, sizeof text), NULL, 16);
+    uint64_t cluster = status_cluster_id(&j->f.nodes[j->f.leader].status);
     if (cluster == s->rec.cluster_id) return yes ? show_steps(j, s, address) : unchanged();
     int code = check_rejoin(j, s);
     if (code) return code;

@@ -9,7 +9,6 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/identity.h"
 #include "admin/setup/up.h"
-#include "kv/status_keys.h"
 
 #define SYSTEM_LOCK "/run/quorumfs-setup.pid"
 #define ASK_MS      2000
@@ -89,12 +88,11 @@ bool host_members(const struct machine *m, char out[HOST_MEMBERS_BYTES])
 
 int host_ask_node(struct io_loop *loop, const char *addr, uint64_t id, uint64_t *process)
 {
-    struct node_facts n = {0};
-    int err = cli_node_status(loop, addr, ASK_MS, &n.text);
-    n.answered = !err;
-    if (!err && facts_number(&n, STATUS_ID) != id) err = -EADDRINUSE;
-    *process = facts_number(&n, STATUS_PROCESS);
-    buf_free(&n.text);
+    struct status node = {0};
+    int err = facts_ask_node(loop, addr, ASK_MS, &node);
+    if (!err && !status_equals(node.id, id)) err = -EADDRINUSE;
+    *process = status_or(node.process, 0);
+    status_free(&node);
     return err;
 }
 

@@ -9,7 +9,6 @@
 #include "admin/client/catch_up.h"
 #include "admin/client/copies.h"
 #include "admin/client/drain.h"
-#include "kv/status_keys.h"
 #include "admin/setup/host.h"
 
 #define POLL_MS    200
@@ -44,7 +43,7 @@ static int not_a_member(const struct machine *m)
 
 static void show_progress(const struct node_facts *own, const struct node_facts *leader)
 {
-    uint64_t total = facts_number(leader, STATUS_LOG_LIVE_BYTES);
+    uint64_t total = status_or(leader->status.log_live_bytes, 0);
     char *text = catch_up_text(own);
     if (text) {
         fprintf(stderr, "catching up: this node %s\n", text);
@@ -52,8 +51,8 @@ static void show_progress(const struct node_facts *own, const struct node_facts 
         return;
     }
     fprintf(stderr, "catching up: about %" PRIu64 " of %" PRIu64 " MiB, %" PRIu64 " of %" PRIu64 " log entries\n",
-            min_u64(facts_number(own, STATUS_LOG_DISK_BYTES), total) / MIB, total / MIB, own->match,
-            facts_number(leader, STATUS_COMMIT));
+            min_u64(status_or(own->status.log_disk_bytes, 0), total) / MIB, total / MIB, own->match,
+            status_or(leader->status.commit, 0));
 }
 
 struct catching_up {
@@ -67,9 +66,9 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
     const struct node_facts *own = find_member(f, m->node.id), *leader = &f->nodes[f->leader];
     time_t now = time(NULL);
     if (!own) return not_a_member(m);
-    if (!c->goal) c->goal = facts_number(leader, STATUS_COMMIT);
+    if (!c->goal) c->goal = status_or(leader->status.commit, UINT64_MAX);
     c->done = (own == leader || (own->match >= c->goal && !own->fenced)) && !(own->answered && catch_up_pending(own));
-    if (own->answered && facts_number(own, STATUS_LEADER)) c->contact = now;
+    if (own->answered && status_nonzero(own->status.leader)) c->contact = now;
     if (c->done || now - c->shown >= PROGRESS_S) {
         show_progress(own, leader);
         c->shown = now;
@@ -78,11 +77,11 @@ static int check_progress(const struct machine *m, struct cluster_facts *f, stru
     /* Until the data has been assigned, a new node expects to keep all of it. */
     struct kv_copies_status copies;
     bool may_shrink = copies_of_cluster(f, &copies) && copies.placing && now - c->fitted < CUTTING_S;
-    if (!facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES))
+    if (!status_nonzero(own->status.snapshot_lacks_bytes))
         c->fitted = now;
     else if (!may_shrink)
         return fail(EXIT_FAILED, "%s needs %" PRIu64 " MiB more free space; add it and repeat the command", m->data,
-                    facts_number(own, STATUS_SNAPSHOT_LACKS_BYTES) / MIB + 1);
+                    own->status.snapshot_lacks_bytes.value / MIB + 1);
     if (now - c->contact < CONTACT_S) return EXIT_OK;
     return fail(EXIT_UNREACHABLE,
                 "the leader at %s cannot connect to this machine at %s. Open that TCP port in the firewall and repeat "
@@ -126,7 +125,8 @@ int membership_enter(const struct machine *m)
 static const struct node_facts *other_learner(const struct cluster_facts *f, uint64_t own)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && !n->votes && n->member.id != own && n->answered && facts_number(n, STATUS_LEADER)) return n;
+        if (n->is_member && !n->votes && n->member.id != own && n->answered && status_nonzero(n->status.leader))
+            return n;
     return NULL;
 }
 
@@ -210,7 +210,7 @@ bool membership_survives_exit(const struct cluster_facts *f, uint64_t id)
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->votes || n->member.id == id) continue;
         voters++;
-        available += n->answered && !n->stranger && !n->fenced && facts_is(n, STATUS_STANDING, "voter");
+        available += n->answered && !n->stranger && !n->fenced && status_is(n->status.standing, "voter");
     }
     return available > voters / 2;
 }

@@ -13,7 +13,6 @@
 #include "admin/client/admin.h"
 #include "admin/client/diagnose.h"
 #include "admin/client/mount_record.h"
-#include "kv/status_keys.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/host.h"
 #include "admin/setup/network.h"
@@ -101,7 +100,7 @@ static int check_releases(const struct machine *m, const struct cluster_facts *f
     bool leader_stays = leader && leader->member.id != m->node.id;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->answered || !n->is_member || (leader_stays && n != leader)) continue;
-        if (strverscmp(diagnose_supported(buf_slice(&n->text)), level_release(LEVEL_0_4)) >= 0) continue;
+        if (strverscmp(diagnose_supported(&n->status), level_release(LEVEL_0_4)) >= 0) continue;
         return fail(EXIT_FAILED,
                     "node %" PRIu64
                     " runs an earlier release, which cannot change an address; upgrade all members first",
@@ -143,7 +142,7 @@ static int print_pending(const struct machine *m, const struct cluster_facts *f)
 static bool follows_leader(struct admin *a, uint64_t id)
 {
     const struct node_facts *own = facts_find(&a->f, id);
-    return own && facts_number(own, STATUS_LEADER) == a->f.nodes[a->f.leader].member.id;
+    return own && status_equals(own->status.leader, a->f.nodes[a->f.leader].member.id);
 }
 
 /* A firewall must not turn a member that works into one that the leader cannot reach. */

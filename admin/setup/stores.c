@@ -106,7 +106,7 @@ struct search {
     bool in_use;
 };
 
-static void note_use(void *arg, const struct node_facts *n, const struct disk_facts *disk)
+static void note_use(void *arg, const struct node_facts *n, const struct status_disk *disk)
 {
     struct search *search = arg;
     if (strcmp(disk->path, search->path) == 0 && strcmp(disk->state, log_disk_state_name(LOG_DISK_RETIRED)) != 0)
@@ -120,10 +120,10 @@ static int check_retired(const struct machine *m, const char *path)
     struct node_facts n = {0};
     struct io_loop *loop = io_loop_new();
     host_local_address(m, local);
-    n.answered = cli_node_status(loop, local, ASK_MS, &n.text) == 0;
+    n.answered = facts_ask_node(loop, local, ASK_MS, &n.status) == 0;
     io_loop_free(loop);
     disks_each(&n, note_use, &search);
-    buf_free(&n.text);
+    status_free(&n.status);
     if (!n.answered) return fail(EXIT_FAILED, "only the node knows whether %s is empty; start it first", path);
     if (!search.in_use) return EXIT_OK;
     return fail(EXIT_FAILED,

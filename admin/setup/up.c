@@ -13,7 +13,6 @@
 #include "admin/monitor/table.h"
 #include "admin/client/machine.h"
 #include "admin/setup/setup.h"
-#include "kv/status_keys.h"
 #include "mount/mount.h"
 #include "base/format.h"
 #include "admin/client/files.h"
@@ -169,9 +168,8 @@ static int wait_for_nodes(struct nodes *n)
 /* Voters or not: an emptied node that is alone in its list is no member of anything. */
 static bool all_unformed(const struct cluster_facts *f)
 {
-    char standing[64];
     for (unsigned i = 0; i < f->n; i++)
-        if (!f->nodes[i].answered || strcmp(facts_value(&f->nodes[i], STATUS_STANDING, standing, sizeof standing), "unformed")) return false;
+        if (!f->nodes[i].answered || !status_is(f->nodes[i].status.standing, "unformed")) return false;
     return true;
 }
 

@@ -73,13 +73,12 @@ static int parse(int argc, char **argv, struct copies_args *a)
 
 static int fetch(struct admin *j, struct kv_copies_status *status)
 {
-    char level[IO_DATE_MAX];
     int code = admin_find_leader(j);
     if (code || copies_of_cluster(&j->f, status)) return code;
     return fail(EXIT_FAILED,
                 "the cluster uses the formats of %s, in which every member keeps everything; upgrade and start all "
                 "members first",
-                diagnose_level(&j->f.nodes[j->f.leader], level));
+                diagnose_level(&j->f.nodes[j->f.leader].status));
 }
 
 /* Completes a->wanted with the settings in force. A value that was not given may already exceed the members. */

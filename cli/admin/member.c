@@ -6,7 +6,6 @@
 #include "admin/client/drain.h"
 #include "admin/client/member_name.h"
 #include "admin/client/revocation.h"
-#include "kv/status_keys.h"
 #include "util/json.h"
 
 #include <jansson.h>
@@ -53,7 +52,6 @@ static bool parse_new(const char *text, uint64_t *id, char addr[ADDR_MAX])
 static void print_list(const struct admin *j)
 {
     const struct node_facts *leader = &j->f.nodes[j->f.leader];
-    char last[64];
     printf("%-6s %-8s %-10s %14s  %s\n", "node", "role", "state", "entries", "address");
     for (unsigned i = 0; i < j->f.n; i++) {
         const struct node_facts *n = &j->f.nodes[i];
@@ -64,7 +62,7 @@ static void print_list(const struct admin *j)
                leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->fenced ? "fenced" : "follows",
                (unsigned long long)n->match, n->member.addr);
     }
-    printf("the log has %s entries\n", facts_value(leader, STATUS_LAST, last, sizeof last));
+    printf("the log has %s entries\n", shown_number(leader->status.last).text);
     facts_strangers(stdout, &j->f);
 }
 

@@ -8,8 +8,8 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
 #include "cli/options.h"
-#include "kv/status_keys.h"
 #include "util/json.h"
+#include "admin/client/words.h"
 
 #define ASK_MS             5000u
 #define POLL_MS            200u
@@ -71,7 +71,7 @@ static void start(struct target *t, uint64_t rate)
         abandon(t, EXIT_UNREACHABLE, "the node does not answer");
     } else if (t->node->stranger) {
         abandon(t, EXIT_FAILED, "the node belongs to another cluster");
-    } else if (facts_is(t->node, STATUS_SCRUB_STATE, "-")) {
+    } else if (!t->node->status.scrub_state) {
         abandon(t, EXIT_FAILED, "the node's version cannot scrub; upgrade it");
     } else {
         request_pass(t, rate);
@@ -81,14 +81,13 @@ static void start(struct target *t, uint64_t rate)
 static void poll_target(struct target *t, uint64_t timeout_ms)
 {
     struct node_facts *n = t->node;
-    buf_clear(&n->text);
-    n->answered = cli_node_status(t->loop, n->member.addr, ASK_MS, &n->text) == 0;
-    if (facts_number(n, STATUS_SCRUB_PASSES) >= t->pass) {
+    n->answered = facts_ask_node(t->loop, n->member.addr, ASK_MS, &n->status) == 0;
+    if (status_at_least(n->status.scrub_passes, t->pass)) {
         t->running = false;
-        t->code = facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED) ? EXIT_FAILED : EXIT_OK;
-    } else if (facts_is(n, STATUS_SCRUB_STATE, "running")) {
+        t->code = status_equals(n->status.scrub_last_unrepaired, 0) ? EXIT_OK : EXIT_FAILED;
+    } else if (status_is(n->status.scrub_state, "running")) {
         t->active_ms = now_ms(t->loop);
-    } else if (facts_is(n, STATUS_SCRUB_STATE, "idle")) {
+    } else if (status_is(n->status.scrub_state, "idle")) {
         abandon(t, EXIT_FAILED, "a restart ended the pass; run the command again");
     } else if (now_ms(t->loop) - t->active_ms >= timeout_ms) {
         abandon(t, EXIT_UNREACHABLE,
@@ -103,8 +102,8 @@ static void print_progress(const struct run *r, bool terminal)
         fprintf(stderr, "%s node %" PRIu64, t == r->targets ? "" : ",", t->node->member.id);
         if (!t->running)
             fputs(t->error[0] ? " failed" : " done", stderr);
-        else if (facts_is(t->node, STATUS_SCRUB_STATE, "running"))
-            fprintf(stderr, " %" PRIu64 "%%", facts_number(t->node, STATUS_SCRUB_PERCENT));
+        else if (status_is(t->node->status.scrub_state, "running"))
+            fprintf(stderr, " %s%%", shown_number(t->node->status.scrub_percent).text);
         else
             fputs(" waiting", stderr);
     }
@@ -132,19 +131,22 @@ static void follow(struct run *r)
     if (terminal) fputs("\r\033[K", stderr);
 }
 
+static void set_if_known(json_t *object, const char *key, struct status_number number)
+{
+    if (number.known) json_set_number(object, key, number.value);
+}
+
 static json_t *target_json(const struct target *t)
 {
-    static const char *const fields[] = {"bytes", "seconds", "repaired", "unrepaired"};
     json_t *object = json_pack("{sIsb}", "id", (json_int_t)t->node->member.id, "finished", !t->error[0]);
     if (t->error[0]) {
         json_object_set_new(object, "error", json_string(t->error));
         return object;
     }
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        char key[32];
-        snprintf(key, sizeof key, "scrub_last_%s", fields[i]);
-        json_set_number(object, fields[i], facts_number(t->node, key));
-    }
+    set_if_known(object, "bytes", t->node->status.scrub_last_bytes);
+    set_if_known(object, "seconds", t->node->status.scrub_last_seconds);
+    set_if_known(object, "repaired", t->node->status.scrub_last_repaired);
+    set_if_known(object, "unrepaired", t->node->status.scrub_last_unrepaired);
     return object;
 }
 

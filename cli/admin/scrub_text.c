@@ -1,15 +1,15 @@
 /* scrub_text.c - prints scrub results. */
 #include "cli/admin/scrub.h"
-#include "kv/status_keys.h"
+#include "admin/client/words.h"
 
 #include <inttypes.h>
 #include <time.h>
 
 void scrub_print_result(const struct node_facts *n)
 {
-    printf("checked %.1f MiB in %" PRIu64 " s, %" PRIu64 " repaired, %" PRIu64 " not repaired",
-           (double)facts_number(n, STATUS_SCRUB_LAST_BYTES) / MIB, facts_number(n, STATUS_SCRUB_LAST_SECONDS),
-           facts_number(n, STATUS_SCRUB_LAST_REPAIRED), facts_number(n, STATUS_SCRUB_LAST_UNREPAIRED));
+    printf("checked %.1f MiB in %s s, %s repaired, %s not repaired",
+           (double)status_or(n->status.scrub_last_bytes, 0) / MIB, shown_number(n->status.scrub_last_seconds).text,
+           shown_number(n->status.scrub_last_repaired).text, shown_number(n->status.scrub_last_unrepaired).text);
 }
 
 static void print_time(const char *prefix, uint64_t seconds)
@@ -34,7 +34,8 @@ static void print_duration(uint64_t seconds)
 
 static void warn_if_too_slow(const struct node_facts *n)
 {
-    uint64_t estimate = facts_number(n, STATUS_SCRUB_ESTIMATE), interval = facts_number(n, STATUS_SCRUB_INTERVAL);
+    uint64_t estimate = status_or(n->status.scrub_estimate_seconds, 0),
+             interval = status_or(n->status.scrub_interval_seconds, 0);
     if (!interval || estimate <= interval) return;
     printf("    warning: a pass takes about ");
     print_duration(estimate);
@@ -45,20 +46,18 @@ static void warn_if_too_slow(const struct node_facts *n)
 
 static void print_node(const struct node_facts *n)
 {
-    char state[16];
     printf("  node %" PRIu64 ": ", n->member.id);
-    if (facts_number(n, STATUS_SCRUB_PASSES)) {
-        print_time("last pass ", facts_number(n, STATUS_SCRUB_LAST_FINISHED));
+    if (status_nonzero(n->status.scrub_passes)) {
+        print_time("last pass ", status_or(n->status.scrub_last_finished, 0));
         printf(", ");
         scrub_print_result(n);
     } else {
         printf("no pass yet");
     }
-    if (!facts_is(n, STATUS_SCRUB_STATE, "idle"))
-        printf("; %s at %" PRIu64 "%%", facts_value(n, STATUS_SCRUB_STATE, state, sizeof state),
-               facts_number(n, STATUS_SCRUB_PERCENT));
-    else if (facts_number(n, STATUS_SCRUB_DUE))
-        print_time("; next ", facts_number(n, STATUS_SCRUB_DUE));
+    if (!status_is(n->status.scrub_state, "idle"))
+        printf("; %s at %s%%", status_shown(n->status.scrub_state), shown_number(n->status.scrub_percent).text);
+    else if (status_nonzero(n->status.scrub_due))
+        print_time("; next ", n->status.scrub_due.value);
     else
         printf("; the schedule is off");
     putchar('\n');
@@ -69,7 +68,7 @@ void scrub_print_status(const struct cluster_facts *f)
 {
     const char *heading = "scrub:\n";
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (facts_is(n, STATUS_SCRUB_STATE, "-")) continue;
+        if (!n->status.scrub_state) continue;
         fputs(heading, stdout);
         heading = "";
         print_node(n);

@@ -8,7 +8,6 @@
 #include "admin/client/catch_up.h"
 #include "admin/client/diagnose.h"
 #include "cli/admin/scrub.h"
-#include "kv/status_keys.h"
 #include "admin/client/address.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
@@ -45,7 +44,7 @@ static const struct command_line command_line = {
     .options = options,
 };
 
-static void print_mount(void *ctx, const struct mount_facts *m)
+static void print_mount(const struct status_mount *m)
 {
     char date[IO_DATE_MAX];
     printf("  %s", m->name);
@@ -54,52 +53,43 @@ static void print_mount(void *ctx, const struct mount_facts *m)
     putchar('\n');
 }
 
-static void count_mount(void *count, const struct mount_facts *m) { ++*(unsigned *)count; }
-
 static void print_space(const struct cluster_facts *f)
 {
     const struct node_facts *leader = &f->nodes[f->leader];
     struct kv_copies_status copies;
     bool known = copies_of_cluster(f, &copies);
-    printf("\nspace: %s of file data in %s and %s; %s has %s free of %s\n", sized(facts_number(leader, STATUS_BYTES)).text,
-           counted(facts_number(leader, STATUS_FILES), "file", "files").text,
-           counted(facts_number(leader, STATUS_DIRS), "directory", "directories").text,
+    printf("\nspace: %s of file data in %s and %s; %s has %s free of %s\n", shown_size(leader->status.bytes).text,
+           shown_count(leader->status.files, "file", "files").text,
+           shown_count(leader->status.dirs, "directory", "directories").text,
            known ? "the cluster" : "the leader's disk",
-           sized(known ? copies.avail_bytes : facts_number(leader, STATUS_DISK_AVAIL)).text,
-           sized(known ? copies.size_bytes : facts_number(leader, STATUS_DISK_TOTAL)).text);
+           (known ? sized(copies.avail_bytes) : shown_size(leader->status.disk_avail)).text,
+           (known ? sized(copies.size_bytes) : shown_size(leader->status.disk_total)).text);
     if (known) placement_print(stdout, &copies);
 }
 
 static void print_rest(const struct node_facts *leader)
 {
-    unsigned mounts = 0;
-    if (facts_number(leader, STATUS_SNAPSHOTS))
-        printf("snapshots: %s %s\n", counted(facts_number(leader, STATUS_SNAPSHOTS), "that retains", "that retain").text,
-               sized(facts_number(leader, STATUS_SNAPSHOT_BYTES)).text);
-    if (facts_number(leader, STATUS_BACKUPS))
-        printf("backups: %" PRIu64 " running; deleting older data frees no space meanwhile\n", facts_number(leader, STATUS_BACKUPS));
-    if (facts_number(leader, STATUS_LATE_CHANGES) || facts_number(leader, STATUS_RESCUED_CHANGES))
+    if (status_nonzero(leader->status.snapshots))
+        printf("snapshots: %s %s\n", shown_count(leader->status.snapshots, "that retains", "that retain").text,
+               shown_size(leader->status.snapshot_bytes).text);
+    if (status_nonzero(leader->status.backups))
+        printf("backups: %" PRIu64 " running; deleting older data frees no space meanwhile\n", leader->status.backups.value);
+    if (status_nonzero(leader->status.late_changes) || status_nonzero(leader->status.rescued_changes))
         printf("write-back: %s applied late; %s rescued, with %s saved in lost+found\n",
-               counted(facts_number(leader, STATUS_LATE_CHANGES), "change", "changes").text,
-               counted(facts_number(leader, STATUS_RESCUED_CHANGES), "change", "changes").text,
-               counted(facts_number(leader, STATUS_RESCUED_FILES), "file", "files").text);
-    facts_each_mount(leader, count_mount, &mounts);
-    printf("mounts: %u\n", mounts);
-    facts_each_mount(leader, print_mount, NULL);
+               shown_count(leader->status.late_changes, "change", "changes").text,
+               shown_count(leader->status.rescued_changes, "change", "changes").text,
+               shown_count(leader->status.rescued_files, "file", "files").text);
+    printf("mounts: %zu\n", leader->status.connected_mounts.n);
+    for (size_t i = 0; i < leader->status.connected_mounts.n; i++) print_mount(&leader->status.connected_mounts.v[i]);
 }
 
-/* lost.K OFFSET LENGTH NAME */
-static void print_lost(void *ctx, const char *key, const char *val)
+static void print_lost(const struct node_facts *n, const struct status_loss *loss)
 {
-    const struct node_facts *n = ctx;
-    unsigned long long off, len;
-    int at = 0;
-    if (strncmp(key, "lost.", 5) != 0 || sscanf(val, "%llu %llu %n", &off, &len, &at) != 2 || !at) return;
-    printf("node %llu: lost, at least in part: bytes %llu to %llu of %s\n", (unsigned long long)n->member.id, off, off + len - 1,
-           val + at);
+    printf("node %" PRIu64 ": lost, at least in part: bytes %" PRIu64 " to %" PRIu64 " of %s\n", n->member.id, loss->offset,
+           loss->offset + loss->length - 1, loss->name);
 }
 
-static void print_absent_disk(void *found, const struct node_facts *n, const struct disk_facts *disk)
+static void print_absent_disk(void *found, const struct node_facts *n, const struct status_disk *disk)
 {
     if (!disk->faulty) return;
     printf("The disk %s of node %llu may still hold this data. Bring it back before you delete the files.\n", disk->path,
@@ -113,25 +103,23 @@ static void print_needs(const struct cluster_facts *f)
     bool lost = false;
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
-        char who[200], bytes[32], parts[32], more[32];
         char *lack = catch_up_text(n);
         if (lack) printf("\nnode %llu %s\n", (unsigned long long)n->member.id, lack);
         free(lack);
-        const char *waits = facts_value(n, STATUS_SNAPSHOT_WAITS_FOR, who, sizeof who);
+        const char *waits = status_shown(n->status.snapshot_waits_for);
         if (waits[0] >= '0' && waits[0] <= '9')
             printf("\nnode %llu cannot complete its copy until node %s answers, which may hold %s bytes that the others have "
                    "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
-                   (unsigned long long)n->member.id, who, facts_value(n, STATUS_SNAPSHOT_WAITS_BYTES, bytes, sizeof bytes));
-        uint64_t k;
-        if (parse_u64(facts_value(n, STATUS_SNAPSHOT_LACKS_BYTES, bytes, sizeof bytes), &k) && k) {
+                   (unsigned long long)n->member.id, waits, shown_number(n->status.snapshot_waits_bytes).text);
+        if (status_nonzero(n->status.snapshot_lacks_bytes)) {
             printf("\nnode %llu needs %s more disk space for its copy of the files.\nAdd space or delete files.\n",
-                   (unsigned long long)n->member.id, sized(k).text);
+                   (unsigned long long)n->member.id, shown_size(n->status.snapshot_lacks_bytes).text);
         }
-        if (!parse_u64(facts_value(n, STATUS_LOST_PARTS, parts, sizeof parts), &k) || !k) continue;
+        if (!status_nonzero(n->status.lost_parts)) continue;
         if (!lost) printf("\n");
         lost = true;
-        facts_each_line(n, print_lost, (void *)n);
-        if (facts_value(n, STATUS_LOST_MORE, more, sizeof more)[0] == '1')
+        for (size_t k = 0; k < n->status.losses.n; k++) print_lost(n, &n->status.losses.v[k]);
+        if (status_nonzero(n->status.lost_more))
             printf("node %llu: the list is full; further losses appear after these files are restored or deleted\n",
                    (unsigned long long)n->member.id);
     }
@@ -147,10 +135,10 @@ static void print_needs(const struct cluster_facts *f)
     if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n");
 }
 
-static void add_json(void *ctx, const char *key, const char *val)
+static void add_json(json_t *ctx, const char *key, const char *val)
 {
     uint64_t v;
-    if (strcmp(key, STATUS_COPIES) == 0) return; /* print_json() decodes it */
+    if (strcmp(key, STATUS_KEY(copies_status)) == 0) return; /* print_json() decodes it */
     bool number = parse_u64(val, &v) && v <= INT64_MAX && strcmp(key, "digest") != 0 && strcmp(key, "cluster") != 0;
     json_t *text = number ? NULL : json_string(val);
     if (number || text) {
@@ -176,8 +164,8 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
         if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
-        if (n->answered) facts_each_line(n, add_json, m);
-        json_object_set_new(m, STATUS_WITNESS, json_boolean(copies_is_witness(f, n)));
+        for (size_t k = 0; k < n->status.lines.n; k++) add_json(m, n->status.lines.v[k].key, n->status.lines.v[k].value);
+        json_object_set_new(m, "witness", json_boolean(copies_is_witness(f, n)));
         json_object_set_new(m, "disks", disks_json(n));
         json_array_append_new(members, m);
     }

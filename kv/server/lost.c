@@ -5,7 +5,7 @@
  * KV_LOST_MAX parts, those of a file that touch being one, and that there are more. A restart forgets them. Once a minute
  * all are read again, one a second: a copy that has turned up is taken, and what can be read is lost no longer. */
 #include "kv/server/server.h"
-#include "kv/status_keys.h"
+#include "kv/status.h"
 #include "kv/store/at_risk.h"
 
 #include <inttypes.h>
@@ -222,17 +222,13 @@ void kv__lost_free(struct kv_server *s) { free(s->lost.bytes); }
 
 void kv__lost_status(struct kv_server *s, struct buf *out)
 {
-    char text[96];
     sort_out(s);
     const struct kv__lost *l = &s->lost;
-    int n = snprintf(text, sizeof text, STATUS_LOST_PARTS " %" PRIu32 "\n", l->n);
-    buf_append(out, text, (size_t)n);
+    STATUS_PUT(out, lost_parts, l->n);
     for (uint32_t i = 0; i < l->n; i++) {
-        n = snprintf(text, sizeof text, "lost.%" PRIu32 " %" PRIu64 " %" PRIu64 " ", i, l->v[i].off, l->v[i].end - l->v[i].off);
-        buf_append(out, text, (size_t)n);
+        buf_printf(out, "lost.%" PRIu32 " %" PRIu64 " %" PRIu64 " ", i, l->v[i].off, l->v[i].end - l->v[i].off);
         put_name(s, l->v[i].ino, out);
         buf_append(out, "\n", 1);
     }
-    n = snprintf(text, sizeof text, STATUS_LOST_MORE " %d\n", l->more);
-    buf_append(out, text, (size_t)n);
+    STATUS_PUT(out, lost_more, l->more);
 }

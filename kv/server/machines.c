@@ -5,7 +5,7 @@
 
 #include "base/format.h"
 #include "kv/server/enroll.h"
-#include "kv/status_keys.h"
+#include "kv/status.h"
 #include "kv/store/ownership.h"
 
 /* In a cluster that has no data yet, a row must not raise the format level before all members are known to support it.
@@ -46,5 +46,5 @@ void kv__machines_status(struct kv_server *s, struct buf *out)
     struct kv_machine machine;
     for (uint32_t i = 0, n = node_members(s->node, members); i < n; i++)
         if (kv__machine_of_node(s->store, members[i].id, &machine))
-            buf_printf(out, STATUS_HOST_PREFIX "%" PRIu64 " %s\n", members[i].id, machine.name);
+            buf_printf(out, "host.%" PRIu64 " %s\n", members[i].id, machine.name);
 }

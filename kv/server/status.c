@@ -5,7 +5,7 @@
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
-#include "kv/status_keys.h"
+#include "kv/status.h"
 #include "base/address.h"
 #include "base/format.h"
 
@@ -25,33 +25,31 @@ __attribute__((format(printf, 2, 3))) static void line(struct buf *out, const ch
     buf_append(out, text, len);
 }
 
-static void number(struct buf *out, const char *key, uint64_t v) { line(out, "%s %" PRIu64, key, v); }
-
 static void consensus(struct kv_server *s, const struct node_status *st, struct buf *out)
 {
     const struct raft_status *r = &st->raft;
     struct raft_member m;
     const char *leader = r->leader && node_member(s->node, r->leader, &m) ? m.addr : "-";
-    line(out, STATUS_ROLE " %s", raft_role_name(r->role));
-    line(out, STATUS_STANDING " %s", raft_standing_name(r->standing));
-    number(out, STATUS_TERM, r->term);
-    number(out, STATUS_LEADER, r->leader);
-    line(out, STATUS_LEADER_ADDR " %s", leader);
-    number(out, STATUS_COMMIT, r->commit);
-    number(out, STATUS_APPLIED, r->applied);
-    number(out, "persisted", r->persisted);
-    number(out, "first", r->first);
-    number(out, STATUS_LAST, r->last);
-    line(out, STATUS_CLUSTER " %016" PRIx64, st->cluster_id);
-    number(out, "digest_index", st->digest_index);
-    line(out, "digest %016" PRIx64, st->digest);
-    number(out, STATUS_PEERS_CONNECTED, st->peers_connected);
-    line(out, "vote %s", r->voter ? "yes" : "no");
-    number(out, STATUS_MEMBERS_INDEX, r->members_index);
-    line(out, "change %s", r->joint ? "under way" : "none");
-    line(out, STATUS_DISK " %s", r->disk_late ? "late" : "in time");
-    number(out, STATUS_COMMIT_STALLED, st->commit_stalled);
-    number(out, STATUS_DUPLICATE_ID, st->duplicate_id);
+    STATUS_PRINT(out, role, "%s", raft_role_name(r->role));
+    STATUS_PRINT(out, standing, "%s", raft_standing_name(r->standing));
+    STATUS_PUT(out, term, r->term);
+    STATUS_PUT(out, leader, r->leader);
+    STATUS_PRINT(out, leader_addr, "%s", leader);
+    STATUS_PUT(out, commit, r->commit);
+    STATUS_PUT(out, applied, r->applied);
+    STATUS_PUT(out, persisted, r->persisted);
+    STATUS_PUT(out, first, r->first);
+    STATUS_PUT(out, last, r->last);
+    STATUS_PRINT(out, cluster, "%016" PRIx64, st->cluster_id);
+    STATUS_PUT(out, digest_index, st->digest_index);
+    STATUS_PRINT(out, digest, "%016" PRIx64, st->digest);
+    STATUS_PUT(out, peers_connected, st->peers_connected);
+    STATUS_PRINT(out, vote, "%s", r->voter ? "yes" : "no");
+    STATUS_PUT(out, members_index, r->members_index);
+    STATUS_PRINT(out, change, "%s", r->joint ? "under way" : "none");
+    STATUS_PRINT(out, disk, "%s", r->disk_late ? "late" : "in time");
+    STATUS_PUT(out, commit_stalled, st->commit_stalled);
+    STATUS_PUT(out, duplicate_id, st->duplicate_id);
     for (uint32_t i = 0; i < r->npeers; i++) {
         const struct raft_peer_status *p = &r->peers[i];
         line(out, "peer.%" PRIu64 " %s %" PRIu64 " %s", p->id, p->state, p->match, p->recent ? "recent" : "silent");
@@ -66,49 +64,49 @@ static void disks(const struct node_status *st, struct buf *out)
 {
     for (uint32_t i = 0; i < st->ndisks; i++) {
         const struct log_disk *d = &st->disks[i];
-        buf_printf(out, STATUS_DISK ".%u %s %" PRIu64 " %" PRIu64 " %" PRIu64 " ", i, log_disk_state_name(d->state), d->size,
+        buf_printf(out, "disk.%u %s %" PRIu64 " %" PRIu64 " %" PRIu64 " ", i, log_disk_state_name(d->state), d->size,
                    d->free, d->used);
         for (const char *c = d->path; *c; c++) put_u8(out, (uint8_t)*c < ' ' ? '?' : (uint8_t)*c);
         put_u8(out, '\n');
-        if (d->note[0]) buf_printf(out, STATUS_DISK_NOTE ".%u %s\n", i, d->note);
+        if (d->note[0]) buf_printf(out, "disk_note.%u %s\n", i, d->note);
     }
 }
 
 static void storage(const struct node_status *st, struct buf *out)
 {
-    number(out, STATUS_LOG_DISK_BYTES, st->log.disk_bytes);
-    number(out, STATUS_LOG_LIVE_BYTES, st->log.live_bytes);
-    number(out, "log_replay_bytes", st->log.log_bytes);
-    number(out, "log_compactions", st->log.compactions);
-    number(out, STATUS_DISK_FULL, st->disk_full);
-    number(out, STATUS_LOG_BLOCKED, st->log_blocked);
-    number(out, STATUS_DISK_TOTAL, st->disk_total);
-    number(out, STATUS_DISK_AVAIL, st->disk_avail);
-    number(out, "sync_us_p50", st->log.sync_ns_p50 / NS_PER_US);
-    number(out, STATUS_SYNC_US_P99, st->log.sync_ns_p99 / NS_PER_US);
-    number(out, "sync_us_max", st->log.sync_ns_max / NS_PER_US);
-    number(out, "checkpoint", st->checkpoint_index);
-    number(out, "checkpoint_bytes", st->log.checkpoint_bytes);
-    number(out, STATUS_SNAPSHOTS_SENT, st->snapshots_sent);
-    number(out, STATUS_SNAPSHOTS_INSTALLED, st->snapshots_installed);
-    number(out, STATUS_REPAIRS, st->repairs);
-    number(out, "damaged", st->damaged);
+    STATUS_PUT(out, log_disk_bytes, st->log.disk_bytes);
+    STATUS_PUT(out, log_live_bytes, st->log.live_bytes);
+    STATUS_PUT(out, log_replay_bytes, st->log.log_bytes);
+    STATUS_PUT(out, log_compactions, st->log.compactions);
+    STATUS_PUT(out, disk_full, st->disk_full);
+    STATUS_PUT(out, log_blocked, st->log_blocked);
+    STATUS_PUT(out, disk_total, st->disk_total);
+    STATUS_PUT(out, disk_avail, st->disk_avail);
+    STATUS_PUT(out, sync_us_p50, st->log.sync_ns_p50 / NS_PER_US);
+    STATUS_PUT(out, sync_us_p99, st->log.sync_ns_p99 / NS_PER_US);
+    STATUS_PUT(out, sync_us_max, st->log.sync_ns_max / NS_PER_US);
+    STATUS_PUT(out, checkpoint, st->checkpoint_index);
+    STATUS_PUT(out, checkpoint_bytes, st->log.checkpoint_bytes);
+    STATUS_PUT(out, snapshots_sent, st->snapshots_sent);
+    STATUS_PUT(out, snapshots_installed, st->snapshots_installed);
+    STATUS_PUT(out, repairs, st->repairs);
+    STATUS_PUT(out, damaged, st->damaged);
 }
 
 static void scrubbing(const struct node_scrub_status *st, struct buf *out)
 {
-    line(out, STATUS_SCRUB_STATE " %s", st->waiting ? "waiting" : st->running ? "running" : "idle");
-    number(out, STATUS_SCRUB_PERCENT, st->percent);
-    if (st->due) number(out, STATUS_SCRUB_DUE, st->due);
-    if (st->interval_s) number(out, STATUS_SCRUB_INTERVAL, st->interval_s);
-    number(out, STATUS_SCRUB_ESTIMATE, st->pass_seconds);
-    number(out, STATUS_SCRUB_PASSES, st->record.passes);
-    number(out, STATUS_SCRUB_REPAIRS, st->record.repaired_total);
-    number(out, STATUS_SCRUB_LAST_FINISHED, st->record.last_finished);
-    number(out, STATUS_SCRUB_LAST_SECONDS, st->record.last_seconds);
-    number(out, STATUS_SCRUB_LAST_BYTES, st->record.last.bytes);
-    number(out, STATUS_SCRUB_LAST_REPAIRED, st->record.last.repaired);
-    number(out, STATUS_SCRUB_LAST_UNREPAIRED, st->record.last.unrepaired);
+    STATUS_PRINT(out, scrub_state, "%s", st->waiting ? "waiting" : st->running ? "running" : "idle");
+    STATUS_PUT(out, scrub_percent, st->percent);
+    if (st->due) STATUS_PUT(out, scrub_due, st->due);
+    if (st->interval_s) STATUS_PUT(out, scrub_interval_seconds, st->interval_s);
+    STATUS_PUT(out, scrub_estimate_seconds, st->pass_seconds);
+    STATUS_PUT(out, scrub_passes, st->record.passes);
+    STATUS_PUT(out, scrub_repairs, st->record.repaired_total);
+    STATUS_PUT(out, scrub_last_finished, st->record.last_finished);
+    STATUS_PUT(out, scrub_last_seconds, st->record.last_seconds);
+    STATUS_PUT(out, scrub_last_bytes, st->record.last.bytes);
+    STATUS_PUT(out, scrub_last_repaired, st->record.last.repaired);
+    STATUS_PUT(out, scrub_last_unrepaired, st->record.last.unrepaired);
 }
 
 static const char *file_data_state(const struct node_status *st)
@@ -124,14 +122,14 @@ static void waiting(const struct node_status *st, struct buf *out)
     size_t at = 0;
     for (uint32_t i = 0; i < st->nwaits; i++)
         at += (size_t)snprintf(ids + at, sizeof ids - at, "%s%" PRIu64, i ? "," : "", st->waits_for[i]);
-    line(out, STATUS_SNAPSHOT_WAITS_FOR " %s", ids);
-    number(out, STATUS_SNAPSHOT_WAITS_BYTES, st->waits_bytes);
-    number(out, STATUS_SNAPSHOT_LACKS_BYTES, st->lacks_bytes);
-    number(out, STATUS_SNAPSHOT_BLOCKS_LEFT, st->snapshot_blocks_left);
-    line(out, STATUS_FILE_DATA " %s", file_data_state(st));
-    number(out, STATUS_MISSING_BYTES, st->missing_bytes);
-    number(out, STATUS_REFILL_SECONDS, st->refill_seconds);
-    number(out, STATUS_BEHIND_SECONDS, st->behind_seconds);
+    STATUS_PRINT(out, snapshot_waits_for, "%s", ids);
+    STATUS_PUT(out, snapshot_waits_bytes, st->waits_bytes);
+    STATUS_PUT(out, snapshot_lacks_bytes, st->lacks_bytes);
+    STATUS_PUT(out, snapshot_blocks_left, st->snapshot_blocks_left);
+    STATUS_PRINT(out, file_data, "%s", file_data_state(st));
+    STATUS_PUT(out, missing_bytes, st->missing_bytes);
+    STATUS_PUT(out, refill_seconds, st->refill_seconds);
+    STATUS_PUT(out, behind_seconds, st->behind_seconds);
 }
 
 static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t session)
@@ -168,29 +166,29 @@ static void contents(struct kv_server *s, struct buf *out)
 {
     struct fs_usage used;
     fs_usage(&s->store->fs, &used);
-    number(out, STATUS_FILES, used.files);
-    number(out, STATUS_DIRS, used.dirs);
-    number(out, STATUS_BYTES, used.bytes);
-    number(out, STATUS_MAP_BYTES, omap_bytes(s->store->map));
-    number(out, STATUS_DEFRAG_PENDING, kv__defrag_pending(s));
-    number(out, STATUS_DEFRAG_BYTES, s->store->rewritten_bytes);
-    number(out, STATUS_BACKUPS, s->store->pins.n);
+    STATUS_PUT(out, files, used.files);
+    STATUS_PUT(out, dirs, used.dirs);
+    STATUS_PUT(out, bytes, used.bytes);
+    STATUS_PUT(out, map_bytes, omap_bytes(s->store->map));
+    STATUS_PUT(out, defrag_pending, kv__defrag_pending(s));
+    STATUS_PUT(out, defrag_bytes, s->store->rewritten_bytes);
+    STATUS_PUT(out, backups, s->store->pins.n);
     struct kv_snapshot_summary snapshots = kv__named_summary(s->store);
-    number(out, STATUS_SNAPSHOTS, snapshots.totals.count);
-    number(out, STATUS_SNAPSHOT_BYTES, snapshots.totals.retained);
-    number(out, STATUS_SNAPSHOT_NEWEST_AT, (uint64_t)s->store->fs.newest.time / NS_PER_S);
-    number(out, STATUS_SNAPSHOTS_EXPIRED, snapshots.expired);
-    number(out, STATUS_SNAPSHOTS_EXPIRED_AT, (uint64_t)snapshots.expired_at / NS_PER_S);
-    number(out, "sessions", s->store->sessions);
-    number(out, STATUS_MOUNTS, s->store->mounts);
-    number(out, "mount_restarts", mount_restarts(s));
+    STATUS_PUT(out, snapshots, snapshots.totals.count);
+    STATUS_PUT(out, snapshot_bytes, snapshots.totals.retained);
+    STATUS_PUT(out, snapshot_newest_at, (uint64_t)s->store->fs.newest.time / NS_PER_S);
+    STATUS_PUT(out, snapshots_expired, snapshots.expired);
+    STATUS_PUT(out, snapshots_expired_at, (uint64_t)snapshots.expired_at / NS_PER_S);
+    STATUS_PUT(out, sessions, s->store->sessions);
+    STATUS_PUT(out, mounts, s->store->mounts);
+    STATUS_PUT(out, mount_restarts, mount_restarts(s));
     struct kv__writeback_totals writeback = kv__writeback_totals(s->store->map);
-    number(out, STATUS_LATE_CHANGES, writeback.late_changes);
-    number(out, STATUS_RESCUED_CHANGES, writeback.rescued_changes);
-    number(out, STATUS_RESCUED_FILES, writeback.rescued_files);
-    number(out, STATUS_CLIENTS, s->nclients);
-    number(out, "watches", s->nwatches);
-    number(out, "history_from", s->store->history.begin + 1);
+    STATUS_PUT(out, late_changes, writeback.late_changes);
+    STATUS_PUT(out, rescued_changes, writeback.rescued_changes);
+    STATUS_PUT(out, rescued_files, writeback.rescued_files);
+    STATUS_PUT(out, clients, s->nclients);
+    STATUS_PUT(out, watches, s->nwatches);
+    STATUS_PUT(out, history_from, s->store->history.begin + 1);
     struct kv__session ss = {0};
     for (unsigned n = 0; n < s->store->mounts && kv__session_next(s->store->map, ss.id, &ss);) {
         if (!ss.mount) continue;
@@ -219,11 +217,11 @@ static void copies(struct kv_server *s, const struct node_status *st, struct buf
 {
     struct kv_copies_status status;
     struct buf encoded = {0};
-    number(out, STATUS_WITNESS, s->config.node.witness);
+    STATUS_PUT(out, witness, s->config.node.witness);
     if (st->raft.role != RAFT_LEADER || kv__level(s) < LEVEL_0_4) return;
     kv__place_status(s, &status);
     kv_copies_status_encode(&status, &encoded);
-    buf_printf(out, STATUS_COPIES " ");
+    buf_printf(out, "%s ", STATUS_KEY(copies_status));
     for (size_t i = 0; i < encoded.n; i++) buf_printf(out, "%02x", encoded.p[i]);
     put_u8(out, '\n');
     buf_free(&encoded);
@@ -232,25 +230,25 @@ static void copies(struct kv_server *s, const struct node_status *st, struct buf
 static void security(struct kv_server *s, struct buf *out)
 {
     const struct identity *self = net_identity(s->net);
-    line(out, STATUS_TLS " %s", self ? "on" : address_is_local(s->config.listen) ? "local" : "off");
+    STATUS_PRINT(out, tls, "%s", self ? "on" : address_is_local(s->config.listen) ? "local" : "off");
     if (!self) return;
-    line(out, "tls_name %s", self->name);
-    number(out, STATUS_TLS_CA, s->joins != NULL);
-    number(out, STATUS_TLS_EXPIRES, (uint64_t)self->expires);
+    STATUS_PRINT(out, tls_name, "%s", self->name);
+    STATUS_PUT(out, tls_ca, s->joins != NULL);
+    STATUS_PUT(out, tls_expires, (uint64_t)self->expires);
 }
 
 void kv_server_status(struct kv_server *s, struct buf *out)
 {
     struct node_status st;
     node_status(s->node, &st);
-    line(out, STATUS_VERSION " %s", QFS_VERSION);
-    line(out, STATUS_FORMATS " %s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
-    line(out, STATUS_FORMAT_LEVEL " %s", level_release(kv__level(s)));
-    line(out, STATUS_FORMAT_SUPPORTED " %s", level_release(node_config_level(&s->config.node)));
-    number(out, STATUS_ID, s->config.node.id);
-    line(out, "addr %s", s->config.listen);
-    number(out, STATUS_PROCESS, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
-    number(out, STATUS_CLOCK, (uint64_t)clock_wall(s->clock) / NS_PER_S);
+    STATUS_PRINT(out, version, "%s", QFS_VERSION);
+    STATUS_PRINT(out, formats, "%s", kv__level(s) >= LEVEL_0_2 ? "extended" : "0.1.0");
+    STATUS_PRINT(out, format_level, "%s", level_release(kv__level(s)));
+    STATUS_PRINT(out, format_supported, "%s", level_release(node_config_level(&s->config.node)));
+    STATUS_PUT(out, id, s->config.node.id);
+    STATUS_PRINT(out, addr, "%s", s->config.listen);
+    STATUS_PUT(out, process, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
+    STATUS_PUT(out, clock, (uint64_t)clock_wall(s->clock) / NS_PER_S);
     security(s, out);
     consensus(s, &st, out);
     kv__machines_status(s, out);

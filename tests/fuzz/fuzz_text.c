@@ -76,6 +76,9 @@ static void numbers(const char *text)
 
 static void status(const char *text)
 {
+    struct status parsed = {0};
+    status_parse(slice_str(text), &parsed);
+    status_free(&parsed);
     char value[16];
     const char *at = strchr(text, ' ');
     if (!at || at == text) return;

@@ -41,8 +41,6 @@ def check_file(top, path):
             slip(path, i, "a line of more than 160 columns")
         if re.search(r"\b(TODO|FIXME|XXX|HACK)\b", line):
             slip(path, i, "unfinished by its own words")
-        if top in ("cli", "admin/client", "admin/monitor", "admin/setup") and re.search(r'\bfacts_(number|is|value)\([^,]+, "', line):
-            slip(path, i, "declare this status key in kv/status_keys.h")
         if "\t" in line:
             slip(path, i, "a tab")
 

@@ -10,7 +10,6 @@
 
 #include "base/format.h"
 #include "admin/client/drain.h"
-#include "kv/status_keys.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"
 #include "kv/server/traffic.h"
@@ -50,6 +49,7 @@ static void test_health_rules(void **state)
         {"", "standing fenced", "node 2 has lost data and is being rebuilt"},
         {"", "cluster cd", "node 2 belongs to another cluster"},
         {"disk late", "", "node 1 has a stalled disk"},
+        {"", "disk_total 1000", NULL},
         {"", "disk_total 1000\ndisk_avail 50", NULL},
         {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
         {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
@@ -220,7 +220,7 @@ static char *copies_line(const struct kv_copies_status *status)
 {
     struct buf encoded = {0}, line = {0};
     kv_copies_status_encode(status, &encoded);
-    buf_printf(&line, STATUS_COPIES " ");
+    buf_printf(&line, "copies_status ");
     for (size_t i = 0; i < encoded.n; i++) buf_printf(&line, "%02x", encoded.p[i]);
     buf_free(&encoded);
     return (char *)line.p;

@@ -9,7 +9,6 @@
 #include <cmocka.h>
 #undef fail /* cluster.h declares a function of this name. */
 
-#include "kv/status_keys.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/config_block.h"
 #include "admin/setup/data.h"
@@ -111,7 +110,7 @@ static bool survives(const char *members)
     for (const char *m = members; *m; m++) {
         struct node_facts *n = &f.nodes[f.n++];
         *n = (struct node_facts){.member.id = f.n, .is_member = true, .votes = *m != 'l', .answered = *m != 'd'};
-        put_bytes(&n->text, slice_str(*m == 'f' ? STATUS_STANDING " fenced\n" : STATUS_STANDING " voter\n"));
+        if (n->answered) n->status.standing = *m == 'f' ? "fenced" : "voter";
     }
     bool result = membership_survives_exit(&f, 1);
     facts_free(&f);

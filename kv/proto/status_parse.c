@@ -1,0 +1,255 @@
+/* status_parse.c - see kv/status.h. */
+#include "kv/status.h"
+
+#include <stdlib.h>
+
+#define FIELD(field, shown) .name = #field, .offset = offsetof(struct status, field), .page = STATUS_##shown
+
+const struct status_field status_fields[] = {
+#define TEXT(field, shown)   {FIELD(field, shown), .is_text = true},
+#define NUMBER(field, shown) {FIELD(field, shown)},
+#define METRIC(field, shown, type, title, text)                                                                        \
+    {FIELD(field, shown), .kind = STATUS_##type, .metric = (title), .help = (text)},
+#include "kv/status_fields.def"
+    {0},
+};
+
+const struct status_field *status_field_find(const char *name)
+{
+    for (const struct status_field *field = status_fields; field->name; field++)
+        if (field->name[0] == name[0] && strcmp(field->name, name) == 0) return field;
+    return NULL;
+}
+
+struct status_number status_field_number(const struct status *s, const struct status_field *field)
+{
+    check(!field->is_text);
+    return *(const struct status_number *)((const char *)s + field->offset);
+}
+
+const char *status_field_text(const struct status *s, const struct status_field *field)
+{
+    check(field->is_text);
+    return *(const char *const *)((const char *)s + field->offset);
+}
+
+uint64_t status_cluster_id(const struct status *s) { return s->cluster ? strtoull(s->cluster, NULL, 16) : 0; }
+
+/* ---- words ---- */
+
+struct parser {
+    struct status *out;
+    char *rest;                /* of the current line */
+    bool bad;                  /* the line is malformed */
+    struct status_mount mount; /* the details that precede the name of a mount */
+    bool disconnected;
+};
+
+static struct status_number number_of(const char *text)
+{
+    struct status_number n = {.known = *text != '\0'};
+    for (; *text; text++)
+        if (*text < '0' || *text > '9' || __builtin_mul_overflow(n.value, 10, &n.value) ||
+            __builtin_add_overflow(n.value, *text - '0', &n.value))
+            return (struct status_number){0};
+    return n;
+}
+
+/* Terminates the text at the next separator, and advances *rest beyond it. */
+static char *split(char **rest, char separator)
+{
+    char *start = *rest, *end = strchr(start, separator);
+    *rest = end ? end + 1 : start + strlen(start);
+    if (end) *end = '\0';
+    return start;
+}
+
+static const char *word(struct parser *p)
+{
+    p->bad |= !*p->rest;
+    return split(&p->rest, ' ');
+}
+
+static uint64_t number(struct parser *p)
+{
+    struct status_number n = number_of(word(p));
+    p->bad |= !n.known;
+    return n.value;
+}
+
+/* ---- numbered lines ---- */
+
+/* The capacity of a list is the next power of two. */
+static void *grown(void *rows, size_t count, size_t size)
+{
+    return count & (count - 1) ? rows : xrealloc(rows, (count ? 2 * count : 1) * size);
+}
+
+#define APPEND(list, row) ((list).v = grown((list).v, (list).n, sizeof *(list).v), (list).v[(list).n++] = (row))
+
+static void take_member(struct parser *p, uint64_t id)
+{
+    struct status_member member = {.id = id, .seat = word(p)};
+    member.fenced = status_is(word(p), "fenced");
+    member.addr = p->rest;
+    if (!p->bad && strlen(member.addr) < ADDR_MAX) APPEND(p->out->members, member);
+}
+
+static void take_peer(struct parser *p, uint64_t id)
+{
+    struct status_peer peer = {.id = id, .state = word(p)};
+    peer.match = number(p);
+    peer.silent = !status_is(word(p), "recent");
+    if (!p->bad) APPEND(p->out->peers, peer);
+}
+
+static void take_host(struct parser *p, uint64_t id)
+{
+    struct status_host host = {id, p->rest};
+    APPEND(p->out->hosts, host);
+}
+
+/* A state of a later release counts as a fault. */
+static bool is_healthy(const char *state)
+{
+    for (enum log_disk_state healthy = LOG_DISK_OK; healthy < LOG_DISK_MISSING; healthy++)
+        if (strcmp(state, log_disk_state_name(healthy)) == 0) return true;
+    return false;
+}
+
+static void take_disk(struct parser *p, uint64_t id)
+{
+    struct status_disk disk = {.number = (unsigned)id, .state = word(p)};
+    disk.faulty = !is_healthy(disk.state);
+    disk.size = number(p);
+    disk.free = number(p);
+    disk.used = number(p);
+    disk.path = p->rest;
+    if (!p->bad) APPEND(p->out->disks, disk);
+}
+
+static void take_disk_note(struct parser *p, uint64_t id)
+{
+    for (size_t i = 0; i < p->out->disks.n; i++)
+        if (p->out->disks.v[i].number == id) p->out->disks.v[i].note = p->rest;
+}
+
+static void take_mount_expires(struct parser *p, uint64_t id) { p->mount.expires = (int64_t)(number(p) & INT64_MAX); }
+
+static void take_mount_connected(struct parser *p, uint64_t id) { p->disconnected = status_is(p->rest, "0"); }
+
+static void take_mount_mode(struct parser *p, uint64_t id) { p->mount.mode = p->rest; }
+
+static void take_mount(struct parser *p, uint64_t id)
+{
+    p->mount.name = p->rest;
+    if (!p->disconnected) APPEND(p->out->connected_mounts, p->mount);
+    p->mount = (struct status_mount){0};
+    p->disconnected = false;
+}
+
+static void take_volume(struct parser *p, uint64_t id)
+{
+    struct status_volume row = {.volume.id = id};
+    row.volume.used.bytes = number(p);
+    row.volume.limit.bytes = number(p);
+    row.volume.used.files = number(p);
+    row.volume.limit.files = number(p);
+    row.path = p->rest;
+    if (!p->bad) APPEND(p->out->volumes, row);
+}
+
+static void take_loss(struct parser *p, uint64_t id)
+{
+    struct status_loss loss = {.offset = number(p)};
+    loss.length = number(p);
+    loss.name = p->rest;
+    if (!p->bad) APPEND(p->out->losses, loss);
+}
+
+static const struct {
+    const char *prefix;
+    void (*take)(struct parser *p, uint64_t id);
+} numbered[] = {
+    {"disk", take_disk},
+    {"disk_note", take_disk_note},
+    {"host", take_host},
+    {"lost", take_loss},
+    {"member", take_member},
+    {"mount", take_mount},
+    {"mount_connected", take_mount_connected},
+    {"mount_expires", take_mount_expires},
+    {"mount_mode", take_mount_mode},
+    {"peer", take_peer},
+    {"volume", take_volume},
+};
+
+static void take_numbered(struct parser *p, char *key)
+{
+    const char *prefix = split(&key, '.');
+    struct status_number id = number_of(key);
+    for (size_t i = 0; id.known && i < sizeof numbered / sizeof *numbered; i++)
+        if (strcmp(prefix, numbered[i].prefix) == 0) numbered[i].take(p, id.value);
+}
+
+/* ---- the whole text ---- */
+
+static void take_field(struct status *s, const struct status_field *field, const char *value)
+{
+    void *member = (char *)s + field->offset;
+    if (field->is_text && !status_field_text(s, field)) *(const char **)member = value;
+    if (!field->is_text && !status_field_number(s, field).known) *(struct status_number *)member = number_of(value);
+}
+
+static struct kv_copies_status *decode_copies(const char *digits)
+{
+    struct kv_copies_status *copies = xcalloc(1, sizeof *copies);
+    struct buf bytes = {0};
+    for (; digits[0] && digits[1]; digits += 2)
+        put_u8(&bytes, (uint8_t)strtoull((char[]){digits[0], digits[1], 0}, NULL, 16));
+    bool valid = bytes.n && kv_copies_status_decode(buf_slice(&bytes), copies) == 0;
+    buf_free(&bytes);
+    if (valid) return copies;
+    free(copies);
+    return NULL;
+}
+
+/* `strings` has two copies of the text: one that is cut into keys and values, and one that is cut into words. */
+void status_parse(struct slice text, struct status *out)
+{
+    struct parser p = {.out = out};
+    size_t size = text.n + 1;
+    status_free(out);
+    if (!text.n) return;
+    out->strings = memcpy(xcalloc(2, size), text.p, text.n);
+    for (char *rest = out->strings; *rest;) {
+        char *value = split(&rest, '\n');
+        if (!strchr(value, ' ')) continue;
+        char *key = split(&value, ' ');
+        APPEND(out->lines, ((struct status_line){key, value}));
+        const struct status_field *field = status_field_find(key);
+        if (field) {
+            take_field(out, field, value);
+            continue;
+        }
+        p.rest = value + size;
+        p.bad = false;
+        take_numbered(&p, memcpy(key + size, key, (size_t)(rest - key)));
+    }
+    if (out->copies_status) out->copies = decode_copies(out->copies_status);
+}
+
+void status_free(struct status *s)
+{
+    free(s->copies);
+    free(s->members.v);
+    free(s->peers.v);
+    free(s->hosts.v);
+    free(s->disks.v);
+    free(s->connected_mounts.v);
+    free(s->volumes.v);
+    free(s->losses.v);
+    free(s->lines.v);
+    free(s->strings);
+    *s = (struct status){0};
+}

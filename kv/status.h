@@ -1,0 +1,142 @@
+/* status.h - the status of a node. It travels as lines of "KEY VALUE", and readers parse it once into struct status.
+ *
+ * Any field can be missing, because the node may not have replied or may run another release. A missing text is NULL,
+ * and a missing number is not `known`. */
+#ifndef QFS_KV_STATUS_H
+#define QFS_KV_STATUS_H
+
+#include <inttypes.h>
+
+#include "base/format.h"
+#include "kv/kv.h"
+
+struct status_number {
+    bool known;
+    uint64_t value;
+};
+
+struct status_line {
+    const char *key, *value;
+};
+
+/* member.ID SEAT fenced|sound ADDRESS */
+struct status_member {
+    uint64_t id;
+    const char *seat, *addr;
+    bool fenced;
+};
+
+/* peer.ID STATE MATCH recent|silent */
+struct status_peer {
+    uint64_t id, match;
+    const char *state;
+    bool silent;
+};
+
+/* host.ID NAME */
+struct status_host {
+    uint64_t id;
+    const char *name;
+};
+
+/* disk.N STATE SIZE FREE USED PATH, followed by disk_note.N NOTE */
+struct status_disk {
+    unsigned number; /* 0 holds the data directory, and the others are stores */
+    const char *state, *path;
+    const char *note; /* the cause of a fault and the next step, or NULL */
+    uint64_t size, free, used;
+    bool faulty;
+};
+
+/* mount.N NAME, preceded by mount_expires.N TIME, mount_connected.N 0 and mount_mode.N MODE */
+struct status_mount {
+    const char *name, *mode; /* mode: NULL if the mount has not reported it */
+    int64_t expires;         /* of its certificate; 0 if it has none */
+};
+
+/* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH */
+struct status_volume {
+    struct fs_volume volume;
+    const char *path;
+};
+
+/* lost.N OFFSET LENGTH NAME */
+struct status_loss {
+    uint64_t offset, length;
+    const char *name;
+};
+
+#define STATUS_LIST(type)                                                                                              \
+    struct {                                                                                                           \
+        struct type *v;                                                                                                \
+        size_t n;                                                                                                      \
+    }
+
+/* A zeroed struct is the status of a node that has not replied. */
+struct status {
+#define TEXT(name, page)   const char *name;
+#define NUMBER(name, page) struct status_number name;
+#define METRIC(name, ...)  struct status_number name;
+#include "kv/status_fields.def"
+    struct kv_copies_status *copies; /* the decoded copies_status, which only a leader has; or NULL */
+    STATUS_LIST(status_member) members;
+    STATUS_LIST(status_peer) peers;
+    STATUS_LIST(status_host) hosts;
+    STATUS_LIST(status_disk) disks;
+    STATUS_LIST(status_mount) connected_mounts; /* A session outlives a crash of its machine for a while. */
+    STATUS_LIST(status_volume) volumes;
+    STATUS_LIST(status_loss) losses;
+    STATUS_LIST(status_line) lines; /* all of them, including those of later releases */
+    char *strings;                  /* owns every text above */
+};
+
+/* Replaces the contents of *out. A malformed line counts as missing, and of a repeated field the first counts. */
+void status_parse(struct slice text, struct status *out);
+void status_free(struct status *s);
+
+/* These comparisons are false for a missing value. */
+static inline bool status_nonzero(struct status_number n) { return n.known && n.value != 0; }
+static inline bool status_equals(struct status_number n, uint64_t value) { return n.known && n.value == value; }
+static inline bool status_at_least(struct status_number n, uint64_t min) { return n.known && n.value >= min; }
+static inline bool status_below(struct status_number n, uint64_t limit) { return n.known && n.value < limit; }
+static inline bool status_is(const char *text, const char *value) { return text && strcmp(text, value) == 0; }
+
+static inline uint64_t status_or(struct status_number n, uint64_t fallback) { return n.known ? n.value : fallback; }
+static inline const char *status_shown(const char *text) { return text ? text : "-"; }
+
+/* Returns the id of the node's cluster, or 0 if it has not reported one. */
+uint64_t status_cluster_id(const struct status *s);
+
+/* ---- the table ---- */
+
+/* Whether the document of the status page has the field. It gives a missing number as null, except for a time that
+ * nodes omit to mean "never". */
+enum status_page { STATUS_HIDDEN, STATUS_SHOWN, STATUS_SHOWN_OR_ZERO };
+/* The last two are gauges: 1 for any value but 0, and the value converted to seconds. */
+enum status_metric { STATUS_NO_METRIC, STATUS_GAUGE, STATUS_COUNTER, STATUS_NONZERO, STATUS_MICROSECONDS };
+
+struct status_field {
+    const char *name;
+    size_t offset;
+    bool is_text;
+    enum status_page page;
+    enum status_metric kind;
+    const char *metric, *help;
+};
+
+extern const struct status_field status_fields[];               /* ends with a row without a name */
+const struct status_field *status_field_find(const char *name); /* or NULL */
+struct status_number status_field_number(const struct status *s, const struct status_field *field);
+const char *status_field_text(const struct status *s, const struct status_field *field);
+
+/* ---- writing: these compile only for a declared field of the right type ---- */
+
+#define STATUS_KEY(field)                     _Generic(((struct status *)0)->field, const char * : #field)
+#define STATUS_PRINT(out, field, format, ...) buf_printf(out, "%s " format "\n", STATUS_KEY(field), __VA_ARGS__)
+#define STATUS_PUT(out, field, number)                                                                                 \
+    buf_printf(out, "%s %" PRIu64 "\n",                                                                                \
+               _Generic(((struct status *)0)->field, struct status_number                                              \
+                        : #field),                                                                                     \
+               (uint64_t)(number))
+
+#endif
