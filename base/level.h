@@ -5,12 +5,20 @@
 #define QFS_BASE_LEVEL_H
 
 /* The value is the version of the level's command batches. */
-enum format_level { LEVEL_0_1 = 2, LEVEL_0_2 = 3, LEVEL_0_3 = 4, LEVEL_0_4 = 5, LEVEL_NEWEST = LEVEL_0_4 };
+enum format_level {
+    LEVEL_0_1 = 2,
+    LEVEL_0_2 = 3,
+    LEVEL_0_3 = 4,
+    LEVEL_0_4 = 5,
+    LEVEL_0_5 = 6,
+    LEVEL_NEWEST = LEVEL_0_5
+};
 
 /* Returns the release that introduced the level. */
 static inline const char *level_release(enum format_level level)
 {
-    return level == LEVEL_0_1 ? "0.1.0" : level == LEVEL_0_2 ? "0.2.0" : level == LEVEL_0_3 ? "0.3.0" : "0.4.0";
+    static const char names[][sizeof "0.1.0"] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"};
+    return names[(level >= LEVEL_0_1 && level <= LEVEL_NEWEST ? level : LEVEL_NEWEST) - LEVEL_0_1];
 }
 
 static inline enum format_level level_min(enum format_level a, enum format_level b) { return a < b ? a : b; }

@@ -20,9 +20,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_3:
         return PREFIX ".4";
     case LEVEL_0_4:
+        return PREFIX ".5";
+    case LEVEL_0_5:
         break;
     }
-    return PREFIX ".5";
+    return PREFIX ".6";
 }
 
 enum format_level node__level_parse(const char *text)
