@@ -165,23 +165,18 @@ static void add_attributes(struct kv__store *st, uint64_t ino)
 void kv__feed_before(const struct kv__store *st, const struct kv_op *op, struct buf *before)
 {
     if (!st->feed.subscribed) return;
-    switch (op->code) {
-    case KV_UNLINK:
-    case KV_RMDIR:
-    case KV_VOLUME_DELETE:
+    switch (kv__op_info(op->code)->events) {
+    case KV_EVENTS_REMOVES:
         keep_probe(probe_entry(&st->fs, op->ino, op->name), before);
         break;
-    case KV_RENAME:
+    case KV_EVENTS_MOVES:
         keep_probe(probe_entry(&st->fs, op->ino, op->name), before);
         keep_probe(probe_entry(&st->fs, op->ino2, op->name2), before);
         break;
-    case KV_PUT:
-    case KV_APPEND:
-    case KV_CAS:
-    case KV_DELETE:
+    case KV_EVENTS_KEY:
         probe_key(&st->fs, op->name, before);
         break;
-    case KV_TXN:
+    case KV_EVENTS_KEYS:
         probe_transaction(&st->fs, op->data, before);
         break;
     default:
@@ -193,35 +188,33 @@ static void add_changes(struct kv__store *st, const struct kv_op *op, const stru
                         const struct buf *before)
 {
     const struct probe *old = (const struct probe *)before->p;
-    switch (op->code) {
-    case KV_MKNOD:
-    case KV_VOLUME_CREATE:
+    switch (kv__op_info(op->code)->events) {
+    case KV_EVENTS_MAKES:
         return add_creation(st, op->ino, op->name, false);
-    case KV_CREATE:
+    case KV_EVENTS_OPENS:
         if (kv_created(op, reply)) add_creation(st, op->ino, op->name, true);
         return;
-    case KV_LINK:
+    case KV_EVENTS_LINKS:
         return add_creation(st, op->ino2, op->name, false);
-    case KV_UNLINK:
-    case KV_RMDIR:
-    case KV_VOLUME_DELETE:
+    case KV_EVENTS_REMOVES:
         return kv__feed_add(st, deletion_of(old));
-    case KV_RENAME:
+    case KV_EVENTS_MOVES:
         return add_move(st, &old[0], &old[1], op->flags & FS_RENAME_EXCHANGE);
-    case KV_SETATTR:
+    case KV_EVENTS_SETS:
         return op->flags & FS_SET_SIZE ? add_modification(st, op->ino, false) : add_attributes(st, op->ino);
-    case KV_WRITE:
-    case KV_FALLOCATE:
+    case KV_EVENTS_WRITES:
         return add_modification(st, op->ino, true);
-    case KV_COPY_RANGE:
+    case KV_EVENTS_COPIES:
         if (reply->off) add_modification(st, op->ino2, true);
         return;
-    case KV_SETXATTR:
-    case KV_REMOVEXATTR:
-    case KV_SETFLAGS:
+    case KV_EVENTS_ATTRIBUTES:
         return add_attributes(st, op->ino);
-    default:
-        if (before->n) compare_keys(st, old, before->n / sizeof *old);
+    case KV_EVENTS_KEY:
+    case KV_EVENTS_KEYS:
+        return compare_keys(st, old, before->n / sizeof *old);
+    case KV_EVENTS_NONE:
+    case KV_EVENTS_OWN:
+        return;
     }
 }
 
