@@ -70,6 +70,7 @@ kv_sources = files(
   'space/place_plan.c',
   'space/place_space.c',
   'space/place_view.c',
+  'space/safety.c',
   'space/space.c',
   'store/alias.c',
   'store/at_risk.c',

@@ -3,12 +3,9 @@
 
 #include "base/format.h"
 #include "admin/client/words.h"
+#include "kv/space/safety.h"
 
-bool catch_up_pending(const struct node_facts *n)
-{
-    return !status_is(n->status.standing, "voter") || status_nonzero(n->status.snapshot_blocks_left) ||
-           status_is(n->status.file_data, "checking") || status_is(n->status.file_data, "refilling");
-}
+bool catch_up_pending(const struct node_facts *n) { return safety_is_catching_up(&n->status); }
 
 static char *missing_text(uint64_t bytes, uint64_t seconds)
 {

@@ -1,6 +1,17 @@
 /* copies.c - see copies.h. */
 #include "admin/client/copies.h"
 
+struct safety_view copies_view(const struct cluster_facts *f)
+{
+    const struct status *replies[sizeof f->nodes / sizeof *f->nodes];
+    unsigned count = 0;
+    if (f->leader < 0) return (struct safety_view){0};
+    replies[count++] = &f->nodes[f->leader].status;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->answered && !n->stranger && n != &f->nodes[f->leader]) replies[count++] = &n->status;
+    return safety_view_of(replies, count);
+}
+
 bool copies_of_node(const struct node_facts *n, struct kv_copies_status *out)
 {
     *out = n->status.copies ? *n->status.copies : (struct kv_copies_status){0};

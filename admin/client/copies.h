@@ -3,7 +3,10 @@
 #define QFS_CLUSTER_COPIES_H
 
 #include "admin/client/words.h"
+#include "kv/space/safety.h"
 
+/* The result borrows from `f`. */
+struct safety_view copies_view(const struct cluster_facts *f);
 /* Returns false, and zeroes `out`, unless the node leads a cluster of LEVEL_0_4. */
 bool copies_of_node(const struct node_facts *n, struct kv_copies_status *out);
 /* The same for the leader, if there is one. */

@@ -10,20 +10,6 @@
 #define REPORTS_NS  (3 * NS_PER_S)
 #define STUCK_NS    (5 * NS_PER_S) /* a new leader needs the members' reports before it can move anything */
 
-enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded)
-{
-    const struct kv_member_copies *member = kv_copies_member(status, id);
-    if (!member || status->nmembers == 1) return DRAIN_DONE;
-    unsigned storage = copies_storage_members(status);
-    bool down = !member->reachable && !answers;
-    if (!member->witness && !succeeded && storage <= status->settings.min) return DRAIN_TOO_FEW;
-    if (!status->placing) return DRAIN_DONE;
-    if (down && member->last_copy_bytes) return DRAIN_STRANDED;
-    if (down) return DRAIN_DONE; /* The repair that follows its removal uses the same sources as a drain. */
-    bool others_keep_all = status->effective >= storage;
-    return member->last_copy_bytes || (member->held_bytes && !others_keep_all) ? DRAIN_MOVE : DRAIN_DONE;
-}
-
 /* A member as the leader last described it. */
 struct view {
     struct kv_copies_status status;

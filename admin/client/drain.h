@@ -7,17 +7,7 @@
 #define QFS_CLUSTER_DRAIN_H
 
 #include "admin/client/admin.h"
-
-enum drain_step {
-    DRAIN_DONE,     /* the member can be removed */
-    DRAIN_MOVE,     /* its data must move first */
-    DRAIN_STRANDED, /* it is down, and has the only copy of some data */
-    DRAIN_TOO_FEW,  /* the remaining storage members could not accept writes */
-};
-
-/* Decides what the removal of a member needs. `answers` says that it has replied to this command, and `succeeded` that
- * a node that is not a member yet will take its place. */
-enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded);
+#include "kv/space/safety.h"
 
 /* Refuses a removal that cannot succeed, and changes nothing. */
 int drain_check(struct admin *j, uint64_t id, bool succeeded);

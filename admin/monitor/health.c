@@ -17,56 +17,32 @@
 #define CLOCK_ERROR_MAX_S 60
 #define EXPIRY_MARGIN_S   (UINT64_C(7) * 24 * 3600)
 
-/* Fenced voters follow a leader, but their acknowledgements do not count. */
-static bool has_majority(const struct cluster_facts *f) { return f->leader >= 0 && f->sound > f->voters / 2; }
-
-static bool lacks_space_for_entries(const struct node_facts *n)
-{
-    return status_nonzero(n->status.log_blocked) || status_nonzero(n->status.snapshot_lacks_bytes);
-}
-
 const char *health_outage(const struct cluster_facts *f)
 {
-    unsigned storing = 0;
-    if (!has_majority(f)) return NULL;
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        storing += n->votes && !n->stranger && status_is(n->status.standing, "voter") && !lacks_space_for_entries(n);
-    if (storing <= f->voters / 2) return "too few of the running voters have disk space for new log entries";
-    if (status_nonzero(f->nodes[f->leader].status.commit_stalled))
-        return "the leader cannot commit, because too few voters are storing its entries";
-    return NULL;
+    struct safety_view view = copies_view(f);
+    return safety_outage(&view);
 }
 
-bool health_has_quorum(const struct cluster_facts *f) { return has_majority(f) && !health_outage(f); }
-
-static bool is_working(const struct node_facts *n)
+bool health_has_quorum(const struct cluster_facts *f)
 {
-    return n->votes && !n->stranger && !n->silent && !n->fenced && !health_node_fault(n) && !catch_up_pending(n) &&
-           !status_nonzero(n->status.missing_bytes);
-}
-
-static unsigned count_working(const struct cluster_facts *f)
-{
-    unsigned working = 0;
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) working += is_working(n);
-    return working;
+    struct safety_view view = copies_view(f);
+    return safety_has_quorum(&view);
 }
 
 unsigned health_survives(const struct cluster_facts *f)
 {
-    unsigned working = count_working(f), majority = f->voters / 2 + 1;
-    unsigned spare = health_has_quorum(f) && working > majority ? working - majority : 0;
-    struct kv_copies_status copies;
-    return copies_of_cluster(f, &copies) && copies.placing ? (unsigned)min_u64(spare, copies.survives) : spare;
+    struct safety_view view = copies_view(f);
+    return safety_survives(&view);
 }
 
 struct words health_summary(const struct cluster_facts *f)
 {
     struct words w = {"the cluster is unavailable"};
-    unsigned survives = health_survives(f);
+    struct safety_view view = copies_view(f);
+    unsigned survives = safety_survives(&view);
     if (!health_has_quorum(f)) return diagnose_is_revoked(f) ? (struct words){"the cluster refuses this identity"} : w;
     snprintf(w.text, sizeof w.text, "survives %.24s: %u of %.24s working",
-             survives ? counted(survives, "failure", "failures").text : "no failure", count_working(f),
+             survives ? counted(survives, "failure", "failures").text : "no failure", safety_working_voters(&view),
              counted(f->voters, "voter", "voters").text);
     return w;
 }
@@ -78,17 +54,7 @@ uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
     return commit > n->match ? commit - n->match : 0;
 }
 
-const char *health_node_fault(const struct node_facts *n)
-{
-    if (!n->answered) return "does not answer";
-    if (status_is(n->status.standing, "unformed")) return "has not joined a cluster yet";
-    if (status_is(n->status.standing, "fenced")) return "has lost data and is being rebuilt";
-    if (!status_nonzero(n->status.leader)) return "has no leader";
-    if (lacks_space_for_entries(n)) return "has a full disk and cannot store new entries";
-    if (status_is(n->status.disk, "late")) return "has a stalled disk";
-    if (status_nonzero(n->status.commit_stalled)) return "leads but cannot commit";
-    return NULL;
-}
+const char *health_node_fault(const struct node_facts *n) { return safety_node_fault(n->answered ? &n->status : NULL); }
 
 static const char *replication_fault(const struct cluster_facts *f, const struct node_facts *n)
 {
@@ -103,7 +69,7 @@ static const char *replication_fault(const struct cluster_facts *f, const struct
 static bool is_low_on_space(const struct node_facts *n)
 {
     uint64_t limit = min_u64(status_or(n->status.disk_total, UINT64_MAX) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
-    return status_below(n->status.disk_avail, limit) || lacks_space_for_entries(n);
+    return status_below(n->status.disk_avail, limit) || safety_log_is_full(&n->status);
 }
 
 /* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
@@ -188,7 +154,8 @@ static bool is_cloned(const struct cluster_facts *f, const struct node_facts *me
 json_t *health_problems(const struct cluster_facts *f)
 {
     json_t *problems = json_array();
-    const char *outage = has_majority(f) ? health_outage(f) : "no leader with a quorum is reachable";
+    struct safety_view view = copies_view(f);
+    const char *outage = safety_has_majority(&view) ? safety_outage(&view) : "no leader with a quorum is reachable";
     if (outage) json_array_append_new(problems, json_string(outage));
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->is_member) continue;

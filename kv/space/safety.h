@@ -1,0 +1,53 @@
+/* safety.h - decides from the members' status what a cluster survives, and whether a member can be removed.
+ *
+ * The functions are pure. The commands and the simulator call the same ones. */
+#ifndef QFS_KV_SPACE_SAFETY_H
+#define QFS_KV_SPACE_SAFETY_H
+
+#include "kv/status.h"
+
+struct safety_member {
+    uint64_t id;
+    const struct status *status; /* NULL if it has not replied */
+    bool votes, fenced, silent;  /* according to the leader */
+};
+
+/* It borrows the status of each member. */
+struct safety_view {
+    const struct status *leader; /* If it is NULL, there are no members. */
+    unsigned nmembers;
+    struct safety_member members[RAFT_PEERS_MAX];
+};
+
+/* `replies` are from nodes of one cluster, in any order. The leader of the highest term defines the members. */
+struct safety_view safety_view_of(const struct status *const *replies, unsigned count);
+
+/* Returns why a node cannot take part in its cluster, or NULL if it can. `status` is NULL if it has not replied. */
+const char *safety_node_fault(const struct status *status);
+bool safety_log_is_full(const struct status *status);
+bool safety_is_catching_up(const struct status *status);
+
+/* Returns true if a majority of the voters follows a leader. */
+bool safety_has_majority(const struct safety_view *v);
+/* Returns why operations hang in spite of that, or NULL. */
+const char *safety_outage(const struct safety_view *v);
+/* Returns true if the cluster completes operations. */
+bool safety_has_quorum(const struct safety_view *v);
+unsigned safety_working_voters(const struct safety_view *v);
+/* Returns how many more members can fail while every file stays readable and writes continue. */
+unsigned safety_survives(const struct safety_view *v);
+/* Returns true if that holds when these members stop. */
+bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count);
+
+enum drain_step {
+    DRAIN_DONE,     /* the member can be removed */
+    DRAIN_MOVE,     /* its data must move first */
+    DRAIN_STRANDED, /* it is down, and has the only copy of some data */
+    DRAIN_TOO_FEW,  /* the remaining storage members could not accept writes */
+};
+
+/* Decides what the removal of a member needs. `answers` says that it has replied to this command, and `succeeded` that
+ * a node that is not a member yet will take its place. */
+enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded);
+
+#endif
