@@ -251,5 +251,5 @@ void status_free(struct status *s)
     free(s->losses.v);
     free(s->lines.v);
     free(s->strings);
-    *s = (struct status){0};
+    memset(s, 0, sizeof *s);
 }

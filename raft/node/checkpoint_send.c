@@ -24,6 +24,7 @@ static void send_block(struct node *n, struct peer *p, uint32_t no, struct slice
     put_u32(&head, no);
     put_u32(&head, s->blocks);
     struct slice v[2] = {buf_slice(&head), block};
+    check(p->out);
     conn_send(p->out, RAFT_FRAME_SNAPSHOT, v, 2);
     buf_free(&head);
 }

@@ -1,5 +1,4 @@
 """Selects the tests that concern a set of changed files."""
-import os
 import re
 import subprocess
 import sys

@@ -20,23 +20,23 @@ join_node() { as_host "$1" join "$4" --dir "$2" --address "$(addr "$3")"; }
 #     --by-hand    starts bare nodes with run_node, for tests that need other settings, such as small segments
 #     --no-mount   with --by-hand, mounts nothing
 make_cluster() {
-    local n by_hand=false common=() members=() word
+    local n by_hand=false common=() layout=() word
     for word in "$@"; do
         case $word in
         --by-hand) by_hand=true ;;
         -*) common+=("$word") ;;
-        *) members+=("$word") ;;
+        *) layout+=("$word") ;;
         esac
     done
     if $by_hand; then
-        C=$(for n in $(seq ${#members[@]}); do echo "$n=$(addr "$n")"; done | paste -sd,)
-        for n in $(seq ${#members[@]}); do
-            prepare_member "$n" "${members[n - 1]}"
+        C=$(for n in $(seq ${#layout[@]}); do echo "$n=$(addr "$n")"; done | paste -sd,)
+        for n in $(seq ${#layout[@]}); do
+            prepare_member "$n" "${layout[n - 1]}"
             run_node "$n" --cluster "$C" --new "${member_options[@]}"
         done
     else
         C=$WORK/m1 M=$WORK/m1/mnt
-        for n in $(seq ${#members[@]}); do add_machine "$n" "${members[n - 1]}" "${common[@]}"; done
+        for n in $(seq ${#layout[@]}); do add_machine "$n" "${layout[n - 1]}" "${common[@]}"; done
     fi
     healthy "$C"
     if $by_hand && [ "${common[*]}" != --no-mount ]; then mount_cluster "$M"; fi

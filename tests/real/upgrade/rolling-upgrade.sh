@@ -43,7 +43,7 @@ mkdir -p "$M" "$WORK/m2"
 "$OLD" mount --pidfile "$WORK/m.pid" --log "$D/log/old-mount" "$C" "$M"
 q mount --pidfile "$WORK/m2.pid" --log "$D/log/new-mount" "$C" "$WORK/m2"
 touch "$M/old" "$M/new"
-[[ $RELEASE < 0.3 ]] || head -c 3000000 /dev/urandom | tee "$WORK/large" >"$M/large"
+[[ $RELEASE = 0.[12].0 ]] || head -c 3000000 /dev/urandom | tee "$WORK/large" >"$M/large"
 writer "$M/old" &
 old_writer=$!
 writer "$WORK/m2/new" &
@@ -73,7 +73,7 @@ trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
 until_ok 60 trimmed
 both_progress
 is 2 format_level "$RELEASE" || die "the formats changed while a member was absent"
-if [[ $RELEASE < 0.3 ]]; then
+if [[ $RELEASE = 0.[12].0 ]]; then
     expect 1 "need release 0.3.0" q snapshot create -C "$C" early
 fi
 QFS=$OLD node 3 "${options[@]}"
@@ -101,7 +101,7 @@ say "the upgraded cluster takes a snapshot"
 q snapshot create -C "$C" upgraded
 mv "$M/old" "$M/renamed"
 cmp "$WORK/m2/.snapshots/upgraded/old" "$M/renamed"
-[[ $RELEASE > 0.3 ]] || [ ! -e "$M/.snapshots" ] || die "the old mount shows snapshots"
+[[ $RELEASE != 0.[12].0 ]] || [ ! -e "$M/.snapshots" ] || die "the old mount shows snapshots"
 
 say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3
@@ -124,7 +124,7 @@ QFS=$OLD node 4 --join "$C"
 expect 1 "runs quorumfs $RELEASE" q member add "4=$(addr 4)" -C "$C" --timeout 5s
 agree
 
-if [[ $RELEASE > 0.3 ]]; then
+if [[ $RELEASE != 0.[12].0 ]]; then
     say "with two copies, one member gives up the data that $RELEASE stored, and both mounts read it with any member down"
     stored() { find "$D"/n[123] \( -name 'seg-*' -o -name 'pay-*' \) -printf '%s\n' | awk '{ sum += $1 } END { print sum }'; }
     before=$(stored)
