@@ -7,16 +7,22 @@
 #include "admin/client/stores.h"
 #include "io/authority.h"
 #include "admin/client/address.h"
+#include "admin/setup/clone.h"
+#include "admin/setup/node_conf.h"
+#include "util/file.h"
 
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 /* Longer than a member needs to reach a machine that was away: the kernel repeats its call after 1, 3 and 5 seconds. */
 #define FORM_MS 5000
+#define CONFIG_MAX MIB
 
 static const char usage[] =
     "usage: quorumfs node --id N --data DIR --listen ADDR [--cluster ID=ADDR,ID=ADDR,... | --join ADDR,...]\n"
+    "       quorumfs node --config FILE [OPTIONS]\n"
     "\n"
     "Runs one member of a cluster in the foreground until SIGTERM or SIGINT. SIGHUP reloads its identity.\n";
 
@@ -50,6 +56,7 @@ static const char *take_segment(void *field, const char *value)
 struct node_options {
     struct node_args node; /* first, because the callbacks of the options take it */
     struct option_list stores;
+    const char *config, *get;
 };
 
 #define FIELD(member) OPTION_FIELD(struct node_options, node.member)
@@ -57,6 +64,9 @@ struct node_options {
 _Static_assert(KV_DEFRAG_OFF == 1 && TRACE_DEBUG == 0, "the values that --no-defrag and --trace store");
 
 static const struct option_row options[] = {
+    {"--config FILE", OPTION_PATH, OPTION_FIELD(struct node_options, config),
+     "read the settings in FILE, such as /etc/quorumfs/node.conf; other options take precedence", .once = true},
+    {"--get NAME", OPTION_TEXT, OPTION_FIELD(struct node_options, get), "with --config: only print the value of this setting"},
     {"--id N", OPTION_NUMBER, FIELD(config.node.id), "this member's number", .min = 1},
     {"--data DIR", OPTION_TEXT, FIELD(data), "its data directory, which is created if it is missing"},
     {"--store DIR", OPTION_LIST, OPTION_FIELD(struct node_options, stores),
@@ -74,6 +84,7 @@ static const struct option_row options[] = {
      "with --join: tell the members that this node has moved to ADDR, and look for them also at the ID=ADDR entries of the list"},
     {"--identity FILE", OPTION_NOTE, .help = "require mutual TLS, with this identity of the role node (see `quorumfs cert`)"},
     {"--ca DIR", OPTION_PATH, FIELD(ca), "admit machines and renew certificates with the CA in DIR, and renew the *.pem files there"},
+    {"--member-file FILE", OPTION_PATH, FIELD(member_file), "keep the current addresses of the members in FILE"},
     {"--validate", OPTION_ON, FIELD(validate), "only check the options, the identity and the CA, and exit"},
     {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
     OPTION_HEADING("Tuning:"),
@@ -194,19 +205,94 @@ static int add_stores(struct node_args *a, const struct option_list *paths)
     return EXIT_OK;
 }
 
-int cmd_node(int argc, char **argv)
+static int parse_options(int argc, char **argv, struct node_options *o)
 {
-    struct node_options o = {.node = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO}};
-    struct node_args *a = &o.node;
-    int code = options_parse(&command_line, argc, argv, &o, NULL);
-    if (!code && a->http) code = monitor_check_address("node", a->http);
+    free(o->stores.items);
+    *o = (struct node_options){.node = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO}};
+    return options_parse(&command_line, argc, argv, o, NULL);
+}
+
+/* ---- --config ---- */
+
+static int read_config(const char *path, struct node_conf *conf)
+{
+    struct buf text = {0};
+    int err = file_read(path, CONFIG_MAX, &text);
+    if (!err) *conf = node_conf_parse(buf_slice(&text));
+    buf_free(&text);
+    return err ? fail(EXIT_USAGE, "cannot read %s: %s; see quorumfs-node.conf(5)", path, err_text(err)) : EXIT_OK;
+}
+
+static int print_setting(const struct node_options *o, const struct node_conf *conf)
+{
+    enum node_setting setting = node_conf_find(slice_str(o->get));
+    if (!o->config) return usage_error("node", "--get needs --config");
+    if (setting == CONF_COUNT) return options_bad_value("node", "--get", "a setting of quorumfs-node.conf(5)", o->get);
+    if (conf->fault) fail(EXIT_OK, "warning: %s: %s", o->config, conf->fault);
+    puts(node_conf_get(conf, setting));
+    return EXIT_OK;
+}
+
+/* A clone would vote under the id of its original. */
+static int refuse_clone(const char *config, const char *id)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s", config);
+    if (!clone_is_other_machine(dirname(path))) return EXIT_OK;
+    return fail(EXIT_USAGE, "node %s was set up under another machine id, so it does not start here. On a clone, run 'quorumfs leave' "
+                            "and join with a new token. If this machine replaces the original, run 'quorumfs address HOST'", id);
+}
+
+/* Parses the command line again, after the arguments from the file. `o` then points into `words`. */
+static int apply_config(int argc, char **argv, const struct node_conf *conf, struct buf *words, struct node_options *o)
+{
+    const char *fault = node_conf_arguments(conf, words);
+    if (fault) return fail(EXIT_USAGE, "%s: %s; see quorumfs-node.conf(5)", o->config, fault);
+    int code = refuse_clone(o->config, node_conf_get(conf, CONF_ID));
+    if (code) return code;
+    if (cli_identity_is_named()) {
+        buf_append(words, "--identity", sizeof "--identity");
+        buf_append(words, io_identity_path(), strlen(io_identity_path()) + 1);
+    }
+    struct option_list line = {0};
+    option_list_add(&line, "quorumfs");
+    option_list_add(&line, argv[0]);
+    for (size_t at = 0; at < words->n; at += strlen((char *)words->p + at) + 1) option_list_add(&line, (char *)words->p + at);
+    for (int i = 1; i <= argc; i++) option_list_add(&line, argv[i]);
+    int count = (int)line.count - 1;
+    code = cli_identity_option(&count, (char **)line.items);
+    if (!code) code = parse_options(count - 1, (char **)line.items + 1, o);
+    free(line.items);
+    return code;
+}
+
+/* ---- the command ---- */
+
+static int run(struct node_options *o)
+{
+    struct node_args *a = &o->node;
+    int code = a->http ? monitor_check_address("node", a->http) : EXIT_OK;
     if (!code) code = check_options(a);
-    if (!code) code = add_stores(a, &o.stores);
+    if (!code) code = add_stores(a, &o->stores);
     if (!code) code = check_identity(a);
     if (!code) code = parse_members(a);
     if (!code && a->ca) code = check_ca(a->ca);
     if (!code && !a->validate) code = node_process_run(a);
     stores_free(&a->config.node.log.stores);
+    return code;
+}
+
+int cmd_node(int argc, char **argv)
+{
+    struct node_options o = {0};
+    struct node_conf conf = {0};
+    struct buf words = {0};
+    int code = parse_options(argc, argv, &o);
+    if (!code && o.config) code = read_config(o.config, &conf);
+    if (!code && o.config && !o.get) code = apply_config(argc, argv, &conf, &words, &o);
+    if (!code) code = o.get ? print_setting(&o, &conf) : run(&o);
+    node_conf_free(&conf);
+    buf_free(&words);
     free(o.stores.items);
     return code;
 }

@@ -1,6 +1,7 @@
 daemon_sources = files(
   'identify.c',
   'log.c',
+  'member_file.c',
   'node_process.c',
   'process.c',
   'succession.c',

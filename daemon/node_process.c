@@ -4,6 +4,7 @@
 
 #include "admin/client/identity.h"
 #include "admin/monitor/monitor.h"
+#include "daemon/member_file.h"
 #include "daemon/node_process.h"
 #include "admin/client/stores.h"
 #include "admin/client/renewal.h"
@@ -160,7 +161,11 @@ static void serve(struct process *p)
     p->renewal = renewal_start(p->loop, &(struct renewal_config){p->args->ca, &p->trace, list_members, reload, p});
     p->address_check = (struct timer){.fire = check_address, .arg = p};
     if (p->args->ca) check_address(&p->address_check);
+    const char *list = p->args->member_file;
+    struct member_file *member_file =
+        list ? member_file_start(list, kv_server_node(p->server), io_clock(p->loop), &p->trace) : NULL;
     io_loop_run(p->loop);
+    member_file_stop(member_file);
     clock_disarm(io_clock(p->loop), &p->address_check);
     renewal_stop(p->renewal);
     p->renewal = NULL;

@@ -6,7 +6,7 @@
 
 struct node_args {
     struct kv_server_config config;
-    const char *data, *http, *ca, *advertise;
+    const char *data, *http, *ca, *advertise, *member_file;
     const char *members, *join; /* the values of --cluster and --join */
     struct cluster cluster;     /* whichever of the two was given */
     enum trace_level level;

@@ -10,9 +10,14 @@ quorumfs-node.conf - settings of the quorumfs service
 
 # DESCRIPTION
 
-The unit quorumfs.service of the Debian package runs *quorumfs node* as the user quorumfs with these
+The unit quorumfs.service runs *quorumfs node --config* as the user quorumfs with these
 settings. Each line is a comment or a shell assignment _NAME_=_VALUE_. Quote values that contain
-spaces. An unknown name is an error. Restart the service after a change.
+spaces. An unknown name is an error. Restart the service after a change. To check the file first:
+
+	quorumfs node --config /etc/quorumfs/node.conf --validate
+
+Outside single quotes, $_NAME_ is the value that a setting has so far, and *sh*(1) performs any other
+expansion. Lines may end with CRLF, and the file may start with a UTF-8 byte order mark.
 
 # SETTINGS
 

@@ -69,6 +69,10 @@ to correct *--address*, *--data* or *--http*.
 *--mount* _DIR_
 	The mount point, which must be empty. The default is /mnt/quorumfs, or _DIR_/mnt with *--dir*.
 
+*--no-mount*
+	Run only the node, which needs no FUSE. On a machine that has a mount, this removes it. The option
+	stays in force until the command is repeated with *--mount*.
+
 *--mount-options* _LIST_
 	Further options for the mount, separated by commas. Repeating the command with another list
 	unmounts, and mounts again.
@@ -83,7 +87,7 @@ to correct *--address*, *--data* or *--http*.
 
 *join* [_TOKEN_]
 	Add this machine to a cluster, like *init* and with its options *--address*, *--data*, *--http*,
-	*--store*, *--remove-store*, *--mount*, *--mount-options*, *--writeback* and *--dir*.
+	*--store*, *--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--writeback* and *--dir*.
 	If _TOKEN_ is -, it is read from standard input. A repeated
 	command needs no token. The second node stays a learner until the third has joined.
 
@@ -193,6 +197,13 @@ commit their changes and stay mounted. The data is kept.
 Runs one member in the foreground. SIGTERM and SIGINT transfer leadership and stop it. SIGHUP
 reloads its identity.
 
+*--config* _FILE_
+	Read the settings in _FILE_; see *quorumfs-node.conf*(5). Other options take precedence. The node does
+	not start if a file named machine-id beside _FILE_ differs from /etc/machine-id.
+
+*--get* _NAME_
+	With *--config*, only print the value of this setting.
+
 *--id* _N_
 	The number of this member. Required.
 
@@ -237,6 +248,9 @@ reloads its identity.
 *--ca* _DIR_
 	Admit machines and renew certificates with the CA in _DIR_, and renew the identity files there whose
 	names end in .pem.
+
+*--member-file* _FILE_
+	Keep the current addresses of the members in _FILE_. *init* and *join* use this on a machine without a mount.
 
 *--validate*
 	Only check the options, the identity and the CA, and exit.

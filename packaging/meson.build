@@ -9,3 +9,5 @@ if get_option('mount_helper_dir') != ''
   meson.add_install_script('install-mount-helper', get_option('prefix') / get_option('bindir') / 'quorumfs',
     get_option('prefix') / get_option('mount_helper_dir'))
 endif
+install_data('upgrade-mounts', 'wait-for-mounts', install_dir: get_option('libexecdir') / 'quorumfs')
+subdir('systemd')

@@ -38,6 +38,12 @@ size_t text_valid_prefix(struct slice text)
 
 static bool is_space(uint8_t ch) { return ch == ' ' || (ch >= '\t' && ch <= '\r'); }
 
+struct slice text_skip_bom(struct slice text)
+{
+    struct slice bom = slice_str("\xef\xbb\xbf");
+    return text.n >= bom.n && slice_eq(slice_sub(text, 0, bom.n), bom) ? slice_sub(text, bom.n, text.n - bom.n) : text;
+}
+
 struct slice text_trim(struct slice text)
 {
     while (text.n && is_space(text.p[0])) text = slice_after(text, 1);

@@ -10,6 +10,9 @@ size_t text_valid_prefix(struct slice text);
 /* Returns the length of the longest prefix that is ASCII. */
 size_t text_ascii_prefix(struct slice text);
 
+/* Removes a leading UTF-8 byte order mark. */
+struct slice text_skip_bom(struct slice text);
+
 /* Removes ASCII white space from both ends. */
 struct slice text_trim(struct slice text);
 

@@ -30,7 +30,8 @@ int cluster_load(const char *dir, struct cluster *out)
     *out = (struct cluster){0};
     if (!realpath(dir, out->dir)) return -errno;
     snprintf(path, sizeof path, "%s/cluster", out->dir);
-    FILE *f = fopen(path, "re");
+    FILE *f = access(path, F_OK) == 0 ? fopen(machine_path(out->dir, MACHINE_NODE_LIST).text, "re") : NULL;
+    if (!f) f = fopen(path, "re");
     if (!f) return -errno;
     int err = -EINVAL;
     if (!fgets(line, sizeof line, f) || strcmp(line, "quorumfs cluster 1\n") != 0) goto out;

@@ -45,6 +45,8 @@ int cli_identity_select(const char *path)
     return adopt(path);
 }
 
+bool cli_identity_is_named(void) { return named; }
+
 int cli_identity_unused(void)
 {
     if (!named) return EXIT_OK;

@@ -12,6 +12,8 @@ int cli_identity_select(const char *path);
 /* For a command that uses only unix sockets: refuses an identity named on the command line, which would have no effect.
  */
 int cli_identity_unused(void);
+/* Returns true if the identity comes from an option, as opposed to the environment. */
+bool cli_identity_is_named(void);
 /* Describes the identity in use, after checking it. Without one, the role is ROLE_UNRESTRICTED. */
 int cli_identity(struct identity *out);
 /* Returns the key of the volume to which the identity in use is confined, or "". It checks no file. */

@@ -7,6 +7,7 @@
 
 #include "admin/client/identity.h"
 #include "admin/client/files.h"
+#include "base/format.h"
 #include "util/file.h"
 #include "util/text.h"
 
@@ -99,7 +100,7 @@ int machine_save(struct machine *m, enum machine_stage stage)
     fprintf(to, "owns_tls %d\n", m->owns_tls);
     fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http,
             m->first_dir, m->data_given, m->http_given, m->has_moved, m->is_copy);
-    fprintf(to, "mount_options %s\n", m->mount_options);
+    fprintf(to, "mount_options %s\nno_mount %d\n", m->mount_options, m->no_mount);
     fprintf(to, "witness %d\nstores %s\n", m->witness, machine_stores_format(&m->stores, stores));
     print_bytes(to, "token", m->token, sizeof m->token);
     print_bytes(to, "nonce", m->nonce, sizeof m->nonce);
@@ -140,6 +141,7 @@ static bool parse(struct slice text, struct machine *m)
     parse_flag(text, "http_given", &m->http_given);
     parse_flag(text, "has_moved", &m->has_moved);
     parse_flag(text, "is_copy", &m->is_copy);
+    parse_flag(text, "no_mount", &m->no_mount);
     parse_flag(text, "witness", &m->witness);
     status_value(text, "stores", stores, sizeof stores);
     return m->stage != STAGE_NONE && machine_stores_parse(stores, &m->stores) &&
@@ -184,19 +186,22 @@ bool machine_shares_address(const struct cluster *a, const struct cluster *b)
     return false;
 }
 
+void machine_format_members(struct buf *text, const struct raft_member *members, uint32_t n)
+{
+    buf_printf(text, "quorumfs cluster 1\n");
+    for (uint32_t i = 0; i < n; i++) buf_printf(text, "%" PRIu64 " %s\n", members[i].id, members[i].addr);
+}
+
 int machine_write_members(const char *dir, const struct raft_member *members, uint32_t n)
 {
     struct cluster known;
     struct buf text = {0};
     bool same = cluster_load(dir, &known) == 0 && known.n == n;
-    put_bytes(&text, slice_str("quorumfs cluster 1\n"));
-    for (uint32_t i = 0; i < n; i++) {
-        char line[ADDR_MAX + 32];
-        snprintf(line, sizeof line, "%" PRIu64 " %s\n", members[i].id, members[i].addr);
-        put_bytes(&text, slice_str(line));
-        same = same && lists(&known, &members[i], true);
-    }
-    int err = same || n == 0 ? 0 : file_replace(machine_path(dir, "cluster").text, buf_slice(&text), 0644);
+    for (uint32_t i = 0; i < n; i++) same = same && lists(&known, &members[i], true);
+    if (same || n == 0) return 0;
+    machine_format_members(&text, members, n);
+    int err = file_replace(machine_path(dir, "cluster").text, buf_slice(&text), 0644);
+    if (!err && unlink(machine_path(dir, MACHINE_NODE_LIST).text) != 0 && errno != ENOENT) err = -errno;
     buf_free(&text);
     return err;
 }

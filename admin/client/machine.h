@@ -5,6 +5,8 @@
  *   cluster     the addresses of the members, which the mount keeps up to date
  *   machine-id  a copy of /etc/machine-id, by which a clone is recognized
  *   tls/        the identities, and on a node the CA
+ *   tls/cluster without a mount, the node's list of the members, which takes precedence; the service may write only
+ * here
  *
  * Functions that return an exit code have printed the error. */
 #ifndef QFS_CLUSTER_MACHINE_H
@@ -18,6 +20,7 @@
 #define MACHINE_SYSTEM_DIR  "/etc/quorumfs"
 #define MACHINE_OPTIONS_MAX 1024
 #define MACHINE_TLS         "tls"
+#define MACHINE_NODE_LIST   MACHINE_TLS "/cluster"
 #define MACHINE_WRITEBACK   " --writeback" /* follows the token in a printed `join` command */
 
 /* A stage is recorded once its work is durable, so a repeated command continues from it. */
@@ -57,7 +60,7 @@ struct machine {
     char first_dir[PATH_MAX];                               /* `dir` at the set-up, to recognize a copy of it */
     char mount_options[MACHINE_OPTIONS_MAX];                /* separated by commas */
     struct machine_stores stores;
-    bool writeback, witness;
+    bool writeback, witness, no_mount;
     bool data_given, http_given; /* by an option, which then takes precedence over node.conf */
     bool has_moved;              /* `quorumfs address` has run, so the node announces its address */
     bool is_copy;                /* `leave` has found a clone, whose membership and identities are the original's */
@@ -83,6 +86,7 @@ int machine_save(struct machine *m, enum machine_stage stage);
 /* Returns true if `init` or `join` has worked in this directory. */
 bool machine_exists(const char *dir);
 
+void machine_format_members(struct buf *text, const struct raft_member *members, uint32_t n);
 /* Writes DIR/cluster unless it already has these members. Returns 0 or a negative errno. */
 int machine_write_members(const char *dir, const struct raft_member *members, uint32_t n);
 bool machine_shares_address(const struct cluster *a, const struct cluster *b);

@@ -1,6 +1,7 @@
 /* token_text.c - the text of a join token: a prefix, and then in base 32 the token, the addresses of the members and a
  * checksum. The alphabet needs no quoting in a shell, and a double click selects the whole word. */
 #include "admin/client/enroll.h"
+#include "util/text.h"
 
 #define PREFIX     "qfs1"
 #define DIGIT_BITS 5u
@@ -68,6 +69,7 @@ const char *token_parse(const char *text, struct token *token, struct cluster *c
 {
     struct buf bytes = {0};
     const char *fault = NULL;
+    text = (const char *)text_skip_bom(slice_str(text + strspn(text, SPACE))).p;
     text += strspn(text, SPACE);
     if (strncmp(text, PREFIX, strlen(PREFIX)) != 0)
         fault = "this is not a quorumfs token, or it is mistyped: a token starts with " PREFIX

@@ -12,7 +12,7 @@
 
 #define SYSTEM_ID    "/etc/machine-id"
 #define TRANSIENT_ID "/run/machine-id" /* systemd creates it if the machine gets a new id at each boot */
-#define RECORDED_ID  "machine-id"      /* packaging/run-node reads it too */
+#define RECORDED_ID  "machine-id"
 
 enum clone_verdict clone_judge(const struct clone_evidence *e)
 {
@@ -44,10 +44,10 @@ static enum clone_reply ask(const struct machine *m, const char *addr)
     return reply;
 }
 
-static bool is_other_machine(const struct machine *m)
+bool clone_is_other_machine(const char *dir)
 {
-    char *recorded = file_first_line(machine_path(m->dir, RECORDED_ID).text), *own = file_first_line(SYSTEM_ID);
-    bool other = recorded && own && strcmp(recorded, own) != 0;
+    char *recorded = file_first_line(machine_path(dir, RECORDED_ID).text), *own = file_first_line(SYSTEM_ID);
+    bool other = recorded && own && recorded[0] && own[0] && strcmp(recorded, own) != 0;
     free(recorded);
     free(own);
     return other;
@@ -66,7 +66,7 @@ enum clone_verdict clone_examine(const struct machine *m, const char *addr)
 {
     struct clone_evidence e = {.reply = m->node.id ? ask(m, addr) : CLONE_NOBODY,
                                .other_directory = is_other_directory(m),
-                               .other_machine = is_other_machine(m),
+                               .other_machine = clone_is_other_machine(m->dir),
                                .address_missing = m->node.id && m->stage >= STAGE_MEMBER && address_is_missing(addr)};
     return clone_judge(&e);
 }

@@ -33,6 +33,8 @@ enum clone_verdict clone_examine(const struct machine *m, const char *addr);
 /* Refuses a copy whose original is running. Returns an exit code. */
 int clone_refuse_running(const struct machine *m, const char *addr);
 
+/* Returns true if the settings in `dir` were made under another machine id. */
+bool clone_is_other_machine(const char *dir);
 /* These record or forget which machine the settings belong to. They return an exit code. */
 int clone_bind(const struct machine *m);
 int clone_unbind(const struct machine *m);

@@ -3,14 +3,21 @@
 
 #include "base/format.h"
 
-#define BLOCK_BEGIN "# BEGIN quorumfs init or join; `quorumfs leave` removes these lines.\n"
-#define BLOCK_END   "# END quorumfs init or join\n"
+#define BLOCK_BEGIN "# BEGIN quorumfs init or join; `quorumfs leave` removes these lines."
+#define BLOCK_END   "# END quorumfs init or join"
+
+/* An editor may have changed the line ending to CRLF. */
+static const char *next_line(const char *line)
+{
+    line += strcspn(line, "\n");
+    return line + (*line == '\n');
+}
 
 /* Returns the start of the block's first marker, and sets `end` to that of the second. */
 static const char *find(const char *text, const char **end)
 {
     const char *begin = strstr(text, BLOCK_BEGIN);
-    *end = begin ? strstr(begin, BLOCK_END) : NULL;
+    *end = begin ? strstr(next_line(begin), BLOCK_END) : NULL;
     if (!*end) return NULL;
     /* The lines after a marker that has lost its end may be the administrator's. */
     for (const char *next; (next = strstr(begin + 1, BLOCK_BEGIN)) && next < *end;) begin = next;
@@ -21,7 +28,7 @@ char *config_block_lines(const char *text)
 {
     const char *end = NULL, *begin = find(text, &end);
     if (!begin) return NULL;
-    begin += strlen(BLOCK_BEGIN);
+    begin = next_line(begin);
     return str_printf("%.*s", (int)(end - begin), begin);
 }
 
@@ -30,20 +37,10 @@ char *config_block_replace(const char *text, const char *lines)
     struct buf out = {0};
     const char *end = NULL, *begin = find(text, &end);
     if (begin)
-        buf_printf(&out, "%.*s%s", (int)(begin - text), text, end + strlen(BLOCK_END));
+        buf_printf(&out, "%.*s%s", (int)(begin - text), text, next_line(end));
     else
         buf_printf(&out, "%s", text);
-    if (lines) buf_printf(&out, "%s" BLOCK_BEGIN "%s" BLOCK_END, out.n && out.p[out.n - 1] != '\n' ? "\n" : "", lines);
+    if (lines)
+        buf_printf(&out, "%s" BLOCK_BEGIN "\n%s" BLOCK_END "\n", out.n && out.p[out.n - 1] != '\n' ? "\n" : "", lines);
     return (char *)out.p;
-}
-
-char *config_setting(const char *text, const char *name)
-{
-    const char *value = NULL;
-    for (const char *line = text; *(line += strspn(line, " \t\n")); line += strcspn(line, "\n"))
-        if (strncmp(line, name, strlen(name)) == 0 && line[strlen(name)] == '=') value = line + strlen(name) + 1;
-    if (!value) return NULL;
-    bool quoted = *value == '"' || *value == '\'';
-    const char *stop = !quoted ? " \t\n" : *value == '"' ? "\"\n" : "'\n";
-    return str_printf("%.*s", (int)strcspn(value + quoted, stop), value + quoted);
 }

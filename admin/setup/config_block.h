@@ -7,7 +7,5 @@
 char *config_block_lines(const char *text);
 /* Returns the text with `lines` as its block, which comes last. NULL only removes the block. */
 char *config_block_replace(const char *text, const char *lines);
-/* Returns the value of the last assignment to a setting of node.conf, without its quotes, or NULL. */
-char *config_setting(const char *text, const char *name);
 
 #endif

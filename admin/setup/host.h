@@ -28,6 +28,8 @@ struct host {
     int (*mount)(const struct machine *m);
     /* Returns once the mount has stored its changes. With `force` it gives up on them after a time. */
     int (*unmount)(const struct machine *m, bool force);
+    /* Undoes what mount() has configured. */
+    int (*remove_mount)(const struct machine *m);
     /* Stops the node, and undoes what start_node() and mount() have configured. */
     int (*remove)(const struct machine *m);
 };
@@ -36,7 +38,7 @@ extern const struct host system_host, directory_host;
 
 static inline const struct host *host_of(const struct machine *m) { return m->system ? &system_host : &directory_host; }
 
-/* Refuses a user who is not root, and a machine without systemd or the package. */
+/* Refuses a user who is not root, and a machine without systemd or the service. */
 int system_check(const char *command);
 
 /* ---- host.c ---- */

@@ -42,7 +42,7 @@ static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
 
 static int accept_path(const char *path) { return EXIT_OK; }
 
-static int check_mount(const struct machine *m) { return EXIT_OK; }
+static int do_nothing(const struct machine *m) { return EXIT_OK; }
 
 /* An earlier membership may have had the same id. */
 static int vacate(const char *path)
@@ -78,7 +78,7 @@ static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
 {
     char members[HOST_MEMBERS_BYTES];
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS), identity = machine_identity(m->dir, ROLE_NODE);
-    struct machine_path log = starter_log(m->dir, m->node.id);
+    struct machine_path log = starter_log(m->dir, m->node.id), list = machine_path(m->dir, MACHINE_NODE_LIST);
     struct starter s = {.dir = m->dir,
                         .id = m->node.id,
                         .listen = m->listen,
@@ -90,6 +90,7 @@ static int run_node(const struct machine *m, const char *http, uint64_t wait_ms)
                         .stores = &m->stores,
                         .identity = identity.text,
                         .ca = tls.text,
+                        .member_file = m->no_mount ? list.text : NULL,
                         .http = http[0] ? http : NULL};
     int code = files_make_directory(machine_path(m->dir, "log").text, 0755);
     return code ? code : host_await_node(m, &(struct node_wait){poll_node, &s, wait_ms, log.text});
@@ -131,13 +132,14 @@ const struct host directory_host = {.load = load,
                                     .check_unused = check_unused,
                                     .defaults = defaults,
                                     .check_data = accept_path,
-                                    .check_mount = check_mount,
+                                    .check_mount = do_nothing,
                                     .place_data = place_data,
                                     .give = accept_path,
                                     .start_node = start_node,
                                     .stop_node = stop_node,
                                     .mount = start_mount,
                                     .unmount = unmount,
+                                    .remove_mount = do_nothing,
                                     .remove = remove_all};
 
 /* ---- `up` and `down` ---- */
@@ -160,7 +162,10 @@ int setup_up(const char *dir, const struct setup_up *options)
         return fail(EXIT_FAILED, "the set-up of %s was interrupted; repeat `quorumfs %s`", m.dir,
                     m.founder ? "init" : "join");
     if (options->http && !m.node.id) return fail(EXIT_USAGE, "--http needs a node, and %s only mounts", m.dir);
-    if (host_is_refused(&m, options->no_mount ? ROLE_NODE : ROLE_READ_WRITE))
+    if (options->writeback && m.no_mount)
+        return fail(EXIT_USAGE, "--writeback needs a mount, and %s was set up with --no-mount", m.dir);
+    bool no_mount = options->no_mount || m.no_mount;
+    if (host_is_refused(&m, no_mount ? ROLE_NODE : ROLE_READ_WRITE))
         return fail(EXIT_FAILED,
                     "the cluster has revoked the identity of %s, so nothing was started; run `quorumfs leave%s`, and "
                     "join with a new token",
@@ -172,7 +177,7 @@ int setup_up(const char *dir, const struct setup_up *options)
     if (m.node.id) code = run_node(&m, options->http ? options->http : m.http, options->wait_ms);
     if (code && address_is_missing(m.node.addr)) fail(code, "%s", machine_lost_address(&m).text);
     if (!code && m.node.id) printf("node %" PRIu64 " is running at %s\n", m.node.id, m.node.addr);
-    if (code || options->no_mount) return code;
+    if (code || no_mount) return code;
     code = run_mount(&m, m.writeback || options->writeback, options->wait_ms);
     if (!code) printf("mounted at %s\n", host_mount_point(&m).text);
     return code;

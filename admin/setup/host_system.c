@@ -20,22 +20,25 @@
 #include "base/format.h"
 #include "admin/setup/config_block.h"
 #include "admin/setup/data.h"
+#include "admin/setup/node_conf.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/systemd.h"
 
-#define USER         "quorumfs"
-#define NODE_CONF    MACHINE_SYSTEM_DIR "/node.conf"
-#define FSTAB        "/etc/fstab"
-#define SUSPENDED    MACHINE_SYSTEM_DIR "/suspended" /* holds the block of FSTAB while the machine is suspended */
-#define DEFAULT_DATA "/var/lib/quorumfs"
+#define USER      "quorumfs"
+#define NODE_CONF MACHINE_SYSTEM_DIR "/node.conf"
+#define FSTAB     "/etc/fstab"
+#define SUSPENDED MACHINE_SYSTEM_DIR "/suspended" /* holds the block of FSTAB while the machine is suspended */
 
 int system_check(const char *command)
 {
     if (geteuid() != 0) return fail(EXIT_FAILED, "%s needs root; use sudo, or keep everything in --dir DIR", command);
     if (access("/run/systemd/system", F_OK) != 0)
         return fail(EXIT_FAILED, "this machine does not run systemd; use `quorumfs %s --dir DIR`", command);
-    if (getpwnam(USER) && access("/usr/libexec/quorumfs/run-node", X_OK) == 0) return EXIT_OK;
-    return fail(EXIT_FAILED, SYSTEMD_UNIT " is not installed; install the Debian package, or use --dir DIR");
+    if (systemd_unit_is("LoadState", "|not-found|"))
+        return fail(EXIT_FAILED, SYSTEMD_UNIT
+                    " is not installed; install the Debian package, run `meson install`, or use --dir DIR");
+    if (getpwnam(USER)) return EXIT_OK;
+    return fail(EXIT_FAILED, "the user " USER " does not exist; run `systemd-sysusers`, or use --dir DIR");
 }
 
 /* ---- the configuration files ---- */
@@ -62,60 +65,67 @@ static int read_outside_block(const char *path, char **text)
     return code;
 }
 
-/* Leaves `out` as it is, and returns false, unless the text assigns the setting. */
-static bool take_setting(const char *text, const char *name, char *out, size_t size)
+/* `read` is files_read or read_outside_block. The caller frees `conf`, also after a failure. The node itself reports
+ * invalid lines. */
+static int read_conf(int (*read)(const char *path, char **text), struct node_conf *conf)
 {
-    char *value = config_setting(text, name);
-    bool found = value != NULL;
-    if (found) snprintf(out, size, "%s", value);
-    free(value);
-    return found;
+    char *text = NULL;
+    int code = read(NODE_CONF, &text);
+    *conf = node_conf_parse(slice_str(text));
+    free(text);
+    return code;
 }
 
-static bool has_id(const char *text)
+/* Leaves `out` as it is unless the file assigns the setting. */
+static void take_setting(const struct node_conf *conf, enum node_setting setting, char *out, size_t size)
 {
-    char id[32];
-    return take_setting(text, "ID", id, sizeof id) && id[0];
+    if (conf->values[setting]) snprintf(out, size, "%s", conf->values[setting]);
 }
+
+static bool has_id(const struct node_conf *conf) { return node_conf_get(conf, CONF_ID)[0]; }
 
 /* ---- the node ---- */
 
 static int load(struct machine *m)
 {
-    char *text = NULL, witness[8] = "", stores[2 * MACHINE_STORES_TEXT] = "";
-    int code = files_read(NODE_CONF, &text);
-    if (m->node.id && m->stage >= STAGE_MEMBER && m->stage <= STAGE_DONE && has_id(text)) {
-        take_setting(text, "DATA", m->data, sizeof m->data);
-        take_setting(text, "LISTEN", m->listen, sizeof m->listen);
-        take_setting(text, "HTTP", m->http, sizeof m->http);
-        take_setting(text, "WITNESS", witness, sizeof witness);
-        take_setting(text, "STORES", stores, sizeof stores);
-        m->witness = strcmp(witness, "yes") == 0;
-        if (!machine_stores_parse(stores, &m->stores))
+    struct node_conf conf;
+    int code = read_conf(files_read, &conf);
+    if (m->node.id && m->stage >= STAGE_MEMBER && m->stage <= STAGE_DONE && has_id(&conf)) {
+        take_setting(&conf, CONF_DATA, m->data, sizeof m->data);
+        take_setting(&conf, CONF_LISTEN, m->listen, sizeof m->listen);
+        take_setting(&conf, CONF_HTTP, m->http, sizeof m->http);
+        /* A setting that seems to be missing may be on an invalid line. */
+        if (conf.values[CONF_WITNESS] || !conf.fault)
+            m->witness = strcmp(node_conf_get(&conf, CONF_WITNESS), "yes") == 0;
+        if ((conf.values[CONF_STORES] || !conf.fault) &&
+            !machine_stores_parse(node_conf_get(&conf, CONF_STORES), &m->stores))
             code = fail(EXIT_FAILED, "STORES in " NODE_CONF " has more than %u paths, or one that is too long",
                         LOG_STORES_MAX);
     }
-    free(text);
+    node_conf_free(&conf);
     return code;
 }
 
 static int check_unused(const struct machine *m)
 {
-    char *text = NULL, id[32] = "";
-    int code = read_outside_block(NODE_CONF, &text);
-    take_setting(text, "ID", id, sizeof id);
-    free(text);
-    if (code || !id[0] || m->role != ROLE_NODE) return code;
-    return fail(EXIT_FAILED, NODE_CONF " already configures node %s of a cluster, which was left unchanged", id);
+    struct node_conf conf;
+    int code = read_conf(read_outside_block, &conf);
+    if (!code && m->role == ROLE_NODE && conf.fault) code = fail(EXIT_FAILED, NODE_CONF ": %s", conf.fault);
+    if (!code && m->role == ROLE_NODE && has_id(&conf))
+        code = fail(EXIT_FAILED, NODE_CONF " already configures node %s of a cluster, which was left unchanged",
+                    node_conf_get(&conf, CONF_ID));
+    node_conf_free(&conf);
+    return code;
 }
 
 static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
 {
-    char *text = NULL;
-    int code = read_outside_block(NODE_CONF, &text);
-    if (!take_setting(text, "DATA", data, PATH_MAX) || !data[0]) snprintf(data, PATH_MAX, DEFAULT_DATA);
-    if (!take_setting(text, "HTTP", http, ADDR_MAX)) http[0] = '\0';
-    free(text);
+    struct node_conf conf, presets = {0};
+    int code = read_conf(read_outside_block, &conf);
+    const char *path = node_conf_get(&conf, CONF_DATA);
+    snprintf(data, PATH_MAX, "%s", path[0] ? path : node_conf_get(&presets, CONF_DATA));
+    snprintf(http, ADDR_MAX, "%s", node_conf_get(&conf, CONF_HTTP));
+    node_conf_free(&conf);
     return code;
 }
 
@@ -170,6 +180,7 @@ static int configure_node(const struct machine *m)
     if (m->http_given || strcmp(m->http, http) != 0) buf_printf(&lines, "HTTP='%s'\n", m->http);
     if (m->stores.n) buf_printf(&lines, "STORES='%s'\n", machine_stores_format(&m->stores, stores));
     if (m->witness) buf_printf(&lines, "WITNESS=yes\n");
+    if (m->no_mount) buf_printf(&lines, "OPTIONS=\"$OPTIONS --member-file %s/" MACHINE_NODE_LIST "\"\n", m->dir);
     if (m->has_moved) buf_printf(&lines, "OPTIONS=\"$OPTIONS --advertise %s\"\n", m->node.addr);
     if (m->founder && m->stage == STAGE_ENROLLED) buf_printf(&lines, "OPTIONS=\"$OPTIONS --new\"\n");
     if (!code) code = write_block(NODE_CONF, (char *)lines.p);
@@ -192,17 +203,17 @@ static int poll_node(struct io_loop *loop, void *started)
  * unavailable. It is therefore done only for a new DATA or STORES, which the generator reads. */
 static int start_node(const struct machine *m, bool restart)
 {
-    char *text = NULL;
+    struct node_conf before;
+    char stores[MACHINE_STORES_TEXT];
     time_t started = time(NULL);
-    int code = files_read(NODE_CONF, &text);
-    if (!code && (restart || m->stage != STAGE_DONE || !has_id(text))) code = configure_node(m);
-    char data[PATH_MAX] = DEFAULT_DATA, before[MACHINE_STORES_TEXT] = "", stores[MACHINE_STORES_TEXT];
-    take_setting(text, "DATA", data, sizeof data);
-    take_setting(text, "STORES", before, sizeof before);
-    free(text);
+    int code = read_conf(files_read, &before);
+    if (!code && (restart || m->stage != STAGE_DONE || !has_id(&before))) code = configure_node(m);
+    bool other_disks = strcmp(node_conf_get(&before, CONF_DATA), m->data) != 0 ||
+                       strcmp(node_conf_get(&before, CONF_STORES), machine_stores_format(&m->stores, stores)) != 0;
+    node_conf_free(&before);
     if (!code && !systemd_unit_is("UnitFileState", "|enabled|"))
         code = systemd_control("enable", SYSTEMD_UNIT);
-    else if (!code && (strcmp(data, m->data) != 0 || strcmp(before, machine_stores_format(&m->stores, stores)) != 0))
+    else if (!code && other_disks)
         code = systemd_control("daemon-reload", NULL);
     restart |= systemd_unit_is("SubState", "|auto-restart|");
     if (!code) code = systemd_control(restart ? "restart" : "start", SYSTEMD_UNIT);
@@ -286,6 +297,7 @@ static int start_mount(const struct machine *m)
 static int unmount(const struct machine *m, bool force)
 {
     char record[PATH_MAX];
+    if (m->no_mount) return EXIT_OK;
     if (mount_is_at(m->mount) && force) umount2(m->mount, MNT_FORCE | MNT_DETACH | UMOUNT_NOFOLLOW);
     if (mount_is_at(m->mount) && umount2(m->mount, UMOUNT_NOFOLLOW) != 0)
         return fail(EXIT_FAILED, "cannot unmount %s: %s; stop the programs that use it, or use --force", m->mount,
@@ -296,15 +308,20 @@ static int unmount(const struct machine *m, bool force)
     return code;
 }
 
+static int remove_mount(const struct machine *m)
+{
+    int code = write_block(FSTAB, NULL);
+    if (!code) code = systemd_control("daemon-reload", NULL);
+    if (!code && !m->no_mount) set_immutable(m->mount, false);
+    return code;
+}
+
 /* Leaves nothing that starts at boot, or that fails without the package. */
 static int deactivate(const struct machine *m)
 {
-    int code = write_block(FSTAB, NULL);
+    int code = remove_mount(m);
     if (!code && m->node.id) code = systemd_control("disable", SYSTEMD_UNIT);
-    if (!code && m->node.id) code = stop_node(m);
-    if (!code) code = systemd_control("daemon-reload", NULL);
-    if (!code) set_immutable(m->mount, false);
-    return code;
+    return code || !m->node.id ? code : stop_node(m);
 }
 
 static int remove_all(const struct machine *m)
@@ -326,6 +343,7 @@ const struct host system_host = {.load = load,
                                  .stop_node = stop_node,
                                  .mount = start_mount,
                                  .unmount = unmount,
+                                 .remove_mount = remove_mount,
                                  .remove = remove_all};
 
 /* ---- suspending, for the removal of the package ---- */
@@ -368,7 +386,7 @@ static int suspend(struct machine *m)
     if (!code) code = save_block();
     if (!code) code = unmount(m, false);
     if (!code) code = deactivate(m);
-    if (!code) rmdir(m->mount);
+    if (!code && !m->no_mount) rmdir(m->mount);
     return code;
 }
 
@@ -394,6 +412,7 @@ static int resume(const struct machine *m)
     int code = host_select_identity(m);
     if (!code && m->node.id) code = start_node(m, false);
     if (!code && m->node.id) printf("node %" PRIu64 " is running at %s\n", m->node.id, m->node.addr);
+    if (m->no_mount) return code ? code : files_remove(SUSPENDED);
     if (start_mount(m) != EXIT_OK) return EXIT_FAILED;
     printf("mounted at %s\n", m->mount);
     return code;

@@ -71,7 +71,7 @@ bool identities_exist(const struct machine *m)
 int identities_remove(const struct machine *m)
 {
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
-    int code = EXIT_OK;
+    int code = files_remove(machine_path(m->dir, MACHINE_NODE_LIST).text);
     for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)
         code = files_remove(machine_path(tls.text, names[i]).text);
     rmdir(tls.text); /* It may hold other files of the administrator. */

@@ -63,7 +63,7 @@ static int withdraw(struct machine *m, bool force, bool *revoke)
     int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
     if (ask && !refusal) refusal = membership_drain(m, force, &abandons);
     if (refusal && !force) return refusal;
-    bool mounted = mount_is_at(host_mount_point(m).text);
+    bool mounted = !m->no_mount && mount_is_at(host_mount_point(m).text);
     if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
     if (code) return ask && !refusal ? membership_remains(m, code) : code;
     if (ask && !refusal) refusal = membership_exit(m, force, abandons);

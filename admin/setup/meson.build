@@ -11,6 +11,7 @@ setup_sources = files(
   'membership.c',
   'replace.c',
   'network.c',
+  'node_conf.c',
   'readdress.c',
   'recovered.c',
   'settings.c',

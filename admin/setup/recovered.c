@@ -44,15 +44,16 @@ static void put_start(struct buf *out, const struct machine *m, const char *addr
 {
     struct machine_path option = machine_option(m);
     struct buf point = {0};
-    text_shell_quote(&point, m->mount);
+    if (!m->no_mount) {
+        put_u8(&point, ' ');
+        text_shell_quote(&point, m->mount);
+    }
     put_u8(&point, 0);
-    if (m->system)
-        buf_printf(out, "     umount -f -l %s\n", (char *)point.p);
-    else
-        buf_printf(out, "     quorumfs down --force%s\n", option.text);
+    if (m->system && !m->no_mount) buf_printf(out, "     umount -f -l%s\n", (char *)point.p);
+    if (!m->system) buf_printf(out, "     quorumfs down --force%s\n", option.text);
     if (strcmp(address, m->node.addr) != 0) buf_printf(out, "     quorumfs address '%s'%s\n", address, option.text);
     if (m->system)
-        buf_printf(out, "     systemctl start quorumfs %s\n", (char *)point.p);
+        buf_printf(out, "     systemctl start quorumfs%s\n", (char *)point.p);
     else
         buf_printf(out, "     quorumfs up%s\n", option.text);
     buf_free(&point);

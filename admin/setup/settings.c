@@ -48,6 +48,9 @@ static int check_path(const char *command, const char *path)
 
 int settings_check_syntax(const struct setup_request *r)
 {
+    if (r->no_mount && (r->mount || r->mount_options))
+        return usage_error(r->command, "--no-mount cannot be combined with %s",
+                           r->mount ? "--mount" : "--mount-options");
     int code = check_path(r->command, r->dir);
     if (!code) code = check_path(r->command, r->mount);
     if (code || !r->http || strcmp(r->http, HTTP_OFF) == 0) return code;
@@ -110,7 +113,7 @@ int settings_choose(struct setup *s)
     if (!code) code = take_node_options(&s->request, m);
     if (!code) code = network_check_port(m);
     if (!code) code = network_check_http(m->http);
-    if (!code) code = choose_mount(s, m);
+    if (!code && !m->no_mount) code = choose_mount(s, m);
     if (!code) code = prepare_new_data(s, m);
     return code ? code : stores_choose(s, m);
 }
@@ -121,6 +124,7 @@ int settings_choose(struct setup *s)
 static int correct_mount(struct setup *s, struct machine *changed)
 {
     const struct setup_request *r = &s->request;
+    if (r->no_mount || changed->no_mount) return EXIT_OK;
     char *point = r->mount ? mount_point(r->mount) : NULL;
     bool other_point = r->mount && (!point || strcmp(point, host_mount_point(changed).text) != 0);
     free(point);
@@ -183,6 +187,42 @@ static int correct_mount_options(struct setup *s)
     return machine_save(m, m->stage == STAGE_DONE ? STAGE_MEMBER : m->stage);
 }
 
+static bool overlaps_data(const struct machine *m)
+{
+    bool overlaps = data_is_within(m->mount, m->data);
+    for (unsigned i = 0; i < m->stores.n; i++) overlaps |= data_is_within(m->mount, m->stores.path[i]);
+    return overlaps;
+}
+
+static int add_mount(struct setup *s, struct machine *m)
+{
+    int code = choose_mount(s, m);
+    if (!code && overlaps_data(m))
+        return fail(EXIT_FAILED, "%s is inside the node's data; choose another --mount", m->mount);
+    m->writeback |= s->request.writeback;
+    return code;
+}
+
+/* The node restarts, because it takes over the list of members from the mount. */
+static int drop_mount(struct setup *s, const struct machine *m)
+{
+    s->restart = true;
+    if (m->stage < STAGE_MEMBER) return EXIT_OK;
+    int code = host_of(m)->unmount(m, false);
+    return code ? code : host_of(m)->remove_mount(m);
+}
+
+/* --no-mount stays in force until a command has --mount. */
+static int correct_no_mount(struct setup *s)
+{
+    struct machine *m = &s->machine;
+    if (m->no_mount ? !s->request.mount : !s->request.no_mount) return EXIT_OK;
+    int code = m->no_mount ? add_mount(s, m) : drop_mount(s, m);
+    if (code) return code;
+    m->no_mount = !m->no_mount;
+    return machine_save(m, m->stage == STAGE_DONE ? STAGE_MEMBER : m->stage);
+}
+
 static int correct_locations(struct setup *s)
 {
     struct machine *m = &s->machine, changed = *m;
@@ -212,8 +252,11 @@ int settings_correct(struct setup *s)
                     "%s is already set up without --witness, and was left unchanged; run `quorumfs leave%s`, and join "
                     "again",
                     machine_subject(m), machine_option(m).text);
+    if (m->no_mount && s->request.mount_options && !s->request.mount)
+        return usage_error(s->request.command, "%s has no mount, so --mount-options needs --mount", machine_subject(m));
     int code = stores_choose(s, &trial); /* A bad store must be refused before anything else changes. */
     if (!code) code = correct_locations(s);
     if (!code) code = stores_correct(s);
+    if (!code) code = correct_no_mount(s);
     return code ? code : correct_mount_options(s);
 }

@@ -41,9 +41,14 @@ static int check_role(const struct setup *s)
                            identity_role_name(role));
     if (r->writeback && role == ROLE_READ_ONLY)
         return usage_error(r->command, "--writeback does not apply to a read-only token");
-    if (access("/dev/fuse", R_OK | W_OK) == 0) return EXIT_OK;
-    return fail(EXIT_FAILED, "mounting needs /dev/fuse: %s; load the module fuse, or give the container the device",
-                err_text(-errno));
+    if (r->no_mount && role != ROLE_NODE)
+        return usage_error(r->command,
+                           "--no-mount needs a token for a node: with the role %s, this machine only mounts",
+                           identity_role_name(role));
+    bool mounts = r->mount || !(r->no_mount || s->machine.no_mount);
+    if (!mounts || access("/dev/fuse", R_OK | W_OK) == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, "mounting needs /dev/fuse: %s; load the module fuse, or give the container the device%s",
+                err_text(-errno), role == ROLE_NODE ? ". To run only a node, add --no-mount" : "");
 }
 
 /* The nonce survives a repetition, because the cluster may have recorded it with the token. */
@@ -56,6 +61,7 @@ static int begin(struct setup *s)
     memcpy(m->first_dir, earlier.dir, sizeof m->dir);
     m->role = s->request.founder ? ROLE_NODE : s->request.token.grant.role;
     m->writeback = s->request.writeback;
+    m->no_mount = s->request.no_mount;
     m->witness = s->request.witness;
     m->owns_tls = repeated && earlier.owns_tls;
     memcpy(m->token, s->request.token.grant.id, sizeof m->token);
@@ -206,6 +212,15 @@ static int run_mount(struct machine *m)
     return EXIT_OK;
 }
 
+static int finish_unmounted(struct machine *m)
+{
+    int code = machine_save(m, STAGE_DONE);
+    if (!code)
+        printf("not mounted; to add a mount, run `quorumfs %s --mount DIR%s`\n", m->founder ? "init" : "join",
+               machine_option(m).text);
+    return code;
+}
+
 static int invite(const struct machine *m)
 {
     struct cluster cluster;
@@ -231,7 +246,7 @@ static int run_stages(struct setup *s)
     s->refused = false;
     code = host_select_identity(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
-    if (!code) code = run_mount(m);
+    if (!code) code = m->no_mount ? finish_unmounted(m) : run_mount(m);
     return code || !m->founder ? code : invite(m);
 }
 

@@ -14,7 +14,7 @@ struct setup_request {
     const char *address, *mount, *dir, *data, *http, *mount_options;
     const char *const *stores, *remove_store;
     size_t store_count;
-    bool writeback, witness;
+    bool writeback, witness, no_mount;
     bool founder;           /* the command is `init` */
     bool has_token;         /* without one, `join` only repeats an earlier `join` */
     struct token token;     /* of `join` */

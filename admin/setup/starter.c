@@ -7,7 +7,7 @@
 
 #include "util/file.h"
 
-#define ARGUMENTS_MAX (24 + 2 * LOG_STORES_MAX)
+#define ARGUMENTS_MAX (26 + 2 * LOG_STORES_MAX)
 #define TAIL_BYTES    2048
 #define TAIL_LINES    6
 
@@ -56,6 +56,7 @@ static int spawn(struct io_loop *loop, struct starter *s)
     add_option(&a, "--identity", s->identity);
     add_option(&a, "--ca", s->ca);
     add_option(&a, s->joins ? "--join" : "--cluster", s->members);
+    add_option(&a, "--member-file", s->member_file);
     add_option(&a, "--http", s->http);
     for (unsigned i = 0; s->stores && i < s->stores->n; i++) add_option(&a, "--store", s->stores->path[i]);
     if (s->witness) a.words[a.count++] = "--witness";

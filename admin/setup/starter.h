@@ -8,10 +8,10 @@ struct starter {
     const char *dir;
     uint64_t id;
     const char *listen;
-    const char *members;                          /* for --cluster, or with `joins` for --join */
-    bool joins, forms;                            /* `forms` adds --new */
-    const char *advertise, *identity, *ca, *http; /* each may be NULL */
-    const struct machine_stores *stores;          /* may be NULL */
+    const char *members;                                        /* for --cluster, or with `joins` for --join */
+    bool joins, forms;                                          /* `forms` adds --new */
+    const char *advertise, *identity, *ca, *http, *member_file; /* each may be NULL */
+    const struct machine_stores *stores;                        /* may be NULL */
     bool witness;
 
     bool started, exited; /* the process of this starter, as opposed to one that ran before */

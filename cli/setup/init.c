@@ -26,6 +26,7 @@ static const struct option_row options[] = {
     {"--http ADDRESS", OPTION_PATH, FIELD(http),
      "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
     {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
+    {"--no-mount", OPTION_ON, FIELD(no_mount), "run only the node, which needs no FUSE"},
     {"--mount-options LIST", OPTION_TEXT, FIELD(mount_options),
      "further options for the mount, separated by commas; see mount.quorumfs(8)"},
     {"--writeback", OPTION_ON, FIELD(writeback),
@@ -101,6 +102,8 @@ int cmd_join(int argc, char **argv)
 {
     struct setup_args a = {.request.command = "join"};
     struct parsed_line parsed;
+    char *last = argv[argc - 1], *carriage_return = strrchr(last, '\r'); /* from a command that was saved with CRLF */
+    if (carriage_return && !carriage_return[1]) *carriage_return = '\0';
     int code = options_parse(&join_line, argc, argv, &a, &parsed);
     if (!code && parsed.count) code = take_token(parsed.operands[0], &a.request);
     if (!code) code = run(&a);

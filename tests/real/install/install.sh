@@ -17,6 +17,11 @@ has_files() {
     for file in include/quorumfs/mr.h share/{pkgconfig/quorumfs.pc,bash-completion/completions/quorumfs,quorumfs/alerts.yml}; do
         [ -s "$1$2/$file" ] || die "$1$2/$file is missing"
     done
+    for file in lib/{systemd/system-generators/quorumfs-generator,sysusers.d/quorumfs.conf} libexec/quorumfs/wait-for-mounts; do
+        [ -s "$1$2/$file" ] || die "$1$2/$file is missing"
+    done
+    expect 0 "^ExecStart=$2/bin/quorumfs node --config" cat "$1$2/lib/systemd/system/quorumfs.service"
+    cmp "$TOP/packaging/node.conf" "$1/etc/quorumfs/node.conf"
     for file in quorumfs{,-kv,-mr,-node.conf} mount{,.fuse}.quorumfs; do expect 0 SYNOPSIS man -M "$1$2/share/man" "$file"; done
     for file in "$1$(realpath /sbin)"/mount{,.fuse}.quorumfs; do
         [ "$file" -ef "$1$2/bin/quorumfs" ] || die "$file does not lead to the program"
@@ -77,8 +82,17 @@ quietly meson install -C clone/build
 mv clone hidden
 has_files "" /usr/local
 works /usr/local
+expect 0 '^quorumfs:' getent passwd quorumfs
+expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-mounts.service
+expect 0 enabled systemctl is-enabled quorumfs-mounts.service
 mv hidden clone
+echo ID=7 >/etc/quorumfs/node.conf
+quietly meson install -C clone/build
+quietly systemctl disable quorumfs-mounts.service
 quietly ninja -C clone/build uninstall
+expect 0 '^ID=7$' cat /etc/quorumfs/node.conf
+userdel --force quorumfs
+rm -r /etc/quorumfs
 rm -r clone /sbin/mount{,.fuse}.quorumfs
 
 say "the package"

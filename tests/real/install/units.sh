@@ -9,10 +9,10 @@ command -v systemd-analyze >/dev/null || skip "this case needs systemd-analyze"
 [ "$(md5sum <"$TOP/packaging/node.conf")" = "dd4b490542cb5b84cf6cb128995f7273  -" ] ||
     die "packaging/node.conf has changed, so dpkg would stop each upgrade with a question"
 mkdir units
-for file in "$TOP"/debian/*.service; do
-    name=${file##*/}
-    sed 's|/usr/libexec/quorumfs/[a-z-]*|/bin/true|' "$file" >"units/${name/quorumfs.quorumfs/quorumfs}"
+for file in "$TOP"/packaging/systemd/*.in; do
+    sed "s|@bindir@/quorumfs|$QFS|; s|@libexecdir@/quorumfs|$TOP/packaging|" "$file" >"units/$(basename "$file" .in)"
 done
+mv units/quorumfs-generator generator
 mount_unit() { printf '[Mount]\nWhat=%s\nWhere=%s\nType=%s\nOptions=_netdev\n' "${@:2}" >"units/$1"; }
 mount_unit var-lib-quorumfs.mount /dev/sdb /var/lib/quorumfs ext4
 mount_unit 'mnt-my\x20data.mount' /etc/quorumfs '/mnt/my data' quorumfs
@@ -21,8 +21,8 @@ cat >fstab <<'F'
 /etc/quorumfs /mnt/my\040data quorumfs _netdev,nowait 0 0
 /srv/cluster /mnt/local quorumfs noauto 0 0
 F
-printf '%s\n' '#DATA=/comment' DATA=/earlier "DATA='/srv/100% data'" "STORES='/srv/disk 1/q:/d2'" >node.conf
-QUORUMFS_NODE_CONF=node.conf LIBMOUNT_FSTAB=fstab "$TOP/packaging/quorumfs-generator" units
+printf '%s\r\n' '#DATA=/comment' DATA=/earlier "DATA='/srv/100% data'" "STORES='/srv/disk 1/q:/d2'" >node.conf
+QUORUMFS_NODE_CONF=node.conf LIBMOUNT_FSTAB=fstab bash generator units
 [ "$(grep -rlx After=quorumfs-mounts.service units)" = 'units/mnt-my\x20data.mount.d/quorumfs.conf' ] ||
     die "the generator ordered the wrong mounts: $(ls units)"
 expect 0 '^RequiresMountsFor="/srv/100%% data"$' cat units/quorumfs.service.d/data.conf

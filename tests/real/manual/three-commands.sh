@@ -7,7 +7,6 @@
 . "$TOP/tests/real/lib/debian-hosts.sh"
 overlay /usr
 install "$QFS" /usr/bin/quorumfs
-install -D -t /usr/libexec/quorumfs "$TOP/packaging/run-node"
 power_on
 install "$TOP/tests/real/lib/systemctl" /usr/sbin
 printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
@@ -78,5 +77,18 @@ expect 0 "^shared$" on 3 "cat '/mnt/my data/file'"
 say "the service passes the stores and the role of a witness to the node"
 until_ok 30 on 1 "quorumfs status | grep -Ec '^  node 4 +ok .* /srv/(disk 1|d2)$' | grep -x 2"
 expect 0 "STORES='/srv/disk 1:/srv/d2'" on 3 "cat /etc/quorumfs/node.conf"
-on 3 "quorumfs leave; quorumfs join $(on 2 "quorumfs token create") --witness"
+on 3 "quorumfs leave; quorumfs join $(on 2 "quorumfs token create") --witness --no-mount"
 expect 0 "^5 +witness " on 1 "quorumfs member list"
+
+say "without a mount, fstab is unchanged and the service's user keeps the list of members"
+refute on 3 "grep quorumfs /etc/fstab"
+until_ok 30 on 3 "grep '^5 ' /etc/quorumfs/tls/cluster"
+on 3 "quorumfs service suspend; quorumfs service resume; test ! -e /mnt/quorumfs"
+
+say "a node.conf with CRLF and a byte order mark starts the node, and keeps a single block"
+on 3 "sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' /etc/quorumfs/node.conf; systemctl restart quorumfs.service"
+until_ok 60 on 1 "quorumfs status --check"
+expect 0 "^shared$" on 3 "quorumfs join --mount /mnt/again; cat /mnt/again/file"
+expect 0 "^1$" on 3 "grep -c ^ID= /etc/quorumfs/node.conf"
+on 3 "quorumfs join --no-mount; rmdir /mnt/again"
+refute on 3 "grep quorumfs /etc/fstab"

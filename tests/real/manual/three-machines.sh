@@ -23,7 +23,7 @@ expect 0 "^shared$" on 3 "cat /mnt/quorumfs/file"
 expect 1 "certificate is required" on 2 "quorumfs kv -C host1:7100 get file"
 
 say "the service's default directory holds the recipe's data"
-on 1 "test -s $(grep -oP "^ID=''.* DATA=\K\S+" "$TOP/packaging/run-node")/meta"
+on 1 "test -s $(q node --config "$TOP/packaging/node.conf" --get DATA)/meta"
 
 say "the other machines continue when the leader's link fails"
 until_ok 30 on 1 "quorumfs transfer 1 -C host1:7100 --identity admin.pem"

@@ -55,14 +55,6 @@ static void the_block_leaves_other_lines_alone(void **state)
     assert_null(config_block_lines(BEGIN "B=2\n"));
 }
 
-static void the_last_assignment_counts(void **state)
-{
-    assert_null(config_setting("#DATA=/a\nDATABASE=/b\nX='DATA=/c'", "DATA"));
-    assert_text(config_setting("DATA=/a\n\t DATA=/b # why\n", "DATA"), "/b");
-    assert_text(config_setting("DATA='/my \"disk'\n", "DATA"), "/my \"disk");
-    assert_text(config_setting("DATA=/a\nDATA=\nID=1", "DATA"), "");
-}
-
 static void addresses_are_completed_or_refused(void **state)
 {
     static const char *const valid[][2] = {{"host", "host:7105"},
@@ -207,7 +199,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_block_leaves_other_lines_alone),
-        cmocka_unit_test(the_last_assignment_counts),
         cmocka_unit_test(addresses_are_completed_or_refused),
         cmocka_unit_test(a_clone_is_never_taken_for_its_original),
         cmocka_unit_test(leaving_must_keep_a_majority),

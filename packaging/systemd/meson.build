@@ -1,0 +1,19 @@
+# The services. debian/rules says which of them the package enables and restarts.
+units = [
+  'quorumfs.service',
+  'quorumfs-mounts.service',
+  'quorumfs-volume-plugin.service',
+  'quorumfs-volume-plugin.socket',
+]
+prefix = get_option('prefix')
+systemd_prefix = get_option('systemd_prefix') == '' ? prefix : get_option('systemd_prefix')
+paths = {'bindir': prefix / get_option('bindir'), 'libexecdir': prefix / get_option('libexecdir')}
+
+foreach unit : units
+  configure_file(input: unit + '.in', output: unit, configuration: paths, install_dir: systemd_prefix / 'lib/systemd/system')
+endforeach
+configure_file(input: 'quorumfs-generator.in', output: 'quorumfs-generator', configuration: paths,
+  install_dir: systemd_prefix / 'lib/systemd/system-generators', install_mode: 'rwxr-xr-x')
+install_data('sysusers.conf', rename: 'quorumfs.conf', install_dir: systemd_prefix / 'lib/sysusers.d')
+# Any change to node.conf makes dpkg stop an upgrade with a question on every configured machine.
+meson.add_install_script('activate', systemd_prefix, files('../node.conf'))
