@@ -48,6 +48,10 @@ static inline bool band_settled(const struct band *b) { return b->confirmed.n ==
 enum band_holding band_holding_of(const struct band *b, uint64_t id);
 /* Returns the members that are known to have a whole copy. Before a band has settled, a majority has one as well. */
 struct band_members band_copies(const struct band *b);
+/* Returns whether the member is a holder or a keeper. */
+bool band_involves(const struct band *b, uint64_t id);
+/* Returns whether such a claim by the member differs from what the band records. */
+bool band_claim_differs(const struct band *b, uint64_t id, enum band_holding holding);
 /* Returns whether the member fetches what it lacks of the band. */
 bool band_wanted_by(const struct band *b, uint64_t id);
 /* Returns whether the cluster already relies on the member's copy, as opposed to one that is being moved there. */

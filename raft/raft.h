@@ -110,7 +110,7 @@ struct node_config {
     bool witness;                               /* it votes, but is assigned no file data */
     uint64_t checkpoint_bytes;                  /* log behind the checkpoint that makes a new one; 0: 64 MiB */
     bool checkpoint_eager;                      /* then, even where the new one is larger than that log */
-    bool refills_small_data;                    /* for the simulator: fetches only checkpoint_bytes before a switch, which is unsafe */
+    uint64_t inflight_bytes;                    /* The leader's limit on unapplied entries, equal on all members; 0: 32 MiB */
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
     struct node_scrub_config scrub;
     uint32_t relay_bytes;                       /* the smallest command that is relayed; 0: 64 KiB */
@@ -188,6 +188,8 @@ void node_payloads(struct node *n, struct log_read *reads, size_t count);
 bool node_installing(const struct node *n);     /* a snapshot or its file data, or one is awaited that had no space */
 void node_live_add(struct node *n, uint64_t index, int64_t delta);
 void node_band_changed(struct node *n, const struct band *band);        /* by the command that is being applied */
+/* Sets the number of copies that data should have, and the least that it may have. See raft/data/surplus.h. */
+void node_set_copies(struct node *n, uint32_t target, uint32_t min);
 /* Keeps the range for a few seconds even if it is deleted, because the leader may be about to fetch it. */
 void node_linger(struct node *n, struct node_range range);
 /* Leader: is there, on its disk or on too many of the others', no room for so many bytes of changes? Those count that are
@@ -232,6 +234,8 @@ struct node_report {
     uint64_t capacity;                  /* see log_capacity() */
     uint64_t complete;                  /* 1 if it is filled and keeps up with the log */
     uint64_t lost_bytes;                /* live data that it should have, and of which it found no copy */
+    uint64_t degraded;                  /* 1 while one of its stores is missing or has failed */
+    uint64_t disowns;                   /* 1 if it has lost data, and does not know the current bands well enough to say which */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
@@ -286,6 +290,7 @@ struct node_status {
     uint32_t ndisks;
     uint64_t snapshots_sent, snapshots_installed, repairs;
     bool damaged;
+    bool forked;                        /* it has committed entries that the leader lacks, and has stopped replicating */
     bool disk_full;                     /* as the leader, it would refuse new data */
     bool log_blocked;                   /* it has been unable to store entries for lack of space */
     bool commit_stalled;                /* it leads, but has committed none of its waiting entries for seconds */

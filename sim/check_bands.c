@@ -109,7 +109,7 @@ static void compare_range(const struct sim_server *s, struct sim_remains *remain
 static void check_durable(const struct sim_server *s, uint64_t committed, const struct ranges *live, const char *event)
 {
     struct sim_remains remains;
-    if (s->suspect) return;
+    if (s->suspect || s->cluster->opt.trusts_claims) return;
     sim_remains_open(&remains, s);
     if (log_sure(remains.log) < committed)
         sim_fail(s->cluster, "%s, but after a power cut it would not know the assignment at entry %" PRIu64, event,

@@ -265,7 +265,7 @@ static struct node_config config_of(struct sim_server *s)
     if (c->opt.vary) vary(s, &nc);
     nc.id = s->at + 1;
     sim_stores_configure(s->stores, &nc.log.stores);
-    nc.witness = nc.id == c->opt.witness;
+    nc.witness = s->witness || nc.id == c->opt.witness;
     unsigned members = c->opt.members ? c->opt.members : c->opt.n;
     memcpy(nc.addr, s->addr, sizeof s->addr);
     nc.join = s->at >= members;
@@ -286,7 +286,6 @@ static int bring_up(struct sim_server *s, struct buf *why)
     struct sim_cluster *c = s->cluster;
     struct node_config nc = config_of(s);
     int err;
-    nc.refills_small_data = true;
     if (c->opt.integers) {
         err = sim_box_new(s, &nc, &s->box, why);
         if (!err) s->node = sim_box_node(s->box);
@@ -400,6 +399,12 @@ void sim_server_wipe(struct sim_cluster *c, unsigned i)
     s->last_words[0] = 0;
     sim_checks_wiped(c->checks, s);
     sim_bands_destroyed(s);
+}
+
+void sim_server_add_store(struct sim_server *s, uint64_t capacity)
+{
+    if (!s->stores) s->stores = xcalloc(1, sizeof *s->stores);
+    sim_stores_add(s->stores, s, prng_u64(&s->cluster->rng), capacity, store_call);
 }
 
 void sim_start_all(struct sim_cluster *c)

@@ -29,6 +29,7 @@ struct sim_options {
     bool unwatched; /* what no run may show is the test's very subject: nothing is checked at each step */
     bool vary;     /* each life of a server has other options than `node`, as when they are changed node by node */
     bool loses_bands; /* faults destroy all keepers of some data */
+    bool trusts_claims; /* check_bands.h does not try a power cut at each confirmation, which is slow */
     unsigned copies;  /* the least number of holders of a band; 0: there are no bands */
     struct kv_copies placement; /* Unless `copies` is 0 here, the leader's policy assigns the bands. */
     unsigned witness;           /* the id of the server that is one, or 0 */
@@ -68,6 +69,7 @@ struct sim_server {
     struct trace trace;
     unsigned incarnation;
     uint64_t earlier_read_errors; /* those injected before this incarnation */
+    bool witness; /* in addition to opt.witness */
     bool lost;    /* its disk was wiped, and it is no voter again yet */
     bool may_end; /* its disk gives errors: then its end is no fault of ours */
     bool suspect; /* its disk may hold damage: it may find it, and end itself or come up fenced */
@@ -107,6 +109,7 @@ void sim_server_end(struct sim_cluster *c, unsigned i, enum sim_death how); /* a
 /* As SIGTERM: it hands over where it leads, then it ends. A no-op where it is under way. */
 void sim_server_stop(struct sim_cluster *c, unsigned i);
 void sim_server_wipe(struct sim_cluster *c, unsigned i);                    /* it must be down */
+void sim_server_add_store(struct sim_server *s, uint64_t capacity);         /* It is used from the next start. */
 /* It dies before its `calls`-th write, send or other effect from now on, whatever it is in the middle of. */
 void sim_server_crash_in(struct sim_cluster *c, unsigned i, uint64_t calls, enum sim_death how);
 void sim_server_fatal(struct sim_server *s, int err, const char *text); /* it says of itself that it cannot go on */

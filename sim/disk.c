@@ -49,6 +49,7 @@ struct sim_disk {
         const char *prefix;
     } fault;
     bool hangs, exhausted;
+    uint64_t occupied;
     unsigned broken_ops;
     int broken_err;
     char lie[DISK_NAME_MAX];            /* the file of sim_disk_lies(); "": none */
@@ -163,7 +164,7 @@ static bool fits(const struct sim_disk *d, const struct file *f, uint64_t blocks
 {
     uint64_t have = f ? f->now.n : 0;
     if (d->cfg.capacity == 0 || blocks <= have) return true;
-    return sim_disk_used(d) + (blocks - have) * BLOCK <= d->cfg.capacity;
+    return d->occupied + sim_disk_used(d) + (blocks - have) * BLOCK <= d->cfg.capacity;
 }
 
 /* ---- what operations do ---- */
@@ -473,7 +474,7 @@ static int op_settle(struct disk *door, const char *name)
 static int op_space(struct disk *door, uint64_t *total, uint64_t *avail)
 {
     struct sim_disk *d = container_of(door, struct sim_disk, door);
-    uint64_t used = sim_disk_used(d);
+    uint64_t used = d->occupied + sim_disk_used(d);
     *total = d->cfg.capacity ? d->cfg.capacity : ENDLESS;
     *avail = d->exhausted ? 0 : *total > used ? *total - used : 0;
     return 0;
@@ -800,6 +801,8 @@ void sim_disk_slow(struct sim_disk *d, uint32_t factor) { d->slow = factor ? fac
 void sim_disk_exhaust(struct sim_disk *d, bool on) { d->exhausted = on; }
 
 void sim_disk_capacity(struct sim_disk *d, uint64_t bytes) { d->cfg.capacity = bytes; }
+void sim_disk_occupy(struct sim_disk *d, uint64_t bytes) { d->occupied = bytes; }
+bool sim_disk_serves_reads(const struct sim_disk *d) { return !d->hangs && !(d->broken_ops >> DISK_READ & 1); }
 void sim_disk_stats(const struct sim_disk *d, struct sim_disk_stats *out) { *out = d->stats; }
 bool sim_disk_lies(const struct sim_disk *d) { return d->lie[0] != 0; }
 

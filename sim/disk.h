@@ -82,6 +82,8 @@ int64_t sim_disk_run(struct sim_disk *d, struct disk_io *io);
  * durable: nothing on it gives the lie away yet. */
 bool sim_disk_lies(const struct sim_disk *d);
 void sim_disk_capacity(struct sim_disk *d, uint64_t bytes);
+void sim_disk_occupy(struct sim_disk *d, uint64_t bytes); /* Other programs' files take this much of the capacity. */
+bool sim_disk_serves_reads(const struct sim_disk *d);     /* It neither hangs nor fails all reads. */
 /* A full copy-on-write disk: no space is free, and even overwrites fail with -ENOSPC, possibly after a partial write. */
 void sim_disk_exhaust(struct sim_disk *d, bool on);
 

@@ -66,6 +66,7 @@ struct sim_options scene_short_log(uint64_t seed, const char *title, unsigned n,
     o.node.log.cache_bytes = 8 * KIB;
     o.node.log.trail_bytes = 4 * KIB;
     o.node.checkpoint_bytes = 64 * KIB;
+    o.node.inflight_bytes = 32 * KIB;
     return o;
 }
 

@@ -10,20 +10,28 @@
 
 static const char *const paths[SIM_STORES_MAX] = {"/mnt/a", "/mnt/b", "/mnt/c"};
 
+void sim_stores_add(struct sim_stores *stores, struct sim_server *s, uint64_t seed, uint64_t capacity,
+                    bool (*admit)(void *server))
+{
+    struct clock *clock = sim_clock(s->cluster->world, s->at);
+    struct sim_disk_config config = s->cluster->opt.disk;
+    unsigned i = stores->n++;
+    check(i < SIM_STORES_MAX);
+    config.seed = seed;
+    config.capacity = capacity;
+    stores->disks[i] = sim_disk_new(clock, &config);
+    sim_store_init(&stores->places[i], clock, stores->disks[i]);
+    stores->places[i].admit = admit;
+    stores->places[i].arg = s;
+}
+
 struct sim_stores *sim_stores_new(struct sim_server *s, bool (*admit)(void *server))
 {
-    struct sim_cluster *c = s->cluster;
+    struct prng *rng = &s->cluster->rng;
     struct sim_stores *stores = xcalloc(1, sizeof *stores);
-    struct clock *clock = sim_clock(c->world, s->at);
-    stores->n = (unsigned)prng_between(&c->rng, s->at == 0, SIM_STORES_MAX);
-    for (unsigned i = 0; i < stores->n; i++) {
-        struct sim_disk_config config = c->opt.disk;
-        config.seed = prng_u64(&c->rng);
-        config.capacity = prng_between(&c->rng, 2, 16) * MIB;
-        stores->disks[i] = sim_disk_new(clock, &config);
-        sim_store_init(&stores->places[i], clock, stores->disks[i]);
-        stores->places[i].admit = admit;
-        stores->places[i].arg = s;
+    for (uint64_t count = prng_between(rng, s->at == 0, SIM_STORES_MAX); stores->n < count;) {
+        uint64_t seed = prng_u64(rng);
+        sim_stores_add(stores, s, seed, prng_between(rng, 2, 16) * MIB, admit);
     }
     return stores;
 }

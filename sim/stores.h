@@ -17,6 +17,8 @@ struct sim_stores {
 
 /* Gives a server between 0 and SIM_STORES_MAX stores of random sizes. admit() is that of struct sim_store. */
 struct sim_stores *sim_stores_new(struct sim_server *s, bool (*admit)(void *server));
+void sim_stores_add(struct sim_stores *stores, struct sim_server *s, uint64_t seed, uint64_t capacity,
+                    bool (*admit)(void *server));
 /* These accept NULL. */
 void sim_stores_free(struct sim_stores *stores);
 void sim_stores_end(struct sim_stores *stores, bool power_cut);

@@ -79,6 +79,7 @@ static void storage(const struct node_status *st, struct buf *out)
     STATUS_PUT(out, log_replay_bytes, st->log.log_bytes);
     STATUS_PUT(out, log_compactions, st->log.compactions);
     STATUS_PUT(out, disk_full, st->disk_full);
+    STATUS_PUT(out, forked, st->forked);
     STATUS_PUT(out, log_blocked, st->log_blocked);
     STATUS_PUT(out, disk_total, st->disk_total);
     STATUS_PUT(out, disk_avail, st->disk_avail);

@@ -37,6 +37,14 @@ struct band_members band_copies(const struct band *b)
     return copies;
 }
 
+bool band_involves(const struct band *b, uint64_t id) { return band_has(&b->holders, id) || band_has(&b->keepers, id); }
+
+bool band_claim_differs(const struct band *b, uint64_t id, enum band_holding holding)
+{
+    if (band_has(&b->holders, id) && band_holding_of(b, id) != holding) return true;
+    return band_has(&b->keepers, id) && band_has(&b->lacking, id) != (holding == BAND_LACKING);
+}
+
 bool band_wanted_by(const struct band *b, uint64_t id) { return !b->keepers.n || band_has(&b->holders, id); }
 
 bool band_owed_by(const struct band *b, uint64_t id)

@@ -83,6 +83,12 @@ void node__surplus_standing(struct node *n, enum raft_standing standing)
     n->surplus.fenced = standing != RAFT_VOTER;
 }
 
+void node_set_copies(struct node *n, uint32_t target, uint32_t min)
+{
+    n->surplus.target = target;
+    n->surplus.min = min;
+}
+
 void node__surplus_init(struct node *n)
 {
     n->surplus = (struct surplus){.timer = {.fire = step, .arg = n}, .floor = log_last(n->log)};

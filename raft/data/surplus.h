@@ -12,6 +12,7 @@ struct surplus {
     uint64_t floor;   /* The node has confirmed no assignment after this entry that it has not applied. */
     uint64_t trimmed; /* log_first() at the last review */
     bool fenced;
+    uint32_t target, min; /* see node_set_copies() */
 };
 
 struct node;

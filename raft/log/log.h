@@ -65,6 +65,7 @@ struct log_config {
     uint64_t trail_bytes;               /* log kept behind the newest checkpoint for slow followers */
     uint32_t compact_live_percent;      /* segments with less live payload are compacted (see log_victim.c), */
     uint64_t compact_slack_bytes;       /* once so many dead bytes lie in them, or space is tight: what waits dies */
+    uint32_t tight_bytes;               /* log_tight() is true with less room than this; 0: LOG_ENTRY_MAX */
     struct log_stores_config stores;
     struct log_callbacks cb;
     const struct trace *trace;

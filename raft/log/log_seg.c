@@ -410,7 +410,12 @@ void raft__space_check(struct log *log)
 }
 
 bool log_disk_full(const struct log *log) { return log->room == 0; }
-bool log_tight(const struct log *log) { return log->room < LOG_ENTRY_MAX || clock_now(log->clock) < log->tight_until; }
+
+bool log_tight(const struct log *log)
+{
+    uint32_t least = log->cfg.tight_bytes ? log->cfg.tight_bytes : LOG_ENTRY_MAX;
+    return log->room < least || clock_now(log->clock) < log->tight_until;
+}
 
 uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
 {

@@ -223,6 +223,7 @@ void log_space(struct log *log, struct log_space *out)
 {
     log_room(log);
     *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
+    out->degraded = lacks_store(log);
     if (disk_space(log->disk, &out->total, &out->avail)) out->total = out->avail = 0;
     out->avail -= min_u64(out->avail, raft__data_kept_free(log));
     out->total += raft__stores_size(log);

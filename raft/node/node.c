@@ -464,6 +464,8 @@ static void set_defaults(struct node_config *c)
     if (!c->heartbeat_ms) c->heartbeat_ms = 100;
     if (!c->election_ms) c->election_ms = 300;
     if (!c->checkpoint_bytes) c->checkpoint_bytes = 64 * MIB;
+    if (!c->inflight_bytes) c->inflight_bytes = NODE_INFLIGHT_BYTES;
+    if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
     if (!c->log.segment_bytes) c->log.segment_bytes = 16 * MIB;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
     if (!c->log.cache_bytes) c->log.cache_bytes = 32 * MIB;
@@ -667,7 +669,7 @@ int64_t node_propose(struct node *n, struct blob *data)
     result = -EMSGSIZE;
     if (data->n > LOG_ENTRY_MAX) goto out;
     result = QE_BUSY;
-    if (n->inflight_bytes > NODE_INFLIGHT_BYTES || log_last(n->log) - n->applied > NODE_INFLIGHT_ENTRIES) goto out;
+    if (n->inflight_bytes > n->cfg.inflight_bytes || log_last(n->log) - n->applied > NODE_INFLIGHT_ENTRIES) goto out;
     struct raft_entry_meta meta = {.kind = RAFT_COMMAND, .len = data->n};
     struct raft_event ev = event(n, RAFT_EV_PROPOSE);
     ev.metas = &meta;

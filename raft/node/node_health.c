@@ -104,7 +104,7 @@ static bool follower_reclaims(struct node *n)
 
 bool node_reclaiming(struct node *n, uint64_t promised)
 {
-    uint64_t needed = promised + LOG_ENTRY_MAX;
+    uint64_t needed = promised + n->cfg.log.tight_bytes;
     bool short_here = node__own_room(n) < needed, short_there = raft_room(n->core) < needed;
     if (short_here && !log_reclaiming(n->log)) return false;
     return short_there ? follower_reclaims(n) : short_here;
@@ -127,6 +127,7 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
+    n->report.degraded = space.degraded;
     n->report.lost_bytes = count_lost(n);
     bool has_data = n->refill.filled && !(n->refill.missing && log_awaits_store(n->log));
     n->report.complete = has_data && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
@@ -161,6 +162,7 @@ void node__health_status(struct node *n, struct node_status *out)
 {
     uint64_t now = clock_now(n->clock), patience = is_sending_large_entry(n, now) ? STALL_SENDING_NS : STALL_NS;
     out->behind_seconds = behind_ns(n, now) / NS_PER_S;
+    out->forked = raft_forsaken(n->core);
     out->disk_full = log_room(n->log) == 0;
     out->log_blocked = n->health.blocked_checks >= BLOCKED_CHECKS && log_blocked(n->log);
     out->commit_stalled = n->role == RAFT_LEADER && n->commit < log_last(n->log) && now >= n->moved_at + patience;

@@ -14,7 +14,6 @@
 
 #include <stdio.h>
 
-#define UNCONFIRMED_BYTES (2 * NODE_INFLIGHT_BYTES) /* more than a member stores beyond the commit index on its disk */
 #define IN_PAUSE_NS   (5 * NS_PER_S)  /* after a snapshot that could not be stored; twice as long each time that there is no */
 #define IN_PAUSE_NS_MAX (60 * NS_PER_S) /* space, up to this */
 
@@ -224,7 +223,8 @@ static uint64_t bytes_before_newest(struct node *n)
     raft_status(n->core, &st);
     if (st.standing != RAFT_VOTER) return UINT64_MAX;
     n->sm.restore_ranges(n->sm.arg, add_length, &total);
-    return total - min_u64(total, n->cfg.refills_small_data ? n->cfg.checkpoint_bytes : UNCONFIRMED_BYTES);
+    uint64_t unconfirmed = 2 * n->cfg.inflight_bytes; /* more than a member stores beyond the commit index on its disk */
+    return total - min_u64(total, unconfirmed);
 }
 
 /* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that

@@ -245,7 +245,7 @@ static struct node_config config_of(struct cluster *c, unsigned i)
                                  .cache_bytes = 4 * KIB,
                                  .trail_bytes = 4 * KIB,
                                  .compact_live_percent = 90};
-    nc.refills_small_data = true;
+    nc.inflight_bytes = nc.checkpoint_bytes / 2;
     nc.seed = 100 + i;
     nc.trace = nc.log.trace = &c->trace;
     return nc;
