@@ -135,6 +135,8 @@ static void apply_image(struct cache *c, const struct kv_lease_image *image)
 {
     struct entry *e = cache__entry(c, image->ino);
     switch (image->kind) {
+    case KV_IMAGE_LIMIT:
+        break;
     case KV_IMAGE_FULL:
         leave_volume(c, image->ino);
         break;

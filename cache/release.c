@@ -36,6 +36,7 @@ static void drop(struct cache *c, struct entry *e)
     e->level = KV_LEASE_NONE;
     e->demand.misses = 0;
     fs_forget(c->fs, e->ino);
+    fs_forget_entries(c->fs, e->ino, slice_str(""), slice_str(""));
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
     cache__names_uncertain(c, e);

@@ -200,6 +200,9 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     if (fs->on_fragment && d->plan.add.n && d->plan.add.v[0].len < size) fs->on_fragment(fs->on_fragment_arg, d->inode.a.ino);
     d->inode.a.size = size;
     fs__strip_on_write(fs, ctx, &d->inode);
+    /* Merged writes leave the version and the times that they have left one by one on their mount. */
+    d->inode.a.version += ctx->merged;
+    if (ctx->merged) d->inode.a.mtime = d->inode.a.ctime;
     fs__touch_data(&d->inode, ctx->now);
 }
 

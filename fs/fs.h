@@ -89,6 +89,7 @@ struct fs_ctx {
     struct fs_caller caller;
     uint64_t ino;                     /* a reserved number for the inode that is created; 0: the next free one */
     bool overdraws;                   /* a write-back change, which has completed on its mount: no quota refuses it */
+    uint32_t merged;                  /* how many further writes its mount has merged into this one */
 };
 
 struct fs {

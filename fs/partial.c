@@ -34,13 +34,33 @@ void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct
     }
 }
 
-void fs_export_entries(const struct fs *fs, uint64_t dir, struct buf *out)
+static bool seek_entry(struct omap_iter *it, const struct fs *fs, uint64_t dir, struct slice first)
+{
+    struct key k;
+    return omap_seek(it, fs->map, fs__key_name(&k, ROW_ENTRY, dir, first)) &&
+           fs__key_of(omap_iter_key(it), ROW_ENTRY, dir);
+}
+
+bool fs_export_entries(const struct fs *fs, uint64_t dir, struct slice first, uint64_t count, struct buf *out)
 {
     struct omap_iter it;
-    for (bool ok = fs__seek_rows(&it, fs->map, ROW_ENTRY, dir); ok; ok = fs__next_row(&it, ROW_ENTRY, dir)) {
+    for (bool ok = seek_entry(&it, fs, dir, first); ok; ok = fs__next_row(&it, ROW_ENTRY, dir)) {
+        if (count-- == 0) return false;
         put_slice16(out, name_at(&it));
         put_slice16(out, omap_iter_value(&it));
     }
+    return true;
+}
+
+struct slice fs_last_exported(struct slice exported)
+{
+    struct reader in = reader_of(exported);
+    struct slice name = {0};
+    while (reader_left(&in) && !in.bad) {
+        name = get_slice16(&in);
+        get_slice16(&in);
+    }
+    return in.bad ? (struct slice){0} : name;
 }
 
 void fs_export_entry(const struct fs *fs, uint64_t dir, struct slice name, struct buf *out)
@@ -117,17 +137,23 @@ bool fs_import_entries(struct fs *fs, uint64_t dir, struct slice exported)
     return true;
 }
 
+void fs_forget_entries(struct fs *fs, uint64_t dir, struct slice first, struct slice last)
+{
+    struct key k;
+    struct omap_iter it;
+    while (seek_entry(&it, fs, dir, first) && (last.n == 0 || slice_cmp(name_at(&it), last) <= 0)) {
+        /* The name is copied because deleting a row can move the others. */
+        struct slice name = fs__key_tail(fs__key_name(&k, ROW_ENTRY, dir, name_at(&it)));
+        fs__dirent_del(fs->map, dir, name);
+    }
+}
+
 void fs_forget(struct fs *fs, uint64_t ino)
 {
     struct key k;
     struct omap_iter it;
     uint64_t session;
     forget_attributes(fs, ino);
-    while (fs__seek_rows(&it, fs->map, ROW_ENTRY, ino)) {
-        /* The name is copied because deleting a row can move the others. */
-        struct slice name = fs__key_tail(fs__key_name(&k, ROW_ENTRY, ino, name_at(&it)));
-        fs__dirent_del(fs->map, ino, name);
-    }
     while (fs__seek_rows(&it, fs->map, ROW_OWED, ino) && fs__key_second(omap_iter_key(&it), &session)) {
         omap_del(fs->map, omap_iter_key(&it));
         omap_del(fs->map, fs__key_pair(&k, ROW_OWING, session, ino));

@@ -16,8 +16,6 @@ struct fs_attr;
 /* Appends the attributes, symlink target and extended attributes of an existing inode. Release 0.2.0 cannot decode a
  * row `with_volume`. */
 void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct buf *out);
-/* Appends all entries of a directory. */
-void fs_export_entries(const struct fs *fs, uint64_t dir, struct buf *out);
 /* Appends one entry, or the fact that it is absent. */
 void fs_export_entry(const struct fs *fs, uint64_t dir, struct slice name, struct buf *out);
 /* Takes `count` inode numbers for later use as fs_ctx.ino. Returns the first one, or 0 if the counters are damaged. */
@@ -30,11 +28,17 @@ void fs_partial_init(struct fs *fs, uint64_t session);
 /* Both return false if the bytes are malformed. The caller must then forget the inode. */
 bool fs_import_inode(struct fs *fs, uint64_t ino, struct slice exported);
 bool fs_import_entries(struct fs *fs, uint64_t dir, struct slice exported);
-/* Removes every row of the inode, including its entries. */
+/* Removes every row of the inode except its entries. */
 void fs_forget(struct fs *fs, uint64_t ino);
+/* Removes the entries from `first` to `last` inclusive. An empty name leaves that end open. */
+void fs_forget_entries(struct fs *fs, uint64_t dir, struct slice first, struct slice last);
+/* The last name of exported entries. It is empty if there is none or the bytes are malformed. */
+struct slice fs_last_exported(struct slice exported);
 
 /* ---- on either ---- */
 
+/* Appends up to `count` entries of a directory, from the name `first` on. Returns whether no entry follows them. */
+bool fs_export_entries(const struct fs *fs, uint64_t dir, struct slice first, uint64_t count, struct buf *out);
 /* The inode that a name refers to, without reading that inode; 0 if there is none. `type` may be NULL. */
 uint64_t fs_child(const struct fs *fs, uint64_t dir, struct slice name, uint32_t *type);
 /* Like fs_readdir(), but only the inode number and the file type are set in each `attr`. */

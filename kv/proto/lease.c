@@ -36,6 +36,30 @@ void kv_lease_change_encode(const struct kv_op *op, uint64_t ino, int64_t time, 
     put_i64(out, time);
 }
 
+static void add_to_u32(uint8_t *field, size_t amount) { store_u32(field, load_u32(field) + (uint32_t)amount); }
+
+/* A WRITE ends with its flags, the length of its data and the data. */
+void kv_lease_write_extend(struct buf *out, size_t at, struct slice data, int64_t time)
+{
+    struct reader in = reader_of(slice_of(out->p + at, out->n - at));
+    struct kv_lease_record record;
+    struct kv_op op;
+    check(kv_lease_record_next(&in, &record) && reader_done(&in));
+    check(kv_op_decode(record.op, &op) == 0 && op.code == KV_WRITE);
+    out->n -= sizeof time;
+    uint8_t *length = out->p + out->n - op.data.n - sizeof(uint32_t);
+    add_to_u32(out->p + at + sizeof record.ino, data.n);
+    add_to_u32(length - sizeof op.flags, 1U << KV_LEASE_COUNT_SHIFT);
+    add_to_u32(length, data.n);
+    put_bytes(out, data);
+    put_i64(out, time);
+}
+
+uint32_t kv_lease_changes(const struct kv_op *op)
+{
+    return 1 + (op->code == KV_WRITE ? op->flags >> KV_LEASE_COUNT_SHIFT : 0);
+}
+
 void kv_lease_return_encode(uint64_t ino, enum kv_lease level, struct buf *out)
 {
     put_u64(out, ino);
@@ -105,7 +129,7 @@ bool kv_lease_image_next(struct reader *in, struct kv_lease_image *out)
 {
     if (!has_more(in)) return false;
     out->ino = get_u64(in);
-    out->kind = (enum kv_image_kind)get_enum(in, KV_IMAGE_FULL);
+    out->kind = (enum kv_image_kind)get_enum(in, KV_IMAGE_LIMIT);
     out->level = get_level(in);
     out->inode = get_slice32(in);
     out->entries = get_slice32(in);

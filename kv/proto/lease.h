@@ -11,24 +11,33 @@
 enum kv_lease {
     KV_LEASE_NONE,
     KV_LEASE_NAME,      /* The directory is not renamed or removed. */
-    KV_LEASE_ATTR,      /* The directory does not change, but the holder has no copy of its entries. */
+    KV_LEASE_ATTR,      /* The directory does not change, but the holder lacks some or all of its entries. */
     KV_LEASE_SHARED,    /* No other client changes the inode. */
     KV_LEASE_EXCLUSIVE, /* No other client reads it either. */
 };
 
-#define KV_LEASE_POLL_NS     (500 * NS_PER_MS)    /* The leader holds a poll this long if there is no recall. */
-#define KV_LEASE_VALID_NS    (2 * NS_PER_S)       /* A renewal lasts this long from when the request was sent. */
-#define KV_LEASES_MAX        131072u              /* per holder */
-#define KV_LEASE_BATCH_MAX   512u                 /* requests in one LEASE_ACQUIRE, or records in one LEASE_STREAM */
-#define KV_LEASE_ENTRIES_MAX 16384u               /* directory entries sent for one LEASE_ACQUIRE */
-#define KV_LEASE_XATTR_MAX   4096u                /* An inode with more bytes of extended attributes is not leased. */
-#define KV_LEASE_INOS        16384u               /* inode numbers in one range */
+#define KV_LEASE_POLL_NS     (500 * NS_PER_MS) /* The leader holds a poll this long if there is no recall. */
+#define KV_LEASE_VALID_NS    (2 * NS_PER_S)    /* A renewal lasts this long from when the request was sent. */
+#define KV_LEASES_MAX        131072u           /* Every holder may have this many. */
+#define KV_LEASES_POOL       1048576u /* It may have more while all holders together stay within this number. */
+#define KV_LEASE_PAGE_MAX    1024u    /* directory entries in one page */
+#define KV_LEASE_BATCH_MAX   512u     /* requests in one LEASE_ACQUIRE, or records in one LEASE_STREAM */
+#define KV_LEASE_ENTRIES_MAX 16384u   /* directory entries sent for one LEASE_ACQUIRE */
+#define KV_LEASE_XATTR_MAX   4096u    /* An inode with more bytes of extended attributes is not leased. */
+#define KV_LEASE_INOS        16384u   /* inode numbers in one range */
 #define KV_LEASE_CREDIT      ((uint64_t)16 * MIB) /* uncommitted bytes per holder */
 
 #define KV_LEASE_WRITEBACK 1u /* LEASE_OPEN: the holder may get exclusive leases. */
 #define KV_LEASE_WANT_INOS 1u /* LEASE_ACQUIRE: replace the holder's range of inode numbers. */
 #define KV_LEASE_VOLUMES   2u /* LEASE_ACQUIRE: the holder obeys the rules of volumes. */
 #define KV_LEASE_NO_WAIT   1u /* LEASE_POLL: reply at once. */
+
+/* From level 0.5.0, the upper half of some flags is a number. In LEASE_ACQUIRE it is the holder's page size, or 0: a
+ * larger directory is granted without its entries. In a streamed WRITE it counts the writes merged into the first. */
+#define KV_LEASE_COUNT_SHIFT 16u
+
+#define KV_PAGE_LAST      1u /* reply to LEASE_PAGE: no entry follows. */
+#define KV_PAGE_UNCHANGED 2u /* reply to LEASE_PAGE: the holder has these entries. */
 
 /* Every kv_lease_*_next() function returns false at the end of the input, or with in->bad set if it is malformed. */
 
@@ -51,6 +60,10 @@ struct kv_lease_record {
 };
 struct kv_op;
 void kv_lease_change_encode(const struct kv_op *op, uint64_t ino, int64_t time, struct buf *out);
+/* Merges a write into the WRITE record that starts at offset `at` and ends `out`. `time` is the file's new ctime. */
+void kv_lease_write_extend(struct buf *out, size_t at, struct slice data, int64_t time);
+/* The number of changes that the operation of a record stands for. */
+uint32_t kv_lease_changes(const struct kv_op *op);
 void kv_lease_return_encode(uint64_t ino, enum kv_lease level, struct buf *out);
 bool kv_lease_record_next(struct reader *in, struct kv_lease_record *out);
 
@@ -80,6 +93,7 @@ enum kv_image_kind {
     KV_IMAGE_CHANGED, /* The holder's own change; `entries` has the affected names only. */
     KV_IMAGE_GONE,    /* The inode can no longer be cached. */
     KV_IMAGE_FULL,    /* This volume is nearly full, so all exclusive leases in it are recalled. */
+    KV_IMAGE_LIMIT,   /* `ino` is the number of leases that the holder may have. It needs a page size to get this. */
 };
 struct kv_lease_image {
     uint64_t ino;

@@ -194,6 +194,9 @@ enum kv_events {
     X(LEASE_POLL, 84, QUERY, 0_2, READER, CLIENT, NEVER, NONE, A_OFF | A_FLAGS, R_DATA) \
     /* Replies when no lease conflicts with the change in DATA. */ \
     X(LEASE_WAIT, 85, QUERY, 0_2, READER, CLIENT, NEVER, NONE, A_DATA, 0) \
+    /* Up to LEN entries of directory INO, from NAME on. They are omitted if their hash with seed OFF is OFF2. */ \
+    X(LEASE_PAGE, 204, QUERY, 0_5, READER, CLIENT, NEVER, NONE, \
+      A_INO | A_NAME | A_LEN | A_OFF | A_OFF2, R_ATTR | R_OFF | R_DATA) \
     /* Counts the applied chunks of the interrupted stream OFF. */ \
     X(LEASE_POSITION, 86, QUERY, 0_3, READER, CLIENT, NEVER, NONE, A_OFF, R_OFF) \
     /* Resumes stream OFF at position OFF2, under the conditions in DATA. */ \

@@ -18,7 +18,8 @@ static struct fs_ctx context(const struct kv__store *st, const struct kv_op *op)
 {
     int64_t now = st->streamed ? st->streamed->time : st->wall;
     return (struct fs_ctx){.now = now, .session = st->cur.mount ? st->cur.id : 0, .uid = op->uid, .gid = op->gid,
-                           .caller = op->caller, .ino = st->streamed ? st->streamed->ino : 0, .overdraws = st->streamed};
+                           .caller = op->caller, .ino = st->streamed ? st->streamed->ino : 0, .overdraws = st->streamed,
+                           .merged = st->streamed && st->level >= LEVEL_0_5 ? kv_lease_changes(op) - 1 : 0};
 }
 
 static struct fs_loc place(uint64_t index, const uint8_t *entry, struct slice data)

@@ -75,19 +75,43 @@ static bool volume_allows_writeback(const struct run *r, uint64_t ino)
     return !volume || (r->holder.volumes && !kv__volume_nearly_full(&r->st->fs, volume));
 }
 
-/* A request never recalls a lease. It gets the highest level that is free. `entries` is how many entries may be sent.
- */
-static enum kv_lease grantable(const struct run *r, const struct kv_lease_request *request, uint64_t *entries)
+static uint64_t lease_limit(const struct run *r)
+{
+    uint64_t others = 0;
+    if (r->st->level < LEVEL_0_5 || r->holder.leases < KV_LEASES_MAX / 2) return KV_LEASES_MAX;
+    for (struct kv__holder h = {0}; kv__holder_next(r->st->map, h.session, &h);)
+        if (h.session != r->holder.session) others += h.leases;
+    return KV_LEASES_POOL - min_u64(others, KV_LEASES_POOL - KV_LEASES_MAX);
+}
+
+/* The limits of one LEASE_ACQUIRE. */
+struct allowance {
+    uint64_t leases;
+    uint64_t listing; /* the entries of one directory */
+    uint64_t entries; /* what is left for all directories */
+};
+
+static struct allowance allowance_of(struct run *r, const struct kv_op *op)
+{
+    uint64_t page = r->st->level >= LEVEL_0_5 ? min_u64(op->flags >> KV_LEASE_COUNT_SHIFT, KV_LEASE_PAGE_MAX) : 0;
+    if (page == 0) return (struct allowance){KV_LEASES_MAX, KV_LEASE_ENTRIES_MAX, KV_LEASE_ENTRIES_MAX};
+    const struct allowance allowance = {lease_limit(r), page, page * (KV_LEASE_ENTRIES_MAX / KV_LEASE_PAGE_MAX)};
+    touch(r, KV_IMAGE_LIMIT, (struct kv_lease_request){.ino = allowance.leases});
+    return allowance;
+}
+
+/* A request never recalls a lease. It gets the highest level that is free. */
+static enum kv_lease grantable(const struct run *r, const struct kv_lease_request *request, struct allowance *allowed)
 {
     struct fs_attr attr;
-    if (request->level < KV_LEASE_ATTR || r->holder.leases >= KV_LEASES_MAX) return KV_LEASE_NONE;
+    if (request->level < KV_LEASE_ATTR || r->holder.leases >= allowed->leases) return KV_LEASE_NONE;
     if (is_foreign(r->st, request->ino)) return KV_LEASE_NONE;
     if (!kv__cacheable(r->st, request->ino, &attr) || others_hold_more(r, request->ino, KV_LEASE_SHARED))
         return KV_LEASE_NONE;
     if (S_ISDIR(attr.mode) && request->cached < KV_LEASE_SHARED) {
         bool unwanted = request->level == KV_LEASE_ATTR && attr.size > PREFETCH_ENTRIES_MAX;
-        if (unwanted || attr.size > *entries) return KV_LEASE_ATTR;
-        *entries -= attr.size;
+        if (unwanted || attr.size > min_u64(allowed->listing, allowed->entries)) return KV_LEASE_ATTR;
+        allowed->entries -= attr.size;
     }
     bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback;
     exclusive = exclusive && !kv__pins_preparing(r->st, request->ino) && volume_allows_writeback(r, request->ino);
@@ -98,12 +122,14 @@ static int acquire(struct run *r, const struct kv_op *op, struct kv_reply *reply
 {
     struct reader in = reader_of(op->data);
     struct kv_lease_request request;
-    uint64_t entries = KV_LEASE_ENTRIES_MAX;
     if (!r->holder.epoch || op->off != r->holder.epoch || r->holder.expired) return -ESTALE;
     if (op->data.n / KV_LEASE_REQUEST_BYTES > KV_LEASE_BATCH_MAX) return -E2BIG;
     if (op->flags & KV_LEASE_VOLUMES && r->st->level >= LEVEL_0_3) r->holder.volumes = true;
+    /* The rows of ended epochs must go at least as fast as new rows come. */
+    if (r->st->level >= LEVEL_0_5) kv__lease_sweep(r->st->map);
+    struct allowance allowed = allowance_of(r, op);
     while (kv_lease_request_next(&in, &request)) {
-        request.level = grantable(r, &request, &entries);
+        request.level = grantable(r, &request, &allowed);
         if (request.level <= request.cached) continue;
         if (request.level == KV_LEASE_EXCLUSIVE) kv__confinement_overdraw(r->st, r->holder.session, 0);
         if (request.level > held(r, request.ino)) kv__lease_set(r->st->map, &r->holder, request.ino, request.level);
@@ -154,7 +180,8 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (r->uncovered) return -ENOLCK;
     if (is_foreign(r->st, op.ino)) return -EACCES;
     uint64_t volume = fs_volume_of(&r->st->fs, op.ino);
-    if (r->holder.resumed) kv__writeback_count(r->st->map, (struct kv__writeback_totals){.late_changes = 1});
+    uint32_t changes = r->st->level >= LEVEL_0_5 ? kv_lease_changes(&op) : 1;
+    if (r->holder.resumed) kv__writeback_count(r->st->map, (struct kv__writeback_totals){.late_changes = changes});
     r->st->streamed = record;
     kv__exec(r->st, &op, r->index, r->entry, &reply);
     r->st->streamed = NULL;
@@ -268,7 +295,7 @@ static void touch_if_cached(void *ctx, uint64_t ino, enum kv_access access)
 static void lease_created(struct run *r, uint64_t dir, uint64_t ino)
 {
     enum kv_lease level = held(r, dir);
-    if (level < KV_LEASE_ATTR || r->holder.expired || r->holder.leases >= KV_LEASES_MAX) return;
+    if (level < KV_LEASE_ATTR || r->holder.expired || r->holder.leases >= lease_limit(r)) return;
     if (level == KV_LEASE_ATTR || !volume_allows_writeback(r, ino)) level = KV_LEASE_SHARED;
     kv__lease_set(r->st->map, &r->holder, ino, level);
     touch(r, KV_IMAGE_CREATED, (struct kv_lease_request){.ino = ino, .level = level});

@@ -4,6 +4,7 @@
 
 #include "kv/kv.h"
 
+struct kv__result;
 struct kv__store;
 
 /* Derived from the map or from the record being applied; not part of the replicated state. */
@@ -40,5 +41,7 @@ void kv__lease_recount(struct kv__store *st);
 bool kv__cacheable(const struct kv__store *st, uint64_t ino, struct fs_attr *attr);
 /* Appends the images of the touched inodes. Only the leader needs them. */
 void kv__lease_images(const struct kv__store *st, struct buf *out);
+/* Replies to LEASE_PAGE. */
+int kv__lease_page(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 
 #endif

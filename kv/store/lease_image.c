@@ -1,5 +1,5 @@
-/* lease_image.c - the rows that a holder gets with a grant and after each of its own changes. */
-#include "kv/store/store.h"
+/* lease_image.c - the rows that a holder gets with a grant, in a page, and after each of its own changes. */
+#include "kv/store/query.h"
 
 bool kv__cacheable(const struct kv__store *st, uint64_t ino, struct fs_attr *attr)
 {
@@ -40,13 +40,14 @@ void kv__lease_images(const struct kv__store *st, struct buf *out)
         struct kv_lease_image image = {.ino = touched.lease.ino, .kind = touched.kind, .level = touched.lease.level};
         buf_clear(&inode);
         buf_clear(&entries);
-        bool has_rows = image.kind != KV_IMAGE_FULL;
+        bool has_rows = image.kind != KV_IMAGE_FULL && image.kind != KV_IMAGE_LIMIT;
         if (has_rows && !kv__cacheable(st, image.ino, &attr)) {
             image.kind = KV_IMAGE_GONE;
         } else if (has_rows && touched.lease.cached < KV_LEASE_SHARED) {
             fs_export_inode(&st->fs, image.ino, st->leases.volumes, &inode);
             if (image.kind == KV_IMAGE_CHANGED) export_changed_names(&st->fs, st->leases.op, image.ino, &entries);
-            if (image.level >= KV_LEASE_SHARED) fs_export_entries(&st->fs, image.ino, &entries);
+            if (image.level >= KV_LEASE_SHARED)
+                fs_export_entries(&st->fs, image.ino, slice_str(""), UINT64_MAX, &entries);
         }
         image.inode = buf_slice(&inode);
         image.entries = buf_slice(&entries);
@@ -54,4 +55,19 @@ void kv__lease_images(const struct kv__store *st, struct buf *out)
     }
     buf_free(&inode);
     buf_free(&entries);
+}
+
+int kv__lease_page(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct kv_reply *reply = &res->reply;
+    if (op->name.n > FS_NAME_MAX) return -ENAMETOOLONG;
+    int err = op->len > KV_LEASE_PAGE_MAX ? -E2BIG : fs_getattr(&st->fs, op->ino, &reply->attr);
+    if (err) return err;
+    if (fs_export_entries(&st->fs, op->ino, op->name, op->len, &res->data)) reply->off = KV_PAGE_LAST;
+    if (hash64(op->off, res->data.p, res->data.n) == op->off2) {
+        reply->off |= KV_PAGE_UNCHANGED;
+        buf_clear(&res->data);
+    }
+    reply->data = buf_slice(&res->data);
+    return 0;
 }

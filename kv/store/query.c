@@ -285,6 +285,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LIST: err = list(st, op, res); break;
     case KV_SNAPSHOT_SCAN:
     case KV_SNAPSHOT_READ: err = kv__pins_query(st, op, res); break;
+    case KV_LEASE_PAGE: err = kv__lease_page(st, op, res); break;
     case KV_LEASE_POSITION: err = kv__lease_position(st, op->off, &r->off); break;
     case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_AT_RISK: err = kv__at_risk_query(st, op, res); break;
