@@ -52,3 +52,5 @@ test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_
   suite: 'unit', timeout: 600)
 test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+
+subdir('laws')

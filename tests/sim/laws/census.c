@@ -1,0 +1,170 @@
+/* census.c - finds out which machines have an intact copy of each file.
+ *
+ * It takes only the location from a node, reads the simulated disk, and compares the bytes with those that the client
+ * wrote. A copy is read again when it has moved, and after each fault of its machine. */
+#include "tests/sim/laws/laws.h"
+
+#include "raft/log/log_priv.h"
+#include "raft/node/node_priv.h"
+
+/* A log keeps six segments free, and is short of space a few segments before that. */
+#define FULL_BYTES (12 * LAWS_SEGMENT)
+
+static struct sim_disk *disk_with(const struct sim_server *s, const char *name)
+{
+    for (unsigned i = 0; s->stores && i < s->stores->n; i++)
+        if (sim_disk_size(s->stores->disks[i], name)) return s->stores->disks[i];
+    return sim_disk_size(s->disk, name) ? s->disk : NULL;
+}
+
+static bool is_accessible(const struct sim_server *s, const struct sim_disk *disk)
+{
+    bool mounted = disk == s->disk;
+    for (unsigned i = 0; s->stores && i < s->stores->n; i++) mounted |= s->stores->places[i].mounted == disk;
+    return mounted && sim_disk_serves_reads(disk);
+}
+
+static const struct piece *piece_at(const struct laws_machine *m, const struct laws_file *f, uint32_t off)
+{
+    return raft__place_find(&m->server->node->log->places, f->range.index, f->range.off + off);
+}
+
+static const struct seg *segment_of(const struct laws_machine *m, const struct piece *p)
+{
+    return raft__seg_at(m->server->node->log, p->seg);
+}
+
+bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out)
+{
+    const struct piece *p = piece_at(m, f, off);
+    if (!p) return false;
+    raft__seg_name(out->name, segment_of(m, p)->kind, segment_of(m, p)->no);
+    out->number = (p->pos + f->range.off + off - p->off) / PAGE_DATA;
+    const struct image *checkpoint = raft__image_newest(m->server->node->log);
+    out->replayed = segment_of(m, p)->kind == PAGE_LOG && (!checkpoint || segment_of(m, p)->no >= checkpoint->scan_seg);
+    out->disk = disk_with(m->server, out->name);
+    return out->disk;
+}
+
+/* Returns 0 if some part has no location. */
+static uint64_t location_of(const struct laws_machine *m, const struct laws_file *f)
+{
+    uint64_t hash = 0;
+    for (uint32_t off = 0; off < f->range.n;) {
+        const struct piece *p = piece_at(m, f, off);
+        if (!p) return 0;
+        hash = hash_mix(hash_mix(hash + segment_of(m, p)->no) + p->pos) | 1;
+        off = p->off + p->len - f->range.off;
+    }
+    return hash;
+}
+
+/* Compares the next piece of a copy, and advances `off`. */
+static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, const struct laws_file *f,
+                                  uint32_t *off)
+{
+    uint8_t page[PAGE_BYTES], bytes[PAGE_DATA];
+    struct page_tag tag;
+    struct laws_block b;
+    if (!laws_locate(m, f, *off, &b)) return COPY_ABSENT;
+    if (!is_accessible(m->server, b.disk)) return COPY_HIDDEN;
+    const struct piece *p = piece_at(m, f, *off);
+    const struct seg *s = segment_of(m, p);
+    uint32_t end = (uint32_t)min_u64(f->range.n, p->off + p->len - f->range.off);
+    for (uint32_t in_page = (p->pos + f->range.off + *off - p->off) % PAGE_DATA; *off < end; in_page = 0, b.number++) {
+        uint32_t n = (uint32_t)min_u64(end - *off, PAGE_DATA - in_page);
+        if (disk_load(sim_disk_door(b.disk), b.name, b.number * PAGE_BYTES, page, PAGE_BYTES) != PAGE_BYTES ||
+            !raft__page_check(page, s->kind, s->no, (uint32_t)b.number, &tag))
+            return COPY_DAMAGED;
+        raft__stream_get(page, in_page, bytes, n);
+        if (memcmp(bytes, laws_contents(w, f).p + *off, n) != 0) return COPY_DAMAGED;
+        *off += n;
+    }
+    return COPY_INTACT;
+}
+
+/* A location may be known before its write has finished, so damage counts only if a fault has caused it. */
+static void examine(struct laws *w, const struct laws_machine *m, struct laws_file *f, bool after_fault)
+{
+    struct laws_copy *copy = laws_copy_on(f, m);
+    uint64_t location = location_of(m, f);
+    if (location == copy->location && copy->state != COPY_ABSENT && !after_fault) return;
+    enum copy_state state = location ? COPY_INTACT : COPY_ABSENT;
+    for (uint32_t off = 0; state == COPY_INTACT && off < f->range.n;) state = read_piece(w, m, f, &off);
+    if (state == COPY_DAMAGED && after_fault) copy->damaged_at = laws_now(w);
+    copy->state = state == COPY_DAMAGED && !copy->damaged_at ? COPY_ABSENT : state;
+    copy->location = location;
+}
+
+static uint64_t spare_bytes(struct sim_disk *disk, uint64_t kept_percent)
+{
+    uint64_t total, avail;
+    check(disk_space(sim_disk_door(disk), &total, &avail) == 0);
+    return avail - min_u64(avail, total * kept_percent / 100);
+}
+
+/* In place of a faulty store, a node uses only half of the data directory's filesystem. */
+static void note_space(struct laws *w, struct laws_machine *m)
+{
+    const struct sim_server *s = m->server;
+    uint64_t bytes = spare_bytes(s->disk, s->stores ? 50 : 0);
+    for (unsigned i = 0; s->stores && !m->half_broken && i < s->stores->n; i++)
+        if (!sim_disk_size(s->stores->disks[i], LOG_STORE_RETIRE)) bytes += spare_bytes(s->stores->disks[i], 0);
+    if (bytes < FULL_BYTES) m->full_until = laws_now(w) + LAWS_NOTICE_MS;
+}
+
+static void note_scrub(struct laws *w, struct laws_machine *m)
+{
+    if (!m->scrub_pass || log_scrub_record(m->server->node->log)->passes < m->scrub_pass) return;
+    m->scrubbed_at = m->scrub_begun_at;
+    m->scrub_pass = 0;
+    if (!log_scrub_record(m->server->node->log)->last.unrepaired) laws_check_clean_scrub(w, m);
+}
+
+static void count_file(struct laws *w, struct laws_file *f)
+{
+    const struct laws_machine *dropper = NULL;
+    laws_each_machine(m, w)
+    {
+        struct laws_copy *copy = laws_copy_on(f, m);
+        bool was_intact = copy->state == COPY_INTACT;
+        if (!m->server->node) continue;
+        examine(w, m, f, false);
+        bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
+        if (!m->unreachable && (copy->state == COPY_INTACT || unmet))
+            copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
+        if (!was_intact || copy->state != COPY_ABSENT || !m->member) continue;
+        copy->excused_until = 0;
+        if (!dropper || m->full_until < dropper->full_until) dropper = m;
+    }
+    if (dropper) laws_check_drop(w, f, dropper);
+}
+
+void laws_census(struct laws *w)
+{
+    laws_each_machine(m, w)
+    {
+        if (m->server->node) note_space(w, m);
+    }
+    laws_each_file(f, w) count_file(w, f);
+    laws_each_machine(m, w) note_scrub(w, m);
+}
+
+void laws_census_after_fault(struct laws *w, struct laws_machine *m)
+{
+    if (m->server->node) laws_each_file(f, w) examine(w, m, f, true);
+}
+
+unsigned laws_intact_copies(struct laws *w, struct laws_file *f)
+{
+    unsigned count = 0;
+    laws_each_machine(m, w) count += laws_serves(m) && laws_copy_on(f, m)->state == COPY_INTACT;
+    return count;
+}
+
+unsigned laws_excused_copies(struct laws *w, struct laws_file *f)
+{
+    unsigned count = 0;
+    laws_each_machine(m, w) count += m->member && laws_now(w) < laws_copy_on(f, m)->excused_until;
+    return count;
+}

@@ -1,0 +1,222 @@
+/* faults.c - the table of faults. A fault begins on a running member, and may last until the end of the run. */
+#include "tests/sim/laws/laws.h"
+
+#include "raft/node/node_priv.h"
+#include "sim/check_log.h"
+
+#define ALL_OPS (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
+
+/* ---- the budget ---- */
+
+/* Returns whether a majority can be restored if the machine loses its vote. */
+static bool can_lose_vote(struct laws *w, const struct laws_machine *victim)
+{
+    unsigned voters = 0, others = 0;
+    laws_each_machine(m, w)
+    {
+        voters += m->voter;
+        others += m->voter && m != victim && m != w->change.leaves && !m->server->lost &&
+                  sim_durable_voter(w->cluster->checks, m->server->at);
+    }
+    return others > (voters + (w->change.joins != NULL)) / 2;
+}
+
+static bool has_last_copy(struct laws *w, const struct laws_machine *m)
+{
+    laws_each_file(f, w)
+    {
+        enum copy_state state = laws_copy_on(f, m)->state;
+        if (state != COPY_ABSENT && laws_intact_copies(w, f) <= (state == COPY_INTACT)) return true;
+    }
+    return false;
+}
+
+/* ---- machines and links ---- */
+
+static bool switch_off(struct laws *w, struct laws_fault *f)
+{
+    laws_switch_off(w, f->machine);
+    return true;
+}
+
+static void switch_on(struct laws *w, struct laws_fault *f) { laws_switch_on(w, f->machine); }
+
+static bool isolate(struct laws *w, struct laws_fault *f)
+{
+    laws_each_machine(m, w)
+    {
+        if (m->unreachable) return false;
+    }
+    sim_isolate(w->cluster, f->machine->server->at, true);
+    return true;
+}
+
+static void reconnect(struct laws *w, struct laws_fault *f) { sim_isolate(w->cluster, f->machine->server->at, false); }
+
+/* ---- the data directory ---- */
+
+static bool replace_disk(struct laws *w, struct laws_fault *f)
+{
+    if (!can_lose_vote(w, f->machine) || has_last_copy(w, f->machine)) return false;
+    laws_switch_off(w, f->machine);
+    sim_server_wipe(w->cluster, f->machine->server->at);
+    laws_switch_on(w, f->machine);
+    return true;
+}
+
+static void set_size(struct laws *w, struct laws_machine *m, uint64_t capacity, uint64_t others, bool small)
+{
+    sim_disk_capacity(m->server->disk, capacity);
+    sim_disk_occupy(m->server->disk, others);
+    m->small = small;
+    w->may_be_full |= small && !m->server->witness;
+}
+
+static bool replace_with_smaller_disk(struct laws *w, struct laws_fault *f)
+{
+    const struct sim_server *s = f->machine->server;
+    if (s->stores || s->witness || f->machine->small || !replace_disk(w, f)) return false;
+    set_size(w, f->machine, prng_between(&w->rng, 14, 24) * LAWS_SEGMENT, 0, true);
+    return true;
+}
+
+static void enlarge_disk(struct laws *w, struct laws_fault *f)
+{
+    set_size(w, f->machine, 3 * LAWS_WRITTEN_MAX, 0, false);
+}
+
+static bool fill_disk(struct laws *w, struct laws_fault *f)
+{
+    struct sim_disk *disk = f->machine->server->disk;
+    uint64_t total, avail, left = prng_between(&w->rng, 2, 10) * LAWS_SEGMENT;
+    if (f->machine->small || disk_space(sim_disk_door(disk), &total, &avail) || avail <= left) return false;
+    set_size(w, f->machine, total, total - sim_disk_used(disk) - left, true);
+    return true;
+}
+
+static void clear_disk(struct laws *w, struct laws_fault *f)
+{
+    sim_disk_occupy(f->machine->server->disk, 0);
+    f->machine->small = false;
+}
+
+/* ---- stores ---- */
+
+static struct sim_store *place_of(const struct laws_fault *f) { return &f->machine->server->stores->places[f->part]; }
+static struct sim_disk *store_of(const struct laws_fault *f) { return f->machine->server->stores->disks[f->part]; }
+
+static bool choose_store(struct laws *w, struct laws_fault *f)
+{
+    if (!f->machine->server->stores) return false;
+    f->part = (unsigned)prng_below(&w->rng, f->machine->server->stores->n);
+    return place_of(f)->mounted && sim_disk_serves_reads(store_of(f));
+}
+
+static bool unmount_store(struct laws *w, struct laws_fault *f)
+{
+    if (!choose_store(w, f)) return false;
+    place_of(f)->mounted = NULL;
+    return true;
+}
+
+static void mount_store(struct laws *w, struct laws_fault *f) { place_of(f)->mounted = store_of(f); }
+
+static bool kill_store(struct laws *w, struct laws_fault *f)
+{
+    if (!choose_store(w, f) || has_last_copy(w, f->machine)) return false;
+    sim_disk_break(store_of(f), ALL_OPS, -EIO);
+    return true;
+}
+
+static void replace_store(struct laws *w, struct laws_fault *f)
+{
+    sim_disk_break(store_of(f), 0, 0);
+    sim_disk_empty(store_of(f));
+    sim_store_touch(place_of(f), LOG_STORE_NEW);
+}
+
+/* ---- blocks ---- */
+
+/* It spares the segments that a restart replays, where damage would also cost the member its vote. */
+static bool corrupt_blocks(struct laws *w, struct laws_fault *fault)
+{
+    struct laws_machine *m = fault->machine;
+    bool any = false;
+    laws_each_file(f, w)
+    {
+        struct laws_block b;
+        if (laws_copy_on(f, m)->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || f->range.n < 3 * DISK_BLOCK)
+            continue;
+        if (!prng_chance(&w->rng, 15) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
+        any |= sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1);
+    }
+    return any;
+}
+
+/* ---- the table ---- */
+
+static const struct laws_fault_kind kinds[] = {
+    {"is switched off", 5, .begin = switch_off, .end = switch_on},
+    {"is cut off", 1, .begin = isolate, .end = reconnect, .unreachable = true},
+    {"gets an empty disk", 2, .begin = replace_disk},
+    {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .end = enlarge_disk},
+    {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
+    {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store, .half_broken = true},
+    {"has a dead store", 4, .begin = kill_store, .end = replace_store, .half_broken = true},
+    {"has corrupt blocks", 5, .begin = corrupt_blocks},
+};
+#define KINDS (sizeof kinds / sizeof *kinds)
+
+static bool was_injected[KINDS];
+
+const char *laws_unused_fault(void)
+{
+    for (size_t i = 0; i < KINDS; i++)
+        if (!was_injected[i]) return kinds[i].name;
+    return NULL;
+}
+
+static const struct laws_fault_kind *draw_kind(struct laws *w)
+{
+    const struct laws_fault_kind *kind = kinds;
+    uint64_t total = 0;
+    for (size_t i = 0; i < KINDS; i++) total += kinds[i].weight;
+    for (uint64_t at = prng_below(&w->rng, total); at >= kind->weight; kind++) at -= kind->weight;
+    return kind;
+}
+
+static void account(struct laws *w, const struct laws_fault *f, int step)
+{
+    sim_say(w->cluster, "laws: %s: server %u %s", step > 0 ? "fault" : "end of fault", laws_id(f->machine),
+            f->kind->name);
+    f->machine->half_broken += (unsigned)(step * f->kind->half_broken);
+    f->machine->unreachable += (unsigned)(step * f->kind->unreachable);
+    w->disturbed_at = laws_now(w);
+    laws_census_after_fault(w, f->machine);
+}
+
+void laws_inject(struct laws *w)
+{
+    enum { ATTEMPTS = 8 };
+    laws_census(w);
+    for (unsigned i = 0; i < ATTEMPTS && w->nfaults < LAWS_FAULTS_MAX; i++) {
+        struct laws_fault f = {.kind = draw_kind(w)};
+        f.machine = laws_any_member(w);
+        if (!laws_serves(f.machine) || !f.kind->begin(w, &f)) continue;
+        f.ends_at = prng_chance(&w->rng, 25) ? UINT64_MAX : laws_now(w) + prng_between(&w->rng, 2000, 50000);
+        was_injected[f.kind - kinds] = true;
+        account(w, &f, 1);
+        if (f.kind->end) w->faults[w->nfaults++] = f;
+        return;
+    }
+}
+
+void laws_end_faults(struct laws *w, uint64_t due)
+{
+    for (struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++) {
+        if (!f->kind || f->ends_at > due) continue;
+        f->kind->end(w, f);
+        account(w, f, -1);
+        f->kind = NULL;
+    }
+}

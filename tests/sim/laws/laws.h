@@ -1,0 +1,199 @@
+/* laws.h - checks what an operator relies on, under random layouts, commands and overlapping faults.
+ *
+ *   1. Claims are true.                       4. Half broken is no worse than off.
+ *   2. The cluster makes nothing worse.       5. Damage does not spread.
+ *   3. Redundancy returns.
+ *
+ * The evidence is what the simulated disks hold (census.c) and what a client gets (client.c). The claims come from the
+ * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
+ * To add a fault, add a row to the table in faults.c. */
+#ifndef QFS_TESTS_SIM_LAWS_H
+#define QFS_TESTS_SIM_LAWS_H
+
+#include "admin/client/cluster.h"
+#include "kv/space/safety.h"
+#include "sim/stores.h"
+
+#define LAWS_SEGMENT     (UINT64_C(64) * KIB)
+#define LAWS_WRITTEN_MAX (UINT64_C(4) * MIB) /* in a whole run; a normal storage member has three times that space */
+#define LAWS_FILES_MAX   512u
+#define LAWS_FAULTS_MAX  32u
+#define LAWS_TICK_MS     250u
+#define LAWS_NOTICE_MS   8000u /* how long the cluster may take to notice a fault */
+
+enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE };
+
+enum copy_state {
+    COPY_ABSENT,
+    COPY_DAMAGED,
+    COPY_HIDDEN, /* on a store that is unmounted or does not work */
+    COPY_INTACT,
+};
+
+/* One machine's copy of a file. Times are those of sim_ms(). */
+struct laws_copy {
+    enum copy_state state;
+    uint64_t location;      /* a hash of where it was when it was last read */
+    uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
+    uint64_t damaged_at;
+    bool counted; /* by the leader, when the last scrub began */
+};
+
+struct laws_file {
+    struct node_range range; /* Each file is one write. */
+    unsigned number;
+    uint64_t written_at;
+    struct laws_copy copies[SIM_SERVERS_MAX];
+};
+
+struct laws_machine {
+    struct sim_server *server;
+    bool used, member, voter;
+    bool small;           /* It may lack the space for a copy of everything. */
+    unsigned off;         /* the number of reasons for which it is switched off */
+    unsigned unreachable; /* the number of faults that keep the others from using it while it runs */
+    unsigned half_broken; /* the number of faults that law 4 is about */
+    uint64_t full_until;  /* It has been short of space, and may give up stand-in copies until then. */
+    uint64_t scrubbed_at; /* the start of its last complete scrub */
+    uint64_t scrub_begun_at, scrub_pass;
+    uint64_t removal_begun_at;
+    bool absent_in_removal; /* so the command could not wait for its data */
+};
+
+struct laws;
+
+/* A fault that has been injected. */
+struct laws_fault {
+    const struct laws_fault_kind *kind; /* NULL once it has ended */
+    struct laws_machine *machine;
+    unsigned part; /* for the kind's own use, such as the number of a store */
+    uint64_t ends_at;
+};
+
+struct laws_fault_kind {
+    const char *name;
+    unsigned weight;
+    bool (*begin)(struct laws *w, struct laws_fault *f); /* returns false if it does not apply */
+    void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
+    bool half_broken, unreachable;                       /* see struct laws_machine */
+};
+
+/* A change of the members, which runs in the background like a command in another terminal. */
+struct laws_change {
+    enum { CHANGE_NONE, CHANGE_ADD, CHANGE_PROMOTE, CHANGE_DRAIN, CHANGE_CANCEL } phase;
+    struct laws_machine *joins, *leaves;
+    uint64_t cancel_at;
+    bool busy;
+    struct kv_admin_call admin;
+    struct kv_call call;
+};
+
+struct laws {
+    struct sim_cluster *cluster;
+    struct prng rng;
+    struct laws_machine machines[SIM_SERVERS_MAX];
+    struct laws_file files[LAWS_FILES_MAX];
+    unsigned nfiles, next_number;
+    uint64_t written;
+    struct kv_client *client;
+    struct laws_fault faults[LAWS_FAULTS_MAX];
+    unsigned nfaults;
+    struct laws_change change;
+    uint64_t ticks, next_tick_at;
+    uint64_t members_index;
+    uint64_t disturbed_at; /* the time of the last fault or command */
+    bool in_trial;         /* Faults neither begin nor end, and the operator waits. */
+    bool may_be_full;      /* Some storage member has been small. */
+
+    /* What the operator saw last. */
+    struct cluster_facts facts;
+    struct safety_view view;
+    uint64_t target_seen_until[RAFT_PEERS_MAX + 1]; /* by number of copies */
+    unsigned false_claims;                          /* in consecutive surveys */
+};
+
+#define laws_each_machine(m, w) for (struct laws_machine *m = (w)->machines; m < (w)->machines + SIM_SERVERS_MAX; m++)
+#define laws_each_file(f, w)    for (struct laws_file *f = (w)->files; f < (w)->files + (w)->nfiles; f++)
+
+static inline uint64_t laws_now(const struct laws *w) { return sim_ms(w->cluster); }
+static inline unsigned laws_id(const struct laws_machine *m) { return m->server->at + 1; }
+static inline bool laws_serves(const struct laws_machine *m) { return m->member && m->server->node && !m->unreachable; }
+static inline struct laws_copy *laws_copy_on(struct laws_file *f, const struct laws_machine *m)
+{
+    return &f->copies[m->server->at];
+}
+
+/* ---- world.c ---- */
+
+struct laws *laws_new(uint64_t seed); /* draws a layout and starts it */
+void laws_free(struct laws *w);
+void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* draws its disks and starts it */
+void laws_switch_off(struct laws *w, struct laws_machine *m);
+void laws_switch_on(struct laws *w, struct laws_machine *m);
+struct laws_machine *laws_any_member(struct laws *w);
+/* These two let time pass, while the checks, the faults and the operator continue. */
+void laws_sleep(struct laws *w, uint64_t ms);
+void laws_await(struct laws *w, bool *done);
+void laws_survey(struct laws *w);                                 /* updates `facts` and `view` */
+const struct kv_copies_status *laws_copies(const struct laws *w); /* NULL without a quorum */
+
+/* ---- client.c: a call returns 0 or a negative error, which is -ETIMEDOUT after 15 seconds ---- */
+
+void laws_connect(struct laws *w);
+void laws_disconnect(struct laws *w);
+int laws_call(struct laws *w, struct kv_op op);
+int laws_write(struct laws *w, uint32_t bytes);
+int laws_read(struct laws *w, const struct laws_file *f);
+void laws_delete(struct laws *w, struct laws_file *f);
+struct slice laws_contents(const struct laws *w, const struct laws_file *f);
+
+/* ---- census.c ---- */
+
+struct laws_block {
+    struct sim_disk *disk;
+    char name[DISK_NAME_MAX];
+    uint64_t number;
+    bool replayed; /* It is in a log segment that a restart reads. */
+};
+
+void laws_census(struct laws *w); /* passes each copy that has vanished to laws_check_drop() */
+void laws_census_after_fault(struct laws *w, struct laws_machine *m);
+/* Finds the block that holds byte `off` of a running machine's copy. */
+bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
+unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
+unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
+
+/* ---- faults.c ---- */
+
+void laws_inject(struct laws *w);
+void laws_end_faults(struct laws *w, uint64_t due);
+const char *laws_unused_fault(void); /* one that no run has injected, or NULL */
+
+/* ---- operator.c ---- */
+
+void laws_operate(struct laws *w);
+void laws_continue_change(struct laws *w);
+void laws_set_copies(struct laws *w);
+void laws_scrub(struct laws *w);
+
+/* ---- checks.c ---- */
+
+__attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law law, const char *format, ...);
+struct laws_text {
+    char text[256];
+};
+struct laws_text laws_describe(struct laws *w, struct laws_file *f);
+void laws_check_status(struct laws *w);
+bool laws_is_counted(struct laws *w, const struct laws_file *f, const struct laws_machine *m);
+void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m);
+void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m);
+void laws_check_removal(struct laws *w, const struct laws_machine *m);
+void laws_check_repair(struct laws *w);
+
+/* ---- trials.c ---- */
+
+void laws_try_claim(struct laws *w);
+void laws_try_without_faulty(struct laws *w, uint32_t bytes); /* after a write of that size has failed */
+void laws_try_reads(struct laws *w);
+
+#endif

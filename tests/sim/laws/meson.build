@@ -1,0 +1,2 @@
+sim_laws = executable('test_sim_laws', 'test_sim_laws.c', 'census.c', 'checks.c', 'client.c', 'faults.c', 'operator.c',
+  'trials.c', 'world.c', dependencies: [sim_cluster_dep, monitor_dep, cmocka])

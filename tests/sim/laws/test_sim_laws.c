@@ -1,0 +1,86 @@
+/* Random runs that check the five laws of laws.h. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+#undef fail /* The commands have a function of that name. */
+
+#include "tests/sim/laws/laws.h"
+
+enum { STEPS = 16, SEEDS = 600, COVERING_SEEDS = 50 };
+
+static void write_files(struct laws *w)
+{
+    uint64_t end = min_u64(w->written + prng_between(&w->rng, 100 * KIB, 1500 * KIB), LAWS_WRITTEN_MAX);
+    sim_say(w->cluster, "laws: writing up to %" PRIu64 " KiB", end / KIB);
+    while (w->written < end) {
+        uint32_t bytes = (uint32_t)prng_between(&w->rng, 8 * KIB, 40 * KIB);
+        if (laws_write(w, bytes) == 0) continue;
+        laws_try_without_faulty(w, bytes);
+        return;
+    }
+}
+
+static void delete_files(struct laws *w)
+{
+    for (unsigned count = w->nfiles / 4; count && laws_copies(w); count--)
+        laws_delete(w, &w->files[prng_below(&w->rng, w->nfiles)]);
+}
+
+static void schedule_snapshots(struct laws *w)
+{
+    struct buf data = {0};
+    kv_schedule_encode(&(struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}, &data);
+    assert_int_equal(laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)}), 0);
+    buf_free(&data);
+}
+
+static void take_step(struct laws *w)
+{
+    static void (*const steps[])(struct laws *) = {laws_inject,  laws_inject,  laws_inject,  laws_inject,
+                                                   laws_operate, laws_operate, laws_operate, write_files,
+                                                   write_files,  write_files,  delete_files, laws_try_claim};
+    steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
+    if (prng_chance(&w->rng, 20)) laws_scrub(w);
+    uint64_t longest_pause = prng_chance(&w->rng, 50) ? 1000 : 10000;
+    laws_sleep(w, prng_below(&w->rng, longest_pause));
+}
+
+static void run(uint64_t seed)
+{
+    struct laws *w = laws_new(seed);
+    laws_sleep(w, 3000);
+    laws_set_copies(w);
+    if (prng_chance(&w->rng, 60)) schedule_snapshots(w);
+    write_files(w);
+    for (unsigned i = 0; i < STEPS; i++) take_step(w);
+
+    sim_say(w->cluster, "laws: only the lasting faults remain");
+    laws_end_faults(w, UINT64_MAX - 1);
+    laws_check_repair(w);
+    laws_try_reads(w);
+
+    sim_say(w->cluster, "laws: all faults end");
+    laws_end_faults(w, UINT64_MAX);
+    laws_check_repair(w);
+    laws_scrub(w);
+    laws_check_repair(w);
+    laws_try_claim(w);
+    laws_free(w);
+}
+
+static void test_laws(void **state)
+{
+    sim_seeds(1, SEEDS, run);
+    if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault())
+        sim_fail(NULL, "no server %s", laws_unused_fault());
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws)};
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,128 @@
+/* trials.c - the checks that switch machines off and see what a client can do. */
+#include "tests/sim/laws/laws.h"
+
+#include "admin/monitor/health.h"
+
+#define SMALL_WRITE 8192u
+#define FAILOVER_MS 10000u
+#define ADAPT_MS    30000u /* for a cluster to work around a half-broken machine */
+
+static void begin_trial(struct laws *w)
+{
+    w->in_trial = true;
+    while (w->change.busy || laws_now(w) < w->disturbed_at + LAWS_NOTICE_MS) laws_sleep(w, LAWS_TICK_MS);
+    laws_survey(w);
+}
+
+static int write_within(struct laws *w, uint32_t bytes, uint64_t ms)
+{
+    for (uint64_t end = laws_now(w) + ms;; laws_sleep(w, 1000)) {
+        int err = laws_write(w, bytes);
+        if (!err || laws_now(w) >= end) return err;
+    }
+}
+
+/* ---- law 1 ---- */
+
+struct victims {
+    uint64_t ids[SIM_SERVERS_MAX];
+    unsigned n;
+};
+
+static struct victims draw_victims(struct laws *w, unsigned count)
+{
+    struct victims v = {0};
+    laws_each_machine(m, w)
+    {
+        if (laws_serves(m)) v.ids[v.n++] = laws_id(m);
+    }
+    while (v.n > count) {
+        uint64_t spared = prng_below(&w->rng, v.n);
+        v.ids[spared] = v.ids[--v.n];
+    }
+    return v;
+}
+
+static bool has_unmet_damage(struct laws *w, struct laws_file *f)
+{
+    laws_each_machine(m, w)
+    {
+        const struct laws_copy *copy = laws_copy_on(f, m);
+        if (laws_serves(m) && copy->state == COPY_DAMAGED && laws_now(w) < copy->excused_until) return true;
+    }
+    return false;
+}
+
+static void stop_victims(struct laws *w, const struct victims *v, const char *claim)
+{
+    sim_say(w->cluster, "laws: trying %s for %u members", claim, v->n);
+    for (unsigned i = 0; i < v->n; i++) laws_switch_off(w, &w->machines[v->ids[i] - 1]);
+    int err = write_within(w, SMALL_WRITE, FAILOVER_MS);
+    if (err) laws_broken(w, LAW_CLAIMS, "after %s, a write fails: %s", claim, err_text(err));
+    laws_each_file(f, w)
+    {
+        if (err || has_unmet_damage(w, f) || (laws_intact_copies(w, f) && !prng_chance(&w->rng, 20))) continue;
+        err = laws_read(w, f);
+        if (err)
+            laws_broken(w, LAW_CLAIMS, "after %s, %s is unreadable: %s", claim, laws_describe(w, f).text,
+                        err_text(err));
+    }
+    for (unsigned i = 0; i < v->n; i++) laws_switch_on(w, &w->machines[v->ids[i] - 1]);
+}
+
+void laws_try_claim(struct laws *w)
+{
+    begin_trial(w);
+    unsigned survives = health_survives(&w->facts);
+    struct victims v = draw_victims(w, survives + 1);
+    if (v.n && safety_may_stop(&w->view, v.ids, v.n)) {
+        stop_victims(w, &v, "\"ok to stop\"");
+    } else if (survives) {
+        v = draw_victims(w, survives);
+        stop_victims(w, &v, "\"survives\"");
+    }
+    w->in_trial = false;
+}
+
+/* ---- law 4 ---- */
+
+static bool is_faulty(const struct laws_machine *m)
+{
+    return m->member && m->server->node && (m->half_broken || m->server->lost);
+}
+
+void laws_try_without_faulty(struct laws *w, uint32_t bytes)
+{
+    laws_each_machine(m, w)
+    {
+        if (!is_faulty(m)) continue;
+        begin_trial(w);
+        int err = write_within(w, bytes, ADAPT_MS);
+        if (!err) break;
+        if (!is_faulty(m)) continue;
+        sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
+        laws_switch_off(w, m);
+        if (write_within(w, bytes, ADAPT_MS / 2) == 0)
+            laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err),
+                        laws_id(m));
+        laws_switch_on(w, m);
+    }
+    w->in_trial = false;
+}
+
+/* ---- law 5 ---- */
+
+void laws_try_reads(struct laws *w)
+{
+    begin_trial(w);
+    laws_each_file(f, w)
+    {
+        if (!laws_copies(w) || !laws_intact_copies(w, f)) continue;
+        int err = laws_read(w, f);
+        if (!err || !laws_copies(w)) continue;
+        laws_broken(w, LAW_DAMAGE, "%s has an intact copy, but is unreadable: %s", laws_describe(w, f).text,
+                    err_text(err));
+        break;
+    }
+    w->in_trial = false;
+}

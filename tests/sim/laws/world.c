@@ -1,0 +1,186 @@
+/* world.c - the machines of a run, the passing of time, and the operator's view. */
+#include "tests/sim/laws/laws.h"
+
+#include "raft/node/node_priv.h"
+
+#define SURVEY_TICKS (1000 / LAWS_TICK_MS)
+
+/* ---- machines ---- */
+
+void laws_provision(struct laws *w, struct laws_machine *m, bool witness)
+{
+    struct sim_server *s = m->server;
+    uint64_t system = prng_between(&w->rng, 24, 40) * LAWS_SEGMENT;
+    uint64_t storage = prng_between(&w->rng, 3, 6) * LAWS_WRITTEN_MAX;
+    uint64_t stores = witness ? 0 : prng_below(&w->rng, 3);
+    uint64_t own = witness || stores ? system : storage;
+    uint64_t others = prng_chance(&w->rng, 30) ? own : 0;
+    sim_disk_capacity(s->disk, own + others);
+    sim_disk_occupy(s->disk, others);
+    for (uint64_t i = 0; i < stores; i++) sim_server_add_store(s, storage / stores);
+    s->witness = witness;
+    m->used = true;
+    sim_say(w->cluster, "laws: %s %u has %" PRIu64 " of %" PRIu64 " KiB free, and %" PRIu64 " stores",
+            witness ? "witness" : "server", laws_id(m), own / KIB, (own + others) / KIB, stores);
+    sim_server_start(w->cluster, s->at);
+}
+
+void laws_switch_off(struct laws *w, struct laws_machine *m)
+{
+    laws_census(w);
+    m->off++;
+    m->scrub_pass = 0;
+    w->disturbed_at = laws_now(w);
+    sim_server_end(w->cluster, m->server->at, prng_chance(&w->rng, 50) ? SIM_POWER_CUT : SIM_KILLED);
+}
+
+void laws_switch_on(struct laws *w, struct laws_machine *m)
+{
+    if (--m->off) return;
+    w->disturbed_at = laws_now(w);
+    sim_server_start(w->cluster, m->server->at);
+    laws_census_after_fault(w, m);
+}
+
+struct laws_machine *laws_any_member(struct laws *w)
+{
+    for (;;) {
+        struct laws_machine *m = &w->machines[prng_below(&w->rng, SIM_SERVERS_MAX)];
+        if (m->member) return m;
+    }
+}
+
+static struct sim_options draw_options(struct prng *rng, uint64_t seed)
+{
+    struct sim_options o;
+    sim_options_default(&o, seed);
+    o.title = "the five laws";
+    o.n = SIM_SERVERS_MAX;
+    o.members = prng_chance(rng, 50) ? 3 : (unsigned)prng_between(rng, 4, 6);
+    o.loses_bands = o.trusts_claims = true;
+    o.defrag = KV_DEFRAG_OFF;
+    o.net.bytes_per_s = prng_chance(rng, 50) ? 400 * KIB : 0;
+    o.node.checkpoint_bytes = 4 * LAWS_SEGMENT;
+    o.node.inflight_bytes = o.node.log.cache_bytes = o.node.log.trail_bytes = 2 * LAWS_SEGMENT;
+    o.node.log.segment_bytes = LAWS_SEGMENT;
+    o.node.log.spare_segments = 2;
+    o.node.log.tight_bytes = LAWS_SEGMENT * 3 / 4;
+    return o;
+}
+
+struct laws *laws_new(uint64_t seed)
+{
+    struct laws *w = xcalloc(1, sizeof *w);
+    prng_seed(&w->rng, hash_mix(seed));
+    struct sim_options o = draw_options(&w->rng, seed);
+    uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, (o.members - 1) / 2) : 0;
+    w->cluster = sim_cluster_new(&o);
+    for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
+    for (unsigned i = 0; i < o.members; i++) {
+        w->machines[i].member = w->machines[i].voter = true;
+        laws_provision(w, &w->machines[i], i >= o.members - witnesses);
+    }
+    laws_connect(w);
+    return w;
+}
+
+void laws_free(struct laws *w)
+{
+    w->in_trial = true;
+    while (w->change.busy) laws_sleep(w, LAWS_TICK_MS);
+    laws_disconnect(w);
+    facts_free(&w->facts);
+    sim_cluster_free(w->cluster);
+    free(w);
+}
+
+/* Follows the committed configuration. A removed machine is switched off for good. */
+static void follow_members(struct laws *w)
+{
+    const struct raft_members *newest = NULL;
+    laws_each_machine(m, w)
+    {
+        const struct node *n = m->server->node;
+        if (n && n->role == RAFT_LEADER && (!newest || n->members_applied.index > newest->index))
+            newest = &n->members_applied;
+    }
+    if (!newest || newest->joint || newest->index <= w->members_index) return;
+    const struct raft_members members = *newest;
+    w->members_index = members.index;
+    w->disturbed_at = laws_now(w);
+    laws_each_machine(m, w)
+    {
+        int at = raft_members_find(&members, laws_id(m));
+        bool removed = m->member && at < 0, served = laws_serves(m);
+        m->member = at >= 0;
+        m->voter = m->member && members.seat[at] == RAFT_VOTING;
+        if (removed && served) laws_check_removal(w, m);
+        if (removed) laws_switch_off(w, m);
+    }
+}
+
+/* ---- the operator's view ---- */
+
+static int status_of(void *arg, const char *addr, struct buf *text)
+{
+    struct laws *w = arg;
+    laws_each_machine(m, w)
+    {
+        if (!m->server->kv || m->unreachable || strcmp(m->server->addr, addr) != 0) continue;
+        kv_server_status(m->server->kv, text);
+        return 0;
+    }
+    return -ETIMEDOUT;
+}
+
+const struct kv_copies_status *laws_copies(const struct laws *w)
+{
+    return safety_has_quorum(&w->view) ? w->view.leader->copies : NULL;
+}
+
+void laws_survey(struct laws *w)
+{
+    struct cluster named = {0};
+    const struct status *replies[2 * RAFT_PEERS_MAX];
+    unsigned count = 0;
+    laws_each_machine(m, w)
+    {
+        if (!m->member) continue;
+        named.members[named.n].id = laws_id(m);
+        memcpy(named.members[named.n++].addr, m->server->addr, sizeof m->server->addr);
+    }
+    facts_free(&w->facts);
+    facts_collect(&(struct facts_source){.status = status_of, .arg = w}, &named, &w->facts);
+    for (const struct node_facts *n = w->facts.nodes; n < w->facts.nodes + w->facts.n; n++)
+        if (n->answered) replies[count++] = &n->status;
+    w->view = safety_view_of(replies, count);
+    if (laws_copies(w)) w->target_seen_until[laws_copies(w)->effective] = laws_now(w) + LAWS_NOTICE_MS;
+}
+
+/* ---- time ---- */
+
+static void tick(struct laws *w)
+{
+    w->next_tick_at = laws_now(w) + LAWS_TICK_MS;
+    laws_census(w);
+    follow_members(w);
+    if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
+    if (w->in_trial) return;
+    laws_end_faults(w, laws_now(w));
+    laws_continue_change(w);
+}
+
+static bool is_set(void *flag) { return *(bool *)flag; }
+
+static void run_until(struct laws *w, bool *done, uint64_t end)
+{
+    while (!*done && laws_now(w) < end) {
+        if (laws_now(w) >= w->next_tick_at) tick(w);
+        uint64_t until = min_u64(end, w->next_tick_at) * NS_PER_MS;
+        if (!sim_run_while_not(w->cluster->world, is_set, done, until)) sim_run_until(w->cluster->world, until);
+    }
+}
+
+void laws_sleep(struct laws *w, uint64_t ms) { run_until(w, &(bool){false}, laws_now(w) + ms); }
+
+void laws_await(struct laws *w, bool *done) { run_until(w, done, UINT64_MAX); }
