@@ -93,6 +93,8 @@ struct status {
 /* Replaces the contents of *out. A malformed line counts as missing, and of a repeated field the first counts. */
 void status_parse(struct slice text, struct status *out);
 void status_free(struct status *s);
+/* Appends the bytes of a binary field. */
+void status_decode_hex(const char *digits, struct buf *out);
 
 /* These comparisons are false for a missing value. */
 static inline bool status_nonzero(struct status_number n) { return n.known && n.value != 0; }

@@ -235,6 +235,7 @@ struct node_report {
     uint64_t complete;                  /* 1 if it is filled and keeps up with the log */
     uint64_t lost_bytes;                /* live data that it should have, and of which it found no copy */
     uint64_t degraded;                  /* 1 while one of its stores is missing or has failed */
+    uint64_t fetched_bytes;             /* file data that it has fetched and stored since it started */
     uint64_t disowns;                   /* 1 if it has lost data, and does not know the current bands well enough to say which */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */

@@ -103,7 +103,7 @@ static bool has_drained(struct sim_nemesis *m, struct sim_server *leader, uint64
     struct kv_copies_status status;
     struct buf why = {0};
     if (leader->gate.shut || !kv->leading || kv->store->level < LEVEL_0_4) return false;
-    kv__place_status(kv, &status);
+    kv__place_status(kv->place, &status);
     const struct kv_member_copies *member = kv_copies_member(&status, id);
     if (!member || others_that_take_data(&status, id) < status.settings.min) return false;
     bool skips_drain = status.settings.min == 1 && prng_chance(&m->rng, 30);
@@ -113,7 +113,7 @@ static bool has_drained(struct sim_nemesis *m, struct sim_server *leader, uint64
         kv__propose_own(kv, &op);
         return false;
     }
-    bool allowed = (skips_drain || !member->held_bytes) && kv__place_may_remove(kv, id, false, &why) == 0;
+    bool allowed = (skips_drain || !member->held_bytes) && kv__place_may_remove(kv->place, id, false, &why) == 0;
     buf_free(&why);
     return allowed;
 }

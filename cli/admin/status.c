@@ -139,6 +139,7 @@ static void add_json(json_t *ctx, const char *key, const char *val)
 {
     uint64_t v;
     if (strcmp(key, STATUS_KEY(copies_status)) == 0) return; /* print_json() decodes it */
+    if (strcmp(key, STATUS_KEY(census)) == 0) return;
     bool number = parse_u64(val, &v) && v <= INT64_MAX && strcmp(key, "digest") != 0 && strcmp(key, "cluster") != 0;
     json_t *text = number ? NULL : json_string(val);
     if (number || text) {

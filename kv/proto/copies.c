@@ -19,7 +19,8 @@ uint32_t kv_copies_effective(const struct kv_copies *settings, uint32_t voters, 
 {
     uint64_t wanted = settings->copies;
     if (wanted == KV_COPIES_ALL) return storage_members;
-    if (wanted == KV_COPIES_AUTO) wanted = max_u64(max_u64(AUTO_COPIES, voters / 2 + 1), settings->min);
+    if (wanted == KV_COPIES_AUTO)
+        wanted = max_u64(settings->recorded ? settings->recorded : max_u64(AUTO_COPIES, voters / 2 + 1), settings->min);
     return (uint32_t)min_u64(wanted, storage_members);
 }
 
@@ -29,7 +30,8 @@ static void put_member(struct buf *out, const struct kv_member_copies *member)
     put_u8(out, member->witness);
     put_u8(out, member->reachable);
     put_u8(out, (uint8_t)member->state);
-    put_u8(out, (uint8_t)member->stuck);
+    put_u8(out,
+           (uint8_t)(member->stuck == KV_STUCK_STALLED ? KV_STUCK_MEMBERS : member->stuck)); /* as 0.4.0 knows it */
     put_u64(out, member->held_bytes);
     put_u64(out, member->last_copy_bytes);
     put_u64(out, member->disk_bytes);
@@ -70,6 +72,24 @@ void kv_copies_status_encode(const struct kv_copies_status *status, struct buf *
     put_u64(out, status->bands);
     put_u32(out, status->nmembers);
     for (uint32_t i = 0; i < status->nmembers; i++) put_member(out, &status->members[i]);
+    put_u32(out, status->settings.recorded);
+    put_u8(out, (uint8_t)status->stuck);
+    for (uint32_t i = 0; i < status->nmembers; i++) {
+        put_u8(out, status->members[i].stalled);
+        put_u8(out, (uint8_t)status->members[i].stuck);
+    }
+}
+
+static enum kv_stuck get_stuck(struct reader *in) { return (enum kv_stuck)min_u64(get_u8(in), KV_STUCK_STALLED); }
+
+static void get_fields_of_0_5(struct reader *in, struct kv_copies_status *out)
+{
+    out->settings.recorded = get_u32(in);
+    out->stuck = get_stuck(in);
+    for (uint32_t i = 0; i < out->nmembers; i++) {
+        out->members[i].stalled = get_u8(in);
+        out->members[i].stuck = get_stuck(in);
+    }
 }
 
 /* A later release may append fields. */
@@ -94,6 +114,7 @@ int kv_copies_status_decode(struct slice in, struct kv_copies_status *out)
     if (count > RAFT_PEERS_MAX) return QE_FRAME;
     for (; out->nmembers < count; out->nmembers++)
         if (!get_member(&r, &out->members[out->nmembers])) return QE_FRAME;
+    if (!r.bad && reader_left(&r)) get_fields_of_0_5(&r, out);
     return r.bad ? QE_FRAME : 0;
 }
 

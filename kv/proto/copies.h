@@ -11,7 +11,7 @@
 
 /* Values of `copies` besides the numbers from 1 to RAFT_PEERS_MAX. */
 #define KV_COPIES_ALL  0u   /* every storage member; the default */
-#define KV_COPIES_AUTO 255u /* three, or a majority of the voters if that is more */
+#define KV_COPIES_AUTO 255u /* as recorded; until then three, or a majority of the voters if that is more */
 
 #define KV_OUT_AFTER_DEFAULT_S 1800u
 #define KV_OUT_AFTER_MAX_S     (366u * 24 * 3600)
@@ -20,6 +20,7 @@ struct kv_copies {
     uint32_t copies;
     uint32_t min;         /* New data is refused with ENOSPC rather than kept on fewer members. The default is 1. */
     uint32_t out_after_s; /* A member that is silent for this long is out, and its data is copied again. */
+    uint32_t recorded;    /* the number that KV_COPIES_AUTO stands for; 0 until the leader has recorded it */
 };
 
 enum { KV_COPIES_SET_COPIES = 1, KV_COPIES_SET_MIN = 2, KV_COPIES_SET_OUT_AFTER = 4, KV_COPIES_SET_ALL = 7 };
@@ -53,17 +54,19 @@ static inline struct kv_op kv_op_copies_status(void) { return (struct kv_op){.co
 
 enum kv_member_state { KV_MEMBER_IN, KV_MEMBER_OUT, KV_MEMBER_DRAINING };
 
-/* Why the data of a member that is draining or out does not move. */
+/* Why data does not move. */
 enum kv_stuck {
     KV_STUCK_NOT,
     KV_STUCK_SPACE,   /* the other members are too full */
     KV_STUCK_MEMBERS, /* too few storage members are reachable, or fewer than `min` would remain */
     KV_STUCK_SOURCE,  /* no member that has the data is reachable */
+    KV_STUCK_STALLED, /* the member that is to fetch the data makes no progress */
 };
 
 struct kv_member_copies {
     uint64_t id;
     bool witness, reachable;
+    bool stalled; /* It has stopped fetching the data that it was assigned. */
     enum kv_member_state state;
     enum kv_stuck stuck;
     uint64_t held_bytes;      /* live data that the cluster relies on it for, or has assigned to it */
@@ -83,6 +86,7 @@ struct kv_copies_status {
     uint64_t short_bytes;                         /* lacks a copy; excludes fresh writes and mere moves */
     uint64_t size_bytes, avail_bytes;             /* as df shows them, while `placing` */
     uint64_t bands;
+    enum kv_stuck stuck; /* why some repair or move cannot finish; `move_rate` is then 0 */
     uint32_t nmembers;
     struct kv_member_copies members[RAFT_PEERS_MAX];
 };

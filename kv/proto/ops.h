@@ -252,6 +252,7 @@ enum kv_events {
     X(MEMBER_DRAIN, 202, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, A_INO | A_FLAGS, 0) \
     /* See kv/store/copies.h. */ \
     X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_FLAGS | A_MODE, 0) \
+    X(COPIES_RECORD, 184, CHANGE, 0_5, ADMIN, LEADER, NEVER, NONE, A_LEN, 0) \
     \
     /* -- Bands (kv/store/bands.h). OFF and OFF2 are the first and the last index. -- */ \
     X(BAND_ASSIGN, 195, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \

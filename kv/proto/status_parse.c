@@ -201,12 +201,17 @@ static void take_field(struct status *s, const struct status_field *field, const
     if (!field->is_text && !status_field_number(s, field).known) *(struct status_number *)member = number_of(value);
 }
 
+void status_decode_hex(const char *digits, struct buf *out)
+{
+    for (; digits[0] && digits[1]; digits += 2)
+        put_u8(out, (uint8_t)strtoull((char[]){digits[0], digits[1], 0}, NULL, 16));
+}
+
 static struct kv_copies_status *decode_copies(const char *digits)
 {
     struct kv_copies_status *copies = xcalloc(1, sizeof *copies);
     struct buf bytes = {0};
-    for (; digits[0] && digits[1]; digits += 2)
-        put_u8(&bytes, (uint8_t)strtoull((char[]){digits[0], digits[1], 0}, NULL, 16));
+    status_decode_hex(digits, &bytes);
     bool valid = bytes.n && kv_copies_status_decode(buf_slice(&bytes), copies) == 0;
     buf_free(&bytes);
     if (valid) return copies;

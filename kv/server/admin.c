@@ -79,7 +79,7 @@ static void try_change(struct kv_server *s, struct kv__admin *a, uint64_t now)
     if (a->ask.what == KV_ADMIN_REMOVE_FORCED) c.what = NODE_CHANGE_REMOVE;
     memcpy(c.addr, a->ask.addr, sizeof c.addr);
     int64_t r = 0;
-    if (c.what == NODE_CHANGE_REMOVE) r = kv__place_may_remove(s, c.id, a->ask.what == KV_ADMIN_REMOVE_FORCED, &why);
+    if (c.what == NODE_CHANGE_REMOVE) r = kv__place_may_remove(s->place, c.id, a->ask.what == KV_ADMIN_REMOVE_FORCED, &why);
     if (r == 0) r = node_change(s->node, &c, &why);
     bool later = (r == QE_BUSY || r == -EAGAIN) && now < a->deadline;
     if (r > 0) a->index = r;

@@ -13,7 +13,7 @@
 #include "kv/server/locks.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 #include "kv/store/named.h"
 
 #include <stdlib.h>
@@ -212,7 +212,7 @@ static void execute(struct kv__query *q, bool lease)
     struct kv_statfs disk = {0};
     if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
-    else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s, &s->res);
+    else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, &s->res);
     else kv__query(s->store, &q->op, &disk, &s->res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);

@@ -2,7 +2,7 @@
  *
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 
 #define REVIEW_NS (100 * NS_PER_MS)
 /* Waiting changes must not trigger the backpressure that would keep holders from returning their leases. */

@@ -1,7 +1,7 @@
 /* defrag.c - see defrag.h. */
 #include <stdlib.h>
 
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 
 enum {
     FRAGMENTS_MIN = 8,

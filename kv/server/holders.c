@@ -2,7 +2,7 @@
  *
  * Safety rests on one rule: the leader proposes a revocation only when the last renewal has run out, with a margin for
  * clock drift, and it does not renew that epoch afterwards. */
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 
 #include <stdlib.h>
 

@@ -296,7 +296,7 @@ static void release(struct kv_server *s, struct kv__waiter *w)
     else if (w->code == KV_REWRITE) kv__defrag_finished(s);
     else if (w->code == KV_SESSION_EXPIRE && w->id) s->ends--;
     else if (w->code == KV_SESSION_EXPIRE) s->sweeping = false;
-    else kv__place_finished(s, w->code);
+    else kv__place_finished(s->place, w->code);
 }
 
 static void send_away(struct kv_server *s, struct kv__pending *p)

@@ -11,7 +11,7 @@
  * How much may be under way is kv/flow.c's matter; here: a connection that does not take its answers is closed after
  * a while, and more clients than there is room for are told so and closed. */
 #include "kv/server/server.h"
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"

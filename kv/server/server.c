@@ -13,6 +13,7 @@
 #include "kv/server/claims.h"
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
+#include "kv/server/space.h"
 #include "kv/space/place.h"
 
 #include <stdio.h>
@@ -53,7 +54,7 @@ static void sm_applied(void *arg, uint64_t index)
     if (!list_empty(&s->watching)) kv__watch_pump_all(s);
     kv__locks_wake(s);
     kv__feed_wake(s);
-    kv__place_applied(s);
+    kv__place_applied(s->place);
     unpin(s);
     kv__flow_turn(s);
 }
@@ -67,7 +68,7 @@ static int sm_restore_block(void *arg, struct slice block)
 }
 static int sm_restore_end(void *arg, uint64_t index)
 {
-    kv__place_reset(arg);
+    kv__place_reset(((struct kv_server *)arg)->place);
     return kv__restore_end(((struct kv_server *)arg)->store, index);
 }
 static void sm_restore_cancel(void *arg) { kv__restore_cancel(((struct kv_server *)arg)->store); }
@@ -103,6 +104,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     s->leading = leads;
     s->term = term;
     s->leader = leader;
+    kv__place_role(s->place, leads, leader != 0);
     if (won) {
         s->mono = clock_now(s->clock);
         s->cluster = s->store->cluster;
@@ -111,7 +113,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     }
     if (won || lost) kv__defrag_reset(s);
     if (won || lost) kv__leases_reset(s);
-    if (won || lost) kv__place_reset(s);
+    if (won || lost) kv__place_reset(s->place);
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
@@ -138,14 +140,14 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
     struct kv_server *s = arg;
     node_live_add(s->node, index, delta);
     if (delta < 0) kv__admit_note_death(s, (uint64_t)-delta);
-    else kv__place_data_added(s, (uint64_t)delta);
+    else kv__place_data_added(s->place, (uint64_t)delta);
 }
 
 static void store_band(void *arg, const struct band *band)
 {
     struct kv_server *s = arg;
     node_band_changed(s->node, band);
-    kv__place_band_changed(s, band->last);
+    kv__place_band_changed(s->place, band->last);
 }
 
 static void store_replies_with(void *arg, struct node_range range) { node_linger(((struct kv_server *)arg)->node, range); }
@@ -179,7 +181,7 @@ static void tick_fired(struct timer *t)
     kv__orphans_tick(s);
     kv__admit_tick(s);
     node_check_space(s->node);
-    kv__place_tick(s);
+    kv__place_tick(s->place);
 }
 
 /* ---- life ---- */
@@ -215,10 +217,10 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     kv__watch_init(s);
     kv__leases_init(s);
     kv__admin_init(s);
-    kv__place_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome,
                               .replies_with = store_replies_with};
     s->store = kv__store_new(&cb);
+    kv__space_init(s);
     kv__defrag_init(s);
     return s;
 }
@@ -289,6 +291,7 @@ void kv_server_free(struct kv_server *s)
     kv__joins_free(s);
     kv__serve_free(s);
     s->leading = false;
+    kv__place_role(s->place, false, false);
     s->node = NULL;
     node_free(node);
     kv__propose_free(s);
@@ -305,7 +308,7 @@ void kv_server_free(struct kv_server *s)
     clock_disarm(s->clock, &s->group_timer);
     clock_disarm(s->clock, &s->watch_timer);
     kv__store_free(s->store);
-    kv__place_free(s);
+    kv__place_free(s->place);
     buf_free(&s->out);
     buf_free(&s->events);
     free(s);

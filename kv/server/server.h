@@ -8,7 +8,7 @@
 #ifndef QFS_KV_SERVER_H
 #define QFS_KV_SERVER_H
 
-#include "kv/space/admit.h"
+#include "kv/server/admit.h"
 #include "kv/server/bulk.h"
 #include "kv/server/defrag.h"
 #include "kv/server/group.h"

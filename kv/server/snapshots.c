@@ -1,7 +1,7 @@
 /* snapshots.c - see snapshots.h. */
 #include <inttypes.h>
 
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 #include "kv/store/named.h"
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */

@@ -214,17 +214,30 @@ static void volumes(const struct fs *fs, struct buf *out)
     buf_free(&key);
 }
 
+/* Consumes the bytes. */
+static void put_hex(struct buf *out, const char *key, struct buf *bytes)
+{
+    buf_printf(out, "%s ", key);
+    for (size_t i = 0; i < bytes->n; i++) buf_printf(out, "%02x", bytes->p[i]);
+    put_u8(out, '\n');
+    buf_clear(bytes);
+}
+
 static void copies(struct kv_server *s, const struct node_status *st, struct buf *out)
 {
+    const struct node_report *own = node_member_report(s->node, s->config.node.id);
     struct kv_copies_status status;
+    struct census census;
     struct buf encoded = {0};
     STATUS_PUT(out, witness, s->config.node.witness);
+    STATUS_PUT(out, capacity, own ? min_u64(own->capacity, LOG_CAPACITY_MAX) : 0);
     if (st->raft.role != RAFT_LEADER || kv__level(s) < LEVEL_0_4) return;
-    kv__place_status(s, &status);
+    kv__place_status(s->place, &status);
     kv_copies_status_encode(&status, &encoded);
-    buf_printf(out, "%s ", STATUS_KEY(copies_status));
-    for (size_t i = 0; i < encoded.n; i++) buf_printf(out, "%02x", encoded.p[i]);
-    put_u8(out, '\n');
+    put_hex(out, STATUS_KEY(copies_status), &encoded);
+    kv__place_census(s->place, &census);
+    census_encode(&census, &encoded);
+    put_hex(out, STATUS_KEY(census), &encoded);
     buf_free(&encoded);
 }
 

@@ -6,8 +6,8 @@
 
 #include "base/format.h"
 #include "kv/space/place_view.h"
-#include "kv/space/space.h"
 #include "kv/store/copies.h"
+#include "kv/store/query.h"
 
 #define PAUSE_NS          (20 * NS_PER_MS) /* between two rounds, */
 #define PAUSE_PER_BAND_NS 4000u            /* and this much more for each band */
@@ -24,6 +24,8 @@ struct shortage {
 };
 
 struct kv__place {
+    struct kv__place_env env;
+    bool leading, has_leader;
     struct place_view view;
     struct timer timer;
     bool armed;
@@ -35,7 +37,7 @@ struct kv__place {
 
     /* From the last survey. */
     bool surveyed, is_provisional;
-    struct kv__place_space space;
+    struct budget_balance balance;
     uint64_t added_bytes; /* since then */
     uint64_t cut_bytes, transit_bytes;
     uint64_t paced[RAFT_PEERS_MAX];
@@ -47,74 +49,75 @@ struct kv__place {
     uint64_t warned_at;
 };
 
+static struct node *node_of(const struct kv__place *pl) { return *pl->env.node; }
+
 /* In a cluster that has no data yet, a row must not raise the format level before all members support it. */
-static bool is_enabled(const struct kv_server *s)
+static bool is_enabled(const struct kv__place *pl)
 {
-    return s->store->level >= LEVEL_0_4 || node_formats(s->node).supported >= LEVEL_0_4;
+    return pl->env.store->level >= LEVEL_0_4 || node_formats(node_of(pl)).supported >= LEVEL_0_4;
 }
 
 /* ---- rounds ---- */
 
-static void survey(struct kv_server *s, struct plan *p)
+static void survey(struct kv__place *pl, struct plan *p)
 {
-    struct kv__place *pl = s->place;
     struct plan_input *in = &pl->view.input;
-    place_view_update(&pl->view, s);
+    place_view_update(&pl->view, &pl->env);
     in->cut = NULL;
     plan_survey(p, in);
-    bool only_witnesses = pl->view.only_witnesses;
-    pl->space = (struct kv__place_space){.bounded = p->placing || only_witnesses ||
-                                                    in->settings.copies != KV_COPIES_ALL || in->settings.min > 1,
-                                         .placing = p->placing,
-                                         .deleting_is_futile = only_witnesses || plan_count(plan_takers(p)) < p->min,
-                                         .available = only_witnesses ? 0 : plan_available(p),
-                                         .size = plan_size(p)};
+    pl->balance = budget_balance(&p->budget);
+    if (pl->view.only_witnesses) {
+        pl->balance.bounded = pl->balance.keeps_snapshots = true;
+        pl->balance.available = 0;
+    }
     pl->surveyed = true;
     pl->is_provisional = pl->view.awaits_reports;
     pl->added_bytes = 0;
-    pl->cut_bytes = p->cut_bytes;
+    pl->cut_bytes = p->budget.cut_bytes;
     pl->npaced = 0;
-    plan_for_each(m, plan_paced(p)) pl->paced[pl->npaced++] = in->members[m].id;
-    uint64_t transit = p->open_bytes;
-    plan_for_each(m, p->all) transit += p->transit[m];
+    plan_for_each(m, budget_paced(&p->budget)) pl->paced[pl->npaced++] = in->members[m].id;
+    uint64_t transit = p->budget.open_bytes;
+    plan_for_each(m, p->budget.all) transit += p->budget.transit[m];
     if (transit < pl->transit_bytes) pl->majority.since = 0;
     pl->transit_bytes = transit;
 }
 
-static void propose(struct kv_server *s, struct kv_op op)
+static void propose(struct kv__place *pl, struct kv_op op)
 {
-    s->place->in_flight++;
-    kv__propose_own(s, &op);
+    pl->in_flight++;
+    pl->env.propose(pl->env.arg, &op);
 }
 
-static void mark_member(struct kv_server *s, const struct plan *p, unsigned m)
+static void mark_member(struct kv__place *pl, const struct plan *p, unsigned m)
 {
-    const struct place_member *seen = &s->place->view.members[m];
+    const struct place_member *seen = &pl->view.members[m];
     uint64_t id = seen->id;
-    unsigned flags = kv__member_flags(s->store->map, id) & ~(unsigned)MEMBER_DRAINING;
-    bool is_overdue = p->placing && seen->silent_ticks >= p->in->settings.out_after_s;
+    unsigned flags = kv__member_flags(pl->env.store->map, id) & ~(unsigned)MEMBER_DRAINING;
+    bool is_overdue = p->budget.placing && seen->silent_ticks >= p->in->settings.out_after_s;
     bool out = !seen->reachable && (flags & MEMBER_OUT || is_overdue);
-    unsigned wanted = (p->witnesses & plan_one(m) ? MEMBER_WITNESS : 0) | (out ? MEMBER_OUT : 0);
+    unsigned wanted = (p->budget.witnesses & plan_one(m) ? MEMBER_WITNESS : 0) | (out ? MEMBER_OUT : 0);
     if (wanted & ~flags & MEMBER_OUT)
-        trace_warn(s->trace, "node %" PRIu64 " has been silent for %" PRIu32 " s; copying its data to other members",
-                   id, seen->silent_ticks);
-    if (flags & ~wanted & MEMBER_OUT) trace_info(s->trace, "node %" PRIu64 " is back and takes data again", id);
-    if (wanted != flags) propose(s, kv__op_member_mark(id, MEMBER_WITNESS | MEMBER_OUT, wanted));
+        trace_warn(pl->env.config->trace,
+                   "node %" PRIu64 " has been silent for %" PRIu32 " s; copying its data to other members", id,
+                   seen->silent_ticks);
+    if (flags & ~wanted & MEMBER_OUT)
+        trace_info(pl->env.config->trace, "node %" PRIu64 " is back and takes data again", id);
+    if (wanted != flags) propose(pl, kv__op_member_mark(id, MEMBER_WITNESS | MEMBER_OUT, wanted));
 }
 
-static void mark_members(struct kv_server *s, const struct plan *p)
+static void mark_members(struct kv__place *pl, const struct plan *p)
 {
-    plan_for_each(m, p->all) mark_member(s, p, m);
-    for (uint64_t id = 0; (id = kv__member_flagged_after(s->store->map, id));)
-        if (place_view_find(&s->place->view, id) < 0) propose(s, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
+    plan_for_each(m, p->budget.all) mark_member(pl, p, m);
+    for (uint64_t id = 0; (id = kv__member_flagged_after(pl->env.store->map, id));)
+        if (place_view_find(&pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
 }
 
-static void propose_action(struct kv_server *s, const struct plan *p, const struct plan_action *action)
+static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
 {
     struct band_members holders = {0};
     plan_for_each(m, action->holders) band_add(&holders, p->in->members[m].id);
-    propose(s, holders.n ? kv_op_band_assign(action->first, action->last, &holders, s->store->applied)
-                         : kv_op_band_delete(action->last));
+    propose(pl, holders.n ? kv_op_band_assign(action->first, action->last, &holders, pl->env.store->applied)
+                          : kv_op_band_delete(action->last));
 }
 
 static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64_t *bytes)
@@ -124,87 +127,103 @@ static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64
 
 static void run_round(struct timer *timer)
 {
-    struct kv_server *s = timer->arg;
-    struct kv__place *pl = s->place;
+    struct kv__place *pl = timer->arg;
     struct plan_input *in = &pl->view.input;
     struct plan plan;
     pl->armed = false;
-    if (!s->leading || !is_enabled(s)) return;
-    pl->round_at = clock_now(s->clock);
-    survey(s, &plan);
-    if (pl->in_flight || pl->round_at < pl->held_until || !node_formats(s->node).caught_up) return;
-    pl->members_index = node_members_index(s->node);
-    in->cut = s->config.manual_bands ? NULL : find_cut;
-    in->arg = s->store;
+    if (!pl->leading || !is_enabled(pl)) return;
+    pl->round_at = clock_now(pl->env.clock);
+    survey(pl, &plan);
+    if (pl->in_flight || pl->round_at < pl->held_until || !node_formats(node_of(pl)).caught_up) return;
+    pl->members_index = node_members_index(node_of(pl));
+    in->cut = pl->env.config->manual_bands ? NULL : find_cut;
+    in->arg = pl->env.store;
     in->open_idle = pl->idle_ticks >= IDLE_TICKS;
     in->pressed = pl->round_at < pl->pressed_until;
-    mark_members(s, &plan);
-    if (!s->config.manual_bands) plan_decide(&plan);
-    for (uint32_t i = 0; i < plan.nactions; i++) propose_action(s, &plan, &plan.actions[i]);
+    mark_members(pl, &plan);
+    if (!pl->env.config->manual_bands) plan_decide(&plan);
+    for (uint32_t i = 0; i < plan.nactions; i++) propose_action(pl, &plan, &plan.actions[i]);
     bool is_moving = plan.waiting_bytes > 0;
-    plan_for_each(m, plan.reachable) is_moving |= plan.incoming[m] > 0;
+    plan_for_each(m, plan.budget.reachable) is_moving |= plan.incoming[m] > 0;
     if (!is_moving) pl->view.moved_bytes = pl->moving_ticks = 0;
 }
 
-static void wake(struct kv_server *s)
+static void wake(struct kv__place *pl)
 {
-    struct kv__place *pl = s->place;
-    if (!s->leading || pl->armed) return;
+    if (!pl->leading || pl->armed) return;
     pl->armed = true;
-    clock_arm(s->clock, &pl->timer, pl->round_at + PAUSE_NS + PAUSE_PER_BAND_NS * pl->view.input.nbands);
+    clock_arm(pl->env.clock, &pl->timer, pl->round_at + PAUSE_NS + PAUSE_PER_BAND_NS * pl->view.input.nbands);
 }
 
 /* ---- events ---- */
 
-void kv__place_init(struct kv_server *s)
+struct kv__place *kv__place_new(const struct kv__place_env *env)
 {
-    s->place = xcalloc(1, sizeof *s->place);
-    s->place->timer = (struct timer){.fire = run_round, .arg = s};
+    struct kv__place *pl = xcalloc(1, sizeof *pl);
+    pl->env = *env;
+    pl->timer = (struct timer){.fire = run_round, .arg = pl};
+    return pl;
 }
 
-void kv__place_free(struct kv_server *s)
+void kv__place_free(struct kv__place *pl)
 {
-    clock_disarm(s->clock, &s->place->timer);
-    place_view_forget_bands(&s->place->view);
-    free(s->place);
+    clock_disarm(pl->env.clock, &pl->timer);
+    place_view_forget_bands(&pl->view);
+    free(pl);
 }
 
-static void warn_only_witnesses(struct kv_server *s)
+static void warn_only_witnesses(struct kv__place *pl)
 {
-    uint64_t now = clock_now(s->clock);
-    if (s->place->warned_at && now - s->place->warned_at < WARN_NS) return;
-    s->place->warned_at = now;
-    trace_error(s->trace, "every member is a witness, so new data is refused; restart one without --witness");
+    uint64_t now = clock_now(pl->env.clock);
+    if (pl->warned_at && now - pl->warned_at < WARN_NS) return;
+    pl->warned_at = now;
+    trace_error(pl->env.config->trace,
+                "every member is a witness, so new data is refused; restart one without --witness");
 }
 
-void kv__place_tick(struct kv_server *s)
+/* Every node needs the target, because it decides by itself when to drop a copy. */
+static void pass_on_target(struct kv__place *pl)
 {
-    struct kv__place *pl = s->place;
-    if (!is_enabled(s)) return;
-    place_view_tick(&pl->view, s);
-    if (pl->view.only_witnesses) warn_only_witnesses(s);
+    const struct plan_input *in = &pl->view.input;
+    struct budget b = {.settings = kv__copies_load(pl->env.store->map), .nmembers = in->nmembers};
+    memcpy(b.members, in->members, sizeof b.members);
+    budget_derive(&b);
+    node_set_copies(node_of(pl), b.k, b.min);
+}
+
+void kv__place_tick(struct kv__place *pl)
+{
+    if (!is_enabled(pl)) return;
+    if (pl->has_leader) place_view_tick(&pl->view);
+    place_view_members(&pl->view, &pl->env);
+    pass_on_target(pl);
+    if (pl->view.only_witnesses) warn_only_witnesses(pl);
     /* A leader that needs its space for data that it lacks gains none by waiting for bands to settle. */
-    if (pl->majority.since && !node_own_report(s->node)->complete) node_hand_over(s->node);
+    if (pl->majority.since && !node_own_report(node_of(pl))->complete) node_hand_over(node_of(pl));
     pl->idle_ticks += pl->idle_ticks < IDLE_TICKS;
     pl->expects_change = false;
     if (++pl->moving_ticks == RATE_TICKS) {
         pl->moving_ticks /= 2;
         pl->view.moved_bytes /= 2;
     }
-    wake(s);
+    wake(pl);
 }
 
-void kv__place_applied(struct kv_server *s)
+void kv__place_applied(struct kv__place *pl)
 {
-    const struct kv__place *pl = s->place;
-    if (!s->leading || s->store->level < LEVEL_0_4) return;
-    bool is_cut_due = pl->space.placing && kv__bands_open_bytes(s->store) >= pl->cut_bytes;
-    if (is_cut_due || pl->expects_change || pl->members_index != node_members_index(s->node)) wake(s);
+    if (!pl->leading || pl->env.store->level < LEVEL_0_4) return;
+    bool is_cut_due = pl->balance.placing && kv__bands_open_bytes(pl->env.store) >= pl->cut_bytes;
+    if (is_cut_due || pl->expects_change || pl->members_index != node_members_index(node_of(pl))) wake(pl);
 }
 
-void kv__place_reset(struct kv_server *s)
+void kv__place_role(struct kv__place *pl, bool leading, bool has_leader)
 {
-    struct kv__place *pl = s->place;
+    pl->leading = leading;
+    pl->has_leader = has_leader;
+}
+
+void kv__place_reset(struct kv__place *pl)
+{
     place_view_forget_bands(&pl->view);
     pl->surveyed = false;
     pl->majority = pl->minority = (struct shortage){0};
@@ -212,69 +231,93 @@ void kv__place_reset(struct kv_server *s)
     pl->members_index = UINT64_MAX;
 }
 
-void kv__place_band_changed(struct kv_server *s, uint64_t last)
+void kv__place_band_changed(struct kv__place *pl, uint64_t last)
 {
-    place_view_band_changed(&s->place->view, last);
-    wake(s);
+    place_view_band_changed(&pl->view, last);
+    wake(pl);
 }
 
-void kv__place_data_added(struct kv_server *s, uint64_t bytes)
+void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 {
-    s->place->added_bytes += bytes;
-    s->place->idle_ticks = 0;
+    pl->added_bytes += bytes;
+    pl->idle_ticks = 0;
 }
 
-void kv__place_finished(struct kv_server *s, enum kv_code code)
+void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {
     bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK;
-    if (is_placement && s->place->in_flight && --s->place->in_flight == 0) wake(s);
+    if (is_placement && pl->in_flight && --pl->in_flight == 0) wake(pl);
 }
 
 /* ---- status ---- */
 
-static void describe(struct kv_server *s, struct kv_copies_status *out)
+static void describe(struct kv__place *pl, struct kv_copies_status *out)
 {
-    const struct kv__place *pl = s->place;
     struct plan plan;
-    survey(s, &plan);
+    survey(pl, &plan);
     plan_decide(&plan);
     plan_describe(&plan, out);
     out->move_rate = out->moving_bytes ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
-    plan_for_each(m, plan.reachable) out->members[m].free_bytes = pl->view.members[m].report.free_bytes;
 }
 
-void kv__place_status(struct kv_server *s, struct kv_copies_status *out)
+void kv__place_status(struct kv__place *pl, struct kv_copies_status *out)
 {
-    describe(s, out);
-    struct kv_statfs df = kv__space_statfs(s);
+    describe(pl, out);
+    struct kv_statfs df = kv__place_df(pl);
     out->size_bytes = df.total;
     out->avail_bytes = df.avail;
 }
 
-void kv__place_query(struct kv_server *s, struct kv__result *res)
+void kv__place_census(struct kv__place *pl, struct census *out)
+{
+    struct plan plan;
+    survey(pl, &plan);
+    plan_census(&plan, out);
+    out->promised = pl->env.promised(pl->env.arg);
+}
+
+void kv__place_query(struct kv__place *pl, struct kv__result *res)
 {
     struct kv_copies_status status;
-    kv__place_status(s, &status);
-    kv__query_blank(s->store, res);
+    kv__place_status(pl, &status);
+    kv__query_blank(pl->env.store, res);
     kv_copies_status_encode(&status, &res->data);
     res->reply.data = buf_slice(&res->data);
 }
 
 /* ---- space ---- */
 
-struct kv__place_space kv__place_space(struct kv_server *s)
+static struct budget_balance placed_balance(struct kv__place *pl)
 {
-    struct kv__place *pl = s->place;
     struct plan plan;
-    if (s->store->level < LEVEL_0_4) return (struct kv__place_space){0};
-    if (!pl->surveyed) survey(s, &plan);
-    struct kv__place_space space = pl->space;
-    space.available -= min_u64(space.available, pl->added_bytes);
+    if (!pl->surveyed) survey(pl, &plan);
+    struct budget_balance b = pl->balance;
+    b.available = plan_minus(b.available, pl->added_bytes);
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
-    if (pl->is_provisional) space.available = max_u64(space.available, node_room(s->node));
-    space.deleting_is_futile |= node_awaits_store(s->node); /* The survey learns of that only a second later. */
-    space.deleting_is_futile |= pl->majority.since && clock_now(s->clock) - pl->majority.since >= MAJORITY_WAIT_NS;
-    return space;
+    if (pl->is_provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
+    b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */
+    b.keeps_snapshots |= pl->majority.since && clock_now(pl->env.clock) - pl->majority.since >= MAJORITY_WAIT_NS;
+    return b;
+}
+
+struct budget_balance kv__place_balance(struct kv__place *pl)
+{
+    struct budget_balance b = {.segment_bytes = node_room_step(node_of(pl))};
+    if (pl->env.store->level >= LEVEL_0_4) b = placed_balance(pl);
+    if (!b.placing) b.log_free = node_room(node_of(pl));
+    b.promised = pl->env.promised(pl->env.arg);
+    return b;
+}
+
+struct kv_statfs kv__place_df(struct kv__place *pl)
+{
+    struct budget_balance b = kv__place_balance(pl);
+    if (!b.bounded || !b.size) {
+        struct node_status status;
+        node_status(node_of(pl), &status);
+        b.size = status.disk_total;
+    }
+    return budget_df(&b);
 }
 
 /* Returns whether the shortage is worth waiting for. One that no write has met for as long begins anew. */
@@ -287,18 +330,17 @@ static bool awaits(struct shortage *shortage, bool exists, uint64_t now, uint64_
     return now - shortage->since < patience;
 }
 
-int kv__place_pace(struct kv_server *s, uint64_t bytes)
+int kv__place_pace(struct kv__place *pl, uint64_t bytes)
 {
-    struct kv__place *pl = s->place;
-    uint64_t now = clock_now(s->clock);
-    bool blocks_commit = node_disk_full(s->node, bytes), some_full = false;
-    for (uint32_t i = 0; i < pl->npaced; i++) some_full |= node_member_full(s->node, pl->paced[i], bytes);
+    uint64_t now = clock_now(pl->env.clock);
+    bool blocks_commit = node_disk_full(node_of(pl), bytes), some_full = false;
+    for (uint32_t i = 0; i < pl->npaced; i++) some_full |= node_member_full(node_of(pl), pl->paced[i], bytes);
     bool waits = awaits(&pl->majority, blocks_commit, now, MAJORITY_WAIT_NS);
     waits |= awaits(&pl->minority, some_full, now, MINORITY_WAIT_NS);
     if (!waits) return blocks_commit ? -ENOSPC : 0;
-    if (now >= pl->pressed_until) wake(s);
+    if (now >= pl->pressed_until) wake(pl);
     pl->pressed_until = now + PRESSED_NS;
-    return KV__ADMIT_WAIT;
+    return -EAGAIN;
 }
 
 /* ---- members ---- */
@@ -310,13 +352,12 @@ static bool is_last_storage(const struct plan_input *in, unsigned member, bool d
     return !in->members[member].witness;
 }
 
-int kv__place_admit(struct kv_server *s, const struct kv_op *op)
+int kv__place_admit(struct kv__place *pl, const struct kv_op *op)
 {
-    struct kv__place *pl = s->place;
     if (op->code != KV_MEMBER_DRAIN && op->code != KV_COPIES_SET) return 0;
     pl->expects_change = true;
     if (op->code != KV_MEMBER_DRAIN) return 0;
-    place_view_members(&pl->view, s);
+    place_view_members(&pl->view, &pl->env);
     int member = place_view_find(&pl->view, op->ino);
     if (member < 0) return -ENOENT;
     return op->flags && is_last_storage(&pl->view.input, (unsigned)member, false) ? -EPERM : 0;
@@ -331,14 +372,14 @@ static bool awaits_report(const struct plan_input *in, uint64_t except)
 }
 
 /* Operations in flight could make it the only holder of a band, so they are awaited. Later rounds see it leaving. */
-int kv__place_may_remove(struct kv_server *s, uint64_t id, bool forced, struct buf *why)
+int kv__place_may_remove(struct kv__place *pl, uint64_t id, bool forced, struct buf *why)
 {
-    const struct place_view *view = &s->place->view;
+    const struct place_view *view = &pl->view;
     struct kv_copies_status status;
-    if (!s->leading || !is_enabled(s)) return 0;
-    describe(s, &status);
+    if (!pl->leading || !is_enabled(pl)) return 0;
+    describe(pl, &status);
     int member = place_view_find(view, id);
-    if (!node_formats(s->node).caught_up) {
+    if (!node_formats(node_of(pl)).caught_up) {
         buf_printf(why, "the leader is new and has not committed anything yet");
         return QE_BUSY;
     }
@@ -357,8 +398,8 @@ int kv__place_may_remove(struct kv_server *s, uint64_t id, bool forced, struct b
                    id, (bytes + MIB - 1) / MIB);
         return awaits_report(&view->input, id) ? QE_BUSY : -EBUSY;
     }
-    if (s->place->in_flight == 0) return 0;
-    s->place->held_until = clock_now(s->clock) + HOLD_NS;
+    if (pl->in_flight == 0) return 0;
+    pl->held_until = clock_now(pl->env.clock) + HOLD_NS;
     buf_printf(why, "data is being assigned to members; repeat the command");
     return QE_BUSY;
 }

@@ -3,51 +3,59 @@
  *
  * A round runs every second, and sooner when a band has changed or is due. Its operations are applied before the next
  * round begins. Every node follows which members are silent, so a leader change does not restart their delay. */
-#ifndef QFS_KV_SERVER_PLACE_H
-#define QFS_KV_SERVER_PLACE_H
+#ifndef QFS_KV_SPACE_PLACE_H
+#define QFS_KV_SPACE_PLACE_H
 
-#include "kv/kv.h"
+#include "kv/space/census.h"
 
-struct kv_server;
+struct kv__place;
 struct kv__result;
+struct kv__store;
+
+struct kv__place_env {
+    const struct kv_server_config *config;
+    struct clock *clock;
+    struct kv__store *store;
+    struct node *const *node; /* The node is created later, and reports events while it starts. */
+    void *arg;
+    void (*propose)(void *arg, const struct kv_op *op); /* Its end is reported by kv__place_finished(). */
+    struct budget_promises (*promised)(void *arg);
+};
 
 /* ---- events ---- */
 
-void kv__place_init(struct kv_server *s);
-void kv__place_free(struct kv_server *s);
-void kv__place_tick(struct kv_server *s);
-void kv__place_applied(struct kv_server *s);
-void kv__place_reset(struct kv_server *s); /* The role has changed, or the state was replaced. */
-void kv__place_band_changed(struct kv_server *s, uint64_t last);
-void kv__place_data_added(struct kv_server *s, uint64_t bytes);
+struct kv__place *kv__place_new(const struct kv__place_env *env);
+void kv__place_free(struct kv__place *pl);
+void kv__place_tick(struct kv__place *pl);
+void kv__place_applied(struct kv__place *pl);
+void kv__place_role(struct kv__place *pl, bool leading, bool has_leader);
+void kv__place_reset(struct kv__place *pl); /* The role has changed, or the state was replaced. */
+void kv__place_band_changed(struct kv__place *pl, uint64_t last);
+void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
 /* An operation that the leader proposed by itself was applied or lost. */
-void kv__place_finished(struct kv_server *s, enum kv_code code);
+void kv__place_finished(struct kv__place *pl, enum kv_code code);
 
 /* ---- status ---- */
 
 /* Describes the copies as this node sees them. It visits every band, and needs LEVEL_0_4. */
-void kv__place_status(struct kv_server *s, struct kv_copies_status *out);
+void kv__place_status(struct kv__place *pl, struct kv_copies_status *out);
+void kv__place_census(struct kv__place *pl, struct census *out);
 /* Replies to COPIES_STATUS. */
-void kv__place_query(struct kv_server *s, struct kv__result *res);
+void kv__place_query(struct kv__place *pl, struct kv__result *res);
 
 /* ---- space ---- */
 
-struct kv__place_space {
-    bool bounded;            /* The number of copies limits the space. Otherwise a majority of the disks does. */
-    bool placing;            /* Bands are in use, so a full log is only a reason to wait. */
-    bool deleting_is_futile; /* Writes fail for lack of members or of log space, which old data does not take. */
-    uint64_t available, size;
-};
-struct kv__place_space kv__place_space(struct kv_server *s);
-/* Decides whether the logs can take `bytes` now. Returns 0, KV__ADMIT_WAIT, or -ENOSPC if waiting has been in vain. */
-int kv__place_pace(struct kv_server *s, uint64_t bytes);
+struct budget_balance kv__place_balance(struct kv__place *pl);
+struct kv_statfs kv__place_df(struct kv__place *pl);
+/* Decides whether the logs can take `bytes` now. Returns 0, -EAGAIN to wait, or -ENOSPC if waiting has been in vain. */
+int kv__place_pace(struct kv__place *pl, uint64_t bytes);
 
 /* ---- members ---- */
 
 /* Returns the error of a MEMBER_DRAIN that must be refused, and otherwise 0. */
-int kv__place_admit(struct kv_server *s, const struct kv_op *op);
+int kv__place_admit(struct kv__place *pl, const struct kv_op *op);
 /* Returns 0 if the member may be removed. Otherwise it fills in `why`, and returns QE_BUSY if it is too early to tell,
  * -EBUSY if the member has last copies, or -EPERM if it is the last storage member. */
-int kv__place_may_remove(struct kv_server *s, uint64_t id, bool forced, struct buf *why);
+int kv__place_may_remove(struct kv__place *pl, uint64_t id, bool forced, struct buf *why);
 
 #endif

@@ -12,6 +12,26 @@ enum {
     MERGE_RATIO = 8,            /* Holders verify a merged band again, so a large one does not take tiny ones. */
 };
 
+void plan_survey(struct plan *p, const struct plan_input *in)
+{
+    *p = (struct plan){.in = in,
+                       .budget = {.settings = in->settings,
+                                  .nmembers = in->nmembers,
+                                  .open_bytes = in->open_bytes,
+                                  .segment_bytes = in->segment_bytes,
+                                  .band_bytes_max = in->band_bytes_max,
+                                  .has_bands = in->nbands > 0}};
+    memcpy(p->budget.members, in->members, sizeof in->members);
+    budget_derive(&p->budget);
+    for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
+        plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
+        if (b->proven)
+            plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
+        else
+            plan_for_each(m, p->budget.all & ~b->holders) p->budget.transit[m] += b->bytes;
+    }
+}
+
 static bool can_act(const struct plan *p) { return p->nactions < PLAN_ACTIONS_MAX; }
 
 /* Two actions of a round never concern the same band, because the second would have no effect. */
@@ -24,7 +44,7 @@ static bool is_taken(const struct plan *p, const struct plan_band *b)
 
 static void act(struct plan *p, uint64_t first, uint64_t last, plan_set holders)
 {
-    check(can_act(p) && first <= last && !(holders & ~p->all));
+    check(can_act(p) && first <= last && !(holders & ~p->budget.all));
     p->actions[p->nactions++] = (struct plan_action){.first = first, .last = last, .holders = holders};
 }
 
@@ -34,19 +54,15 @@ static void reassign(struct plan *p, const struct plan_band *b, plan_set holders
     act(p, b->first, b->last, holders);
     plan_for_each(m, holders & ~b->holders)
     {
-        p->assigned[m] += b->bytes;
+        p->budget.assigned[m] += b->bytes;
         if (b->proven && !(b->copies & plan_one(m))) p->incoming[m] += b->bytes;
     }
-    plan_for_each(m, b->holders & ~holders) p->assigned[m] -= b->bytes;
+    plan_for_each(m, b->holders & ~holders) p->budget.assigned[m] -= b->bytes;
 }
 
 /* ---- choosing members ---- */
 
-static uint64_t usable(const struct plan *p, unsigned member)
-{
-    uint64_t capacity = p->in->members[member].capacity;
-    return max_u64(capacity - min_u64(capacity, p->reserve), 1);
-}
+static uint64_t usable(const struct plan *p, unsigned member) { return max_u64(budget_usable(&p->budget, member), 1); }
 
 static uint64_t fill_with(const struct plan *p, unsigned member, uint64_t bytes)
 {
@@ -54,12 +70,15 @@ static uint64_t fill_with(const struct plan *p, unsigned member, uint64_t bytes)
     return (uint64_t)((fill < FILL_SCALE ? fill : FILL_SCALE) * FILL_SCALE);
 }
 
-static uint64_t fill_of(const struct plan *p, unsigned member) { return fill_with(p, member, p->assigned[member]); }
+static uint64_t fill_of(const struct plan *p, unsigned member)
+{
+    return fill_with(p, member, p->budget.assigned[member]);
+}
 
 static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes)
 {
     plan_set result = 0;
-    plan_for_each(m, members) result |= plan_room(p, m) >= bytes ? plan_one(m) : 0;
+    plan_for_each(m, members) result |= budget_room(&p->budget, m) >= bytes ? plan_one(m) : 0;
     return result;
 }
 
@@ -68,9 +87,9 @@ static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes
 static plan_set indispensable(const struct plan *p, uint64_t bytes)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
-    plan_set takers = p->eligible & p->reachable;
-    plan_for_each(m, takers) room[m] = plan_room(p, m);
-    uint64_t bound = plan_bound(room, takers, p->k);
+    plan_set takers = p->budget.eligible & p->budget.reachable;
+    plan_for_each(m, takers) room[m] = budget_room(&p->budget, m);
+    uint64_t bound = budget_bound(room, takers, p->budget.k);
     return bound > bytes ? with_room(p, takers, bound - bytes + 1) : 0;
 }
 
@@ -84,7 +103,8 @@ static plan_set emptiest(const struct plan *p, plan_set members, uint64_t bytes)
     unsigned best = plan_first(members);
     plan_for_each(m, members)
     {
-        if (fill_with(p, m, p->assigned[m] + bytes) < fill_with(p, best, p->assigned[best] + bytes)) best = m;
+        if (fill_with(p, m, p->budget.assigned[m] + bytes) < fill_with(p, best, p->budget.assigned[best] + bytes))
+            best = m;
     }
     return plan_one(best);
 }
@@ -97,7 +117,7 @@ static plan_set best_taker(const struct plan *p, plan_set members, uint64_t byte
 /* Returns the members that may be sent another band. */
 static plan_set with_window(const struct plan *p, plan_set members, unsigned divisor)
 {
-    uint64_t window = max_u64(WINDOW_BANDS * p->band_bytes, WINDOW_SEGMENTS * p->in->segment_bytes) / divisor;
+    uint64_t window = max_u64(WINDOW_BANDS * p->budget.band_bytes, WINDOW_SEGMENTS * p->in->segment_bytes) / divisor;
     plan_set result = 0;
     plan_for_each(m, members) result |= p->incoming[m] < window ? plan_one(m) : 0;
     return result;
@@ -110,10 +130,10 @@ static plan_set with_window(const struct plan *p, plan_set members, unsigned div
 static plan_set first_holders(const struct plan *p, uint64_t bytes)
 {
     plan_set holders = 0;
-    while (plan_count(holders) < p->k) {
-        plan_set members = prefer(p->all & ~p->witnesses & ~holders, p->eligible);
-        members = prefer(prefer(members, ~p->out), p->reachable);
-        members = prefer(prefer(members, with_room(p, members, 1)), p->complete);
+    while (plan_count(holders) < p->budget.k) {
+        plan_set members = prefer(p->budget.all & ~p->budget.witnesses & ~holders, p->budget.eligible);
+        members = prefer(prefer(members, ~p->budget.out), p->budget.reachable);
+        members = prefer(prefer(members, with_room(p, members, 1)), p->budget.complete);
         holders |= best_taker(p, members, bytes);
     }
     return holders;
@@ -122,14 +142,14 @@ static plan_set first_holders(const struct plan *p, uint64_t bytes)
 static bool is_cut_due(const struct plan *p, uint64_t first)
 {
     const struct plan_input *in = p->in;
-    if (p->open_bytes == 0) return false;
-    if (p->open_bytes >= p->cut_bytes || in->pressed) return true;
-    plan_for_each(m, p->all & ~p->eligible & ~p->witnesses)
+    if (p->budget.open_bytes == 0) return false;
+    if (p->budget.open_bytes >= p->budget.cut_bytes || in->pressed) return true;
+    plan_for_each(m, p->budget.all & ~p->budget.eligible & ~p->budget.witnesses)
     {
         if (first <= in->members[m].drain_index) return true;
     }
-    bool can_settle = plan_count(p->eligible & p->complete) >= p->k;
-    bool frees_space = p->witnesses || in->nbands == 0 || p->open_bytes >= in->segment_bytes;
+    bool can_settle = plan_count(p->budget.eligible & p->budget.complete) >= p->budget.k;
+    bool frees_space = p->budget.witnesses || in->nbands == 0 || p->budget.open_bytes >= in->segment_bytes;
     return in->open_idle && can_settle && frees_space;
 }
 
@@ -137,13 +157,13 @@ static void cut(struct plan *p)
 {
     const struct plan_input *in = p->in;
     for (uint64_t first = in->open_first; in->cut && p->nactions < CUTS_MAX && is_cut_due(p, first);) {
-        uint64_t bytes, last = in->cut(in->arg, first, p->cut_bytes, &bytes);
-        check(bytes > 0 && bytes <= p->open_bytes);
+        uint64_t bytes, last = in->cut(in->arg, first, p->budget.cut_bytes, &bytes);
+        check(bytes > 0 && bytes <= p->budget.open_bytes);
         plan_set holders = first_holders(p, bytes);
         act(p, first, last, holders);
-        plan_for_each(m, holders) p->assigned[m] += bytes;
-        plan_for_each(m, p->all & ~holders) p->transit[m] += bytes;
-        p->open_bytes -= bytes;
+        plan_for_each(m, holders) p->budget.assigned[m] += bytes;
+        plan_for_each(m, p->budget.all & ~holders) p->budget.transit[m] += bytes;
+        p->budget.open_bytes -= bytes;
         first = last + 1;
     }
 }
@@ -152,12 +172,12 @@ static void cut(struct plan *p)
 
 static plan_set ready_holders(const struct plan *p, const struct plan_band *b)
 {
-    return b->holders & p->reachable & plan_copies(p, b);
+    return b->holders & p->budget.reachable & plan_copies(p, b);
 }
 
 static bool is_stalled(const struct plan *p, const struct plan_band *b)
 {
-    return !b->proven && b->holders & ~b->confirmed & ~p->complete;
+    return !b->proven && b->holders & ~b->confirmed & ~p->budget.complete;
 }
 
 /* Bands that are about to settle do not count, so the same shortage is not answered twice. If writes wait although the
@@ -170,15 +190,15 @@ static void shed(struct plan *p)
     bool insists = in->pressed;
     for (const struct plan_band *b = in->bands; b < end; b++) {
         if (is_stalled(p, b))
-            plan_for_each(m, p->reachable & ~b->holders) stalled[m] += b->bytes;
+            plan_for_each(m, p->budget.reachable & ~b->holders) stalled[m] += b->bytes;
         else if (!b->proven && b->bytes)
             insists = false;
     }
     for (const struct plan_band *b = in->bands; b < end && can_act(p); b++) {
-        if (!is_stalled(p, b) || !b->bytes || plan_count(ready_holders(p, b)) < p->min) continue;
-        plan_set keeping = p->reachable & ~b->holders;
+        if (!is_stalled(p, b) || !b->bytes || plan_count(ready_holders(p, b)) < p->budget.min) continue;
+        plan_set keeping = p->budget.reachable & ~b->holders;
         bool is_short = insists && keeping;
-        plan_for_each(m, keeping) is_short |= stalled[m] > plan_room(p, m);
+        plan_for_each(m, keeping) is_short |= stalled[m] > budget_room(&p->budget, m);
         if (!is_short) continue;
         plan_for_each(m, keeping) stalled[m] -= b->bytes;
         reassign(p, b, ready_holders(p, b));
@@ -191,11 +211,11 @@ static void shed(struct plan *p)
 /* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */
 static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 {
-    plan_set sound = b->holders & p->eligible & ~p->out;
+    plan_set sound = b->holders & p->budget.eligible & ~p->budget.out;
     plan_for_each(m, sound & ~plan_copies(p, b))
     {
         const struct plan_member *member = &p->in->members[m];
-        bool is_overfull = member->reachable && p->assigned[m] > member->capacity;
+        bool is_overfull = member->reachable && p->budget.assigned[m] > member->capacity;
         if (!member->present || is_overfull) sound &= (plan_set)~plan_one(m);
     }
     return sound;
@@ -203,15 +223,15 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 
 static bool is_sound(const struct plan *p, const struct plan_band *b)
 {
-    return !b->departed && sound_holders(p, b) == b->holders && plan_count(b->holders) == p->k;
+    return !b->departed && sound_holders(p, b) == b->holders && plan_count(b->holders) == p->budget.k;
 }
 
 /* Adds the best of `members` to `holders`, until there are k. */
 static plan_set retain(const struct plan *p, const struct plan_band *b, plan_set holders, plan_set members)
 {
-    if (plan_count(holders | members) <= p->k) return holders | members;
-    while (plan_count(holders) < p->k) {
-        plan_set best = prefer(prefer(members & ~holders, p->reachable), plan_copies(p, b));
+    if (plan_count(holders | members) <= p->budget.k) return holders | members;
+    while (plan_count(holders) < p->budget.k) {
+        plan_set best = prefer(prefer(members & ~holders, p->budget.reachable), plan_copies(p, b));
         holders |= best_taker(p, best, 0);
     }
     return holders;
@@ -226,14 +246,14 @@ static void note_stuck(struct plan *p, plan_set members, enum kv_stuck why)
 static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set holders)
 {
     plan_set copies = plan_copies(p, b), leaving = b->holders & ~holders;
-    plan_set members = p->eligible & (b->proven ? p->reachable : p->complete) & ~b->holders;
+    plan_set members = p->budget.eligible & (b->proven ? p->budget.reachable : p->budget.complete) & ~b->holders;
     plan_set roomy = with_room(p, members, b->bytes);
-    if (plan_count(holders) >= p->k) return holders;
-    if (!(copies & p->reachable) && (copies || !b->proven)) {
+    if (plan_count(holders) >= p->budget.k) return holders;
+    if (!(copies & p->budget.reachable) && (copies || !b->proven)) {
         note_stuck(p, leaving, KV_STUCK_SOURCE);
         return holders;
     }
-    unsigned needed = p->k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
+    unsigned needed = p->budget.k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
     if (possible && copies) p->advancing |= leaving;
     if (possible < needed) note_stuck(p, leaving, plan_count(members) < needed ? KV_STUCK_MEMBERS : KV_STUCK_SPACE);
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
@@ -256,10 +276,10 @@ static void mend(struct plan *p, const struct plan_band *b)
 /* Members that were replaced as holders wait for the band to settle. */
 static void note_unsettled(struct plan *p, const struct plan_band *b)
 {
-    plan_set leaving = (b->proven ? b->keepers : p->all) & ~b->holders;
-    if (b->proven && !(b->copies & p->reachable))
+    plan_set leaving = (b->proven ? b->keepers : p->budget.all) & ~b->holders;
+    if (b->proven && !(b->copies & p->budget.reachable))
         note_stuck(p, leaving, KV_STUCK_SOURCE);
-    else if (b->holders & ~b->confirmed & ~p->reachable)
+    else if (b->holders & ~b->confirmed & ~p->budget.reachable)
         note_stuck(p, leaving, KV_STUCK_MEMBERS);
     else if (b->proven)
         p->advancing |= leaving;
@@ -267,7 +287,7 @@ static void note_unsettled(struct plan *p, const struct plan_band *b)
 
 static unsigned urgency_of(const struct plan *p, const struct plan_band *b)
 {
-    return plan_count(plan_copies(p, b) & p->reachable);
+    return plan_count(plan_copies(p, b) & p->budget.reachable);
 }
 
 static void mend_all(struct plan *p)
@@ -289,13 +309,13 @@ static void mend_all(struct plan *p)
 
 static bool is_at_rest(const struct plan *p, const struct plan_band *b)
 {
-    return b->settled && b->bytes && !(b->holders & ~(p->complete & p->eligible)) && !b->departed;
+    return b->settled && b->bytes && !(b->holders & ~(p->budget.complete & p->budget.eligible)) && !b->departed;
 }
 
 static bool should_merge(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
 {
     uint64_t smaller = min_u64(a->bytes, b->bytes), larger = max_u64(a->bytes, b->bytes);
-    if (larger >= p->band_bytes / SMALL_DIVISOR || !is_at_rest(p, a) || !is_at_rest(p, b)) return false;
+    if (larger >= p->budget.band_bytes / SMALL_DIVISOR || !is_at_rest(p, a) || !is_at_rest(p, b)) return false;
     return larger / MERGE_RATIO <= smaller || larger < p->in->segment_bytes / MERGE_RATIO;
 }
 
@@ -330,7 +350,7 @@ static void tidy(struct plan *p)
 static plan_set emptier_than(const struct plan *p, unsigned source)
 {
     plan_set result = 0;
-    plan_for_each(m, p->eligible & p->complete)
+    plan_for_each(m, p->budget.eligible & p->budget.complete)
     {
         if (p->in->members[m].voter && fill_of(p, m) + FILL_GAP < fill_of(p, source)) result |= plan_one(m);
     }
@@ -340,11 +360,11 @@ static plan_set emptier_than(const struct plan *p, unsigned source)
 /* Returns the members of `targets` that would still be the emptier one after the move. */
 static plan_set helped_by(const struct plan *p, unsigned source, plan_set targets, uint64_t bytes)
 {
-    uint64_t left = fill_with(p, source, p->assigned[source] - bytes);
+    uint64_t left = fill_with(p, source, p->budget.assigned[source] - bytes);
     plan_set result = 0;
     plan_for_each(m, with_room(p, targets, bytes))
     {
-        if (fill_with(p, m, p->assigned[m] + bytes) <= left) result |= plan_one(m);
+        if (fill_with(p, m, p->budget.assigned[m] + bytes) <= left) result |= plan_one(m);
     }
     return result;
 }
@@ -373,15 +393,15 @@ static bool relieve(struct plan *p, unsigned source)
 static uint64_t excess_bytes(const struct plan *p)
 {
     uint64_t share[RAFT_PEERS_MAX] = {0}, assigned = 0, excess = 0;
-    plan_set members = p->eligible & p->complete;
+    plan_set members = p->budget.eligible & p->budget.complete;
     plan_for_each(m, members) share[m] = usable(p, m);
-    plan_for_each(m, members) assigned += p->assigned[m];
-    uint64_t bound = plan_bound(share, members, p->k);
+    plan_for_each(m, members) assigned += p->budget.assigned[m];
+    uint64_t bound = budget_bound(share, members, p->budget.k);
     if (bound == 0) return 0;
     plan_for_each(m, members)
     {
-        uint64_t fair = (uint64_t)((double)min_u64(share[m], bound) / (double)bound * (double)assigned / p->k);
-        excess += p->assigned[m] - min_u64(p->assigned[m], fair);
+        uint64_t fair = (uint64_t)((double)min_u64(share[m], bound) / (double)bound * (double)assigned / p->budget.k);
+        excess += p->budget.assigned[m] - min_u64(p->budget.assigned[m], fair);
     }
     return excess;
 }
@@ -389,7 +409,7 @@ static uint64_t excess_bytes(const struct plan *p)
 /* The fullest member is relieved first. The others wait, or they might pass on bands that they later get back. */
 static void rebalance(struct plan *p)
 {
-    plan_set sources = p->eligible & p->complete & ~indispensable(p, 1);
+    plan_set sources = p->budget.eligible & p->budget.complete & ~indispensable(p, 1);
     while (sources) {
         unsigned fullest = plan_first(sources);
         plan_for_each(m, sources) fullest = fill_of(p, m) > fill_of(p, fullest) ? m : fullest;
@@ -403,7 +423,7 @@ static void rebalance(struct plan *p)
 
 void plan_decide(struct plan *p)
 {
-    if (!p->placing) return;
+    if (!p->budget.placing) return;
     cut(p);
     shed(p);
     mend_all(p);

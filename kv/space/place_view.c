@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "kv/server/server.h"
 #include "kv/store/copies.h"
+#include "kv/store/store.h"
 
 enum { PRESENT_TICKS = 5 };
 
@@ -33,9 +33,9 @@ static void follow_configuration(struct place_view *v, const struct node_seat *s
     place_view_forget_bands(v);
 }
 
-static void take_report(struct place_member *member, struct kv_server *s)
+static void take_report(struct place_member *member, const struct kv__place_env *env)
 {
-    const struct node_report *report = node_member_report(s->node, member->id);
+    const struct node_report *report = node_member_report(*env->node, member->id);
     member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
     if (!member->reachable) return;
     member->report = *report;
@@ -43,23 +43,26 @@ static void take_report(struct place_member *member, struct kv_server *s)
     member->silent_ticks = 0;
 }
 
-static struct plan_member describe(struct place_member *member, const struct node_seat *seat, struct kv_server *s)
+static struct plan_member describe(struct place_member *member, const struct node_seat *seat,
+                                   const struct kv__place_env *env)
 {
-    unsigned flags = kv__member_flags(s->store->map, member->id);
+    unsigned flags = kv__member_flags(env->store->map, member->id);
     bool draining = flags & MEMBER_DRAINING || seat->leaving;
     bool present = member->silent_ticks < PRESENT_TICKS && (member->reachable || !(flags & MEMBER_OUT));
     const struct node_report *report = &member->report;
-    member->drain_index = !draining ? 0 : member->drain_index ? member->drain_index : s->store->applied;
+    member->drain_index = !draining ? 0 : member->drain_index ? member->drain_index : env->store->applied;
     return (struct plan_member){.id = member->id,
                                 .voter = seat->voter,
                                 .witness = member->reachable ? report->witness != 0 : (flags & MEMBER_WITNESS) != 0,
                                 .out = flags & MEMBER_OUT,
                                 .draining = draining,
+                                .leaving = seat->leaving,
                                 .reachable = member->reachable,
                                 .present = present,
                                 .complete = member->reachable && report->complete,
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
+                                .free_bytes = report->free_bytes,
                                 .lost_bytes = report->lost_bytes,
                                 .drain_index = member->drain_index};
 }
@@ -74,25 +77,24 @@ static void refuse_only_witnesses(struct place_view *v, const struct omap *map)
     for (struct plan_member *m = members; m < end; m++) m->witness = kv__member_flags(map, m->id) & MEMBER_WITNESS;
 }
 
-void place_view_members(struct place_view *v, struct kv_server *s)
+void place_view_members(struct place_view *v, const struct kv__place_env *env)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
-    follow_configuration(v, seats, node_seats(s->node, seats));
+    follow_configuration(v, seats, node_seats(*env->node, seats));
     v->awaits_reports = false;
     for (uint32_t m = 0; m < v->input.nmembers; m++) {
-        take_report(&v->members[m], s);
-        v->input.members[m] = describe(&v->members[m], &seats[m], s);
+        take_report(&v->members[m], env);
+        v->input.members[m] = describe(&v->members[m], &seats[m], env);
         v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
     }
-    refuse_only_witnesses(v, s->store->map);
+    refuse_only_witnesses(v, env->store->map);
 }
 
 /* Counting ticks instead of time keeps a paused or isolated node from blaming the others. */
-void place_view_tick(struct place_view *v, struct kv_server *s)
+void place_view_tick(struct place_view *v)
 {
-    for (uint32_t m = 0; m < v->input.nmembers && s->leader; m++)
+    for (uint32_t m = 0; m < v->input.nmembers; m++)
         v->members[m].silent_ticks += v->members[m].silent_ticks < UINT32_MAX;
-    place_view_members(v, s);
 }
 
 /* ---- bands ---- */
@@ -167,13 +169,13 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
     v->input.nbands = count;
 }
 
-void place_view_update(struct place_view *v, struct kv_server *s)
+void place_view_update(struct place_view *v, const struct kv__place_env *env)
 {
-    place_view_members(v, s);
-    update_bands(v, s->store);
-    v->input.settings = kv__copies_load(s->store->map);
-    v->input.open_first = kv__bands_open_first(s->store);
-    v->input.open_bytes = kv__bands_open_bytes(s->store);
-    v->input.segment_bytes = node_room_step(s->node);
-    v->input.band_bytes_max = s->config.band_bytes;
+    place_view_members(v, env);
+    update_bands(v, env->store);
+    v->input.settings = kv__copies_load(env->store->map);
+    v->input.open_first = kv__bands_open_first(env->store);
+    v->input.open_bytes = kv__bands_open_bytes(env->store);
+    v->input.segment_bytes = node_room_step(*env->node);
+    v->input.band_bytes_max = env->config->band_bytes;
 }

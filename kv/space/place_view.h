@@ -1,12 +1,11 @@
 /* place_view.h - gathers the input of the placement policy from the map and from the members' reports.
  *
  * It keeps a compact copy of the band rows, so that a round reads only those that have changed. */
-#ifndef QFS_KV_SERVER_PLACE_VIEW_H
-#define QFS_KV_SERVER_PLACE_VIEW_H
+#ifndef QFS_KV_SPACE_PLACE_VIEW_H
+#define QFS_KV_SPACE_PLACE_VIEW_H
 
+#include "kv/space/place.h"
 #include "kv/space/place_plan.h"
-
-struct kv_server;
 
 struct place_member {
     uint64_t id;
@@ -27,10 +26,10 @@ struct place_view {
 };
 
 /* Updates the members in `input`. */
-void place_view_members(struct place_view *v, struct kv_server *s);
+void place_view_members(struct place_view *v, const struct kv__place_env *env);
 /* Updates all of `input`, except for `open_idle`, `pressed` and `cut`. */
-void place_view_update(struct place_view *v, struct kv_server *s);
-void place_view_tick(struct place_view *v, struct kv_server *s);
+void place_view_update(struct place_view *v, const struct kv__place_env *env);
+void place_view_tick(struct place_view *v);
 void place_view_band_changed(struct place_view *v, uint64_t last);
 void place_view_forget_bands(struct place_view *v);
 /* Returns the member's position, or -1. */

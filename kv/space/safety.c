@@ -97,15 +97,119 @@ bool safety_has_quorum(const struct safety_view *v) { return safety_has_majority
 
 static bool is_working(const struct safety_member *m)
 {
-    return m->votes && !m->silent && !m->fenced && !safety_node_fault(m->status) && !safety_is_catching_up(m->status) &&
+    return !m->silent && !m->fenced && !safety_node_fault(m->status) && !safety_is_catching_up(m->status) &&
            !status_nonzero(m->status->missing_bytes);
 }
 
 unsigned safety_working_voters(const struct safety_view *v)
 {
     unsigned working = 0;
-    for_each_member(m, v) working += is_working(m);
+    for_each_member(m, v) working += m->votes && is_working(m);
     return working;
+}
+
+/* ---- the input of the forecast ---- */
+
+static bool read_census(const struct status *leader, struct census *out)
+{
+    struct buf bytes = {0};
+    if (leader->census) status_decode_hex(leader->census, &bytes);
+    bool valid = bytes.n && census_decode(buf_slice(&bytes), out) == 0;
+    buf_free(&bytes);
+    return valid;
+}
+
+/* Leaders before 0.5.0 report only how many copies there are, so any members may be the ones that have them. */
+static void estimate_census(const struct safety_view *v, struct census *out)
+{
+    static const struct kv_copies_status everywhere = {.settings = {.copies = KV_COPIES_ALL, .min = 1}};
+    const struct kv_copies_status *copies = v->leader->copies ? v->leader->copies : &everywhere;
+    struct budget *b = &out->budget;
+    *out = (struct census){.budget = {.settings = copies->settings, .has_bands = copies->placing}};
+    for_each_member(m, v)
+    {
+        const struct kv_member_copies *known = kv_copies_member(copies, m->id);
+        b->assigned[b->nmembers] = known && copies->placing ? known->held_bytes : 0;
+        b->members[b->nmembers++] = (struct plan_member){.id = m->id,
+                                                         .voter = m->votes,
+                                                         .witness = known && known->witness,
+                                                         .out = known && known->state == KV_MEMBER_OUT,
+                                                         .draining = known && known->state == KV_MEMBER_DRAINING};
+    }
+    budget_derive(b);
+    plan_set sources = 0;
+    for (uint32_t i = 0; i < copies->nmembers; i++)
+        if (copies->members[i].reachable) sources |= budget_find(b, copies->members[i].id);
+    for (unsigned n = 0; n <= RAFT_PEERS_MAX; n++) {
+        bool needs_witness = (b->eligible & ~sources) || n > plan_count(sources & ~b->witnesses);
+        census_spread(out, copies->bytes_by_copies[n], needs_witness ? sources : sources & ~b->witnesses, n);
+    }
+    if (!v->leader->copies) out->fresh[b->all] = status_or(v->leader->bytes, 0);
+    if (!copies->placing) b->open_bytes = census_total(out);
+}
+
+/* A member's own status is newer than its last report to the leader, which may not have arrived at all. */
+static void update_member(struct budget *b, unsigned m, const struct safety_member *seen)
+{
+    struct plan_member *member = &b->members[m];
+    if (!seen->status || seen->silent) return;
+    if (!member->reachable) {
+        member->reachable = member->present = true;
+        member->witness |= status_nonzero(seen->status->witness);
+        member->free_bytes = min_u64(status_or(seen->status->disk_avail, UINT64_MAX), LOG_CAPACITY_MAX);
+        member->capacity = status_or(seen->status->capacity, member->free_bytes + b->assigned[m] + b->open_bytes);
+        member->disk_bytes = status_or(seen->status->disk_total, 0);
+    }
+    if (status_nonzero(seen->status->disk_full)) member->free_bytes = 0;
+    if (!b->placing)
+        member->complete = !safety_is_catching_up(seen->status) && !status_nonzero(seen->status->missing_bytes) &&
+                           !safety_log_is_full(seen->status);
+}
+
+/* Without bands, exactly the complete members have the data that is not lost. */
+static void recount_full_copies(struct census *c)
+{
+    uint64_t lost = c->settled[0], total = census_total(c);
+    *c = (struct census){.budget = c->budget, .promised = c->promised, .settled[0] = lost};
+    c->fresh[c->budget.complete] = total - lost;
+}
+
+static bool is_serving(const struct safety_member *m)
+{
+    return m->status && !m->silent && !m->fenced && status_is(m->status->standing, "voter") &&
+           !status_is(m->status->file_data, "checking") && !status_is(m->status->disk, "late");
+}
+
+static uint64_t backlog_ms(const struct safety_member *m)
+{
+    return m->status ? status_or(m->status->behind_seconds, 0) * (NS_PER_S / NS_PER_MS) : 0;
+}
+
+void safety_input(const struct safety_view *v, struct forecast_input *out)
+{
+    struct budget *b = &out->census.budget;
+    *out = (struct forecast_input){0};
+    if (!v->leader) return;
+    if (!read_census(v->leader, &out->census)) estimate_census(v, &out->census);
+    bool has_quorum = safety_has_quorum(v);
+    for_each_member(seen, v)
+    {
+        plan_set own = budget_find(b, seen->id);
+        if (!own) continue;
+        update_member(b, plan_first(own), seen);
+        if (is_serving(seen)) out->serving |= own;
+        if (is_working(seen) && has_quorum) out->working |= own;
+        out->backlog_ms[plan_first(own)] = backlog_ms(seen);
+    }
+    budget_derive(b);
+    if (!b->placing) recount_full_copies(&out->census);
+}
+
+struct forecast safety_forecast(const struct safety_view *v, const struct forecast_change *change)
+{
+    struct forecast_input in;
+    safety_input(v, &in);
+    return forecast_of(&in, change);
 }
 
 unsigned safety_survives(const struct safety_view *v)

@@ -4,6 +4,7 @@
 #ifndef QFS_KV_SPACE_SAFETY_H
 #define QFS_KV_SPACE_SAFETY_H
 
+#include "kv/space/forecast.h"
 #include "kv/status.h"
 
 struct safety_member {
@@ -34,6 +35,10 @@ const char *safety_outage(const struct safety_view *v);
 /* Returns true if the cluster completes operations. */
 bool safety_has_quorum(const struct safety_view *v);
 unsigned safety_working_voters(const struct safety_view *v);
+/* Gathers the input of the forecast. If the leader runs an earlier release, it is a cautious estimate. */
+void safety_input(const struct safety_view *v, struct forecast_input *out);
+/* Returns the forecast for that input. `change` may be NULL. */
+struct forecast safety_forecast(const struct safety_view *v, const struct forecast_change *change);
 /* Returns how many more members can fail while every file stays readable and writes continue. */
 unsigned safety_survives(const struct safety_view *v);
 /* Returns true if that holds when these members stop. */

@@ -22,6 +22,7 @@ struct kv_copies kv__copies_load(const struct omap *map)
     struct kv_copies settings = {.copies = get_u32(&in)};
     settings.min = get_u32(&in);
     settings.out_after_s = get_u32(&in);
+    if (reader_left(&in)) settings.recorded = get_u32(&in);
     return in.bad || kv_copies_problem(&settings) ? defaults : settings;
 }
 
@@ -42,24 +43,42 @@ uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
     return found.p[0] == ROW_MEMBER_FLAGS && load_ordered(slice_sub(found, 1, found.n - 1), &id) ? id : 0;
 }
 
+static void save_settings(struct omap *map, const struct kv_copies *settings)
+{
+    struct buf row = {0};
+    put_u32(&row, settings->copies);
+    put_u32(&row, settings->min);
+    put_u32(&row, settings->out_after_s);
+    if (settings->recorded) put_u32(&row, settings->recorded);
+    omap_put(map, slice_of(settings_key, sizeof settings_key), buf_slice(&row));
+    buf_free(&row);
+}
+
+static int record_copies(struct omap *map, uint64_t copies)
+{
+    struct kv_copies settings = kv__copies_load(map);
+    if (settings.copies != KV_COPIES_AUTO || copies < 1 || copies > RAFT_PEERS_MAX) return -EINVAL;
+    settings.recorded = (uint32_t)copies;
+    save_settings(map, &settings);
+    return 0;
+}
+
 static int set_copies(struct omap *map, const struct kv_op *op)
 {
     struct kv_copies settings = kv__copies_load(map);
-    struct buf row = {0};
     struct slice stored;
     if (op->flags & ~(KV_COPIES_SET_ALL | KV_COPIES_SET_IF_UNSET)) return -EINVAL;
     if (op->len > UINT32_MAX || op->off > UINT32_MAX) return -EINVAL;
     if (op->flags & KV_COPIES_SET_IF_UNSET && omap_get(map, slice_of(settings_key, sizeof settings_key), &stored))
         return 0;
-    if (op->flags & KV_COPIES_SET_COPIES) settings.copies = (uint32_t)op->len;
+    if (op->flags & KV_COPIES_SET_COPIES) {
+        settings.copies = (uint32_t)op->len;
+        settings.recorded = 0;
+    }
     if (op->flags & KV_COPIES_SET_MIN) settings.min = op->mode;
     if (op->flags & KV_COPIES_SET_OUT_AFTER) settings.out_after_s = (uint32_t)op->off;
     if (kv_copies_problem(&settings)) return -EINVAL;
-    put_u32(&row, settings.copies);
-    put_u32(&row, settings.min);
-    put_u32(&row, settings.out_after_s);
-    omap_put(map, slice_of(settings_key, sizeof settings_key), buf_slice(&row));
-    buf_free(&row);
+    save_settings(map, &settings);
     return 0;
 }
 
@@ -78,6 +97,7 @@ static int mark(struct omap *map, uint64_t id, unsigned mask, unsigned flags)
 int kv__copies_exec(struct omap *map, const struct kv_op *op)
 {
     if (op->code == KV_COPIES_SET) return set_copies(map, op);
+    if (op->code == KV_COPIES_RECORD) return record_copies(map, op->len);
     if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
     check(op->code == KV_MEMBER_DRAIN);
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);

@@ -1,6 +1,6 @@
 /* copies.h - the replicated inputs of placement: the settings, and the role and state of each member.
  *
- *     COPIES                   u32 copies, u32 min, u32 out_after_s
+ *     COPIES                   u32 copies, u32 min, u32 out_after_s, and u32 recorded unless it is 0
  *     MEMBER_FLAGS  ordered id u8 flags
  *
  * A cluster without the first row has the default settings. A member without a row has no flags. */
@@ -22,7 +22,13 @@ static inline struct kv_op kv__op_member_mark(uint64_t id, unsigned mask, unsign
     return (struct kv_op){.code = KV_MEMBER_MARK, .ino = id, .mode = mask, .flags = flags};
 }
 
-/* Executes COPIES_SET, MEMBER_DRAIN or MEMBER_MARK. Returns 0 or -EINVAL. */
+/* The leader records the number that `auto` stands for. Setting the copies again clears it. */
+static inline struct kv_op kv__op_copies_record(uint32_t copies)
+{
+    return (struct kv_op){.code = KV_COPIES_RECORD, .len = copies};
+}
+
+/* Executes COPIES_SET, COPIES_RECORD, MEMBER_DRAIN or MEMBER_MARK. Returns 0 or -EINVAL. */
 int kv__copies_exec(struct omap *map, const struct kv_op *op);
 
 #endif

@@ -366,8 +366,9 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         change_machines(st, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
+    case KV_COPIES_RECORD:
     case KV_MEMBER_MARK:
-        if (st->level >= LEVEL_0_4) kv__copies_exec(st->map, &op);
+        if (st->level >= kv__op_info(op.code)->level) kv__copies_exec(st->map, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_LOCK_EVICT:

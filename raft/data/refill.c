@@ -134,6 +134,7 @@ static void stored(struct log_store *s, int err)
     r->pass.no_space |= err != 0;
     if (err) return;
     r->pass_bytes += bytes;
+    node_own_report(n)->fetched_bytes += bytes;
     if (r->band.last) node__holding_stored(n, r->band.last, r->band.serial, bytes);
     if (r->band.last && !r->band.owed) return;
     r->last = (struct refill_outcome){.lost_bytes = r->last.lost_bytes}; /* it is no longer stuck */

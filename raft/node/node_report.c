@@ -14,7 +14,7 @@ static const size_t fields[] = {
     offsetof(struct node_report, disk_bytes),    offsetof(struct node_report, free_bytes),
     offsetof(struct node_report, capacity),      offsetof(struct node_report, complete),
     offsetof(struct node_report, lost_bytes),    offsetof(struct node_report, degraded),
-    offsetof(struct node_report, disowns),
+    offsetof(struct node_report, fetched_bytes), offsetof(struct node_report, disowns),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

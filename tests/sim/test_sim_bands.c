@@ -516,7 +516,7 @@ static void offered_space_is_writable(uint64_t seed)
     sim_nemesis_free(nemesis);
     sim_load_free(load);
 
-    kv__place_status(cluster->servers[sim_leader(cluster)].kv, &status);
+    kv__place_status(cluster->servers[sim_leader(cluster)].kv->place, &status);
     assert_true(status.avail_bytes > o.disk.capacity);
     put_values('w', (unsigned)(status.avail_bytes / VALUE_BYTES));
     finish();

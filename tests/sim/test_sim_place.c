@@ -9,7 +9,7 @@
 
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 #include "kv/store/copies.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
@@ -52,7 +52,7 @@ static unsigned leading(void) { return (unsigned)leader()->config.node.id - 1; }
 static struct kv_copies_status status(void)
 {
     struct kv_copies_status out;
-    kv__place_status(leader(), &out);
+    kv__place_status(leader()->place, &out);
     return out;
 }
 
@@ -161,7 +161,7 @@ static struct kv_statfs df(void)
 
 static void set_copies(uint32_t copies, uint32_t min, uint32_t out_after_s)
 {
-    REQUIRE(ask(kv_op_copies_set(&(struct kv_copies){copies, min, out_after_s}, KV_COPIES_SET_ALL)) == 0);
+    REQUIRE(ask(kv_op_copies_set(&(struct kv_copies){copies, min, out_after_s, 0}, KV_COPIES_SET_ALL)) == 0);
     sim_sleep(rig.c, 2000);
 }
 

@@ -38,7 +38,8 @@ MODULES = "util daemon admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("base/address.h base/authority.h base/calendar.h base/format.h io/authority.h io/library.h io/store.h "
-          "kv/enroll.h kv/handover.h kv/path.h kv/status.h mount/proc_status.h mount/restart.h "
+          "kv/enroll.h kv/handover.h kv/path.h kv/space/removal.h kv/space/safety.h "
+          "kv/status.h mount/proc_status.h mount/restart.h "
           "mr/settings.h mr/text.h mr/tls.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
@@ -52,7 +53,7 @@ SUBFOLDERS = {
     "kv/lock": ".",
     "kv/store": ". lock proto",
     "kv/client": ". proto",
-    "kv/space": ". proto server store",
+    "kv/space": ". proto store",
     "kv/server": ". lock proto space store",
     "mount/caller": ".",
     "mount/inotify": ". kernel",

@@ -377,6 +377,8 @@ bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes) { retur
 struct node_report *node_own_report(struct node *n) { return NULL; }
 const struct node_report *node_member_report(struct node *n, uint64_t id) { return NULL; }
 
+void node_set_copies(struct node *n, uint32_t target, uint32_t min) {}
+
 uint64_t node_members_index(const struct node *n) { return 0; }
 
 /* What a change does to the members is tested on the real node. */

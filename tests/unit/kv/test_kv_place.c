@@ -42,7 +42,7 @@ static void add_member(uint64_t gib)
 static void begin(uint32_t copies, const unsigned *disks)
 {
     in = (struct plan_input){
-        .settings = {copies, 1, 60}, .bands = bands, .open_first = 1, .segment_bytes = MIB, .cut = cut};
+        .settings = {copies, 1, 60, 0}, .bands = bands, .open_first = 1, .segment_bytes = MIB, .cut = cut};
     moved_bytes = 0;
     for (; *disks; disks++) add_member(*disks);
 }
@@ -85,8 +85,8 @@ static void apply(const struct plan_action *action)
 
 static bool confirm(struct plan_band *b)
 {
-    bool has_source = !b->proven || b->copies & plan.reachable;
-    plan_set more = has_source ? b->holders & plan.reachable & ~b->confirmed : 0;
+    bool has_source = !b->proven || b->copies & plan.budget.reachable;
+    plan_set more = has_source ? b->holders & plan.budget.reachable & ~b->confirmed : 0;
     if (!more) return false;
     if (b->proven) moved_bytes += plan_count(more & ~b->copies) * b->bytes;
     b->confirmed |= more;
@@ -120,7 +120,8 @@ static uint64_t write_up_to(uint64_t bytes)
     uint64_t written = 0;
     for (;;) {
         plan_survey(&plan, &in);
-        uint64_t more = min_u64(min_u64(bytes - written, plan_available(&plan)), plan.cut_bytes) / MIB * MIB;
+        uint64_t more =
+            min_u64(min_u64(bytes - written, budget_available(&plan.budget)), plan.budget.cut_bytes) / MIB * MIB;
         if (more == 0) break;
         in.open_bytes += more;
         written += more;
@@ -150,11 +151,11 @@ static void drain(unsigned m)
 static void computes_the_bound(void **state)
 {
     const uint64_t space[RAFT_PEERS_MAX] = {4, 4, 8, 12, 16, 1000};
-    assert_int_equal(plan_bound(space, 31, 3), 14);
-    assert_int_equal(plan_bound(space, 31, 5), 4);
-    assert_int_equal(plan_bound(space, 31, 1), 44);
-    assert_int_equal(plan_bound(space, A | B | 32, 2), 8);
-    assert_int_equal(plan_bound(space, A | B, 3), 0);
+    assert_int_equal(budget_bound(space, 31, 3), 14);
+    assert_int_equal(budget_bound(space, 31, 5), 4);
+    assert_int_equal(budget_bound(space, 31, 1), 44);
+    assert_int_equal(budget_bound(space, A | B | 32, 2), 8);
+    assert_int_equal(budget_bound(space, A | B, 3), 0);
 }
 
 static void validates_and_stores_the_settings(void **state)
@@ -200,9 +201,9 @@ static void fills_unequal_disks(void **state)
     } layouts[] = {{3, {4, 4, 8, 12, 16}, 14}, {2, {2, 2, 40}, 4}, {3, {2, 3, 3, 8, 8}, 8}, {1, {1, 7}, 8}};
     for (size_t i = 0; i < sizeof layouts / sizeof *layouts; i++) {
         begin(layouts[i].copies, layouts[i].disks);
-        uint64_t offered = (plan_survey(&plan, &in), plan_available(&plan)), written = write_up_to(UINT64_MAX);
+        uint64_t offered = (plan_survey(&plan, &in), budget_available(&plan.budget)), written = write_up_to(UINT64_MAX);
         assert_in_range(written, layouts[i].bound * GIB / 100 * 93, layouts[i].bound * GIB);
-        assert_true(written + plan.band_bytes >= offered);
+        assert_true(written + plan.budget.band_bytes >= offered);
         assert_int_equal(status.bytes_by_copies[layouts[i].copies], written);
         assert_int_equal(moved_bytes, 0);
         for (unsigned m = 0; m < in.nmembers; m++) assert_true(held(m) < in.members[m].capacity);
@@ -282,8 +283,8 @@ static void repairs_only_after_the_delay_and_fewest_copies_first(void **state)
     decide();
     const struct plan_band *first = bands;
     while (first->first != plan.actions[0].first) first++;
-    assert_int_equal(plan_count(first->copies & plan.reachable), 1);
-    for (unsigned m = 0; m < in.nmembers; m++) assert_true(plan.incoming[m] <= 5 * plan.band_bytes);
+    assert_int_equal(plan_count(first->copies & plan.budget.reachable), 1);
+    for (unsigned m = 0; m < in.nmembers; m++) assert_true(plan.incoming[m] <= 5 * plan.budget.band_bytes);
     come_to_rest();
     assert_int_equal(status.bytes_by_copies[3], 6 * GIB);
     assert_int_equal(held(0) + held(1), 0);
@@ -417,11 +418,11 @@ static void a_member_that_lost_a_disk_does_not_stop_writes(void **state)
         assert_int_equal(write_up_to(GIB), 0); /* It has all its data, and is merely full. */
         in.members[0].complete = false;
         plan_survey(&plan, &in);
-        assert_in_range(plan_available(&plan), 3 * GIB, 4 * GIB);
+        assert_in_range(budget_available(&plan.budget), 3 * GIB, 4 * GIB);
         in.settings.min = 3 - witnesses;
         in.members[2].capacity = 0;
         plan_survey(&plan, &in);
-        assert_int_equal(plan_available(&plan), 0);
+        assert_int_equal(budget_available(&plan.budget), 0);
     }
 }
 
@@ -440,7 +441,7 @@ static void a_witness_holds_nothing_and_limits_nothing(void **state)
     assert_int_equal(status.effective, 2);
     assert_int_equal(status.survives, 1);
     assert_int_equal(held(2), 0);
-    assert_int_equal(plan_size(&plan), 20 * GIB);
+    assert_int_equal(budget_size(&plan.budget), 20 * GIB);
 }
 
 static void a_witness_keeps_the_newest_data_of_an_outage(void **state)

@@ -1,6 +1,6 @@
 /* admit.c - see admit.h. */
 #include "kv/space/place.h"
-#include "kv/space/space.h"
+#include "kv/server/space.h"
 #include "kv/store/trial.h"
 
 #define RELEASE_NS       (1500 * NS_PER_MS) /* A change waits this long for mounts to release files. */
@@ -192,7 +192,7 @@ static int admit_to_disks(struct applicant *a)
     a->orphans = kv__orphans_count(a->conn, 0);
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
-    bool may_expire = !kv__place_space(s).deleting_is_futile, snapshots = may_expire && kv__snapshots_may_help(s);
+    bool may_expire = !kv__place_balance(s->place).keeps_snapshots, snapshots = may_expire && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
     bool reuses = (died >= useful || fs_unswept(fs)) && patient;

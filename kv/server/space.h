@@ -1,11 +1,11 @@
-/* space.h - the leader's decision whether a change fits on the disks.
- *
- * Once the number of copies is set, the space is what the placement can store in that many copies (place.h).
- * Space that fallocate has reserved is free on the disks, but only writes to allocated ranges may use it. */
+/* space.h - applies the space budget (kv/space/budget.h) to the changes that clients send. */
 #ifndef QFS_KV_SERVER_SPACE_H
 #define QFS_KV_SERVER_SPACE_H
 
 #include "kv/server/server.h"
+
+/* Creates s->place. */
+void kv__space_init(struct kv_server *s);
 
 /* Returns the bytes that new files can still use. */
 uint64_t kv__space_available(struct kv_server *s);

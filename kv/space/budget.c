@@ -1,0 +1,238 @@
+/* budget.c - see budget.h. */
+#include "kv/space/budget.h"
+
+enum {
+    BANDS_PER_DISK = 50,
+    BANDS_PER_WITNESS = 8,
+    BAND_BYTES_MIN = 4096,
+    RESERVE_BANDS = 2, /* the open range, and a band that is settling */
+    RESERVE_SEGMENTS = 3,
+};
+
+/* ---- the members ---- */
+
+/* A member with more than the average cannot use the excess, so it takes one copy of everything and leaves the sum. */
+uint64_t budget_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, unsigned k)
+{
+    if (k == 0 || plan_count(members) < k) return 0;
+    for (;; k--) {
+        uint64_t sum = 0;
+        unsigned largest = plan_first(members);
+        plan_for_each(m, members)
+        {
+            sum += space[m];
+            if (space[m] > space[largest]) largest = m;
+        }
+        if (k == 1 || space[largest] <= sum / k) return sum / k;
+        members &= (plan_set)~plan_one(largest);
+    }
+}
+
+static void classify_members(struct budget *b)
+{
+    b->all = b->voters = b->witnesses = b->out = b->eligible = 0;
+    b->reachable = b->present = b->complete = b->degraded = b->stalled = 0;
+    for (unsigned m = 0; m < b->nmembers; m++) {
+        const struct plan_member *member = &b->members[m];
+        check(member->reachable >= member->complete && member->present >= member->reachable);
+        b->all |= plan_one(m);
+        if (member->witness) b->witnesses |= plan_one(m);
+        if (member->out && !member->reachable) b->out |= plan_one(m);
+        if (member->reachable) b->reachable |= plan_one(m);
+        if (member->present) b->present |= plan_one(m);
+        if (member->complete) b->complete |= plan_one(m);
+        if (!member->witness && !member->draining) b->eligible |= plan_one(m);
+        if (member->voter) b->voters |= plan_one(m);
+        if (member->degraded) b->degraded |= plan_one(m);
+        if (member->stalled) b->stalled |= plan_one(m);
+    }
+}
+
+static void choose_copies(struct budget *b)
+{
+    unsigned voters = 0;
+    plan_for_each(m, b->voters) voters += !b->members[m].draining;
+    unsigned storage = plan_count(b->all & ~b->witnesses), eligible = plan_count(b->eligible);
+    b->min = (unsigned)min_u64(b->settings.min, storage);
+    b->k = (unsigned)max_u64(kv_copies_effective(&b->settings, voters, eligible), b->min);
+    b->placing = storage && (b->has_bands || b->witnesses || b->k < eligible);
+}
+
+static void choose_sizes(struct budget *b)
+{
+    b->band_bytes = b->cut_bytes = b->band_bytes_max ? b->band_bytes_max : BUDGET_BAND_BYTES_MAX;
+    plan_for_each(m, b->present)
+    {
+        uint64_t disk = b->members[m].disk_bytes;
+        if (disk == 0) continue;
+        if (b->eligible & plan_one(m))
+            b->band_bytes = min_u64(b->band_bytes, max_u64(disk / BANDS_PER_DISK, BAND_BYTES_MIN));
+        b->cut_bytes = min_u64(b->cut_bytes, max_u64(disk / BANDS_PER_WITNESS, BAND_BYTES_MIN));
+    }
+    b->cut_bytes = min_u64(b->cut_bytes, b->band_bytes);
+    b->reserve = b->placing ? RESERVE_BANDS * b->cut_bytes + RESERVE_SEGMENTS * b->segment_bytes : 0;
+}
+
+void budget_derive(struct budget *b)
+{
+    check(b->nmembers <= RAFT_PEERS_MAX);
+    classify_members(b);
+    choose_copies(b);
+    choose_sizes(b);
+}
+
+plan_set budget_find(const struct budget *b, uint64_t id)
+{
+    for (unsigned m = 0; m < b->nmembers && id; m++)
+        if (b->members[m].id == id) return plan_one(m);
+    return 0;
+}
+
+uint64_t budget_usable(const struct budget *b, unsigned member)
+{
+    return plan_minus(b->members[member].capacity, b->reserve);
+}
+
+uint64_t budget_room(const struct budget *b, unsigned member)
+{
+    return plan_minus(budget_usable(b, member), b->assigned[member]);
+}
+
+uint64_t budget_holds(const struct budget *b, plan_set members)
+{
+    uint64_t usable[RAFT_PEERS_MAX] = {0};
+    plan_for_each(m, members) usable[m] = budget_usable(b, m);
+    return budget_bound(usable, members, (unsigned)min_u64(b->k, plan_count(members)));
+}
+
+/* Returns the members that lack data and have no space for it, as after the loss of a disk. */
+static plan_set undersized(const struct budget *b)
+{
+    plan_set result = 0;
+    plan_for_each(m, b->reachable & ~b->complete)
+    {
+        if ((b->placing ? b->assigned[m] : b->open_bytes) > b->members[m].capacity) result |= plan_one(m);
+    }
+    return result;
+}
+
+plan_set budget_takers(const struct budget *b) { return b->eligible & b->present & (plan_set)~undersized(b); }
+
+/* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
+ * that merely keep the data until it settles have to make up the number. */
+uint64_t budget_available(const struct budget *b)
+{
+    uint64_t room[RAFT_PEERS_MAX] = {0};
+    plan_set takers = budget_takers(b);
+    unsigned k = (unsigned)min_u64(b->k, plan_count(takers));
+    plan_for_each(m, b->present) room[m] = budget_room(b, m);
+    if (k < b->min) {
+        plan_for_each(m, b->present & ~takers) room[m] = plan_minus(room[m], b->transit[m]);
+        takers = b->present;
+        k = b->min;
+    }
+    return plan_minus(budget_bound(room, takers, k), b->open_bytes);
+}
+
+uint64_t budget_size(const struct budget *b)
+{
+    uint64_t size[RAFT_PEERS_MAX] = {0};
+    plan_set known = 0;
+    plan_for_each(m, b->eligible & ~b->out)
+    {
+        size[m] = b->members[m].disk_bytes;
+        if (size[m]) known |= plan_one(m);
+    }
+    return budget_bound(size, known, (unsigned)min_u64(b->k, plan_count(known)));
+}
+
+plan_set budget_paced(const struct budget *b)
+{
+    plan_set paced = 0;
+    plan_for_each(m, b->complete)
+    {
+        if (b->members[m].capacity > b->assigned[m] + b->segment_bytes) paced |= plan_one(m);
+    }
+    return paced;
+}
+
+/* ---- the cluster as one filesystem ---- */
+
+/* The log adds headers and padding, and leaves up to a sixteenth of each segment unused. On a nearly full disk, it
+ * compacts segments in which all that exceeds a thirteenth. */
+enum { OVERHEAD_DIVISOR = 12 };
+
+/* node_room() can understate the free space by two segments. It omits the rest of the open segment, and it counts a
+ * spare segment twice while that is being prepared. The third segment is for the last writes in flight, which
+ * node_disk_full() counts twice. */
+enum { MARGIN_SEGMENTS = 3 };
+
+/* Between statfs and fallocate, the log may take another segment and the mount may get write-back credit. A small disk
+ * sets only this fraction aside for the credit, or it would seem full. */
+enum { CREDIT_DIVISOR = 16 };
+
+struct budget_balance budget_balance(const struct budget *b)
+{
+    return (struct budget_balance){.bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1,
+                                   .placing = b->placing,
+                                   .keeps_snapshots = plan_count(budget_takers(b)) < b->min,
+                                   .available = budget_available(b),
+                                   .size = budget_size(b),
+                                   .segment_bytes = b->segment_bytes};
+}
+
+static uint64_t free_bytes(const struct budget_balance *b)
+{
+    return min_u64(b->placing ? UINT64_MAX : b->log_free, b->bounded ? b->available : UINT64_MAX);
+}
+
+/* Returns the free space that is needed to write the reserved bytes and `more`. */
+static uint64_t held_back(const struct budget_balance *b, uint64_t more)
+{
+    uint64_t reserved = b->promised.reserved + more;
+    return reserved ? reserved + reserved / OVERHEAD_DIVISOR + MARGIN_SEGMENTS * b->segment_bytes : 0;
+}
+
+static uint64_t pending_bytes(const struct budget_balance *b) { return b->promised.in_flight + b->promised.credit; }
+
+uint64_t budget_unreserved(const struct budget_balance *b) { return plan_minus(free_bytes(b), held_back(b, 0)); }
+
+struct kv_statfs budget_df(const struct budget_balance *b)
+{
+    uint64_t slack = b->segment_bytes + min_u64(KV_LEASE_CREDIT, free_bytes(b) / CREDIT_DIVISOR);
+    uint64_t left = plan_minus(free_bytes(b), slack + pending_bytes(b) + MARGIN_SEGMENTS * b->segment_bytes);
+    uint64_t reservable = left / (OVERHEAD_DIVISOR + 1) * OVERHEAD_DIVISOR; /* the inverse of held_back() */
+    struct kv_statfs df = {.total = b->size, .avail = plan_minus(reservable, b->promised.reserved)};
+    /* A member that is away limits the size, but not what can be written now. */
+    if (b->bounded) df.total = max_u64(df.total, df.avail);
+    return df;
+}
+
+/* The bytes count twice, because large entries leave the ends of segments unused. */
+static bool copies_fit(const struct budget_balance *b, uint64_t bytes)
+{
+    return !b->bounded || bytes <= b->available / 2;
+}
+
+bool budget_fits(const struct budget_balance *b, uint64_t bytes)
+{
+    uint64_t needed = pending_bytes(b) + bytes;
+    return copies_fit(b, needed) && (!b->promised.reserved || needed <= budget_unreserved(b));
+}
+
+/* Write-back credit is granted only from unreserved space, so it does not count against these writes. */
+bool budget_fits_reserved(const struct budget_balance *b, uint64_t bytes)
+{
+    return copies_fit(b, b->promised.in_flight + bytes);
+}
+
+bool budget_fits_reservation(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
+{
+    uint64_t needed = pending_bytes(b) + bytes;
+    return copies_fit(b, needed) && (!reserves || needed + held_back(b, reserves) <= free_bytes(b));
+}
+
+uint64_t budget_shortfall(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
+{
+    return plan_minus(2 * bytes + held_back(b, reserves), free_bytes(b));
+}

@@ -1,0 +1,107 @@
+/* budget.h - the space budget: how much more data fits, from which df, admission, placement and the forecast follow.
+ *
+ * Space is counted in live bytes. A member's *room* is its capacity, less its bands and a reserve. The reserve takes
+ * the data that passes through its log on the way to other members. All functions are pure. */
+#ifndef QFS_KV_SPACE_BUDGET_H
+#define QFS_KV_SPACE_BUDGET_H
+
+#include "kv/kv.h"
+#include "kv/space/plan_set.h"
+
+#define BUDGET_BAND_BYTES_MAX (UINT64_C(1) << 30)
+
+static inline uint64_t plan_minus(uint64_t a, uint64_t b) { return a - min_u64(a, b); }
+
+/* ---- the members ---- */
+
+struct plan_member {
+    uint64_t id;
+    bool voter, witness, out, draining;
+    bool leaving; /* Its removal has begun, which implies `draining`. */
+    bool reachable;
+    bool present;         /* It was reachable in the last few seconds, so its space still counts. */
+    bool complete;        /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
+    bool degraded;        /* One of its data disks is missing or has failed. */
+    bool stalled;         /* It has stopped fetching the bands that it was assigned. */
+    uint64_t capacity;    /* the live bytes that it could store in all */
+    uint64_t disk_bytes;  /* the size of its disks; 0 until it has reported */
+    uint64_t free_bytes;  /* what its log can take now */
+    uint64_t lost_bytes;  /* live data that it should have, and of which it found no copy */
+    uint64_t drain_index; /* The cluster may rely on it for unsettled data up to this index. */
+};
+
+struct budget {
+    struct kv_copies settings;
+    uint32_t nmembers;
+    struct plan_member members[RAFT_PEERS_MAX];
+    uint64_t assigned[RAFT_PEERS_MAX]; /* the bands that name it as a holder */
+    uint64_t transit[RAFT_PEERS_MAX];  /* unproven bands of other members */
+    uint64_t open_bytes;               /* live data outside any band */
+    uint64_t segment_bytes;
+    uint64_t band_bytes_max; /* 0: BUDGET_BAND_BYTES_MAX */
+    bool has_bands;
+
+    /* budget_derive() sets the remaining fields. */
+    bool placing; /* Bands are in use, because some member need not keep everything. */
+    unsigned k;   /* the number of holders that a band should have */
+    unsigned min; /* the setting, but at most the number of storage members */
+    plan_set all, voters, witnesses, out, reachable, present, complete, degraded, stalled;
+    plan_set eligible; /* storage members that are not draining */
+    uint64_t band_bytes, cut_bytes, reserve;
+};
+
+void budget_derive(struct budget *b);
+/* Returns the set that has only this member, which is empty if there is no such member. */
+plan_set budget_find(const struct budget *b, uint64_t id);
+/* Returns the largest x for which the sum of min(space[i], x) over `members` is at least k * x. That much data fits in
+ * k copies on different members. */
+uint64_t budget_bound(const uint64_t space[RAFT_PEERS_MAX], plan_set members, unsigned k);
+/* Returns the room that the member would have without any band. */
+uint64_t budget_usable(const struct budget *b, unsigned member);
+uint64_t budget_room(const struct budget *b, unsigned member);
+/* Returns how much data these members can hold in all, in k copies or else with one on each. */
+uint64_t budget_holds(const struct budget *b, plan_set members);
+/* Returns the storage members whose space counts for new data. */
+plan_set budget_takers(const struct budget *b);
+/* Returns how much more data the cluster can take. */
+uint64_t budget_available(const struct budget *b);
+/* Returns how much data the disks could take if they were empty and needed no reserve. */
+uint64_t budget_size(const struct budget *b);
+/* Returns the members whose logs will have space once the new data has settled, so that writes can wait for them. */
+plan_set budget_paced(const struct budget *b);
+
+/* ---- the cluster as one filesystem ---- */
+
+/* Space that is free on the disks, but has been promised. */
+struct budget_promises {
+    uint64_t reserved;  /* by fallocate; only writes to allocated ranges may use it */
+    uint64_t in_flight; /* changes that have been admitted */
+    uint64_t credit;    /* for the changes of write-back mounts */
+};
+
+struct budget_balance {
+    bool bounded;         /* The number of copies limits the space. Otherwise a majority of the logs does. */
+    bool placing;         /* Bands are in use, so a full log is only a reason to wait. */
+    bool keeps_snapshots; /* A shortage would pass, or deleting old data would not end it. */
+    uint64_t available, size, segment_bytes;
+
+    /* budget_balance() leaves these to the caller. */
+    uint64_t log_free; /* what the logs of a majority can take */
+    struct budget_promises promised;
+};
+
+struct budget_balance budget_balance(const struct budget *b);
+/* Returns the bytes that new files can still use. */
+uint64_t budget_unreserved(const struct budget_balance *b);
+/* Returns the figures of df. A reservation of all available bytes is granted. */
+struct kv_statfs budget_df(const struct budget_balance *b);
+/* Returns whether a change of this size fits beside the promised space. */
+bool budget_fits(const struct budget_balance *b, uint64_t bytes);
+/* The same for a write to a range that fallocate has reserved. */
+bool budget_fits_reserved(const struct budget_balance *b, uint64_t bytes);
+/* The same for a change that also reserves space. */
+bool budget_fits_reservation(const struct budget_balance *b, uint64_t bytes, uint64_t reserves);
+/* Returns how much more free space a refused change needs, not counting the changes in flight. */
+uint64_t budget_shortfall(const struct budget_balance *b, uint64_t bytes, uint64_t reserves);
+
+#endif

@@ -1,0 +1,132 @@
+/* census.c - see census.h. */
+#include "kv/space/census.h"
+
+uint64_t census_total(const struct census *c)
+{
+    uint64_t total = 0;
+    for (unsigned set = 0; set <= c->budget.all; set++) total += census_bytes(c, set);
+    return total;
+}
+
+void census_count(const struct census *c, plan_set members, uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1])
+{
+    memset(bytes_by_copies, 0, (RAFT_PEERS_MAX + 1) * sizeof *bytes_by_copies);
+    for (plan_set set = 0; set <= c->budget.all; set++) {
+        unsigned copies = plan_count(set & members);
+        bytes_by_copies[copies] += c->settled[set];
+        bytes_by_copies[min_u64(copies, c->budget.k)] += c->fresh[set];
+    }
+}
+
+void census_spread(struct census *c, uint64_t bytes, plan_set members, unsigned copies)
+{
+    plan_set sets[PLAN_SETS];
+    unsigned count = 0;
+    for (plan_set set = 0; set <= members; set++)
+        if (!(set & ~members) && plan_count(set) == min_u64(copies, plan_count(members))) sets[count++] = set;
+    for (unsigned i = 0; i < count; i++) c->settled[sets[i]] += bytes / count + (i < bytes % count);
+}
+
+/* ---- the encoding ---- */
+
+/* The order on the wire. */
+#define MEMBER(field) offsetof(struct plan_member, field)
+static const size_t flags[] = {MEMBER(voter),     MEMBER(witness), MEMBER(out),      MEMBER(draining), MEMBER(leaving),
+                               MEMBER(reachable), MEMBER(present), MEMBER(complete), MEMBER(degraded), MEMBER(stalled)};
+#define NFLAGS (sizeof flags / sizeof *flags)
+
+static void put_member(struct buf *out, const struct budget *b, unsigned m)
+{
+    const struct plan_member *member = &b->members[m];
+    uint32_t bits = 0;
+    for (unsigned i = 0; i < NFLAGS; i++) bits |= *(const bool *)((const char *)member + flags[i]) ? 1u << i : 0;
+    put_u64(out, member->id);
+    put_u32(out, bits);
+    put_u64(out, member->capacity);
+    put_u64(out, member->disk_bytes);
+    put_u64(out, member->free_bytes);
+    put_u64(out, b->assigned[m]);
+    put_u64(out, b->transit[m]);
+}
+
+static void get_member(struct reader *in, struct budget *b, unsigned m)
+{
+    struct plan_member *member = &b->members[m];
+    member->id = get_u64(in);
+    uint32_t bits = get_u32(in);
+    for (unsigned i = 0; i < NFLAGS; i++) *(bool *)((char *)member + flags[i]) = bits >> i & 1;
+    member->capacity = get_u64(in);
+    member->disk_bytes = get_u64(in);
+    member->free_bytes = get_u64(in);
+    b->assigned[m] = get_u64(in);
+    b->transit[m] = get_u64(in);
+    in->bad |= member->complete > member->reachable || member->reachable > member->present;
+}
+
+static void put_sets(struct buf *out, const uint64_t bytes[PLAN_SETS])
+{
+    uint32_t count = 0;
+    for (unsigned set = 0; set < PLAN_SETS; set++) count += bytes[set] > 0;
+    put_u32(out, count);
+    for (unsigned set = 0; set < PLAN_SETS; set++) {
+        if (!bytes[set]) continue;
+        put_u32(out, set);
+        put_u64(out, bytes[set]);
+    }
+}
+
+static void get_sets(struct reader *in, unsigned nmembers, uint64_t bytes[PLAN_SETS])
+{
+    for (uint32_t count = get_u32(in); count && !in->bad; count--) {
+        uint32_t set = get_u32(in);
+        in->bad |= set >> nmembers != 0;
+        if (!in->bad) bytes[set] = get_u64(in);
+    }
+}
+
+void census_encode(const struct census *c, struct buf *out)
+{
+    const struct budget *b = &c->budget;
+    put_u32(out, b->settings.copies);
+    put_u32(out, b->settings.min);
+    put_u32(out, b->settings.out_after_s);
+    put_u32(out, b->settings.recorded);
+    put_u8(out, b->has_bands);
+    put_u64(out, b->open_bytes);
+    put_u64(out, b->segment_bytes);
+    put_u64(out, b->band_bytes_max);
+    put_u64(out, c->promised.reserved);
+    put_u64(out, c->promised.in_flight);
+    put_u64(out, c->promised.credit);
+    put_u32(out, b->nmembers);
+    for (unsigned m = 0; m < b->nmembers; m++) put_member(out, b, m);
+    put_sets(out, c->settled);
+    put_sets(out, c->fresh);
+}
+
+/* A later release may append fields. */
+int census_decode(struct slice in, struct census *out)
+{
+    struct reader r = reader_of(in);
+    struct budget *b = &out->budget;
+    *out = (struct census){0};
+    b->settings.copies = get_u32(&r);
+    b->settings.min = get_u32(&r);
+    b->settings.out_after_s = get_u32(&r);
+    b->settings.recorded = get_u32(&r);
+    b->has_bands = get_u8(&r);
+    b->open_bytes = get_u64(&r);
+    b->segment_bytes = get_u64(&r);
+    b->band_bytes_max = get_u64(&r);
+    out->promised.reserved = get_u64(&r);
+    out->promised.in_flight = get_u64(&r);
+    out->promised.credit = get_u64(&r);
+    b->nmembers = get_u32(&r);
+    if (b->nmembers > RAFT_PEERS_MAX || kv_copies_problem(&b->settings)) return QE_FRAME;
+    for (unsigned m = 0; m < b->nmembers; m++) get_member(&r, b, m);
+    get_sets(&r, b->nmembers, out->settled);
+    get_sets(&r, b->nmembers, out->fresh);
+    if (r.bad) return QE_FRAME;
+    budget_derive(b);
+    return 0;
+}

@@ -1,0 +1,223 @@
+/* forecast.c - see forecast.h. A change is applied to a copy of the input, which is then assessed like any other. */
+#include "kv/space/forecast.h"
+
+/* ---- assessing a state ---- */
+
+static bool is_enough(const struct budget *b, uint64_t free_bytes) { return free_bytes > b->segment_bytes / 2; }
+
+plan_set forecast_logs_with_space(const struct budget *b)
+{
+    plan_set result = 0;
+    plan_for_each(m, b->reachable) result |= is_enough(b, b->members[m].free_bytes) ? plan_one(m) : 0;
+    return result;
+}
+
+static bool is_majority(const struct budget *b, plan_set members)
+{
+    return plan_count(members & b->voters) > plan_count(b->voters) / 2;
+}
+
+static plan_set keeping_up(const struct forecast_input *in)
+{
+    plan_set result = 0;
+    plan_for_each(m, in->working) result |= in->backlog_ms[m] <= FORECAST_BACKLOG_MAX_MS ? plan_one(m) : 0;
+    return result;
+}
+
+/* Returns what the logs of a majority can take. */
+static uint64_t log_free(const struct budget *b)
+{
+    uint64_t most = 0;
+    plan_for_each(m, b->reachable)
+    {
+        plan_set as_much = 0;
+        for (unsigned other = 0; other < b->nmembers; other++)
+            if (b->members[other].free_bytes >= b->members[m].free_bytes) as_much |= plan_one(other);
+        if (is_majority(b, as_much & b->reachable)) most = max_u64(most, b->members[m].free_bytes);
+    }
+    return most;
+}
+
+static uint64_t first_id(const struct budget *b, plan_set set) { return set ? b->members[plan_first(set)].id : 0; }
+
+static uint64_t fullest_id(const struct budget *b)
+{
+    plan_set takers = budget_takers(b);
+    if (!takers) return 0;
+    unsigned fullest = plan_first(takers);
+    plan_for_each(m, takers) fullest = budget_room(b, m) < budget_room(b, fullest) ? m : fullest;
+    return b->members[fullest].id;
+}
+
+static struct budget without(struct budget b, plan_set stopped)
+{
+    plan_for_each(m, stopped) b.members[m].reachable = b.members[m].present = b.members[m].complete = false;
+    budget_derive(&b);
+    return b;
+}
+
+static void note_fault(struct forecast *f, enum forecast_fault fault, uint64_t member)
+{
+    f->writes &= fault == FORECAST_UNREADABLE;
+    if (f->fault) return;
+    f->fault = fault;
+    f->limiting = member;
+}
+
+static struct forecast assess(const struct forecast_input *in, plan_set stopped)
+{
+    const struct budget b = without(in->census.budget, stopped);
+    struct budget_balance balance = budget_balance(&b);
+    balance.log_free = log_free(&b);
+    balance.promised = in->census.promised;
+    const struct kv_statfs df = budget_df(&balance);
+    plan_set able = keeping_up(in) & b.voters & ~stopped, storing = able & forecast_logs_with_space(&b);
+    struct forecast f = {.limiting = fullest_id(&b),
+                         .quorum = is_majority(&b, able),
+                         .writes = true,
+                         .voters = plan_count(b.voters),
+                         .storage_members = plan_count(b.all & ~b.witnesses),
+                         .copies = b.k,
+                         .size_bytes = df.total,
+                         .avail_bytes = df.avail};
+    census_count(&in->census, in->serving & b.reachable, f.bytes_by_copies);
+    if (!f.quorum) note_fault(&f, FORECAST_NO_QUORUM, first_id(&b, b.voters & ~able & ~stopped));
+    if (f.bytes_by_copies[0]) note_fault(&f, FORECAST_UNREADABLE, 0);
+    if (!is_majority(&b, storing)) note_fault(&f, FORECAST_LOGS_FULL, first_id(&b, able & ~storing));
+    if (plan_count(b.present & in->serving) < b.min) note_fault(&f, FORECAST_TOO_FEW, 0);
+    if (!is_enough(&b, budget_unreserved(&balance))) note_fault(&f, FORECAST_NO_SPACE, f.limiting);
+    return f;
+}
+
+/* Data that is written later gets only k copies, however many the present data has. */
+static unsigned count_survived(const struct forecast_input *in, plan_set stopped)
+{
+    const struct budget *b = &in->census.budget;
+    unsigned fatal = b->k;
+    for (plan_set more = 0; more <= b->all; more++)
+        if (plan_count(more) < fatal && assess(in, stopped | more).fault) fatal = plan_count(more);
+    return fatal ? fatal - 1 : 0;
+}
+
+/* ---- applying a change ---- */
+
+static plan_set move_position(plan_set set, unsigned from, unsigned to)
+{
+    return (plan_set)(((set & ~plan_one(to)) | (set & plan_one(from) ? plan_one(to) : 0)) & ~plan_one(from));
+}
+
+static void remove_member(struct forecast_input *in, unsigned m)
+{
+    struct budget *b = &in->census.budget;
+    unsigned last = --b->nmembers;
+    b->members[m] = b->members[last];
+    b->assigned[m] = b->assigned[last];
+    in->backlog_ms[m] = in->backlog_ms[last];
+    in->serving = move_position(in->serving, last, m);
+    in->working = move_position(in->working, last, m);
+}
+
+static void add_member(struct forecast_input *in, const struct forecast_change *change)
+{
+    struct budget *b = &in->census.budget;
+    if (b->nmembers == RAFT_PEERS_MAX) return;
+    unsigned m = b->nmembers++;
+    b->members[m] = (struct plan_member){.id = change->join.id,
+                                         .witness = change->join.witness,
+                                         .reachable = true,
+                                         .present = true,
+                                         .complete = true,
+                                         .capacity = change->join.capacity,
+                                         .disk_bytes = change->join.disk_bytes,
+                                         .free_bytes = change->join.capacity};
+    b->assigned[m] = in->backlog_ms[m] = 0;
+    in->serving |= plan_one(m);
+    in->working |= plan_one(m);
+}
+
+static uint64_t resized(uint64_t bytes, const struct forecast_change *change)
+{
+    return plan_minus(bytes + change->disk.added_bytes, change->disk.removed_bytes);
+}
+
+static void change_members(struct forecast_input *in, const struct forecast_change *change)
+{
+    struct budget *b = &in->census.budget;
+    plan_for_each(m, budget_find(b, change->leave)) remove_member(in, m);
+    if (change->join.id && !budget_find(b, change->join.id)) add_member(in, change);
+    plan_for_each(m, budget_find(b, change->promote[0]) | budget_find(b, change->promote[1])) b->members[m].voter =
+        true;
+    plan_for_each(m, budget_find(b, change->disk.member))
+    {
+        b->members[m].capacity = resized(b->members[m].capacity, change);
+        b->members[m].disk_bytes = resized(b->members[m].disk_bytes, change);
+    }
+    if (change->settings) b->settings = *change->settings;
+    budget_derive(b);
+}
+
+/* Gives each member the part of the data that rebalancing aims at. */
+static void assign_shares(struct budget *b, plan_set holders, uint64_t bytes)
+{
+    uint64_t limit = budget_holds(b, holders);
+    double fill = bytes < limit ? (double)bytes / (double)limit : 1;
+    b->open_bytes = b->placing ? 0 : bytes;
+    plan_for_each(m, b->all)
+    {
+        uint64_t share = b->placing && holders & plan_one(m) ? min_u64(budget_usable(b, m), limit) : 0;
+        b->transit[m] = 0;
+        b->assigned[m] = (uint64_t)((double)share * fill);
+        if (holders & plan_one(m))
+            b->members[m].free_bytes = plan_minus(b->members[m].capacity, b->assigned[m] + b->open_bytes);
+    }
+}
+
+/* Places the data anew, and returns how much of it does not fit. A member of unknown size may have any space. */
+static uint64_t settle(struct census *c, uint64_t readable, uint64_t unreadable)
+{
+    struct budget *b = &c->budget;
+    plan_set holders = b->eligible & ~b->out;
+    unsigned copies = (unsigned)min_u64(b->k, plan_count(holders));
+    uint64_t excess = plan_minus(readable, budget_holds(b, holders));
+    plan_for_each(m, holders) excess = b->members[m].disk_bytes ? excess : 0;
+    assign_shares(b, holders, readable);
+    memset(c->settled, 0, sizeof c->settled);
+    memset(c->fresh, 0, sizeof c->fresh);
+    c->settled[0] = unreadable;
+    census_spread(c, readable - excess, holders, copies);
+    census_spread(c, excess, holders, copies ? copies - 1 : 0);
+    return excess;
+}
+
+static uint64_t apply(struct forecast_input *in, const struct forecast_change *change)
+{
+    const struct budget *b = &in->census.budget;
+    uint64_t total = census_total(&in->census), by_copies[RAFT_PEERS_MAX + 1];
+    plan_set wiped = change->disk.loses_data ? budget_find(b, change->disk.member) : 0;
+    unsigned k = b->k;
+    census_count(&in->census, b->reachable & ~wiped, by_copies);
+    change_members(in, change);
+    bool moves_data = change->leave || change->join.id || change->disk.member || b->k != k;
+    return moves_data ? settle(&in->census, total - by_copies[0], by_copies[0]) : 0;
+}
+
+struct forecast forecast_of(const struct forecast_input *in, const struct forecast_change *change)
+{
+    static const struct forecast_change none;
+    const struct budget *before = &in->census.budget;
+    struct forecast_input after = *in;
+    plan_set stopped = 0;
+    if (!change) change = &none;
+    uint64_t excess = apply(&after, change);
+    for (unsigned i = 0; i < RAFT_PEERS_MAX; i++) stopped |= budget_find(&after.census.budget, change->stop[i]);
+    struct forecast f = assess(&after, stopped);
+    f.survives = count_survived(&after, stopped);
+    f.excess_bytes = excess;
+    plan_for_each(m, budget_find(before, change->disk.member))
+    {
+        uint64_t capacity = resized(before->members[m].capacity, change);
+        f.displaced_bytes = plan_minus(before->assigned[m] + before->open_bytes, capacity);
+    }
+    check(f.fault == FORECAST_OK || f.survives == 0);
+    return f;
+}
