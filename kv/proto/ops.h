@@ -23,6 +23,7 @@ enum {
     KV_EXCLUSIVE = 1, /* As O_EXCL. */
     KV_AT_END = 1,    /* As O_APPEND. */
     KV_HELD_OPEN = 1, /* The caller's mount has the removed file open. */
+    KV_DESPITE_LOCKS = 1,
 };
 
 enum kv_kind {
@@ -135,6 +136,10 @@ enum kv_events {
     X(TMPFILE, 29, FILE_CHANGE, 0_2, WRITER, CLIENT, ALWAYS, NONE, A_INO | A_MODE | A_OWNER | A_FLAGS, R_ATTR) \
     /* FLAGS holds FS_FLAG_*, and MODE selects the flags that may change. */ \
     X(SETFLAGS, 30, FILE_CHANGE, 0_2, WRITER, CLIENT, NEVER, ATTRIBUTES, A_INO | A_FLAGS | A_MODE, R_ATTR) \
+    /* Removes NAME if it is still inode OFF at version OFF2 (else QE_MISMATCH) and has no locks (else ETXTBSY). */ \
+    /* A nonzero INO2 takes its place, by way of the temporary name NAME2. FLAGS may be KV_DESPITE_LOCKS. */ \
+    X(DISPLACE, 215, FILE_CHANGE, 0_5, WRITER, CLIENT, SOMETIMES, OWN, \
+      A_INO | A_NAME | A_OFF | A_OFF2 | A_INO2 | A_NAME2 | A_FLAGS, 0) \
     /* See fs_rewrite(). OFF2 is the fingerprint. */ \
     X(REWRITE, 116, CHANGE, 0_2, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
     \

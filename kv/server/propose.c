@@ -134,6 +134,7 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
         rows = rows_of_steps(s, op->data);
         break;
     case KV_RENAME:
+    case KV_DISPLACE:
     case KV_FALLOCATE:
     case KV_LOCK_RECALL:
     case KV_LOCK_EVICT:

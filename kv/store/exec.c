@@ -4,6 +4,7 @@
  * Compare-and-set of contents that are not inline is the one change that cannot be decided from the map alone,
  * because the bytes are in the log. It comes back undecided; the leader compares (kv/cas.c) and proposes again with
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
+#include "kv/lock/rows.h"
 #include "kv/store/changes.h"
 #include "kv/store/copies.h"
 #include "kv/store/locks.h"
@@ -189,7 +190,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     return !undecided;
 }
 
-bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry, struct kv_reply *r)
+static bool exec_watched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
+                         struct kv_reply *r)
 {
     struct kv__before before;
     struct buf entries = {0};
@@ -200,6 +202,43 @@ bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, cons
     kv__feed_after(st, op, decided && r->status >= 0 ? r : NULL, &entries);
     buf_free(&before.keys);
     return decided;
+}
+
+/* A delegated table counts, because only its mount knows what it holds. */
+static bool has_locks(const struct kv__store *st, uint64_t ino)
+{
+    uint64_t next = ino - 1;
+    return kv__lock_next_id(st->map, LOCK_ROW_TABLE, &next) && next == ino;
+}
+
+/* The steps are ordinary operations, so watches and the change feed see them as such. A mount has no use for this
+ * operation, and its cache would not learn of the changed names. */
+static int displace(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry)
+{
+    struct fs_attr found;
+    struct kv_reply reply = {.index = index};
+    if (st->level < LEVEL_0_5) return -EOPNOTSUPP;
+    if (st->cur.mount || op->flags > KV_DESPITE_LOCKS) return -EINVAL;
+    int err = kv_changes_snapshot(op);
+    if (!err) err = fs_lookup(&st->fs, op->ino, op->name, &found);
+    if (err) return err == -ENOENT ? QE_MISMATCH : err;
+    if (found.ino != op->off || found.version != op->off2) return QE_MISMATCH;
+    if (!op->flags && has_locks(st, found.ino)) return -ETXTBSY;
+
+    const struct kv_op unlink = {.code = KV_UNLINK, .ino = op->ino, .name = op->name, .caller = op->caller};
+    const struct kv_op link = {.code = KV_LINK, .ino = op->ino2, .ino2 = op->ino, .name = op->name2, .caller = op->caller};
+    const struct kv_op rename = {
+        .code = KV_RENAME, .ino = op->ino, .name = op->name2, .ino2 = op->ino, .name2 = op->name, .caller = op->caller};
+    exec_watched(st, op->ino2 ? &link : &unlink, index, entry, &reply);
+    if (op->ino2 && reply.status == 0) exec_watched(st, &rename, index, entry, &reply);
+    return reply.status;
+}
+
+bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry, struct kv_reply *r)
+{
+    if (op->code != KV_DISPLACE) return exec_watched(st, op, index, entry, r);
+    r->status = displace(st, op, index, entry);
+    return true;
 }
 
 /* Either branch may be taken. */
@@ -221,6 +260,7 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
     switch (op->code) {
     case KV_CREATE:         /* opening what exists needs no space */
         return fs_lookup(&st->fs, op->ino, op->name, &attr) ? -ENOSPC : 0;
+    case KV_DISPLACE: return op->ino2 ? -ENOSPC : 0;
     case KV_TXN: return txn_full_disk_error(op->data);
     case KV_FALLOCATE:      /* punching a hole is a way to make room: FALLOC_FL_PUNCH_HOLE */
         return op->flags & 2 ? 0 : -ENOSPC;

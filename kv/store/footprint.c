@@ -123,6 +123,10 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
         if (op->code == KV_RENAME) use_name(w, op->ino2, KV_ACCESS_WRITE, op->name2, KV_ACCESS_MOVE);
         break;
+    case KV_DISPLACE:
+        use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
+        use(w, op->ino2, KV_ACCESS_MOVE);
+        break;
     case KV_LEASE_RESUME:
         use_conditions(w, op->data);
         break;
