@@ -129,6 +129,7 @@ struct raft {
     uint64_t acked, ack_round;
     uint64_t installed_in; /* the term in which a snapshot was installed last */
     bool forsaken;         /* a leader lacked what is committed here */
+    uint64_t contradictor; /* the member whose conflicting entries have set `forsaken`, or 0 */
     bool ack_now;
     uint64_t ack_at; /* 0: nothing is held back */
     bool installing;

@@ -109,17 +109,38 @@ static bool previous_matches(const struct raft *r, const struct raft_msg *m)
     return m->index < r->terms.base || (m->index <= r->terms.last && raft__term_at(&r->terms, m->index) == m->log_term);
 }
 
+static void forsake(struct raft *r, const struct raft_msg *m)
+{
+    r->forsaken = true;
+    r->leader = 0;
+    trace_error(r->config.trace, "raft %" PRIu64 ": the leader, node %" PRIu64 ", lacks entries that are committed here, up to %" PRIu64
+                ": other members have lost data. This node has stopped replicating; see \"Committed entries are gone\" in "
+                "TROUBLESHOOTING.md", r->config.id, m->from, r->commit);
+}
+
+/* A leader whose entries contradict committed ones has a forked history, too. The node resumes only if another leader
+ * shows that it has all of them. */
+static void compare_histories(struct raft *r, const struct raft_msg *m, bool meets)
+{
+    if (m->term < r->hard.term || r->hard.standing != RAFT_VOTER || r->role == RAFT_LEADER) return;
+    bool contradicts = meets ? count_known(r, m, r->commit) == UINT32_MAX : m->index <= r->commit;
+    if (contradicts && !r->forsaken) {
+        raft__become_follower(r, r->hard.term, 0);
+        forsake(r, m);
+        r->contradictor = m->from;
+    } else if (r->contradictor && r->contradictor != m->from && meets && m->index >= r->commit) {
+        r->forsaken = false;
+        r->contradictor = 0;
+    }
+}
+
 /* No leader by the rules lacks what is committed: a majority has lost it. They may be in the same terms again, so that their
  * entries look like those here and are others: this node keeps what it has, and takes no part any more. (After an install an
  * APPEND from before may still come.) */
 static bool lacks_committed(struct raft *r, const struct raft_msg *m)
 {
     if (m->round <= r->ack_round || m->last >= r->commit || r->installed_in == m->term) return false;
-    r->forsaken = true;
-    r->leader = 0;
-    trace_error(r->config.trace, "raft %" PRIu64 ": the leader, node %" PRIu64 ", lacks entries that are committed here, up to %" PRIu64
-                ": other members have lost data. This node has stopped replicating; see \"Committed entries are gone\" in "
-                "TROUBLESHOOTING.md", r->config.id, m->from, r->commit);
+    forsake(r, m);
     return true;
 }
 
@@ -128,6 +149,7 @@ void raft__on_append(struct raft *r, const struct raft_msg *m)
     const char *why = append_nonsense(m);
     if (!why) why = members_nonsense(m);
     bool meets = previous_matches(r, m);
+    if (!why) compare_histories(r, m, meets);
     uint64_t sure = m->term == r->hard.term ? max_u64(r->commit, r->matched) : r->commit;
     sure = max_u64(sure, min_u64(r->before.index, r->terms.last)); /* committed, whether we know it or not: member.c */
     uint32_t skip = why || !meets ? 0 : count_known(r, m, sure);

@@ -459,7 +459,9 @@ static void test_contradicting_what_is_committed_is_nonsense(void **state)
     assert_int_equal(RIG_DROPPED(g), 2);
     assert_int_equal(g->last, 7);
     assert_int_equal(RIG_TERM(g), 3); /* nor is its term believed */
+    assert_true(raft_forsaken(g->r));
     rig_append(g, 3, 4, 6, 3, 1, 4, 0);
+    assert_false(raft_forsaken(g->r));
     assert_int_equal(g->log[7].term, 4);
     rig_append(g, 3, 4, 6, 3, 1, 3, 0); /* against what this very leader sent before */
     assert_int_equal(g->log[7].term, 4);
