@@ -188,6 +188,7 @@ static void pass_on_target(struct kv__place *pl)
     struct budget b = {.settings = kv__copies_load(pl->env.store->map), .nmembers = in->nmembers};
     memcpy(b.members, in->members, sizeof b.members);
     budget_derive(&b);
+    if (pl->env.config->manual_bands) b.k = b.min = 1;
     node_set_copies(node_of(pl), b.k, b.min);
 }
 

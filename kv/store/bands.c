@@ -239,6 +239,7 @@ static bool load_claimed(const struct kv__store *st, uint64_t member, const stru
 {
     if (!kv__band_from(st->map, claim->last, b) || b->last != claim->last) return false;
     if (b->generation != claim->generation) return false;
+    if (st->level >= LEVEL_0_5) return band_claim_differs(b, member, claim->holding);
     return band_has(&b->holders, member) && band_holding_of(b, member) != claim->holding;
 }
 
@@ -250,8 +251,9 @@ bool kv__band_claim_has_effect(const struct kv__store *st, uint64_t member, cons
 
 static void confirm(struct band *b, uint64_t member)
 {
-    band_add(&b->confirmed, member);
     band_remove(&b->lacking, member);
+    if (!band_has(&b->holders, member)) return;
+    band_add(&b->confirmed, member);
     if (!band_settled(b)) return;
     b->settled_generation = b->generation;
     b->keepers = b->holders;
@@ -271,7 +273,7 @@ static void record_claims(struct kv__store *st, uint64_t member, struct slice cl
     for (struct reader r = reader_of(claims); band_claim_next(&r, &claim);) {
         if (!load_claimed(st, member, &claim, &b)) continue;
         band_remove(&b.excused, member);
-        if (claim.holding == BAND_EXCUSED) band_add(&b.excused, member);
+        if (claim.holding == BAND_EXCUSED && band_has(&b.holders, member)) band_add(&b.excused, member);
         if (claim.holding == BAND_LACKING)
             retract(&b, member);
         else

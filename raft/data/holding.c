@@ -26,13 +26,23 @@ bool node__band_at(const struct node *n, uint64_t index, struct band *out)
     return node__band_from(n, index, out) && out->first <= index;
 }
 
-bool node__owes(const struct node *n, uint64_t index, uint64_t *until)
+static bool has_role(const struct node *n, uint64_t index, uint64_t *until, bool (*role)(const struct band *, uint64_t))
 {
     struct band b;
     *until = UINT64_MAX;
     if (!node__band_from(n, index, &b)) return true;
     *until = index < b.first ? b.first - 1 : b.last;
-    return index < b.first || band_owed_by(&b, n->cfg.id);
+    return index < b.first || !b.keepers.n || role(&b, n->cfg.id);
+}
+
+bool node__owes(const struct node *n, uint64_t index, uint64_t *until)
+{
+    return has_role(n, index, until, band_owed_by);
+}
+
+bool node__keeps(const struct node *n, uint64_t index, uint64_t *until)
+{
+    return has_role(n, index, until, band_involves);
 }
 
 /* ---- duties ---- */
@@ -83,12 +93,12 @@ static enum band_holding finding_of(const struct duty *d)
     return d->state == DUTY_EXCUSED ? BAND_EXCUSED : BAND_LACKING;
 }
 
-static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLETE && d->recorded == BAND_COMPLETE; }
+static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLETE && !d->differs[BAND_COMPLETE]; }
 
 /* Starts or stops claiming, after a change of the duty or of its row. claim_step() also ends a fulfilled duty. */
 static void compare_with_row(struct node *n, struct duty *d)
 {
-    bool differs = d->state != DUTY_UNCHECKED && finding_of(d) != d->recorded;
+    bool differs = d->state != DUTY_UNCHECKED && d->differs[finding_of(d)];
     if (differs && !list_empty(&d->claim_link)) return;
     list_remove(&d->claim_link);
     if (!differs && !is_fulfilled(d)) return;
@@ -107,11 +117,23 @@ static void enter(struct node *n, struct duty *d, enum duty_state state)
     if (state == DUTY_UNCHECKED) {
         list_push_back(&h->unchecked, &d->link);
         step_at(n, 0);
-    } else if (state != DUTY_COMPLETE) {
+    } else if (state != DUTY_COMPLETE && d->holds) {
         list_push_back(&h->incomplete, &d->link);
         node__refill_poll(n);
     }
     compare_with_row(n, d);
+}
+
+/* A copy is read before it is confirmed if it will be the only one, if it is left over from a time when no scrub
+ * covered it, or if it may have been retracted for corruption. */
+static bool must_verify(const struct node *n, const struct band *b)
+{
+    const struct scrub_record *scrub = log_scrub_record(n->log);
+    enum band_holding recorded = band_holding_of(b, n->cfg.id);
+    if (recorded != BAND_LACKING) return recorded == BAND_EXCUSED;
+    if (b->holders.n == 1 && b->holders.ids[0] == n->cfg.id) return true;
+    if (b->keepers.n && !band_has(&b->keepers, n->cfg.id)) return true;
+    return scrub->last.unrepaired || scrub->current.unrepaired;
 }
 
 /* Brings the band's duty up to date, or creates it. The band may have absorbed its neighbours. */
@@ -126,15 +148,24 @@ static struct duty *duty_for(struct node *n, const struct band *b)
         duty_end(h, part);
     }
     d->first = b->first;
-    d->recorded = band_holding_of(b, n->cfg.id);
+    for (enum band_holding finding = BAND_LACKING; finding <= BAND_EXCUSED; finding++)
+        d->differs[finding] = band_claim_differs(b, n->cfg.id, finding);
+    d->holds = band_has(&b->holders, n->cfg.id);
     d->copies = band_copies(b).n;
     d->owed = band_owed_by(b, n->cfg.id);
     if (d->generation == b->generation) return d;
     d->generation = b->generation;
-    d->verifies = d->recorded == BAND_EXCUSED || (b->holders.n == 1 && d->recorded == BAND_LACKING);
+    d->verifies = must_verify(n, b);
     d->backoff_ns = 0;
     enter(n, d, DUTY_UNCHECKED);
     return d;
+}
+
+/* The refill's count does not look at a band that is moving away. */
+static bool needs_duty(const struct node *n, const struct band *b)
+{
+    bool may_lack = !n->refill.filled || n->refill.missing;
+    return band_claim_differs(b, n->cfg.id, BAND_COMPLETE) || (may_lack && !band_has(&b->holders, n->cfg.id));
 }
 
 void node_band_changed(struct node *n, const struct band *b)
@@ -142,10 +173,10 @@ void node_band_changed(struct node *n, const struct band *b)
     struct holding *h = &n->holding;
     struct duty *d = duty_from(h, b->first);
     node__refill_note_band_entry(n);
-    if (!band_has(&b->holders, n->cfg.id)) {
+    if (!band_involves(b, n->cfg.id)) {
         for (; d && d->last <= b->last; d = duty_from(h, b->first)) duty_end(h, d);
         if (band_surplus_on(b, n->cfg.id)) node__surplus_review(n, b->first, b->last);
-    } else if ((d && d->last <= b->last) || band_holding_of(b, n->cfg.id) != BAND_COMPLETE) {
+    } else if ((d && d->last <= b->last) || needs_duty(n, b)) {
         compare_with_row(n, duty_for(n, b));
     }
 }
@@ -155,7 +186,7 @@ static struct duty *duty_at(struct node *n, uint64_t index)
     struct band b;
     struct duty *d = duty_from(&n->holding, index);
     if (d && d->first <= index) return d;
-    return node__band_at(n, index, &b) && band_has(&b.holders, n->cfg.id) ? duty_for(n, &b) : NULL;
+    return node__band_at(n, index, &b) && band_involves(&b, n->cfg.id) ? duty_for(n, &b) : NULL;
 }
 
 void node__holding_lacks(struct node *n, uint64_t index)
@@ -345,13 +376,30 @@ static bool may_confirm(struct node *n, const struct duty *d)
 {
     struct holding *h = &n->holding;
     h->recovered |= !log_trimming(n->log);
-    return h->recovered && log_commit_recorded(n->log, &h->commit, d->generation);
+    return h->recovered && !n->report.disowns && log_commit_recorded(n->log, &h->commit, d->generation);
 }
 
 void node__claims_received(struct node *n, uint64_t member, struct slice claims)
 {
     bool stalled = n->commit < log_last(n->log) && now(n) > n->moved_at + STALLED_NS; /* Repetitions would pile up. */
     if (!n->dead && n->role == RAFT_LEADER && !stalled && n->sm.claims) n->sm.claims(n->sm.arg, member, claims);
+}
+
+bool node__holding_disowns(struct node *n, bool lags)
+{
+    struct holding *h = &n->holding;
+    h->knows_rows = n->surplus.fenced && (h->knows_rows || node__may_drop(n, n->applied));
+    return (n->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(n->log));
+}
+
+void node__claims_void(struct node *n, uint64_t member)
+{
+    struct buf claims = {0};
+    for (struct band b = {0}; n->role == RAFT_LEADER && node__band_from(n, b.last + 1, &b);)
+        if (band_claim_differs(&b, member, BAND_LACKING))
+            band_claim_encode(&(struct band_claim){b.last, b.generation, BAND_LACKING}, &claims);
+    if (claims.n) node__claims_received(n, member, buf_slice(&claims));
+    buf_free(&claims);
 }
 
 static void send_claims(struct node *n, struct slice claims)
@@ -503,6 +551,6 @@ void node__holding_begin(struct node *n)
     n->holding.losses_pending = false;
     for (struct band b = {0}; node__band_from(n, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, n->cfg.id) == BAND_COMPLETE && band_owed_by(&b, n->cfg.id);
-        if (band_has(&b.holders, n->cfg.id) && !counted) duty_for(n, &b);
+        if (band_involves(&b, n->cfg.id) && !counted) duty_for(n, &b);
     }
 }

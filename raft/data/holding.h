@@ -11,7 +11,11 @@
  * (refill.h) fetches the lacking bands one at a time, those with fewest copies first, and tries excused ones again.
  *
  * A node repeats its claim to the leader for as long as the row differs from what the node has found. Lost, repeated
- * and reordered claims are therefore harmless, and a node retracts a confirmation that a lost disk has made false. */
+ * and reordered claims are therefore harmless, and a node retracts a confirmation that a lost disk has made false.
+ * That includes a keeper whose band is moving away, because its copy counts until the move has ended.
+ *
+ * A node that has lost data and lacks the current rows cannot retract anything. It reports that it *disowns* its
+ * confirmations, and the leader retracts all of them. The node confirms what it still has once it has caught up. */
 #ifndef QFS_RAFT_NODE_HOLDING_H
 #define QFS_RAFT_NODE_HOLDING_H
 
@@ -21,12 +25,13 @@
 enum duty_state { DUTY_UNCHECKED, DUTY_LACKING, DUTY_EXCUSED, DUTY_COMPLETE };
 
 struct duty {
-    struct list link;       /* in holding.unchecked or holding.incomplete, unless it is complete */
+    struct list link;       /* in holding.unchecked or holding.incomplete, unless nothing is to be fetched */
     struct list claim_link; /* in holding.claims while the row differs */
     uint64_t first, last, generation;
     uint64_t serial; /* changes when the result of a running check or pass no longer applies */
     enum duty_state state;
-    enum band_holding recorded; /* in the row */
+    bool differs[BAND_EXCUSED + 1]; /* whether each finding would change the row */
+    bool holds; /* Otherwise the node is only a keeper, which checks the band but does not fetch it. */
     uint32_t copies;
     bool owed; /* see band_owed_by() */
     bool verifies;
@@ -43,6 +48,7 @@ struct holding {
     uint64_t woken_at;   /* passes that failed before then are due again */
     bool losses_pending; /* an unchecked duty stems from node__holding_lacks() */
     bool recovered;      /* what the log found at its start has been synced */
+    bool knows_rows;     /* It is fenced, but has caught up with the bands. */
     struct log_commit_record commit;
 
     struct { /* of the first unchecked duty */
@@ -67,10 +73,14 @@ struct node;
 
 /* Finds the first band that ends at or after the entry. */
 bool node__band_from(const struct node *n, uint64_t index, struct band *out);
+static inline bool node__has_bands(const struct node *n) { return node__band_from(n, 0, &(struct band){0}); }
 /* Finds the band that contains the entry. */
 bool node__band_at(const struct node *n, uint64_t index, struct band *out);
 /* Returns whether the cluster relies on this node for the entry's data. The same is true up to the entry `*until`. */
 bool node__owes(const struct node *n, uint64_t index, uint64_t *until);
+
+/* Returns whether the node is a holder or a keeper of the entry's data, or has to keep it until it has settled. */
+bool node__keeps(const struct node *n, uint64_t index, uint64_t *until);
 
 void node__holding_init(struct node *n);
 void node__holding_free(struct node *n);
@@ -91,5 +101,7 @@ bool node__holding_wants(const struct node *n, uint64_t last, uint64_t serial); 
 void node__holding_stored(struct node *n, uint64_t last, uint64_t serial, uint64_t bytes);
 void node__holding_fetched(struct node *n, uint64_t last, uint64_t serial, enum pass_result result);
 void node__claims_received(struct node *n, uint64_t member, struct slice claims);
+bool node__holding_disowns(struct node *n, bool lags);
+void node__claims_void(struct node *n, uint64_t member); /* on the leader, for a member that disowns them */
 
 #endif

@@ -525,7 +525,7 @@ void node__repair_summary(struct node *n, uint64_t now)
 static bool is_kept_here(const struct node *n, uint64_t index, bool corrupt)
 {
     struct band b;
-    return !node__band_at(n, index, &b) || (corrupt ? band_wanted_by(&b, n->cfg.id) : band_owed_by(&b, n->cfg.id));
+    return !node__band_at(n, index, &b) || (corrupt && band_involves(&b, n->cfg.id)) || band_owed_by(&b, n->cfg.id);
 }
 
 static void payload_read(struct log_read *r, int err)

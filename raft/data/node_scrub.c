@@ -190,6 +190,18 @@ static void record_progress(struct node *n)
     warn_if_too_slow(n);
 }
 
+/* Data that has yet to arrive in a move is no damage. */
+static void omit_unfetched(struct node *n)
+{
+    struct scrub *s = &n->scrub;
+    uint64_t until;
+    uint32_t kept = 0;
+    if (!s->nbatch || node__owes(n, s->batch[0].index, &until)) return;
+    for (const struct log_range *r = s->batch; r < s->batch + s->nbatch; r++)
+        if (r->index > n->ckpt_index || log_has(n->log, r->index, r->off, r->n)) s->batch[kept++] = *r;
+    s->nbatch = kept;
+}
+
 static void check_data(struct node *n)
 {
     struct scrub *s = &n->scrub;
@@ -202,10 +214,11 @@ static void check_data(struct node *n)
         return;
     }
     uint64_t until; /* A restart replays the entries after the checkpoint, whoever holds their data. */
-    if (node__owes(n, s->next.index, &until) || s->next.index > n->ckpt_index)
+    if (node__keeps(n, s->next.index, &until) || s->next.index > n->ckpt_index)
         s->nbatch = log_list_used(n->log, &s->next, min_u64(until, last_entry(n)), s->batch);
     else
         s->next = (struct log_position){.index = min_u64(until, n->ckpt_index) + 1};
+    omit_unfetched(n);
     s->verify.done = batch_checked;
     log_verify_ranges(n->log, &s->verify, s->batch, s->nbatch);
 }

@@ -113,7 +113,7 @@ static void suspect_checked(struct log_verify *v, bool intact)
     struct node *n = v->arg;
     struct scrub *s = &n->scrub;
     uint64_t until;
-    if (!intact && log_is_live(n->log, s->repair.range) && node__owes(n, s->repair.range.index, &until)) {
+    if (!intact && log_is_live(n->log, s->repair.range) && node__keeps(n, s->repair.range.index, &until)) {
         s->renewal.needed = true;
         find_copy(n);
         return;

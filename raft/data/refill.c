@@ -243,12 +243,24 @@ static bool window_allows(struct node *n, uint32_t bytes)
 
 static bool has_queued(const struct refill *r) { return r->halves.n || r->queue_at < r->queue.n; }
 
-static void request_queued(struct node *n)
+/* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes. */
+static uint64_t space_allowance(const struct node *n)
+{
+    const struct refill *r = &n->refill;
+    bool optional = r->band.last && !r->band.owed;
+    if (!optional && !log_lacks(n->log, r->missing, 0)) return UINT64_MAX;
+    uint64_t room = min_u64(log_room(n->log), LOG_CAPACITY_MAX);
+    uint64_t bytes = 2 * (room - min_u64(room, node_room_step(n)));
+    return bytes - min_u64(bytes, r->request_bytes + r->store_bytes);
+}
+
+static void request_queued(struct node *n, uint64_t allowance)
 {
     struct refill *r = &n->refill;
     for (uint32_t i = 0; i < REFILL_REQUESTS && has_queued(r); i++) {
         struct node_range next = r->halves.n ? r->halves.v[r->halves.n - 1] : r->queue.v[r->queue_at];
-        if (!window_allows(n, next.n)) return;
+        if (!allowance || !window_allows(n, next.n)) return;
+        allowance -= min_u64(allowance, next.n);
         if (r->halves.n)
             r->halves.n--;
         else
@@ -335,13 +347,12 @@ static bool any_peer_up(const struct node *n)
 static void fetch_step(struct node *n)
 {
     struct refill *r = &n->refill;
-    /* Data that cannot fit must not take the space that is reserved for the log. */
-    bool optional = r->band.last && !r->band.owed;
-    r->pass.no_space |= log_disk_full(n->log) && (optional || log_lacks(n->log, r->missing, 0));
     if (r->queue_at == r->queue.n && r->cursor != UINT64_MAX) {
         r->queue.n = r->queue_at = 0;
         walk(n);
     }
+    uint64_t allowance = has_queued(r) ? space_allowance(n) : UINT64_MAX;
+    r->pass.no_space |= !allowance && !r->requests && !r->nstores;
     bool cut_off =
         r->pass.waiting_bytes && (!any_peer_up(n) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));
     bool outdated = r->band.last && !node__holding_wants(n, r->band.last, r->band.serial);
@@ -353,7 +364,7 @@ static void fetch_step(struct node *n)
             end_fetch(n);
         return;
     }
-    request_queued(n);
+    request_queued(n, allowance);
     if (!has_queued(r)) step_at(n, r->queue.n ? 0 : now(n) + STEP_GAP_NS);
 }
 
@@ -566,7 +577,10 @@ bool node__refilling(const struct node *n) { return !n->refill.filled && n->refi
 uint64_t node__own_room(const struct node *n)
 {
     uint64_t room = log_room(n->log); /* half of the free space */
-    return n->refill.filled ? room : room - min_u64(room, n->refill.missing / 2);
+    if (n->refill.filled) return room;
+    /* With bands, new data can pass through the log of a node that has no space to keep it. */
+    uint64_t passing = node__has_bands(n) ? min_u64(room, node_room_step(n)) : 0;
+    return max_u64(passing, room - min_u64(room, n->refill.missing / 2));
 }
 
 void node__refill_status(const struct node *n, struct node_status *out)

@@ -1,6 +1,7 @@
 /* store_space.c - the free space of the stores, the choice among them, and their figures.
  *
  * Each store keeps the space of one segment free, so that its own segments can still be compacted when it is full. */
+#include "raft/log/drop.h"
 #include "raft/log/log_priv.h"
 
 #define SEGMENTS_MIN 64u /* A small disk gets smaller segments. */
@@ -173,6 +174,12 @@ static bool lacks_store(const struct log *log)
     return false;
 }
 
+uint64_t log_closed_to_moves(const struct log *log)
+{
+    if (!lacks_store(log)) return 0;
+    return min_u64(2 * min_u64(log->room, log->disk_bytes) + log->file_bytes, log->disk_bytes / 2);
+}
+
 /* New writes stay in the data directory while no store can take them. If the loss of a store is the cause, they must
  * not fill its filesystem. */
 uint64_t raft__data_kept_free(const struct log *log)
@@ -196,12 +203,22 @@ bool raft__data_at_limit(const struct log *log)
     return log->stores.data_limit && log->file_bytes + log->cfg.segment_bytes > log->stores.data_limit;
 }
 
+/* Such stores are merely full. The data directory then takes fetched data just as it takes new writes. */
+static bool all_stores_work(const struct log *log)
+{
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++) {
+        if (d->has_retire || d->problem == LOG_DISK_RETIRED) continue;
+        if (!d->store || !raft__store_writable(log, d->store)) return false;
+    }
+    return !lacks_store(log);
+}
+
 bool raft__data_takes_payload(const struct log *log)
 {
     bool drains = victim(log) && victim(log)->store && log->gc.moving;
     if (raft__installing(log)) return !raft__data_at_limit(log);
     if (victim(log) && !victim(log)->store) return true;
-    return raft__data_has_room(log) || (!drains && !wants_stores(log));
+    return raft__data_has_room(log) || (!drains && (!wants_stores(log) || all_stores_work(log)));
 }
 
 bool raft__stores_relieve(const struct log *log)

@@ -127,10 +127,13 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
+    if (node__has_bands(n)) n->report.capacity -= min_u64(n->report.capacity, log_closed_to_moves(n->log));
     n->report.degraded = space.degraded;
     n->report.lost_bytes = count_lost(n);
     bool has_data = n->refill.filled && !(n->refill.missing && log_awaits_store(n->log));
-    n->report.complete = has_data && !node_installing(n) && behind_ns(n, clock_now(n->clock)) < COMPLETE_LAG_NS;
+    bool lags = behind_ns(n, clock_now(n->clock)) >= COMPLETE_LAG_NS;
+    n->report.disowns = node__holding_disowns(n, lags);
+    n->report.complete = has_data && !node_installing(n) && !lags && !n->report.disowns && !raft_forsaken(n->core);
 }
 
 void node_check_space(struct node *n)

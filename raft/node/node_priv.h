@@ -141,6 +141,7 @@ struct snap_in {
     uint64_t retry_at, retry_ns;        /* when `later` is asked for again, 0: not yet; how long that was put off */
     struct silent_members silent;
     uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */
+    uint64_t settled_bytes; /* the part of deferred_bytes that is in settled bands */
     uint64_t older_bytes;               /* while planning: live data that is left before the newest, which cannot wait */
     struct band band;                   /* see incoming_band() */
     bool defers;

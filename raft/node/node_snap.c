@@ -66,7 +66,7 @@ static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_
     const struct keeping *k = ctx;
     struct node *n = k->node;
     const struct band *b = incoming_band(n, index);
-    if (!b || !band_surplus_on(b, n->cfg.id) || n->in.index < n->applied || !node__may_drop(n, n->in.index))
+    if (!b || !node__can_spare(n, b, true) || n->in.index < n->applied || !node__may_drop(n, n->in.index))
         k->emit(k->ctx, index, off, len);
 }
 
@@ -239,7 +239,10 @@ static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
         want_range(n, index, off, len);
     } else if ((!b || band_owed_by(b, n->cfg.id)) && !log_has(n->log, index, off, len)) {
         n->in.deferred_bytes += len;
-        n->in.deferred_ranges++;
+        if (b && b->keepers.n)
+            n->in.settled_bytes += len;
+        else
+            n->in.deferred_ranges++;
     }
 }
 
@@ -375,10 +378,11 @@ static void pull_more(struct node *n)
     }
 }
 
-/* That not all will fit is not to be found out by pulling what does. */
+/* That not all will fit is not to be found out by pulling what does. Settled bands need not fit, because the leader can give
+ * them to other members. */
 static bool has_space(struct node *n)
 {
-    uint64_t bytes = node__ranges_bytes(&n->in.ranges) + n->in.deferred_bytes;
+    uint64_t bytes = node__ranges_bytes(&n->in.ranges) + n->in.deferred_bytes - n->in.settled_bytes;
     uint64_t lacks = log_lacks(n->log, bytes, n->in.ranges.n + n->in.deferred_ranges);
     if (lacks < n->in_lacks) n->in_pause_ns = 0; /* there comes space */
     n->in_lacks = lacks;

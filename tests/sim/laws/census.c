@@ -88,6 +88,7 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
 {
     struct laws_copy *copy = laws_copy_on(f, m);
     uint64_t location = location_of(m, f);
+    copy->committed = f->range.index <= log_sure(m->server->node->log);
     if (location == copy->location && copy->state != COPY_ABSENT && !after_fault) return;
     enum copy_state state = location ? COPY_INTACT : COPY_ABSENT;
     for (uint32_t off = 0; state == COPY_INTACT && off < f->range.n;) state = read_piece(w, m, f, &off);
@@ -127,7 +128,7 @@ static void count_file(struct laws *w, struct laws_file *f)
     laws_each_machine(m, w)
     {
         struct laws_copy *copy = laws_copy_on(f, m);
-        bool was_intact = copy->state == COPY_INTACT;
+        bool was_intact = copy->state == COPY_INTACT && copy->committed;
         if (!m->server->node) continue;
         examine(w, m, f, false);
         bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
@@ -140,18 +141,24 @@ static void count_file(struct laws *w, struct laws_file *f)
     if (dropper) laws_check_drop(w, f, dropper);
 }
 
-void laws_census(struct laws *w)
+void laws_note_space(struct laws *w)
 {
     laws_each_machine(m, w)
     {
         if (m->server->node) note_space(w, m);
     }
+}
+
+void laws_census(struct laws *w)
+{
+    laws_note_space(w);
     laws_each_file(f, w) count_file(w, f);
     laws_each_machine(m, w) note_scrub(w, m);
 }
 
 void laws_census_after_fault(struct laws *w, struct laws_machine *m)
 {
+    laws_note_space(w);
     if (m->server->node) laws_each_file(f, w) examine(w, m, f, true);
 }
 

@@ -88,6 +88,7 @@ int laws_write(struct laws *w, uint32_t bytes)
     while (data.n < bytes) put_u64(&data, hash_mix((uint64_t)(number + 1) << 32 | data.n));
     const struct kv_op put = {.code = KV_PUT, .name = slice_str(key.text), .data = buf_slice(&data)};
     struct outcome out = run_call(w, put, (struct slice){0});
+    laws_note_space(w);
     if (!out.err) add_file(w, number, out.index, put.data);
     buf_free(&data);
     return out.err;

@@ -36,6 +36,7 @@ struct laws_copy {
     uint64_t location;      /* a hash of where it was when it was last read */
     uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
     uint64_t damaged_at;
+    bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
     bool counted; /* by the leader, when the last scrub began */
 };
 
@@ -157,6 +158,7 @@ struct laws_block {
 };
 
 void laws_census(struct laws *w); /* passes each copy that has vanished to laws_check_drop() */
+void laws_note_space(struct laws *w);
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
 /* Finds the block that holds byte `off` of a running machine's copy. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
