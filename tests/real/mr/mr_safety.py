@@ -105,7 +105,15 @@ class Resume(JobCase):
         self.assertEqual(tool("cat", "reduced"), 4 * b"1\n", "finished reduce tasks must not run again")
 
     def test_jobs_of_release_0_3_0(self):
-        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.3.0.tgz")
+        self.resume_jobs_of("0.3.0")
+
+    def test_jobs_of_release_0_4_0(self):
+        self.resume_jobs_of("0.4.0")
+        tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1", "--worker-timeout=10")
+        self.assertEqual(parts("files"), b"old lime\t6\nnew fig\t1\nnew fig\t5\nnew kiwi\t4\nnew pear\t2\nnew plum\t3\n")
+
+    def resume_jobs_of(self, release):
+        tool("tar", "xzf", f"{os.environ['TOP']}/tests/fixtures/mr/jobs-{release}.tgz")
         os.chdir("jobs")
         write("repaired", "")
         for job in "job", "chain", "sales":
