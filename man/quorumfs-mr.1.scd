@@ -79,8 +79,11 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--set* _NAME_=_VALUE_
 	Pass a parameter. Commands receive it in their environment.
 
-*--file* _FILE_
-	Run each task in a private directory that holds _FILE_. It may be repeated.
+*--file* _PATH_
+	Run each task in a private directory that holds a copy of this file or directory. It may be repeated.
+
+*--pipefail*
+	Fail a command if any stage of its pipeline fails. If /bin/sh lacks that option, *bash*(1) runs the command.
 
 *--resume* _JOB_
 	Continue a job whose coordinator has stopped.
@@ -360,7 +363,7 @@ now/heaviest
 	The ten keys with the most values, which explain a slow reducer.
 
 stderr/PHASE-TASK-ATTEMPT
-	The last 64 KiB of an attempt's stderr.
+	The last 64 KiB of an attempt's stderr. A job that succeeds shows the end of up to three of these.
 
 Shared objects and the files that commands name are compared between hosts, and by *--resume*. A name
 may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names

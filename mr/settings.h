@@ -33,6 +33,7 @@ struct mr_settings {
     uint32_t record_lines, task_records;
     char csv_escape;
     bool stateful;            /* the mapper may need any earlier record to accept a later one */
+    bool pipefail;            /* a command fails if any stage of a pipeline does */
     const char *const *files; /* for the directory of each task */
     size_t files_n;
 

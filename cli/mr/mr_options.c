@@ -84,10 +84,13 @@ static const struct option_row options[] = {
      .tag = DEFINES | PROGRAM},
     {"--set NAME=VALUE", OPTION_CALL, FIELD(params), "set a parameter; commands get it as an environment variable",
      .call = take_param, .verbs = TASKS, .tag = DEFINES},
-    {"--file FILE", OPTION_LIST, FIELD(files), "run each task in a private directory that holds FILE; may be repeated",
-     .verbs = TASKS, .tag = DEFINES},
+    {"--file PATH", OPTION_LIST, FIELD(files),
+     "run each task in a private directory that holds this file or directory; may be repeated", .verbs = TASKS,
+     .tag = DEFINES},
     {"--pipe FORMAT", OPTION_CHOICE, FIELD(o.pipe_format), "exchange lines (default) or binary pairs with commands",
      .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
+    {"--pipefail", OPTION_ON, FIELD(s.pipefail), "fail a command if any stage of its pipeline fails", .verbs = TASKS,
+     .tag = DEFINES},
     {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
      .max = 1000000, .verbs = TASKS, .tag = DEFINES},
     {"--stateful", OPTION_ON, FIELD(s.stateful), "--skip-bad checks every record after all earlier ones",
@@ -237,7 +240,7 @@ static const struct {
     {"outputformat", "use --output-format"},
     {"file", "use --file"},
     {"files", "use --file for each file"},
-    {"archives", "extract the archive into the current directory, where commands run"},
+    {"archives", "extract the archive, and give its directory to --file"},
 };
 
 static const char *hadoop_advice(const char *option)

@@ -45,6 +45,7 @@ struct run {
     char *dir;                         /* our directory for intermediate data */
     int lock;                          /* its lock */
     struct progress progress;
+    struct mr_excerpts *excerpts;      /* NULL: no successful task wrote to stderr */
     struct counters *of_maps, *of_reduces;     /* by task, of the attempts that count */
     struct counters earlier;           /* the account of the chain's earlier jobs (handoff.h) */
     struct counters so_far;            /* mr__run_so_far() */

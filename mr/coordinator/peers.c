@@ -6,6 +6,7 @@
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
 #include "mr/job/warning.h"
+#include "mr/job/excerpts.h"
 #include "mr/util.h"
 
 #define TEXT_MAX 4096U /* of what a worker says of itself: a path */
@@ -167,7 +168,7 @@ static void keep_stderr(struct coord *c, const struct sched_event *e, const stru
 {
     char name[64];
     if (r->err.n == 0 || c->state != WORKING || !sched_runs(c->sched, e)) return;
-    snprintf(name, sizeof name, "%s-%u-%u", r->phase == SCHED_MAP ? "map" : "reduce", r->no, r->attempt);
+    snprintf(name, sizeof name, MR_LOG_NAME, r->phase == SCHED_MAP ? "map" : "reduce", r->no, r->attempt);
     char *dir = str_printf("%s/stderr", c->run->place.path);
     mr__scribe_file(c->scribe, dir, name, buf_slice(&r->err));
     free(dir);

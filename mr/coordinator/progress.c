@@ -110,6 +110,11 @@ void mr__progress_new_warnings(struct progress *p)
     print_warnings(p, &lines);
 }
 
+static bool has_pipeline(const struct job *j)
+{
+    return strchr(j->map, '|') || strchr(j->reduce, '|') || (j->combine && strchr(j->combine, '|'));
+}
+
 void mr__progress_begin(struct progress *p, const struct run *r)
 {
     const struct plan *plan = &r->plan;
@@ -125,6 +130,8 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .reduces = r->job.reducers,
                            .total = plan->bytes,
                            .notices = {.warnings = &plan->warnings, .holds_failures = !r->o->json},
+                           .excerpts = &r->excerpts,
+                           .has_unchecked_pipeline = !r->job.format.pipefail && has_pipeline(&r->job),
                            .began = mr__now()};
     p->printed = p->began;
     if (p->json) {
@@ -304,6 +311,17 @@ void mr__progress_note(struct progress *p, const char *format, ...)
     }
 }
 
+static void print_excerpts(struct progress *p)
+{
+    struct buf text = {0};
+    if (!p->excerpts || !*p->excerpts) return;
+    mr__excerpts_report(*p->excerpts, p->directory, &text);
+    if (p->has_unchecked_pipeline)
+        buf_printf(&text, "\n  only the last stage of a pipeline can fail a task; add --pipefail to check every stage");
+    mr__progress_note(p, "note: %.*s", (int)text.n, text.p);
+    buf_free(&text);
+}
+
 void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f)
 {
     struct buf b = {0};
@@ -312,6 +330,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
 
     if (!p->json) mr__notices_drop_failures(&p->notices);
     mr__progress_warnings(p);
+    print_excerpts(p);
     mr__progress_clear(p);
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {

@@ -4,6 +4,7 @@
 
 #include "mr/coordinator/notices.h"
 #include "mr/job/counters.h"
+#include "mr/job/excerpts.h"
 #include "mr/job/job.h"
 #include "mr/sched/sched.h"
 #include "mr/job/split.h"
@@ -23,6 +24,8 @@ struct progress {
     uint64_t phase_began, phase_bytes;
     uint32_t phase_done;
     struct notices notices;
+    struct mr_excerpts *const *excerpts; /* of the run */
+    bool has_unchecked_pipeline;
 };
 
 /* A size for people, such as "12 bytes", "3.4 kB" or "480 MB". */

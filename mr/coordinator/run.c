@@ -42,6 +42,7 @@ static void run_free(struct run *r)
     mr__counters_free(&r->so_far);
     mr__counters_free(&r->earlier);
     mr__notices_free(&r->progress.notices);
+    mr__excerpts_free(r->excerpts);
     free(r->of_maps);
     free(r->of_reduces);
     free(r->reduced_by);
@@ -94,6 +95,7 @@ static int check_replace(const struct run *r, const char *output, struct buf *wh
 static int check_output(struct run *r, const char *output)
 {
     int rc = mr__output_check(output, r->o->replace, &r->why);
+    if (rc == 0) rc = mr__shipped_check_output(&r->job, output, &r->why);
     return rc < 0 ? rc : check_replace(r, output, &r->why);
 }
 
@@ -193,6 +195,7 @@ void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32
 {
     static const struct counters nothing;
     struct counters *at = phase == SCHED_MAP ? &r->of_maps[task] : &r->of_reduces[task];
+    mr__excerpts_collect(&r->excerpts, &c->warnings, phase == SCHED_MAP ? "map" : "reduce", task, attempt);
     mr__warnings_merge(&r->plan.warnings, buf_slice(&c->warnings));
     buf_free(&c->warnings);
     r->recount = r->recount || memcmp(at, &nothing, sizeof nothing) != 0;

@@ -58,6 +58,37 @@ size_t mr__fields_count(struct dialect d, struct slice record)
     return count;
 }
 
+static bool starts_field(uint8_t separator, struct slice lines, size_t at)
+{
+    while (at && separator != ' ' && lines.p[at - 1] == ' ') at--;
+    return at == 0 || lines.p[at - 1] == separator || lines.p[at - 1] == '\n';
+}
+
+/* `rest` extends from the field's opening quote to the end of its line. */
+static bool is_cut(uint8_t separator, struct slice rest, bool multiline)
+{
+    struct dialect d = {.separator = separator};
+    size_t close = mr__closing_quote(d, rest, 0);
+    if (close == rest.n) return multiline;
+    if (rest.p[close - 1] == '\\') {
+        d.escape = '\\';
+        size_t later = mr__closing_quote(d, rest, 0);
+        if (later < rest.n) close = later;
+    }
+    return mr__find(slice_of(rest.p, close), d.separator) < close;
+}
+
+size_t mr__fields_find_cut(uint8_t separator, struct slice lines, bool multiline)
+{
+    for (size_t at = 0, end = 0; at < lines.n && (at = find_from(lines, at, '"')) < lines.n;) {
+        if (at >= end) end = find_from(lines, at, '\n');
+        struct slice rest = slice_sub(lines, at, end - at);
+        if (starts_field(separator, lines, at) && is_cut(separator, rest, multiline)) return at;
+        at += mr__find(rest, separator) + 1;
+    }
+    return lines.n;
+}
+
 struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct buf *space)
 {
     if (!d.csv || mr__find(fields, '"') == fields.n) return fields;

@@ -27,6 +27,10 @@ size_t mr__fields_length(struct dialect d, struct slice record, uint32_t count);
 
 size_t mr__fields_count(struct dialect d, struct slice record);
 
+/* Returns the offset of the first quoted field that is cut if `lines` are divided at every separator, or lines.n. With
+ * `multiline`, a field also counts if its line has no closing quote. */
+size_t mr__fields_find_cut(uint8_t separator, struct slice lines, bool multiline);
+
 /* Returns one or more whole fields without their CSV quoting. The result is `fields` itself or lies in `space`. */
 struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct buf *space);
 

@@ -7,6 +7,7 @@
 
 #include "mr/job/script.h"
 #include "mr/job/shipped.h"
+#include "mr/job/tree.h"
 #include "mr/util.h"
 
 #define SEARCHED_BYTES MIB /* Larger files are not searched for the names of variables. */
@@ -82,6 +83,12 @@ static void add_file(void *source, const char *word, const char *path)
     buf_free(&content);
 }
 
+static int add_entry(void *source, const struct mr_tree_entry *e)
+{
+    if (!e->is_directory) add_file(source, e->path, e->path);
+    return 0;
+}
+
 static void add_program(struct buf *source, const char *program, const struct job *j)
 {
     if (!is_user_code(program)) return;
@@ -129,7 +136,7 @@ struct environment_digest mr__environment_digest(const struct job *j)
     add_program(&source, j->reduce, j);
     for (uint32_t i = 0; i < j->files.count; i++) {
         char *path = mr__shipped_path(j, i);
-        add_file(&source, path, path);
+        mr__tree_walk(path, add_entry, &source, NULL);
         free(path);
     }
     for (char **entry = environ; entry && *entry; entry++) {

@@ -56,6 +56,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     struct format *f = &j->format;
     f->sums = sums_values(j);
     f->stateful = s->stateful;
+    f->pipefail = s->pipefail;
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
@@ -97,6 +98,7 @@ enum tag {
     TAG_FILES = 4,
     TAG_STATEFUL = 5,
     TAG_CHAIN = 6,
+    TAG_PIPEFAIL = 7,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -151,6 +153,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_STATEFUL, &value);
     encode_chain(&value, &j->format.chain);
     put_field(b, TAG_CHAIN, &value);
+    if (j->format.pipefail) put_u8(&value, 1);
+    put_field(b, TAG_PIPEFAIL, &value);
     buf_free(&value);
 }
 
@@ -220,6 +224,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         j->format.chain.omits_header = get_at_most(value, 1);
         j->format.chain.exact_csv = get_at_most(value, 1);
         j->format.chain.exact_lines = get_at_most(value, 1);
+        break;
+    case TAG_PIPEFAIL:
+        j->format.pipefail = get_at_most(value, 1);
         break;
     default:
         value->bad = true;

@@ -7,6 +7,7 @@
 #include "mr/job/script.h"
 #include "mr/job/shipped.h"
 #include "mr/job/split.h"
+#include "mr/job/tree.h"
 #include "mr/util.h"
 
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */
@@ -47,13 +48,27 @@ static bool only_reducer_names(const struct job *j, const char *name)
     return strstr(j->reduce, name) && !strstr(j->map, name) && !(j->combine && strstr(j->combine, name));
 }
 
+/* Names count inside a directory. Python rewrites its caches whenever someone tries the package out. */
+static int add_entry(void *arg, const struct mr_tree_entry *e)
+{
+    struct fingerprint *f = arg;
+    if (strstr(e->suffix, "/__pycache__")) return 0;
+    f->hash = hash64(f->hash, e->suffix, strlen(e->suffix));
+    if (!e->is_directory) add_file(f, e->path, e->path);
+    return 0;
+}
+
 static struct fingerprints fingerprints_of(const struct job *j)
 {
     struct fingerprints f = {0};
     const char *cwd = mr__shipped_search_root(j);
     for (uint32_t i = 0; i < j->files.count; i++) {
         char *path = mr__shipped_path(j, i);
-        add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path, path);
+        struct stat st;
+        if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+            mr__tree_walk(path, add_entry, &f.map, NULL);
+        else
+            add_file(only_reducer_names(j, mr__shipped_name(j, i)) ? &f.reduce : &f.map, path, path);
         free(path);
     }
     add_program(&f.map, j->map, cwd);

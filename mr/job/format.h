@@ -73,6 +73,7 @@ struct format {
     bool tagged;
     bool sums;                         /* the mapper's values go to the application sum */
     bool stateful;                     /* --stateful */
+    bool pipefail;                     /* --pipefail */
     uint32_t record_lines;             /* 0, or at least 2 */
     uint32_t task_records;             /* 0: tasks are cut by size */
     struct table_format table;

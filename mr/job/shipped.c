@@ -2,6 +2,7 @@
 #include "mr/job/shipped.h"
 
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 
 #include "mr/job/jobfile.h"
 #include "mr/job/script.h"
+#include "mr/job/tree.h"
 #include "mr/util.h"
 
 #define COPY_BYTES ((size_t)256 * KIB)
@@ -27,19 +29,42 @@ static uint32_t find(const struct shipped *files, const char *name)
     return i;
 }
 
-static int check_file(const struct shipped *earlier, const char *path, struct buf *why)
+static bool is_file_name(const char *name) { return *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0; }
+
+static int check_readable(void *unused, const struct mr_tree_entry *e)
 {
-    struct stat st;
+    return access(e->path, R_OK) < 0 ? -errno : 0;
+}
+
+static int check_file(const struct shipped *earlier, const char *given, const char *path, struct buf *why)
+{
     uint32_t twin = find(earlier, base_name(path));
-    if (stat(path, &st) < 0 || access(path, R_OK) < 0)
-        buf_printf(why, "cannot read --file %s: %s", path, err_text(-errno));
-    else if (!S_ISREG(st.st_mode))
-        buf_printf(why, "--file %s is not a regular file; give each file of a directory its own --file", path);
+    if (access(given, R_OK) < 0)
+        buf_printf(why, "cannot read --file %s: %s", given, err_text(-errno));
+    else if (!is_file_name(base_name(path)))
+        buf_printf(why, "--file %s does not end in a name for its copy; name the files and directories in it", given);
     else if (twin < earlier->count)
-        buf_printf(why, "--file %s has the same name as %s; rename one of them", path, earlier->paths[twin]);
+        buf_printf(why, "--file %s has the same name as %s; rename one of them", given, earlier->paths[twin]);
     else
-        return 0;
+        return mr__tree_walk(path, check_readable, NULL, why);
     return -EINVAL;
+}
+
+int mr__shipped_check_output(const struct job *j, const char *output, struct buf *why)
+{
+    char *copy = str_printf("%s", output), *parent = j->files.count ? realpath(dirname(copy), NULL) : NULL;
+    int rc = 0;
+    for (uint32_t i = 0; parent && i < j->files.count && rc == 0; i++) {
+        char *path = realpath(j->files.paths[i], NULL);
+        if (path && strncmp(parent, path, strlen(path)) == 0 && strchr("/", parent[strlen(path)])) {
+            buf_printf(why, "the output is inside --file %s; choose an --output outside it", j->files.paths[i]);
+            rc = -EINVAL;
+        }
+        free(path);
+    }
+    free(parent);
+    free(copy);
+    return rc;
 }
 
 int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct buf *why)
@@ -53,9 +78,10 @@ int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct bu
     out->paths = xcalloc(s->files_n, sizeof *out->paths);
     for (size_t i = 0; i < s->files_n; i++) {
         char *path = file_absolute(s->files[i]);
+        for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
         uint32_t twin = find(out, base_name(path));
         bool repeated = twin < out->count && strcmp(out->paths[twin], path) == 0;
-        int rc = repeated ? 0 : check_file(out, s->files[i], why);
+        int rc = repeated ? 0 : check_file(out, s->files[i], path, why);
         if (repeated || rc < 0)
             free(path);
         else
@@ -80,8 +106,6 @@ void mr__shipped_encode(struct buf *b, const struct shipped *files)
     put_u32(b, files->copy);
     for (uint32_t i = 0; i < files->count; i++) mr__put_text(b, files->paths[i]);
 }
-
-static bool is_file_name(const char *name) { return *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0; }
 
 void mr__shipped_decode(struct reader *r, struct shipped *files)
 {
@@ -137,6 +161,19 @@ static char *path_in(const struct job *j, uint32_t copy, uint32_t index)
 
 char *mr__shipped_path(const struct job *j, uint32_t index) { return path_in(j, j->files.copy, index); }
 
+static int store_entry(void *root, const struct mr_tree_entry *e)
+{
+    char *to = str_printf("%s%s", (const char *)root, e->suffix);
+    int rc = e->is_directory ? file_make_directories(to, S_IRWXU, e->mode | S_IRWXU) : mr__copy_file(e->path, to, true);
+    free(to);
+    return rc;
+}
+
+static int sync_entry(void *unused, const struct mr_tree_entry *e)
+{
+    return e->is_directory ? file_sync_directory(e->path) : 0;
+}
+
 static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const char *directory, struct buf *why)
 {
     char *from = path_in(j, 0, index), *to = str_printf("%s/%s", directory, mr__shipped_name(j, index));
@@ -144,8 +181,9 @@ static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const
         free(from);
         from = path_in(j, copy, index);
     }
-    int rc = mr__copy_file(from, to, true);
-    if (rc < 0) buf_printf(why, "cannot copy --file %s to %s: %s", j->files.paths[index], directory, err_text(rc));
+    int rc = mr__tree_walk(from, store_entry, to, why);
+    if (rc == 0) rc = mr__tree_walk(to, sync_entry, NULL, why);
+    if (rc < 0) buf_printf(why, " (while filling %s)", directory);
     free(from);
     free(to);
     return rc;
@@ -170,6 +208,22 @@ int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
 
 /* ---- programs ---- */
 
+/* Returns the path of the regular file that a task finds under a relative name, or NULL. The caller frees it. */
+static char *find_program(const struct job *j, const char *name)
+{
+    struct stat st;
+    char *first = mr__str(slice_of(name, strcspn(name, "/")));
+    uint32_t index = find(&j->files, first);
+    char *root = index < j->files.count ? mr__shipped_path(j, index) : NULL;
+    const char *rest = name + strlen(first);
+    char *path = root ? str_printf("%s%s", root, rest) : NULL;
+    free(root);
+    free(first);
+    if (path && (stat(path, &st) == 0 ? S_ISREG(st.st_mode) : !*rest)) return path;
+    free(path);
+    return NULL;
+}
+
 int mr__shipped_open_program(const struct job *j, const char *text, enum program_role role, struct program *out,
                              struct buf *why)
 {
@@ -178,8 +232,7 @@ int mr__shipped_open_program(const struct job *j, const char *text, enum program
     char *word = mr__str(slice_of(start, strcspn(start, " \t\n;|&<>")));
     bool shared = mr__program_is_shared_object(text);
     const char *name = shared ? base_name(word) : word + (strncmp(word, "./", 2) == 0 ? 2 : 0);
-    uint32_t index = find(&j->files, name);
-    char *path = index < j->files.count ? mr__shipped_path(j, index) : NULL;
+    char *path = find_program(j, name);
     int rc = -ENOENT;
 
     *out = (struct program){0};

@@ -1,4 +1,4 @@
-/* shipped.h - the files that --file gives to every task.
+/* shipped.h - the files and directories that --file gives to every task.
  *
  * The job records their original paths. Each coordinator copies them to `files-E` in the job's directory, where E is
  * its epoch. Workers read only that copy, so they need no access to the originals and all see the same content. */
@@ -14,6 +14,9 @@ int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct bu
 void mr__shipped_free(struct shipped *files);
 void mr__shipped_encode(struct buf *b, const struct shipped *files);
 void mr__shipped_decode(struct reader *r, struct shipped *files);
+
+/* Refuses an output inside a shipped directory, which would then be copied into itself. */
+int mr__shipped_check_output(const struct job *j, const char *output, struct buf *why);
 
 /* Copies the files into the job's directory. If an original is missing, as on a standby's machine, the latest earlier
  * copy takes its place. Returns 0, or a negative error and `why`. */

@@ -59,6 +59,8 @@ static const char *check_fields(const struct format *f, const struct mr_options 
                      (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity ||
                      f->table.columns;
     if (f->pipe == MR_PIPE_PAIRS && !commands) return "--pipe applies only to commands, and this job runs none";
+    if (f->pipefail && !commands)
+        return "--pipefail applies only to commands, and this job runs none; in a chain, give it to each job that does";
     if (f->key_fields > 1 && fixed_keys && !commands)
         return "--key-fields does not apply to this application; to sort by fields, use --sort-key";
     if (o->separator && o->separator != '\t' && !separates)

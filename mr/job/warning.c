@@ -65,10 +65,30 @@ void mr__warnings_merge(struct buf *list, struct slice other)
     for (struct entry e; next_entry(&other, &e);) add(list, &e);
 }
 
+static void put_kind(struct buf *b, struct slice kind)
+{
+    buf_printf(b, "%c%08x", KIND_MARK, crc32c(0, kind.p, kind.n));
+}
+
+void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines)
+{
+    struct buf wanted = {0}, others = {0};
+    struct slice rest = buf_slice(list);
+    put_kind(&wanted, kind);
+    for (struct entry e; next_entry(&rest, &e);) {
+        bool matches = slice_eq(e.kind, buf_slice(&wanted));
+        put_bytes(matches ? lines : &others, matches ? e.text : e.line);
+        put_u8(matches ? lines : &others, '\n');
+    }
+    buf_free(&wanted);
+    buf_free(list);
+    *list = others;
+}
+
 void mr__warn_as(struct buf *list, struct slice kind, struct slice text)
 {
     struct buf line = {0};
-    buf_printf(&line, "%c%08x", KIND_MARK, crc32c(0, kind.p, kind.n));
+    put_kind(&line, kind);
     text_escape(&line, text, "");
     mr__warnings_merge(list, buf_slice(&line));
     buf_free(&line);

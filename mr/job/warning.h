@@ -13,6 +13,9 @@ void mr__warn_as(struct buf *list, struct slice kind, struct slice text);
 
 void mr__warnings_merge(struct buf *list, struct slice other);
 
+/* Removes the warnings of one kind from the list, and appends their texts to `lines`. */
+void mr__warnings_extract(struct buf *list, struct slice kind, struct buf *lines);
+
 /* Appends a line to `lines` for each kind that has warnings which are not yet in `shown`, and adds these to `shown`.
  * Unless `repeat` is set, it skips the kinds that `shown` already has. */
 void mr__warnings_group(struct slice list, struct buf *shown, bool repeat, struct buf *lines);

@@ -56,6 +56,37 @@ static inline bool is_plain_number(struct slice value)
     return value.n > points;
 }
 
+/* ---- quoted fields in input that is not read as CSV ---- */
+
+static bool reads_table(const struct format *f) { return f->separator != '\t' || f->table.columns; }
+
+/* `app` is NULL for a command. */
+static bool may_cut_quotes(const struct mr_app *app, const struct program_context *c)
+{
+    const struct format *f = c->format;
+    if (!mr__reads_lines(f) || (c->skip && c->skip->trial)) return false;
+    if (reads_table(f)) return true;
+    if (app == &mr__app_sort) return f->order.keys_n || mr__format_param(f, "key");
+    return app == &mr__app_identity && !f->order.map_only;
+}
+
+/* Returns true if it has warned. A quote may also be plain data, so this is no error. */
+static bool warn_of_cut_quote(const struct program_context *c, const struct split_reader *in, struct slice lines,
+                              uint64_t offset)
+{
+    const struct format *f = c->format;
+    struct buf place = {0};
+    size_t at = mr__fields_find_cut(f->separator, lines, reads_table(f) || f->text.header);
+    if (at == lines.n) return false;
+    mr__split_locate(in, c->path, offset + at, &place);
+    mr__warn(&c->counters->warnings,
+             "%s has a quoted field that is cut at a separator or line end, so the result may be wrong; use "
+             "--input-format csv%s",
+             (const char *)place.p, f->separator == '\t' ? " --field-separator '\\t'" : "");
+    buf_free(&place);
+    return true;
+}
+
 /* ---- applications ---- */
 
 struct mapping {
@@ -170,7 +201,10 @@ static bool fits_header(struct mapping *m, const struct mr_record *r)
         return true;
     }
     char *problem = str_printf("has %zu fields, but the header has %zu", fields, m->width);
-    refuse_record(m, r, problem, "correct it, give column numbers instead of names, or use --skip-bad");
+    const struct format *f = m->x.c->format;
+    bool quoted = mr__reads_lines(f) && mr__fields_find_cut(f->separator, text, true) < text.n;
+    refuse_record(m, r, problem, quoted ? "use --input-format csv to keep its quoted field whole"
+                                        : "correct it, give column numbers instead of names, or use --skip-bad");
     free(problem);
     return false;
 }
@@ -216,7 +250,12 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
                                    : record_text(x->c->format, record, x->cleaned));
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
+    size_t error_at = x->why->n;
     int result = map_columns(app, x, r);
+    if (x->failed && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
+        x->failed = false;
+        result = 0;
+    }
     mr__context_moved(x);
     if (s && s->one_by_one && result == 0 && !x->failed) s->mark->within = false;
     return result;
@@ -293,8 +332,10 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
+    bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(c, in, mr__split_header(in), 0);
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
+        checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
         if (rc == 0) rc = collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += taken;
@@ -429,6 +470,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     mr__environment(c, &env);
     bool verbatim = c->format->order.map_only && c->format->pipe == MR_PIPE_LINES && c->format->output != MR_OUT_PAIRS;
     struct stream_options o = {.command = p->command,
+                               .pipefail = c->format->pipefail,
                                .cwd = c->cwd,
                                .env = env.v,
                                .line = verbatim ? output_to_collect : line_to_collect,
@@ -442,9 +484,11 @@ static int map_command(const struct program *p, const struct program_context *c,
                                .limit_ns = c->limit_ns,
                                .idle = c->idle,
                                .idle_arg = c->arg};
+    bool checks_quotes = may_cut_quotes(NULL, c);
     int rc = mr__stream_open(&o, &feed.stream, why);
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
     while (rc == 0 && !mr__skip_is_full(c->skip) && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
+        checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, off);
         rc = feed_chunk(&feed, c->skip, chunk, off, why);
         if (rc == 0) rc = output_result(&output, c, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);

@@ -17,6 +17,7 @@
 #include "mr/job/environment.h"
 #include "mr/job/shipped.h"
 #include "mr/job/split.h"
+#include "mr/job/tree.h"
 #include "mr/util.h"
 
 #define COPIED_BYTES     ((off_t)MIB)
@@ -42,18 +43,36 @@ static int refresh_cache(const char *source, const char *cached, off_t *size)
     return mr__copy_file(source, cached, false);
 }
 
-static int provide_file(const struct private_dirs *p, const char *dir, uint32_t index, struct buf *why)
+/* The locations of one --file on this worker. */
+struct copies {
+    char *cached, *target;
+};
+
+static int provide_entry(void *arg, const struct mr_tree_entry *e)
 {
-    const char *name = mr__shipped_name(&p->job, index);
-    char *source = mr__shipped_path(&p->job, index), *target = str_printf("%s/%s", p->work, name);
-    char *cached = str_printf("%s/file-%u-%u", dir, p->job.files.copy, index);
+    const struct copies *roots = arg;
+    char *cached = str_printf("%s%s", roots->cached, e->suffix), *target = str_printf("%s%s", roots->target, e->suffix);
     off_t size = 0;
-    int rc = refresh_cache(source, cached, &size);
-    if (rc == 0 && (size <= COPIED_BYTES || link(cached, target) < 0)) rc = mr__copy_file(cached, target, false);
-    if (rc < 0) buf_printf(why, "cannot copy %s to %s: %s", source, dir, err_text(rc));
-    free(source);
+    int rc = e->is_directory ? file_make_directories(cached, S_IRWXU, S_IRWXU) : refresh_cache(e->path, cached, &size);
+    if (rc == 0 && e->is_directory)
+        rc = file_make_directories(target, S_IRWXU, S_IRWXU);
+    else if (rc == 0 && (size <= COPIED_BYTES || link(cached, target) < 0))
+        rc = mr__copy_file(cached, target, false);
     free(target);
     free(cached);
+    return rc;
+}
+
+static int provide_file(const struct private_dirs *p, const char *dir, uint32_t index, struct buf *why)
+{
+    char *source = mr__shipped_path(&p->job, index);
+    struct copies roots = {.cached = str_printf("%s/file-%u-%u", dir, p->job.files.copy, index),
+                           .target = str_printf("%s/%s", p->work, mr__shipped_name(&p->job, index))};
+    int rc = mr__tree_walk(source, provide_entry, &roots, why);
+    if (rc < 0) buf_printf(why, " (while filling %s)", dir);
+    free(source);
+    free(roots.target);
+    free(roots.cached);
     return rc;
 }
 

@@ -178,6 +178,7 @@ static int reduce_command(const struct program *p, const struct program_context 
     mr__environment(c, &env);
     bool pairs = c->format->pipe == MR_PIPE_PAIRS;
     struct stream_options o = {.command = p->command,
+                               .pipefail = c->format->pipefail,
                                .cwd = c->cwd,
                                .env = env.v,
                                .line = line_to_sink,

@@ -224,19 +224,45 @@ static const char *path_of(const struct skip_options *o, struct skip_range bad)
     return mr__input_name(&f);
 }
 
+static void list_record(struct buf *lines, const char *path, struct skip_range bad, struct slice why)
+{
+    if (lines->n > LIST_BYTES) return;
+    buf_printf(lines, "%s\t%llu\t%llu\t%.*s\n", path, (unsigned long long)bad.off, (unsigned long long)bad.len,
+               (int)min_u64(mr__find(why, '\n'), 300), why.p);
+    if (lines->n > LIST_BYTES) buf_printf(lines, "%s\t\t\tfurther records of this task are not listed\n", path);
+}
+
+/* Prefixes the error of the record that is one too many. */
+static void explain_excess(struct buf *why, uint32_t max, const char *path, struct skip_range bad)
+{
+    struct buf text = {0};
+    buf_printf(&text, "%u bad records were left out, and there is another at byte %llu of %s: %.*s", max,
+               (unsigned long long)bad.off, path, (int)why->n, why->p);
+    buf_free(why);
+    *why = text;
+}
+
+bool mr__skip_in_place(const struct program_context *c, struct buf *why, size_t error_at)
+{
+    uint64_t *skipped = &c->counters->built_in[MR_SKIPPED];
+    if (*skipped == c->format->skip_bad) {
+        explain_excess(why, c->format->skip_bad, c->path, c->skip->last);
+        return false;
+    }
+    ++*skipped;
+    list_record(&c->counters->skipped, c->path, c->skip->last, slice_after(buf_slice(why), error_at));
+    why->n = error_at;
+    return true;
+}
+
 static void add(struct search *s)
 {
     struct skip *skip = s->skip;
-    struct slice why = buf_slice(&s->r->why);
-    const char *path = path_of(s->o, s->bad);
     size_t at = position_of(skip, s->bad.file, s->bad.off);
     skip->v = xrealloc(skip->v, (skip->n + 1) * sizeof *skip->v);
     memmove(skip->v + at + 1, skip->v + at, (skip->n++ - at) * sizeof *skip->v);
     skip->v[at] = s->bad;
-    if (s->lines.n > LIST_BYTES) return;
-    buf_printf(&s->lines, "%s\t%llu\t%llu\t%.*s\n", path, (unsigned long long)s->bad.off, (unsigned long long)s->bad.len,
-               (int)min_u64(mr__find(why, '\n'), 300), why.p);
-    if (s->lines.n > LIST_BYTES) buf_printf(&s->lines, "%s\t\t\tfurther records of this task are not listed\n", path);
+    list_record(&s->lines, path_of(s->o, s->bad), s->bad, buf_slice(&s->r->why));
 }
 
 /* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
@@ -326,12 +352,8 @@ static int search(struct search *s)
         found = s->guessed ? start_over(s) : sweep(s);
         rewind_runs(s);
     }
-    if (found == TOO_MANY) {
-        buf_clear(&first_why);
-        buf_printf(&first_why, "%u bad records were left out, and there is another at byte %llu of %s: %.*s", s->o->max,
-                   (unsigned long long)s->bad.off, path_of(s->o, s->bad), (int)why->n, why->p);
-    }
-    if (found == TOO_MANY || found == NONE_FOUND) {
+    if (found == TOO_MANY) explain_excess(why, s->o->max, path_of(s->o, s->bad), s->bad);
+    if (found == NONE_FOUND) {
         buf_clear(why);
         put_bytes(why, buf_slice(&first_why));
     }

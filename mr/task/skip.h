@@ -1,7 +1,8 @@
 /* skip.h - leaving out the input records on which a map program fails (--skip-bad).
  *
  * An application marks in memory shared with its parent which record it is at; a command, which reads ahead as it
- * likes, is found out by running it on parts of the split. */
+ * likes, is found out by running it on parts of the split. A built-in mapper that refuses a record before it emits
+ * anything needs no search: it lists the record and continues. */
 #ifndef QFS_MR_SKIP_H
 #define QFS_MR_SKIP_H
 
@@ -23,6 +24,7 @@ struct skip {
     struct skip_range stop;            /* unless it is empty, a run ends with this record */
     bool one_by_one;                   /* an application gets single records, also where it would take many */
     bool trial;                        /* the output and the warnings of this run are not kept */
+    bool in_place;                     /* there is no search, and the mapper calls mr__skip_in_place() */
     /* What the map side tells: */
     uint32_t file;                     /* the file being read */
     uint64_t records;                  /* were passed or handed out */
@@ -52,6 +54,10 @@ struct skip_options {
     void *arg;
 };
 int mr__skip_run(const struct skip_options *o, struct task_result *r);
+/* Lists the current record, whose error starts at `error_at` of `why`, and removes that error. If --skip-bad allows no
+ * more, it returns false and says so in `why`. */
+struct program_context;
+bool mr__skip_in_place(const struct program_context *c, struct buf *why, size_t error_at);
 /* Is the record that begins here to be left out? */
 bool mr__skipped(const struct skip *s, uint64_t off);
 

@@ -83,6 +83,10 @@ static char **merged_env(char *const *added)
     return env;
 }
 
+/* Older versions of dash have no pipefail. Bash then takes over, with dash's treatment of echo and of braces. */
+static const char with_pipefail[] = "(set -o pipefail) 2>/dev/null && exec /bin/sh -o pipefail -c \"$1\" sh; "
+                                    "exec bash --norc -O xpg_echo +B -o pipefail -c \"$1\" sh";
+
 static __attribute__((noreturn)) void run(const struct launch *l)
 {
     sigset_t none;
@@ -97,7 +101,10 @@ static __attribute__((noreturn)) void run(const struct launch *l)
         _exit(125);
     }
     if (l->argv) execvp(l->argv[0], l->argv);
-    execl("/bin/sh", "sh", "-c", l->o->command, (char *)NULL);
+    if (l->o->pipefail)
+        execl("/bin/sh", "sh", "-c", with_pipefail, "sh", l->o->command, (char *)NULL);
+    else
+        execl("/bin/sh", "sh", "-c", l->o->command, (char *)NULL);
     mr__say("cannot run /bin/sh: %s", err_text(-errno));
     _exit(125);
 }

@@ -9,6 +9,7 @@
 
 struct stream_options {
     const char *command;               /* for /bin/sh -c */
+    bool pipefail;                     /* the shell runs with that option */
     const char *cwd;                   /* NULL: as it is */
     char *const *env;                  /* added to the environment: "NAME=value", NULL at the end; may be NULL */
     void (*line)(void *arg, struct slice line);    /* without LF */

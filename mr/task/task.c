@@ -198,6 +198,13 @@ static int run_lab_map(struct running *r)
     return rc;
 }
 
+/* With sum, the other built-in mappers may emit a bad value after good ones, or after the record has passed. */
+static bool refuses_before_emitting(const struct job *j)
+{
+    if (!j->format.sums) return mr__program_is_built_in(j->map);
+    return strcmp(j->map, "identity") == 0 || strcmp(j->map, "wc") == 0;
+}
+
 static int run_map(struct running *r)
 {
     struct skipping s = {.r = r};
@@ -211,6 +218,8 @@ static int run_map(struct running *r)
                              .touch = touch_skipping,
                              .arg = &s};
     if (r->job->lab) return run_lab_map(r);
+    if (o.max && refuses_before_emitting(r->job))
+        return map_once(r, &(struct skip){.limit = UINT64_MAX, .in_place = true}, true);
     return o.max ? mr__skip_run(&o, r->result) : map_once(r, NULL, true);
 }
 

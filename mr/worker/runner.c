@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "mr/job/msg.h"
+#include "mr/job/excerpts.h"
 #include "mr/util.h"
 #include "mr/worker/worker.h"
 
@@ -144,6 +145,7 @@ static void take_tail(struct runner *x, struct task_result *r)
     if (p->err_watch) on_err(p); /* what was written before the result is there by now */
     size_t n = min_u64(p->tail.n, MR_STDERR_MAX);
     if (n) put_bytes(&r->err, slice_of(p->tail.p + p->tail.n - n, n));
+    if (r->outcome == TASK_DONE) mr__excerpt_attach(&r->counters.warnings, buf_slice(&r->err));
 }
 
 static void tell(struct runner *x, struct task_result *r)

@@ -8,7 +8,7 @@ python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
 examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
-assert len(examples) == 7 and text.index("```sh") < 400, len(examples)
+assert len(examples) == 8 and text.index("```sh") < 400, len(examples)
 for n, (script, want) in enumerate(examples, 1):
     assert "quorumfs mr run" in script and want.strip()
     open(f"{sys.argv[2]}/{n}.sh", "w").write(script)
@@ -23,7 +23,7 @@ run() {
     cd "$WORK"
 }
 up
-for n in 1 2 3 4 5 6 7; do run $n "$M/$n"; echo "example $n ... ok"; done
+for n in 1 2 3 4 5 6 7 8; do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
 sed -i 's/^\(quorumfs mr run\) /\1 --local /' "$WORK"/?.sh
-for n in 1 2 3 4 5 6 7; do grep -q 'mr run --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
+for n in 1 2 3 4 5 6 7 8; do grep -q 'mr run --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done

@@ -219,7 +219,7 @@ class Directories(WorkerCase):
     def test_bad_files(self):
         script("other/0", "cat")
         self.refused("cannot read --file absent", *CAT, "--file=absent")
-        self.refused("not a regular file", *CAT, "--file=in")
+        self.refused("not a regular file", *CAT, "--file=/dev/null")
         self.refused("same name", *CAT, "--file=in/0", "--file=other/0")
         self.refused("add --file other/0", "--map=other/0", "--reducers=0", "--file=in/1")
 
