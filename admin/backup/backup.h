@@ -26,6 +26,7 @@ struct backup_job {
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
     /* A restore reports each volume that it cannot recreate as it was. */
     void (*warn)(struct backup_job *job, const char *text);
+    bool despite_locks; /* backup_replace() also replaces locked files. */
 
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
@@ -56,10 +57,16 @@ typedef void backup_diff_fn(void *ctx, enum backup_difference kind, struct slice
 int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx);
 /* Copies what is missing at `to` from the path `from` of job->snapshot. Repeating it completes an interrupted call. */
 int backup_undelete(struct backup_job *job, const char *from, const char *to);
-/* Reports what backup_replace() would change now, unless `report` is NULL. Fails if something would stop it. */
-int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx);
+/* Reports what backup_replace() would change now, unless `report` is NULL, and counts it in job->progress. Appends the
+ * u64 inode numbers of all present files at the path to `files`. Fails if something would stop it. */
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx,
+                         struct buf *files);
 /* Makes a path equal to job->snapshot. job->since is a snapshot of the present state. */
 int backup_replace(struct backup_job *job, const char *path);
+/* While the rollback of a path is unfinished, the cluster records the id of the snapshot that has the state before its
+ * first attempt. The id 0 stands for no record. A record that cannot be written only causes a warning. */
+uint32_t backup_undo_point(struct backup_job *job, const char *path);
+void backup_set_undo_point(struct backup_job *job, const char *path, uint32_t id);
 
 /* Looks up a path in a snapshot, or in the current tree if that is NULL. `link` may be NULL; it gets the target of a
  * symbolic link. A result of -ENOENT does not make the job fail. */

@@ -145,7 +145,7 @@ int backup__copier_look_up(struct backup__copier *c, struct slice name, struct f
 }
 
 static struct backup__inode *copy_file(struct backup__copier *c, const struct backup__member *member, struct slice name,
-                                       bool replaces)
+                                       const struct backup__saved *replaces)
 {
     const struct fs_attr *attr = &member->attr;
     const struct kv_op copy = {
@@ -174,11 +174,12 @@ static void copy_directory(struct backup__copier *c, const struct backup__member
     if (backup__member_is_volume(member) && !c->revives_volumes)
         backup__warn(c->job,
                      PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "
-                                 "the directory and use --replace",
-                     backup__text(&c->shown));
+                                 "the directory and use --replace --from '%.*s' on its original path",
+                     backup__text(&c->shown), (int)c->job->snapshot->name.n, (const char *)c->job->snapshot->name.p);
 }
 
-void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name, bool replaces)
+void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name,
+                         const struct backup__saved *replaces)
 {
     const struct fs_attr *attr = &member->attr;
     struct slice key = slice_of(&attr->ino, sizeof attr->ino), copy;
@@ -188,8 +189,7 @@ void backup__copier_copy(struct backup__copier *c, struct backup__member *member
     if (S_ISDIR(attr->mode)) return copy_directory(c, member, name);
     c->job->progress.entries++;
     if (member->hard_link) {
-        if (replaces)
-            backup__inode_change(backup__copier_current(c)->inode, &(struct kv_op){.code = KV_UNLINK, .name = name});
+        if (replaces) backup__file_remove(backup__copier_current(c)->inode, name, buf_slice(&c->shown), replaces);
         inode = create(c, member, name, load_u64(copy.p));
     } else if (S_ISREG(attr->mode)) {
         inode = copy_file(c, member, name, replaces);

@@ -51,8 +51,9 @@ int backup__copier_close(struct backup__copier *c);
 struct backup__directory *backup__copier_current(struct backup__copier *c);
 /* Finds a name in the current directory. Only -ENOENT does not make the job fail. The root has the empty name. */
 int backup__copier_look_up(struct backup__copier *c, struct slice name, struct fs_attr *out);
-/* Creates the object, and enters it if it is a directory. With `replaces`, the name belongs to a regular file. */
-void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name, bool replaces);
+/* Creates the object, and enters it if it is a directory. `replaces` is the regular file of that name, or NULL. */
+void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name,
+                         const struct backup__saved *replaces);
 /* Enters a directory that exists, and completes it if an earlier copy has not. */
 void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir);
 void backup__copier_skip(struct backup__copier *c, const struct backup__member *member);

@@ -50,7 +50,8 @@ bool backup__member_is_mark(const struct backup__member *member, struct slice na
                                         UNFINISHED_XATTR};
     for (size_t i = 0; S_ISDIR(member->attr.mode) && i < sizeof marks / sizeof *marks; i++)
         if (slice_eq(name, slice_str(marks[i]))) return true;
-    return false;
+    struct slice undo = slice_str(UNDO_XATTR_PREFIX);
+    return S_ISDIR(member->attr.mode) && name.n > undo.n && memcmp(name.p, undo.p, undo.n) == 0;
 }
 
 bool backup__member_is_excluded(const struct backup__member *member)

@@ -10,6 +10,8 @@
 
 /* A directory has this attribute while undelete works on it. See copier.h. */
 #define UNFINISHED_XATTR "trusted.quorumfs.unfinished"
+/* See undo_point.c. */
+#define UNDO_XATTR_PREFIX "trusted.quorumfs.undo."
 
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */

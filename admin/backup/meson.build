@@ -21,6 +21,7 @@ backup_sources = files(
   'sink.c',
   'source.c',
   'undelete.c',
+  'undo_point.c',
   'versions.c',
   'volumes.c',
   'writer.c',

@@ -25,6 +25,7 @@ struct backup__inode {
     struct backup__inode *parent;
     struct buf name;
     bool has_temporary_name, replaces, ended;
+    struct backup__saved replaced;
     char path[];
 };
 
@@ -47,6 +48,12 @@ struct change {
 int backup__restore_failed(struct backup_job *job, int err, const char *path)
 {
     const char *cause = err_text(err);
+    if (err == QE_MISMATCH)
+        return backup_fail(
+            job, -EBUSY,
+            PATH_FORMAT " has changed since the present state was saved; stop the programs that write there", path);
+    if (err == -ETXTBSY)
+        cause = "a program has just locked it; stop that program (see `quorumfs locks`), or add --force";
     if (err == -EEXIST) cause = "a file of that name exists already, and restore never overwrites";
     if (err == -ENOTEMPTY) cause = "the archive also has a directory of that name, which is not empty";
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
@@ -170,6 +177,32 @@ static struct slice temporary_name(const struct backup__inode *file, char out[TE
     return slice_str(out);
 }
 
+static bool has_displace(const struct backup__inode *inode)
+{
+    return kv_client_level(inode->pipeline->job->kv) >= LEVEL_0_5;
+}
+
+static struct kv_op displace_op(const struct backup_job *job, struct slice name, const struct backup__saved *saved)
+{
+    return (struct kv_op){.code = KV_DISPLACE,
+                          .name = name,
+                          .off = saved->ino,
+                          .off2 = saved->version,
+                          .flags = job->despite_locks ? KV_DESPITE_LOCKS : 0};
+}
+
+/* A cluster before 0.5.0 can only check the file in a separate request. */
+static void check_saved(struct backup__inode *parent, struct slice name, const char *path,
+                        const struct backup__saved *saved)
+{
+    struct backup_job *job = parent->pipeline->job;
+    struct kv_reply reply;
+    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent->ino, .name = name}, &reply);
+    if (err == -ENOENT || (!err && (reply.attr.ino != saved->ino || reply.attr.version != saved->version)))
+        err = QE_MISMATCH;
+    if (err) backup__restore_failed(job, err, path);
+}
+
 static void give_name(struct backup__inode *file)
 {
     char text[TEMPORARY_BYTES];
@@ -181,8 +214,15 @@ static void give_name(struct backup__inode *file)
                                  .ino2 = parent->ino,
                                  .name2 = name,
                                  .flags = file->replaces ? 0 : FS_RENAME_NOREPLACE};
-    if (!file->has_temporary_name) submit(parent, &link, file, AT_ONCE);
-    if (file->has_temporary_name || file->replaces) submit(parent, &rename, file, AT_ONCE);
+    if (file->replaces && !file->has_temporary_name && has_displace(file)) {
+        struct kv_op displace = displace_op(file->pipeline->job, name, &file->replaced);
+        displace.ino2 = file->ino;
+        displace.name2 = temporary;
+        submit(parent, &displace, file, AT_ONCE);
+    } else {
+        if (!file->has_temporary_name) submit(parent, &link, file, AT_ONCE);
+        if (file->has_temporary_name || file->replaces) submit(parent, &rename, file, AT_ONCE);
+    }
     parent->in_flight--;
     file->parent = NULL;
     backup__inode_release(parent);
@@ -265,12 +305,14 @@ struct backup__inode *backup__inode_create(struct backup__inode *parent, const s
 }
 
 struct backup__inode *backup__file_begin(struct backup__inode *parent, const struct fs_attr *attr, struct slice name,
-                                         struct slice path, bool replaces)
+                                         struct slice path, const struct backup__saved *replaces)
 {
     char text[TEMPORARY_BYTES];
     struct backup__inode *file = backup__inode_existing(parent->pipeline, 0, path);
     file->has_temporary_name = kv_client_level(parent->pipeline->job->kv) < LEVEL_0_4;
-    file->replaces = replaces;
+    file->replaces = replaces != NULL;
+    if (replaces) file->replaced = *replaces;
+    if (replaces && (file->has_temporary_name || !has_displace(file))) check_saved(parent, name, file->path, replaces);
     file->parent = parent;
     put_bytes(&file->name, name);
     parent->refs++;
@@ -284,6 +326,19 @@ struct backup__inode *backup__file_begin(struct backup__inode *parent, const str
     if (file->has_temporary_name || replaces) admit(parent, &clear, file, IN_TURN);
     admit(parent, &create, file, IN_TURN);
     return file;
+}
+
+void backup__file_remove(struct backup__inode *parent, struct slice name, struct slice path,
+                         const struct backup__saved *saved)
+{
+    struct backup__inode *file = backup__inode_existing(parent->pipeline, saved->ino, path);
+    struct kv_op op = {.code = KV_UNLINK, .name = name};
+    if (has_displace(file))
+        op = displace_op(file->pipeline->job, name, saved);
+    else
+        check_saved(parent, name, file->path, saved);
+    admit(parent, &op, file, IN_TURN);
+    backup__inode_release(file);
 }
 
 void backup__file_end(struct backup__inode *file)

@@ -19,6 +19,11 @@ struct backup__pipeline {
 };
 struct backup__inode;
 
+/* A file that may be removed only while it has these contents, because a snapshot has them. */
+struct backup__saved {
+    uint64_t ino, version;
+};
+
 void backup__pipeline_init(struct backup__pipeline *pipeline, struct backup_job *job);
 /* Waits for all replies. Returns job->err. */
 int backup__pipeline_drain(struct backup__pipeline *pipeline);
@@ -32,10 +37,13 @@ void backup__pipeline_forget(struct backup__pipeline *pipeline, uint64_t ino);
 struct backup__inode *backup__inode_existing(struct backup__pipeline *pipeline, uint64_t ino, struct slice path);
 /* Submits a KV_MKNOD or KV_LINK in `parent`. A new inode does not keep the ACLs and flags that it inherits. */
 struct backup__inode *backup__inode_create(struct backup__inode *parent, const struct kv_op *op, struct slice path);
-/* Starts a regular file that is to become `name` in `parent`. It replaces an existing file only if `replaces` is set.
+/* Starts a regular file that is to become `name` in `parent`. It replaces an existing file only if `replaces` names it.
  */
 struct backup__inode *backup__file_begin(struct backup__inode *parent, const struct fs_attr *attr, struct slice name,
-                                         struct slice path, bool replaces);
+                                         struct slice path, const struct backup__saved *replaces);
+/* Submits the removal of a name that is not a directory. */
+void backup__file_remove(struct backup__inode *parent, struct slice name, struct slice path,
+                         const struct backup__saved *saved);
 /* Declares that all changes of the file have been submitted. It gets its name when they have succeeded. */
 void backup__file_end(struct backup__inode *file);
 /* Returns the operation that creates a member under `name`. A hard link refers to the inode `linked`. */

@@ -169,6 +169,7 @@ static void visit(void *ctx, struct backup__member *wanted, struct backup__membe
         p->skipping = false;
     }
     if (p->skipping) return;
+    if (present && S_ISREG(present->attr.mode)) put_u64(&p->plan->files, present->attr.ino);
     if (wanted && present && S_ISDIR(wanted->attr.mode) && S_ISDIR(present->attr.mode) &&
         (backup__member_is_excluded(wanted) || backup__member_is_excluded(present))) {
         skip_volume(p, present);
@@ -218,5 +219,6 @@ void backup__plan_free(struct backup__plan *plan)
         buf_free(&plan->steps[i].surplus_xattrs);
     }
     free(plan->steps);
+    buf_free(&plan->files);
     if (plan->links) omap_free(plan->links);
 }

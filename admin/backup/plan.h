@@ -27,6 +27,7 @@ struct backup__plan {
     size_t count;
     uint64_t changes;        /* the number of paths that differ */
     struct fs_amount needed; /* by the objects to create */
+    struct buf files;        /* the u64 numbers of the current regular files, changed or not */
     struct omap *links;      /* from an inode of the snapshot that has hard links to the current inode that is kept */
 };
 

@@ -14,21 +14,6 @@ struct replacement {
 
 /* ---- removals ---- */
 
-/* Makes the job fail if a file has been written or exchanged since the present state was saved, because no snapshot
- * has those contents. A directory needs no check: it can be removed only when it is empty. */
-static int check_saved(struct backup_job *job, const struct backup__step *step, uint64_t parent, struct buf *path)
-{
-    struct kv_reply reply;
-    struct slice rest = buf_slice(path);
-    if (step->is_directory) return 0;
-    int err = backup__call(job, &(struct kv_op){.code = KV_LOOKUP, .ino = parent, .name = kv_path_last(&rest)}, &reply);
-    if (err && err != -ENOENT) return backup__restore_failed(job, err, backup__text(path));
-    if (!err && reply.attr.ino == step->ino && reply.attr.version == step->version) return 0;
-    return backup_fail(job, -EBUSY,
-                       PATH_FORMAT " has changed since the present state was saved; stop the programs that write there",
-                       backup__text(path));
-}
-
 /* A file is replaced in one step if its volume can hold the old and the new files together. */
 static bool has_space_for_both(struct replacement *r, uint64_t dir)
 {
@@ -42,6 +27,7 @@ static bool has_space_for_both(struct replacement *r, uint64_t dir)
            (!space.limit.files || space.used.files + needed->files <= space.limit.files);
 }
 
+/* A directory needs no check of its version, because it can be removed only when it is empty. */
 static void remove_path(struct replacement *r, const struct backup__step *step, uint64_t parent)
 {
     struct backup__copier *c = &r->copier;
@@ -50,11 +36,13 @@ static void remove_path(struct replacement *r, const struct backup__step *step, 
     put_bytes(&shown, buf_slice(&c->to));
     if (c->to.n && step->path.n) put_u8(&shown, '/');
     put_bytes(&shown, buf_slice(&step->path));
-    int err = check_saved(c->job, step, parent, &shown);
     struct slice rest = buf_slice(&shown);
     struct backup__inode *dir = backup__inode_existing(&c->pipeline, parent, rest);
-    const struct kv_op removal = {.code = step->is_directory ? KV_RMDIR : KV_UNLINK, .name = kv_path_last(&rest)};
-    if (!err) backup__inode_change(dir, &removal);
+    struct slice name = kv_path_last(&rest);
+    if (step->is_directory)
+        backup__inode_change(dir, &(struct kv_op){.code = KV_RMDIR, .name = name});
+    else
+        backup__file_remove(dir, name, buf_slice(&shown), &(struct backup__saved){step->ino, step->version});
     backup__inode_release(dir);
     buf_free(&shown);
 }
@@ -122,10 +110,10 @@ static void replace_object(struct backup__copier *c, struct backup__member *memb
     if (top_stays && r->plan.count) backup__copier_begin_change(c);
     if (is_top) remove_surplus(r, parent);
     const struct backup__step *step = take_step(r, member);
-    if (step->action == ACTION_REPLACE && check_saved(c->job, step, parent, &c->shown)) return;
+    const struct backup__saved saved = {step->ino, step->version};
     if (step->action == ACTION_ADD || step->action == ACTION_REPLACE) {
         backup__copier_current(c)->sets_mtime |= !is_top;
-        backup__copier_copy(c, member, name, step->action == ACTION_REPLACE);
+        backup__copier_copy(c, member, name, step->action == ACTION_REPLACE ? &saved : NULL);
     } else if (step->action == ACTION_SKIP) {
         backup__warn(c->job, PATH_FORMAT " stays as it is, because snapshots leave out this volume",
                      backup__text(&c->shown));
@@ -136,7 +124,7 @@ static void replace_object(struct backup__copier *c, struct backup__member *memb
     }
 }
 
-int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx)
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx, struct buf *files)
 {
     struct replacement r = {0};
     if (backup__copier_open(&r.copier, job, path, path) == 0 && backup__volumes_exclude(job, buf_slice(&r.copier.to)))
@@ -145,6 +133,8 @@ int backup_replace_check(struct backup_job *job, const char *path, backup_diff_f
                                 "restore it under another path with --to",
                     path);
     if (!job->err) backup__plan_make(&r.plan, job, NULL, &r.copier.to, report, ctx);
+    job->progress.entries = r.plan.changes;
+    put_bytes(files, buf_slice(&r.plan.files));
     backup__plan_free(&r.plan);
     return backup__copier_close(&r.copier);
 }

@@ -170,7 +170,7 @@ static void create_member(struct restore *r, struct backup__member *member)
         backup__creation(member, kv_path_last(&parent), member->hard_link ? find_restored(r, &member->link) : 0);
     if (enter(r, parent)) return;
     bool is_file = S_ISREG(attr->mode) && !member->hard_link;
-    struct backup__inode *inode = is_file ? backup__file_begin(current(r)->inode, attr, op.name, path, false)
+    struct backup__inode *inode = is_file ? backup__file_begin(current(r)->inode, attr, op.name, path, NULL)
                                           : backup__inode_create(current(r)->inode, &op, path);
     if (!member->hard_link) restore_inode(r, inode);
     if (is_file) backup__file_end(inode);

@@ -11,7 +11,8 @@ int backup__read_failed(struct backup_job *job, int err, struct buf *path)
     if (err == -EOPNOTSUPP) cause = "every node must be upgraded from 0.1.0 first";
     if (err == -EUSERS) cause = "too many backups are running; wait for one to finish";
     if (err == -ENOENT) cause = "no such directory; give the path from the root of the cluster, not of this machine";
-    if (err == -ENOENT && job->snapshot) cause = "the snapshot has no such directory; see `quorumfs undelete --list`";
+    if (err == -ENOENT && job->snapshot)
+        cause = "the snapshot has no such directory; see `quorumfs undelete --list PATH`";
     if (err == -EIO) cause = "no node can read this file or one shortly after it; run `quorumfs scrub` to find it";
     if (err == -ESTALE || err == QE_SESSION)
         cause = job->snapshot ? "the snapshot has been deleted; choose one from `quorumfs snapshot list`"

@@ -42,9 +42,9 @@ static void keep(struct backup__copier *c, const struct backup__member *member, 
         omap_put(c->copies, slice_of(&wanted->ino, sizeof wanted->ino), slice_of(&found->ino, sizeof found->ino));
     bool is_unchanged = found->ino == wanted->ino && found->version == wanted->version;
     if (member->path.n == 0 && !is_ours && !is_unchanged)
-        backup_fail(c->job, -EEXIST,
-                    PATH_FORMAT " exists, and undelete never overwrites; use --replace, or name another path with --to",
-                    backup__text(&c->shown));
+        backup_fail(
+            c->job, -EEXIST, PATH_FORMAT " exists, and undelete never overwrites; %sname another path with --to",
+            backup__text(&c->shown), slice_eq(buf_slice(&c->from), buf_slice(&c->to)) ? "use --replace, or " : "");
     c->job->kept += !unfinished;
     backup__copier_skip(c, member);
 }
@@ -54,7 +54,7 @@ static void restore_object(struct backup__copier *c, struct backup__member *memb
     struct fs_attr found;
     int err = backup__copier_look_up(c, name, &found);
     if (err == -ENOENT)
-        backup__copier_copy(c, member, name, false);
+        backup__copier_copy(c, member, name, NULL);
     else if (!err)
         keep(c, member, &found);
     /* The earlier run may have lacked nothing but the removal of its mark. */

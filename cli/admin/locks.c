@@ -1,13 +1,12 @@
 /* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters. */
 #include "cli/kv.h"
+#include "cli/lock_list.h"
 #include "cli/options.h"
 
 #include <jansson.h>
 #include <stdlib.h>
 
 #define DEFAULT_TIMEOUT_MS 10000U
-#define RECALL_FIRST_MS    10U  /* the wait for recalled tables doubles from this value, */
-#define RECALL_LAST_MS     640U /* up to this one */
 
 static const char usage[] =
     "usage: quorumfs locks [-C CLUSTER] [--json] [--timeout TIME]\n"
@@ -32,51 +31,11 @@ static const struct option_row options[] = {
 
 static const struct command_line command_line = {.name = "locks", .usage = usage, .options = options, .operands = 1};
 
-/* ---- fetching ---- */
-
-static bool is_delegation(const struct kv_lock *lock) { return lock->state >= KV_LOCK_DELEGATED; }
-
-/* Reads all pages into `entries`. Returns the number of delegations among them, or an error. */
-static int fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
-{
-    struct kv_op op = {.code = KV_LOCK_LIST};
-    struct kv_reply reply = {0};
-    int delegations = 0;
-    buf_clear(entries);
-    while (!reply.off) {
-        size_t begin = entries->n;
-        int status = cli_call(client, &op, timeout_ms, &reply, entries);
-        if (status < 0) return status;
-        if (entries->n == begin) break;
-        struct reader r = reader_of(slice_sub(buf_slice(entries), begin, entries->n - begin));
-        for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
-            op.off = entry.ino == op.ino ? op.off + 1 : 1;
-            op.ino = entry.ino;
-            delegations += is_delegation(&entry.lock);
-        }
-        if (r.bad) return QE_FRAME;
-    }
-    return delegations;
-}
-
-/* Only its mount knows the locks under a delegation, so delegations are recalled. */
-static int fetch_with_recall(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
-{
-    int status = fetch(client, timeout_ms, entries);
-    for (unsigned wait_ms = RECALL_FIRST_MS; status > 0 && wait_ms <= RECALL_LAST_MS; wait_ms *= 2) {
-        status = cli_call(client, &(struct kv_op){.code = KV_LOCK_RECALL}, timeout_ms, NULL, NULL);
-        if (status < 0) break;
-        pause_ms(wait_ms);
-        status = fetch(client, timeout_ms, entries);
-    }
-    return status;
-}
-
 /* ---- printing ---- */
 
 static const char *state_of(const struct kv_lock *lock)
 {
-    if (is_delegation(lock)) return "unknown";
+    if (lock_is_delegation(lock)) return "unknown";
     return lock->state == KV_LOCK_HELD ? "held" : "waiting";
 }
 
@@ -92,7 +51,7 @@ static void print_entry(const struct kv_lock_entry *entry)
     snprintf(start, sizeof start, "%llu", (unsigned long long)lock->first);
     if (lock->last != KV_LOCK_EOF) snprintf(end, sizeof end, "%llu", (unsigned long long)lock->last);
     snprintf(pid, sizeof pid, "%u", lock->pid);
-    if (is_delegation(lock))
+    if (lock_is_delegation(lock))
         printf(COLUMNS, state_of(lock), "-", "-", "-", "-", "-");
     else
         printf(COLUMNS, state_of(lock), kind_of(lock), mode_of(lock), start, end, pid);
@@ -124,7 +83,7 @@ static json_t *entry_json(const struct kv_lock_entry *entry)
                                json_sprintf("%llx", (unsigned long long)lock->session));
     set_text(object, "path", "path_base64", entry->path);
     set_text(object, "mount", "mount_base64", entry->mount);
-    if (is_delegation(lock)) return object;
+    if (lock_is_delegation(lock)) return object;
     json_t *end = lock->last == KV_LOCK_EOF ? json_null() : json_integer((json_int_t)lock->last);
     json_object_update_new(object, json_pack("{ss ss sI so sI}", "kind", kind_of(lock), "mode", mode_of(lock), "start",
                                              (json_int_t)lock->first, "end", end, "pid", (json_int_t)lock->pid));
@@ -162,7 +121,7 @@ static int list_locks(const struct cluster *cluster, uint64_t timeout_ms, bool j
     struct cli_client client;
     struct buf entries = {0};
     cli_client_open(&client, cluster, "locks");
-    int status = fetch_with_recall(&client, timeout_ms, &entries);
+    int status = lock_list_fetch(&client, timeout_ms, &entries);
     cli_client_close(&client);
     int code = status < 0 ? explain(status) : print_entries(buf_slice(&entries), json);
     buf_free(&entries);

@@ -162,7 +162,10 @@ static void start_job(struct command *c, const char *verb)
 static int report_failure(const struct command *c)
 {
     int code = catalog_job_failed(&c->job, &c->client);
-    return c->job.changed ? fail(code, "the restore is incomplete; empty '%s' in the cluster before you retry", c->dir)
+    return c->job.changed ? fail(code,
+                                 "the restore is incomplete; empty '%s' in the cluster before you retry, and use "
+                                 "`quorumfs volume delete` for any volume in it",
+                                 c->dir)
                           : code;
 }
 

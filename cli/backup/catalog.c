@@ -48,6 +48,13 @@ int catalog_find(const struct catalog *catalog, const char *name, const struct f
     return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", name);
 }
 
+const struct fs_snapshot *catalog_by_id(const struct catalog *catalog, uint32_t id)
+{
+    for (size_t i = 0; i < catalog->count; i++)
+        if (catalog->snapshots[i].id == id) return &catalog->snapshots[i];
+    return NULL;
+}
+
 void catalog_free(struct catalog *catalog)
 {
     free(catalog->snapshots);

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
+#include "util/text.h"
+
 #define COMPARED_MAX 1000000u /* No further snapshot is compared after this many entries. */
 #define NOTES_MAX    3u
 
@@ -12,12 +14,27 @@ int choice_not_found(const struct resolver *r, const struct choice *choice)
 {
     if (r->job->err) return catalog_job_failed(r->job, r->client);
     if (choice->from[0])
-        return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list`", choice->from,
-                    choice->path);
+        return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list PATH`",
+                    choice->from, choice->path);
     if (r->catalog->count == 0)
         return fail(EXIT_ABSENT, "the cluster has no snapshots; `quorumfs snapshot schedule` takes them regularly");
     return fail(EXIT_ABSENT, "no snapshot has %s; check the path with `ls .snapshots/*` at the root of a mount",
                 choice->path);
+}
+
+struct shell_word {
+    char text[FS_NAME_MAX * sizeof "'\\''"];
+};
+
+static struct shell_word quoted_name(const struct fs_snapshot *s)
+{
+    struct shell_word word;
+    struct buf quoted = {0};
+    snprintf(word.text, sizeof word.text, "%.*s", (int)s->name.n, (const char *)s->name.p);
+    text_shell_quote(&quoted, word.text);
+    snprintf(word.text, sizeof word.text, "%.*s", (int)quoted.n, (const char *)quoted.p);
+    buf_free(&quoted);
+    return word;
 }
 
 static bool is_saved_state(const struct fs_snapshot *s)
@@ -37,9 +54,7 @@ static const struct fs_snapshot *interrupted(const struct resolver *r, const str
 {
     struct fs_attr attr;
     uint32_t id = backup_find(r->job, NULL, choice->target, &attr, NULL) ? 0 : backup_unfinished(r->job, NULL, &attr);
-    for (size_t i = 0; i < r->catalog->count; i++)
-        if (r->catalog->snapshots[i].id == id) return &r->catalog->snapshots[i];
-    return NULL;
+    return catalog_by_id(r->catalog, id);
 }
 
 int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
@@ -62,12 +77,12 @@ int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
     if (partial && take(r, choice, partial)) return 0;
     for (size_t i = r->catalog->count; replaces && i-- > 0 && !r->job->err;)
         if (take(r, choice, s = &r->catalog->snapshots[i]))
-            return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %.*s",
-                        choice->path, (int)s->name.n, (const char *)s->name.p);
+            return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %s", choice->path,
+                        quoted_name(s).text);
     return choice_not_found(r, choice);
 }
 
-void choice_mention_older(const struct resolver *r, const struct choice *choice)
+void choice_mention_older(const struct resolver *r, const struct choice *choice, bool replaces)
 {
     struct backup_job *job = r->job;
     uint64_t compared = 0, most = 0;
@@ -88,9 +103,9 @@ void choice_mention_older(const struct resolver *r, const struct choice *choice)
         if (job->err || count.missing <= most) continue;
         most = count.missing;
         notes++;
-        fail(0, "note: the older snapshot '%.*s' has %" PRIu64 " more %s in %s; to add %s, repeat with --from %.*s",
+        fail(0, "note: the older snapshot '%.*s' has %" PRIu64 " more %s in %s; to add %s, repeat %swith --from %s",
              (int)s->name.n, (const char *)s->name.p, most, most == 1 ? "entry" : "entries", choice->path,
-             most == 1 ? "it" : "them", (int)s->name.n, (const char *)s->name.p);
+             most == 1 ? "it" : "them", replaces ? "without --replace and " : "", quoted_name(s).text);
     }
     if (i > 0 || job->err)
         fail(0, "note: not all older snapshots have been compared, and they may have more of %s; see --list",

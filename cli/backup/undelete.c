@@ -7,7 +7,8 @@
 #include <time.h>
 
 #include "base/format.h"
-#include "cli/backup/choice.h"
+#include "cli/backup/advice.h"
+#include "cli/backup/in_use.h"
 #include "cli/kv.h"
 #include "admin/client/identity.h"
 #include "kv/path.h"
@@ -15,7 +16,7 @@
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100 };
 
 static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] PATH...\n"
-                            "       quorumfs undelete --replace [--from NAME] [--dry-run] PATH...\n"
+                            "       quorumfs undelete --replace [--from NAME] [--dry-run] [--force] PATH...\n"
                             "       quorumfs undelete --list PATH...\n"
                             "\n"
                             "Restores a file or tree from the newest snapshot that has it. A directory that\n"
@@ -24,10 +25,12 @@ static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] 
                             "in a mount or in the cluster.\n";
 
 struct command {
-    const char *spec, *from, *to;
+    const char *spec, *identity, *from, *to;
     bool list, replace, dry_run;
     struct choice *choices; /* one for each operand */
     size_t count;
+    struct buf files; /* --replace: the u64 inode numbers at all paths */
+    uint64_t changes; /* that --replace expects to make */
     struct scope scope;
     struct cli_client client;
     struct catalog catalog;
@@ -45,6 +48,7 @@ static const struct option_row options[] = {
     {"--replace", OPTION_ON, FIELD(replace),
      "make PATH equal to the snapshot, after taking a snapshot of the present state"},
     {"--dry-run", OPTION_ON, FIELD(dry_run), "with --replace: only list the changes"},
+    {"--force", OPTION_ON, FIELD(job.despite_locks), "with --replace: continue although programs hold locks there"},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms),
      "how long to wait for each reply of the cluster (default 30s)"},
     {0},
@@ -64,6 +68,8 @@ static int locate(struct command *c, const char *given, struct choice *choice)
     if (code) return code;
     if (c->from && choice->from[0] && strcmp(c->from, choice->from) != 0)
         return usage_error("undelete", "'%s' is in another snapshot than --from names", given);
+    choice->given = given;
+    choice->in_snapshots = choice->from[0] != 0;
     if (c->from) snprintf(choice->from, sizeof choice->from, "%s", c->from);
     memcpy(choice->target, choice->path, PATH_MAX);
     if (c->to) code = resolve_path(&c->resolver, c->to, choice->target);
@@ -139,7 +145,7 @@ static int restore(struct command *c, struct choice *choice, bool *restored)
         putchar('\n');
         fflush(stdout);
     }
-    if (!choice->from[0]) choice_mention_older(&c->resolver, choice);
+    if (!choice->from[0]) choice_mention_older(&c->resolver, choice, false);
     return 0;
 }
 
@@ -192,9 +198,36 @@ static int check_replacement(struct command *c, size_t at, const char *given)
     if (c->dry_run)
         fail(0, "the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
              (const char *)name.p);
-    if (backup_replace_check(&c->job, choice->path, c->dry_run ? print_change : NULL, choice))
+    if (backup_replace_check(&c->job, choice->path, c->dry_run ? print_change : NULL, choice, &c->files))
         return catalog_job_failed(&c->job, &c->client);
+    c->changes += c->job.progress.entries;
     return 0;
+}
+
+/* A file that stays as it is counts too, because many databases guard their data with a separate lock file. A confined
+ * identity, which can only make a dry run, may not list locks. */
+static int check_locks(struct command *c)
+{
+    bool refuses = !c->job.despite_locks && !c->dry_run;
+    if (!c->changes || cli_identity_volume()[0]) return 0;
+    int holders = in_use_report(&c->client, c->job.timeout_ms, &c->files, refuses ? "" : "warning: ");
+    if (!holders || !refuses) return 0;
+    if (holders < 0) return catalog_failed(holders, "list the locks");
+    return fail(EXIT_FAILED,
+                "nothing has been changed, because a running program would lose what it writes to a replaced "
+                "file; stop those programs and repeat the command, or add --force");
+}
+
+/* Returns the id of the snapshot that the first of several attempts has saved, or 0 if this is the first. A rollback to
+ * a later snapshot than that is a new one. */
+static uint32_t earlier_attempt(struct command *c)
+{
+    uint32_t oldest = 0;
+    for (size_t i = 0; i < c->count && !c->job.err; i++) {
+        uint32_t id = backup_undo_point(&c->job, c->choices[i].target);
+        if (id >= c->choices[i].snapshot->id && (!oldest || id < oldest)) oldest = id;
+    }
+    return oldest;
 }
 
 /* The catalog `saved` starts with the new snapshot. */
@@ -220,16 +253,45 @@ static int save_present(struct command *c, struct catalog *saved)
 
 static int replace(struct command *c, const struct choice *choice)
 {
-    struct slice name = choice->snapshot->name, saved = c->job.since->name;
+    struct slice name = choice->snapshot->name;
     start(c, choice);
     if (backup_replace(&c->job, choice->path))
-        return fail(catalog_job_failed(&c->job, &c->client),
-                    "%s is incomplete; repeat the command with --from %.*s to complete it, or with --from %.*s to "
-                    "undo it",
-                    choice->target, (int)name.n, (const char *)name.p, (int)saved.n, (const char *)saved.p);
+        return fail(catalog_job_failed(&c->job, &c->client), "%s is incomplete", choice->target);
     printf("made %s equal to the snapshot '%.*s': changed %" PRIu64 " %s\n", choice->target, (int)name.n,
            (const char *)name.p, c->job.progress.entries, entries(c->job.progress.entries));
     return 0;
+}
+
+/* At every moment, one of the paths has the undo point. */
+static int replace_each(struct command *c, uint32_t undo_point)
+{
+    backup_set_undo_point(&c->job, c->choices[0].target, undo_point);
+    for (size_t i = 0; i < c->count; i++) {
+        int code = replace(c, &c->choices[i]);
+        if (code) return code;
+        if (i + 1 < c->count) backup_set_undo_point(&c->job, c->choices[i + 1].target, undo_point);
+        backup_set_undo_point(&c->job, c->choices[i].target, 0);
+    }
+    return 0;
+}
+
+static int replace_and_advise(struct command *c, uint32_t earlier)
+{
+    const struct rollback_advice advice = {c->spec, c->identity, c->job.despite_locks, c->choices, c->count};
+    const struct fs_snapshot *before = earlier ? catalog_by_id(&c->catalog, earlier) : c->job.since;
+    struct fs_attr attr;
+    if (earlier && before)
+        fail(0, "note: an earlier rollback did not finish; the state before it is in the snapshot '%.*s'",
+             (int)before->name.n, (const char *)before->name.p);
+    if (!before)
+        fail(0, "note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
+    for (size_t i = 0; before && i < c->count; i++)
+        c->choices[i].was_absent = backup_find(&c->job, before, c->choices[i].target, &attr, NULL) == -ENOENT;
+    int code = replace_each(c, earlier ? earlier : c->job.since->id);
+    fflush(stdout);
+    if (code) advice_complete(&advice);
+    if (before && before != c->choices[0].snapshot && (code || earlier || c->changes)) advice_undo(&advice, before);
+    return code;
 }
 
 /* Nothing changes unless every path can be replaced. */
@@ -241,11 +303,13 @@ static int replace_all(struct command *c, char **paths)
         return fail(EXIT_FAILED, "--replace first takes a snapshot, which a confined identity cannot do; use an "
                                  "identity for the whole cluster, or restore with --to");
     for (size_t i = 0; i < c->count && !code; i++) code = check_replacement(c, i, paths[i]);
+    if (!code) code = check_locks(c);
     if (code || c->dry_run) return code;
-    code = save_present(c, &saved);
-    for (size_t i = 0; i < c->count && !code; i++) code = replace(c, &c->choices[i]);
+    uint32_t earlier = earlier_attempt(c);
+    code = c->job.err ? catalog_job_failed(&c->job, &c->client) : save_present(c, &saved);
+    if (!code) code = replace_and_advise(c, earlier);
     for (size_t i = 0; i < c->count && !code; i++)
-        if (!c->choices[i].from[0]) choice_mention_older(&c->resolver, &c->choices[i]);
+        if (!c->choices[i].from[0]) choice_mention_older(&c->resolver, &c->choices[i], true);
     catalog_free(&saved);
     return code;
 }
@@ -265,6 +329,7 @@ static int check_arguments(const struct command *c, const struct parsed_line *pa
         return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", c->from);
     if (c->to && c->replace) return usage_error("undelete", "--replace cannot be combined with --to");
     if (c->to && parsed->count > 1) return usage_error("undelete", "--to needs a single PATH");
+    if (c->job.despite_locks && !c->replace) return usage_error("undelete", "--force needs --replace");
     return c->dry_run && !c->replace ? usage_error("undelete", "--dry-run needs --replace") : 0;
 }
 
@@ -282,7 +347,8 @@ static int select_cluster(struct command *c, const char *given)
 
 int cmd_undelete(int argc, char **argv)
 {
-    struct command c = {.job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = print_warning}};
+    struct command c = {.identity = io_identity_path(),
+                        .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = print_warning}};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
     if (!code) code = check_arguments(&c, &parsed);
@@ -301,6 +367,7 @@ int cmd_undelete(int argc, char **argv)
     cli_client_close(&c.client);
     catalog_free(&c.catalog);
     free(c.choices);
+    buf_free(&c.files);
     int flushed = kv_flush();
     return code ? code : flushed;
 }

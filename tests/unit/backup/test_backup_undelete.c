@@ -9,6 +9,7 @@
 
 #include "admin/backup/backup.h"
 #include "base/format.h"
+#include "kv/lock/table.h"
 
 enum { FILE_BYTES = 1000, OWNER = 1234, SESSION_TTL_S = 60 };
 
@@ -21,6 +22,8 @@ static struct {
     bool uses_temporary_names;
     struct backup_job *job;
     unsigned changes_left; /* until the job is killed; 0: no limit */
+    const char *victim;    /* the name of a file that is written just before the request that would remove it */
+    struct kv_call late_write;
 } rig;
 
 /* ---- the job's surroundings ---- */
@@ -45,6 +48,12 @@ enum format_level __wrap_kv_client_level(const struct kv_client *c)
 
 void __wrap_kv_call(struct kv_client *c, struct kv_call *call)
 {
+    const struct kv_op *op = &call->op;
+    if (rig.victim && kv_is_change(op->code) &&
+        slice_eq(op->code == KV_RENAME ? op->name2 : op->name, slice_str(rig.victim))) {
+        rig.victim = NULL;
+        __real_kv_call(c, &rig.late_write);
+    }
     __real_kv_call(c, call);
     if (rig.job && kv_is_change(call->op.code) && rig.changes_left && --rig.changes_left == 0)
         backup_fail(rig.job, -EINTR, "killed");
@@ -286,18 +295,19 @@ static void kill_at_each_change(bool replaces, enum format_level level)
 {
     unsigned changes = 1;
     rig.level = level;
-    rig.uses_temporary_names = replaces || level < LEVEL_0_4;
+    rig.uses_temporary_names = (replaces && level < LEVEL_0_5) || level < LEVEL_0_4;
     while (try_killing(replaces, changes)) changes++;
     assert_true(changes > 20);
 }
 
 static void undelete_is_completed(void **state) { kill_at_each_change(false, LEVEL_0_4); }
 static void undelete_is_completed_without_unnamed_files(void **state) { kill_at_each_change(false, LEVEL_0_3); }
-static void replace_is_completed(void **state) { kill_at_each_change(true, LEVEL_0_4); }
+static void replace_is_completed(void **state) { kill_at_each_change(true, LEVEL_0_5); }
+static void replace_is_completed_without_displace(void **state) { kill_at_each_change(true, LEVEL_0_4); }
 static void replace_is_completed_without_unnamed_files(void **state) { kill_at_each_change(true, LEVEL_0_3); }
 
 /* No snapshot has what a program writes after the present state has been saved. */
-static void write_during_replace(const char *dir, const char *name, bool recreates)
+static void write_during_replace(const char *dir, const char *name, bool recreates, enum format_level level)
 {
     struct fs_attr before, after;
     char *path = str_printf("%s/%s", dir, name);
@@ -310,7 +320,11 @@ static void write_during_replace(const char *dir, const char *name, bool recreat
     assert_int_equal(fs_walk(store(), slice_str(path), &before), 0);
 
     struct backup_job job = {.kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present};
+    rig.job = &job;
+    rig.level = level;
+    rig.changes_left = 0;
     assert_int_equal(backup_replace(&job, "/above/t"), -EBUSY);
+    rig.job = NULL;
     assert_non_null(strstr(job.message, path));
     fake_run(&rig.world->f, 50 * MS);
     kv_client_free(job.kv);
@@ -318,7 +332,6 @@ static void write_during_replace(const char *dir, const char *name, bool recreat
     assert_int_equal(after.ino, before.ino);
     assert_int_equal(after.version, before.version);
 
-    rig.level = LEVEL_0_4;
     assert_int_equal(run_job(&snapshot, true, 0), 0);
     char *result = describe(false);
     assert_string_equal(result, wanted);
@@ -330,9 +343,62 @@ static void write_during_replace(const char *dir, const char *name, bool recreat
 
 static void replace_spares_what_it_has_not_saved(void **state)
 {
-    for (int recreates = 0; recreates <= 1; recreates++) {
-        write_during_replace("above/t", "a", recreates);              /* to be replaced */
-        write_during_replace("above/t/symlink", "inside", recreates); /* to be removed */
+    for (enum format_level level = LEVEL_0_4; level <= LEVEL_0_5; level++) {
+        for (int recreates = 0; recreates <= 1; recreates++) {
+            write_during_replace("above/t", "a", recreates, level);              /* to be replaced */
+            write_during_replace("above/t/symlink", "inside", recreates, level); /* to be removed */
+        }
+    }
+}
+
+static void ignore_reply(struct kv_call *call, const struct kv_reply *reply) {}
+
+static void lock_file(struct kv_client *mount, uint64_t ino, bool delegated)
+{
+    struct buf data = {0};
+    kv__lock_encode(&(struct kv_lock){.type = KV_LOCK_SHARED}, &data);
+    const struct kv_op op = {.code = KV_LOCK, .ino = ino, .flags = delegated, .data = buf_slice(&data)};
+    assert_int_equal(call(rig.world, mount, &rig.last, op), 0);
+    buf_free(&data);
+}
+
+enum intrusion { LATE_WRITE, PLAIN_LOCK, DELEGATED_LOCK };
+
+static void intrude(const char *path, enum intrusion how, bool forced)
+{
+    struct fs_attr after;
+    const struct fs_snapshot snapshot = start_world(1);
+    spoil();
+    const struct fs_snapshot present = take_snapshot();
+    struct kv_client *mount = client(rig.world, ++rig.seed, true);
+    uint64_t ino = ino_of(path);
+    if (how != LATE_WRITE) lock_file(mount, ino, how == DELEGATED_LOCK);
+    rig.victim = how == LATE_WRITE ? strrchr(path, '/') + 1 : NULL;
+    rig.late_write = (struct kv_call){.op = {.code = KV_WRITE, .ino = ino, .off = FILE_BYTES, .data = slice_str("!")},
+                                      .done = ignore_reply};
+
+    struct backup_job job = {
+        .kv = client(rig.world, ++rig.seed, false), .snapshot = &snapshot, .since = &present, .despite_locks = forced};
+    int expected = how == LATE_WRITE ? -EBUSY : forced ? 0 : -ETXTBSY;
+    assert_int_equal(backup_replace(&job, "/above/t"), expected);
+    fake_run(&rig.world->f, 50 * MS);
+    assert_null(rig.victim);
+    assert_int_equal(fs_walk(store(), slice_str(path), &after) == 0 && after.ino == ino, expected != 0);
+    if (expected) assert_non_null(strstr(job.message, path));
+    if (expected) assert_int_equal(after.size, FILE_BYTES + (how == LATE_WRITE));
+    kv_client_free(job.kv);
+    kv_client_free(mount);
+    end_world();
+}
+
+static void replace_checks_a_file_as_it_removes_it(void **state)
+{
+    for (enum intrusion how = LATE_WRITE; how <= DELEGATED_LOCK; how++) {
+        for (int forced = 0; forced <= 1; forced++) {
+            intrude("above/t/a", how, forced);
+            intrude("above/t/symlink/inside", how, forced);
+            intrude("above/t/sub/second", how, forced); /* to become a hard link */
+        }
     }
 }
 
@@ -342,6 +408,8 @@ int main(void)
         cmocka_unit_test(undelete_is_completed),
         cmocka_unit_test(undelete_is_completed_without_unnamed_files),
         cmocka_unit_test(replace_is_completed),
+        cmocka_unit_test(replace_is_completed_without_displace),
+        cmocka_unit_test(replace_checks_a_file_as_it_removes_it),
         cmocka_unit_test(replace_is_completed_without_unnamed_files),
         cmocka_unit_test(replace_spares_what_it_has_not_saved),
     };

@@ -1,0 +1,41 @@
+/* lock_list.c - see lock_list.h. */
+#include "cli/lock_list.h"
+
+#define RECALL_FIRST_MS 10U  /* the wait for recalled tables doubles from this value, */
+#define RECALL_LAST_MS  640U /* up to this one */
+
+/* Reads all pages into `entries`. Returns the number of delegations among them, or an error. */
+static int fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_LOCK_LIST};
+    struct kv_reply reply = {0};
+    int delegations = 0;
+    buf_clear(entries);
+    while (!reply.off) {
+        size_t begin = entries->n;
+        int status = cli_call(client, &op, timeout_ms, &reply, entries);
+        if (status < 0) return status;
+        if (entries->n == begin) break;
+        struct reader r = reader_of(slice_sub(buf_slice(entries), begin, entries->n - begin));
+        for (struct kv_lock_entry entry; kv_lock_entry_next(&r, &entry);) {
+            op.off = entry.ino == op.ino ? op.off + 1 : 1;
+            op.ino = entry.ino;
+            delegations += lock_is_delegation(&entry.lock);
+        }
+        if (r.bad) return QE_FRAME;
+    }
+    return delegations;
+}
+
+/* Only its mount knows the locks under a delegation, so delegations are recalled. */
+int lock_list_fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *entries)
+{
+    int status = fetch(client, timeout_ms, entries);
+    for (unsigned wait_ms = RECALL_FIRST_MS; status > 0 && wait_ms <= RECALL_LAST_MS; wait_ms *= 2) {
+        status = cli_call(client, &(struct kv_op){.code = KV_LOCK_RECALL}, timeout_ms, NULL, NULL);
+        if (status < 0) break;
+        pause_ms(wait_ms);
+        status = fetch(client, timeout_ms, entries);
+    }
+    return status;
+}

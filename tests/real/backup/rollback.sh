@@ -1,0 +1,128 @@
+#!/usr/bin/env bash
+# limit: 300
+# writeback: long
+# A rollback respects locks, and doing what undelete and restore advise leads to the right result.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+up >/dev/null
+export QUORUMFS_CLUSTER=$D
+S=$M/.snapshots
+cd "$WORK"
+snap() { q snapshot create "$1" >/dev/null; }
+quorumfs() { q "$@"; }
+advised() { sed -n "s/^  to $1 it: //p" <<<"$said" | grep .; }
+
+say "a lock in the tree stops a rollback, even on a file that has not changed"
+mkdir "$M/db"
+echo good | tee "$M"/db/{LOCK,data} >"$M/db-other"
+snap db
+exec 7<"$M/db-other" 8<"$M/db/LOCK"
+flock 7
+flock 8
+expect 0 "changed 0 entries" q undelete --replace "$M/db"
+echo bad >"$M/db/data"
+expect 0 "warning: /db/LOCK .* locked" q undelete --replace --dry-run "$M/db"
+snapshots=$(ls "$S")
+expect 1 "/db/LOCK is locked by process [0-9]+ on the mount '.+'" q undelete --replace "$M/db"
+grep -q "add --force" <<<"$said"
+refute grep -q db-other <<<"$said"
+grep -qx bad "$M/db/data"
+[ "$(ls "$S")" = "$snapshots" ] || die "a refused rollback has taken a snapshot"
+exec 8<"$M/db/data"
+flock -s 8
+expect 0 "warning: /db/data is locked" q undelete --replace --force "$M/db"
+grep -qx good "$M/db/data"
+exec 7<&- 8<&-
+
+say "a lock that has been released is no obstacle"
+flock "$M/db/data" true
+eval "$(advised undo)"
+grep -qx bad "$M/db/data"
+
+say "after several attempts, the advice still completes and undoes the whole rollback"
+q volume create /t/v
+mkdir "$M/t/it's"
+echo old | tee "$M"/t/v/{1..9} >"$M/t/file"
+snap "the good"
+rm "$M"/t/v/*
+echo new | tee "$M/t/it's/work" "$M/t/v/work" >"$M/t/file"
+cp -r "$M/t" before
+fail_twice() {
+    q volume set /t/v --files 4
+    expect 1 "quota exceeded" q undelete --replace "$@"
+    refute test -e "$M/t/v/work"
+    expect 1 "earlier rollback did not finish" eval "$(advised complete)"
+    q volume set /t/v --files 0
+}
+fail_twice --from "the good" "$M/t"
+eval "$(advised undo)"
+diff -r before "$M/t"
+fail_twice "$S/the good/t/"*
+expect 0 "made /t/v equal" eval "$(advised complete)"
+diff -r "$S/the good/t" "$M/t"
+eval "$(advised undo)"
+diff -r before "$M/t"
+
+say "no undo is advised once its snapshot is gone"
+fail_twice --from "the good" /t
+q snapshot delete "$(advised undo | grep -o 'replaced-[0-9-]*')"
+expect 0 "has been deleted" eval "$(advised complete)"
+refute advised undo
+[ -z "$(getfattr -m undo "$M")" ] || die "a finished rollback has left its record"
+
+say "advice on the choice of a snapshot"
+rm "$M/t/file"
+expect 0 "remove what did not exist before: /t/file" q undelete --replace /t/file
+expect 4 "only states saved by --replace" q undelete --replace /t/v/work
+q undelete --replace --from "${said##*--from }" /t/v/work
+grep -qx new "$M/t/v/work"
+expect 4 "undelete --list PATH" q undelete --from db /t/file
+expect 0 "the good" q undelete --list /t/file
+mkdir "$M/p"
+touch "$M/p/a"
+snap "has a"
+mv "$M"/p/{a,b}
+snap has-b
+expect 0 "to add it, repeat without --replace and with --from" q undelete --replace /p
+eval "q undelete --from ${said##*--from } /p"
+ls "$M"/p/{a,b}
+
+say "advice on a file that exists"
+echo newer >"$M/t/file"
+expect 1 "overwrites; name another path with --to" q undelete --to /db/data /t/file
+expect 1 "use --replace, or name another path with --to" q undelete /t/file
+q undelete --to /t/copy /t/file
+q undelete --replace /t/file
+[ "$(cat "$M"/t/{copy,file} | xargs)" = "old old" ] || die "the old version is not back"
+
+say "advice on volumes"
+q volume create /p/v
+echo kept >"$M/p/v/f"
+expect 1 "move it elsewhere" q undelete --replace /p
+mv "$M/p/v" "$M/moved"
+q undelete --replace /p
+snap volume
+rm "$M/moved/f"
+q volume delete /moved
+expect 0 "remove the directory and use --replace --from 'volume'" q undelete /moved
+snap plain
+rm -r "$M/moved"
+q undelete --replace --from volume /moved
+expect 0 /moved q volume list
+grep -qx kept "$M/moved/f"
+
+say "the advice of restore"
+q backup -q --path /t --snapshot "the good" full.tar
+q backup -q --path /t --snapshot plain --since "the good" more.tar
+expect 1 "name a new one with --to" q restore -q full.tar
+expect 1 "name its full backup" q restore -q --to /r more.tar
+expect 1 "one full backup and then its increments" q restore -q --to /r full.tar full.tar
+expect 1 "save it to a file" q restore -q --to /r full.tar <(cat more.tar)
+expect 1 "empty '/r' in the cluster before you retry.*volume delete" q restore -q --to /r - < <(head -c 15000 full.tar)
+rm -f "$M"/r/v/*
+q volume delete /r/v
+find "$M/r" -mindepth 1 -delete
+q restore -q --to /r full.tar more.tar
+diff -r "$S/plain/t" "$M/r"
+cd /
+down >/dev/null
