@@ -43,6 +43,7 @@ static const char *const examples[] = {
     "mr lab master unix:master.sock --app wc a.txt b.txt",
     "mr lab worker unix:master.sock unix:worker.sock",
     "node --id 1 --data data --listen :7100 --cluster 1=host1:7100",
+    "notify --test",
     "recover --from-survivor data --address host1:7100",
     "restore --to /restored projects.tar.zst",
     "scrub --rate 50M",

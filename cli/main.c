@@ -33,6 +33,7 @@ static const struct command commands[] = {
     {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
+    {"notify", cmd_notify, "run a configured command if the health has changed"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"locks", cmd_locks, "list the holders of file locks and their waiters"},
     {.name = "Protect the data"},

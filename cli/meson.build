@@ -3,6 +3,7 @@ cli_sources = files(
   'admin/copies.c',
   'admin/locks.c',
   'admin/member.c',
+  'admin/notify.c',
   'admin/recover_options.c',
   'admin/revoke.c',
   'admin/scrub.c',

@@ -61,6 +61,12 @@ expansion. Lines may end with CRLF, and the file may start with a UTF-8 byte ord
 *OPTIONS*
 	Further options for *quorumfs node*, separated by spaces.
 
+*NOTIFY*
+	A shell command, in single quotes, that quorumfs-notify.timer runs as root when the cluster's health
+	changes. See *notify* in *quorumfs*(1). A change needs no restart. For example:
+
+	NOTIFY='mail -s "quorumfs is $QUORUMFS\_HEALTH" root'
+
 # SEE ALSO
 
 *quorumfs*(1), *mount.quorumfs*(8)

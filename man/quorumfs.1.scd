@@ -453,9 +453,10 @@ subcommands but *list* need the role admin.
 	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
 	there was nothing to restore.
 
-*undelete --replace* [*--from* _NAME_] [*--dry-run*] _PATH_...
+*undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
 	Make each file, tree or volume equal to the snapshot. The command first takes a snapshot of the present state
 	and prints its name. With *--dry-run*, it only lists the paths that it would add (A), modify (M) and delete (D).
+	If a file there is locked, it names the lock holders and changes nothing, unless *--force* is given.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
@@ -585,6 +586,21 @@ late\_changes, rescued\_changes, rescued\_files
 
 operations
 	Per operation: count, per\_second, mean\_us, max\_us, total\_us.
+
+## notify
+
+Runs the *NOTIFY* command of *quorumfs-node.conf*(5) if a problem of *status --check* has appeared or ended since the command
+last succeeded. The command gets the verdict in QUORUMFS\_HEALTH, and the verdict and the problems on standard input.
+To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the command fails.
+
+*--test*
+	Run the command even if nothing has changed.
+
+*--config* _FILE_
+	Read the settings from _FILE_ instead of /etc/quorumfs/node.conf.
+
+*--state* _FILE_
+	Keep the last report in _FILE_ instead of /run/quorumfs-notify.state.
 
 ## locks
 

@@ -1,4 +1,5 @@
 monitor_sources = files(
+  'alert.c',
   'disks.c',
   'health.c',
   'http.c',

@@ -25,6 +25,7 @@ static const struct {
     [CONF_WITNESS] = {"WITNESS", "", NULL},
     [CONF_HTTP] = {"HTTP", "", "--http"},
     [CONF_OPTIONS] = {"OPTIONS", "", NULL},
+    [CONF_NOTIFY] = {"NOTIFY", "", NULL},
 };
 
 enum node_setting node_conf_find(struct slice name)

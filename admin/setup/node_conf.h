@@ -17,6 +17,7 @@ enum node_setting {
     CONF_WITNESS,
     CONF_HTTP,
     CONF_OPTIONS,
+    CONF_NOTIFY,
     CONF_COUNT,
 };
 

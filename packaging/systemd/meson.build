@@ -2,6 +2,8 @@
 units = [
   'quorumfs.service',
   'quorumfs-mounts.service',
+  'quorumfs-notify.service',
+  'quorumfs-notify.timer',
   'quorumfs-volume-plugin.service',
   'quorumfs-volume-plugin.socket',
 ]

@@ -32,6 +32,9 @@ expect 0 '^After=srv-disk\\x201.mount$' cat units/quorumfs.service.d/stores.conf
 grep -qx Wants=d2.mount <<<"$said"
 refute grep -q Requires <<<"$said"
 
+say "the timer and its service are valid"
+expect 0 '^$' systemd-analyze verify --man=no --recursive-errors=no "$PWD"/units/quorumfs-notify.{timer,service}
+
 has_cycle() {
     SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no "$PWD/units/mnt-my\x20data.mount" "$PWD/units/quorumfs.service" 2>&1 |
         grep 'ordering cycle'

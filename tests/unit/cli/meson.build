@@ -1,1 +1,2 @@
+test('cli-alert', executable('test_cli_alert', 'test_cli_alert.c', dependencies: [monitor_dep, cmocka]), suite: 'unit')
 test('cli-monitor', executable('test_cli_monitor', 'test_cli_monitor.c', dependencies: [monitor_dep, cmocka]), suite: 'unit')

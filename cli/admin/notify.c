@@ -1,0 +1,146 @@
+/* notify.c - `quorumfs notify`: runs the NOTIFY command of node.conf when the health of the cluster has changed.
+ *
+ * The state file holds the last report (alert.h). It starts with UNDELIVERED until the command has succeeded. */
+#include "cli/options.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "admin/client/identity.h"
+#include "admin/client/machine.h"
+#include "admin/monitor/alert.h"
+#include "admin/monitor/health.h"
+#include "admin/setup/node_conf.h"
+#include "base/format.h"
+#include "util/file.h"
+#include "util/text.h"
+
+#define DEFAULT_CONFIG MACHINE_SYSTEM_DIR "/node.conf"
+#define DEFAULT_STATE  "/run/quorumfs-notify.state" /* It must be writable when a disk is full or dead. */
+#define UNDELIVERED    "undelivered\n"
+
+enum { STATE_MODE = 0600, COMMAND_TIMEOUT_S = 120, SIGNAL_STATUS = 128 };
+
+struct notify_args {
+    const char *spec, *config, *state;
+    bool test;
+};
+
+#define FIELD(member) OPTION_FIELD(struct notify_args, member)
+
+static const struct option_row options[] = {
+    OPTION_CLIENT(FIELD(spec)),
+    {"--config FILE", OPTION_PATH, FIELD(config), "read NOTIFY from this file (default " DEFAULT_CONFIG ")"},
+    {"--state FILE", OPTION_PATH, FIELD(state), "keep the last report here (default " DEFAULT_STATE ")"},
+    {"--test", OPTION_ON, FIELD(test), "run the command even if nothing has changed"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "notify",
+    .usage = "usage: quorumfs notify [-C CLUSTER] [--config FILE] [--state FILE] [--test]\n"
+             "\n"
+             "Runs the NOTIFY command of node.conf if the cluster's health has changed.\n"
+             "quorumfs-notify.timer does this every minute.\n",
+    .options = options,
+};
+
+/* A node that was configured by hand has no cluster file, so its own settings lead to the cluster. */
+static int find_cluster(const struct notify_args *a, const struct node_conf *conf, struct cluster *out)
+{
+    const char *members = node_conf_get(conf, CONF_CLUSTER), *identity = node_conf_get(conf, CONF_IDENTITY);
+    bool was_set_up = strcmp(a->config, DEFAULT_CONFIG) == 0 && access(MACHINE_SYSTEM_DIR "/cluster", F_OK) == 0;
+    if (!members[0]) members = node_conf_get(conf, CONF_JOIN);
+    if (a->spec || was_set_up || !members[0]) return cluster_parse("notify", a->spec, out);
+    int code = identity[0] && !io_identity_path() ? cli_identity_select(identity) : 0;
+    return code ? code : cluster_parse("notify", members, out);
+}
+
+/* A check that cannot run, as with an expired identity, is a fault to report too. The caller frees the report. */
+static char *check_health(const struct notify_args *a, const struct node_conf *conf)
+{
+    struct cluster cluster;
+    struct cluster_facts facts;
+    struct buf report = {0};
+    if (find_cluster(a, conf, &cluster))
+        return str_printf("unavailable\nthis machine cannot check the cluster; `quorumfs notify` prints the cause\n");
+    struct io_loop *loop = io_loop_new();
+    facts_ask(loop, &cluster, &facts);
+    io_loop_free(loop);
+    json_t *problems = health_problems(&facts);
+    buf_printf(&report, "%s\n", health_name(&facts, problems));
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        buf_printf(&report, "%s\n", json_string_value(json_array_get(problems, i)));
+    json_decref(problems);
+    facts_free(&facts);
+    return (char *)report.p;
+}
+
+/* The problems reach the command only on its stdin, so no shell interprets them. `missed` may be NULL. */
+static int run_command(const char *command, const char *report, const char *missed)
+{
+    struct buf script = {0};
+    buf_printf(&script, "export QUORUMFS_HEALTH=%.*s; exec timeout -v -k 5 %d /bin/sh -c ", (int)strcspn(report, "\n"),
+               report, COMMAND_TIMEOUT_S);
+    text_shell_quote(&script, command);
+    put_u8(&script, 0);
+    signal(SIGPIPE, SIG_DFL);
+    FILE *input = popen((const char *)script.p, "we");
+    signal(SIGPIPE, SIG_IGN);
+    buf_free(&script);
+    if (!input) return fail(EXIT_FAILED, "cannot start the NOTIFY command: %s", err_text(-errno));
+    fputs(report, input);
+    if (missed) fprintf(input, "\nThis earlier report could not be delivered:\n%s", missed);
+    fflush(input); /* The command need not read its input. */
+    int status = pclose(input);
+    if (status == 0) return EXIT_OK;
+    return fail(EXIT_FAILED, "the NOTIFY command failed with status %d; the next check runs it again",
+                WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_STATUS + WTERMSIG(status));
+}
+
+static int save_state(const char *path, const char *prefix, const char *report)
+{
+    char *text = str_printf("%s%s", prefix, report);
+    int err = file_replace(path, slice_str(text), STATE_MODE);
+    free(text);
+    return err ? fail(EXIT_FAILED, "cannot write %s: %s; run as root, or use --state", path, err_text(err)) : EXIT_OK;
+}
+
+/* A fault that ends while the command keeps failing is still reported afterwards. */
+static int notify_change(const struct notify_args *a, const char *command, const char *state, const char *report)
+{
+    const char *missed = strncmp(state, UNDELIVERED, strlen(UNDELIVERED)) == 0 ? state + strlen(UNDELIVERED) : NULL;
+    if (!missed && !a->test && !alert_differs(state, report)) return EXIT_OK;
+    if (missed && (!alert_differs(missed, report) || !alert_differs(missed, ALERT_HEALTHY))) missed = NULL;
+    int unsaved = missed ? EXIT_OK : save_state(a->state, UNDELIVERED, report);
+    int code = run_command(command, report, missed);
+    return code || unsaved ? EXIT_FAILED : save_state(a->state, "", report);
+}
+
+static int notify(const struct notify_args *a, const struct node_conf *conf)
+{
+    const char *command = node_conf_get(conf, CONF_NOTIFY);
+    if (conf->fault) fail(0, "%s: %s", a->config, conf->fault);
+    if (!command[0]) return fail(EXIT_USAGE, "NOTIFY is not set in %s; see quorumfs-node.conf(5)", a->config);
+    char *report = check_health(a, conf), *state = file_read_text(a->state);
+    int code = notify_change(a, command, state ? state : ALERT_HEALTHY, report);
+    free(state);
+    free(report);
+    return code;
+}
+
+int cmd_notify(int argc, char **argv)
+{
+    struct notify_args a = {.config = DEFAULT_CONFIG, .state = DEFAULT_STATE};
+    int code = options_parse(&command_line, argc, argv, &a, NULL);
+    if (code) return code;
+    char *text = file_read_text(a.config);
+    if (!text) return fail(EXIT_FAILED, "cannot read %s: %s", a.config, err_text(-errno));
+    struct node_conf conf = node_conf_parse(slice_str(text));
+    code = notify(&a, &conf);
+    node_conf_free(&conf);
+    free(text);
+    return code;
+}
