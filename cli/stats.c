@@ -98,8 +98,9 @@ static void print_table(const json_t *now, const json_t *before)
            number(now, "synchronous_changes"));
     printf("uncommitted  %.0f bytes\n", number(now, "uncommitted_bytes"));
     if (json_is_true(json_object_get(now, "inotify")))
-        printf("inotify      %.0f events replayed, %.0f missed, %.0f gaps since mounting\n",
-               number(now, "inotify_events"), number(now, "inotify_missed"), number(now, "inotify_gaps"));
+        printf("inotify      %.0f events replayed, %.0f weakened, %.0f missed, %.0f gaps since mounting\n",
+               number(now, "inotify_events"), number(now, "inotify_weakened"), number(now, "inotify_missed"),
+               number(now, "inotify_gaps"));
     if (number(now, "late_changes") > 0)
         printf("late         %.0f changes were applied after an interruption\n", number(now, "late_changes"));
     if (number(now, "losses") > 0)

@@ -16,6 +16,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     struct kv_reply aliased, removed;
     reply = mount__alias_restore(r, reply, &aliased);
     if (mount__fence_reply(r, reply) || mount__inotify_postpone(r, reply)) return;
+    mount__inotify_note_reply(r, reply);
     if (reply->status == -ENOENT && mount__removed_answer(r->m, &call->op, &removed)) reply = &removed;
     if (reply->status >= 0 && kv_is_change(call->op.code)) {
         r->must_complete = true;
@@ -102,7 +103,7 @@ void mount__send(struct request *r)
 {
     struct mount *m = r->m;
     if (mount__root_hold(r) || mount__fence_send(r)) return;
-    if (kv_is_change(r->call.op.code) && r->call.op.code != KV_RELEASE) mount__hints_before_change(m, r->call.op.code);
+    if (kv_is_change(r->call.op.code) && r->call.op.code != KV_RELEASE) mount__hints_before_change(r);
     r->phase = REQUEST_CALL;
     mount__caller_describe(r);
     r->call.done = on_done;

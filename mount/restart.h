@@ -20,7 +20,7 @@ struct inotify_ledger {
     uint64_t events, missed, gaps;
     int32_t process, helper_thread;
     uint32_t gap;            /* has yet to be signalled */
-    uint32_t closes_pending; /* the queue waits for pauses, which a successor would miss */
+    uint32_t closes_pending; /* closes or postponed changes wait, which a successor would miss */
 };
 
 struct mount_ledger {
@@ -47,6 +47,7 @@ struct mount_ledger {
     uint8_t request[64]; /* the start of the request that is being dispatched; the kernel writes it here */
     struct inotify_ledger inotify;
     uint64_t nodes_incomplete; /* in an upgrade: nodes.incomplete */
+    uint64_t inotify_weakened;
 };
 
 /* Returns the descriptor of an empty ledger. */

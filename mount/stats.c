@@ -113,6 +113,7 @@ static json_t *describe(const struct mount *m)
     json_set_number(root, "rescued_files", cache.rescued_files);
     json_object_set_new(root, "inotify", json_boolean(m->replays_changes));
     json_set_number(root, "inotify_events", m->ledger.head->inotify.events);
+    json_set_number(root, "inotify_weakened", m->ledger.head->inotify_weakened);
     json_set_number(root, "inotify_missed", m->ledger.head->inotify.missed);
     json_set_number(root, "inotify_gaps", m->ledger.head->inotify.gaps);
     json_object_set_new(root, "operations", describe_operations(&m->stats, uptime_ms));

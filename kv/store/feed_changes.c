@@ -4,6 +4,7 @@
  * therefore found by comparing the entries on each key's path before and after the operation. */
 #include <sys/stat.h>
 
+#include "kv/proto/close.h"
 #include "kv/store/feed.h"
 #include "kv/store/store.h"
 
@@ -188,6 +189,7 @@ static void add_changes(struct kv__store *st, const struct kv_op *op, const stru
                         const struct buf *before)
 {
     const struct probe *old = (const struct probe *)before->p;
+    if (st->level >= LEVEL_0_5 && kv_carries_close(op)) kv__feed_add(st, change_at(KV_CHANGE_CLOSED, old));
     switch (kv__op_info(op->code)->events) {
     case KV_EVENTS_MAKES:
         return add_creation(st, op->ino, op->name, false);

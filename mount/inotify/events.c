@@ -8,12 +8,17 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define POLL_NS       (10 * NS_PER_MS) /* between two polls, so that a busy cluster sends changes in batches */
-#define RETRY_NS      (250 * NS_PER_MS)
-#define BACKLOG_BYTES (16 * KIB) /* A reply of this size may have more changes after it. */
-#define ATTEMPTS_MAX  4U
-#define SETTLE_NS     (20 * NS_PER_MS) /* for a program to follow a directory that has moved */
-#define YIELD_NS      NS_PER_S         /* the longest that a change waits for such programs */
+#include "mount/inotify/postponed.h"
+
+#define POLL_NS         (10 * NS_PER_MS) /* between two polls, so that a busy cluster sends changes in batches */
+#define RETRY_NS        (250 * NS_PER_MS)
+#define BACKLOG_BYTES   (16 * KIB) /* A reply of this size may have more changes after it. */
+#define ATTEMPTS_MAX    16U
+#define CLOSE_NS        (200 * NS_PER_MS) /* A change waits this long for a program to close one of its names. */
+#define CLOSE_POLL_NS   (5 * NS_PER_MS)
+#define CLOSE_WAITS_MAX 2U               /* waits in vain for one reply of the feed */
+#define SETTLE_NS       (20 * NS_PER_MS) /* for a program to follow a directory that has moved */
+#define YIELD_NS        NS_PER_S         /* the longest that a change waits for such programs */
 
 struct inotify {
     struct mount *m;
@@ -27,12 +32,21 @@ struct inotify {
     uint64_t poll_at;
     struct kv_feed_cursor polled_to;
     struct change_queue queue;
+    struct kv_change upcoming; /* from the queue; its kind is 0 if there is none */
+    struct postponed *postponed;
+    unsigned close_waits;
+    /* The names that local programs have changed since the last poll, and before it. A complete reply to a poll has all
+     * the changes that preceded the second set. */
+    struct omap *local_names[2];
+    bool caught_up;
     enum { IDLE, LOOKING, REPLAYING } phase; /* of `change` */
     struct kv_change change;
     struct kernel_view view;
     struct name_record records[2];
     unsigned names_seen, attempts;
-    uint64_t begun;
+    unsigned alias;   /* A change is replayed in each of the kernel's inodes for its directory. */
+    uint64_t used[2]; /* node ids that the gate has found in use */
+    uint64_t begun, first_turn, paused_until;
     struct replay_plan plan;
     unsigned steps_given, steps_counted;
     struct replay replay;
@@ -74,11 +88,12 @@ static bool kernel_holds(struct inotify *in, uint64_t id)
     return true;
 }
 
-static uint64_t held_directory(struct inotify *in, uint64_t ino)
+/* Returns one of the kernel's node ids for the directory after skipping some, or 0. */
+static uint64_t held_directory(struct inotify *in, uint64_t ino, unsigned skip)
 {
-    if (!ino || kernel_holds(in, ino)) return ino;
+    if (!ino || (kernel_holds(in, ino) && skip-- == 0)) return ino;
     for (const struct node *n = mount__node_bucket(in->m, ino); n; n = n->next)
-        if (mount__inode_of(n->ino) == ino && n->lookups) return n->ino;
+        if (n->ino != ino && mount__inode_of(n->ino) == ino && n->lookups && skip-- == 0) return n->ino;
     return 0;
 }
 
@@ -107,7 +122,7 @@ static void look_at_name(struct inotify *in, unsigned side)
     const struct kv_entry_name *entry = side ? &in->change.to : &in->change.at;
     struct name_view *view = view_of(in, side);
     struct name_record *record = &in->records[side];
-    *view = (struct name_view){.dir = held_directory(in, entry->dir)};
+    *view = (struct name_view){.dir = held_directory(in, entry->dir, in->alias)};
     buf_clear(&record->key);
     if (!view->dir) return;
     put_u64(&record->key, view->dir);
@@ -120,6 +135,33 @@ static void look_at_name(struct inotify *in, unsigned side)
         send_call(in, (struct kv_op){.code = KV_LOOKUP, .ino = entry->dir, .name = entry->name}, on_looked_up);
 }
 
+static void look_at_users(struct inotify *in, unsigned side)
+{
+    struct name_view *view = view_of(in, side);
+    struct slice key = buf_slice(&in->records[side].key), unused;
+    if (!view->bound) return;
+    view->in_use = gate__has_handles(in->m, view->bound) || view->bound == in->used[0] || view->bound == in->used[1];
+    view->local = omap_get(in->local_names[0], key, &unused) || omap_get(in->local_names[1], key, &unused);
+    if (mount__inode_of(view->bound) == mount__inode_of(in->change.ino)) in->change.ino = view->bound;
+}
+
+static void note_local_name(struct inotify *in, struct slice key)
+{
+    struct reader fields = reader_of(key);
+    if (!key.n) return;
+    uint64_t dir = mount__inode_of(get_u64(&fields));
+    postponed__supersede(in->postponed, (struct kv_entry_name){dir, get_bytes(&fields, reader_left(&fields))});
+    if (in->polled_to.revision) omap_put(in->local_names[0], key, (struct slice){0});
+}
+
+static void age_local_names(struct inotify *in)
+{
+    omap_free(in->local_names[1]);
+    in->local_names[1] = in->local_names[0];
+    in->local_names[0] = omap_new();
+    in->caught_up = false;
+}
+
 /* ---- one change ---- */
 
 static void begin_attempt(struct inotify *in)
@@ -129,13 +171,55 @@ static void begin_attempt(struct inotify *in)
     in->attempts++;
 }
 
+/* Returns false if no change waits. Postponed changes get one turn for each reply of the feed. */
+static bool begin_change(struct inotify *in)
+{
+    struct postponed_change item;
+    in->begun = clock_now(in->m->clock);
+    in->view = (struct kernel_view){.repeated = true};
+    if (!in->upcoming.kind && !queue__next(&in->queue, &in->upcoming)) {
+        if (!postponed__take_due(in->postponed, in->queue.filled_at, &item)) return false;
+    } else if (postponed__take_before(in->postponed, &in->upcoming, &item)) {
+        in->view.last_turn = true;
+    } else {
+        item = (struct postponed_change){in->upcoming, in->begun};
+        in->upcoming = (struct kv_change){0};
+        in->view.repeated = false;
+    }
+    in->change = item.change;
+    in->first_turn = item.since;
+    in->attempts = in->alias = 0;
+    in->used[0] = in->used[1] = 0;
+    begin_attempt(in);
+    return true;
+}
+
+static void end_change(struct inotify *in)
+{
+    const struct postponed_change rest = {in->plan.rest, in->first_turn};
+    in->m->ledger.head->inotify_weakened += in->plan.weakened && !in->view.repeated;
+    if (rest.change.kind) {
+        in->state->closes_pending = true;
+        in->state->missed += !postponed__add(in->postponed, rest, clock_now(in->m->clock));
+    }
+    in->alias++;
+    if (!rest.change.kind &&
+        (held_directory(in, in->change.at.dir, in->alias) || held_directory(in, in->change.to.dir, in->alias))) {
+        in->view.must_split = in->change.at.dir != in->change.to.dir;
+        return begin_attempt(in);
+    }
+    if (in->change.next.revision) move_cursor(in, in->change.next);
+    in->phase = IDLE;
+}
+
 static void look(struct inotify *in)
 {
     if (in->names_seen < 2) return look_at_name(in, in->names_seen++);
+    for (unsigned side = 0; side < 2; side++) look_at_users(in, side);
     in->view.holds_inode = kernel_holds(in, in->change.ino);
     in->view.holds_replaced = kernel_holds(in, in->change.replaced);
-    if (S_ISDIR(in->change.type) && !in->view.holds_inode && held_directory(in, in->change.ino)) {
-        in->change.ino = held_directory(in, in->change.ino);
+    if (S_ISDIR(in->change.type) && !in->view.holds_inode && held_directory(in, in->change.ino, 0)) {
+        in->change.ino = held_directory(in, in->change.ino, 0);
         in->view.holds_inode = true;
     }
     struct name_view *at = &in->view.at;
@@ -152,8 +236,14 @@ static void count_step(struct inotify *in)
         in->steps_given--;
         return;
     }
-    in->steps_counted++;
+    enum replay_action action = in->plan.steps[in->steps_counted++].action;
+    if (action == REPLAY_RESTORE) return;
+    if (result == EAGAIN && in->replay.used) in->used[in->used[0] != 0] = in->replay.used;
     if (result == EAGAIN && in->attempts < ATTEMPTS_MAX) return begin_attempt(in);
+    if (result && action == REPLAY_MOVE) {
+        in->view.must_split = true;
+        return begin_attempt(in);
+    }
     in->state->events += !result;
     if (!result || result == ESTALE || result == ENOENT) return;
     in->state->missed++;
@@ -181,6 +271,25 @@ static bool must_yield(const struct inotify *in, uint64_t now)
     return false;
 }
 
+/* Most programs that find a name first are scanning, and soon close it. A short wait keeps the events in order. */
+static bool awaits_close(struct inotify *in, uint64_t now)
+{
+    const struct kernel_view *view = &in->view;
+    bool blocked = (view->at.in_use && view->at.current) || (view->to.in_use && view->to.current) || in->plan.rest.kind;
+    if (!blocked || !plan__changes_names(&in->change)) return false;
+    if ((view->repeated && !view->last_turn) || in->close_waits >= CLOSE_WAITS_MAX) return false;
+    if (now >= in->begun + CLOSE_NS) in->close_waits++;
+    return now < in->begun + CLOSE_NS;
+}
+
+static void pause_attempt(struct inotify *in)
+{
+    in->used[0] = in->used[1] = 0;
+    in->attempts = 0;
+    begin_attempt(in);
+    in->paused_until = clock_now(in->m->clock) + CLOSE_POLL_NS;
+}
+
 /* The plan may be out of date after the wait, so a change that has not begun is planned again. */
 static bool yield(struct inotify *in)
 {
@@ -202,8 +311,7 @@ static bool replay(struct inotify *in)
     if (in->steps_counted < in->steps_given) {
         count_step(in);
     } else if (in->steps_given == in->plan.count) {
-        if (in->change.next.revision) move_cursor(in, in->change.next);
-        in->phase = IDLE;
+        end_change(in);
     } else if (yield(in)) {
         return false;
     } else if (in->phase == REPLAYING) {
@@ -276,6 +384,8 @@ static void on_polled(struct kv_call *call, const struct kv_reply *reply)
         if (in->state->gap) signal_gap(in);
         in->signalled = in->state->gap;
         in->logged_error = 0;
+        in->caught_up = complete;
+        in->close_waits = 0;
         if (!complete) in->poll_at = 0;
     }
     advance(in);
@@ -287,7 +397,8 @@ static void poll_feed(struct inotify *in)
     struct mount *m = in->m;
     uint64_t now = clock_now(m->clock), session = kv_client_session(m->client);
     move_cursor(in, in->polled_to);
-    in->state->closes_pending = in->queue.unhinted != 0;
+    in->state->closes_pending = in->queue.unhinted || postponed__count(in->postponed);
+    if (in->caught_up) age_local_names(in);
     if (in->signalled) in->state->gap = false;
     in->signalled = false;
     if (now < in->poll_at) return clock_arm(m->clock, &in->timer, in->poll_at);
@@ -308,14 +419,15 @@ static bool step(struct inotify *in)
         clock_arm(in->m->clock, &in->timer, clock_now(in->m->clock) + RETRY_NS);
         return false;
     }
+    if (clock_now(in->m->clock) < in->paused_until) {
+        clock_arm(in->m->clock, &in->timer, in->paused_until);
+        return false;
+    }
     if (in->phase == REPLAYING) return replay(in);
     if (in->phase == LOOKING) {
         look(in);
-    } else if (queue__next(&in->queue, &in->change)) {
-        in->attempts = 0;
-        in->begun = clock_now(in->m->clock);
-        begin_attempt(in);
-    } else {
+        if (in->phase == REPLAYING && awaits_close(in, clock_now(in->m->clock))) pause_attempt(in);
+    } else if (!begin_change(in)) {
         poll_feed(in);
         return false;
     }
@@ -356,11 +468,29 @@ void mount__inotify_start(struct mount *m)
     in->polled_to = in->state->cursor;
     in->timer = (struct timer){.fire = on_timer, .arg = in};
     queue__init(&in->queue);
+    in->postponed = postponed__new();
+    for (unsigned i = 0; i < 2; i++) in->local_names[i] = omap_new();
     replay__init(&in->replay, m, advance, in);
     advance(in);
 }
 
 bool mount__inotify_intercept(struct mount *m) { return replay__intercept(&m->inotify->replay, m->in.mem); }
+
+void mount__inotify_note_reply(const struct request *r, const struct kv_reply *reply)
+{
+    struct inotify *in = r->m->inotify;
+    const struct kv_op *op = &r->call.op;
+    if (reply->status < 0) return mount__hints_change_failed(r);
+    if (!in) return;
+    if (op->code == KV_LOOKUP) gate__note_lookup(in->replay.gate, fuse_req_ctx(r->req)->pid, reply->attr.ino);
+    if (!kv_is_change(op->code)) return;
+    for (unsigned side = 0; side < 2; side++) note_local_name(in, buf_slice(&r->dentry[side]));
+}
+
+bool mount__inotify_allows_loans(const struct mount *m)
+{
+    return !m->inotify || clock_now(m->clock) >= m->inotify->replay.loans_after;
+}
 
 bool mount__inotify_postpone(struct request *r, const struct kv_reply *reply)
 {
@@ -384,6 +514,8 @@ void mount__inotify_free(struct mount *m)
     if (!in) return;
     replay__free(&in->replay);
     queue__free(&in->queue);
+    postponed__free(in->postponed);
+    for (unsigned i = 0; i < 2; i++) omap_free(in->local_names[i]);
     for (unsigned side = 0; side < 2; side++) buf_free(&in->records[side].key);
     free(in);
 }

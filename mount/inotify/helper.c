@@ -54,6 +54,8 @@ static int call(int dir, const struct helper_order *order)
         return move(dir, order);
     case REPLAY_CLOSE:
         return open_and_close(dir, &order->target);
+    case REPLAY_RESTORE:
+        return statx(dir, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &(struct statx){0});
     default:
         return utimensat(dir, path, order->action == REPLAY_MODIFY ? only_mtime : NULL,
                          AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH);

@@ -5,6 +5,8 @@
  * take a pause in its writes for a close. */
 #include "mount/state.h"
 
+#include "kv/proto/close.h"
+
 #define BATCH_NS (25 * NS_PER_MS) /* between two batches */
 #define DELAY_NS (10 * NS_PER_MS) /* A batch waits this long for a change whose commit it can share. */
 
@@ -24,7 +26,7 @@ static void on_sent(struct kv_call *call, const struct kv_reply *reply)
 {
     struct mount *m = call->arg;
     struct close_hints *h = &m->hints;
-    size_t bytes = h->sent * sizeof(uint64_t);
+    size_t bytes = h->withdrawing ? 0 : h->sent * sizeof(uint64_t);
     for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) mount__slot_free(&m->ledger, load_u64(h->slots.p + at));
     h->slots.n -= bytes;
     memmove(h->slots.p, h->slots.p + bytes, h->slots.n);
@@ -61,11 +63,60 @@ static void on_announced(struct kv_call *call, const struct kv_reply *reply)
     ((struct close_hints *)call->arg)->announcing = false;
 }
 
-/* The announcement bypasses the cache, so that later write-back changes cannot overtake it. Waiting hints go before a
- * rename or removal, so that they carry the name under which the file was written. */
-void mount__hints_before_change(struct mount *m, enum kv_code code)
+/* ---- closes that a rename or removal carries ---- */
+
+static uint64_t source_of(const struct request *r)
+{
+    return mount__dentry_get(&r->m->nodes.dentries, buf_slice(&r->dentry[0]));
+}
+
+/* Returns false if the batch is on its way, so that no later change can overtake it. */
+static bool withdraw_batch(struct mount *m)
+{
+    m->hints.withdrawing = true;
+    cache_withdraw(m->cache, &m->hints.call);
+    m->hints.withdrawing = false;
+    return !m->hints.calling;
+}
+
+/* Removes the file's hints that have not been sent, and returns whether there were any. */
+static bool take_hints(struct mount *m, uint64_t ino)
 {
     struct close_hints *h = &m->hints;
+    size_t before = h->slots.n;
+    for (size_t i = before / sizeof(uint64_t); i-- > 0;) {
+        uint8_t *id = h->slots.p + i * sizeof(uint64_t);
+        if (mount__slot(&m->ledger, load_u64(id))->target != ino) continue;
+        if (h->calling && i < h->sent && !withdraw_batch(m)) break;
+        mount__slot_free(&m->ledger, load_u64(id));
+        h->slots.n -= sizeof(uint64_t);
+        memmove(id, id + sizeof(uint64_t), h->slots.n - i * sizeof(uint64_t));
+    }
+    if (!h->slots.n) clock_disarm(m->clock, &h->timer);
+    return h->slots.n < before;
+}
+
+/* A close must be reported under the name that the file had, but a write-back change would overtake its hint. */
+static void attach_close(struct request *r)
+{
+    struct kv_op *op = &r->call.op;
+    if (kv_client_level(r->m->client) < LEVEL_0_5 || !take_hints(r->m, source_of(r))) return;
+    *(op->code == KV_RENAME ? &op->mode : &op->flags) |= KV_JUST_CLOSED;
+}
+
+void mount__hints_change_failed(const struct request *r)
+{
+    if (kv_carries_close(&r->call.op)) mount__hints_closed(r->m, source_of(r));
+}
+
+/* The announcement bypasses the cache, so that later write-back changes cannot overtake it. Waiting hints go before a
+ * rename or removal, which may be that of their directory. */
+void mount__hints_before_change(struct request *r)
+{
+    struct mount *m = r->m;
+    struct close_hints *h = &m->hints;
+    bool removes_name = r->call.op.code == KV_RENAME || r->call.op.code == KV_UNLINK;
+    if (removes_name && h->slots.n) attach_close(r);
     uint64_t session = kv_client_feed_wanted(m->client) ? kv_client_session(m->client) : 0;
     if (h->stopped || h->announcing) return;
     uint32_t lapses = kv_client_feed_lapses(m->client);
@@ -78,7 +129,7 @@ void mount__hints_before_change(struct mount *m, enum kv_code code)
         kv_call(m->client, &h->announcement);
     }
     if (m->cache_config.writeback || !h->slots.n || h->calling) return;
-    if (code == KV_RENAME || code == KV_UNLINK || clock_now(m->clock) >= h->not_before) send_batch(m);
+    if (removes_name || clock_now(m->clock) >= h->not_before) send_batch(m);
 }
 
 void mount__hints_start(struct mount *m)

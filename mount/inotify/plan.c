@@ -9,21 +9,39 @@ static void add(struct replay_plan *plan, struct replay_step step)
     plan->steps[plan->count++] = step;
 }
 
-static bool is_usable(const struct name_view *name) { return name->dir && !name->current; }
+/* `arriving` is the inode that gets the name, or 0. Its entry counts even if it is stale, because a later move can take
+ * the users along. */
+static uint64_t displaced(const struct name_view *name, uint64_t arriving)
+{
+    return name->current || name->bound == arriving ? name->bound : 0;
+}
 
-/* A new name that the kernel has for the same inode is kept even if it is stale, so a later move can take it along. */
-static bool can_add(const struct name_view *name, uint64_t ino) { return is_usable(name) && name->bound != ino; }
+static bool found_first(const struct name_view *name, uint64_t arriving) { return arriving && name->bound == arriving; }
 
-static bool changes_names(const struct kv_change *change) { return change->kind <= KV_CHANGE_MOVED; }
+static bool is_blocked(const struct name_view *name, uint64_t arriving)
+{
+    if (name->current && (name->local || !name->bound) && !found_first(name, arriving)) return true;
+    return displaced(name, arriving) && name->in_use;
+}
+
+struct kv_change plan__departure(const struct kv_change *move)
+{
+    return (struct kv_change){.kind = KV_CHANGE_DELETED, .ino = move->ino, .type = move->type, .at = move->at};
+}
+
+struct kv_change plan__arrival(const struct kv_change *move)
+{
+    return (struct kv_change){.kind = KV_CHANGE_CREATED, .ino = move->ino, .type = move->type, .at = move->to};
+}
 
 bool plan__needs_truth(const struct kv_change *change, uint64_t bound)
 {
-    return changes_names(change) || bound != change->ino;
+    return plan__changes_names(change) || bound != change->ino;
 }
 
 static struct replay_target hidden(uint64_t ino, uint32_t type, const char *name)
 {
-    return (struct replay_target){PLAN_HIDDEN, slice_str(name), ino, type};
+    return (struct replay_target){PLAN_HIDDEN, slice_str(name), ino, type, 0};
 }
 
 /* Looking up a real directory under another name would move it, so it is reached by its node id. */
@@ -37,16 +55,24 @@ static void touch(struct replay_plan *plan, enum replay_action action, const str
         target.dir = view->dir;
         target.name = name;
     }
+    plan->weakened |= view->dir && view->current && view->bound != change->ino;
     if (by_name || held) add(plan, (struct replay_step){.action = action, .target = target});
 }
 
-/* A program has found the new name first. If another inode has it by now, that inode's own changes follow. */
+/* Until the change can be replayed, these events tell watchers that the name exists. */
 static void announce_found(struct replay_plan *plan, const struct kv_change *change, const struct name_view *view,
                            struct slice name)
 {
-    if (!view->dir || view->bound != change->ino) return;
-    touch(plan, S_ISREG(change->type) ? REPLAY_MODIFY : REPLAY_ATTRIBUTES, change, view, name, true);
-    if (!change->open) touch(plan, REPLAY_CLOSE, change, view, name, true);
+    touch(plan, REPLAY_ATTRIBUTES, change, view, name, true);
+    touch(plan, REPLAY_MODIFY, change, view, name, true);
+}
+
+/* The helper needs the directory's entry for later changes, also if the directory has been removed by then. */
+static void restore(struct replay_plan *plan, const struct kv_change *change, const struct name_view *view,
+                    struct slice name)
+{
+    if (!S_ISDIR(change->type) || !found_first(view, change->ino)) return;
+    add(plan, (struct replay_step){.action = REPLAY_RESTORE, .target = {view->dir, name, change->ino, S_IFDIR, 0}});
 }
 
 /* Ends the watches on a removed file whose name cannot be used. */
@@ -60,36 +86,81 @@ static bool can_use_inode(const struct kv_change *change, const struct kernel_vi
     return view->holds_inode && (!S_ISDIR(change->type) || view->at.bound == change->ino);
 }
 
+/* If another inode blocks the name, that inode's own changes follow or have been reported. */
+static void plan_creation(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
+{
+    const struct name_view *at = &view->at;
+    const struct replay_target target = {at->dir, change->at.name, 0, change->type, displaced(at, change->ino)};
+    if (!at->dir) return;
+    if (!is_blocked(at, change->ino)) {
+        add(plan, (struct replay_step){.action = REPLAY_CREATE, .target = target});
+        return restore(plan, change, at, change->at.name);
+    }
+    plan->weakened = true;
+    if (!found_first(at, change->ino)) return;
+    if (!view->repeated) announce_found(plan, change, at, change->at.name);
+    if (!view->last_turn) plan->rest = *change;
+}
+
 static void plan_deletion(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
 {
-    bool real = change->removed && can_use_inode(change, view);
+    bool real = change->removed && can_use_inode(change, view), blocked = is_blocked(&view->at, 0);
     const struct replay_target target = {view->at.dir, change->at.name, real ? change->ino : PLAN_STAND_IN,
-                                         change->type};
-    if (is_usable(&view->at))
+                                         change->type, displaced(&view->at, 0)};
+    plan->weakened |= blocked || (change->removed && view->holds_inode && !real);
+    if (view->at.dir && !blocked)
         add(plan, (struct replay_step){.action = REPLAY_DELETE, .target = target});
     else if (real)
         remove_unnamed(plan, change->ino, change->type);
 }
 
-static void plan_move(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
+static void move_whole(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
 {
-    bool from = is_usable(&view->at), to = can_add(&view->to, change->ino);
+    const struct name_view *at = &view->at, *to = &view->to;
     bool replaces = view->holds_replaced && !S_ISDIR(change->replaced_type);
+    bool real = at->dir && to->dir && can_use_inode(change, view);
     struct replay_step step = {.action = REPLAY_MOVE,
                                .target = hidden(PLAN_STAND_IN, change->type, "old"),
                                .destination = hidden(0, 0, "new")};
-    if (from) {
-        step.target.dir = view->at.dir;
-        step.target.name = change->at.name;
-    }
-    if (to)
-        step.destination = (struct replay_target){view->to.dir, change->to.name, replaces ? change->replaced : 0,
-                                                  change->replaced_type};
-    if (from && to && can_use_inode(change, view)) step.target.ino = change->ino;
-    if (from || to) add(plan, step);
-    if (to) return;
-    if (replaces) remove_unnamed(plan, change->replaced, change->replaced_type);
-    announce_found(plan, change, &view->to, change->to.name);
+    if (at->dir)
+        step.target = (struct replay_target){at->dir, change->at.name, real ? change->ino : PLAN_STAND_IN, change->type,
+                                             displaced(at, 0)};
+    if (to->dir)
+        step.destination = (struct replay_target){to->dir, change->to.name, replaces ? change->replaced : 0,
+                                                  change->replaced_type, displaced(to, change->ino)};
+    if (at->dir || to->dir) add(plan, step);
+    restore(plan, change, to, change->to.name);
+    plan->weakened |= (view->holds_inode && !real) || (view->holds_replaced && !replaces);
+}
+
+static void move_later(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
+{
+    if (!view->repeated) announce_found(plan, change, &view->to, change->to.name);
+    plan->rest = *change;
+    plan->rest.replaced = 0;
+}
+
+/* CLOSE_WRITE takes the place of MOVED_TO as the sign that a file is complete. */
+static void move_in_parts(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
+{
+    const struct kv_change departure = plan__departure(change), arrival = plan__arrival(change);
+    plan_deletion(plan, &departure, view);
+    plan_creation(plan, &arrival, &(struct kernel_view){.at = view->to, .repeated = view->repeated});
+    if (view->to.dir && !change->open) touch(plan, REPLAY_CLOSE, change, &view->to, change->to.name, view->holds_inode);
+}
+
+static void plan_move(struct replay_plan *plan, const struct kv_change *change, const struct kernel_view *view)
+{
+    bool splits = view->must_split || is_blocked(&view->at, 0);
+    bool whole = !splits && !is_blocked(&view->to, change->ino);
+    plan->weakened = !whole;
+    if (whole)
+        move_whole(plan, change, view);
+    else if (!splits && !view->last_turn && found_first(&view->to, change->ino))
+        move_later(plan, change, view);
+    else
+        move_in_parts(plan, change, view);
+    if (view->holds_replaced && !(whole && view->to.dir)) remove_unnamed(plan, change->replaced, change->replaced_type);
 }
 
 struct replay_plan plan__change(const struct kv_change *change, const struct kernel_view *view)
@@ -99,11 +170,8 @@ struct replay_plan plan__change(const struct kv_change *change, const struct ker
                                                  [KV_CHANGE_CLOSED] = REPLAY_CLOSE};
     struct replay_plan plan = {0};
     check(change->kind >= KV_CHANGE_CREATED && change->kind <= KV_CHANGE_CLOSED);
-    if (change->kind == KV_CHANGE_CREATED && can_add(&view->at, change->ino))
-        add(&plan,
-            (struct replay_step){.action = REPLAY_CREATE, .target = {view->at.dir, change->at.name, 0, change->type}});
-    else if (change->kind == KV_CHANGE_CREATED)
-        announce_found(&plan, change, &view->at, change->at.name);
+    if (change->kind == KV_CHANGE_CREATED)
+        plan_creation(&plan, change, view);
     else if (change->kind == KV_CHANGE_DELETED)
         plan_deletion(&plan, change, view);
     else if (change->kind == KV_CHANGE_MOVED)

@@ -2,6 +2,8 @@
 #ifndef QFS_MOUNT_INOTIFY_REPLAY_H
 #define QFS_MOUNT_INOTIFY_REPLAY_H
 
+#include "mount/inotify/creations.h"
+#include "mount/inotify/gate.h"
 #include "mount/inotify/helper.h"
 #include "mount/inotify/queue.h"
 #include "mount/state.h"
@@ -27,11 +29,18 @@ struct replay {
     const struct name_record *records;
     int result; /* of the last step: an errno, which is EAGAIN if a program has used one of its names meanwhile */
     bool raced;
-    bool timed_out; /* the cluster has not replied, so the result is ETIMEDOUT and the step can be repeated */
+    struct creations *creations;
+    struct gate *gate;
+    struct buf gated_lookup; /* the helper's request that has closed the gate in this step */
+    uint64_t used;           /* the node id that the last step could not displace, or 0 */
+    bool resolved[2];        /* the helper has looked up the target, and the destination */
+    bool timed_out;          /* the cluster has not replied, so the result is ETIMEDOUT and the step can be repeated */
+    uint64_t loans_after;    /* Until then, the kernel gets no timeouts for names. */
     int logged_error;
     struct {
         bool active;
         uint64_t unique, id, parent;
+        uint64_t recorded; /* what `name` referred to when the lookup arrived */
         uint32_t opcode, type;
         struct buf name; /* of a lookup, as a key of dentry.c */
         struct kv_call call;

@@ -12,7 +12,8 @@
 #define IDLE_NS       (50 * NS_PER_MS)
 #define RUN_NS        NS_PER_S /* The helper's copy of the mount delays the end of the process after an unmount. */
 #define FETCH_NS      (3 * NS_PER_S) /* The helper may hold a kernel lock, for which programs wait without a timeout. */
-#define OPEN_FOR_EXEC 0x20           /* in the flags of an OPEN */
+#define NO_LOANS_NS   (15 * NS_PER_S) /* longer than a postponed change waits for its next turn */
+#define OPEN_FOR_EXEC 0x20            /* in the flags of an OPEN */
 /* The kernel keeps an entry if its revalidation fails with this error. */
 #define REFUSED ENOMEM
 
@@ -74,6 +75,16 @@ bool replay__is_elsewhere(struct mount *m, uint64_t id, uint64_t parent)
     return n && n->placement.parent && n->placement.parent != parent;
 }
 
+/* These calls look their names up with the directory locked, so no program can add an entry meanwhile. */
+static bool locks_directory(const struct replay_step *step) { return step && step->action <= REPLAY_MOVE; }
+
+static bool lookup_is_outdated(const struct replay *r)
+{
+    uint64_t recorded = mount__dentry_get(&r->m->nodes.dentries, buf_slice(&r->fetch.name));
+    if (replay__is_elsewhere(r->m, r->fetch.id, r->fetch.parent)) return true;
+    return !locks_directory(r->step) && recorded != r->fetch.recorded && recorded != r->fetch.id;
+}
+
 /* A removed inode keeps the attributes that the kernel got last. */
 static void on_fetched(struct kv_call *call, const struct kv_reply *result)
 {
@@ -83,7 +94,7 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
     struct fs_attr attr = result->attr;
     r->fetch.active = false;
     r->timed_out |= result->status == -ETIMEDOUT;
-    if (r->fetch.opcode == FUSE_LOOKUP && replay__is_elsewhere(m, r->fetch.id, r->fetch.parent)) {
+    if (r->fetch.opcode == FUSE_LOOKUP && lookup_is_outdated(r)) {
         r->raced = true;
         return reply_status(r, r->fetch.unique, REFUSED);
     }
@@ -107,6 +118,8 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
     reply_inode(r, r->fetch.unique, r->fetch.opcode, &attr);
 }
 
+/* Reading a directory would recall the lease of a write-back mount that fills it. The helper therefore gets the
+ * attributes that the kernel already has, except from SETATTR, whose reply could overwrite newer ones. */
 static void fetch(struct replay *r, const struct fuse_in_header *request, uint64_t id, uint32_t type)
 {
     if (replay__is_stand_in(id)) return reply_stand_in(r, request, id);
@@ -119,24 +132,34 @@ static void fetch(struct replay *r, const struct fuse_in_header *request, uint64
     r->fetch.type = type;
     r->fetch.call =
         (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
+    const struct node *n = mount__node_find(r->m, id);
+    if (n && S_ISDIR(n->attr.mode) && request->opcode != FUSE_SETATTR)
+        return on_fetched(&r->fetch.call, &(struct kv_reply){.attr = n->attr});
     r->fetch.call.deadline = clock_now(r->m->clock) + FETCH_NS;
     mount__call(r->m, &r->fetch.call);
 }
 
 /* A program that mapped the file with its new size would get SIGBUS once the kernel has gone back to the old one. */
-bool replay__postpone(struct replay *r, struct request *request, const struct kv_reply *reply)
+static bool reports_other_size(const struct replay *r, const struct request *request, const struct kv_reply *reply)
 {
     enum kv_code code = request->call.op.code;
     if (!r->unapplied.ino || reply->status < 0 || (code != KV_GETATTR && code != KV_LOOKUP)) return false;
-    if (reply->attr.ino != r->unapplied.ino || reply->attr.size == r->unapplied.size) return false;
+    return reply->attr.ino == r->unapplied.ino && reply->attr.size != r->unapplied.size;
+}
+
+bool replay__postpone(struct replay *r, struct request *request, const struct kv_reply *reply)
+{
+    struct list *waiters = creations__note_reply(r->creations, request, reply->status);
+    if (reports_other_size(r, request, reply)) waiters = &r->unapplied.waiters;
+    if (!waiters) return false;
     /* The name was borrowed from the input buffer, which holds another request by now. */
     struct reader key = reader_of(buf_slice(&request->dentry[0]));
     request->call.op.name = (struct slice){0};
-    if (code == KV_LOOKUP) {
+    if (request->call.op.code == KV_LOOKUP) {
         get_u64(&key);
         request->call.op.name = get_bytes(&key, reader_left(&key));
     }
-    mount__park(request, &r->unapplied.waiters);
+    mount__park(request, waiters);
     return true;
 }
 
@@ -164,11 +187,12 @@ static bool is_target(const struct replay_target *target, uint64_t dir, struct s
 }
 
 /* Returns false if a program has looked the name up since the plan was made, so its entry may be correct. */
-static bool may_contradict(const struct replay *r, struct slice key)
+static bool may_contradict(const struct replay *r, const struct replay_target *target, struct slice key)
 {
     uint64_t id = mount__dentry_get(&r->m->nodes.dentries, key);
     const struct node *n = mount__node_find(r->m, id);
-    if (replay__is_stand_in(id)) return true;
+    if (replay__is_stand_in(id) || id == target->displaces) return true;
+    if (locks_directory(r->step) && r->resolved[target == &r->step->destination]) return true;
     for (const struct name_record *record = r->records; id && record < r->records + 2; record++)
         if (slice_eq(buf_slice(&record->key), key)) return id == record->node && (!n || n->lookups == record->lookups);
     return !id;
@@ -217,14 +241,38 @@ static void look_up_target(struct replay *r, const struct fuse_in_header *reques
     if (target->dir != PLAN_HIDDEN) mount__dentry_key(&r->fetch.name, request->nodeid, name);
     struct slice key = buf_slice(&r->fetch.name);
     bool agrees = !key.n || (mount__dentry_get(dentries, key) == target->ino && r->step->action != REPLAY_MOVE);
-    if (!agrees && !may_contradict(r, key)) {
+    if (!agrees && !may_contradict(r, target, key)) {
         r->raced = true;
         return reply_status(r, request->unique, REFUSED);
     }
     if (!agrees) mount__dentry_set(dentries, key, 0);
+    r->resolved[target == &r->step->destination] = true;
+    r->fetch.recorded = mount__dentry_get(dentries, key);
     if (!target->ino) return reply_status(r, request->unique, ENOENT);
     if (target->ino == PLAN_STAND_IN) r->last_stand_in = new_stand_in(r, target->type);
     fetch(r, request, target->ino == PLAN_STAND_IN ? r->last_stand_in : target->ino, target->type);
+}
+
+static void on_decided(void *arg, uint64_t used)
+{
+    struct replay *r = arg;
+    const struct fuse_in_header *request = (const struct fuse_in_header *)r->gated_lookup.p;
+    r->used = used;
+    r->raced |= used != 0;
+    if (used) return reply_status(r, request->unique, REFUSED);
+    look_up_target(r, request, find_target(r, request->nodeid, (const char *)(request + 1)));
+}
+
+static void reject_lookup(void *arg, uint64_t unique) { reply_status(arg, unique, ESTALE); }
+
+static void pass_gate(struct replay *r, const struct fuse_in_header *request, const struct replay_target *target)
+{
+    bool displaces = r->step->target.displaces || r->step->destination.displaces;
+    creations__resume(r->creations);
+    if (r->used) return reply_status(r, request->unique, REFUSED);
+    if (!displaces || r->gated_lookup.n) return look_up_target(r, request, target);
+    buf_append(&r->gated_lookup, request, request->len);
+    gate__close(r->gate, r->step);
 }
 
 static bool look_up(struct replay *r, const struct fuse_in_header *request)
@@ -234,7 +282,7 @@ static bool look_up(struct replay *r, const struct fuse_in_header *request)
     if (strcmp(name, r->hidden_name) == 0)
         reply_stand_in(r, request, r->hidden_id);
     else if (target)
-        look_up_target(r, request, target);
+        pass_gate(r, request, target);
     else
         return look_up_other(r, request, name);
     return true;
@@ -257,14 +305,23 @@ static void rebind(struct replay *r, const struct replay_target *target, uint64_
 static void create_name(struct replay *r, const struct fuse_in_header *request)
 {
     uint64_t id = new_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG);
+    gate__open(r->gate, true);
     if (r->step) rebind(r, &r->step->target, id);
     reply_stand_in(r, request, id);
 }
 
-/* Follows the change that the kernel makes to its entries. */
+/* Follows the change that the kernel makes to its entries. A name that it has not looked up is under a lease, so its
+ * entry is correct and must stay. */
 static void remove_name(struct replay *r, const struct fuse_in_header *request)
 {
     if (!r->step) return reply_status(r, request->unique, REFUSED);
+    if (!r->resolved[0] || (request->opcode == FUSE_RENAME && !r->resolved[1])) {
+        r->raced = true;
+        r->loans_after = clock_now(r->m->clock) + NO_LOANS_NS;
+        r->used = r->resolved[0] ? r->step->destination.displaces : r->step->target.displaces;
+        return reply_status(r, request->unique, REFUSED);
+    }
+    gate__open(r->gate, true);
     rebind(r, &r->step->target, 0);
     rebind(r, &r->step->destination, r->step->target.ino == PLAN_STAND_IN ? r->last_stand_in : r->step->target.ino);
     reply_status(r, request->unique, 0);
@@ -285,6 +342,8 @@ static void on_idle(struct timer *timer) { dismiss(timer->arg); }
 static void end_step(struct replay *r, int result)
 {
     if (!r->step) return;
+    gate__open(r->gate, false);
+    creations__resume(r->creations);
     r->step = NULL;
     r->result = result && r->raced ? EAGAIN : result;
     if (result && r->timed_out) r->result = ETIMEDOUT;
@@ -353,9 +412,13 @@ bool replay__offer(struct replay *r, const struct replay_step *step, const struc
         mount__notify(r->m, &(struct notice){.run = helper__run, .arg = &r->config, .done = on_helper_ended});
     }
     if (!r->order_request) return false;
+    bool unlocked = step->target.dir && !locks_directory(step);
+    if (unlocked && !creations__suspend(r->creations, &step->target, *r->config.thread)) return false;
     r->step = step;
     r->records = records;
-    r->raced = r->timed_out = false;
+    r->raced = r->timed_out = r->resolved[0] = r->resolved[1] = false;
+    r->used = 0;
+    buf_clear(&r->gated_lookup);
     describe(r, &step->target, &order.target);
     describe(r, &step->destination, &order.destination);
     reply(r, r->order_request, 0, &order, sizeof order);
@@ -404,7 +467,8 @@ static void reply_to_helper(struct replay *r, const struct fuse_in_header *reque
 /* Returns false for a query that is served like a program's. */
 static bool serve_helper(struct replay *r, const struct fuse_in_header *request)
 {
-    bool lists = request->opcode == FUSE_OPENDIR || request->opcode == FUSE_READDIR;
+    bool lists =
+        request->opcode == FUSE_OPENDIR || request->opcode == FUSE_READDIR || request->opcode == FUSE_READDIRPLUS;
     if (!r->stopped && request->opcode == FUSE_LOOKUP) return look_up(r, request);
     if (!r->stopped && lists && !replay__is_stand_in(request->nodeid)) return false;
     reply_to_helper(r, request);
@@ -439,12 +503,20 @@ static bool delays_execution(struct replay *r, const struct fuse_in_header *requ
     return true;
 }
 
+/* The kernel writes the dirty pages of programs, and releases their handles, in whichever thread causes that. */
+static bool serves_handle(uint32_t opcode)
+{
+    return opcode == FUSE_WRITE || opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR;
+}
+
 bool replay__intercept(struct replay *r, const struct fuse_in_header *request)
 {
     uint32_t helper = (uint32_t)__atomic_load_n(r->config.thread, __ATOMIC_SEQ_CST), opcode = request->opcode;
     if (opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET || opcode == FUSE_INTERRUPT) return false;
     if ((opcode == FUSE_FLUSH || opcode == FUSE_RELEASE) && load_u64((const uint8_t *)(request + 1)) == 0)
         reply_status(r, request->unique, 0); /* of the helper's handle */
+    else if (serves_handle(opcode))
+        return false;
     else if (helper && request->pid == helper)
         return serve_helper(r, request);
     else if (is_dead_helper(r, request->pid))
@@ -452,7 +524,7 @@ bool replay__intercept(struct replay *r, const struct fuse_in_header *request)
     else if (replay__is_stand_in(request->nodeid) || decodes_handle(r, request))
         reply_status(r, request->unique, ESTALE);
     else
-        return opcode == FUSE_OPEN && delays_execution(r, request);
+        return opcode == FUSE_OPEN ? delays_execution(r, request) : gate__intercept(r->gate, request);
     return true;
 }
 
@@ -482,6 +554,8 @@ void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), v
 {
     *r = (struct replay){.m = m, .ready = ready, .arg = arg, .idle = {.fire = on_idle, .arg = r}};
     r->config = (struct helper_config){m->point, m->device, &ledger_of(r)->helper_thread};
+    r->creations = creations__new(m, ready, arg);
+    r->gate = gate__new(m, (struct gate_hooks){r, on_decided, reject_lookup});
     list_init(&r->unapplied.waiters);
     r->stand_ins = clock_now(m->clock);
     r->hidden_id = new_stand_in(r, S_IFDIR);
@@ -493,12 +567,17 @@ void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), v
 void replay__stop(struct replay *r)
 {
     r->stopped = true;
+    creations__resume(r->creations);
+    gate__open(r->gate, false);
     dismiss(r);
     if (r->fetch.active) mount__call_cancel(r->m, &r->fetch.call);
 }
 
 void replay__free(struct replay *r)
 {
+    creations__free(r->creations);
+    gate__free(r->gate);
+    buf_free(&r->gated_lookup);
     buf_free(&r->fetch.name);
     buf_free(&r->parked_opens);
     buf_free(&r->dead_helpers);

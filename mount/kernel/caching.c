@@ -111,7 +111,7 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
     if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;
-    if (lookup && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
+    if (lookup && mount__inotify_allows_loans(m) && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
     if (lookup && acl_may_be_stale(node, attr)) return timeouts;
     if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
     return timeouts;

@@ -1,6 +1,10 @@
 """With -o inotify, programs get events for the changes of another mount, and nothing else changes for them."""
+import concurrent.futures
 import contextlib
 import ctypes
+import errno
+import json
+import mmap
 import os
 import select
 import shutil
@@ -162,6 +166,125 @@ class Events(Watched):
         self.assertEqual([event for event in w.until("CREATE end/") if "secret" in event], [])
 
 
+class Writers(Watched):
+    def test_a_close_keeps_the_name_that_the_file_had(self):
+        self.prepare("true")
+        w, expected = self.watch(), []
+        for i in range(60):
+            (self.other / f"part{i}").write_text("scan")
+            time.sleep(i % 20 / 1000)  # This varies how far the close hint has got.
+            os.rename(self.other / f"part{i}", self.other / f"doc{i}")
+            expected += [f"CLOSE_WRITE part{i}", f"MOVED_TO doc{i}"]
+        with open(self.other / "open", "w"):
+            os.rename(self.other / "open", self.other / "last")
+        events = [event for event in w.until("CLOSE_WRITE last") if event.startswith(("CLOSE_WRITE", "MOVED_TO"))]
+        self.assertEqual(events, [*expected, "MOVED_TO last", "CLOSE_WRITE last"])
+
+    def test_a_close_survives_a_refused_rename(self):
+        subprocess.check_call([QFS, "volume", "create", "-C", CLUSTER, f"{self.name}/volume"])
+        self.prepare("true")
+        w = self.watch()
+        (self.other / "f").write_text("x")
+        self.assert_fails(errno.EXDEV, os.rename, self.other / "f", self.other / "volume/f")
+        self.assertEqual(w.until("CLOSE_WRITE f"), ["CREATE f", "MODIFY f", "CLOSE_WRITE f"])
+
+    def test_a_volume_with_options(self):
+        w = self.watch()
+        subprocess.check_call([QFS, "volume", "create", "-C", CLUSTER, "--no-snapshots", f"{self.name}/volume"])
+        self.expect(w, "mkdir end", "CREATE volume/", "CREATE end/")
+
+    @unittest.skipUnless(WRITEBACK, "it needs an exclusive lease")
+    def test_a_replay_leaves_the_writer_its_lease(self):
+        def synchronous_changes(prefix):
+            before = json.loads(os.getxattr(OTHER, "system.quorumfs.stats"))["synchronous_changes"]
+            for i in range(20):
+                (self.other / f"d/{prefix}.{i}").mkdir()
+                w.until(f"CREATE d/{prefix}.{i}/")
+            return json.loads(os.getxattr(OTHER, "system.quorumfs.stats"))["synchronous_changes"] - before
+
+        self.prepare("mkdir d")
+        w = self.watch("d")
+        wait_until(lambda: synchronous_changes(time.monotonic_ns()) == 0)
+
+
+class FoundFirst(Watched):
+    """A local program looks a name up before its change is replayed."""
+
+    def test_unused_names_get_exact_events(self):
+        self.prepare("mkdir sub && for i in $(seq 0 9); do mkdir d$i; touch f$i; done")
+        w, expected = self.watch(".", "sub"), []
+        for i in range(10):
+            for old, new in (f"d{i}/", f"sub/d{i}/"), (f"f{i}", f"g{i}"):
+                os.rename(self.other / old, self.other / new)
+                os.stat(self.top / new)
+                expected += [f"MOVED_FROM {old}", f"MOVED_TO {new}"]
+            (self.other / f"d{i}").mkdir()
+            os.stat(self.top / f"d{i}")
+            expected += [f"CREATE d{i}/"]
+        self.expect(w, "mkdir end", *expected, "CREATE end/")
+
+    def check_postponed(self, make, use):
+        """`use` is a context that holds the new name and checks it. A round counts if it has preceded the replay."""
+        slash = "/" if make == "mkdir" else ""
+        for i in range(40):
+            old, new = f"old{i}", f"new name{i}"
+            self.prepare(f"{make} {old}")
+            w, weakened = self.watch(), self.stat("inotify_weakened")
+            for _ in range(20 * i):  # A backlog gives the program a head start.
+                os.mkdir(self.other / "backlog")
+                os.rmdir(self.other / "backlog")
+            os.rename(self.other / old, self.other / new)
+            with use(self.top / new):
+                self.remote(f"mkdir end{i}")
+                events = w.until(f"CREATE end{i}/")
+            pair = [f"MOVED_FROM {old}{slash}", f"MOVED_TO {new}{slash}"]
+            if pair[1] not in events:
+                self.assertNotIn(pair[0], events)
+                self.assertIn(f"ATTRIB {new}{slash}", events)
+                self.assertEqual(w.until(pair[1]), pair)
+                self.assertEqual((self.stat("inotify_weakened"), self.stat("inotify_missed")), (weakened + 1, 0))
+                return
+        self.fail("no rename was postponed")
+
+    @contextlib.contextmanager
+    def opened(self, path, flags=os.O_RDONLY):
+        fd = os.open(path, flags)
+        yield
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(path))
+        os.close(fd)
+
+    def test_an_open_file(self):
+        self.check_postponed("touch", self.opened)
+
+    def test_a_path_descriptor(self):
+        self.check_postponed("touch", lambda path: self.opened(path, os.O_PATH))
+
+    def test_a_working_directory(self):
+        self.check_postponed("mkdir", contextlib.chdir)
+
+    def test_a_mount_in_another_namespace(self):
+        program = ("import ctypes\n"
+                   "libc = ctypes.CDLL(None)\n"
+                   "while path := input('ready\\n').encode():\n"
+                   "    print(libc.mount(b'none', path, b'tmpfs', 0, None))\n"
+                   "    input()\n"
+                   "    print(libc.umount(path))\n")
+        child = self.start("unshare", "--mount", "/usr/bin/python3", "-uc", program, stdin=subprocess.PIPE,
+                           stdout=subprocess.PIPE, text=True)
+        self.addCleanup(child.communicate, "\n")
+        self.assertEqual(child.stdout.readline(), "ready\n")
+
+        @contextlib.contextmanager
+        def mounted(path):
+            print(path, file=child.stdin, flush=True)
+            self.assertEqual(child.stdout.readline(), "0\n")
+            yield
+            print(file=child.stdin, flush=True)
+            self.assertEqual(child.stdout.readline() + child.stdout.readline(), "0\nready\n")
+
+        self.check_postponed("mkdir", mounted)
+
+
 class Continuity(Watched):
     def test_leader_change_crash_and_upgrade(self):
         def change_leader():
@@ -294,6 +417,37 @@ class Transparency(Watched):
                 for _ in range(20):
                     file.write(b"x" * 4096)
                 self.assertEqual([child.poll() for child in children], [None, None])
+
+    def test_stores_to_a_mapping_survive(self):
+        """A replayed change of the size makes the kernel write the dirty pages from the helper's thread."""
+        pages = 30
+        self.prepare(f"truncate -s {4096 * (pages + 1)} f")
+        w = self.watch()
+        with mmap.mmap(self.open("f"), 4096 * pages) as view, open(self.other / "f", "ab", buffering=0) as other:
+            for page in range(pages):
+                view[4096 * page] = 1
+                other.write(b"x")
+                w.until("MODIFY f")
+            view.flush()
+        self.assertEqual((self.other / "f").read_bytes()[:4096 * pages:4096], b"\1" * pages)
+
+    def test_a_lock_file_that_two_mounts_take_in_turn_keeps_its_name(self):
+        def take_turns(top):
+            for _ in range(150):
+                fd = None
+                while fd is None:
+                    time.sleep(0.003)
+                    with contextlib.suppress(FileExistsError):
+                        fd = os.open(top / "index.lock", os.O_CREAT | os.O_EXCL | os.O_WRONLY)
+                os.write(fd, b"x")
+                time.sleep(0.005)
+                yield os.path.basename(os.readlink(f"/proc/self/fd/{fd}"))
+                os.close(fd)
+                os.rename(top / "index.lock", top / "index")
+
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            self.assertEqual(list(pool.map(set, map(take_turns, (self.top, self.other)))), [{"index.lock"}] * 2)
+        self.assertGreater(self.stat("inotify_events"), 0)
 
     def test_a_new_program_runs_at_once(self):
         self.watch()

@@ -1,8 +1,9 @@
 /* test_mount_inotify.c - the queue and the plans of -o inotify, against a model of the cluster, the kernel and a
  * watching program.
  *
- * Another mount changes a few names while local programs look them up, and the replay lags behind. No replay may
- * disturb a correct entry of the kernel, and in the end the watcher must know exactly the names that exist. */
+ * Another mount changes a few names while local programs look them up and use them, and the replay lags behind. No
+ * replay may disturb a correct entry that is in use, or report half of a rename. In the end, the watcher must know
+ * exactly the names that exist, from the events for names alone. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,7 @@
 #include <cmocka.h>
 
 #include "mount/inotify/plan.h"
+#include "mount/inotify/postponed.h"
 #include "mount/inotify/queue.h"
 
 enum { DIRS = 3, WATCHED_DIRS = 2, NAMES = 3, STEPS = 300, SEEDS = 500, FIRST_INO = 10 };
@@ -18,6 +20,7 @@ enum { DIRS = 3, WATCHED_DIRS = 2, NAMES = 3, STEPS = 300, SEEDS = 500, FIRST_IN
 struct entry {
     uint64_t truth;  /* the inode in the cluster */
     uint64_t kernel; /* the inode in the kernel's cache */
+    bool used;       /* a program holds the kernel's entry */
     bool known;      /* to the watcher */
 };
 
@@ -28,10 +31,12 @@ static struct model {
     uint64_t next_ino;
     struct buf feed;
     struct change_queue queue;
+    struct postponed *postponed;
+    uint64_t now;
 } model;
 
 static struct {
-    unsigned real_moves, found_first, hidden_sides;
+    unsigned real_moves, found_first, hidden_sides, postponed, split;
 } totals;
 
 static unsigned below(unsigned n) { return (unsigned)prng_below(&model.rng, n); }
@@ -75,6 +80,7 @@ static void bind(struct entry *entry, uint64_t ino)
         for (unsigned i = 0; i < NAMES; i++)
             if (model.entries[dir][i].kernel == ino) model.entries[dir][i].kernel = 0;
     entry->kernel = ino;
+    entry->used = false;
     model.held[ino] = ino != 0;
 }
 
@@ -83,6 +89,7 @@ static void look_up_locally(void)
     const struct kv_entry_name name = draw_name();
     struct entry *entry = entry_at(name.dir, name.name);
     if (name.dir <= WATCHED_DIRS) bind(entry, entry->truth);
+    entry->used = entry->kernel && below(2);
 }
 
 static struct name_view view_of(const struct kv_change *change, struct kv_entry_name name)
@@ -90,7 +97,10 @@ static struct name_view view_of(const struct kv_change *change, struct kv_entry_
     if (!name.dir || name.dir > WATCHED_DIRS) return (struct name_view){0};
     const struct entry *entry = entry_at(name.dir, name.name);
     bool asks = entry->kernel && plan__needs_truth(change, entry->kernel);
-    return (struct name_view){name.dir, entry->kernel, asks && entry->kernel == entry->truth};
+    return (struct name_view){.dir = name.dir,
+                              .bound = entry->kernel,
+                              .current = asks && entry->kernel == entry->truth,
+                              .in_use = entry->used};
 }
 
 /* The kernel's lookup of a target. Returns the entry, or NULL if the target has none that programs can see. */
@@ -105,7 +115,10 @@ static struct entry *resolve(const struct replay_target *target, bool removes)
     }
     assert_in_range(target->dir, 1, WATCHED_DIRS);
     struct entry *entry = entry_at(target->dir, target->name);
-    if (entry->kernel && entry->kernel == entry->truth) assert_true(!removes && target->ino == entry->kernel);
+    if (entry->kernel && entry->kernel == entry->truth && (removes || target->ino != entry->kernel)) {
+        assert_true(!entry->used && target->displaces == entry->kernel);
+        totals.found_first++;
+    }
     if (real && S_ISDIR(target->type)) assert_int_equal(entry->kernel, target->ino);
     entry->kernel = real && !removes ? target->ino : 0;
     return entry;
@@ -113,17 +126,15 @@ static struct entry *resolve(const struct replay_target *target, bool removes)
 
 static void carry_out(const struct kv_change *change, const struct replay_step *step)
 {
+    if (step->action == REPLAY_RESTORE) return bind(entry_at(step->target.dir, step->target.name), step->target.ino);
     bool removes = step->action == REPLAY_DELETE || step->action == REPLAY_MOVE;
     struct entry *entry = resolve(&step->target, removes);
     struct entry *to = step->action == REPLAY_MOVE ? resolve(&step->destination, true) : NULL;
-    bool announces = change->kind <= KV_CHANGE_MOVED && !removes;
-    if (announces && !step->target.dir) {
-        const struct kv_entry_name name = change->kind == KV_CHANGE_MOVED ? change->to : change->at;
-        entry = entry_at(name.dir, name.name);
-        assert_int_equal(entry->kernel, step->target.ino);
-    }
-    totals.found_first += announces && step->action != REPLAY_CREATE;
-    if (entry && (removes || announces)) entry->known = announces;
+    bool creates = step->action == REPLAY_CREATE;
+    if (step->action == REPLAY_MOVE)
+        assert_true(!entry == (change->at.dir > WATCHED_DIRS) && !to == (change->to.dir > WATCHED_DIRS));
+    totals.split += creates && change->kind == KV_CHANGE_MOVED;
+    if (entry && (removes || creates)) entry->known = creates;
     if (to) to->known = true;
     if (step->action != REPLAY_MOVE || step->target.ino == PLAN_STAND_IN) return;
     assert_non_null(to);
@@ -131,26 +142,47 @@ static void carry_out(const struct kv_change *change, const struct replay_step *
     totals.real_moves++;
 }
 
+static void replay(const struct kv_change *change, bool repeated, bool last_turn)
+{
+    static const enum replay_action exact[] = {
+        [KV_CHANGE_CREATED] = REPLAY_CREATE, [KV_CHANGE_DELETED] = REPLAY_DELETE, [KV_CHANGE_MOVED] = REPLAY_MOVE};
+    const struct kernel_view view = {.at = view_of(change, change->at),
+                                     .to = view_of(change, change->to),
+                                     .holds_inode = model.held[change->ino],
+                                     .holds_replaced = model.held[change->replaced],
+                                     .repeated = repeated,
+                                     .last_turn = last_turn};
+    const struct replay_plan plan = plan__change(change, &view);
+    bool watched = view.at.dir || view.to.dir, unused = !view.at.in_use && !view.to.in_use;
+    if (watched && plan__changes_names(change) && (unused || !plan.weakened))
+        assert_true(plan.count && plan.steps[0].action == exact[change->kind]);
+    for (unsigned i = 0; i < plan.count; i++) carry_out(change, &plan.steps[i]);
+    if (!plan.rest.kind) return;
+    assert_true(postponed__add(model.postponed, (struct postponed_change){plan.rest, model.now}, model.now));
+    totals.postponed++;
+}
+
 static bool replay_one(void)
 {
+    struct postponed_change earlier;
     struct kv_change change;
     if (!queue__next(&model.queue, &change)) {
-        bool more = model.feed.n != 0;
+        bool more = model.feed.n || postponed__count(model.postponed);
+        model.now += NS_PER_S;
+        while (postponed__take_due(model.postponed, model.now, &earlier)) replay(&earlier.change, true, false);
         assert_true(queue__fill(&model.queue, buf_slice(&model.feed), true, 0));
         buf_clear(&model.feed);
         return more;
     }
-    const struct kernel_view view = {view_of(&change, change.at), view_of(&change, change.to), model.held[change.ino],
-                                     model.held[change.replaced]};
-    const struct replay_plan plan = plan__change(&change, &view);
-    for (unsigned i = 0; i < plan.count; i++) carry_out(&change, &plan.steps[i]);
+    while (postponed__take_before(model.postponed, &change, &earlier)) replay(&earlier.change, true, true);
+    replay(&change, false, false);
     return true;
 }
 
 static void test_the_watcher_converges_and_correct_entries_stay(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        model = (struct model){.next_ino = FIRST_INO};
+        model = (struct model){.next_ino = FIRST_INO, .postponed = postponed__new()};
         prng_seed(&model.rng, seed);
         queue__init(&model.queue);
         for (unsigned i = 0; i < STEPS; i++) {
@@ -158,14 +190,16 @@ static void test_the_watcher_converges_and_correct_entries_stay(void **state)
             if (below(2)) look_up_locally();
             for (unsigned n = below(seed % 2 ? 3 : 6); n > 0; n--) replay_one();
         }
+        for (unsigned i = 0; i < DIRS * NAMES; i++) model.entries[1 + i / NAMES][i % NAMES].used = false;
         while (replay_one()) continue;
         for (unsigned dir = 1; dir <= WATCHED_DIRS; dir++)
             for (const struct entry *entry = model.entries[dir]; entry < model.entries[dir] + NAMES; entry++)
                 assert_int_equal(entry->known, entry->truth != 0);
+        postponed__free(model.postponed);
         queue__free(&model.queue);
         buf_free(&model.feed);
     }
-    assert_true(totals.real_moves && totals.found_first && totals.hidden_sides);
+    assert_true(totals.real_moves && totals.found_first && totals.hidden_sides && totals.postponed && totals.split);
 }
 
 /* ---- the queue ---- */

@@ -1,0 +1,152 @@
+/* users.c - see users.h. */
+#include "mount/inotify/users.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define PROC_PATH_BYTES 48
+
+static const char *proc_path(char path[PROC_PATH_BYTES], pid_t process, const char *file)
+{
+    snprintf(path, PROC_PATH_BYTES, "/proc/%d/%s", process, file);
+    return path;
+}
+
+enum thread_state users__state(pid_t thread)
+{
+    char path[PROC_PATH_BYTES], text[256];
+    int fd = open(proc_path(path, thread, "status"), O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return THREAD_IDLE;
+    ssize_t size = read(fd, text, sizeof text - 1);
+    close(fd);
+    text[size < 0 ? 0 : size] = '\0';
+    if (strstr(text, "\nState:\tR")) return THREAD_RUNNABLE;
+    return strstr(text, "\nState:\tD") ? THREAD_BLOCKED : THREAD_IDLE;
+}
+
+/* ---- working directories and descriptors ---- */
+
+/* The name is compared first, which keeps the search away from other filesystems. */
+static bool leads_to_entry(int dir, const char *link, const struct users_query *query)
+{
+    char target[PATH_MAX];
+    struct statx st;
+    ssize_t size = readlinkat(dir, link, target, sizeof target - 1);
+    target[size < 0 ? 0 : size] = '\0';
+    const char *slash = strrchr(target, '/');
+    if (!slash || strcmp(slash + 1, query->name) != 0) return false;
+    if (statx(dir, link, AT_STATX_DONT_SYNC, STATX_INO, &st) != 0) return false;
+    return makedev(st.stx_dev_major, st.stx_dev_minor) == query->device && st.stx_ino == query->ino;
+}
+
+static bool has_descriptor(pid_t thread, const struct users_query *query)
+{
+    char path[PROC_PATH_BYTES];
+    DIR *fds = opendir(proc_path(path, thread, "fd"));
+    bool found = false;
+    if (!fds) return false;
+    for (const struct dirent *fd; !found && (fd = readdir(fds));) found = leads_to_entry(dirfd(fds), fd->d_name, query);
+    closedir(fds);
+    return found;
+}
+
+/* ---- mounts ---- */
+
+/* The first fields of a line of mountinfo. */
+struct mount_line {
+    const char *id, *parent, *device, *root, *point;
+};
+
+static void split_mounts(char *text, struct buf *out)
+{
+    for (char *line; (line = strsep(&text, "\n"));) {
+        struct mount_line mount;
+        mount.id = strsep(&line, " ");
+        mount.parent = strsep(&line, " ");
+        mount.device = strsep(&line, " ");
+        mount.root = strsep(&line, " ");
+        mount.point = strsep(&line, " ");
+        if (mount.point) buf_append(out, &mount, sizeof mount);
+    }
+}
+
+/* The path has octal escapes. */
+static bool starts_with_component(const char *path, const char *name)
+{
+    for (; *name; name++) {
+        bool escaped = *path == '\\' && strnlen(path, 4) == 4;
+        int byte = escaped ? (path[1] - '0') << 6 | (path[2] - '0') << 3 | (path[3] - '0') : (uint8_t)*path;
+        if (byte != (uint8_t)*name) return false;
+        path += escaped ? 4 : 1;
+    }
+    return *path == '/' || *path == '\0';
+}
+
+static bool has_component(const char *path, const char *name)
+{
+    while ((path = strchr(path, '/')))
+        if (starts_with_component(++path, name)) return true;
+    return false;
+}
+
+/* Resolving a path would wait for the helper's lock, so every entry of the same name in this filesystem counts. */
+static bool mounts_use(const struct mount_line *mounts, size_t count, const struct users_query *query)
+{
+    char device[32];
+    snprintf(device, sizeof device, "%u:%u", major(query->device), minor(query->device));
+    for (size_t i = 0; i < count; i++) {
+        const struct mount_line *ours = &mounts[i];
+        if (strcmp(ours->device, device) != 0) continue;
+        if (has_component(ours->root, query->name)) return true;
+        for (const struct mount_line *child = mounts; child < mounts + count; child++) {
+            const char *inside = child->point + strnlen(child->point, strlen(ours->point) - 1);
+            if (strcmp(child->parent, ours->id) == 0 && has_component(inside, query->name)) return true;
+        }
+    }
+    return false;
+}
+
+/* `seen` has the mount namespaces that have been examined. */
+static bool has_mount(pid_t process, struct buf *seen, const struct users_query *query)
+{
+    char path[PROC_PATH_BYTES], space[32], *text = NULL;
+    size_t capacity = 0;
+    struct buf mounts = {0};
+    ssize_t size = readlink(proc_path(path, process, "ns/mnt"), space, sizeof space);
+    if (size > 0 && seen->n && memmem(seen->p, seen->n, space, (size_t)size)) return false;
+    FILE *file = fopen(proc_path(path, process, "mountinfo"), "re");
+    if (!file) return false;
+    if (getdelim(&text, &capacity, '\0', file) > 0) split_mounts(text, &mounts);
+    fclose(file);
+    if (size > 0 && mounts.n) buf_append(seen, space, (size_t)size);
+    bool found = mounts_use((const struct mount_line *)mounts.p, mounts.n / sizeof(struct mount_line), query);
+    buf_free(&mounts);
+    free(text);
+    return found;
+}
+
+bool users__exist(const struct users_query *query)
+{
+    char path[PROC_PATH_BYTES];
+    struct buf seen = {0};
+    DIR *processes = opendir("/proc");
+    if (!processes) return true;
+    bool found = has_mount(getpid(), &seen, query) || !seen.n;
+    for (size_t i = 0; !found && i < USERS_THREADS_MAX; i++)
+        found = query->threads[i] && has_descriptor(query->threads[i], query);
+    for (const struct dirent *entry; !found && (entry = readdir(processes));) {
+        pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (!process) continue;
+        found = has_mount(process, &seen, query) ||
+                (query->directory && leads_to_entry(AT_FDCWD, proc_path(path, process, "cwd"), query));
+    }
+    closedir(processes);
+    buf_free(&seen);
+    return found;
+}

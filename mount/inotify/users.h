@@ -1,0 +1,31 @@
+/* users.h - searches /proc for the uses of a directory entry that FUSE does not report: working directories, O_PATH
+ * descriptors and mounts. */
+#ifndef QFS_MOUNT_INOTIFY_USERS_H
+#define QFS_MOUNT_INOTIFY_USERS_H
+
+#include <sys/types.h>
+
+#include "fs/fs.h"
+
+#define USERS_THREADS_MAX 64U
+
+struct users_query {
+    dev_t device;
+    uint64_t ino; /* as stat(2) shows it */
+    bool directory;
+    char name[FS_NAME_MAX + 1];
+    pid_t threads[USERS_THREADS_MAX]; /* Only their descriptors are examined. Unused elements are 0. */
+};
+
+/* Returns true if the entry may be in use. It can block, so only a notifier thread may call it. */
+bool users__exist(const struct users_query *query);
+
+enum thread_state {
+    THREAD_IDLE, /* It sleeps, waits for a reply of the mount, or cannot be found. */
+    THREAD_RUNNABLE,
+    THREAD_BLOCKED, /* It cannot be interrupted, as when it waits for a lock of the kernel. */
+};
+
+enum thread_state users__state(pid_t thread);
+
+#endif
