@@ -101,8 +101,9 @@ static bool power_all(struct sim_nemesis *m, unsigned i)
 static bool inside(struct sim_nemesis *m, unsigned i)
 {
     if (!sim_server_up(m->cluster, i)) return false;
-    sim_server_crash_in(m->cluster, i, prng_between(&m->rng, 1, prng_chance(&m->rng, 50) ? 20 : 300),
-                        prng_chance(&m->rng, 50) ? SIM_KILLED : SIM_POWER_CUT);
+    enum sim_death how = prng_chance(&m->rng, 50) ? SIM_KILLED : SIM_POWER_CUT;
+    uint64_t most_calls = prng_chance(&m->rng, 50) ? 20 : 300;
+    sim_server_crash_in(m->cluster, i, prng_between(&m->rng, 1, most_calls), how);
     return true;
 }
 

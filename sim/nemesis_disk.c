@@ -111,8 +111,8 @@ static bool rot(struct sim_nemesis *m, unsigned i)
     for (uint64_t n = prng_between(&m->rng, 1, 8); n; n--) {
         if (!sim_disk_any_block(s->disk, &m->rng, name, &block)) break;
         sim_say(m->cluster, "server %u: bits of %s, block %llu, change", i + 1, name, (unsigned long long)block);
-        any |= sim_disk_flip(s->disk, name, block * DISK_BLOCK + prng_below(&m->rng, DISK_BLOCK),
-                             (uint8_t)prng_between(&m->rng, 1, 255));
+        uint8_t bits = (uint8_t)prng_between(&m->rng, 1, 255);
+        any |= sim_disk_flip(s->disk, name, block * DISK_BLOCK + prng_below(&m->rng, DISK_BLOCK), bits);
     }
     return any;
 }

@@ -35,18 +35,16 @@ static sim_fault_set draw_faults(struct prng *r)
 
 static void draw_net(struct prng *r, sim_fault_set faults, struct sim_net_config *net)
 {
-    struct sim_net_config d = {
-        .lossy_first = RAFT_FRAME_MSG,
-        .lossy_last = prng_chance(r, 50) ? RAFT_FRAME_MSG : RAFT_FRAME_PIECES_ACK,
-        .loss_percent = (uint32_t)ONE_OF(r, 1, 5, 20),
-        .double_percent = (uint32_t)ONE_OF(r, 1, 10, 30),
-        .reorder_percent = (uint32_t)ONE_OF(r, 1, 10, 30),
-        .slow_percent = (uint32_t)ONE_OF(r, 1, 5),
-        .reset_ppm = (uint32_t)ONE_OF(r, 0, 100, 2000),
-        .corrupt_ppm = (uint32_t)ONE_OF(r, 50, 500, 3000),
-        .timeout = ONE_OF(r, 1, 5, 20) * NS_PER_S,
-        .delay_max = ONE_OF(r, 100, 200, 1000, 5000, 30000) * NS_PER_US,
-    };
+    struct sim_net_config d = {.lossy_first = RAFT_FRAME_MSG};
+    d.lossy_last = prng_chance(r, 50) ? RAFT_FRAME_MSG : RAFT_FRAME_PIECES_ACK;
+    d.loss_percent = (uint32_t)ONE_OF(r, 1, 5, 20);
+    d.double_percent = (uint32_t)ONE_OF(r, 1, 10, 30);
+    d.reorder_percent = (uint32_t)ONE_OF(r, 1, 10, 30);
+    d.slow_percent = (uint32_t)ONE_OF(r, 1, 5);
+    d.reset_ppm = (uint32_t)ONE_OF(r, 0, 100, 2000);
+    d.corrupt_ppm = (uint32_t)ONE_OF(r, 50, 500, 3000);
+    d.timeout = ONE_OF(r, 1, 5, 20) * NS_PER_S;
+    d.delay_max = ONE_OF(r, 100, 200, 1000, 5000, 30000) * NS_PER_US;
     d.delay_min = prng_below(r, d.delay_max / 2 + 1);
     if (!(faults & SIM_FAULT(LOSS))) d.loss_percent = 0;
     if (!(faults & SIM_FAULT(DOUBLE))) d.double_percent = 0;

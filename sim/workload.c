@@ -72,6 +72,13 @@ __attribute__((format(printf, 2, 3))) static struct slice text(struct buf *b, co
     return buf_slice(b);
 }
 
+/* Half of the offsets are 0. */
+static uint64_t any_offset(struct sim_load *l, uint64_t limit)
+{
+    uint64_t offset = prng_below(&l->rng, limit);
+    return offset * prng_below(&l->rng, 2);
+}
+
 static uint64_t any_ino(struct sim_load *l)
 {
     uint64_t ino = l->inos[prng_below(&l->rng, INOS)];
@@ -195,7 +202,9 @@ static void kv_operation(struct client *c, struct call *call, struct kv_op *op)
 /* A key that is a path of the filesystem. */
 static struct slice any_path(struct sim_load *l, struct buf *b)
 {
-    return text(b, "n%u/n%u", (unsigned)prng_below(&l->rng, 8), (unsigned)prng_below(&l->rng, 8));
+    unsigned name = (unsigned)prng_below(&l->rng, 8);
+    unsigned parent = (unsigned)prng_below(&l->rng, 8);
+    return text(b, "n%u/n%u", parent, name);
 }
 
 static void rare_query(struct client *c, struct call *call, struct kv_op *op)
@@ -297,7 +306,7 @@ static void fs_query(struct client *c, struct call *call, struct kv_op *op)
     op->ino = op->code == KV_LOOKUP || op->code == KV_READDIR ? any_dir(l) : any_ino(l);
     op->name = op->code == KV_GETXATTR ? slice_str("user.x") : any_name(l, &call->name);
     if (op->code == KV_READDIR) op->name = slice_str("");
-    op->off = op->code == KV_READ || op->code == KV_SEEK ? prng_below(&l->rng, 30000) * prng_below(&l->rng, 2) : 0;
+    op->off = op->code == KV_READ || op->code == KV_SEEK ? any_offset(l, 30000) : 0;
     op->len = 64 * KIB;
 }
 
@@ -348,7 +357,7 @@ static void fs_change(struct client *c, struct call *call, struct kv_op *op)
         op->code = KV_WRITE;
         op->ino = any_ino(l);
         op->flags = prng_chance(&l->rng, 30);
-        op->off = prng_below(&l->rng, 20000) * prng_below(&l->rng, 2);
+        op->off = any_offset(l, 20000);
         op->data = any_bytes(l, &call->data, "w");
     } else if (what < 94) {
         op->code = KV_COPY_RANGE;
