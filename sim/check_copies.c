@@ -16,6 +16,8 @@ static void compare_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     const struct comparison *x = ctx;
     const struct node *copy = x->copy->node;
     uint64_t until;
+    struct band b;
+    if (x->copy->cluster->opt.trusts_claims && node__band_at(copy, index, &b) && b.keepers.n) return;
     if (!node__owes(copy, index, &until) || !node__owes(x->source->node, index, &until)) return;
     if (index > copy->applied || log_has(copy->log, index, off, len) || !log_has(x->source->node->log, index, off, len))
         return;

@@ -29,7 +29,7 @@ struct sim_options {
     bool unwatched; /* what no run may show is the test's very subject: nothing is checked at each step */
     bool vary;     /* each life of a server has other options than `node`, as when they are changed node by node */
     bool loses_bands; /* faults destroy all keepers of some data */
-    bool trusts_claims; /* check_bands.h does not try a power cut at each confirmation, which is slow */
+    bool trusts_claims; /* The caller checks the copies of settled bands itself, which is much faster. */
     unsigned copies;  /* the least number of holders of a band; 0: there are no bands */
     struct kv_copies placement; /* Unless `copies` is 0 here, the leader's policy assigns the bands. */
     unsigned witness;           /* the id of the server that is one, or 0 */

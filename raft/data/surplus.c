@@ -67,10 +67,10 @@ static bool drop_some(struct node *n, struct index_span *span, uint32_t *budget)
         n->surplus.spans.n -= sizeof *span;
     } else if (!band_surplus_on(&b, n->cfg.id)) {
         span->first = b.last + 1;
-    } else if (!node__can_spare(n, &b, is_short) || (!n->leader && !is_short)) {
+    } else if (!node__can_spare(n, &b, is_short) || !(n->surplus.current || is_short)) {
         keep(n, max_u64(span->first, b.first), min_u64(last, b.last));
         span->first = b.last + 1;
-    } else if (node__may_drop(n, n->applied) && (is_short || n->applied >= n->surplus.horizon)) {
+    } else if (node__may_drop(n, n->applied)) {
         uint64_t first = max_u64(span->first, b.first);
         last = min_u64(last, b.last);
         if (n->cfg.watch && n->cfg.watch->dropping) n->cfg.watch->dropping(n->cfg.watch->arg, first, last);
@@ -101,10 +101,7 @@ void node__surplus_review(struct node *n, uint64_t first, uint64_t last)
     struct band b;
     if (!node__band_from(n, first, &b) || b.first > last) return;
     struct index_span span = {first, last};
-    if (!top(s)) {
-        s->horizon = raft_known_commit(n->core);
-        step_in(n, 0);
-    }
+    if (!top(s)) step_in(n, 0);
     if (s->spans.n == SPANS_MAX * sizeof span) {
         buf_clear(&s->spans);
         span = (struct index_span){0, UINT64_MAX};
@@ -124,10 +121,14 @@ void node__surplus_standing(struct node *n, enum raft_standing standing)
     n->surplus.fenced = standing != RAFT_VOTER;
 }
 
+/* The state machine calls this once a second. */
 void node_set_copies(struct node *n, uint32_t target, uint32_t min)
 {
-    n->surplus.target = target;
-    n->surplus.min = min;
+    struct surplus *s = &n->surplus;
+    s->target = target;
+    s->min = min;
+    s->current = n->leader && s->horizon && n->applied >= s->horizon;
+    s->horizon = n->leader ? raft_known_commit(n->core) : 0;
 }
 
 void node__surplus_init(struct node *n)

@@ -19,7 +19,8 @@ struct surplus {
     struct buf spans;       /* the ranges of indexes that may have surplus data */
     struct index_span kept; /* covers the copies that had to stay; `last` is 0 if there are none */
     uint64_t kept_at;
-    uint64_t horizon; /* the commit index when the review began; older rows may be obsolete */
+    uint64_t horizon; /* the commit index a second ago; 0 if there was no leader */
+    bool current;     /* The node has reached it. Otherwise its rows and its target may be obsolete. */
     uint64_t floor;   /* The node has confirmed no assignment after this entry that it has not applied. */
     uint64_t trimmed; /* log_first() at the last review */
     bool fenced;

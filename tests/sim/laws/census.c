@@ -93,6 +93,8 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
     enum copy_state state = location ? COPY_INTACT : COPY_ABSENT;
     for (uint32_t off = 0; state == COPY_INTACT && off < f->range.n;) state = read_piece(w, m, f, &off);
     if (state == COPY_DAMAGED && after_fault) copy->damaged_at = laws_now(w);
+    if (state == COPY_HIDDEN && copy->state == COPY_ABSENT && !after_fault) /* It was written through an open file. */
+        copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
     copy->state = state == COPY_DAMAGED && !copy->damaged_at ? COPY_ABSENT : state;
     copy->location = location;
 }

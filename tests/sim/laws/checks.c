@@ -62,16 +62,27 @@ struct laws_text laws_describe(struct laws *w, struct laws_file *f)
     return out;
 }
 
+static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t time)
+{
+    laws_each_machine(m, w)
+    {
+        if (m->member && laws_copy_on(f, m)->state == COPY_DAMAGED && laws_copy_on(f, m)->damaged_at < time)
+            return true;
+    }
+    return false;
+}
+
 /* ---- law 1 ---- */
 
-/* Returns a file with at most that many copies, if such files have more than `admitted` bytes. */
+/* Returns a file with at most that many copies, if such files have more than `admitted` bytes. Of a file whose last
+ * copy is damaged, only a part is lost. */
 static struct laws_file *find_unadmitted(struct laws *w, unsigned copies, uint64_t admitted)
 {
     uint64_t bytes = 0;
     laws_each_file(f, w)
     {
         if (laws_now(w) < f->written_at + LAWS_NOTICE_MS || laws_excused_copies(w, f) > copies) continue;
-        bytes += f->range.n;
+        bytes += laws_intact_copies(w, f) || !was_damaged_before(w, f, UINT64_MAX) ? f->range.n : 1;
         if (bytes > admitted) return f;
     }
     return NULL;
@@ -146,16 +157,6 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
     if (left < needed)
         laws_broken(w, LAW_NO_HARM, "%s %u deletes its intact copy and leaves %u of %u: %s",
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
-}
-
-static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t time)
-{
-    laws_each_machine(m, w)
-    {
-        if (m->member && laws_copy_on(f, m)->state == COPY_DAMAGED && laws_copy_on(f, m)->damaged_at < time)
-            return true;
-    }
-    return false;
 }
 
 void laws_check_removal(struct laws *w, const struct laws_machine *removed)
