@@ -13,10 +13,12 @@
 #include "daemon/upgrade.h"
 #include "daemon/upkeep.h"
 #include "admin/client/machine.h"
+#include "util/fatal.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
 #define BACKGROUND_RETRY_MS 60000
+#define DEAD_MOUNT_MS       5000
 #define PIDFILE_ATTEMPTS    5
 #define PIDFILE_RETRY_MS    10
 
@@ -39,7 +41,7 @@ struct process {
     struct mount_record system_record, cluster_record;
     bool reported; /* the caller has its exit code */
     struct timer overdue;
-    bool signalled, closing, lost_changes;
+    bool serving, signalled, closing, lost_changes;
     int code;
 };
 
@@ -271,7 +273,7 @@ static void start_serving(struct process *p)
     trace_info(&p->log.trace, "%s %s (quorumfs " QFS_VERSION ")", p->succession->word ? "took over" : "mounted",
                o.fsname);
     daemon_ready(EXIT_OK, NULL);
-    p->reported = true;
+    p->reported = p->serving = true;
 }
 
 static void probe(struct process *p, uint64_t wait_ms);
@@ -380,6 +382,18 @@ void mount_session_name(const char *point, char name[MOUNT_SESSION_NAME_BYTES])
     char host[128] = "?";
     gethostname(host, sizeof host - 1);
     snprintf(name, MOUNT_SESSION_NAME_BYTES, "%s:%s", host, point);
+}
+
+/* Once the mount is in use, the guard treats this exit as a crash. */
+static void on_fatal(void *arg, const char *text)
+{
+    struct process *p = arg;
+    struct mount_ledger *ledger = p->succession->ledger;
+    if (!p->serving && !p->succession->word && ledger && ledger->device) {
+        ledger->ending = true;
+        mount_abort(p->args->config.mount.mountpoint, ledger->device);
+    }
+    report(p, EXIT_FAILED, "%s", text);
 }
 
 static void serve(struct process *p)
@@ -501,19 +515,41 @@ static int run_successor(struct process *p)
     return p->code;
 }
 
+/* In the caller's process, this returns only after a failure. */
+static int enter_background(const struct mount_args *args)
+{
+    const char *point = args->config.mount.mountpoint;
+    dev_t earlier = mount_device(point);
+    int err = daemonize(NULL);
+    if (err != -ECHILD)
+        return err ? fail(EXIT_FAILED, "cannot start a background process: %s", err_text(err)) : EXIT_OK;
+    dev_t device = mount_device(point);
+    int state = device && device != earlier ? mount_ask(point, DEAD_MOUNT_MS) : 0;
+    if (state == -ENOTCONN || state == -ECONNABORTED) mount_abort(point, device);
+    return fail(EXIT_FAILED, "cannot mount at %s; run `quorumfs mount -f` to see the messages of that process", point);
+}
+
+static int run_first(struct process *p)
+{
+    const struct mount_args *args = p->args;
+    int code = args->foreground ? EXIT_OK : enter_background(args);
+    if (code) return code;
+    open_log(p);
+    if (!p->code && args->pidfile) lock_pidfile(p, args->pidfile);
+    if (p->code) return p->code;
+    succession_begin(p->succession, args, p->cluster, p->log.path);
+    /* A background process must not keep the filesystem of the caller's directory busy. */
+    if (!args->foreground && args->config.mount.mountpoint[0] == '/' && chdir("/") != 0)
+        trace_warn(&p->log.trace, "cannot change to the root directory: %s", err_text(-errno));
+    serve(p);
+    return p->code;
+}
+
 int mount_process_run(const struct mount_args *args, const struct cluster *cluster, struct succession *succession)
 {
     struct process p = {.args = args, .cluster = cluster, .succession = succession, .pidfile_fd = -1};
-    if (succession->word) return run_successor(&p);
-    int err = args->foreground ? 0 : daemonize(NULL);
-    if (err) return fail(EXIT_FAILED, "cannot start a background process: %s", err_text(err));
-    open_log(&p);
-    if (!p.code && args->pidfile) lock_pidfile(&p, args->pidfile);
-    if (p.code) return p.code;
-    succession_begin(succession, args, cluster, p.log.path);
-    /* A background process must not keep the filesystem of the caller's directory busy. */
-    if (!args->foreground && args->config.mount.mountpoint[0] == '/' && chdir("/") != 0)
-        trace_warn(&p.log.trace, "cannot change to the root directory: %s", err_text(-errno));
-    serve(&p);
-    return p.code;
+    fatal_redirect(on_fatal, &p);
+    int code = succession->word ? run_successor(&p) : run_first(&p);
+    fatal_redirect(NULL, NULL);
+    return code;
 }

@@ -10,13 +10,14 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
+#include "util/fatal.h"
 
 static struct io__clock *of(struct clock *c) { return container_of(c, struct io__clock, base); }
 
 static uint64_t read_clock(clockid_t id)
 {
     struct timespec ts;
-    check(clock_gettime(id, &ts) == 0);
+    fatal_unless(clock_gettime(id, &ts) == 0, "read the clock");
     return (uint64_t)ts.tv_sec * NS_PER_S + (uint64_t)ts.tv_nsec;
 }
 
@@ -52,8 +53,8 @@ void io__clock_init(struct io__clock *k, uv_loop_t *uv)
 {
     k->base.ops = &ops;
     k->fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
-    check(k->fd >= 0);
-    check(uv_poll_init(uv, &k->poll, k->fd) == 0);
+    fatal_unless(k->fd >= 0, "create a timer");
+    fatal_if_error(uv_poll_init(uv, &k->poll, k->fd), "watch a timer");
     check(uv_poll_start(&k->poll, UV_READABLE, on_timerfd) == 0);
 }
 

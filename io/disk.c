@@ -9,6 +9,7 @@
 #include "io/disk_store.h"
 #include "io/io_priv.h"
 #include "io/store.h"
+#include "util/fatal.h"
 
 #define READERS 4
 #define STORE_RUN_NS   (15 * NS_PER_S) /* enough for a disk to spin up */
@@ -156,7 +157,7 @@ static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++) {
-        check(uv_thread_create(&l->threads[l->nthreads], run_lane, l) == 0);
+        fatal_if_error(uv_thread_create(&l->threads[l->nthreads], run_lane, l), "start a disk thread");
     }
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
@@ -177,7 +178,8 @@ static struct io_disk *disk_new(struct io_loop *l, const struct disk_ops *disk_o
     d->loop = l;
     check(uv_cond_init(&d->ended) == 0);
     list_init(&d->finished);
-    check(uv_mutex_init(&d->mutex) == 0 && uv_async_init(&l->uv, &d->wake, on_wake) == 0);
+    check(uv_mutex_init(&d->mutex) == 0);
+    fatal_if_error(uv_async_init(&l->uv, &d->wake, on_wake), "create an event descriptor");
     start_lane(&d->lanes[DISK_LANE_LOG], d, 1);
     start_lane(&d->lanes[DISK_LANE_BULK], d, 1);
     start_lane(&d->lanes[DISK_LANE_IDLE], d, 1);

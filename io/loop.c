@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "io/io_priv.h"
+#include "util/fatal.h"
 
 #define FILES_WANTED 65536u
 /* Work that makes itself anew (a timer that re-arms itself in the past) gets this many rounds before sockets are looked at
@@ -85,7 +86,7 @@ uint64_t io_files_max(void)
 struct io_loop *io_loop_new(void)
 {
     struct io_loop *l = xcalloc(1, sizeof(*l));
-    check(uv_loop_init(&l->uv) == 0);
+    fatal_if_error(uv_loop_init(&l->uv), "create an event loop");
     list_init(&l->owned);
     list_init(&l->disks);
     prepare_process(l);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "io/io_priv.h"
+#include "util/fatal.h"
 
 struct sig {
     struct io__owned owned;
@@ -29,6 +30,6 @@ void io_on_signal(struct io_loop *l, int signum, void (*fired)(void *arg, int si
     struct sig *s = xcalloc(1, sizeof(*s));
     *s = (struct sig){.owned.close = close_signal, .loop = l, .fired = fired, .arg = arg};
     list_push_back(&l->owned, &s->owned.link);
-    check(uv_signal_init(&l->uv, &s->handle) == 0);
-    check(uv_signal_start(&s->handle, on_signal, signum) == 0);
+    fatal_if_error(uv_signal_init(&l->uv, &s->handle), "watch for signals");
+    fatal_if_error(uv_signal_start(&s->handle, on_signal, signum), "handle a signal");
 }

@@ -53,9 +53,10 @@ mount_sources = files(
   'session/attach.c',
   'session/init.c',
   'session/place.c',
+  'session/receive.c',
   'session/root.c',
   'session/session.c',
   'stats.c',
 )
-mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [cache_dep, jansson, fuse3, threads])
-mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [cache_dep, jansson, fuse3, threads])
+mount_lib = static_library('qfs_mount', mount_sources, include_directories: root, dependencies: [cache_dep, util_dep, jansson, fuse3, threads])
+mount_dep = declare_dependency(link_with: mount_lib, include_directories: root, dependencies: [cache_dep, util_dep, jansson, fuse3, threads])

@@ -59,6 +59,8 @@ int mount_ask(const char *point, unsigned ms);
 bool mount_is_at(const char *point);
 /* The device of the quorumfs mounted exactly there, or 0. It does not wait for the mount process. */
 dev_t mount_device(const char *point);
+/* Disconnects and detaches the mount at `point`, if it still has this device number. */
+void mount_abort(const char *point, dev_t device);
 /* Replaces the kernel flags of the mount at options->mountpoint. Returns 0 or a negative errno. */
 int mount_change_flags(const struct mount_options *options);
 

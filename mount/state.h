@@ -12,6 +12,7 @@
 #include "mount/stats.h"
 
 #define MOUNT_IO_MAX (1u * 1024 * 1024)     /* of one READ or WRITE */
+#define MOUNT_REQUEST_MAX (MOUNT_IO_MAX + 8192)     /* with its headers */
 
 /* ---- open files (handle.c) ---- */
 
@@ -43,7 +44,7 @@ struct mount {
     struct cache_config cache_config;
     struct mount_stats stats;
     const struct trace *trace;
-    bool debug, dead, inited, tuned;
+    bool debug, dead;
     bool strict;
     bool callers_hidden;              /* this process may not inspect its callers' system calls (loader.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */

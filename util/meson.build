@@ -1,4 +1,5 @@
 util_sources = files(
+  'fatal.c',
   'file.c',
   'number.c',
   'pidfile.c',

@@ -128,7 +128,8 @@ struct node_facts *facts_find(struct cluster_facts *f, uint64_t id); /* NULL: no
 /* ---- processes ---- */
 
 /* Turns this process into a background one, with none of its descriptors. The parent waits until the child calls
- * daemon_ready() and exits with its code, passing on `text` to stderr. */
+ * daemon_ready() and exits with its code, passing on `text` to stderr. If a signal ends the child first, the parent
+ * says so and returns -ECHILD. */
 int daemonize(const char *logfile);
 void daemon_ready(int code, const char *text);
 bool daemon_awaited(void); /* false: the parent is gone, interrupted */

@@ -86,6 +86,7 @@ int daemonize(const char *logfile)
         if (read(fds[0], &code, 1) != 1) { /* it died without a word: its own stderr had the reason */
             int status;
             waitpid(pid, &status, 0);
+            if (WIFSIGNALED(status)) return fail(-ECHILD, "the background process ended during start-up: %s", strsignal(WTERMSIG(status)));
             _exit(WIFEXITED(status) && WEXITSTATUS(status) ? WEXITSTATUS(status) : EXIT_FAILED);
         }
         pass_on(fds[0]);

@@ -13,6 +13,7 @@
 #include "cli/options.h"
 #include "admin/client/scope.h"
 #include "daemon/identify.h"
+#include "util/fatal.h"
 
 static const char usage[] =
     "usage: quorumfs mount [OPTIONS] CLUSTER[:/PATH] MOUNTPOINT\n"
@@ -160,7 +161,7 @@ static int locate_subdir(const struct mount_args *a, const struct cluster *clust
     if (a->helper || !path[0] || !mount_table_locate(path, &other, rest)) return 0;
     if (strcmp(other.point, a->config.mount.mountpoint) == 0) return 0;
     char *located = mmap(NULL, PATH_MAX, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    check(located != MAP_FAILED);
+    fatal_unless(located != MAP_FAILED, "map shared memory");
     pid_t child = fork();
     if (child == 0) _exit(ask_location(a, cluster, path, located));
     bool exited = child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status);

@@ -20,8 +20,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define REQUEST_MAX (MOUNT_IO_MAX + FUSE_MIN_READ_BUFFER)
-
 /* Gives the calling thread a private descriptor table that holds only the given descriptors. */
 static void keep_only(const int *fds, size_t count)
 {
@@ -43,7 +41,7 @@ static bool fail_one_request(int device)
 {
     static union {
         struct fuse_in_header header;
-        char bytes[REQUEST_MAX];
+        char bytes[MOUNT_REQUEST_MAX];
     } request;
     if (read(device, &request, sizeof request) < 0) return errno == EAGAIN || errno == EINTR || errno == ENOENT;
     struct fuse_out_header reply = {.len = sizeof reply, .error = -ENOTCONN, .unique = request.header.unique};

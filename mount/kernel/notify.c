@@ -4,6 +4,7 @@
  * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
  * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
 #include "mount/state.h"
+#include "util/fatal.h"
 
 #include <linux/fuse.h>
 #include <signal.h>
@@ -149,7 +150,7 @@ void mount__notify_init(struct mount *m, int session_fd)
     list_init(&t->todo);
     list_init(&t->done);
     t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    check(t->event >= 0);
+    fatal_unless(t->event >= 0, "create an event descriptor");
     int err = mount__guard_start(m, session_fd);
     if (err)
         trace_warn(m->trace, "mount: cannot start the guard process (%s); after killing this mount, run umount -f",

@@ -1,5 +1,6 @@
 /* ledger.c - the memory file that outlives the mount process. See restart.h and ledger.h. */
 #include "mount/ledger.h"
+#include "util/fatal.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -16,7 +17,7 @@ _Static_assert(sizeof(struct mount_ledger) == 2928 && sizeof(struct slot) == 32,
 static void *map(int fd, size_t bytes, off_t offset)
 {
     void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, offset);
-    check(p != MAP_FAILED);
+    fatal_unless(p != MAP_FAILED, "map the mount's memory file");
     return p;
 }
 
@@ -25,8 +26,8 @@ int mount_ledger_create(void)
     const struct mount_ledger head = {
         .magic = MAGIC, .version = MOUNT_LEDGER_VERSION, .device_fd = -1, .guard_fd = -1, .pidfile_fd = -1};
     int fd = memfd_create("quorumfs-ledger", MFD_CLOEXEC);
-    check(fd >= 0 && ftruncate(fd, LEDGER_HEADER_BYTES) == 0);
-    check(pwrite(fd, &head, sizeof head, 0) == sizeof head);
+    fatal_unless(fd >= 0 && ftruncate(fd, LEDGER_HEADER_BYTES) == 0, "create the mount's memory file");
+    fatal_unless(pwrite(fd, &head, sizeof head, 0) == sizeof head, "write the mount's memory file");
     return fd;
 }
 
@@ -49,8 +50,9 @@ static void grow(struct ledger *l, uint32_t count)
     uint32_t old = l->count;
     if (old) munmap(l->slots, old * sizeof *l->slots);
     l->count = count;
-    check(fstat(l->fd, &st) == 0);
-    if (st.st_size < mount__ledger_end(l)) check(ftruncate(l->fd, mount__ledger_end(l)) == 0);
+    fatal_unless(fstat(l->fd, &st) == 0, "examine the mount's memory file");
+    if (st.st_size < mount__ledger_end(l))
+        fatal_unless(ftruncate(l->fd, mount__ledger_end(l)) == 0, "resize the mount's memory file");
     l->slots = map(l->fd, count * sizeof *l->slots, LEDGER_HEADER_BYTES);
     l->objects = xrealloc(l->objects, count * sizeof *l->objects);
     l->head->slots = count;

@@ -5,6 +5,7 @@
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "mount/proc_status.h"
+#include "util/fatal.h"
 
 #include <linux/fuse.h>
 #include <stdlib.h>
@@ -139,7 +140,7 @@ static void restore_slots(struct mount *m)
 /* Locks protect changes, so programs must not go on under them if some changes may be missing. */
 static void recover(struct mount *m)
 {
-    check(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0);
+    fatal_unless(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0, "resize the mount's memory file");
     bool fenced = fence_unknown_holders(m), lost = lose_changes(m);
     const struct kv_held_lock flushed = finish_close(&m->ledger);
     restore_slots(m);
@@ -158,8 +159,9 @@ static void load_saved_state(struct mount *m, uint32_t version)
     struct ledger *l = &m->ledger;
     struct buf saved = {0};
     size_t size = l->head->saved_size;
-    check(pread(l->fd, buf_extend(&saved, size), size, mount__ledger_end(l)) == (ssize_t)size);
-    check(ftruncate(l->fd, mount__ledger_end(l)) == 0);
+    fatal_unless(pread(l->fd, buf_extend(&saved, size), size, mount__ledger_end(l)) == (ssize_t)size,
+                 "read the mount's memory file");
+    fatal_unless(ftruncate(l->fd, mount__ledger_end(l)) == 0, "resize the mount's memory file");
     l->head->saved_size = 0;
     l->head->upgrades++;
     struct reader in = reader_of(buf_slice(&saved));

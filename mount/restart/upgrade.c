@@ -7,6 +7,7 @@
  * Lock waiters never end, and neither does the request for the upgrade. They stay pending in the kernel, and the
  * successor gets copies of them. */
 #include "mount/state.h"
+#include "util/fatal.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -136,7 +137,7 @@ void mount_upgrade_abandon(struct mount *m, const char *reason)
     struct request *r = m->upgrade.request;
     m->upgrade = (struct upgrade){0};
     m->ledger.head->saved_size = 0;
-    check(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0);
+    fatal_unless(ftruncate(m->ledger.fd, mount__ledger_end(&m->ledger)) == 0, "resize the mount's memory file");
     set_inherited(m, false);
     cache_unpause(m->cache);
     if (r) reply(r, '-', reason);

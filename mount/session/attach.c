@@ -34,11 +34,21 @@ int mount__attach_options(const struct mount_options *o, char **list)
     return bad;
 }
 
+int mount__adopt(struct fuse_session *se, int fd)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/dev/fd/%d", fd);
+    if (fuse_session_mount(se, path) == 0) return 0;
+    fuse_log(FUSE_LOG_ERR, "libfuse %s does not accept an open descriptor\n", fuse_pkgversion());
+    close(fd);
+    return -EBADF;
+}
+
 /* libfuse 3.14 does not know nosymfollow. A remount could add the flag, but not to the copies of the mount in other
  * namespaces. So this function calls mount(2) itself and gives libfuse the descriptor. */
 static int attach_directly(struct fuse_session *se, const char *point, const struct mount_options *o)
 {
-    char data[256], path[32];
+    char data[256];
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return -errno;
     snprintf(data, sizeof data, "fd=%d,rootmode=%o,user_id=%u,group_id=%u,default_permissions,max_read=%u%s", fd,
@@ -49,9 +59,9 @@ static int attach_directly(struct fuse_session *se, const char *point, const str
         close(fd);
         return err;
     }
-    snprintf(path, sizeof path, "/dev/fd/%d", fd);
-    check(fuse_session_mount(se, path) == 0);
-    return 0;
+    int err = mount__adopt(se, fd);
+    if (err) mount_abort(point, mount__place_device(point));
+    return err;
 }
 
 /* fusermount3 writes its reason for a refusal to stderr, which a background mount has closed. The text is captured and
@@ -89,6 +99,8 @@ void mount__detach(struct fuse_session *se, const char *point, dev_t device)
     }
     fuse_session_unmount(se);
 }
+
+void mount_abort(const char *point, dev_t device) { mount__place_unmount(point, device, true); }
 
 int mount_change_flags(const struct mount_options *o)
 {

@@ -1,19 +1,19 @@
 /* init.c - negotiates features with the kernel in the FUSE INIT exchange.
  *
  * libfuse 3.14 does not know DIRECT_IO_ALLOW_MMAP and omits PARALLEL_DIROPS from its reply. This file therefore reads
- * the kernel's offer from the raw request and adds the missing flags to the raw reply through libfuse's custom I/O
- * hooks. With a libfuse that knows a flag, the capability is requested normally and the patch changes nothing. */
+ * the kernel's offer from the raw request, captures libfuse's reply, and adds the missing flags before the kernel sees
+ * it. With a libfuse that knows a flag, the capability is requested normally and the patch changes nothing. */
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
-#include <sys/uio.h>
+#include <poll.h>
 #include <unistd.h>
 
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
-#define OPCODE_TMPFILE            51u                 /* Linux 6.1 */
-#define OPCODE_STATX              52u                 /* Linux 6.6 */
+#define REQUEST_WAIT_MS           10000
+#define READAHEAD_KIB             1024u
 #define BACKGROUND_MAX            128u
 #define BACKGROUND_CONGESTED      96u
 
@@ -31,81 +31,81 @@ static const unsigned capabilities = FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | F
 /* Protocol flags that are added to the reply if the kernel offers them. */
 static const uint64_t patched_flags = FUSE_PARALLEL_DIROPS | INIT_DIRECT_IO_ALLOW_MMAP;
 
-static void record_offer(struct mount *m, const uint8_t *request, size_t size)
+struct init_reply {
+    struct fuse_out_header header;
+    struct fuse_init_out init;
+    uint8_t later_fields[256];
+};
+
+/* Stores the request in the ledger, where a successor finds it. */
+static int receive_request(struct mount *m)
 {
-    struct kernel_features *kernel = &m->kernel;
     struct mount_ledger *ledger = m->ledger.head;
-    struct fuse_in_header header;
-    struct fuse_init_in init = {0};
-    if (size < sizeof header) return;
-    memcpy(&header, request, sizeof header);
-    if (header.opcode != FUSE_INIT) return;
-    memcpy(&init, request + sizeof header, min_u64(size - sizeof header, sizeof init));
-    kernel->offered = init.flags | (init.flags & FUSE_INIT_EXT ? (uint64_t)init.flags2 << 32 : 0);
-    kernel->init_unique = header.unique;
-    size = min_u64(size, sizeof ledger->init);
-    memmove(ledger->init, request, size);
+    struct pollfd device = {.fd = mount_fd(m), .events = POLLIN};
+    while (poll(&device, 1, REQUEST_WAIT_MS) < 0 && errno == EINTR) continue;
+    int n = mount__receive(m);
+    if (n <= 0) return n == 0 ? -ENODEV : n == -EAGAIN ? -ETIMEDOUT : n;
+    mount__request_dispatched(&m->ledger);
+    if (((const struct fuse_in_header *)m->in.mem)->opcode != FUSE_INIT) return -EPROTO;
+    size_t size = min_u64(m->in.size, sizeof ledger->init);
+    memcpy(ledger->init, m->in.mem, size);
     ledger->init_size = size;
+    return 0;
 }
 
-static void patch_reply(struct kernel_features *kernel, const struct iovec *iov, int count)
+static int read_offer(struct mount *m, struct slice request)
 {
-    const struct fuse_out_header *header = iov[0].iov_base;
-    if (header->unique != kernel->init_unique) return;
-    kernel->init_unique = 0;
-    if (count != 2 || iov[1].iov_len < sizeof(struct fuse_init_out)) return;
-    struct fuse_init_out *init = iov[1].iov_base;
-    uint64_t flags = kernel->offered & (patched_flags | FUSE_INIT_EXT);
-    init->flags |= (uint32_t)flags;
-    init->flags2 |= (uint32_t)(flags >> 32);
+    struct fuse_init_in init = {0};
+    const size_t header = sizeof(struct fuse_in_header);
+    memcpy(&init, request.p + header, min_u64(request.n - header, sizeof init));
+    m->kernel.offered = init.flags | (init.flags & FUSE_INIT_EXT ? (uint64_t)init.flags2 << 32 : 0);
+    if (init.flags & FUSE_AUTO_INVAL_DATA) return 0;
+    fuse_log(FUSE_LOG_ERR, "this kernel lacks FUSE_AUTO_INVAL_DATA; upgrade it\n");
+    return -EOPNOTSUPP;
 }
 
-/* libfuse rejects TMPFILE before 3.17 and STATX before 3.18. They begin like CREATE and GETATTR, so they are passed on
- * as those. The open flags mark a TMPFILE; the kernel does not set them when overlayfs sends the request. */
-static void relabel(struct kernel_features *kernel, struct fuse_in_header *header, size_t size)
+/* libfuse writes replies to its descriptor, so a pipe takes the place of the device while it handles this request. */
+static int capture_reply(struct mount *m, struct slice request, struct init_reply *reply)
 {
-    kernel->statx = header->opcode == OPCODE_STATX;
-    if (kernel->statx) header->opcode = FUSE_GETATTR;
-    if (header->opcode != OPCODE_TMPFILE || size < sizeof *header + sizeof(struct fuse_create_in)) return;
-    ((struct fuse_create_in *)(header + 1))->flags |= O_TMPFILE;
-    if (!MOUNT_LIBFUSE_HAS_TMPFILE) header->opcode = FUSE_CREATE;
+    int ends[2], fd = mount_fd(m);
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return -errno;
+    int device = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    int err = device >= 0 && dup3(ends[1], fd, O_CLOEXEC) == fd ? 0 : -errno;
+    if (!err) mount__replay(m, request);
+    if (!err && dup3(device, fd, O_CLOEXEC) != fd) err = -errno;
+    ssize_t length = read(ends[0], reply, sizeof *reply);
+    if (!err && length != (ssize_t)reply->header.len) err = -EPROTO;
+    if (device >= 0) close(device);
+    close(ends[0]);
+    close(ends[1]);
+    return err ? err : reply->header.error;
 }
 
-static ssize_t read_request(int fd, void *buffer, size_t size, void *mount)
+/* The kernel splits a call whose buffer spans more than max_pages. An unaligned buffer spans one page more than its
+ * size fills, which libfuse does not allow for. */
+static int send_reply(struct mount *m, struct init_reply *reply)
 {
-    struct mount *m = mount;
-    uint8_t *start = m->ledger.head->request; /* for finish_close() in a successor */
-    const size_t kept = sizeof m->ledger.head->request;
-    ssize_t n = readv(fd, (struct iovec[]){{start, kept}, {(uint8_t *)buffer + kept, size - kept}}, 2);
-    if (n > 0) memcpy(buffer, start, kept);
-    if (n > 0 && !m->inited) record_offer(m, buffer, (size_t)n);
-    if (n < (ssize_t)sizeof(struct fuse_in_header)) return n;
-    relabel(&m->kernel, buffer, (size_t)n);
-    mount__root_translate(&m->root, buffer, (size_t)n);
-    return n;
+    uint64_t flags = m->kernel.offered & (patched_flags | FUSE_INIT_EXT);
+    reply->init.flags |= (uint32_t)flags;
+    reply->init.flags2 |= (uint32_t)(flags >> 32);
+    reply->init.max_pages = (uint16_t)(MOUNT_IO_MAX / (unsigned)getpagesize() + 1);
+    if (write(mount_fd(m), reply, reply->header.len) < 0) return -errno;
+    mount__place_readahead(m->point, READAHEAD_KIB);
+    return 0;
 }
 
-static ssize_t write_reply(int fd, struct iovec *iov, int count, void *mount)
-{
-    struct mount *m = mount;
-    if (m->kernel.init_unique) patch_reply(&m->kernel, iov, count);
-    return m->kernel.replaying ? 0 : writev(fd, iov, count);
-}
-
-int mount__init_intercept(struct mount *m, int device)
-{
-    static const struct fuse_custom_io io = {.read = read_request, .writev = write_reply};
-    return fuse_session_custom_io(m->se, &io, device);
-}
-
-void mount__init_replay(struct mount *m)
+int mount__negotiate(struct mount *m)
 {
     const struct mount_ledger *ledger = m->ledger.head;
-    if (!ledger->init_size) return;
-    record_offer(m, ledger->init, ledger->init_size);
-    m->kernel.replaying = m->tuned = true;
-    mount__replay(m, slice_of(ledger->init, ledger->init_size));
-    m->kernel.replaying = false;
+    struct init_reply reply = {0};
+    bool answered = ledger->init_size != 0;
+    int flags = fcntl(mount_fd(m), F_GETFL);
+    if (flags < 0 || fcntl(mount_fd(m), F_SETFL, flags | O_NONBLOCK) != 0) return -errno;
+    int err = answered ? 0 : receive_request(m);
+    struct slice request = slice_of(ledger->init, ledger->init_size);
+    if (!err) err = read_offer(m, request);
+    if (!err) err = capture_reply(m, request, &reply);
+    return err || answered ? err : send_reply(m, &reply);
 }
 
 static void warn_about_old_kernel(const struct mount *m)
@@ -128,11 +128,6 @@ void mount__op_init(void *mount, struct fuse_conn_info *conn)
     conn->max_background = BACKGROUND_MAX;
     conn->congestion_threshold = BACKGROUND_CONGESTED;
     conn->time_gran = 1;
-    m->inited = true;
     m->kernel.direct_mmap = (m->kernel.offered & INIT_DIRECT_IO_ALLOW_MMAP) != 0;
     if (!m->kernel.direct_mmap) warn_about_old_kernel(m);
-    if (!(conn->capable & FUSE_CAP_AUTO_INVAL_DATA)) {
-        trace_error(m->trace, "mount: this kernel lacks FUSE_AUTO_INVAL_DATA; upgrade the kernel to mount quorumfs");
-        fuse_session_exit(m->se);
-    }
 }

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define READAHEAD_KIB 1024u
 #define TURN_MAX 128              /* requests read in one turn of the loop */
 
 /* ---- what libfuse has to say: during mount_new() it explains a failure, later it is traced. One place for the
@@ -55,58 +54,51 @@ static int make_args(const struct mount_options *o, struct fuse_args *args)
 
 /* An upgrade keeps the descriptor, because requests are pending on it. After a crash, the descriptor is the guard's, so
  * closing it would not fail the requests of this process. */
-static int inherit_device(const struct mount_ledger *ledger)
+static int inherit_device(struct fuse_session *se, const struct mount_ledger *ledger)
 {
     int fd = ledger->saved_size ? ledger->device_fd : mount__clone_device(ledger->device_fd);
+    int err = fd >= 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? 0 : -errno;
     if (fd != ledger->device_fd) close(ledger->device_fd);
-    return fd >= 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? fd : -ENODEV;
+    if (err) fuse_log(FUSE_LOG_ERR, "cannot take over the connection to the kernel: %s\n", err_text(err));
+    return err ? err : mount__adopt(se, fd);
 }
 
-static int open_session(struct mount *m, const struct mount_options *o, struct buf *why)
+static int open_session(struct mount *m, const struct mount_options *o)
 {
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
-    int err = make_args(o, &args);
-    if (err) goto out;
-    m->se = fuse_session_new(&args, &mount__ops, sizeof mount__ops, m);
-    err = -EINVAL;
-    if (!m->se) goto out;
-    err = m->taken_over ? inherit_device(m->ledger.head) : mount__attach(m->se, m->point, o);
-    if (err < 0) {
-        fuse_session_destroy(m->se);
-        m->se = NULL;
-        goto out;
-    }
-    int fd = m->taken_over ? err : fuse_session_fd(m->se), flags = fcntl(fd, F_GETFL);
-    check(flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0);
-    check(mount__init_intercept(m, fd) == 0);
-    err = 0;
-out:
+    if (make_args(o, &args) == 0) m->se = fuse_session_new(&args, &mount__ops, sizeof mount__ops, m);
     fuse_opt_free_args(&args);
+    if (!m->se) return -EINVAL;
+    int err = m->taken_over ? inherit_device(m->se, m->ledger.head) : mount__attach(m->se, m->point, o);
+    if (!err && !m->taken_over) m->ledger.head->device = mount__place_device(m->point);
+    m->device = m->ledger.head->device;
     return err;
 }
 
-int mount_new(struct clock *clock, const struct mount_options *o, struct mount **out, struct buf *why)
+/* After a failure, a new mount is gone again. One that was taken over stays, so that no program writes below it. */
+static int connect_to_kernel(struct mount *m, const struct mount_options *o, struct buf *why)
 {
     struct buf said = {0};
-    struct mount *m = xcalloc(1, sizeof(*m));
-    mount__ledger_open(&m->ledger, o->ledger_fd);
-    m->taken_over = m->ledger.head->device != 0;
-    if (m->taken_over) m->point = strdup(o->mountpoint);
-    int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
-    if (!err && !m->taken_over) err = mount__place_prepare(o, &m->point, why);
-    if (err) goto out;
     fuse_says.text = &said;
     fuse_says.trace = o->trace;
     fuse_set_log_func(on_fuse_log);
-    err = open_session(m, o, why);
+    int refusal = open_session(m, o), err = refusal ? refusal : mount__negotiate(m);
     fuse_says.text = NULL;
-    if (err) {
-        put_u8(&said, 0);
+    put_u8(&said, 0);
+    const char *reason = said.p[0] ? (const char *)said.p : err_text(err);
+    if (refusal) {
         mount__place_explain(o, (const char *)said.p, why);
-        goto out;
+    } else if (err) {
+        mount__say(why, "cannot start a session with libfuse %s: %.*s", fuse_pkgversion(), (int)strcspn(reason, "\n"), reason);
+        if (!m->taken_over) mount__detach(m->se, m->point, m->device);
     }
-    if (!m->taken_over) m->ledger.head->device = mount__place_device(m->point);
-    m->device = m->ledger.head->device;
+    if (err && m->se) fuse_session_destroy(m->se);
+    buf_free(&said);
+    return err;
+}
+
+static void take_options(struct mount *m, struct clock *clock, const struct mount_options *o)
+{
     m->restart_argv = o->restart_argv;
     m->program = o->program;
     m->clock = clock;
@@ -117,15 +109,28 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;
+    mount__root_init(m, o);
+}
+
+int mount_new(struct clock *clock, const struct mount_options *o, struct mount **out, struct buf *why)
+{
+    struct mount *m = xcalloc(1, sizeof(*m));
+    take_options(m, clock, o);
+    mount__ledger_open(&m->ledger, o->ledger_fd);
+    m->taken_over = m->ledger.head->device != 0;
+    if (m->taken_over) m->point = strdup(o->mountpoint);
+    int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
+    if (!err && !m->taken_over) err = mount__place_prepare(o, &m->point, why);
+    if (!err) err = connect_to_kernel(m, o, why);
+    if (err) goto out;
     mount__caching_init(m, o);
     mount__requests_init(m);
-    mount__root_init(m, o);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__notify_init(m, mount_fd(m));
 out:
-    buf_free(&said);
     if (err) {
+        free(m->in.mem);
         mount__ledger_close(&m->ledger);
         free(m->point);
         free(m);
@@ -141,10 +146,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->stats.started = clock_now(m->clock);
     m->cache = cache_new(m->clock, client, &m->cache_config);
     mount__locks_start(m);
-    if (m->taken_over) {
-        mount__init_replay(m);
-        mount__take_over(m);
-    }
+    if (m->taken_over) mount__take_over(m);
     mount__root_find(m);
     mount__hints_start(m);
     if (m->replays_changes) mount__inotify_start(m);
@@ -156,25 +158,18 @@ int mount_fd(const struct mount *m) { return fuse_session_fd(m->se); }
 
 unsigned mount_pending(const struct mount *m) { return (unsigned)m->nactive; }
 
-static void on_inited(struct mount *m)
-{
-    m->tuned = true;
-    mount__place_readahead(m->point, READAHEAD_KIB);
-}
-
 bool mount_ready(struct mount *m)
 {
     check(m->client);
     for (int i = 0; i < TURN_MAX && !m->dead; i++) {
         mount__notify_collect(m);
         if (mount_paused(m)) break;
-        int n = fuse_session_receive_buf(m->se, &m->in);
+        int n = mount__receive(m);
         if (n == -EAGAIN || n == -EINTR) break;
         if (n < 0) trace_error(m->trace, "mount: reading requests: %s", err_text(n));
         if (n > 0 && !(m->inotify && mount__inotify_intercept(m))) fuse_session_process_buf(m->se, &m->in);
         mount__request_dispatched(&m->ledger);
         m->dead = n <= 0 || fuse_session_exited(m->se);
-        if (m->inited && !m->tuned) on_inited(m);
     }
     return !m->dead;
 }

@@ -8,11 +8,9 @@
 /* ---- the INIT exchange (init.c) ---- */
 
 struct kernel_features {
-    uint64_t offered;     /* protocol flags of the INIT request */
-    uint64_t init_unique; /* id of the INIT request until it is answered */
-    bool replaying;       /* the kernel must not see that answer */
-    bool direct_mmap;     /* direct_io handles support MAP_SHARED */
-    bool statx;           /* the request that is being dispatched arrived as STATX */
+    uint64_t offered; /* protocol flags of the INIT request */
+    bool direct_mmap; /* direct_io handles support MAP_SHARED */
+    bool statx;       /* the request that is being dispatched arrived as STATX */
 };
 
 /* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or
@@ -21,6 +19,8 @@ struct kernel_features {
 int mount__attach_options(const struct mount_options *o, char **list);
 int mount__attach(struct fuse_session *se, const char *point, const struct mount_options *o);
 void mount__detach(struct fuse_session *se, const char *point, dev_t device);
+/* Gives libfuse an open descriptor of the device. It reports a failure like mount__attach(), and then closes `fd`. */
+int mount__adopt(struct fuse_session *se, int fd);
 
 /* place.c: the mount point */
 int mount__place_prepare(const struct mount_options *o, char **point, struct buf *why);
@@ -30,9 +30,11 @@ void mount__place_unmount(const char *point, dev_t device, bool abort);
 void mount__place_readahead(const char *point, unsigned kib);
 void mount__say(struct buf *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* init.c. Call it after mounting and before reading the first request. Returns 0 or a negative errno. */
-int mount__init_intercept(struct mount *m, int device);
-/* Repeats the exchange of an earlier process for libfuse alone. */
-void mount__init_replay(struct mount *m);
+/* init.c. Answers the kernel's INIT request, or repeats the exchange of an earlier process for libfuse alone. Returns
+ * 0, or a negative errno after writing any details to the libfuse log. */
+int mount__negotiate(struct mount *m);
+
+/* receive.c. Reads one request into m->in. Returns its size, 0 once the connection has ended, or a negative errno. */
+int mount__receive(struct mount *m);
 
 #endif

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 
 #include "mr/shuffle/arena.h"
+#include "util/fatal.h"
 
 #define FIRST_CAP 4096u
 
@@ -71,7 +72,7 @@ static void take_slots(struct table *t, size_t cap)
 {
     t->cap = cap;
     t->v = mmap(NULL, cap * sizeof *t->v, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    check(t->v != MAP_FAILED);
+    fatal_unless(t->v != MAP_FAILED, "map memory");
     (void)madvise(t->v, cap * sizeof *t->v, MADV_HUGEPAGE);
 }
 

@@ -24,6 +24,7 @@
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
+#include "util/fatal.h"
 
 #define TOUCH_PAIRS 1024u
 
@@ -345,7 +346,7 @@ static int run_naming_input(struct running r)
 {
     bool known = r.at->opens_input && *r.at->opens_input, own = known, shared = r.job->format.skip_bad != 0;
     r.opens_input = shared ? mmap(NULL, sizeof own, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0) : &own;
-    check(r.opens_input != MAP_FAILED);
+    fatal_unless(r.opens_input != MAP_FAILED, "map shared memory");
     *r.opens_input = known;
     int rc = run_task(r);
     if (!known && *r.opens_input) rc = run_with_local_path(r);

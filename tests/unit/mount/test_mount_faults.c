@@ -289,6 +289,15 @@ static void test_bad_points(void **state)
     assert_int_equal(try_mount(standin_point(s, 0), &m, "already"), -EBUSY);
 }
 
+/* The kernel aborts a call that it has queued just before the guard exits. */
+static void assert_dead(const char *point)
+{
+    struct stat st;
+    assert_int_equal(stat(point, &st), -1);
+    if (errno == ECONNABORTED) assert_int_equal(stat(point, &st), -1);
+    assert_int_equal(errno, ENOTCONN);
+}
+
 static void test_dead_mount_is_repaired(void **state)
 {
     char point[] = "/tmp/qfs-standin-XXXXXX", completed[sizeof point + 1];
@@ -304,7 +313,7 @@ static void test_dead_mount_is_repaired(void **state)
         }
         waitpid(pid, &status, 0);
         assert_int_equal(status, 0);
-        fails(stat(point, &st), ENOTCONN);
+        assert_dead(point);
     }
     pid_t pid = fork();
     if (pid == 0) {
@@ -314,7 +323,7 @@ static void test_dead_mount_is_repaired(void **state)
     }
     waitpid(pid, &status, 0);
     assert_true(WIFSIGNALED(status));
-    fails(stat(point, &st), ENOTCONN);
+    assert_dead(point);
     ok(umount2(point, MNT_DETACH));
     ok(stat(point, &st));
     ok(rmdir(point));

@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# limit: 600
+# A mount of 0.4.0 is upgraded, and later crashes, under a libfuse that has lost its custom I/O in the meantime.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+OLD=$("$TOP/tests/real/old/build.sh" 0.4.0)
+up --nodes 1
+mkdir point
+ln -s "$OLD" quorumfs
+cc -shared -o preloaded.so -xc /dev/null
+LD_PRELOAD=$WORK/preloaded.so ./quorumfs mount --pidfile point.pid "$D" point
+exec 5>point/file
+flock 5
+echo before >&5
+
+rm preloaded.so
+cc -shared -fPIC -o preloaded.so "$TOP/tests/real/install/faulty_libfuse.c"
+ln -sf "$QFS" quorumfs
+q mount --upgrade point
+pid=$(cat point.pid)
+[ "/proc/$pid/exe" -ef "$QFS" ] || die "the old program is still running"
+grep -q 'preloaded.so$' "/proc/$pid/maps"
+echo upgraded >&5
+refute flock --nonblock "$M/file" true
+
+kill -9 "$pid"
+until_ok 30 grep -vx "$pid" point.pid
+echo restarted >&5
+exec 5>&-
+expect 0 '^before upgraded restarted$' xargs -a "$M/file"
