@@ -2,7 +2,8 @@
  *
  * By SSE4.2, the crc32 instruction takes 8 bytes a cycle but has a latency of 3, so long input is cut in three blocks
  * whose CRCs run side by side and are then joined: to append n bytes to a CRC is to multiply it by x^(8n) modulo the
- * polynomial, one carry-less multiplication by a constant. Elsewhere by eight tables (slicing-by-8), which the compiler
+ * polynomial, one carry-less multiplication by a constant. arm64 has CRC instructions too.
+ * Elsewhere by eight tables (slicing-by-8), which the compiler
  * computes from the eight one-bit rows of each: a CRC is linear. */
 #include "base/crc.h"
 
@@ -58,7 +59,7 @@ uint32_t crc__by_table(uint32_t crc, const void *data, size_t n)
 
 #define SSE __attribute__((target("sse4.2,pclmul")))
 
-bool crc__has_sse(void) { return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"); }
+bool crc__has_cpu(void) { return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"); }
 
 /* crc * x^(k + 33) modulo the polynomial, where factor is x^k: the product of two reflected numbers comes out shifted
  * by one, and the crc32 instruction that reduces it multiplies by x^32. */
@@ -86,7 +87,7 @@ SSE static inline uint64_t triples(uint64_t a, const uint8_t **pp, size_t *n, si
     return a;
 }
 
-SSE uint32_t crc__by_sse(uint32_t crc, const void *data, size_t n)
+SSE uint32_t crc__by_cpu(uint32_t crc, const void *data, size_t n)
 {
     const uint8_t *p = data;
     uint64_t a = (uint32_t)~crc;
@@ -97,14 +98,30 @@ SSE uint32_t crc__by_sse(uint32_t crc, const void *data, size_t n)
     return ~(uint32_t)a;
 }
 
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
+
+bool crc__has_cpu(void) { return getauxval(AT_HWCAP) & HWCAP_CRC32; }
+
+/* One stream needs no carry-less multiplication, which small boards lack. Assembly works with every compiler's default
+ * target, unlike the intrinsics. */
+uint32_t crc__by_cpu(uint32_t crc, const void *data, size_t n)
+{
+    const uint8_t *p = data;
+    crc = ~crc;
+    for (; n >= 8; p += 8, n -= 8) __asm__ volatile(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(load64(p)));
+    for (; n; p++, n--) __asm__ volatile(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"((uint32_t)*p));
+    return ~crc;
+}
+
 #else
 
-bool crc__has_sse(void) { return false; }
-uint32_t crc__by_sse(uint32_t crc, const void *p, size_t n) { return crc__by_table(crc, p, n); }
+bool crc__has_cpu(void) { return false; }
+uint32_t crc__by_cpu(uint32_t crc, const void *p, size_t n) { return crc__by_table(crc, p, n); }
 
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *p, size_t n)
 {
-    return crc__has_sse() ? crc__by_sse(crc, p, n) : crc__by_table(crc, p, n);
+    return crc__has_cpu() ? crc__by_cpu(crc, p, n) : crc__by_table(crc, p, n);
 }

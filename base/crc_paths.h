@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 uint32_t crc__by_table(uint32_t crc, const void *p, size_t n);
-bool crc__has_sse(void);                                         /* SSE4.2 and PCLMUL, on this machine */
-uint32_t crc__by_sse(uint32_t crc, const void *p, size_t n);     /* only where crc__has_sse() */
+bool crc__has_cpu(void);                                         /* SSE4.2 and PCLMUL, or arm64's CRC32 */
+uint32_t crc__by_cpu(uint32_t crc, const void *p, size_t n);     /* only where crc__has_cpu() */
 
 #endif

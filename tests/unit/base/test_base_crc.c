@@ -28,8 +28,8 @@ static void test_vectors(void **state)
         up[i] = i;
         down[i] = (uint8_t)(31 - i);
     }
-    uint32_t (*paths[])(uint32_t, const void *, size_t) = {crc32c, crc__by_table, crc__by_sse};
-    for (size_t i = 0; i < (crc__has_sse() ? 3 : 2); i++) {
+    uint32_t (*paths[])(uint32_t, const void *, size_t) = {crc32c, crc__by_table, crc__by_cpu};
+    for (size_t i = 0; i < (crc__has_cpu() ? 3 : 2); i++) {
         assert_int_equal(paths[i](0, "123456789", 9), 0xe3069283);
         assert_int_equal(paths[i](0, zeros, 32), 0x8a9136aa);
         assert_int_equal(paths[i](0, ones, 32), 0x62a8ab43);
@@ -51,7 +51,7 @@ static void test_paths_agree(void **state)
         size_t at = prng_below(&r, 8);
         uint32_t seed = (uint32_t)prng_u64(&r), want = by_definition(seed, p + at, n);
         assert_int_equal(crc__by_table(seed, p + at, n), want);
-        if (crc__has_sse()) assert_int_equal(crc__by_sse(seed, p + at, n), want);
+        if (crc__has_cpu()) assert_int_equal(crc__by_cpu(seed, p + at, n), want);
         assert_int_equal(crc32c(seed, p + at, n), want);
     }
     free(p);
