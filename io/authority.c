@@ -41,7 +41,7 @@ void io__token_secret(const struct io__authority *a, struct token *token)
     io__pem_key(a->ca.key, &key);
     put_bytes(&grant, slice_str("quorumfs join token"));
     token_grant_encode(&token->grant, &grant);
-    check(HMAC(EVP_sha256(), key.p, (int)key.n, grant.p, grant.n, digest, NULL));
+    io__tls_require(HMAC(EVP_sha256(), key.p, (int)key.n, grant.p, grant.n, digest, NULL), "sign a token");
     memcpy(token->secret, digest, sizeof token->secret);
     OPENSSL_cleanse(key.p, key.n);
     buf_free(&key);
@@ -50,7 +50,7 @@ void io__token_secret(const struct io__authority *a, struct token *token)
 
 static void mint(struct authority *base, struct token *token)
 {
-    check(RAND_bytes(token->grant.id, sizeof token->grant.id) == 1);
+    io__tls_require(RAND_bytes(token->grant.id, sizeof token->grant.id) == 1, "get random bytes");
     io__token_secret(of(base), token);
 }
 
@@ -92,9 +92,15 @@ static int sign_request(const struct io__signer *ca, const struct identity *subj
     return valid ? 0 : -EINVAL;
 }
 
+static const struct io__signer *signer_of(struct authority *base)
+{
+    of(base)->ca.readers = base->readers;
+    return &of(base)->ca;
+}
+
 static int issue(struct authority *base, const struct identity *subject, struct slice request, struct buf *pem)
 {
-    return sign_request(&of(base)->ca, subject, IO_CERT_LIFETIME_S, request, pem);
+    return sign_request(signer_of(base), subject, IO_CERT_LIFETIME_S, request, pem);
 }
 
 int io__sign_successor(const struct io__signer *ca, const struct identity *old, int64_t lifetime, struct slice request,
@@ -107,7 +113,7 @@ int io__sign_successor(const struct io__signer *ca, const struct identity *old, 
 
 static int renew(struct authority *base, struct conn *peer, struct slice request, struct buf *pem)
 {
-    const struct io__signer *ca = &of(base)->ca;
+    const struct io__signer *ca = signer_of(base);
     const struct io__tls_conn *tls = container_of(peer, struct io__conn, base)->tls;
     X509 *old = tls ? SSL_get0_peer_certificate(tls->ssl) : NULL;
     bool ours = old && X509_verify(old, ca->key) == 1;
@@ -135,7 +141,7 @@ struct authority *io_authority_open(struct io_loop *l, const char *dir, struct b
     }
     if (!l->net.tls.authority) l->net.tls.authority = xcalloc(1, sizeof(struct io__authority));
     struct io__authority *a = l->net.tls.authority;
-    a->base = (struct authority){listen_for_tokens, mint, issue, renew, share};
+    a->base = (struct authority){listen_for_tokens, mint, issue, renew, share, ca.readers};
     io__signer_free(&a->ca);
     a->ca = ca;
     return &a->base;

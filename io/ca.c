@@ -30,14 +30,14 @@ static void add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
     X509V3_CTX ctx = {0};
     X509V3_set_ctx(&ctx, issuer, cert, NULL, NULL, 0);
     X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
-    check(extension && X509_add_ext(cert, extension, -1));
+    io__tls_require(extension && X509_add_ext(cert, extension, -1), "add an extension to a certificate");
     X509_EXTENSION_free(extension);
 }
 
 EVP_PKEY *io__key_new(void)
 {
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
-    check(key);
+    io__tls_require(key, "generate a key");
     return key;
 }
 
@@ -47,7 +47,8 @@ X509 *io__cert_new(EVP_PKEY *key, int64_t lifetime)
 {
     X509 *cert = X509_new();
     BIGNUM *serial = BN_new();
-    check(cert && serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
+    io__tls_require(cert && serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY),
+                    "choose a serial number");
     check(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)));
     BN_free(serial);
     check(X509_set_version(cert, X509_VERSION_3) && X509_set_pubkey(cert, key));
@@ -75,7 +76,7 @@ static struct io__signer signer_new(int64_t lifetime)
 static void sign(X509 *cert, const struct io__signer *ca)
 {
     check(X509_set_issuer_name(cert, X509_get_subject_name(ca->cert)));
-    check(X509_sign(cert, ca->key, NULL) > 0); /* with the key type's default digest */
+    io__tls_require(X509_sign(cert, ca->key, NULL) > 0, "sign a certificate"); /* with the key type's default digest */
 }
 
 /* ---- files ---- */
@@ -138,6 +139,18 @@ static FILE *open_part(const char *dir, const char *name, struct buf *why)
     return file;
 }
 
+/* Without a cluster to ask, the identity of the node that holds the CA shows which releases may still be members. */
+static enum format_level guess_readers(const char *dir)
+{
+    FILE *file = fopen(path_in(dir, "node.pem").text, "re");
+    X509 *cert = file ? PEM_read_X509(file, NULL, NULL, NULL) : NULL;
+    enum format_level readers = cert ? io__origin_readers(cert) : LEVEL_NEWEST;
+    X509_free(cert);
+    if (file) fclose(file);
+    ERR_clear_error();
+    return readers;
+}
+
 int io__ca_load(const char *dir, struct io__signer *ca, struct buf *why)
 {
     FILE *file = open_part(dir, "ca.key", why);
@@ -152,6 +165,7 @@ int io__ca_load(const char *dir, struct io__signer *ca, struct buf *why)
         return io__identity_fail(why, "ca.crt and ca.key in %s are not a CA certificate and its key", dir);
     if (X509_cmp_current_time(X509_get0_notAfter(ca->cert)) <= 0)
         return io__identity_fail(why, "the CA in %s has expired; create a new one with `quorumfs cert init`", dir);
+    ca->readers = guess_readers(dir);
     return 0;
 }
 
@@ -187,21 +201,21 @@ static bool add_role(X509 *cert, enum role role, const char *volume)
            X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "OU", V_ASN1_UTF8STRING, text, -1, -1, 0);
 }
 
-static void add_origin(X509 *cert, struct identity_origin origin)
+static void add_origin(X509 *cert, struct identity_origin origin, enum format_level readers)
 {
     struct timespec now;
     if (!origin.serial[0]) {
         check(io__cert_serial(cert, origin.serial) && clock_gettime(CLOCK_REALTIME, &now) == 0);
         origin.issued_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / (int64_t)NS_PER_MS;
     }
-    io__origin_add(cert, &origin);
+    io__origin_add(cert, &origin, readers);
 }
 
 bool io__certify(X509 *cert, const struct io__signer *ca, const struct identity *subject)
 {
     if (!identity_name_valid(subject->name)) return false;
     if (!add_role(cert, subject->role, subject->volume) || !add_name(cert, "CN", subject->name)) return false;
-    add_origin(cert, subject->origin);
+    add_origin(cert, subject->origin, ca->readers);
     if (ASN1_TIME_compare(X509_get0_notAfter(cert), X509_get0_notAfter(ca->cert)) > 0)
         check(X509_set1_notAfter(cert, X509_get0_notAfter(ca->cert)));
     add_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");

@@ -8,6 +8,7 @@
 struct io__signer {
     EVP_PKEY *key;
     X509 *cert;
+    enum format_level readers; /* the oldest level that must understand the certificates that it signs */
 };
 
 /* A node's CA. */
@@ -31,7 +32,9 @@ int64_t io__cert_lifetime(struct io_validity validity);
 bool io__certify(X509 *cert, const struct io__signer *ca, const struct identity *subject);
 
 /* ---- origin.c ---- */
-void io__origin_add(X509 *cert, const struct identity_origin *origin);
+void io__origin_add(X509 *cert, const struct identity_origin *origin, enum format_level readers);
+/* Returns the level for which a certificate was signed. */
+enum format_level io__origin_readers(const X509 *cert);
 /* Sets id->origin, given id->serial. Returns false if the extension is malformed. */
 bool io__origin_read(const X509 *cert, struct identity *id);
 

@@ -13,7 +13,9 @@ struct io_key *io_key_new(struct buf *request)
     unsigned char *der = NULL;
     X509_REQ *unencoded = X509_REQ_new();
     key->key = io__key_new();
-    check(unencoded && X509_REQ_set_pubkey(unencoded, key->key) && X509_REQ_sign(unencoded, key->key, EVP_sha256()));
+    io__tls_require(unencoded && X509_REQ_set_pubkey(unencoded, key->key) &&
+                        X509_REQ_sign(unencoded, key->key, EVP_sha256()),
+                    "sign a certificate request");
     int n = i2d_X509_REQ(unencoded, &der);
     check(n > 0);
     buf_append(request, der, (size_t)n);
@@ -83,7 +85,8 @@ static int reissue(const char *path, const struct io__identity *old, const struc
     int64_t lifetime = io__cert_lifetime(validity);
     if (lifetime < IO_CERT_LIFETIME_S) lifetime = IO_CERT_LIFETIME_S; /* It has proved too short for an absence. */
     struct io_key *key = io_key_new(&request);
-    int err = io__sign_successor(ca, &old->self, lifetime, buf_slice(&request), &pem)
+    struct io__signer signer = {ca->key, ca->cert, io__origin_readers(old->cert)};
+    int err = io__sign_successor(&signer, &old->self, lifetime, buf_slice(&request), &pem)
                   ? io__identity_fail(why, "its subject cannot be signed")
                   : io_identity_install(path, key, buf_slice(&pem), why);
     buf_free(&request);

@@ -6,18 +6,30 @@
 
 #include "io/ca.h"
 
-/* Derived from a random UUID (ITU-T X.667), which needs no registration. */
-#define OID      "2.25.285092154150324074533286618019671675183"
+/* Both are derived from one random UUID, under arcs that need no registration. Release 0.4.0 knows only the second one,
+ * for whose 128-bit number Go rejects the whole certificate. */
+#define OID      "1.2.840.113556.1.8000.2554.54906.49260.46591.16980.44557.5280274.3510575"
+#define OID_0_4  "2.25.285092154150324074533286618019671675183"
 #define TEXT_MAX 128
 
-static ASN1_OBJECT *object_new(void)
+static ASN1_OBJECT *object_new(const char *oid)
 {
-    ASN1_OBJECT *object = OBJ_txt2obj(OID, 1);
+    ASN1_OBJECT *object = OBJ_txt2obj(oid, 1);
     check(object);
     return object;
 }
 
-void io__origin_add(X509 *cert, const struct identity_origin *origin)
+static int find(const X509 *cert, const char *oid)
+{
+    ASN1_OBJECT *object = object_new(oid);
+    int at = X509_get_ext_by_OBJ(cert, object, -1);
+    ASN1_OBJECT_free(object);
+    return at;
+}
+
+enum format_level io__origin_readers(const X509 *cert) { return find(cert, OID) >= 0 ? LEVEL_0_5 : LEVEL_0_4; }
+
+void io__origin_add(X509 *cert, const struct identity_origin *origin, enum format_level readers)
 {
     char machine[IDENTITY_ID_TEXT], text[TEXT_MAX];
     int n = snprintf(text + 2, sizeof text - 2, "%s %" PRId64 " %s", origin->serial, origin->issued_ms,
@@ -25,7 +37,7 @@ void io__origin_add(X509 *cert, const struct identity_origin *origin)
     check(n > 0 && n < TEXT_MAX - 2);
     text[0] = V_ASN1_UTF8STRING;
     text[1] = (char)n; /* DER encodes a length below 128 in one byte. */
-    ASN1_OBJECT *object = object_new();
+    ASN1_OBJECT *object = object_new(readers >= LEVEL_0_5 ? OID : OID_0_4);
     ASN1_OCTET_STRING *value = ASN1_OCTET_STRING_new();
     check(value && ASN1_OCTET_STRING_set(value, (unsigned char *)text, n + 2));
     X509_EXTENSION *extension = X509_EXTENSION_create_by_OBJ(NULL, object, 0, value);
@@ -53,9 +65,8 @@ static bool parse(const ASN1_OCTET_STRING *value, struct identity_origin *out)
 
 bool io__origin_read(const X509 *cert, struct identity *id)
 {
-    ASN1_OBJECT *object = object_new();
-    int at = X509_get_ext_by_OBJ(cert, object, -1);
-    ASN1_OBJECT_free(object);
+    int at = find(cert, OID);
+    if (at < 0) at = find(cert, OID_0_4);
     if (at >= 0) return parse(X509_EXTENSION_get_data(X509_get_ext(cert, at)), &id->origin);
     id->origin = (struct identity_origin){.issued_ms = io__cert_validity(cert).starts * 1000};
     serial_origin(id->serial, id->origin.serial);

@@ -1,8 +1,12 @@
 /* tls.c - a loop's TLS configuration, and the rules for accepting a peer. Peers are identified by CA and role; host
  * names are not compared with certificates. Sessions are never resumed, so every connection verifies a certificate. */
 #include "io/ca.h"
+#include "util/fatal.h"
 
-#define CIPHERS         "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384"
+#include <sys/auxv.h>
+
+#define AES_FIRST       "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384"
+#define CHACHA_FIRST    "TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
 #define CHAIN_BYTES_MAX (32L * KIB)
 #define HANDSHAKE_NS    (5 * NS_PER_S)
 #define HANDSHAKES_MAX  1024u
@@ -101,13 +105,50 @@ void io_tls_redial(struct io_loop *l)
 
 void io_tls_writers_only(struct io_loop *l) { l->net.tls.writers_only = true; }
 
+/* ---- this machine's cryptography ---- */
+
+void io__tls_require(bool succeeded, const char *action)
+{
+    char reason[256];
+    if (succeeded) return;
+    const char *error = ERR_reason_error_string(ERR_peek_error());
+    snprintf(reason, sizeof reason, "OpenSSL reports '%s'; check its configuration", error ? error : "unknown error");
+    fatal_exit(action, reason);
+}
+
+static bool has_aes_instructions(void)
+{
+#if defined(__x86_64__)
+    return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
+#elif defined(__aarch64__)
+    return (getauxval(AT_HWCAP) & HWCAP_AES) && (getauxval(AT_HWCAP) & HWCAP_PMULL);
+#elif defined(__powerpc64__)
+    return true;
+#else
+    return false;
+#endif
+}
+
+/* AES in software is several times slower than ChaCha20. A server without AES instructions therefore insists on its own
+ * order, and any other server follows the client's. */
+bool io__tls_choose_ciphers(SSL_CTX *ctx)
+{
+    bool aes = has_aes_instructions();
+    if (aes)
+        SSL_CTX_clear_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE);
+    else
+        SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE);
+    return SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) &&
+           SSL_CTX_set_ciphersuites(ctx, aes ? AES_FIRST : CHACHA_FIRST);
+}
+
 /* ---- this process's identity ---- */
 
 static SSL_CTX *context_new(const struct io__identity *id, struct buf *why)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
-    if (!ctx || !SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) || !SSL_CTX_set_ciphersuites(ctx, CIPHERS) ||
-        !SSL_CTX_use_certificate(ctx, id->cert) || !SSL_CTX_use_PrivateKey(ctx, id->key)) {
+    if (!ctx || !io__tls_choose_ciphers(ctx) || !SSL_CTX_use_certificate(ctx, id->cert) ||
+        !SSL_CTX_use_PrivateKey(ctx, id->key)) {
         const char *reason = ERR_reason_error_string(ERR_peek_error());
         io__identity_fail(why, "OpenSSL cannot use it: %s", reason ? reason : "unknown error");
         SSL_CTX_free(ctx);

@@ -60,6 +60,11 @@ bool io__cert_describe(X509 *cert, STACK_OF(X509) * chain, struct identity *out)
 /* Returns 0 if the peer's role is acceptable and its certificate is not revoked. */
 int io__tls_authorize(const struct io__conn *c);
 
+/* Ends the process if OpenSSL has refused an operation, as the machine's crypto policy may make it do. */
+void io__tls_require(bool succeeded, const char *action);
+/* Selects TLS 1.3, and the ciphers that suit this processor. */
+bool io__tls_choose_ciphers(SSL_CTX *ctx);
+
 /* ---- tls_token.c ---- */
 /* Lets the clients of this context use a token while the loop has an authority that listens. */
 void io__token_accept(SSL_CTX *ctx);

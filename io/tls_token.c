@@ -79,8 +79,8 @@ void io_tls_use_token(struct io_loop *l, const struct token *token)
     free(tls->path);
     tls->path = strdup("token");
     tls->ctx = SSL_CTX_new(TLS_client_method());
-    check(tls->path && tls->ctx && SSL_CTX_set_min_proto_version(tls->ctx, TLS1_3_VERSION) &&
-          SSL_CTX_set_ciphersuites(tls->ctx, TLS1_3_RFC_AES_128_GCM_SHA256));
+    check(tls->path);
+    io__tls_require(tls->ctx && io__tls_choose_ciphers(tls->ctx), "use TLS 1.3");
     SSL_CTX_set_verify(tls->ctx, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(tls->ctx, refuse_certificate, NULL);
     SSL_CTX_set_psk_use_session_callback(tls->ctx, offer_token);

@@ -23,6 +23,7 @@ static int renew(struct kv__enrolling *e)
     struct conn *conn = e->conn->conn;
     const struct identity *peer = &conn->identity;
     if (!s->joins) return -ENOKEY;
+    s->joins->authority->readers = kv__level(s);
     int err = s->joins->authority->renew(s->joins->authority, conn, e->request.requests[0], &e->result);
     if (!err)
         trace_info(s->trace, "audit: %s (%s) at %s renewed its certificate %s", peer->name,
