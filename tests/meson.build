@@ -1,5 +1,6 @@
+cmocka_args = cmocka.version().version_compare('>=2') ? ['-include', meson.current_source_dir() / 'cmocka2.h'] : []
 # The tests' own sources are not optimized, because compiling them takes longer than running them.
-cmocka = declare_dependency(dependencies: cmocka, compile_args: ['-O0', '-g1'])
+cmocka = declare_dependency(dependencies: cmocka, compile_args: ['-O0', '-g1'] + cmocka_args)
 
 subdir('failpoint')
 

@@ -40,7 +40,7 @@ static const char *after_bracket(const char *at)
     at += at[1] == '^' ? 2 : 1;
     for (bool first = true; *at && (first || *at != ']'); first = false) {
         bool named = at[0] == '[' && at[1] && strchr(":.=", at[1]) && at[2];
-        const char *end = named ? strstr(at + 3, (char[]){at[1], ']', 0}) : NULL;
+        const char closing[] = {at[1], ']', 0}, *end = named ? strstr(at + 3, closing) : NULL;
         at = end ? end + 2 : at + 1;
     }
     return at + (*at != 0);

@@ -1,0 +1,16 @@
+/* cmocka2.h - precedes each test under cmocka 2, so that the tests can keep the interface of version 1. */
+#ifndef QFS_TESTS_CMOCKA2_H
+#define QFS_TESTS_CMOCKA2_H
+
+#define CMOCKA_DISABLE_DEPRECATION_WARNINGS
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#undef stop /* Several tests have a function of this name. */
+
+#endif
