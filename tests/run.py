@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Builds and runs the tests: lint, unit tests, simulations, and cases on real processes and mounts.
+"""Builds and runs the tests. Without options it runs the basic ones, which need neither root nor a server: the labs,
+the simulator, and a few cases on real processes and mounts.
 
 The last line is 'N passed, N failed, N skipped'. The exit code is 0 if a test passed and none failed.
 See docs/TESTING.md."""
@@ -8,36 +9,37 @@ import concurrent.futures
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
 
-from runner import TOP, catalog, changed, processes
-from runner.build import WHEN_IDLE, Build, run_quietly, share_compiler_cache
+from runner import catalog, changed, platforms, processes
+from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, WHEN_IDLE, Build, install_packages, run_quietly,
+                          share_compiler_cache)
 from runner.execute import Results, record_durations, run_alone, run_shared
 
-# The quick tier and --changed reuse the build of the quickstart.
-QUICKSTART = ("build",)
-# Line tables are enough for stack traces, and they compile much faster than full debug information. The mutants and
-# the case `readme` use the same flags, so that they find their objects in the compiler cache.
-OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
-# GCC reports these two warnings for correct code when sanitizers are on.
-SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
-             "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 LEFT_TO_LONG = "fuzzing, full seed counts and state searches, full-size real cases, every program in both builds"
 
 
-def parse_arguments():
+def make_parser():
     parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__)
     tiers = parser.add_mutually_exclusive_group()
-    tiers.add_argument("--quick", dest="tier", action="store_const", const="quick", default="default",
-                       help="run only the fast programs and a few real cases, without sanitizers")
-    tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add " + LEFT_TO_LONG)
+    tiers.add_argument("--quick", dest="tier", action="store_const", const="quick", default="basic",
+                       help="run the fast unit tests and a few real cases, without sanitizers")
+    tiers.add_argument("--full", dest="tier", action="store_const", const="full",
+                       help="run lint, sanitizers, mutants and the real cases; this needs root, and installs about "
+                            "1.3 GB of packages, among them servers, which are left disabled")
+    tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
                        help="install the Debian package on three containers that run systemd, and test it there")
+    tiers.add_argument("--arm64", action="store_true",
+                       help="cross-build, run the fast unit tests under QEMU, and compare seeds with the native build")
+    parser.add_argument("--distro", metavar="NAME",
+                        help="run the quickstart and the tests of the last commit in a fresh root of Debian 12, 13 or "
+                             "unstable")
+    parser.add_argument("--rest", action="store_true", help="with --full, omit the basic tests")
     parser.add_argument("--changed", action="store_true",
                         help="run only the tests of the folders that have changed, without sanitizers")
     parser.add_argument("--since", metavar="REV", help="with --changed, compare with REV instead of the last commit")
@@ -50,18 +52,45 @@ def parse_arguments():
     parser.add_argument("--list", action="store_true", help="print the selected tests instead of running them")
     parser.add_argument("names", metavar="NAME", nargs="*",
                         help="run only tests whose name contains NAME, from any tier; NAME$ matches the end of a name")
-    args = parser.parse_intermixed_args()
+    return parser
+
+
+def check_platform(parser, args):
+    if args.distro is not None and not platforms.suite_of(args.distro):
+        parser.error(f"--distro needs 12, 13 or unstable, not '{args.distro}'")
+    selects = args.list or args.real or args.changed or args.rest or args.record
+    if args.distro and (selects or args.build_dir or args.arm64 or args.old_kernel or args.systemd):
+        parser.error("--distro can be combined only with names, --quick, --full and --long")
+    if args.arm64 and selects:
+        parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
     if args.old_kernel and args.list:
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
     if args.systemd and (args.list or args.names or args.real or args.build_dir):
         parser.error("--systemd runs one test, builds its own packages, and takes no other arguments")
+
+
+def implied_tier(args):
+    """The tier of a command that names none. Repeating a basic test must not install the packages of the full suite."""
+    if args.arm64:
+        return "quick"
+    return "full" if args.changed or args.real or not set(args.names) <= catalog.BASIC else "basic"
+
+
+def parse_arguments():
+    parser = make_parser()
+    args = parser.parse_intermixed_args()
+    check_platform(parser, args)
+    if args.rest and (args.tier != "full" or args.names or args.record):
+        parser.error("--rest needs --full, and cannot be combined with names or --record")
     if args.changed and (args.names or args.old_kernel or args.systemd):
         parser.error("--changed cannot be combined with names, --old-kernel or --systemd")
     if args.since and not args.changed:
         parser.error("--since needs --changed")
-    if args.record and (args.names or args.changed or args.real or args.build_dir or args.tier != "default"):
-        parser.error("--record needs a run of the whole default tier")
-    args.one_build = args.tier == "quick" or args.changed
+    if args.record and (args.names or args.changed or args.real or args.build_dir or args.tier != "full"):
+        parser.error("--record needs a complete run of --full")
+    if args.tier == "basic":
+        args.tier = implied_tier(args)
+    args.one_build = args.tier in ("basic", "quick") or args.changed
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     if args.build_dir and not os.path.exists(os.path.join(args.build_dir, "build.ninja")):
@@ -70,7 +99,7 @@ def parse_arguments():
 
 
 def select_programs(args, main, selection):
-    """Maps each build to the programs that run in it. The default tier runs each program in one build only."""
+    """Maps each build to the programs that run in it. The full tier runs each program in one build only."""
     if args.real:
         return {main: []}
     if args.build_dir or args.one_build:
@@ -97,14 +126,14 @@ def run_lint(lint, results, prefix):
 
 
 def run_tests(args, selection, base, results):
-    main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
+    usual = QUICKSTART if args.one_build and not os.environ.get("QFS_CI") else OPTIMIZED
+    main = Build(args.build_dir) if args.build_dir else Build(*usual)
     by_build = select_programs(args, main, selection)
     programs = [test for tests in by_build.values() for test in tests]
     lint = [] if args.real else list(catalog.lint(main, selection))
     fuzzers = list(catalog.fuzzers(selection)) if args.tier == "long" and not (args.real or args.build_dir) else []
     cases = list(catalog.cases(main, selection, base))
-    if selection.unmatched:
-        sys.exit(f"test: no test matches {', '.join(sorted(selection.unmatched))}; see scripts/test --long --list")
+    selection.require_matches()
     if args.list:
         print("\n".join(test.name for test in programs + lint + fuzzers + cases))
         sys.exit(0)
@@ -126,31 +155,21 @@ def run_tests(args, selection, base, results):
         record_durations(results)
 
 
-def run_on_old_kernel(args):
-    if not args.build_dir:
-        run_quietly([os.path.join(TOP, "scripts", "setup"), "--old-kernel"])
-    build = Build(args.build_dir) if args.build_dir else Build(*OPTIMIZED)
-    build.make(["quorumfs"], args.jobs)
-    binary = os.path.join(TOP, args.build_dir or OPTIMIZED[0], "quorumfs")
-    return subprocess.run([os.path.join(TOP, "tests", "old-kernel", "run"), binary, *args.names]).returncode
-
-
-def run_under_systemd():
-    if os.geteuid() != 0:
-        sys.exit("test: --systemd needs root")
-    cache = os.path.join(TOP, "build-systemd")
-    run_quietly([os.path.join(TOP, "scripts", "setup"), "--package", "--systemd"])
-    return (subprocess.run([os.path.join(TOP, "tests", "systemd", "prepare"), cache]).returncode or
-            subprocess.run([os.path.join(TOP, "tests", "systemd", "run"), cache]).returncode)
+def packages_for(args):
+    if args.arm64:
+        return ["--basic-tests", "--arm64"]
+    if args.tier == "basic" or args.list:
+        return ["--basic-tests"]
+    return ["--quick-tests" if args.tier == "quick" and not (args.names or args.changed) else "--tests"]
 
 
 def summarize(selection, results, seconds):
     print(f"\nall tests took {seconds:.0f} s")
     if selection.changes:
-        print(f"selected by {len(selection.changes.files)} changed files; a run without --changed tests everything")
-    elif selection.tier == "quick" and not selection.words:
-        print(f"left to a run without --quick: sanitizers and {len(selection.left_out)} tests")
-    elif selection.tier == "default" and not selection.words:
+        print(f"selected by {len(selection.changes.files)} changed files; --full tests everything")
+    elif selection.tier in ("basic", "quick") and not selection.words:
+        print(f"left to --full and --long: sanitizers and {len(selection.left_out)} tests")
+    elif selection.tier == "full" and not selection.words:
         print("left to --long:", ", ".join([LEFT_TO_LONG, *sorted(selection.left_out)]))
     for name in results.skipped:
         print("skipped:", name)
@@ -182,19 +201,24 @@ def main():
         return clean_up(int(sys.argv[2]), sys.argv[3])
     args = parse_arguments()
     if args.systemd:
-        return run_under_systemd()
-    packages = "--quick-tests" if args.tier == "quick" and not (args.names or args.changed) else "--tests"
-    if not args.build_dir and subprocess.run([os.path.join(TOP, "scripts", "setup"), packages]).returncode:
-        return 1
+        return platforms.run_under_systemd()
+    if args.distro:
+        return platforms.run_in_distro(args)
+    if not args.build_dir:
+        install_packages(*packages_for(args))
     share_compiler_cache()
     if args.old_kernel:
-        return run_on_old_kernel(args)
+        return platforms.run_on_old_kernel(args)
     changes = changed.Changes(changed.files_since(args.since or "HEAD")) if args.changed else None
-    start, results, selection = time.monotonic(), Results(), catalog.Selection(args.tier, args.names, changes)
+    selection = catalog.Selection(args.tier, args.names, changes, catalog.BASIC if args.rest else ())
+    start, results = time.monotonic(), Results()
     base = tempfile.mkdtemp(prefix="quorumfs-test-", dir=os.environ.get("TMPDIR", "/var/tmp"))
     clean_up_on_signals(base)
     try:
-        run_tests(args, selection, base, results)
+        if args.arm64:
+            platforms.run_on_arm64(args, selection, results)
+        else:
+            run_tests(args, selection, base, results)
     finally:
         if not any(name.startswith("real/") for name in results.failed):
             shutil.rmtree(base, ignore_errors=True)

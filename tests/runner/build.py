@@ -9,6 +9,14 @@ import time
 
 from . import TOP
 
+# The basic tests, --quick and --changed reuse the build of the quickstart.
+QUICKSTART = ("build",)
+# Line tables are enough for stack traces, and they compile much faster than full debug information. The mutants and
+# the case `readme` use the same flags, so that they find their objects in the compiler cache.
+OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
+# GCC reports these two warnings for correct code when sanitizers are on.
+SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
+             "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 
 # Prefixes a command that may use only the processor time that nothing else wants. With automatic scheduling groups,
 # the nice value of a process counts only within its session.
@@ -39,6 +47,11 @@ def run_quietly(command, **identity):
     if done.returncode:
         print("\n".join(line for line in done.stdout.splitlines() if not line.startswith("["))[-6000:])
         sys.exit(f"test: {' '.join(command[len(WHEN_IDLE) if command[0] == WHEN_IDLE[0] else 0:][:3])} failed")
+
+
+def install_packages(*options):
+    if subprocess.call([os.path.join(TOP, "scripts", "setup"), *options]):
+        sys.exit(1)
 
 
 class Build:

@@ -8,7 +8,12 @@ from . import TOP
 from .changed import all_cases
 from .execute import Test
 
-TIERS = ("quick", "default", "long")
+TIERS = ("quick", "full", "long")
+# What a plain scripts/test runs. These tests need only the packages of `scripts/setup --basic-tests`, and no root. The
+# full suite runs them without sanitizers too, so CI does not have to repeat them.
+BASIC = {"real/lab-raft", "real/lab-kv", "real/lab-mapreduce", "real/sim", "real/leader-ends", "real/kv-cli",
+         "real/two-mounts", "real/two-mounts-writeback", "real/mount-start", "real/mapreduce", "real/mr-examples",
+         "unit/lab-sim-raft", "unit/lab-sim-more", "unit/fs-model", "unit/fault-kth", "unit/mr-sched"}
 MOUNT_VARIANTS = ("writeback", "inotify")
 CASE_LIMIT = 600
 LINT_LIMIT = 3600
@@ -21,12 +26,24 @@ SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
 class Selection:
     """A tier and, optionally, names or changed files. A test that is named runs whatever its tier is."""
 
-    def __init__(self, tier, words, changes=None):
-        self.tier, self.words, self.changes = tier, words, changes
-        self.unmatched = set(words)
+    def __init__(self, tier, words, changes=None, omitted=()):
+        self.tier, self.words, self.changes, self.omitted = tier, words, changes, omitted
+        self.unmatched = set(words or (BASIC if tier == "basic" else ()))
         self.left_out = set()
 
+    def require_matches(self):
+        if self.unmatched:
+            sys.exit(f"test: no test matches {', '.join(sorted(self.unmatched))}; see scripts/test --long --list")
+
     def includes(self, name, tier):
+        if name in self.omitted:
+            return False
+        if self.tier == "basic":
+            included = name in (self.words or BASIC)
+            self.unmatched.discard(name)
+            if not included:
+                self.left_out.add(name)
+            return included
         if self.words:
             matched = {word for word in self.words if re.search(re.escape(word).replace(r"\$", "$"), name)}
             self.unmatched -= matched
@@ -46,7 +63,7 @@ def suites(test):
 def program_tier(test):
     if "long" in suites(test):
         return "long"
-    return "default" if "slow" in suites(test) else "quick"
+    return "full" if "slow" in suites(test) else "quick"
 
 
 def program(build, test, selection):
@@ -75,16 +92,16 @@ def programs(build, selection, wanted):
 def case_variants(path, headers):
     """Yields (name, tier, environment) for each run of a case."""
     name = os.path.splitext(os.path.basename(path))[0]
-    tier = headers.get("tier", "default")
+    tier = headers.get("tier", "full")
     if tier not in TIERS:
-        sys.exit(f"test: {path}: 'tier' must be quick, default or long")
+        sys.exit(f"test: {path}: 'tier' must be quick, full or long")
     yield name, tier, {}
     for option in MOUNT_VARIANTS:
         repeat = headers.get(option, "no")
         if repeat not in ("yes", "no", "long"):
             sys.exit(f"test: {path}: '{option}' must be yes, no or long")
         if repeat != "no":
-            yield f"{name}-{option}", "long" if "long" in (tier, repeat) else "default", {"MOUNT_OPTIONS": option}
+            yield f"{name}-{option}", "long" if "long" in (tier, repeat) else "full", {"MOUNT_OPTIONS": option}
 
 
 def private_mounts():
@@ -104,8 +121,9 @@ def cases(build, selection, base):
     for path in map(str, all_cases()):
         with open(path, errors="replace") as f:
             text = f.read()
-        headers = dict(re.findall(r"^# (limit|tier|alone|show|writeback|inotify): (\S+)$", text, re.M))
+        headers = dict(re.findall(r"^# (limit|tier|needs|alone|show|writeback|inotify): (\S+)$", text, re.M))
         targets = ("quorumfs", *(tool for tool in tools if os.path.basename(tool) in text))
+        common["NEEDS"] = headers.get("needs", "root")
         for name, tier, env in case_variants(path, headers):
             if selection.includes("real/" + name, tier):
                 work = os.path.join(base, name)
@@ -117,7 +135,7 @@ def cases(build, selection, base):
 def lint(build, selection):
     files = [name for name in selection.changes.files if os.path.isfile(os.path.join(TOP, name))] \
         if selection.changes else []
-    if (files or not selection.changes) and selection.includes("lint", "quick" if files else "default"):
+    if (files or not selection.changes) and selection.includes("lint", "quick" if files else "full"):
         yield Test("lint", [os.path.join(TOP, "scripts", "lint"), "--build-dir", build.path, *files],
                    os.path.join(build.path, "lint.log"), LINT_LIMIT)
 

@@ -40,8 +40,9 @@ def reap(work):
             kill(pid)
     with open("/proc/mounts", errors="replace") as f:
         points = [line.split()[1] for line in f]
+    unmount = ["umount", "-l"] if os.geteuid() == 0 else ["fusermount3", "-uz"]
     for point in filter(inside.match, reversed(points)):
-        subprocess.run(["umount", "-l", point], stderr=subprocess.DEVNULL)
+        subprocess.run([*unmount, point], stderr=subprocess.DEVNULL)
     return left
 
 

@@ -9,12 +9,12 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from runner import catalog, changed, execute  # noqa: E402
 
-TESTS = {"lint": "default", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "default",
-         "unit/sim-lock-faults": "quick", "real/mr-ssh": "default", "real/subdir": "default",
-         "real/subdir-writeback": "default", "real/mr-record-limit": "long", "real/cli-arguments": "default"}
+TESTS = {"lint": "full", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
+         "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
+         "real/subdir-writeback": "full", "real/mr-record-limit": "long", "real/cli-arguments": "full"}
 
 
-def selected(*files, tier="default"):
+def selected(*files, tier="full"):
     selection = catalog.Selection(tier, [], changed.Changes(files))
     return {name for name, tier in TESTS.items() if selection.includes(name, tier)} - {"lint", "unit/tidy"}
 
@@ -27,7 +27,7 @@ class Selection(unittest.TestCase):
     def test_storage_selects_the_cases_about_copies_and_disks(self):
         for path in "kv/space/place.c", "raft/log/store.c", "raft/data/refill.c":
             for case in "copies-witness", "stores", "recover", "power-cut":
-                self.assertTrue(changed.Changes([path]).concern("real/" + case, "default"), (path, case))
+                self.assertTrue(changed.Changes([path]).concern("real/" + case, "full"), (path, case))
 
     def test_a_case_that_no_folder_selects_is_an_error(self):
         with tempfile.TemporaryDirectory() as top:
@@ -48,6 +48,17 @@ class Selection(unittest.TestCase):
     def test_any_other_file_selects_the_quick_tier(self):
         self.assertEqual(selected("meson.build"), {"unit/fs-ops", "unit/sim-lock-faults"})
         self.assertEqual(selected(), set())
+
+
+class Basic(unittest.TestCase):
+    def test_the_basic_tests_and_the_rest_are_the_full_suite(self):
+        basic, rest = catalog.Selection("basic", []), catalog.Selection("full", [], omitted=catalog.BASIC)
+        for name, tier in {**TESTS, **dict.fromkeys(catalog.BASIC, "full")}.items():
+            self.assertEqual(basic.includes(name, tier) + rest.includes(name, tier), tier != "long", name)
+        basic.require_matches()
+
+    def test_a_basic_test_that_has_disappeared_is_an_error(self):
+        self.assertRaisesRegex(SystemExit, "real/lab-raft", catalog.Selection("basic", []).require_matches)
 
 
 class Frozen(unittest.TestCase):

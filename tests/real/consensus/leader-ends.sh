@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: nothing
 # limit: 200
 # A leader that is stopped hands over, and one that is killed is noticed by its broken connections: with an election
 # timeout of 10 s the next one leads at once, or as soon as the dead one's word binds nobody any more (half of it). With

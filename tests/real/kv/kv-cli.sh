@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: fuse
 # limit: 300
 # writeback: long
 # tier: quick

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: nothing
 # limit: 900
 # show: yes
 # The lab's MapReduce suite by name on real processes, in the lab's mode: its files, its checks, its worker limits.

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: nothing
 # limit: 300
 # `quorumfs sim` runs, tells the same story twice for one seed, prints what the labs print, and refuses nonsense.
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,5 +1,5 @@
 # lib.sh - what the cases on real processes share. run.py gives each: QFS (the program), WORK (its own directory), TOP (the
-# checkout), TIER (quick, default or long). A case ends with 0, with 77 (skipped, its last line says why), or fails.
+# checkout), TIER (basic, quick, full or long). A case ends with 0, with 77 (skipped, its last line says why), or fails.
 set -eu
 D=$WORK/c                       # the cluster's directory
 M=$D/mnt                        # its mount
@@ -9,13 +9,28 @@ q() { "$QFS" "$@"; }
 say() { echo "--- $*"; }
 die() { echo "FAILED: $*" >&2; exit 1; }
 skip() { echo "skipped: $*"; exit 77; }
-[ -e /dev/fuse ] || skip "there is no /dev/fuse here"
-[ "$(id -u)" = 0 ] || skip "this case needs root"
+
+# A trial mount would turn a fault of quorumfs into a skip, so this examines only the machine.
+require_fuse() {
+    local cap_sys_admin=21
+    [ -e /dev/fuse ] || skip "there is no /dev/fuse here"
+    (: </dev/fuse) 2>/dev/null || skip "this user may not open /dev/fuse"
+    (( 0x$(awk '/^CapBnd/ { print $2 }' /proc/self/status) >> cap_sys_admin & 1 )) || skip "this container may not mount"
+    [ "$(id -u)" = 0 ] || { [ -u "$(command -v fusermount3)" ] && grep -q '^NoNewPrivs:.0' /proc/self/status; } ||
+        skip "fusermount3 cannot mount for this user"
+}
+# NEEDS is the case's header of that name.
+case ${NEEDS:-root} in
+nothing) ;;
+fuse) require_fuse ;;
+root) require_fuse; [ "$(id -u)" = 0 ] || skip "this case needs root" ;;
+*) die "the header 'needs' must be nothing, fuse or root" ;;
+esac
 
 # unmount_all PATTERN detaches the filesystems below WORK whose type matches, the newest first.
 unmount_all() {
     for m in $(awk -v w="$WORK/" -v type="$1" 'index($2, w) == 1 && $3 ~ type { print $2 }' /proc/mounts | tac); do
-        umount -f -l "$m" || true
+        umount -f -l "$m" || fusermount3 -uz "$m" || true
     done
 }
 

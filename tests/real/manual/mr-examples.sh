@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: fuse
 # limit: 900
 # writeback: long
 # tier: quick

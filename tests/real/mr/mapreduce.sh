@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# needs: fuse
 # limit: 900
 # writeback: long
 # Word count and inverted index over 16 documents, through the mount, with workers killed on the way and the leader, too.

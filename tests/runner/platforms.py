@@ -1,0 +1,89 @@
+"""Runs tests on other platforms: an old kernel, systemd, other Debian releases and arm64."""
+import os
+import subprocess
+import sys
+
+from . import TOP, catalog
+from .build import OPTIMIZED, QUICKSTART, Build, install_packages, run_quietly
+from .execute import Test, run_shared
+
+SUITES = {"12": "bookworm", "13": "trixie", "sid": "unstable"}
+SYSROOT = os.path.join(TOP, "build-arm64-sysroot")
+QEMU = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", os.path.join(SYSROOT, "root")]
+# Seeds from 100000 on draw further features.
+SEEDS = [*(f"--seed {seed}" for seed in (2, 6, 7, 100001, 100002, 100003)), "--mounts --seed 1", "--mounts --seed 2"]
+# These start arm64 programs or use system calls that QEMU's user mode lacks.
+NOT_EMULATED = set("""""".split())
+
+
+def script(*path):
+    return os.path.join(TOP, "tests", *path)
+
+
+def require_root(option):
+    if os.geteuid() != 0:
+        sys.exit(f"test: {option} needs root; use sudo")
+
+
+def suite_of(name):
+    """Returns Debian's name for a release such as 'debian-13', or None."""
+    name = name.lower().removeprefix("debian").lstrip("-: ")
+    return name if name in SUITES.values() else SUITES.get(name)
+
+
+def run_on_old_kernel(args):
+    if not args.build_dir:
+        install_packages("--tests", "--old-kernel")
+    build = Build(args.build_dir) if args.build_dir else Build(*OPTIMIZED)
+    build.make(["quorumfs"], args.jobs)
+    return subprocess.call([script("old-kernel", "run"), os.path.join(build.path, "quorumfs"), *args.names])
+
+
+def run_under_systemd():
+    require_root("--systemd")
+    cache = os.path.join(TOP, "build-systemd")
+    install_packages("--package", "--systemd")
+    return subprocess.call([script("systemd", "prepare"), cache]) or subprocess.call([script("systemd", "run"), cache])
+
+
+def run_in_distro(args):
+    require_root("--distro")
+    install_packages("--distro")
+    tier = [] if args.tier == "basic" else ["--" + args.tier]
+    return subprocess.call([script("platform", "distro"), suite_of(args.distro), *tier, *args.names])
+
+
+def emulated_programs(cross, selection, results):
+    for test in cross.tests:
+        name = "arm64/" + test["name"]
+        if "unit" not in catalog.suites(test) or not selection.includes(name, catalog.program_tier(test)):
+            continue
+        if test["name"] in NOT_EMULATED:
+            results.add("skipped", name, "it does not work in QEMU's user mode")
+            continue
+        program = catalog.program(cross, test, selection)
+        program.name, program.command = name, [*QEMU, *program.command]
+        yield program
+
+
+def seed_comparisons(native, cross, selection):
+    for options in SEEDS:
+        name = options.replace("--", "").replace(" ", "-")
+        if selection.includes("arm64/" + name, "quick"):
+            command = [script("platform", "same-seed"), options, os.path.join(native.path, "quorumfs"),
+                       *QEMU, os.path.join(cross.path, "quorumfs")]
+            yield Test("arm64/" + name, command, os.path.join(cross.path, f"test-{name}.log"), catalog.CASE_LIMIT)
+
+
+def run_on_arm64(args, selection, results):
+    require_root("--arm64")
+    run_quietly([script("platform", "arm64-sysroot"), SYSROOT])
+    native = Build(args.build_dir) if args.build_dir else Build(*QUICKSTART)
+    cross = Build("build-arm64", "--cross-file", os.path.join(SYSROOT, "cross.ini"), "-Ddebug=false", "-Dwerror=true")
+    tests = [*emulated_programs(cross, selection, results), *seed_comparisons(native, cross, selection)]
+    selection.require_matches()
+    native.make(["quorumfs"], args.jobs)
+    cross.make(["quorumfs", *(target for test in tests for target in test.targets)], args.jobs)
+    for test in tests:
+        test.alone = False
+    run_shared(tests, args.jobs, results)
