@@ -525,7 +525,7 @@ static void offered_space_is_writable(uint64_t seed)
 static void test_random_assignments(void **state)
 {
     struct sim_sums sums = {0};
-    for (uint64_t seed = 1; seed <= 2; seed++) {
+    for (uint64_t seed = 1; seed <= 4; seed++) {
         struct sim_swarm w;
         const sim_fault_set faults = SIM_FAULT(KILL) | SIM_FAULT(POWER) | SIM_FAULT(LOST_DISK) | SIM_FAULT(SLOW_DISK);
         sim_swarm_draw(seed, &faults, 0, &w);
