@@ -114,7 +114,7 @@ static void forsake(struct raft *r, const struct raft_msg *m)
     r->forsaken = true;
     r->leader = 0;
     trace_error(r->config.trace, "raft %" PRIu64 ": the leader, node %" PRIu64 ", lacks entries that are committed here, up to %" PRIu64
-                ": other members have lost data. This node has stopped replicating; see \"Committed entries are gone\" in "
+                ": other members have lost data. This node has stopped replicating; see \"A forked history\" in "
                 "TROUBLESHOOTING.md", r->config.id, m->from, r->commit);
 }
 
