@@ -4,6 +4,7 @@ cli_sources = files(
   'admin/locks.c',
   'admin/member.c',
   'admin/notify.c',
+  'admin/ok_to_stop.c',
   'admin/recover_options.c',
   'admin/revoke.c',
   'admin/scrub.c',

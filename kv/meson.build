@@ -73,6 +73,7 @@ kv_sources = files(
   'space/place_census.c',
   'space/place_plan.c',
   'space/place_view.c',
+  'space/removal.c',
   'space/safety.c',
   'store/alias.c',
   'store/at_risk.c',

@@ -128,6 +128,10 @@ membership of the original alone.
 	Leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data
 	cannot move. The command lists the files whose only copy is here.
 
+*--dry-run*
+	Print the space and the failures survived, before and after, and change nothing.
+	The exit code is 1 if the change would be refused.
+
 ## address
 
 *address* [_HOST_[:_PORT_]]
@@ -305,7 +309,9 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *copies* [_N_ | *auto* | *all*]
 	Show or set how many members keep each byte of file data. *auto* is three, or a majority of the voters
-	if that is more. *all* is every member that is not a witness, and applies until something else is set.
+	if that is more. Once the cluster has three voters, new members do not raise that number until
+	*copies auto* is run again. A higher number is refused if the data would not fit.
+	*all* is every member that is not a witness, and applies until something else is set.
 	A change needs the role admin, and lowering the number prints what the data will then survive.
 
 *--min* _N_
@@ -313,6 +319,10 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--repair-after* _TIME_
 	Copy a member's data again once it has been silent for this long. At first it is 30m.
+
+*--dry-run*
+	Print the space and the failures survived, before and after, and change nothing.
+	The exit code is 1 if the change would be refused.
 
 *--timeout* _TIME_
 	How long to wait for the cluster. The default is 30s.
@@ -345,7 +355,17 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	Stop moving the data of a member whose removal was interrupted, and keep the member.
 
 *member replace* _OLD_ _NEW_=_ADDR_ [*--force*]
-	Add _NEW_, wait until it has caught up and votes, and remove _OLD_ as above. Repeat the command after an interruption.
+	Add _NEW_, wait until it has caught up and votes, and remove _OLD_ as above. If _OLD_ is dead, wait until
+	the missing copies have been restored. Repeat the command after an interruption.
+
+*member ok-to-stop* _MEMBER_... [*--wait* _TIME_] [*--json*]
+	Exit with 0 if every file stays readable and writes continue while these members are stopped.
+	Otherwise, also without a quorum, print the reason and exit with 1. With *--wait*, keep checking for
+	this long. The command reserves nothing, so name all members that are to be down together.
+
+*--dry-run*
+	With *remove* or *replace*, print the space and the failures survived, before and after, and change nothing.
+	The exit code is 1 if the change would be refused.
 
 *--timeout* _TIME_
 	How long to wait. A change that has started continues. By default, the command shows the progress of a

@@ -6,7 +6,7 @@ _quorumfs_subcommands() {
     case $1 in
     quorumfs) sed -nE 's/^  ([a-z][a-z-]*) .*/\1/p' ;;
     "quorumfs kv") sed -nE 's/^  ([a-z]+) +\[?[-A-Z].*/\1/p' ;;
-    *) sed -nE "s/^(usage:)? +$1 ([a-z]+)( .*)?\$/\\2/p" ;;
+    *) sed -nE "s/^(usage:)? +$1 ([a-z][a-z-]*)( .*)?\$/\\2/p" ;;
     esac
 }
 

@@ -9,6 +9,7 @@
 #include "admin/client/drain.h"
 #include "base/format.h"
 #include "admin/client/member_name.h"
+#include "admin/client/preview.h"
 #include "admin/client/words.h"
 
 #include <jansson.h>
@@ -31,7 +32,7 @@ void admin_close(struct admin *j)
 
 /* ---- the leader ---- */
 
-static void refresh(struct admin *j)
+void admin_refresh(struct admin *j)
 {
     facts_free(&j->f);
     facts_ask(j->loop, &j->cluster, &j->f);
@@ -67,7 +68,7 @@ static bool all_have_a_leader(const struct cluster_facts *f)
 int admin_find_leader(struct admin *j)
 {
     for (uint64_t leaderless = now(j);;) {
-        refresh(j);
+        admin_refresh(j);
         if (j->f.leader >= 0) return EXIT_OK;
         bool soon = j->f.sound > j->f.voters / 2 || (j->f.empty && j->f.empty + j->f.sound == j->f.voters);
         if (!all_have_a_leader(&j->f)) leaderless = now(j);
@@ -222,10 +223,10 @@ static bool is_catching_up(struct admin *j, uint64_t id)
 static int await_data(struct admin *j, uint64_t id)
 {
     uint64_t position = 0, show_at = now(j) + PROGRESS_NS / 2;
-    refresh(j);
+    admin_refresh(j);
     for (bool waiting = is_catching_up(j, id); waiting && now(j) < j->deadline;) {
         pause_ms(POLL_MS);
-        refresh(j);
+        admin_refresh(j);
         const struct node_facts *n = facts_find(&j->f, id);
         if (!n || !n->answered) continue;
         waiting = is_catching_up(j, id);
@@ -263,12 +264,26 @@ int admin_move(struct admin *j, uint64_t id, const char *addr)
     return code;
 }
 
-int admin_add(struct admin *j, uint64_t id, const char *addr)
+static int check_addition(struct admin *j, uint64_t id, const char *addr)
 {
-    int code = is_member(j, id) ? EXIT_OK : check_candidate(j, id, addr);
-    if (!code && !(j->replacing && is_member(j, id))) code = ask(j, KV_ADMIN_ADD, id, addr, "added as a learner");
+    struct forecast_change change = {.promote[0] = j->learner ? 0 : id};
+    int code = check_candidate(j, id, addr);
+    if (code || j->replacing) return code;
+    preview_candidate(j, id, addr, &change);
+    return preview_check_join(j, &change);
+}
+
+static int enlist(struct admin *j, uint64_t id, const char *addr)
+{
+    int code = j->replacing && is_member(j, id) ? EXIT_OK : ask(j, KV_ADMIN_ADD, id, addr, "added as a learner");
     if (code || j->learner || is_voter(j, id)) return code;
     return admin_promote(j, id);
+}
+
+int admin_add(struct admin *j, uint64_t id, const char *addr)
+{
+    int code = is_member(j, id) ? EXIT_OK : check_addition(j, id, addr);
+    return code ? code : enlist(j, id, addr);
 }
 
 static bool majority_remains(const struct admin *j, uint64_t id)
@@ -288,9 +303,18 @@ static int drain_and_remove(struct admin *j, uint64_t id, bool succeeded)
     return code ? code : drain_abort(j, id, ask(j, KV_ADMIN_REMOVE, id, NULL, "removed"));
 }
 
+static int preview_removal(struct admin *j, uint64_t id)
+{
+    if (!is_member(j, id)) return fail(EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", id);
+    if (majority_remains(j, id)) return drain_check(j, id, false);
+    return fail(EXIT_FAILED, "the cluster would have no majority without node %" PRIu64 "; start or add voters first",
+                id);
+}
+
 int admin_remove(struct admin *j, uint64_t id)
 {
     unsigned voters = 0, running = 0;
+    if (j->dry_run) return preview_removal(j, id);
     for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n; n++) {
         if (!n->votes || n->member.id == id) continue;
         voters++;
@@ -309,6 +333,15 @@ int admin_remove(struct admin *j, uint64_t id)
     return code;
 }
 
+static int check_replacement(struct admin *j, uint64_t old, uint64_t id, const char *addr)
+{
+    struct forecast_change change = {.leave = old, .promote[0] = j->learner ? 0 : id};
+    int code = is_member(j, id) ? EXIT_OK : check_candidate(j, id, addr);
+    if (code) return code;
+    preview_candidate(j, id, addr, &change);
+    return drain_check_change(j, &change);
+}
+
 int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
 {
     if (j->learner && is_voter(j, old))
@@ -324,8 +357,10 @@ int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
                     (unsigned long long)old);
     if (!is_member(j, old) && !is_member(j, id))
         return fail(EXIT_FAILED, "there is no node %llu in the cluster", (unsigned long long)old);
-    int code = drain_check(j, old, true);
-    if (!code) code = admin_add(j, id, addr);
+    int code = check_replacement(j, old, id, addr);
+    if (code || j->dry_run) return code;
+    code = enlist(j, id, addr);
+    j->replacing = true;
     if (code) return code;
     if (!is_member(j, old)) {
         admin_say(j, old, slice_str("is no longer a member"));

@@ -17,6 +17,8 @@ struct admin {
     bool force;             /* a member is removed even if its data cannot move */
     bool started_drain;     /* this command has started to move a member's data away */
     bool abandons;          /* with `force`, it has given up on that data */
+    bool announced;         /* the user has been told how many copies remain */
+    bool dry_run;           /* a removal or a replacement is only checked, and its forecast is printed */
     bool json;              /* results are printed as JSON */
     struct cluster_facts f; /* what admin_find_leader() saw last */
 };
@@ -24,7 +26,9 @@ struct admin {
 void admin_open(struct admin *j, const struct cluster *cluster, uint64_t timeout_ms);
 void admin_close(struct admin *j);
 
-/* Asks all members for their status, and waits for an election that can succeed. */
+/* Asks all members for their status. */
+void admin_refresh(struct admin *j);
+/* Does the same, and waits for an election that can succeed. */
 int admin_find_leader(struct admin *j);
 
 /* Lists the members that reply, with the leader first. It needs a successful admin_find_leader(). */

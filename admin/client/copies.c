@@ -53,15 +53,17 @@ const char *copies_member_state(const struct kv_member_copies *member)
     return member->state == KV_MEMBER_DRAINING ? "draining" : member->state == KV_MEMBER_OUT ? "out" : "in";
 }
 
-const char *copies_obstacle(const struct kv_member_copies *member)
+const char *copies_obstacle(enum kv_stuck stuck)
 {
-    switch (member->stuck) {
+    switch (stuck) {
     case KV_STUCK_SPACE:
         return "the other members have too little free space";
     case KV_STUCK_MEMBERS:
         return "too few other storage members are reachable";
     case KV_STUCK_SOURCE:
         return "no member that has the data is reachable";
+    case KV_STUCK_STALLED:
+        return "the member that is to take the data has stopped fetching it";
     default:
         return NULL;
     }

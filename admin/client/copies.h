@@ -19,8 +19,8 @@ unsigned copies_storage_members(const struct kv_copies_status *status);
 struct words copies_setting(const struct kv_copies *settings);
 /* "in", "out" or "draining". */
 const char *copies_member_state(const struct kv_member_copies *member);
-/* Why the member's data does not move, or NULL. */
-const char *copies_obstacle(const struct kv_member_copies *member);
+/* Why data does not move, or NULL. */
+const char *copies_obstacle(enum kv_stuck stuck);
 /* Such as "1.5G at 100M/s, about 15 s left". */
 struct words copies_progress(uint64_t bytes, uint64_t rate);
 

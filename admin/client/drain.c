@@ -3,6 +3,7 @@
 
 #include "admin/client/at_risk.h"
 #include "admin/client/copies.h"
+#include "admin/client/preview.h"
 
 #define CALL_MS     30000
 #define POLL_MS     200
@@ -15,27 +16,42 @@ struct view {
     struct kv_copies_status status;
     struct kv_member_copies member;
     enum drain_step step;
+    enum kv_stuck obstacle; /* that the leader has met, or else that the forecast shows */
+    uint64_t bytes;
 };
 
-static struct view look(struct admin *j, uint64_t id, bool succeeded)
+static struct forecast_change removal_of(uint64_t id, bool succeeded)
 {
-    struct view v = {.member.id = id};
-    const struct node_facts *n = facts_find(&j->f, id);
+    return (struct forecast_change){.leave = id, .join.id = succeeded ? REMOVAL_ANY_SUCCESSOR : 0};
+}
+
+/* With --force, a removal that is going to fail still moves what it can. */
+static struct view look(struct admin *j, const struct forecast_change *change)
+{
+    struct safety_view members = copies_view(&j->f);
+    struct removal r = removal_judge(&members, change);
+    struct view v = {.member.id = change->leave, .step = r.step, .bytes = r.bytes};
     copies_of_cluster(&j->f, &v.status);
-    if (kv_copies_member(&v.status, id)) v.member = *kv_copies_member(&v.status, id);
-    v.step = drain_step(&v.status, id, n && n->answered && !n->stranger, succeeded);
+    if (kv_copies_member(&v.status, change->leave)) v.member = *kv_copies_member(&v.status, change->leave);
+    if (j->force && v.step == DRAIN_BLOCKED && v.status.placing && v.member.held_bytes) v.step = DRAIN_MOVE;
+    v.obstacle = v.member.stuck || v.step != DRAIN_BLOCKED ? v.member.stuck : r.obstacle;
     return v;
+}
+
+static bool is_draining(struct admin *j, uint64_t id)
+{
+    return look(j, &(struct forecast_change){.leave = id}).member.state == KV_MEMBER_DRAINING;
 }
 
 static uint64_t now(const struct admin *j) { return clock_now(io_clock(j->loop)); }
 
 /* Until the members have reported to a new leader, it assumes that any of them may have the last copy. */
-static int look_steadily(struct admin *j, uint64_t id, bool succeeded, struct view *v)
+static int look_steadily(struct admin *j, const struct forecast_change *change, struct view *v)
 {
     int code = EXIT_OK;
     for (uint64_t end = now(j) + REPORTS_NS; !code; code = admin_find_leader(j)) {
-        *v = look(j, id, succeeded);
-        if (v->step != DRAIN_STRANDED || now(j) >= end) break;
+        *v = look(j, change);
+        if ((v->step != DRAIN_STRANDED && v->step != DRAIN_BLOCKED) || now(j) >= end) break;
         pause_ms(POLL_MS);
     }
     return code;
@@ -95,25 +111,36 @@ static int refuse(struct admin *j, const struct view *v)
     return fail(EXIT_FAILED,
                 "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it is "
                 "removed anyway and that data %s",
-                id, sized(v->member.held_bytes).text, copies_obstacle(&v->member),
-                v->member.stuck == KV_STUCK_SOURCE ? "Bring back the members and disks that `quorumfs status` reports"
-                                                   : "Add or start a member, delete files, or lower `quorumfs copies`",
+                id, sized(v->bytes).text, copies_obstacle(v->obstacle),
+                v->obstacle >= KV_STUCK_SOURCE ? "Bring back the members and disks that `quorumfs status` reports"
+                                               : "Add or start a member, delete files, or lower `quorumfs copies`",
                 v->member.last_copy_bytes ? "is lost or has fewer copies" : "has fewer copies");
+}
+
+int drain_check_change(struct admin *j, const struct forecast_change *change)
+{
+    struct view v;
+    if (j->force && !j->dry_run) return EXIT_OK;
+    int code = look_steadily(j, change, &v);
+    if (code) return code;
+    if (j->dry_run) preview_print(j, change);
+    if (v.step == DRAIN_DONE || v.step == DRAIN_MOVE) return EXIT_OK;
+    if (!j->force || (v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1)) return refuse(j, &v);
+    drain_list_last_copies(&j->f, change->leave);
+    return EXIT_OK;
 }
 
 int drain_check(struct admin *j, uint64_t id, bool succeeded)
 {
-    struct view v;
-    if (j->force) return EXIT_OK;
-    int code = look_steadily(j, id, succeeded, &v);
-    return code || v.step == DRAIN_DONE || v.step == DRAIN_MOVE ? code : refuse(j, &v);
+    const struct forecast_change change = removal_of(id, succeeded);
+    return drain_check_change(j, &change);
 }
 
 int drain_abort(struct admin *j, uint64_t id, int code)
 {
     if (code == EXIT_FAILED && j->started_drain && set_draining(j, id, false) == EXIT_OK)
         j->started_drain = false;
-    else if (code && (j->started_drain || look(j, id, false).member.state == KV_MEMBER_DRAINING))
+    else if (code && (j->started_drain || is_draining(j, id)))
         fail(code,
              "node %" PRIu64 " is still draining; repeat the command, or keep the node with `quorumfs member remove "
              "%" PRIu64 " --cancel`",
@@ -124,14 +151,13 @@ int drain_abort(struct admin *j, uint64_t id, int code)
 /* ---- moving the data ---- */
 
 /* Returns 0 when `v` shows that the data has moved, or that it cannot. */
-static int await_move(struct admin *j, struct view *v, bool succeeded)
+static int await_move(struct admin *j, struct view *v, const struct forecast_change *change)
 {
     uint64_t id = v->member.id, least = UINT64_MAX, unstuck = now(j), show_at = now(j);
     for (bool seen = false; v->step == DRAIN_MOVE;) {
-        if (v->member.held_bytes < least && !j->strict)
-            j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
-        least = v->member.held_bytes;
-        if (!v->member.stuck) unstuck = now(j);
+        if (v->bytes < least && !j->strict) j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
+        least = v->bytes;
+        if (!v->obstacle) unstuck = now(j);
         if (now(j) - unstuck >= STUCK_NS) break;
         if (seen && v->member.state != KV_MEMBER_DRAINING) {
             j->started_drain = false;
@@ -139,32 +165,46 @@ static int await_move(struct admin *j, struct view *v, bool succeeded)
         }
         seen = v->member.state == KV_MEMBER_DRAINING;
         if (now(j) >= j->deadline)
-            return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->member.held_bytes).text);
+            return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->bytes).text);
         if (now(j) >= show_at) {
             fprintf(stderr, "moving data off node %" PRIu64 ": %s\n", id,
-                    copies_progress(v->member.held_bytes, v->status.move_rate).text);
+                    copies_progress(v->bytes, v->status.move_rate).text);
             show_at = now(j) + PROGRESS_NS;
         }
         pause_ms(POLL_MS);
         int code = admin_find_leader(j);
-        if (!code) code = look_steadily(j, id, succeeded, v);
+        if (!code) code = look_steadily(j, change, v);
         if (code) return code;
     }
     return EXIT_OK;
 }
 
+static void announce_fewer_copies(const struct admin *j, const struct view *v, const struct forecast_change *change)
+{
+    unsigned after = preview_forecast(&j->f, change).copies;
+    if (j->replacing || j->announced || after >= v->status.effective ||
+        (v->step != DRAIN_DONE && v->step != DRAIN_MOVE))
+        return;
+    fprintf(stderr, "without node %" PRIu64 ", the cluster keeps %s of the data instead of %" PRIu32 "\n",
+            change->leave, counted(after, "copy", "copies").text, v->status.effective);
+}
+
 int drain_run(struct admin *j, uint64_t id, bool succeeded)
 {
-    struct view v = look(j, id, succeeded);
+    struct forecast_change change = {.leave = id};
+    struct view v = look(j, &change);
     if (j->abandons) return EXIT_OK;
-    /* --force overrides the minimum, but still saves the data. */
-    succeeded |= j->force && copies_storage_members(&v.status) > 1;
-    int code = look_steadily(j, id, succeeded, &v);
+    /* A successor or --force overrides the minimum, but the data is still saved on the present members. */
+    struct kv_copies settings = v.status.settings;
+    settings.min = 1;
+    if (succeeded || j->force) change.settings = &settings;
+    int code = look_steadily(j, &change, &v);
+    if (!code) announce_fewer_copies(j, &v, &change);
     if (!code && v.step == DRAIN_MOVE && v.member.state != KV_MEMBER_DRAINING) {
         code = set_draining(j, id, true);
         j->started_drain = !code;
     }
-    if (!code) code = await_move(j, &v, succeeded);
+    if (!code) code = await_move(j, &v, &change);
     if (!code && v.step != DRAIN_DONE && (!j->force || v.step == DRAIN_TOO_FEW)) code = refuse(j, &v);
     if (code || v.step == DRAIN_DONE) return drain_abort(j, id, code);
     drain_list_last_copies(&j->f, id);
@@ -178,8 +218,30 @@ int drain_cancel(struct admin *j, uint64_t id)
 {
     const struct node_facts *n = facts_find(&j->f, id);
     if (!n || !n->is_member) return fail(EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", id);
-    bool draining = look(j, id, false).member.state == KV_MEMBER_DRAINING;
+    bool draining = is_draining(j, id);
     int code = draining ? set_draining(j, id, false) : EXIT_OK;
     if (!code) admin_say(j, id, slice_str(draining ? "stays a member, and keeps data again" : "is not being removed"));
     return code;
+}
+
+/* ---- after the removal of a dead member ---- */
+
+void drain_await_repair(struct admin *j)
+{
+    struct kv_copies_status s = {0};
+    uint64_t least = UINT64_MAX, moving_at = now(j), show_at = now(j) + PROGRESS_NS;
+    for (;; pause_ms(POLL_MS)) {
+        if (admin_find_leader(j) || !copies_of_cluster(&j->f, &s) || !s.placing) return;
+        uint64_t left = s.short_bytes - s.bytes_by_copies[0];
+        if (!left) return;
+        if (left < least && !j->strict) j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
+        if (left < least || (s.moving_bytes && !s.stuck)) moving_at = now(j);
+        least = left;
+        if (now(j) - moving_at >= STUCK_NS || (j->strict && now(j) >= j->deadline)) break;
+        if (now(j) < show_at) continue;
+        fprintf(stderr, "restoring copies: %s\n", copies_progress(left, s.move_rate).text);
+        show_at = now(j) + PROGRESS_NS;
+    }
+    fail(EXIT_OK, "warning: %s of file data still has fewer than %s; see `quorumfs status`", sized(least).text,
+         counted(s.effective, "copy", "copies").text);
 }

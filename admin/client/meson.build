@@ -15,6 +15,7 @@ cluster_sources = files(
   'member_name.c',
   'mount_record.c',
   'mount_table.c',
+  'preview.c',
   'proc.c',
   'reissue.c',
   'renewal.c',

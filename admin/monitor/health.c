@@ -69,7 +69,8 @@ static const char *replication_fault(const struct cluster_facts *f, const struct
 static bool is_low_on_space(const struct node_facts *n)
 {
     uint64_t limit = min_u64(status_or(n->status.disk_total, UINT64_MAX) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
-    return status_below(n->status.disk_avail, limit) || safety_log_is_full(&n->status);
+    return status_below(n->status.disk_avail, limit) || status_nonzero(n->status.log_blocked) ||
+           status_nonzero(n->status.snapshot_lacks_bytes);
 }
 
 /* A small disk can be too full for new data while most of it is free, because the log keeps a reserve. */
@@ -151,26 +152,52 @@ static bool is_cloned(const struct cluster_facts *f, const struct node_facts *me
 
 /* ---- the verdict ---- */
 
+/* With bands, the cluster can have space although a voter that it may soon need has none. */
+static bool lacks_log_space(const struct cluster_facts *f, const struct node_facts *n)
+{
+    struct safety_view view = copies_view(f);
+    struct forecast_input in;
+    const struct budget *b = &in.census.budget;
+    safety_input(&view, &in);
+    plan_set full = in.working & b->voters & ~forecast_logs_with_space(b);
+    return b->placing && budget_available(b) && full & budget_find(b, n->member.id);
+}
+
+static bool has_stalled(const struct cluster_facts *f, const struct node_facts *n)
+{
+    struct kv_copies_status copies;
+    const struct kv_member_copies *member =
+        copies_of_cluster(f, &copies) ? kv_copies_member(&copies, n->member.id) : NULL;
+    return member && member->stalled;
+}
+
+void health_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n)
+{
+    add(problems, n, replication_fault(f, n));
+    char *lack = n->stranger ? NULL : catch_up_text(n);
+    add(problems, n, lack);
+    free(lack);
+    if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
+    disks_problems(problems, n);
+    if (is_low_on_space(n))
+        add(problems, n, "is low on disk space");
+    else if (lacks_log_space(f, n))
+        add(problems, n, "has too little disk space to take new writes");
+    if (has_stalled(f, n)) add(problems, n, "has stopped fetching the file data that it was assigned; see its log");
+    if (status_nonzero(n->status.lost_parts)) add(problems, n, "reports lost file data");
+    if (status_nonzero(n->status.scrub_last_unrepaired))
+        add(problems, n, "has damage that its last scrub could not repair");
+    if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
+}
+
 json_t *health_problems(const struct cluster_facts *f)
 {
     json_t *problems = json_array();
     struct safety_view view = copies_view(f);
     const char *outage = safety_has_majority(&view) ? safety_outage(&view) : "no leader with a quorum is reachable";
     if (outage) json_array_append_new(problems, json_string(outage));
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (!n->is_member) continue;
-        add(problems, n, replication_fault(f, n));
-        char *lack = n->stranger ? NULL : catch_up_text(n);
-        add(problems, n, lack);
-        free(lack);
-        if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
-        disks_problems(problems, n);
-        if (is_low_on_space(n)) add(problems, n, "is low on disk space");
-        if (status_nonzero(n->status.lost_parts)) add(problems, n, "reports lost file data");
-        if (status_nonzero(n->status.scrub_last_unrepaired))
-            add(problems, n, "has damage that its last scrub could not repair");
-        if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
-    }
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member) health_member_problems(problems, f, n);
     struct kv_copies_status copies;
     bool has_copies = copies_of_cluster(f, &copies);
     if (has_copies) placement_problems(problems, &copies);

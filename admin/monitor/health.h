@@ -11,8 +11,7 @@
 const char *health_outage(const struct cluster_facts *f);
 /* Returns true if the cluster completes operations. */
 bool health_has_quorum(const struct cluster_facts *f);
-/* The number of further voters that can fail without stopping the cluster or taking the last copy of some data away.
- * Those that lack data do not count. */
+/* The number of further members that can fail while every file stays readable and writes continue. */
 unsigned health_survives(const struct cluster_facts *f);
 /* The same as a phrase, such as "survives 1 failure: 3 of 3 voters working". */
 struct words health_summary(const struct cluster_facts *f);
@@ -20,6 +19,8 @@ struct words health_summary(const struct cluster_facts *f);
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n);
 /* Returns a new array with one sentence for each problem. The sentences contain no file names. */
 json_t *health_problems(const struct cluster_facts *f);
+/* Appends those that concern one member. */
+void health_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n);
 /* "ok", "degraded" or "unavailable". */
 const char *health_name(const struct cluster_facts *f, const json_t *problems);
 /* Why a node cannot take part in its cluster, judged from its own status alone, or NULL if it can. */

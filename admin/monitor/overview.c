@@ -40,6 +40,9 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     json_object_set_new(member, "member_role", json_string(status_role(f, n)));
     json_object_set_new(member, "disks", disks_json(n));
     if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
+    json_t *problems = json_array();
+    if (n->is_member) health_member_problems(problems, f, n);
+    json_object_set_new(member, "problems", problems);
     if (!answered) return member;
     for (const struct status_field *field = status_fields; field->name; field++)
         if (field->page != STATUS_HIDDEN) json_object_set_new(member, field->name, describe_field(&n->status, field));

@@ -115,10 +115,11 @@ function drawChart({ id, series, step, format }, samples) {
 
 function memberRow(m, leader) {
   const row = element("tr", "", m.id === leader ? "leader" : m.answered ? "" : "down");
-  const disk = m.answered ? `${bytes(m.disk_avail)} of ${bytes(m.disk_total)}` : UNKNOWN;
+  row.classList.toggle("faulty", m.problems.length > 0);
+  row.title = m.problems.join("\n");
   const cells = [m.id, m.answered ? m.role : "no answer", m.member_role, m.host ?? UNKNOWN, m.address,
     m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
-    bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes), disk];
+    bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes)];
   row.append(...cells.map(text => element("td", text)));
   return row;
 }
@@ -153,6 +154,10 @@ function setTable(id, rows) {
   }));
 }
 
+function markFaulty(id, faults) {
+  faults.forEach((fault, i) => byId(id).rows[i].classList.toggle("faulty", Boolean(fault)));
+}
+
 // Leaves an unchanged list alone, so that the reader can select its text.
 function setList(id, items) {
   const rows = byId(id).children;
@@ -170,27 +175,46 @@ function drawHealth(health, problems, summary = "") {
   setList("problems", problems);
 }
 
-function copiesLines(c) {
+function copiesLines(c, clusterSurvives, snapshotBytes) {
   const copies = n => n === 0 ? "no reachable copy" : n === 1 ? "1 copy" : `${n} copies`;
   const survives = c.survives ? `the loss of ${c.survives} member${c.survives > 1 ? "s" : ""}` : "no failure";
   const amounts = c.bytes_by_copies.flatMap((size, n) => size ? [`${bytes(size)} with ${copies(n)}`] : []).reverse();
   const rate = c.move_bytes_per_second ? ` at ${bytes(c.move_bytes_per_second)}/s` : "";
-  return [`Setting: ${c.setting} (${copies(c.copies)}). The data survives ${survives}.`,
-    ...amounts.length ? [amounts.join(", ")] : [], ...c.moving_bytes ? [`Moving ${bytes(c.moving_bytes)}${rate}`] : []];
+  const caveat = c.survives > clusterSurvives ? ", but the cluster may then stop" : "";
+  const total = c.bytes_by_copies.reduce((sum, size) => sum + size, 0);
+  const retained = snapshotBytes ? `, including ${bytes(snapshotBytes)} that only snapshots keep` : "";
+  return [`Setting: ${c.setting} (${copies(c.copies)}). The data survives ${survives}${caveat}.`,
+    total && `${bytes(total)} is stored${retained}: ${amounts.join(", ")}.`,
+    c.obstacle ? `Copying is stuck, because ${c.obstacle}.` : c.moving_bytes && `Moving ${bytes(c.moving_bytes)}${rate}.`,
+  ].filter(Boolean);
 }
 
-function drawCopies(c) {
+function placementOf(m) {
+  if (m.state !== "in") return m.state;
+  return !m.reachable ? "unreachable" : m.witness ? "witness" : "stores data";
+}
+
+function drawCopies(status, leader) {
+  const c = status.copies;
   byId("copies").closest("section").hidden = !c;
   if (!c) return;
-  setList("copies", copiesLines(c));
-  setTable("holders", c.members.map(m => [m.id, m.state !== "in" ? m.state : m.witness ? "witness" : "stores data",
-    bytes(m.held_bytes), bytes(m.last_copy_bytes)]));
+  setList("copies", copiesLines(c, status.survives, leader?.snapshot_bytes));
+  setTable("holders", c.members.map(m => [m.id, placementOf(m), bytes(m.held_bytes), bytes(m.last_copy_bytes)]));
+  markFaulty("holders", c.members.map(m => !m.reachable || m.obstacle));
+}
+
+// Releases before 0.4.0 report only the space of their one disk.
+function disksOf(m) {
+  if (m.disks.length || !m.answered) return m.disks;
+  return [{ path: UNKNOWN, state: UNKNOWN, used_bytes: m.log_disk_bytes, free_bytes: m.disk_avail, size_bytes: m.disk_total }];
 }
 
 function drawDisks(members) {
-  const disks = members.flatMap(m => m.disks.map(disk => ({ ...disk, id: m.id })));
+  const disks = members.flatMap(m => disksOf(m).map(disk => ({ ...disk, id: m.id })));
   byId("disks").closest("section").hidden = disks.length === 0;
-  setTable("disks", disks.map(d => [d.id, d.path, d.state, bytes(d.used_bytes), `${bytes(d.free_bytes)} of ${bytes(d.size_bytes)}`]));
+  const space = d => d.size_bytes ? [bytes(d.used_bytes), `${bytes(d.free_bytes)} of ${bytes(d.size_bytes)}`] : [UNKNOWN, UNKNOWN];
+  setTable("disks", disks.map(d => [d.id, d.path, d.state, ...space(d)]));
+  markFaulty("disks", disks.map(d => d.faulty));
   setList("disk-notes", disks.filter(d => d.note).map(d => `Node ${d.id}, ${d.path}: ${d.note}`));
 }
 
@@ -203,12 +227,13 @@ function drawStatus(status) {
   byId("files").textContent = count(leader?.files);
   byId("snapshots").textContent = leader?.snapshots ? `${count(leader.snapshots)} (${bytes(leader.snapshot_bytes)})` : count(leader?.snapshots);
   const pooled = status.copies?.size_bytes > 0;
-  byId("free-title").textContent = pooled ? "Free space" : "Free on the fullest disk";
+  byId("free-title").textContent = pooled ? "Free for new files" : "Free on the fullest disk";
   byId("free").textContent = bytes(pooled ? status.copies.available_bytes : Math.min(...answering.map(m => m.disk_avail)));
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
-  drawCopies(status.copies);
+  drawCopies(status, leader);
   drawDisks(status.members);
   setTable("upkeep", status.members.map(upkeepCells));
+  markFaulty("upkeep", status.members.map(m => m.scrub_last_unrepaired));
   byId("volumes").closest("section").hidden = status.volumes.length === 0;
   setTable("volumes", status.volumes.map(v => [v.path, bytes(v.bytes), bytes(v.max_bytes), count(v.files), count(v.max_files)]));
   setTable("mounts", status.mount_details.map(m => [m.name, m.mode ?? UNKNOWN, date(m.tls_expires)]));

@@ -13,6 +13,11 @@ static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *statu
                     sized(status->bytes_by_copies[copies]).text);
 }
 
+static bool is_stuck(const struct kv_copies_status *status)
+{
+    return status->stuck && (status->moving_bytes || status->short_bytes);
+}
+
 void placement_print(FILE *to, const struct kv_copies_status *status)
 {
     const struct kv_copies *settings = &status->settings;
@@ -23,7 +28,10 @@ void placement_print(FILE *to, const struct kv_copies_status *status)
     else
         fputs("; the data survives no failure\n", to);
     print_bytes_by_copies(to, status);
-    if (status->moving_bytes)
+    if (is_stuck(status))
+        fprintf(to, "stuck: %s, because %s\n", sized(max_u64(status->moving_bytes, status->short_bytes)).text,
+                copies_obstacle(status->stuck));
+    else if (status->moving_bytes)
         fprintf(to, "moving: %s\n", copies_progress(status->moving_bytes, status->move_rate).text);
     for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
         if (m->state == KV_MEMBER_IN) continue;
@@ -55,7 +63,7 @@ void placement_print_rules(FILE *to, const struct kv_copies *settings)
 static json_t *member_json(const struct kv_member_copies *m)
 {
     json_t *object = json_pack("{sI sb sb ss ss?}", "id", (json_int_t)m->id, "witness", m->witness, "reachable",
-                               m->reachable, "state", copies_member_state(m), "obstacle", copies_obstacle(m));
+                               m->reachable, "state", copies_member_state(m), "obstacle", copies_obstacle(m->stuck));
     json_set_number(object, "held_bytes", m->held_bytes);
     json_set_number(object, "last_copy_bytes", m->last_copy_bytes);
     return object;
@@ -74,6 +82,8 @@ json_t *placement_json(const struct kv_copies_status *status)
     json_set_number(object, "short_bytes", status->short_bytes);
     json_set_number(object, "moving_bytes", status->moving_bytes);
     json_set_number(object, "move_bytes_per_second", status->move_rate);
+    json_object_set_new(object, "obstacle",
+                        is_stuck(status) ? json_string(copies_obstacle(status->stuck)) : json_null());
     for (uint32_t copies = 0; copies <= status->nmembers; copies++)
         json_array_append_new(by_copies, json_integer((json_int_t)status->bytes_by_copies[copies]));
     for (uint32_t i = 0; i < status->nmembers; i++) json_array_append_new(members, member_json(&status->members[i]));
@@ -93,10 +103,12 @@ void placement_problems(json_t *problems, const struct kv_copies_status *status)
         json_array_append_new(problems, json_sprintf("%s of file data has fewer than %s",
                                                      sized(status->short_bytes - unreachable).text,
                                                      counted(status->effective, "copy", "copies").text));
+    if (status->stuck && status->short_bytes > unreachable)
+        json_array_append_new(problems, json_sprintf("the repair is stuck: %s", copies_obstacle(status->stuck)));
     for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
         if (m->stuck && m->held_bytes)
-            json_array_append_new(
-                problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id, copies_obstacle(m)));
+            json_array_append_new(problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id,
+                                                         copies_obstacle(m->stuck)));
 }
 
 bool placement_limits_space(const struct kv_copies_status *status)

@@ -9,6 +9,7 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/identity.h"
 #include "admin/setup/up.h"
+#include "admin/setup/membership.h"
 
 #define SYSTEM_LOCK "/run/quorumfs-setup.pid"
 #define ASK_MS      2000
@@ -151,6 +152,7 @@ int host_reconfigure(struct machine *m, const struct machine *changed)
 {
     struct machine next = *changed;
     bool other_data = strcmp(m->data, changed->data) != 0;
+    membership_warn_of_restart(m);
     int code = host_of(m)->stop_node(m);
     if (code) return code;
     code = restart_with(&next, other_data);

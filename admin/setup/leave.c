@@ -107,7 +107,16 @@ static int leave(struct machine *m, bool force)
     return code ? code : machine_save(m, STAGE_LEFT);
 }
 
-int setup_leave(const char *dir, bool force)
+static int preview(struct machine *m, bool force)
+{
+    bool is_member = m->stage < STAGE_LEAVING && may_be_member(m) && !is_revoked(m);
+    int code = is_member ? check_copy(m, force) : EXIT_OK;
+    if (code || (is_member && !m->is_copy)) return code ? code : membership_preview_exit(m, force);
+    printf("leaving removes no member, so the space and the failures survived stay the same\n");
+    return EXIT_OK;
+}
+
+int setup_leave(const char *dir, bool force, bool dry_run)
 {
     struct machine m;
     int lock = -1, code = host_open("leave", dir, &m, &lock);
@@ -116,8 +125,12 @@ int setup_leave(const char *dir, bool force)
         return fail(EXIT_FAILED,
                     "%s was not set up by `quorumfs init` or `join`; to remove a node, use `quorumfs member remove`",
                     machine_subject(&m));
-    if (m.stage != STAGE_LEFT) code = leave(&m, force);
+    if (dry_run)
+        code = preview(&m, force);
+    else if (m.stage != STAGE_LEFT)
+        code = leave(&m, force);
     close(lock);
+    if (dry_run) return code;
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
     for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
     return code;

@@ -9,6 +9,7 @@
 #include "admin/client/catch_up.h"
 #include "admin/client/copies.h"
 #include "admin/client/drain.h"
+#include "admin/client/preview.h"
 #include "admin/setup/host.h"
 
 #define POLL_MS    200
@@ -103,7 +104,29 @@ static int catch_up(const struct machine *m)
     return code;
 }
 
-int membership_enter(const struct machine *m)
+static const struct node_facts *other_learner(const struct cluster_facts *f, uint64_t own)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member && !n->votes && n->member.id != own && n->answered && status_nonzero(n->status.leader))
+            return n;
+    return NULL;
+}
+
+/* The votes are those that promote() or the replacement is going to give. */
+static int preview_entry(const struct machine *m, struct admin *a, uint64_t replaces)
+{
+    const struct node_facts *old = replaces ? find_member(&a->f, replaces) : NULL;
+    const struct node_facts *other = a->f.voters == 1 && !old ? other_learner(&a->f, m->node.id) : NULL;
+    bool votes = old ? old->votes : a->f.voters > 1 || other;
+    struct forecast_change change = {.leave = replaces,
+                                     .promote = {votes ? m->node.id : 0, other ? other->member.id : 0}};
+    preview_candidate(a, m->node.id, m->node.addr, &change);
+    if (change.join.disk_bytes) preview_print(a, &change);
+    a->replacing = replaces != 0;
+    return old ? drain_check_change(a, &change) : EXIT_OK;
+}
+
+int membership_enter(const struct machine *m, uint64_t replaces)
 {
     struct admin a;
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
@@ -117,17 +140,10 @@ int membership_enter(const struct machine *m)
                               "and repeat the command");
     if (!code && moved) code = admin_remove(&a, m->node.id);
     if (!code && moved) code = admin_find_leader(&a);
+    if (!code && (moved || missing)) code = preview_entry(m, &a, replaces);
     if (!code && (moved || missing)) code = admin_add(&a, m->node.id, m->node.addr);
     admin_close(&a);
     return code ? code : catch_up(m);
-}
-
-static const struct node_facts *other_learner(const struct cluster_facts *f, uint64_t own)
-{
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && !n->votes && n->member.id != own && n->answered && status_nonzero(n->status.leader))
-            return n;
-    return NULL;
 }
 
 /* Two voters survive no failure and have twice the chances of one, so the second node waits for the third. The other
@@ -158,6 +174,7 @@ int membership_promote(const struct machine *m)
     struct admin a;
     int code = reach(m, PROMOTE_MS, &a);
     if (!code) code = promote(m, &a);
+    if (!code) preview_suggest_copies(stdout, &a.f);
     admin_close(&a);
     return code;
 }
@@ -187,6 +204,19 @@ void membership_list_last_copies(const struct machine *m)
     struct cluster_facts f;
     if (survey(m, "leave", &f)) return;
     drain_list_last_copies(&f, m->node.id);
+    facts_free(&f);
+}
+
+void membership_warn_of_restart(const struct machine *m)
+{
+    struct cluster_facts f;
+    if (m->stage < STAGE_MEMBER || !m->node.id || survey(m, "join", &f)) return;
+    const struct node_facts *own = find_member(&f, m->node.id);
+    bool matters = own && own->answered && f.leader >= 0;
+    char *objection = matters ? preview_objection(&f, &(struct forecast_change){.stop[0] = m->node.id}) : NULL;
+    if (objection)
+        fail(EXIT_OK, "warning: restarting node %" PRIu64 " interrupts the cluster: %s", m->node.id, objection);
+    free(objection);
     facts_free(&f);
 }
 
@@ -224,7 +254,13 @@ static int refuse_losing_majority(const struct cluster_facts *f, bool forced)
     return EXIT_FAILED;
 }
 
-int membership_check_exit(const struct machine *m, bool forced)
+/* The only voter first gives its vote to a learner. */
+static const struct node_facts *heir_of(const struct machine *m, struct cluster_facts *f)
+{
+    return is_only_voter(m, f) ? other_learner(f, m->node.id) : NULL;
+}
+
+static int check_exit(const struct machine *m, bool forced, bool dry_run)
 {
     struct admin a;
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
@@ -237,10 +273,17 @@ int membership_check_exit(const struct machine *m, bool forced)
     else if (!code && !is_only_voter(m, &a.f) && !membership_survives_exit(&a.f, m->node.id))
         code = refuse_losing_majority(&a.f, forced);
     a.force = forced;
-    if (!code) code = drain_check(&a, m->node.id, false);
+    a.dry_run = dry_run;
+    const struct node_facts *heir = heir_of(m, &a.f);
+    const struct forecast_change change = {.leave = m->node.id, .promote[0] = heir ? heir->member.id : 0};
+    if (!code) code = drain_check_change(&a, &change);
     admin_close(&a);
     return code;
 }
+
+int membership_check_exit(const struct machine *m, bool forced) { return check_exit(m, forced, false); }
+
+int membership_preview_exit(const struct machine *m, bool forced) { return check_exit(m, forced, true); }
 
 int membership_drain(const struct machine *m, bool forced, bool *abandons)
 {
@@ -267,7 +310,8 @@ int membership_exit(const struct machine *m, bool forced, bool abandons)
     int code = reach(m, ADMIN_TIMEOUT_MS, &a);
     a.force = forced;
     a.abandons = abandons;
-    const struct node_facts *heir = !code && is_only_voter(m, &a.f) ? other_learner(&a.f, m->node.id) : NULL;
+    a.announced = true;
+    const struct node_facts *heir = code ? NULL : heir_of(m, &a.f);
     if (heir) code = drain_abort(&a, m->node.id, admin_promote(&a, heir->member.id));
     if (heir && !code) code = admin_find_leader(&a);
     if (!code && find_member(&a.f, m->node.id)) code = admin_remove(&a, m->node.id);

@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "admin/client/admin.h"
 #include "admin/client/diagnose.h"
+#include "admin/client/preview.h"
 #include "admin/monitor/placement.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
@@ -13,7 +14,7 @@ struct copies_args {
     uint64_t timeout_ms, out_after_ms;
     struct kv_copies wanted;
     uint32_t which; /* the settings that were given */
-    bool json;
+    bool json, dry_run;
 };
 
 #define FIELD(member) OPTION_FIELD(struct copies_args, member)
@@ -25,6 +26,8 @@ static const struct option_row options[] = {
     {"--repair-after TIME", OPTION_TIME, FIELD(out_after_ms),
      "copy a member's data again once it has been silent for this long (at first 30m)", .min = 1000,
      .max = KV_OUT_AFTER_MAX_S * UINT64_C(1000)},
+    {"--dry-run", OPTION_ON, FIELD(dry_run),
+     "print the space and the failures survived, before and after, and change nothing"},
     OPTION_CLIENT(FIELD(spec)),
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
      .max = KV_ADMIN_WAIT_MAX_MS},
@@ -34,10 +37,11 @@ static const struct option_row options[] = {
 
 static const struct command_line command_line = {
     .name = "copies",
-    .usage = "usage: quorumfs copies [N | auto | all] [--min N] [--repair-after TIME]\n"
+    .usage = "usage: quorumfs copies [N | auto | all] [--min N] [--repair-after TIME] [--dry-run]\n"
              "\n"
              "Shows or sets how many members keep each byte of file data. `auto` is three, or a majority of the "
-             "voters if that is more. `all` is every member that is not a witness. The cluster then copies or "
+             "voters if that is more; once there are three voters, new members do not raise it. `all` is every member "
+             "that is not a witness. The cluster then copies or "
              "deletes data in the background.\n",
     .notes = "A change needs the role admin.\n",
     .options = options,
@@ -68,6 +72,7 @@ static int parse(int argc, char **argv, struct copies_args *a)
     a->wanted.out_after_s = (uint32_t)((a->out_after_ms + 999) / 1000);
     a->which = (parsed.count ? KV_COPIES_SET_COPIES : 0u) | (a->wanted.min ? KV_COPIES_SET_MIN : 0u) |
                (a->out_after_ms ? KV_COPIES_SET_OUT_AFTER : 0u);
+    if (a->dry_run && !a->which) return usage_error("copies", "--dry-run needs a change, as in `copies 2 --dry-run`");
     return EXIT_OK;
 }
 
@@ -87,7 +92,10 @@ static int check_wanted(struct copies_args *a, const struct kv_copies_status *st
     struct kv_copies *wanted = &a->wanted;
     unsigned storage = copies_storage_members(status);
     uint32_t most = (uint32_t)max_u64(wanted->min, wanted->copies == KV_COPIES_AUTO ? 0 : wanted->copies);
-    if (!(a->which & KV_COPIES_SET_COPIES)) wanted->copies = status->settings.copies;
+    if (!(a->which & KV_COPIES_SET_COPIES)) {
+        wanted->copies = status->settings.copies;
+        wanted->recorded = status->settings.recorded;
+    }
     if (!(a->which & KV_COPIES_SET_MIN)) wanted->min = status->settings.min;
     if (!(a->which & KV_COPIES_SET_OUT_AFTER)) wanted->out_after_s = status->settings.out_after_s;
     const char *problem = kv_copies_problem(wanted);
@@ -114,16 +122,30 @@ static void warn_of_lowering(uint32_t before, uint32_t after, unsigned voters)
 static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)
 {
     struct cluster members = j->cluster;
+    const struct forecast_change proposal = {.settings = &a->wanted};
     int code = check_wanted(a, status);
-    if (code) return code;
+    if (!code && a->dry_run) preview_print(j, &proposal);
+    if (!code) code = preview_check_copies(j, &proposal);
+    if (code || a->dry_run) return code;
     admin_leader_first(j, &members);
     int err = copies_call(&members, kv_op_copies_set(&a->wanted, a->which), a->timeout_ms);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT "; the change may still take effect");
     if (err == -EACCES || err == -EPERM) return fail(EXIT_FAILED, "changing the copies needs the role admin");
     if (err) return fail(EXIT_FAILED, "cannot change the copies: %s", err_text(err));
-    uint32_t after = kv_copies_effective(&a->wanted, j->f.voters, copies_storage_members(status));
+    uint32_t after = preview_forecast(&j->f, &proposal).copies;
     if (after < status->effective) warn_of_lowering(status->effective, after, j->f.voters);
     return EXIT_OK;
+}
+
+static void show(const struct admin *j, const struct kv_copies_status *status)
+{
+    if (j->json) {
+        put_json(placement_json(status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+        return;
+    }
+    placement_print(stdout, status);
+    placement_print_rules(stdout, &status->settings);
+    preview_suggest_copies(stdout, &j->f);
 }
 
 int cmd_copies(int argc, char **argv)
@@ -136,14 +158,11 @@ int cmd_copies(int argc, char **argv)
     if (!code) code = cluster_parse("copies", a.spec, &cluster);
     if (code) return code;
     admin_open(&j, &cluster, a.timeout_ms);
+    j.json = a.json;
     code = fetch(&j, &status);
     if (!code && a.which) code = change(&j, &a, &status);
-    if (!code && a.which) code = fetch(&j, &status);
-    if (!code && a.json) put_json(placement_json(&status), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
-    if (!code && !a.json) {
-        placement_print(stdout, &status);
-        placement_print_rules(stdout, &status.settings);
-    }
+    if (!code && a.which && !a.dry_run) code = fetch(&j, &status);
+    if (!code && !a.dry_run) show(&j, &status);
     admin_close(&j);
     return code;
 }

@@ -1,4 +1,5 @@
 /* member.c - `quorumfs member` and `quorumfs transfer`. The changes themselves are in admin/client/admin.c. */
+#include "cli/admin/ok_to_stop.h"
 #include "cli/options.h"
 #include "admin/client/address.h"
 #include "admin/client/admin.h"
@@ -16,14 +17,16 @@ static const char usage[] =
     "usage: quorumfs member list [--json]\n"
     "       quorumfs member add ID=ADDR [--learner]\n"
     "       quorumfs member promote ID\n"
-    "       quorumfs member remove ID [--revoke] [--force] | ID --cancel\n"
-    "       quorumfs member replace OLD NEW=ADDR [--force]\n"
+    "       quorumfs member remove ID [--revoke] [--force] [--dry-run] | ID --cancel\n"
+    "       quorumfs member replace OLD NEW=ADDR [--force] [--dry-run]\n"
+    "       quorumfs member ok-to-stop MEMBER... [--wait TIME]\n"
     "\n"
-    "  list      show each member, whether it is a voter or a learner, and how many entries it has\n"
-    "  add       add a node that was started with --join; it becomes a voter once it has caught up\n"
-    "  promote   make a learner a voter once it has caught up\n"
-    "  remove    move a member's data to the others and remove it; it may be unreachable or the leader\n"
-    "  replace   add NEW, promote it, move OLD's data away, then remove OLD\n";
+    "  list        show each member, whether it is a voter or a learner, and how many entries it has\n"
+    "  add         add a node that was started with --join; it becomes a voter once it has caught up\n"
+    "  promote     make a learner a voter once it has caught up\n"
+    "  remove      move a member's data to the others and remove it; it may be unreachable or the leader\n"
+    "  replace     add NEW, promote it, move OLD's data away, then remove OLD\n"
+    "  ok-to-stop  exit with 0 if every file stays readable and writes continue without these members, else with 1\n";
 
 static const char transfer_usage[] =
     "usage: quorumfs transfer [-C CLUSTER] [--identity FILE] [--timeout TIME] [ID]\n"
@@ -32,8 +35,8 @@ static const char transfer_usage[] =
 
 struct member_args {
     const char *spec;
-    uint64_t timeout_ms;
-    bool learner, json, revoke, force, cancel;
+    uint64_t timeout_ms, wait_ms;
+    bool learner, json, revoke, force, cancel, dry_run;
 };
 
 static bool parse_id(const char *text, uint64_t *id) { return parse_u64(text, id) && *id; }
@@ -132,9 +135,18 @@ static int remove_and_revoke(struct admin *j, const char *text)
         return fail(EXIT_FAILED, "this command uses an identity of that machine; run `quorumfs leave` there, or run "
                                  "this command on another machine");
     const struct node_facts *n = facts_find(&j->f, id);
+    if (j->dry_run) return admin_remove(j, id);
     if (n && n->is_member) code = admin_remove(j, id);
     if (!code) code = revocation_of_machine(&j->cluster, &old.machine, ENROLL_TIMEOUT_MS, j->json ? NULL : "revoked");
     if (!code && j->json) put_json(json_pack("{sIss}", "id", (json_int_t)id, "result", "revoked"), JSON_PRESERVE_ORDER);
+    return code;
+}
+
+static int replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
+{
+    admin_leader_first(j, &j->cluster); /* The only address that was given may be that of the old member. */
+    int code = admin_replace(j, old, id, addr);
+    if (!code && !j->dry_run) drain_await_repair(j);
     return code;
 }
 
@@ -146,6 +158,9 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
     char addr[ADDR_MAX];
     bool adds = !strcmp(verb, "add"), replaces = !strcmp(verb, "replace"), lists = !strcmp(verb, "list");
     bool promotes = !strcmp(verb, "promote"), removes = !strcmp(verb, "remove"), transfers = !strcmp(verb, "transfer");
+    if (!strcmp(verb, "ok-to-stop")) return a->timeout_ms ? usage_error("member", "ok-to-stop takes --wait instead of --timeout")
+                                                          : ok_to_stop(j, argv, argc, a->wait_ms);
+    if (a->cancel && a->dry_run) return usage_error("member", "--cancel does not go with --dry-run");
     if (lists && argc) return usage_error("member", "list takes no arguments");
     if (adds && (argc != 1 || !parse_new(argv[0], &id, addr)))
         return usage_error("member", "add needs ID=ADDR, such as 4=host4:7100");
@@ -164,7 +179,7 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
     if (code) return code;
     if (lists) return list(j);
     if (adds) return admin_add(j, id, addr);
-    if (replaces) return admin_replace(j, old, id, addr);
+    if (replaces) return replace(j, old, id, addr);
     if (promotes) return admin_promote(j, id);
     if (removes) return a->cancel ? drain_cancel(j, id) : admin_remove(j, id);
     return admin_transfer(j, id);
@@ -186,6 +201,10 @@ static const struct option_row member_options[] = {
     {"--force", OPTION_ON, FIELD(force), "remove the member even if its data cannot move, and list the files that this damages",
      .verbs = "remove replace"},
     {"--cancel", OPTION_ON, FIELD(cancel), "stop moving the member's data away, and keep it", .verbs = "remove"},
+    {"--dry-run", OPTION_ON, FIELD(dry_run), "print the space and the failures survived, before and after, and change nothing",
+     .verbs = "remove replace"},
+    {"--wait TIME", OPTION_TIME, FIELD(wait_ms), "keep checking for this long until the members can stop", .max = KV_OUT_AFTER_MAX_S * UINT64_C(1000),
+     .verbs = "ok-to-stop"},
     {0},
 };
 static const struct option_row transfer_options[] = {COMMON_OPTIONS, {0}};
@@ -195,7 +214,7 @@ static const char notes[] = "The address of one running member is enough for -C.
                             "Exit codes: 0 done or nothing to do, 1 refused, 2 usage error, 3 no leader or timed out.\n";
 
 static const struct command_line member_line = {.name = "member", .usage = usage, .notes = notes, .options = member_options,
-                                                .verbs = "list add promote remove replace", .operands = OPERANDS_ANY};
+                                                .verbs = "list add promote remove replace ok-to-stop", .operands = OPERANDS_ANY};
 static const struct command_line transfer_line = {
     .name = "transfer", .usage = transfer_usage, .notes = notes, .options = transfer_options, .operands = 1};
 
@@ -213,6 +232,7 @@ static int run_command(const struct command_line *line, int argc, char **argv)
     j.learner = a.learner;
     j.json = a.json;
     j.force = a.force;
+    j.dry_run = a.dry_run;
     code = run(&j, line->verbs ? parsed.verb_name : line->name, &a, parsed.count, parsed.operands);
     admin_close(&j);
     return code;

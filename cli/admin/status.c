@@ -1,6 +1,7 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
 #include "cli/options.h"
 #include "admin/client/copies.h"
+#include "admin/client/preview.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
@@ -65,6 +66,7 @@ static void print_space(const struct cluster_facts *f)
            (known ? sized(copies.avail_bytes) : shown_size(leader->status.disk_avail)).text,
            (known ? sized(copies.size_bytes) : shown_size(leader->status.disk_total)).text);
     if (known) placement_print(stdout, &copies);
+    preview_suggest_copies(stdout, f);
 }
 
 static void print_rest(const struct node_facts *leader)

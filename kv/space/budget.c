@@ -2,6 +2,7 @@
 #include "kv/space/budget.h"
 
 enum {
+    AUTO_VOTERS = 3,
     BANDS_PER_DISK = 50,
     BANDS_PER_WITNESS = 8,
     BAND_BYTES_MIN = 4096,
@@ -48,6 +49,16 @@ static void classify_members(struct budget *b)
     }
 }
 
+/* Only the sole holder of a band verifies its copy, so the drain that leaves a single member needs bands. */
+static bool drains_to_one(const struct budget *b)
+{
+    plan_for_each(m, b->reachable & ~b->eligible)
+    {
+        if (!b->members[m].leaving && plan_count(b->eligible) == 1) return true;
+    }
+    return false;
+}
+
 static void choose_copies(struct budget *b)
 {
     unsigned voters = 0;
@@ -55,7 +66,7 @@ static void choose_copies(struct budget *b)
     unsigned storage = plan_count(b->all & ~b->witnesses), eligible = plan_count(b->eligible);
     b->min = (unsigned)min_u64(b->settings.min, storage);
     b->k = (unsigned)max_u64(kv_copies_effective(&b->settings, voters, eligible), b->min);
-    b->placing = storage && (b->has_bands || b->witnesses || b->k < eligible);
+    b->placing = storage && (b->has_bands || b->witnesses || b->k < eligible || drains_to_one(b));
 }
 
 static void choose_sizes(struct budget *b)
@@ -79,6 +90,14 @@ void budget_derive(struct budget *b)
     classify_members(b);
     choose_copies(b);
     choose_sizes(b);
+}
+
+uint32_t budget_auto_copies(const struct budget *b)
+{
+    const struct kv_copies settings = {.copies = KV_COPIES_AUTO, .min = 1, .recorded = b->settings.recorded};
+    unsigned voters = plan_count(b->voters), storage = plan_count(b->all & ~b->witnesses);
+    if (b->settings.copies != KV_COPIES_AUTO || voters < AUTO_VOTERS || !storage) return b->settings.recorded;
+    return kv_copies_effective(&settings, voters, storage);
 }
 
 plan_set budget_find(const struct budget *b, uint64_t id)
@@ -120,10 +139,9 @@ plan_set budget_takers(const struct budget *b) { return b->eligible & b->present
 
 /* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
  * that merely keep the data until it settles have to make up the number. */
-uint64_t budget_available(const struct budget *b)
+static uint64_t available_on(const struct budget *b, plan_set takers)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
-    plan_set takers = budget_takers(b);
     unsigned k = (unsigned)min_u64(b->k, plan_count(takers));
     plan_for_each(m, b->present) room[m] = budget_room(b, m);
     if (k < b->min) {
@@ -132,6 +150,16 @@ uint64_t budget_available(const struct budget *b)
         k = b->min;
     }
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
+}
+
+/* A member that has lost a disk adds what space it has, but never limits the others more than if it were off. */
+uint64_t budget_available(const struct budget *b)
+{
+    plan_set takers = budget_takers(b), degraded = takers & b->degraded;
+    uint64_t most = available_on(b, takers);
+    for (plan_set off = degraded; off; off = (plan_set)(off - 1) & degraded)
+        if (off != takers) most = max_u64(most, available_on(b, takers & ~off));
+    return most;
 }
 
 uint64_t budget_size(const struct budget *b)
@@ -171,11 +199,17 @@ enum { MARGIN_SEGMENTS = 3 };
  * sets only this fraction aside for the credit, or it would seem full. */
 enum { CREDIT_DIVISOR = 16 };
 
+/* The space of a storage member that is absent, lacks a disk or is draining may come back. */
+static bool has_all_space(const struct budget *b)
+{
+    return (b->eligible & b->reachable & ~b->degraded) == (b->all & ~b->witnesses);
+}
+
 struct budget_balance budget_balance(const struct budget *b)
 {
     return (struct budget_balance){.bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1,
                                    .placing = b->placing,
-                                   .keeps_snapshots = plan_count(budget_takers(b)) < b->min,
+                                   .keeps_snapshots = !has_all_space(b) || plan_count(budget_takers(b)) < b->min,
                                    .available = budget_available(b),
                                    .size = budget_size(b),
                                    .segment_bytes = b->segment_bytes};

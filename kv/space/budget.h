@@ -51,6 +51,9 @@ struct budget {
 };
 
 void budget_derive(struct budget *b);
+/* Returns what settings.recorded should be. With three voters or more, it is the number that `auto` has in effect, so
+ * that no further member raises it. */
+uint32_t budget_auto_copies(const struct budget *b);
 /* Returns the set that has only this member, which is empty if there is no such member. */
 plan_set budget_find(const struct budget *b, uint64_t id);
 /* Returns the largest x for which the sum of min(space[i], x) over `members` is at least k * x. That much data fits in

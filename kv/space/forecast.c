@@ -72,7 +72,7 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     balance.promised = in->census.promised;
     const struct kv_statfs df = budget_df(&balance);
     plan_set able = keeping_up(in) & b.voters & ~stopped, storing = able & forecast_logs_with_space(&b);
-    struct forecast f = {.limiting = fullest_id(&b),
+    struct forecast f = {.fullest = fullest_id(&b),
                          .quorum = is_majority(&b, able),
                          .writes = true,
                          .voters = plan_count(b.voters),
@@ -85,7 +85,7 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     if (f.bytes_by_copies[0]) note_fault(&f, FORECAST_UNREADABLE, 0);
     if (!is_majority(&b, storing)) note_fault(&f, FORECAST_LOGS_FULL, first_id(&b, able & ~storing));
     if (plan_count(b.present & in->serving) < b.min) note_fault(&f, FORECAST_TOO_FEW, 0);
-    if (!is_enough(&b, budget_unreserved(&balance))) note_fault(&f, FORECAST_NO_SPACE, f.limiting);
+    if (!is_enough(&b, budget_unreserved(&balance))) note_fault(&f, FORECAST_NO_SPACE, f.fullest);
     return f;
 }
 

@@ -49,7 +49,8 @@ enum forecast_fault {
 /* It describes the cluster once the data has moved. No data moves for a member that only stops. */
 struct forecast {
     enum forecast_fault fault;
-    uint64_t limiting; /* the member that causes the fault or else limits the space; 0 if there is none */
+    uint64_t limiting; /* the member that causes the fault, or 0 if no single one does */
+    uint64_t fullest;  /* the storage member with the least room, or 0 */
     bool quorum, writes;
     unsigned voters, storage_members;
     unsigned copies;   /* the target */

@@ -70,6 +70,8 @@ static void survey(struct kv__place *pl, struct plan *p)
         pl->balance.bounded = pl->balance.keeps_snapshots = true;
         pl->balance.available = 0;
     }
+    /* Members report their progress only since 0.5.0. */
+    if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view.members[m].fetching = true;
     pl->surveyed = true;
     pl->is_provisional = pl->view.awaits_reports;
     pl->added_bytes = 0;
@@ -112,6 +114,14 @@ static void mark_members(struct kv__place *pl, const struct plan *p)
         if (place_view_find(&pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
 }
 
+/* A member that has not reported yet may be a witness. */
+static void record_auto_copies(struct kv__place *pl, const struct budget *b)
+{
+    uint32_t copies = budget_auto_copies(b);
+    if (pl->env.store->level < LEVEL_0_5 || pl->view.awaits_reports || copies == b->settings.recorded) return;
+    propose(pl, kv__op_copies_record(copies));
+}
+
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
 {
     struct band_members holders = {0};
@@ -141,6 +151,7 @@ static void run_round(struct timer *timer)
     in->open_idle = pl->idle_ticks >= IDLE_TICKS;
     in->pressed = pl->round_at < pl->pressed_until;
     mark_members(pl, &plan);
+    record_auto_copies(pl, &plan.budget);
     if (!pl->env.config->manual_bands) plan_decide(&plan);
     for (uint32_t i = 0; i < plan.nactions; i++) propose_action(pl, &plan, &plan.actions[i]);
     bool is_moving = plan.waiting_bytes > 0;
@@ -246,7 +257,8 @@ void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 
 void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {
-    bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK;
+    bool is_placement =
+        code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK || code == KV_COPIES_RECORD;
     if (is_placement && pl->in_flight && --pl->in_flight == 0) wake(pl);
 }
 
@@ -258,7 +270,7 @@ static void describe(struct kv__place *pl, struct kv_copies_status *out)
     survey(pl, &plan);
     plan_decide(&plan);
     plan_describe(&plan, out);
-    out->move_rate = out->moving_bytes ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
+    out->move_rate = out->moving_bytes && !out->stuck ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
 }
 
 void kv__place_status(struct kv__place *pl, struct kv_copies_status *out)

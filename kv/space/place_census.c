@@ -96,6 +96,7 @@ static void describe_member(const struct plan *p, unsigned m, struct kv_member_c
     out->id = member->id;
     out->witness = member->witness;
     out->reachable = member->reachable;
+    out->stalled = member->stalled && p->fetching & plan_one(m);
     out->state = member->draining ? KV_MEMBER_DRAINING : p->budget.out & plan_one(m) ? KV_MEMBER_OUT : KV_MEMBER_IN;
     out->disk_bytes = member->reachable ? member->disk_bytes : 0;
     out->free_bytes = member->reachable ? member->free_bytes : 0;
@@ -114,6 +115,7 @@ void plan_describe(const struct plan *p, struct kv_copies_status *out)
                                      .effective = p->budget.k,
                                      .moving_bytes = p->waiting_bytes,
                                      .bands = in->nbands,
+                                     .stuck = p->obstacle,
                                      .nmembers = in->nmembers};
     describe_copies(p, out);
     for (size_t i = 0; i < in->nbands; i++) describe_band(p, &in->bands[i], out);

@@ -9,7 +9,9 @@ enum {
     FILL_SCALE = 1000000,
     FILL_GAP = FILL_SCALE / 20, /* Members that differ by less are balanced. */
     SMALL_DIVISOR = 4,          /* Bands below this part of the full size are merged. */
-    MERGE_RATIO = 8,            /* Holders verify a merged band again, so a large one does not take tiny ones. */
+    SPARED_DIVISOR = 16,        /* see with_room_for_repair() */
+    SPARED_SEGMENTS = 4,
+    MERGE_RATIO = 8, /* Holders verify a merged band again, so a large one does not take tiny ones. */
 };
 
 void plan_survey(struct plan *p, const struct plan_input *in)
@@ -25,6 +27,8 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     budget_derive(&p->budget);
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
         plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
+        p->band_total += b->bytes;
+        if (b->proven && b->bytes && b->copies & p->budget.reachable) p->fetching |= b->holders & ~b->copies;
         if (b->proven)
             plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
         else
@@ -82,6 +86,20 @@ static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes
     return result;
 }
 
+/* A repair that cannot finish anyway leaves some of each member's space for new writes. */
+static plan_set with_room_for_repair(const struct plan *p, plan_set members, uint64_t bytes)
+{
+    const struct budget *b = &p->budget;
+    plan_set result = 0;
+    if (p->band_total <= budget_holds(b, b->eligible & b->reachable)) return with_room(p, members, bytes);
+    plan_for_each(m, members)
+    {
+        uint64_t spared = budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
+        result |= with_room(p, plan_one(m), bytes + spared);
+    }
+    return result;
+}
+
 /* Returns the members that have so much more room than the others that they need a copy of all further data. Leaving
  * them out of a band of this size would waste space. */
 static plan_set indispensable(const struct plan *p, uint64_t bytes)
@@ -119,19 +137,27 @@ static plan_set with_window(const struct plan *p, plan_set members, unsigned div
 {
     uint64_t window = max_u64(WINDOW_BANDS * p->budget.band_bytes, WINDOW_SEGMENTS * p->in->segment_bytes) / divisor;
     plan_set result = 0;
-    plan_for_each(m, members) result |= p->incoming[m] < window ? plan_one(m) : 0;
+    plan_for_each(m, members & ~p->budget.stalled) result |= p->incoming[m] < window ? plan_one(m) : 0;
     return result;
 }
 
 /* ---- cutting ---- */
 
+/* A member that has lost a disk acts as a witness for the data that it has no room for, if the minimum allows that. */
+static plan_set possible_holders(const struct plan *p, uint64_t bytes)
+{
+    const struct budget *b = &p->budget;
+    plan_set storage = b->all & ~b->witnesses, exhausted = b->degraded & ~with_room(p, b->degraded, bytes);
+    return plan_count(b->eligible & b->reachable & ~exhausted) >= b->min ? storage & ~exhausted : storage;
+}
+
 /* The data exists already, so it gets holders even if they are full or absent. An absent holder keeps the band from
  * settling, and the other members then keep their copies in its place. */
 static plan_set first_holders(const struct plan *p, uint64_t bytes)
 {
-    plan_set holders = 0;
-    while (plan_count(holders) < p->budget.k) {
-        plan_set members = prefer(p->budget.all & ~p->budget.witnesses & ~holders, p->budget.eligible);
+    plan_set holders = 0, possible = possible_holders(p, bytes);
+    while (plan_count(holders) < p->budget.k && holders != possible) {
+        plan_set members = prefer(possible & ~holders, p->budget.eligible);
         members = prefer(prefer(members, ~p->budget.out), p->budget.reachable);
         members = prefer(prefer(members, with_room(p, members, 1)), p->budget.complete);
         holders |= best_taker(p, members, bytes);
@@ -208,17 +234,29 @@ static void shed(struct plan *p)
 
 /* ---- mending ---- */
 
+/* Returns the holders that lack the band and have no space for it. One that has lost a disk needs its reserve. */
+static plan_set overfull_holders(const struct plan *p, const struct plan_band *b)
+{
+    plan_set result = 0;
+    plan_for_each(m, b->holders & p->budget.reachable & ~plan_copies(p, b))
+    {
+        const struct plan_member *member = &p->in->members[m];
+        uint64_t limit = member->degraded ? budget_usable(&p->budget, m) : member->capacity;
+        if (p->budget.assigned[m] > limit) result |= plan_one(m);
+    }
+    return result;
+}
+
+static plan_set stalled_holders(const struct plan *p, const struct plan_band *b)
+{
+    return b->holders & p->budget.stalled & ~plan_copies(p, b);
+}
+
 /* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */
 static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 {
-    plan_set sound = b->holders & p->budget.eligible & ~p->budget.out;
-    plan_for_each(m, sound & ~plan_copies(p, b))
-    {
-        const struct plan_member *member = &p->in->members[m];
-        bool is_overfull = member->reachable && p->budget.assigned[m] > member->capacity;
-        if (!member->present || is_overfull) sound &= (plan_set)~plan_one(m);
-    }
-    return sound;
+    plan_set sound = b->holders & p->budget.eligible & ~p->budget.out & (plan_copies(p, b) | p->budget.present);
+    return sound & ~overfull_holders(p, b) & ~stalled_holders(p, b);
 }
 
 static bool is_sound(const struct plan *p, const struct plan_band *b)
@@ -240,6 +278,16 @@ static plan_set retain(const struct plan *p, const struct plan_band *b, plan_set
 static void note_stuck(struct plan *p, plan_set members, enum kv_stuck why)
 {
     plan_for_each(m, members) p->stuck[m] = why > p->stuck[m] ? why : p->stuck[m];
+    if (why > p->obstacle) p->obstacle = why;
+}
+
+/* Returns why `candidates` do not yield the `needed` further holders. */
+static enum kv_stuck lack_of_holders(const struct plan *p, const struct plan_band *b, plan_set candidates,
+                                     unsigned needed)
+{
+    if (overfull_holders(p, b)) return KV_STUCK_SPACE;
+    if (stalled_holders(p, b) || candidates & p->budget.stalled) return KV_STUCK_STALLED;
+    return plan_count(candidates) < needed ? KV_STUCK_MEMBERS : KV_STUCK_SPACE;
 }
 
 /* Adds new holders as far as the windows allow. An unproven band gets only members that have it, so that it settles. */
@@ -247,7 +295,10 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
 {
     plan_set copies = plan_copies(p, b), leaving = b->holders & ~holders;
     plan_set members = p->budget.eligible & (b->proven ? p->budget.reachable : p->budget.complete) & ~b->holders;
-    plan_set roomy = with_room(p, members, b->bytes);
+    plan_set roomy = with_room(p, members & copies, b->bytes);
+    roomy |= with_room_for_repair(p, members & ~p->budget.stalled, b->bytes);
+    /* The last copy of a member that leaves matters more than space for writes. */
+    if (!(copies & p->budget.eligible)) roomy |= with_room(p, members & ~p->budget.stalled, b->bytes);
     if (plan_count(holders) >= p->budget.k) return holders;
     if (!(copies & p->budget.reachable) && (copies || !b->proven)) {
         note_stuck(p, leaving, KV_STUCK_SOURCE);
@@ -255,18 +306,25 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     }
     unsigned needed = p->budget.k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
     if (possible && copies) p->advancing |= leaving;
-    if (possible < needed) note_stuck(p, leaving, plan_count(members) < needed ? KV_STUCK_MEMBERS : KV_STUCK_SPACE);
+    if (possible < needed) note_stuck(p, leaving, lack_of_holders(p, b, members, needed));
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
     for (; possible && open & ~holders; possible--) holders |= best_taker(p, prefer(open & ~holders, copies), b->bytes);
     p->waiting_bytes += possible * b->bytes;
     return holders;
 }
 
-/* A holder that should leave stays until it has a successor. */
+/* Returns the holders that have lost the band with a disk and cannot take it again, if others have all of it. */
+static plan_set released_holders(const struct plan *p, const struct plan_band *b)
+{
+    bool is_safe = b->proven && plan_count(ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
+    return is_safe ? overfull_holders(p, b) & p->budget.degraded : 0;
+}
+
+/* Any other holder that should leave stays until it has a successor. */
 static void mend(struct plan *p, const struct plan_band *b)
 {
     plan_set holders = recruit(p, b, retain(p, b, 0, sound_holders(p, b)));
-    holders = retain(p, b, holders, b->holders & ~holders);
+    holders = retain(p, b, holders, b->holders & ~holders & ~released_holders(p, b));
     if (!holders) holders = first_holders(p, b->bytes);
     if (holders == b->holders && !b->departed) return;
     p->advancing |= b->holders & ~holders;
@@ -281,6 +339,8 @@ static void note_unsettled(struct plan *p, const struct plan_band *b)
         note_stuck(p, leaving, KV_STUCK_SOURCE);
     else if (b->holders & ~b->confirmed & ~p->budget.reachable)
         note_stuck(p, leaving, KV_STUCK_MEMBERS);
+    else if (b->proven && (overfull_holders(p, b) || stalled_holders(p, b)))
+        note_stuck(p, leaving, lack_of_holders(p, b, 0, 0));
     else if (b->proven)
         p->advancing |= leaving;
 }
@@ -350,7 +410,7 @@ static void tidy(struct plan *p)
 static plan_set emptier_than(const struct plan *p, unsigned source)
 {
     plan_set result = 0;
-    plan_for_each(m, p->budget.eligible & p->budget.complete)
+    plan_for_each(m, p->budget.eligible & p->budget.complete & ~p->budget.stalled & ~p->budget.degraded)
     {
         if (p->in->members[m].voter && fill_of(p, m) + FILL_GAP < fill_of(p, source)) result |= plan_one(m);
     }

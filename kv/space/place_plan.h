@@ -53,12 +53,15 @@ struct plan {
     const struct plan_input *in;
     struct budget budget;
     uint64_t incoming[RAFT_PEERS_MAX]; /* the bands that it has been assigned and still has to fetch */
+    uint64_t band_total;               /* the live bytes of all bands */
+    plan_set fetching;                 /* members that have a band to fetch of which a copy is reachable */
 
     uint32_t nactions;
     struct plan_action actions[PLAN_ACTIONS_MAX];
     uint64_t waiting_bytes;              /* of moves that are possible but have not begun */
     plan_set advancing;                  /* members from which some band is moving or can move */
     enum kv_stuck stuck[RAFT_PEERS_MAX]; /* why some band cannot move from it */
+    enum kv_stuck obstacle;              /* why some band cannot get its holders */
 };
 
 /* Derives the figures that the other functions need. `in` must outlive `p`. */

@@ -6,7 +6,12 @@
 #include "kv/store/copies.h"
 #include "kv/store/store.h"
 
-enum { PRESENT_TICKS = 5 };
+enum {
+    PRESENT_TICKS = 5,
+    STALLED_TICKS = 20,
+    STARTING_TICKS = 300, /* instead, while the member installs a checkpoint or finds out what it lacks */
+    SHUNNED_TICKS = 60,   /* A member whose bands have gone to others is tried again after this long. */
+};
 
 /* ---- members ---- */
 
@@ -38,6 +43,7 @@ static void take_report(struct place_member *member, const struct kv__place_env 
     const struct node_report *report = node_member_report(*env->node, member->id);
     member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
     if (!member->reachable) return;
+    if (report->fetched_bytes != member->report.fetched_bytes) member->waiting_ticks = member->shunned_ticks = 0;
     member->report = *report;
     member->has_reported = true;
     member->silent_ticks = 0;
@@ -60,6 +66,8 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .reachable = member->reachable,
                                 .present = present,
                                 .complete = member->reachable && report->complete,
+                                .degraded = member->reachable && report->degraded,
+                                .stalled = member->reachable && member->shunned_ticks,
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
                                 .free_bytes = report->free_bytes,
@@ -90,11 +98,24 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
     refuse_only_witnesses(v, env->store->map);
 }
 
+static void watch_progress(struct place_member *member)
+{
+    bool is_starting = !member->report.complete && !member->report.missing_bytes;
+    member->waiting_ticks = member->fetching && member->reachable ? member->waiting_ticks + 1 : 0;
+    member->fetching = false;
+    if (member->waiting_ticks >= (is_starting ? STARTING_TICKS : STALLED_TICKS))
+        member->shunned_ticks = SHUNNED_TICKS;
+    else if (member->shunned_ticks)
+        member->shunned_ticks--;
+}
+
 /* Counting ticks instead of time keeps a paused or isolated node from blaming the others. */
 void place_view_tick(struct place_view *v)
 {
-    for (uint32_t m = 0; m < v->input.nmembers; m++)
-        v->members[m].silent_ticks += v->members[m].silent_ticks < UINT32_MAX;
+    for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
+        m->silent_ticks += m->silent_ticks < UINT32_MAX;
+        watch_progress(m);
+    }
 }
 
 /* ---- bands ---- */
@@ -148,6 +169,12 @@ static struct plan_band load_band(const struct place_view *v, const struct omap 
                               .departed = plan_count(holders) < row.holders.n};
 }
 
+static void note_arrivals(struct place_view *v, plan_set members, uint64_t bytes)
+{
+    v->moved_bytes += plan_count(members) * bytes;
+    plan_for_each(m, members) v->members[m].waiting_ticks = v->members[m].shunned_ticks = 0;
+}
+
 /* Bands are added only at the end, so the list can be updated in place. */
 static void update_bands(struct place_view *v, const struct kv__store *st)
 {
@@ -162,7 +189,7 @@ static void update_bands(struct place_view *v, const struct kv__store *st)
         while (from < known && (from < to || v->bands[from].last < last)) from++;
         const struct plan_band *old = from < known && v->bands[from].last == last ? &v->bands[from] : NULL;
         struct plan_band b = old && !old->stale ? *old : load_band(v, st->map, last);
-        if (old && old->stale && old->proven) v->moved_bytes += plan_count(b.copies & ~old->copies) * bytes;
+        if (old && old->stale && old->proven) note_arrivals(v, b.copies & ~old->copies, bytes);
         b.bytes = bytes;
         v->bands[to] = b;
     }

@@ -11,8 +11,11 @@ struct place_member {
     uint64_t id;
     struct node_report report; /* the latest one */
     bool has_reported, reachable;
-    uint32_t silent_ticks; /* while there was a leader */
-    uint64_t drain_index;  /* the entry applied when it was first seen draining; 0: it is not draining */
+    uint32_t silent_ticks;  /* while there was a leader */
+    bool fetching;          /* see plan.fetching; the caller sets it */
+    uint32_t waiting_ticks; /* for which it has been fetching without progress */
+    uint32_t shunned_ticks; /* for which it still counts as stalled */
+    uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
 };
 
 struct place_view {

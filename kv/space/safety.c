@@ -1,6 +1,8 @@
 /* safety.c - see safety.h. */
 #include "kv/space/safety.h"
 
+#define FOLLOWING_S 5 /* A node that is less far behind is following the log. */
+
 #define for_each_member(m, v) for (const struct safety_member *m = (v)->members; m < (v)->members + (v)->nmembers; m++)
 
 static const struct status *newest_leader(const struct status *const *replies, unsigned count)
@@ -34,11 +36,23 @@ struct safety_view safety_view_of(const struct status *const *replies, unsigned 
     return v;
 }
 
+const struct safety_member *safety_member(const struct safety_view *v, uint64_t id)
+{
+    for_each_member(m, v)
+    {
+        if (m->id == id) return m;
+    }
+    return NULL;
+}
+
 /* ---- one node ---- */
 
+/* A node that has no space for the data that it lacks may still store new entries. */
 bool safety_log_is_full(const struct status *status)
 {
-    return status_nonzero(status->log_blocked) || status_nonzero(status->snapshot_lacks_bytes);
+    bool only_refill = status_nonzero(status->missing_bytes) && status_equals(status->disk_full, 0) &&
+                       status_below(status->behind_seconds, FOLLOWING_S);
+    return status_nonzero(status->log_blocked) || (status_nonzero(status->snapshot_lacks_bytes) && !only_refill);
 }
 
 bool safety_is_catching_up(const struct status *status)
@@ -50,6 +64,9 @@ bool safety_is_catching_up(const struct status *status)
 const char *safety_node_fault(const struct status *status)
 {
     if (!status) return "does not answer";
+    if (status_nonzero(status->forked))
+        return "has acknowledged writes that the leader lacks; keep its data, and see \"A forked history\" in "
+               "TROUBLESHOOTING.md";
     if (status_is(status->standing, "unformed")) return "has not joined a cluster yet";
     if (status_is(status->standing, "fenced")) return "has lost data and is being rebuilt";
     if (!status_nonzero(status->leader)) return "has no leader";
@@ -176,8 +193,9 @@ static void recount_full_copies(struct census *c)
 
 static bool is_serving(const struct safety_member *m)
 {
-    return m->status && !m->silent && !m->fenced && status_is(m->status->standing, "voter") &&
-           !status_is(m->status->file_data, "checking") && !status_is(m->status->disk, "late");
+    return m->status && !m->silent && !m->fenced && !status_nonzero(m->status->forked) &&
+           status_is(m->status->standing, "voter") && !status_is(m->status->file_data, "checking") &&
+           !status_is(m->status->disk, "late");
 }
 
 static uint64_t backlog_ms(const struct safety_member *m)
@@ -212,32 +230,12 @@ struct forecast safety_forecast(const struct safety_view *v, const struct foreca
     return forecast_of(&in, change);
 }
 
-unsigned safety_survives(const struct safety_view *v)
-{
-    unsigned working = safety_working_voters(v), majority = majority_of(v);
-    if (!safety_has_quorum(v) || working <= majority) return 0;
-    const struct kv_copies_status *copies = v->leader->copies;
-    return (unsigned)min_u64(working - majority, copies && copies->placing ? copies->survives : UINT32_MAX);
-}
+unsigned safety_survives(const struct safety_view *v) { return safety_forecast(v, NULL).survives; }
 
 bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count)
 {
-    return count <= safety_survives(v);
-}
-
-/* ---- removal ---- */
-
-enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded)
-{
-    const struct kv_member_copies *member = kv_copies_member(status, id);
-    if (!member || status->nmembers == 1) return DRAIN_DONE;
-    unsigned storage = 0;
-    for (uint32_t i = 0; i < status->nmembers; i++) storage += !status->members[i].witness;
-    bool down = !member->reachable && !answers;
-    if (!member->witness && !succeeded && storage <= status->settings.min) return DRAIN_TOO_FEW;
-    if (!status->placing) return DRAIN_DONE;
-    if (down && member->last_copy_bytes) return DRAIN_STRANDED;
-    if (down) return DRAIN_DONE; /* The repair that follows its removal uses the same sources as a drain. */
-    bool others_keep_all = status->effective >= storage;
-    return member->last_copy_bytes || (member->held_bytes && !others_keep_all) ? DRAIN_MOVE : DRAIN_DONE;
+    struct forecast_change change = {0};
+    check(count <= RAFT_PEERS_MAX);
+    for (unsigned i = 0; i < count; i++) change.stop[i] = ids[i];
+    return safety_forecast(v, &change).fault == FORECAST_OK;
 }

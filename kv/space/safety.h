@@ -1,4 +1,4 @@
-/* safety.h - decides from the members' status what a cluster survives, and whether a member can be removed.
+/* safety.h - decides from the members' status what a cluster survives.
  *
  * The functions are pure. The commands and the simulator call the same ones. */
 #ifndef QFS_KV_SPACE_SAFETY_H
@@ -22,6 +22,8 @@ struct safety_view {
 
 /* `replies` are from nodes of one cluster, in any order. The leader of the highest term defines the members. */
 struct safety_view safety_view_of(const struct status *const *replies, unsigned count);
+/* Returns NULL if there is no such member. */
+const struct safety_member *safety_member(const struct safety_view *v, uint64_t id);
 
 /* Returns why a node cannot take part in its cluster, or NULL if it can. `status` is NULL if it has not replied. */
 const char *safety_node_fault(const struct status *status);
@@ -43,16 +45,5 @@ struct forecast safety_forecast(const struct safety_view *v, const struct foreca
 unsigned safety_survives(const struct safety_view *v);
 /* Returns true if that holds when these members stop. */
 bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count);
-
-enum drain_step {
-    DRAIN_DONE,     /* the member can be removed */
-    DRAIN_MOVE,     /* its data must move first */
-    DRAIN_STRANDED, /* it is down, and has the only copy of some data */
-    DRAIN_TOO_FEW,  /* the remaining storage members could not accept writes */
-};
-
-/* Decides what the removal of a member needs. `answers` says that it has replied to this command, and `succeeded` that
- * a node that is not a member yet will take its place. */
-enum drain_step drain_step(const struct kv_copies_status *status, uint64_t id, bool answers, bool succeeded);
 
 #endif

@@ -53,6 +53,7 @@ def check_charts(browser, cluster):
     browser.wait_for("#throughput p", r"written [\d.]+ B/s")
     assert browser.evaluate("document.querySelector('#throughput path.series-1').getBBox().height") > 10
     browser.wait_for("#data", "^64 KiB$")
+    browser.wait_for("#copies", "64 KiB is stored: 64 KiB with 3 copies")
     assert "secret" not in browser.call("/source")
 
 
@@ -74,12 +75,16 @@ def check_failures(browser, cluster):
 
     old = browser.wait_for("#leader", r"node (\d)")[1]
     browser.wait_for("#summary", "^survives 1 failure")
+    assert browser.evaluate("document.querySelectorAll('.faulty').length") == 0
     kill(f"n{old}/lock")
     new = browser.wait_for("#members .leader", rf"^([^{old}])\s+leader")[1]
     browser.wait_for("#members .down", rf"^{old}\s+no answer")
     browser.wait_for("#health", "^degraded$")
     browser.wait_for("#summary", "^survives no failure")
     browser.wait_for("#problems", f"node {old} does not answer")
+    browser.wait_for("#members .faulty", rf"^{old}\s")
+    browser.wait_for("#holders .faulty", rf"^{old}\s+unreachable")
+    browser.wait_for("#copies", "the loss of 1 member, but the cluster may then stop")
     kill(f"n{new}/lock")
     browser.wait_for("#health", "^unavailable$")
     errors = [entry for entry in browser.call("/se/log", {"type": "browser"}) if entry["level"] == "SEVERE"]

@@ -11,7 +11,7 @@
 #define QFS_TESTS_SIM_LAWS_H
 
 #include "admin/client/cluster.h"
-#include "kv/space/safety.h"
+#include "kv/space/removal.h"
 #include "sim/stores.h"
 
 #define LAWS_SEGMENT     (UINT64_C(64) * KIB)
@@ -37,7 +37,7 @@ struct laws_copy {
     uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
     uint64_t damaged_at;
     bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
-    bool counted; /* by the leader, when the last scrub began */
+    bool counted;   /* by the leader, when the last scrub began */
 };
 
 struct laws_file {

@@ -47,7 +47,7 @@ static void set_draining(struct laws *w, bool on)
 static void continue_removal(struct laws *w)
 {
     struct laws_machine *m = w->change.leaves;
-    enum drain_step step = drain_step(laws_copies(w), laws_id(m), laws_serves(m), false);
+    enum drain_step step = removal_judge(&w->view, &(struct forecast_change){.leave = laws_id(m)}).step;
     if (!laws_serves(m)) m->absent_in_removal = true;
     if (step == DRAIN_DONE)
         administer(w, KV_ADMIN_REMOVE, m);

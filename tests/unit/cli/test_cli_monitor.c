@@ -9,6 +9,7 @@
 #undef fail /* cli.h declares a function of this name. */
 
 #include "base/format.h"
+#include "admin/client/copies.h"
 #include "admin/client/drain.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"
@@ -130,6 +131,7 @@ static void test_a_cluster_that_hangs_is_unavailable(void **state)
     expect_verdict("", NULL, "disk_full 1", "degraded", "node 2 does not answer");
     expect_verdict("", NULL, "log_blocked 1", "unavailable", "disk space");
     expect_verdict("", "snapshot_lacks_bytes 5", "log_blocked 1", "unavailable", "disk space");
+    expect_verdict("", "forked 1", "", "degraded", "node 2 has acknowledged writes that the leader lacks");
     expect_verdict("commit_stalled 1", "", "", "unavailable", "cannot commit");
 }
 
@@ -266,6 +268,7 @@ static void test_copies_and_disks_are_served(void **state)
 {
     struct kv_copies_status s = two_copies();
     s.survives = 0;
+    s.bytes_by_copies[1] = MIB;
     char *line = copies_line(&s), *lines = str_printf("%s\ndisk.1 failed 9 5 1 /a\"\xff\ndisk_note.1 replace it", line);
     char *text = documents(lines);
     assert_non_null(strstr(text, "quorumfs_data_bytes{node=\"1\",copies=\"2\"} 3145728\n"));
@@ -286,26 +289,65 @@ static void test_copies_and_disks_are_served(void **state)
     free(line);
 }
 
+/* Judges the removal of node 3, whose own status has these lines. Without a census, the leader is one of 0.4.0. */
+static enum drain_step step_for(const struct kv_copies_status *s, const struct census *census, const char *own,
+                                bool succeeded)
+{
+    struct buf lines = {0}, encoded = {0};
+    struct cluster_facts f;
+    char *line = copies_line(s);
+    buf_printf(&lines, "%s\n%s", line, census ? "census " : "");
+    if (census) census_encode(census, &encoded);
+    for (size_t i = 0; i < encoded.n; i++) buf_printf(&lines, "%02x", encoded.p[i]);
+    facts_collect(&(struct facts_source){.status = voter_status, .arg = (const char *[]){(char *)lines.p, "", own}},
+                  &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
+    const struct safety_view view = copies_view(&f);
+    const struct forecast_change change = {.leave = 3, .join.id = succeeded ? REMOVAL_ANY_SUCCESSOR : 0};
+    enum drain_step step = removal_judge(&view, &change).step;
+    facts_free(&f);
+    buf_free(&lines);
+    buf_free(&encoded);
+    free(line);
+    return step;
+}
+
 static void test_what_a_removal_needs(void **state)
 {
     struct kv_copies_status s = two_copies();
-    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE);
+    assert_int_equal(step_for(&s, NULL, "", false), DRAIN_MOVE);
     s.members[2].reachable = false;
-    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE); /* A new leader has no report from it yet. */
-    assert_int_equal(drain_step(&s, 3, false, false), DRAIN_DONE);
+    assert_int_equal(step_for(&s, NULL, "", false), DRAIN_MOVE); /* A new leader has no report from it yet. */
+    assert_int_equal(step_for(&s, NULL, NULL, false), DRAIN_DONE);
     s.members[2].last_copy_bytes = 1;
-    assert_int_equal(drain_step(&s, 3, false, true), DRAIN_STRANDED);
+    assert_int_equal(step_for(&s, NULL, NULL, true), DRAIN_STRANDED);
 
     s = two_copies();
     s.effective = s.settings.copies = 3;
-    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_DONE);
-    s.members[2].last_copy_bytes = 1;
-    assert_int_equal(drain_step(&s, 3, true, false), DRAIN_MOVE);
+    assert_int_equal(step_for(&s, NULL, "", false), DRAIN_MOVE); /* The setting does not prove that there are copies. */
     s.settings.min = 3;
-    assert_int_equal(drain_step(&s, 2, true, false), DRAIN_TOO_FEW);
-    assert_int_equal(drain_step(&s, 2, true, true), DRAIN_DONE);
+    assert_int_equal(step_for(&s, NULL, "", false), DRAIN_TOO_FEW);
+    assert_int_equal(step_for(&s, NULL, "", true), DRAIN_MOVE);
     s.placing = false;
-    assert_int_equal(drain_step(&s, 2, true, false), DRAIN_TOO_FEW);
+    assert_int_equal(step_for(&s, NULL, "", false), DRAIN_TOO_FEW);
+    assert_int_equal(step_for(&s, NULL, "", true), DRAIN_MOVE);
+}
+
+static void test_a_removal_waits_for_confirmed_copies(void **state)
+{
+    enum { FIRST = 1, SECOND = 2, THIRD = 4 };
+    struct kv_copies_status s = two_copies();
+    struct census c = {.budget = {.settings = s.settings, .nmembers = 3, .has_bands = true}};
+    for (unsigned m = 0; m < 3; m++)
+        c.budget.members[m] = (struct plan_member){
+            .id = m + 1, .voter = true, .reachable = true, .present = true, .capacity = 9 * MIB, .disk_bytes = 9 * MIB};
+    s.members[2].held_bytes = 0;
+    c.settled[FIRST | SECOND] = 2 * MIB;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_DONE);
+    c.fresh[FIRST | THIRD] = 2 * MIB;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
+    c.budget.members[1].capacity = 3 * MIB;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+    assert_int_equal(step_for(&s, &c, "", true), DRAIN_MOVE);
 }
 
 int main(void)
@@ -321,6 +363,7 @@ int main(void)
         cmocka_unit_test(test_only_a_missing_copy_degrades_the_cluster),
         cmocka_unit_test(test_copies_and_disks_are_served),
         cmocka_unit_test(test_what_a_removal_needs),
+        cmocka_unit_test(test_a_removal_waits_for_confirmed_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -87,6 +87,7 @@ static bool confirm(struct plan_band *b)
 {
     bool has_source = !b->proven || b->copies & plan.budget.reachable;
     plan_set more = has_source ? b->holders & plan.budget.reachable & ~b->confirmed : 0;
+    if (b->proven) more &= (plan_set)(b->copies | ~plan.budget.stalled);
     if (!more) return false;
     if (b->proven) moved_bytes += plan_count(more & ~b->copies) * b->bytes;
     b->confirmed |= more;
@@ -470,6 +471,60 @@ static void the_minimum_stops_writes_when_the_witness_is_full(void **state)
     assert_int_equal(status.bytes_by_copies[1], 0);
 }
 
+/* ---- half-broken members ---- */
+
+static void lose_copies(unsigned m)
+{
+    for (struct plan_band *b = bands; b < bands + in.nbands; b++) {
+        b->confirmed = b->copies = b->copies & ~plan_one(m);
+        b->settled = b->confirmed == b->holders;
+    }
+}
+
+static void a_member_without_its_disk_holds_only_what_fits(void **state)
+{
+    begin_with_witness();
+    write_up_to(3 * GIB);
+    lose_copies(1);
+    in.members[1].degraded = true;
+    in.members[1].capacity = 2 * GIB;
+    assert_int_equal(write_up_to(5 * GIB), 5 * GIB);
+    assert_in_range(held(1), GIB, budget_usable(&plan.budget, 1));
+    assert_int_equal(status.stuck, KV_STUCK_SPACE);
+    in.members[1].degraded = false;
+    in.members[1].capacity = 20 * GIB;
+    come_to_rest();
+    assert_int_equal(status.bytes_by_copies[2], 8 * GIB);
+}
+
+static void a_stalled_move_goes_to_another_member_or_is_reported(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_up_to(3 * GIB);
+    lose_copies(2);
+    in.members[2].stalled = true;
+    come_to_rest();
+    assert_true(held(2) == 0 && status.short_bytes == 0 && status.stuck == KV_STUCK_NOT);
+
+    begin_with_witness();
+    write_up_to(GIB);
+    lose_copies(1);
+    in.members[1].stalled = true;
+    come_to_rest();
+    assert_true(status.members[1].stalled && status.stuck == KV_STUCK_STALLED);
+}
+
+static void a_repair_that_cannot_finish_leaves_space_for_writes(void **state)
+{
+    BEGIN(2, 8, 8, 8);
+    write_up_to(9 * GIB);
+    make_out(2);
+    come_to_rest();
+    assert_in_range(status.bytes_by_copies[2], 5 * GIB, 7 * GIB);
+    assert_int_equal(status.stuck, KV_STUCK_SPACE);
+    assert_int_equal(write_up_to(400 * MIB), 400 * MIB);
+}
+
 /* ---- scale ---- */
 
 static void a_round_is_bounded_at_50000_bands(void **state)
@@ -514,6 +569,9 @@ int main(void)
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
         cmocka_unit_test(the_minimum_stops_writes_when_the_witness_is_full),
+        cmocka_unit_test(a_member_without_its_disk_holds_only_what_fits),
+        cmocka_unit_test(a_stalled_move_goes_to_another_member_or_is_reported),
+        cmocka_unit_test(a_repair_that_cannot_finish_leaves_space_for_writes),
         cmocka_unit_test(a_round_is_bounded_at_50000_bands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,98 @@
+/* removal.c - see removal.h. */
+#include "kv/space/removal.h"
+
+struct evidence {
+    struct forecast_input in;
+    struct forecast after;
+    const struct kv_copies_status *status;
+    const struct kv_member_copies *member;
+    plan_set leaver;
+    plan_set others;   /* whose copies count */
+    unsigned takers;   /* storage members that can be sent data, including a successor */
+    bool is_estimated; /* The leader runs release 0.4.0. */
+};
+
+/* A member that only the leader can reach still counts. */
+static plan_set trusted_members(const struct safety_view *v, const struct forecast_input *in)
+{
+    const struct budget *b = &in->census.budget;
+    plan_set trusted = in->serving;
+    for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
+        if (!m->status && !m->silent && !m->fenced) trusted |= budget_find(b, m->id);
+    return trusted & b->reachable;
+}
+
+/* Returns the member's data that has fewer than `copies` other copies. */
+static uint64_t relied_on(const struct evidence *e, unsigned copies)
+{
+    uint64_t bytes = 0;
+    for (plan_set set = 0; set <= e->in.census.budget.all; set++)
+        if (set & e->leaver && plan_count(set & e->others) < copies) bytes += census_bytes(&e->in.census, set);
+    return bytes;
+}
+
+/* A band settles only when all of its holders confirm it, and an absent one is replaced only once it is out. */
+static bool shares_with_absent(const struct evidence *e)
+{
+    const struct budget *b = &e->in.census.budget;
+    plan_set absent = b->eligible & ~b->reachable & ~b->out & ~e->leaver;
+    for (plan_set set = 0; set <= b->all; set++)
+        if (set & e->leaver && set & absent && e->in.census.settled[set]) return true;
+    return false;
+}
+
+static enum kv_stuck obstacle_to(const struct evidence *e, unsigned copies)
+{
+    bool lacks_disk = e->in.census.budget.degraded & e->leaver;
+    if (lacks_disk && e->member->last_copy_bytes && e->status->bytes_by_copies[0]) return KV_STUCK_SOURCE;
+    if (shares_with_absent(e)) return KV_STUCK_MEMBERS;
+    if (!relied_on(e, copies)) return KV_STUCK_NOT;
+    if (e->takers < copies) return KV_STUCK_MEMBERS;
+    return e->after.excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
+}
+
+static struct removal verdict(uint64_t bytes, enum kv_stuck obstacle)
+{
+    if (!bytes) return (struct removal){.step = DRAIN_DONE};
+    return (struct removal){.step = obstacle ? DRAIN_BLOCKED : DRAIN_MOVE, .obstacle = obstacle, .bytes = bytes};
+}
+
+static struct removal judge_bands(const struct evidence *e)
+{
+    uint64_t held = max_u64(e->member->held_bytes, e->member->last_copy_bytes);
+    if (e->is_estimated) return verdict(held, KV_STUCK_NOT);
+    return verdict(max_u64(held, relied_on(e, e->after.copies)), obstacle_to(e, e->after.copies));
+}
+
+/* Every member keeps everything, and one that is down catches up by itself. If a single copy is to remain, the drain
+ * puts the data into bands, which has it verified. */
+static struct removal judge_full_copies(const struct evidence *e, bool is_fenced)
+{
+    if (e->after.copies == 1 && !is_fenced && !e->is_estimated)
+        return verdict(census_total(&e->in.census), obstacle_to(e, 1));
+    unsigned copies = (unsigned)min_u64(e->after.copies, max_u64(e->takers, 2));
+    return verdict(relied_on(e, copies), obstacle_to(e, copies));
+}
+
+struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change)
+{
+    const struct safety_member *seen = safety_member(v, change->leave);
+    struct evidence e = {.status = v->leader ? v->leader->copies : NULL};
+    const struct budget *b = &e.in.census.budget;
+    if (!seen || !e.status || e.status->nmembers == 1) return (struct removal){.step = DRAIN_DONE};
+    e.member = kv_copies_member(e.status, seen->id);
+    if (!e.member) return (struct removal){.step = DRAIN_DONE};
+    safety_input(v, &e.in);
+    e.after = forecast_of(&e.in, change);
+    uint32_t min = change->settings ? change->settings->min : b->settings.min;
+    if (!e.member->witness && e.after.storage_members < min) return (struct removal){.step = DRAIN_TOO_FEW};
+    /* The repair that follows the removal of a dead member uses the same sources as a drain. */
+    if (!e.member->reachable && !seen->status)
+        return (struct removal){.step = e.status->placing && e.member->last_copy_bytes ? DRAIN_STRANDED : DRAIN_DONE};
+    e.is_estimated = !v->leader->census;
+    e.leaver = budget_find(b, seen->id);
+    e.others = trusted_members(v, &e.in) & ~e.leaver;
+    e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);
+    e.takers += change->join.id && !change->join.witness && !budget_find(b, change->join.id);
+    return e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen->fenced);
+}

@@ -1,0 +1,30 @@
+/* removal.h - decides from the members' status whether a member can be removed. It is pure.
+ *
+ * A member that runs goes only when the others have confirmed the target number of copies of its data. If one copy is
+ * to remain, its holder verifies it before it confirms (raft/data/holding.h). */
+#ifndef QFS_KV_SPACE_REMOVAL_H
+#define QFS_KV_SPACE_REMOVAL_H
+
+#include "kv/space/safety.h"
+
+enum drain_step {
+    DRAIN_DONE,     /* the member can be removed */
+    DRAIN_MOVE,     /* its data must move first */
+    DRAIN_BLOCKED,  /* its data must move, but that cannot finish */
+    DRAIN_STRANDED, /* it is down, and has the only copy of some data */
+    DRAIN_TOO_FEW,  /* the remaining storage members could not accept writes */
+};
+
+struct removal {
+    enum drain_step step;
+    enum kv_stuck obstacle; /* of DRAIN_BLOCKED */
+    uint64_t bytes;         /* for which the cluster still relies on the member */
+};
+
+/* The id in `join` of a successor of which nothing is known yet. */
+#define REMOVAL_ANY_SUCCESSOR UINT64_MAX
+
+/* Judges the removal of change->leave, whose place change->join may take. */
+struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change);
+
+#endif

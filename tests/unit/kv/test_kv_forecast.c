@@ -1,0 +1,235 @@
+/* The space budget and the forecast, as tables. Sizes are in GiB, and the reserve is too small to change them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "kv/space/forecast.h"
+
+#define GIB              (UINT64_C(1) << 30)
+#define COUNT(rows)      (sizeof(rows) / sizeof *(rows))
+#define EXPECT(got, is)  expect_in_row(i, #got, (uint64_t)(got), (uint64_t)(is))
+#define COPIES(n, least) (&(struct kv_copies){.copies = (n), .min = (least), .out_after_s = 1})
+enum { A = 1, B = 2, C = 4, D = 8, E = 16 };
+
+/* Member i has the id i + 1. */
+struct layout {
+    unsigned copies, disks[RAFT_PEERS_MAX];
+    plan_set witnesses;
+    struct {
+        plan_set on;
+        unsigned size;
+    } data[2];
+};
+struct faults {
+    plan_set down, degraded, full, lagging;
+};
+
+static const struct layout mirror = {2, {100, 40, 4}, C, {{A | B, 27}}};
+static const struct layout five = {2, {40, 40, 40, 40, 40}, 0, {{A | B, 20}, {C | D, 15}}};
+static const struct layout three_of_five = {3, {39, 39, 39, 39, 39}, 0, {{A | B | C, 13}}};
+
+static void expect_in_row(size_t row, const char *what, uint64_t got, uint64_t expected)
+{
+    if (got != expected) fail_msg("row %zu: %s is %llu", row, what, (unsigned long long)got);
+}
+
+static uint64_t gib(uint64_t bytes) { return (bytes + GIB / 2) / GIB; }
+
+static struct forecast_input input_of(const struct layout *l, struct faults faults)
+{
+    struct forecast_input in = {0};
+    struct budget *b = &in.census.budget;
+    *b = (struct budget){
+        .settings = *COPIES(KV_COPIES_AUTO, 1), .segment_bytes = MIB, .band_bytes_max = MIB, .has_bands = true};
+    b->settings.recorded = l->copies;
+    for (size_t i = 0; i < COUNT(l->data); i++) {
+        in.census.settled[l->data[i].on] += l->data[i].size * GIB;
+        plan_for_each(m, l->data[i].on) b->assigned[m] += l->data[i].size * GIB;
+    }
+    for (unsigned m = 0; l->disks[m]; m = ++b->nmembers) {
+        struct plan_member *member = &b->members[m];
+        *member = (struct plan_member){.id = m + 1, .voter = true, .witness = l->witnesses & plan_one(m)};
+        member->reachable = member->present = member->complete = !(faults.down & plan_one(m));
+        member->degraded = faults.degraded & plan_one(m);
+        member->disk_bytes = l->disks[m] * GIB;
+        member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
+        member->free_bytes = member->capacity - b->assigned[m];
+        in.backlog_ms[m] = FORECAST_BACKLOG_MAX_MS + (faults.lagging & plan_one(m));
+    }
+    budget_derive(b);
+    in.serving = in.working = b->reachable;
+    return in;
+}
+
+static void budgets_the_members(void **state)
+{
+    static const struct {
+        const struct layout *layout;
+        struct faults faults;
+        unsigned available;
+        bool keeps_snapshots;
+    } rows[] = {
+        {&mirror, {0}, 13, false},
+        {&mirror, {.down = C}, 13, false},
+        {&mirror, {.full = B}, 0, false},
+        {&mirror, {.down = B}, 73, true},
+        {&mirror, {.degraded = B, .full = B}, 73, true},
+        {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
+        {&five, {0}, 65, false},
+        {&five, {.down = E}, 45, true},
+        {&five, {.degraded = E}, 65, true},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct forecast_input in = input_of(rows[i].layout, rows[i].faults);
+        const struct budget_balance balance = budget_balance(&in.census.budget);
+        EXPECT(gib(balance.available), rows[i].available);
+        EXPECT(balance.keeps_snapshots, rows[i].keeps_snapshots);
+    }
+}
+
+static void admits_what_df_offers(void **state)
+{
+    static const struct {
+        struct budget_balance balance;
+        uint64_t df, unreserved;
+    } rows[] = {
+        {{.log_free = 208 * KIB, .available = 1}, 180 * KIB, 208 * KIB},
+        {{.bounded = true, .log_free = MIB, .available = 208 * KIB}, 180 * KIB, 208 * KIB},
+        {{.bounded = true, .placing = true, .available = 208 * KIB}, 180 * KIB, 208 * KIB},
+        {{.log_free = 208 * KIB, .segment_bytes = 13 * KIB}, 132 * KIB, 208 * KIB},
+        {{.log_free = 208 * KIB, .promised = {.in_flight = 13 * KIB, .credit = 26 * KIB}}, 144 * KIB, 208 * KIB},
+        {{.log_free = 208 * KIB, .promised.reserved = 120 * KIB}, 60 * KIB, 78 * KIB},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct budget_balance *b = &rows[i].balance;
+        EXPECT(budget_df(b).avail, rows[i].df);
+        EXPECT(budget_unreserved(b), rows[i].unreserved);
+        EXPECT(budget_fits_reservation(b, 100, rows[i].df), true);
+        EXPECT(budget_fits_reservation(b, 100, rows[i].unreserved), false);
+        EXPECT(budget_fits(b, 100 * KIB), !b->promised.reserved);
+        EXPECT(budget_fits_reserved(b, 105 * KIB), !b->bounded);
+        EXPECT(budget_shortfall(b, rows[i].unreserved, 0), rows[i].unreserved);
+    }
+}
+
+static void auto_stops_growing_at_three_voters(void **state)
+{
+    static const struct {
+        struct layout layout;
+        unsigned recorded;
+    } rows[] = {
+        {{.disks = {1, 1}}, 0},
+        {{.disks = {1, 1, 1}}, 3},
+        {{.disks = {1, 1, 1}, .witnesses = C}, 2},
+        {{.copies = 2, .disks = {1, 1, 1, 1}, .witnesses = C}, 2},
+        {{.copies = 3, .disks = {1, 1, 1, 1, 1, 1}}, 3},
+        {{.disks = {1, 1, 1, 1, 1, 1}}, 4}, /* as release 0.4.0 has left it */
+        {{.copies = 3, .disks = {1, 1}}, 3},
+        {{.copies = 3, .disks = {1, 1, 1}, .witnesses = C}, 2},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct forecast_input in = input_of(&rows[i].layout, (struct faults){0});
+        EXPECT(budget_auto_copies(&in.census.budget), rows[i].recorded);
+    }
+}
+
+static void foresees_faults(void **state)
+{
+    const struct {
+        const struct layout *layout;
+        struct faults faults;
+        struct forecast_change change;
+        enum forecast_fault fault;
+        unsigned limiting, survives;
+    } rows[] = {
+        {&mirror, {0}, {.stop = {0}}, FORECAST_OK, 0, 1},
+        {&mirror, {0}, {.stop = {1}}, FORECAST_OK, 0, 0},
+        {&mirror, {0}, {.stop = {1, 3}}, FORECAST_NO_QUORUM, 0, 0},
+        {&mirror, {.down = B}, {.stop = {2}}, FORECAST_OK, 0, 0},
+        {&mirror, {.down = B}, {.stop = {3}}, FORECAST_NO_QUORUM, 2, 0},
+        {&mirror, {.lagging = C}, {.stop = {1}}, FORECAST_NO_QUORUM, 3, 0},
+        {&mirror, {.full = C}, {.stop = {0}}, FORECAST_OK, 0, 0},
+        {&mirror, {.full = C}, {.stop = {2}}, FORECAST_LOGS_FULL, 3, 0},
+        {&mirror, {.full = B}, {.stop = {0}}, FORECAST_NO_SPACE, 2, 0},
+        {&mirror, {.down = B}, {.disk = {.member = 1, .loses_data = true}}, FORECAST_UNREADABLE, 0, 0},
+        {&five, {0}, {.stop = {0}}, FORECAST_OK, 0, 1},
+        {&five, {0}, {.stop = {1, 3}}, FORECAST_OK, 0, 0},
+        {&five, {0}, {.stop = {3, 4}}, FORECAST_UNREADABLE, 0, 0},
+        {&five, {0}, {.stop = {1}, .settings = COPIES(5, 5)}, FORECAST_TOO_FEW, 0, 0},
+        {&three_of_five, {0}, {.stop = {0}}, FORECAST_OK, 0, 2},
+        {&three_of_five, {.lagging = E}, {.stop = {0}}, FORECAST_OK, 0, 1},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct forecast_input in = input_of(rows[i].layout, rows[i].faults);
+        const struct forecast f = forecast_of(&in, &rows[i].change);
+        EXPECT(f.fault, rows[i].fault);
+        EXPECT(f.limiting, rows[i].limiting);
+        EXPECT(f.survives, rows[i].survives);
+        EXPECT(f.writes, f.fault == FORECAST_OK || f.fault == FORECAST_UNREADABLE);
+    }
+}
+
+/* df offers twelve thirteenths of the free space. */
+static void foresees_the_space(void **state)
+{
+    const struct {
+        const struct layout *layout;
+        struct forecast_change change;
+        unsigned copies, size, available, excess, displaced, survives;
+    } rows[] = {
+        {&mirror, {.leave = 2}, 1, 100, 67, 0, 0, 0},
+        {&mirror, {.leave = 3}, 2, 40, 12, 0, 0, 0},
+        {&mirror, {.join = {4, false, 13 * GIB, 13 * GIB}, .promote = {4}}, 2, 53, 24, 0, 0, 1},
+        {&mirror, {.leave = 2, .join = {4, false, 66 * GIB, 66 * GIB}, .promote = {4}}, 2, 66, 36, 0, 0, 1},
+        {&mirror, {.leave = 2, .join = {4, false, 20 * GIB, 20 * GIB}, .promote = {4}}, 2, 20, 0, 7, 0, 0},
+        {&mirror, {.settings = COPIES(1, 1)}, 1, 140, 104, 0, 0, 0},
+        {&mirror, {.disk = {.member = 2, .removed_bytes = 20 * GIB}}, 2, 20, 0, 7, 7, 0},
+        {&five, {.disk = {.member = 1, .removed_bytes = 26 * GIB}}, 2, 87, 48, 0, 6, 1},
+        {&five, {.settings = COPIES(4, 1)}, 4, 50, 14, 0, 0, 2},
+        {&three_of_five, {.leave = 1}, 3, 52, 36, 0, 0, 1},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct forecast_input in = input_of(rows[i].layout, (struct faults){0});
+        const struct forecast f = forecast_of(&in, &rows[i].change);
+        EXPECT(f.copies, rows[i].copies);
+        EXPECT(gib(f.size_bytes), rows[i].size);
+        EXPECT(gib(f.avail_bytes), rows[i].available);
+        EXPECT(gib(f.excess_bytes), rows[i].excess);
+        EXPECT(gib(f.displaced_bytes), rows[i].displaced);
+        EXPECT(f.survives, rows[i].survives);
+    }
+}
+
+static void decodes_only_a_whole_census(void **state)
+{
+    struct forecast_input in = input_of(&five, (struct faults){.down = B, .degraded = C});
+    struct buf first = {0}, second = {0};
+    census_encode(&in.census, &first);
+    for (size_t i = 0; i < first.n; i++) {
+        EXPECT(census_decode(slice_of(first.p, i), &in.census), QE_FRAME);
+        first.p[i] ^= 0xff;
+        if (census_decode(buf_slice(&first), &in.census) == 0) assert_true(forecast_of(&in, NULL).survives < 3);
+        first.p[i] ^= 0xff;
+    }
+    assert_int_equal(census_decode(buf_slice(&first), &in.census), 0);
+    assert_int_equal(in.census.budget.degraded, C);
+    census_encode(&in.census, &second);
+    assert_true(slice_eq(buf_slice(&first), buf_slice(&second)));
+    buf_free(&first);
+    buf_free(&second);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(budgets_the_members),
+        cmocka_unit_test(admits_what_df_offers),
+        cmocka_unit_test(auto_stops_growing_at_three_voters),
+        cmocka_unit_test(foresees_faults),
+        cmocka_unit_test(foresees_the_space),
+        cmocka_unit_test(decodes_only_a_whole_census),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
