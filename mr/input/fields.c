@@ -78,13 +78,24 @@ static bool is_cut(uint8_t separator, struct slice rest, bool multiline)
     return mr__find(slice_of(rest.p, close), d.separator) < close;
 }
 
+/* Returns the length of a leading "text" without a separator, quote or escape in it, or 0. Most quoted fields are so.
+ */
+static size_t plain_quoted_length(uint8_t separator, struct slice rest)
+{
+    size_t at = 1;
+    while (at < rest.n && rest.p[at] != '"' && rest.p[at] != separator) at++;
+    if (at == rest.n || rest.p[at] != '"' || rest.p[at - 1] == '\\') return 0;
+    return at + 1 == rest.n || rest.p[at + 1] == separator ? at + 1 : 0;
+}
+
 size_t mr__fields_find_cut(uint8_t separator, struct slice lines, bool multiline)
 {
     for (size_t at = 0, end = 0; at < lines.n && (at = find_from(lines, at, '"')) < lines.n;) {
         if (at >= end) end = find_from(lines, at, '\n');
         struct slice rest = slice_sub(lines, at, end - at);
-        if (starts_field(separator, lines, at) && is_cut(separator, rest, multiline)) return at;
-        at += mr__find(rest, separator) + 1;
+        size_t plain = plain_quoted_length(separator, rest);
+        if (!plain && starts_field(separator, lines, at) && is_cut(separator, rest, multiline)) return at;
+        at += (plain ? plain : mr__find(rest, separator)) + 1;
     }
     return lines.n;
 }

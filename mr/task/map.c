@@ -120,7 +120,9 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
         buf_printf(&text, "%s", c->path);
     buf_printf(&text, ": ");
     mr__decimal_complain(&text, key, value);
-    m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, c->skip ? "" : SKIP_ADVICE);
+    bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
+    const char *advice = quoted ? "; --input-format csv removes the quotes" : c->skip ? "" : SKIP_ADVICE;
+    m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
     buf_free(&text);
 }
 

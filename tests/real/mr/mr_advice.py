@@ -21,6 +21,7 @@ ROWS = [
     ("a\t1\na\tx\n", "--map cat --reduce sum", "--skip-bad N leaves", "+--skip-bad 1", "a\t1\n"),
     ("k\tv\na\t1\n", SUM, "--header skips", "+--header", "a\t1\n"),
     ("a,1\n", SUM, "check --field-separator", "+--field-separator ,", "a\t1\n"),
+    ('"a","1"\n', SUM + " --field-separator ,", "--input-format csv removes", "+--input-format csv", "a\t1\n"),
     ("a;1\n", CSV, "need --field-separator ';'", "+--field-separator ';'", "a\t1\n"),
     ("a,1\nb\n", CSV + " --columns 1,2", "use --skip-bad", "+--skip-bad 1", "a\t1\n"),
     ("k,v\na,1,x\n", CSV + " --header --columns k,v", "give column numbers", "+--columns 1,2", "a\t1\n"),
