@@ -9,6 +9,7 @@
  *   helper.c     makes the calls                          replies.c    replies to the helper
  *   gate.c       guards the entries that a call drops     users.c      searches /proc for their users
  *   creations.c  guards the names that programs create    hints.c      reports this mount's closes to other mounts
+ *   view.c       finds out what the kernel holds
  *
  * Invariants:
  *  1. Only lookups and listings of a helper reach libfuse, so a replay never changes the store. The pages of programs

@@ -15,6 +15,7 @@ mount_sources = files(
   'inotify/queue.c',
   'inotify/replies.c',
   'inotify/users.c',
+  'inotify/view.c',
   'kernel/alias.c',
   'kernel/caching.c',
   'kernel/dentry.c',

@@ -1,4 +1,4 @@
-"""What -o inotify costs: the delay of an event, and an untar on another mount."""
+"""What -o inotify costs: the delay of an event, and the speed of writers on another mount."""
 import argparse
 import collections
 import contextlib
@@ -16,6 +16,7 @@ from .workloads import timed
 
 EVENTS = 50
 IDLE_SECONDS = 0.05
+FILES = 3000
 
 
 @contextlib.contextmanager
@@ -63,6 +64,15 @@ def untar(root: Path, settings: Settings, mode: str, case: str) -> tuple[float, 
         return timed("sh", "-ec", 'tar xf "$0" -C "$1"; sync "$1"', settings.tree, writer), system.peak_mount_mib()
 
 
+def fill(root: Path, settings: Settings, mode: str, inotify: bool) -> float:
+    """Returns the seconds to create small files in a directory that the other mount has only listed."""
+    with two_mounts(root, settings, mode, inotify) as (system, writer):
+        (writer / "listed").mkdir()
+        list((system.point / "listed").iterdir())
+        script = 'for i in $(seq "$0"); do echo x >"$1/$i"; done; sync "$1"'
+        return timed("sh", "-ec", script, str(FILES), writer / "listed")
+
+
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     rows = [["Writer", "Median delay, ms", "Longest delay, ms"]]
     for mode in args.systems:
@@ -78,4 +88,11 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             samples[f"{case} memory"].append(mib)
         for case, label in ("top", "the top directory"), ("tree", "every directory"):
             rows.append([mode, label, *comparison(samples, "off", case, "off"), number(max(samples[f"{case} memory"]))])
+    yield markdown(rows)
+    rows = [["Writer", "Filling a listed directory without the option, s", "With it, s", "Speed"]]
+    for mode in args.systems:
+        samples = collections.defaultdict(list)
+        for case in ["off", "on"] * (args.rounds or 5):
+            samples[case].append(fill(root, settings, mode, case == "on"))
+        rows.append([mode, *comparison(samples, "off", "on", "off")])
     yield markdown(rows)

@@ -1,14 +1,14 @@
-/* events.c - follows the change feed, finds out what the kernel holds, and has each change replayed in turn.
+/* events.c - follows the change feed and has each change replayed in turn.
  *
  * The position in the feed is in the ledger, so a successor continues there. It can repeat the change that was being
  * replayed. If the nodes no longer have the position, the mount signals a gap. */
 #include "mount/inotify/replay.h"
 
-#include <linux/fuse.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "mount/inotify/postponed.h"
+#include "mount/inotify/view.h"
 
 #define POLL_NS         (10 * NS_PER_MS) /* between two polls, so that a busy cluster sends changes in batches */
 #define RETRY_NS        (250 * NS_PER_MS)
@@ -26,7 +26,7 @@ struct inotify {
     struct timer timer;
     bool stopped, advancing, yielding;
     bool signalled;      /* the queue has the events for a gap */
-    struct kv_call call; /* a poll, a subscription or a lookup */
+    struct kv_call call; /* a poll or a subscription */
     bool calling;
     int logged_error;
     uint64_t poll_at;
@@ -35,17 +35,11 @@ struct inotify {
     struct kv_change upcoming; /* from the queue; its kind is 0 if there is none */
     struct postponed *postponed;
     unsigned close_waits;
-    /* The names that local programs have changed since the last poll, and before it. A complete reply to a poll has all
-     * the changes that preceded the second set. */
-    struct omap *local_names[2];
-    bool caught_up;
-    enum { IDLE, LOOKING, REPLAYING } phase; /* of `change` */
-    struct kv_change change;
-    struct kernel_view view;
-    struct name_record records[2];
-    unsigned names_seen, attempts;
-    unsigned alias;   /* A change is replayed in each of the kernel's inodes for its directory. */
-    uint64_t used[2]; /* node ids that the gate has found in use */
+    bool caught_up;                          /* the last reply had no more changes after it */
+    enum { IDLE, LOOKING, REPLAYING } phase; /* of `attempt` */
+    struct attempt attempt;
+    struct viewer *viewer;
+    unsigned attempts;
     uint64_t begun, first_turn, paused_until;
     struct replay_plan plan;
     unsigned steps_given, steps_counted;
@@ -58,10 +52,7 @@ static void send_call(struct inotify *in, struct kv_op op, void (*done)(struct k
 {
     in->calling = true;
     in->call = (struct kv_call){.op = op, .done = done, .arg = in};
-    if (op.code == KV_LOOKUP)
-        mount__call(in->m, &in->call);
-    else
-        kv_call(in->m->client, &in->call);
+    kv_call(in->m->client, &in->call);
 }
 
 /* A crash between the stores repeats changes instead of skipping them. */
@@ -73,101 +64,12 @@ static void move_cursor(struct inotify *in, struct kv_feed_cursor to)
     cursor->position = to.position;
 }
 
-/* ---- what the kernel holds ---- */
-
-/* The mount's tables miss inodes after a crash, and once they have reached their limit. The kernel then has to be
- * asked, by an invalidation that fails for an unknown inode. */
-static bool kernel_holds(struct inotify *in, uint64_t id)
-{
-    struct mount *m = in->m;
-    const struct node *n = mount__node_find(m, id);
-    if (!id || id == m->root.ino || (n && n->lookups)) return id != 0;
-    if (!m->nodes.incomplete || id == FUSE_ROOT_ID || replay__is_stand_in(id)) return false;
-    if (fuse_lowlevel_notify_inval_inode(m->se, id, -1, 0) != 0) return false;
-    mount__node_get(m, id)->lookups = 1;
-    return true;
-}
-
-/* Returns one of the kernel's node ids for the directory after skipping some, or 0. */
-static uint64_t held_directory(struct inotify *in, uint64_t ino, unsigned skip)
-{
-    if (!ino || (kernel_holds(in, ino) && skip-- == 0)) return ino;
-    for (const struct node *n = mount__node_bucket(in->m, ino); n; n = n->next)
-        if (n->ino != ino && mount__inode_of(n->ino) == ino && n->lookups && skip-- == 0) return n->ino;
-    return 0;
-}
-
-static struct name_view *view_of(struct inotify *in, unsigned side) { return side ? &in->view.to : &in->view.at; }
-
-static void on_looked_up(struct kv_call *call, const struct kv_reply *reply)
-{
-    struct inotify *in = call->arg;
-    struct name_view *view = view_of(in, in->names_seen - 1);
-    uint64_t truth = reply->status < 0 ? 0 : reply->attr.ino;
-    char name[FS_NAME_MAX + 1];
-    in->calling = false;
-    if (in->stopped) return;
-    if (!view->bound && kernel_holds(in, truth)) view->bound = truth;
-    view->current = truth ? mount__inode_of(view->bound) == truth : reply->status != -ENOENT;
-    /* An inode that has not been looked up since the crash is still where it was. */
-    if (!view->bound && view == &in->view.at && in->change.kind != KV_CHANGE_CREATED &&
-        kernel_holds(in, in->change.ino) && !mount__dentry_locate(&in->m->nodes.dentries, in->change.ino, name))
-        view->bound = in->change.ino;
-    advance(in);
-}
-
-/* Only a name that the kernel may hold is looked up, so most changes need no request and recall no lease. */
-static void look_at_name(struct inotify *in, unsigned side)
-{
-    const struct kv_entry_name *entry = side ? &in->change.to : &in->change.at;
-    struct name_view *view = view_of(in, side);
-    struct name_record *record = &in->records[side];
-    *view = (struct name_view){.dir = held_directory(in, entry->dir, in->alias)};
-    buf_clear(&record->key);
-    if (!view->dir) return;
-    put_u64(&record->key, view->dir);
-    put_bytes(&record->key, entry->name);
-    record->node = mount__dentry_get(&in->m->nodes.dentries, buf_slice(&record->key));
-    if (kernel_holds(in, record->node)) view->bound = record->node;
-    const struct node *n = mount__node_find(in->m, record->node);
-    record->lookups = n ? n->lookups : 0;
-    if (view->bound ? plan__needs_truth(&in->change, view->bound) : in->m->nodes.incomplete)
-        send_call(in, (struct kv_op){.code = KV_LOOKUP, .ino = entry->dir, .name = entry->name}, on_looked_up);
-}
-
-static void look_at_users(struct inotify *in, unsigned side)
-{
-    struct name_view *view = view_of(in, side);
-    struct slice key = buf_slice(&in->records[side].key), unused;
-    if (!view->bound) return;
-    view->in_use = gate__has_handles(in->m, view->bound) || view->bound == in->used[0] || view->bound == in->used[1];
-    view->local = omap_get(in->local_names[0], key, &unused) || omap_get(in->local_names[1], key, &unused);
-    if (mount__inode_of(view->bound) == mount__inode_of(in->change.ino)) in->change.ino = view->bound;
-}
-
-static void note_local_name(struct inotify *in, struct slice key)
-{
-    struct reader fields = reader_of(key);
-    if (!key.n) return;
-    uint64_t dir = mount__inode_of(get_u64(&fields));
-    postponed__supersede(in->postponed, (struct kv_entry_name){dir, get_bytes(&fields, reader_left(&fields))});
-    if (in->polled_to.revision) omap_put(in->local_names[0], key, (struct slice){0});
-}
-
-static void age_local_names(struct inotify *in)
-{
-    omap_free(in->local_names[1]);
-    in->local_names[1] = in->local_names[0];
-    in->local_names[0] = omap_new();
-    in->caught_up = false;
-}
-
 /* ---- one change ---- */
 
 static void begin_attempt(struct inotify *in)
 {
     in->phase = LOOKING;
-    in->names_seen = in->steps_given = in->steps_counted = 0;
+    in->attempt.names_seen = in->steps_given = in->steps_counted = 0;
     in->attempts++;
 }
 
@@ -176,20 +78,20 @@ static bool begin_change(struct inotify *in)
 {
     struct postponed_change item;
     in->begun = clock_now(in->m->clock);
-    in->view = (struct kernel_view){.repeated = true};
+    in->attempt.view = (struct kernel_view){.repeated = true};
     if (!in->upcoming.kind && !queue__next(&in->queue, &in->upcoming)) {
         if (!postponed__take_due(in->postponed, in->queue.filled_at, &item)) return false;
     } else if (postponed__take_before(in->postponed, &in->upcoming, &item)) {
-        in->view.last_turn = true;
+        in->attempt.view.last_turn = true;
     } else {
         item = (struct postponed_change){in->upcoming, in->begun};
         in->upcoming = (struct kv_change){0};
-        in->view.repeated = false;
+        in->attempt.view.repeated = false;
     }
-    in->change = item.change;
+    in->attempt.change = item.change;
     in->first_turn = item.since;
-    in->attempts = in->alias = 0;
-    in->used[0] = in->used[1] = 0;
+    in->attempts = in->attempt.alias = 0;
+    in->attempt.used[0] = in->attempt.used[1] = 0;
     begin_attempt(in);
     return true;
 }
@@ -197,38 +99,23 @@ static bool begin_change(struct inotify *in)
 static void end_change(struct inotify *in)
 {
     const struct postponed_change rest = {in->plan.rest, in->first_turn};
-    in->m->ledger.head->inotify_weakened += in->plan.weakened && !in->view.repeated;
+    in->m->ledger.head->inotify_weakened += in->plan.weakened && !in->attempt.view.repeated;
     if (rest.change.kind) {
         in->state->closes_pending = true;
         in->state->missed += !postponed__add(in->postponed, rest, clock_now(in->m->clock));
     }
-    in->alias++;
-    if (!rest.change.kind &&
-        (held_directory(in, in->change.at.dir, in->alias) || held_directory(in, in->change.to.dir, in->alias))) {
-        in->view.must_split = in->change.at.dir != in->change.to.dir;
+    uint64_t from = in->attempt.change.at.dir, to = in->attempt.change.to.dir;
+    unsigned alias = ++in->attempt.alias;
+    if (!rest.change.kind && (view__held_directory(in->m, from, alias) || view__held_directory(in->m, to, alias))) {
+        in->attempt.view.must_split = from != to;
         return begin_attempt(in);
     }
-    if (in->change.next.revision) move_cursor(in, in->change.next);
+    if (in->attempt.change.next.revision) move_cursor(in, in->attempt.change.next);
     in->phase = IDLE;
 }
 
-static void look(struct inotify *in)
-{
-    if (in->names_seen < 2) return look_at_name(in, in->names_seen++);
-    for (unsigned side = 0; side < 2; side++) look_at_users(in, side);
-    in->view.holds_inode = kernel_holds(in, in->change.ino);
-    in->view.holds_replaced = kernel_holds(in, in->change.replaced);
-    if (S_ISDIR(in->change.type) && !in->view.holds_inode && held_directory(in, in->change.ino, 0)) {
-        in->change.ino = held_directory(in, in->change.ino, 0);
-        in->view.holds_inode = true;
-    }
-    struct name_view *at = &in->view.at;
-    if (!at->current && at->bound == in->change.ino && replay__is_elsewhere(in->m, at->bound, at->dir)) at->bound = 0;
-    in->plan = plan__change(&in->change, &in->view);
-    in->phase = REPLAYING;
-}
-
-/* ESTALE and ENOENT mean that the kernel has dropped the inode, so nobody watches it. */
+/* ESTALE and ENOENT mean that the kernel has dropped the inode, so nobody watches it, or that it cannot restore the
+ * entry of a removed directory. */
 static void count_step(struct inotify *in)
 {
     int result = in->replay.result;
@@ -238,18 +125,19 @@ static void count_step(struct inotify *in)
     }
     enum replay_action action = in->plan.steps[in->steps_counted++].action;
     if (action == REPLAY_RESTORE) return;
-    if (result == EAGAIN && in->replay.used) in->used[in->used[0] != 0] = in->replay.used;
+    if (result == EAGAIN && in->replay.used) in->attempt.used[in->attempt.used[0] != 0] = in->replay.used;
     if (result == EAGAIN && in->attempts < ATTEMPTS_MAX) return begin_attempt(in);
     if (result && action == REPLAY_MOVE) {
-        in->view.must_split = true;
+        in->attempt.view.must_split = true;
         return begin_attempt(in);
     }
     in->state->events += !result;
+    in->plan.weakened |= result && view__held_directory(in->m, in->attempt.change.at.dir, in->attempt.alias);
     if (!result || result == ESTALE || result == ENOENT) return;
     in->state->missed++;
     if (in->m->debug)
-        trace_debug(in->m->trace, "inotify: missed a change of inode %llu: %s", (unsigned long long)in->change.ino,
-                    err_text(-result));
+        trace_debug(in->m->trace, "inotify: missed a change of inode %llu: %s",
+                    (unsigned long long)in->attempt.change.ino, err_text(-result));
 }
 
 /* The kernel can move a directory's entry during a lookup only while the helper holds none of its locks (moves.h). A
@@ -257,7 +145,8 @@ static void count_step(struct inotify *in)
 static bool must_yield(const struct inotify *in, uint64_t now)
 {
     const struct mount *m = in->m;
-    bool moves_directory = in->change.kind == KV_CHANGE_MOVED && S_ISDIR(in->change.type) && in->view.holds_inode;
+    bool moves_directory =
+        in->attempt.change.kind == KV_CHANGE_MOVED && S_ISDIR(in->attempt.change.type) && in->attempt.view.holds_inode;
     if (now >= in->begun + YIELD_NS) return false;
     if (moves_directory && now < in->queue.filled_at + SETTLE_NS) return true;
     for (const struct move_attempt *a = m->moves.attempts; a < m->moves.attempts + MOVE_ATTEMPTS_MAX; a++)
@@ -266,7 +155,7 @@ static bool must_yield(const struct inotify *in, uint64_t now)
     {
         const struct request *r = container_of(l, struct request, resolving);
         if (r->call.op.code != KV_LOOKUP) continue;
-        if (r->phase == REQUEST_PARKED || (moves_directory && r->call.op.ino == in->change.to.dir)) return true;
+        if (r->phase == REQUEST_PARKED || (moves_directory && r->call.op.ino == in->attempt.change.to.dir)) return true;
     }
     return false;
 }
@@ -274,9 +163,9 @@ static bool must_yield(const struct inotify *in, uint64_t now)
 /* Most programs that find a name first are scanning, and soon close it. A short wait keeps the events in order. */
 static bool awaits_close(struct inotify *in, uint64_t now)
 {
-    const struct kernel_view *view = &in->view;
+    const struct kernel_view *view = &in->attempt.view;
     bool blocked = (view->at.in_use && view->at.current) || (view->to.in_use && view->to.current) || in->plan.rest.kind;
-    if (!blocked || !plan__changes_names(&in->change)) return false;
+    if (!blocked || !plan__changes_names(&in->attempt.change)) return false;
     if ((view->repeated && !view->last_turn) || in->close_waits >= CLOSE_WAITS_MAX) return false;
     if (now >= in->begun + CLOSE_NS) in->close_waits++;
     return now < in->begun + CLOSE_NS;
@@ -284,7 +173,7 @@ static bool awaits_close(struct inotify *in, uint64_t now)
 
 static void pause_attempt(struct inotify *in)
 {
-    in->used[0] = in->used[1] = 0;
+    in->attempt.used[0] = in->attempt.used[1] = 0;
     in->attempts = 0;
     begin_attempt(in);
     in->paused_until = clock_now(in->m->clock) + CLOSE_POLL_NS;
@@ -315,7 +204,7 @@ static bool replay(struct inotify *in)
     } else if (yield(in)) {
         return false;
     } else if (in->phase == REPLAYING) {
-        if (!replay__offer(&in->replay, &in->plan.steps[in->steps_given], in->records)) return false;
+        if (!replay__offer(&in->replay, &in->plan.steps[in->steps_given], in->attempt.records)) return false;
         in->steps_given++;
     }
     return true;
@@ -398,7 +287,8 @@ static void poll_feed(struct inotify *in)
     uint64_t now = clock_now(m->clock), session = kv_client_session(m->client);
     move_cursor(in, in->polled_to);
     in->state->closes_pending = in->queue.unhinted || postponed__count(in->postponed);
-    if (in->caught_up) age_local_names(in);
+    if (in->caught_up) view__caught_up(in->viewer);
+    in->caught_up = false;
     if (in->signalled) in->state->gap = false;
     in->signalled = false;
     if (now < in->poll_at) return clock_arm(m->clock, &in->timer, in->poll_at);
@@ -425,8 +315,10 @@ static bool step(struct inotify *in)
     }
     if (in->phase == REPLAYING) return replay(in);
     if (in->phase == LOOKING) {
-        look(in);
-        if (in->phase == REPLAYING && awaits_close(in, clock_now(in->m->clock))) pause_attempt(in);
+        if (!view__look(in->viewer)) return false;
+        in->plan = plan__change(&in->attempt.change, &in->attempt.view);
+        in->phase = REPLAYING;
+        if (awaits_close(in, clock_now(in->m->clock))) pause_attempt(in);
     } else if (!begin_change(in)) {
         poll_feed(in);
         return false;
@@ -469,12 +361,21 @@ void mount__inotify_start(struct mount *m)
     in->timer = (struct timer){.fire = on_timer, .arg = in};
     queue__init(&in->queue);
     in->postponed = postponed__new();
-    for (unsigned i = 0; i < 2; i++) in->local_names[i] = omap_new();
+    in->viewer = view__new(m, &in->attempt, advance, in);
     replay__init(&in->replay, m, advance, in);
     advance(in);
 }
 
 bool mount__inotify_intercept(struct mount *m) { return replay__intercept(&m->inotify->replay, m->in.mem); }
+
+static void note_local_name(struct inotify *in, struct slice key)
+{
+    struct reader fields = reader_of(key);
+    if (!key.n) return;
+    uint64_t dir = mount__inode_of(get_u64(&fields));
+    postponed__supersede(in->postponed, (struct kv_entry_name){dir, get_bytes(&fields, reader_left(&fields))});
+    if (in->polled_to.revision) view__note_local(in->viewer, key);
+}
 
 void mount__inotify_note_reply(const struct request *r, const struct kv_reply *reply)
 {
@@ -503,7 +404,7 @@ void mount__inotify_stop(struct mount *m)
     if (!in || in->stopped) return;
     in->stopped = true;
     clock_disarm(m->clock, &in->timer);
-    if (in->calling && in->call.op.code == KV_LOOKUP) mount__call_cancel(m, &in->call);
+    view__stop(in->viewer);
     if (in->calling) kv_cancel(m->client, &in->call);
     replay__stop(&in->replay);
 }
@@ -515,7 +416,6 @@ void mount__inotify_free(struct mount *m)
     replay__free(&in->replay);
     queue__free(&in->queue);
     postponed__free(in->postponed);
-    for (unsigned i = 0; i < 2; i++) omap_free(in->local_names[i]);
-    for (unsigned side = 0; side < 2; side++) buf_free(&in->records[side].key);
+    view__free(in->viewer);
     free(in);
 }

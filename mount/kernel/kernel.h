@@ -53,7 +53,8 @@ struct nodes {
     struct list idle;
     size_t nidle;
     size_t idle_max;
-    bool incomplete; /* the kernel may hold inodes and names that these tables lack */
+    bool incomplete;    /* the kernel may hold inodes and names that these tables lack */
+    uint64_t evictions; /* nodes that were dropped before their FORGET */
     struct dentries dentries;
 };
 

@@ -90,6 +90,7 @@ struct node *mount__node_get(struct mount *m, uint64_t ino)
         list_push_back(&t->idle, &n->idle);
         return n;
     }
+    t->evictions += t->nidle >= t->idle_max;
     t->incomplete |= t->nidle >= t->idle_max;
     if (t->nidle >= t->idle_max) drop(t, container_of(t->idle.next, struct node, idle));
     if (t->count >= t->nbuckets) grow(t);

@@ -198,6 +198,7 @@ void mount__op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct request *r = mount__begin(req, KV_RMDIR, parent, finish_plain);
     if (!r) return;
+    mount__dentry_key(&r->dentry[0], parent, name);
     r->call.op.name = slice_str(name);
     mount__send(r);
 }

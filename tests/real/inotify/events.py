@@ -205,6 +205,8 @@ class Writers(Watched):
         self.prepare("mkdir d")
         w = self.watch("d")
         wait_until(lambda: synchronous_changes(time.monotonic_ns()) == 0)
+        self.crash()  # The successor does not know which names the kernel holds.
+        wait_until(lambda: synchronous_changes(time.monotonic_ns()) == 0)
 
 
 class FoundFirst(Watched):

@@ -202,6 +202,27 @@ static void test_the_watcher_converges_and_correct_entries_stay(void **state)
     assert_true(totals.real_moves && totals.found_first && totals.hidden_sides && totals.postponed && totals.split);
 }
 
+static void test_a_local_change_supersedes_its_half_of_a_postponed_rename(void **state)
+{
+    const struct kv_entry_name old = {1, slice_str("a")}, new = {2, slice_str("a")};
+    const struct postponed_change move = {.change = {.kind = KV_CHANGE_MOVED, .at = old, .to = new}};
+    struct postponed *p = postponed__new();
+    struct postponed_change rest;
+    for (unsigned side = 0; side < 2; side++) {
+        assert_true(postponed__add(p, move, 0));
+        postponed__supersede(p, side ? new : old);
+        assert_true(postponed__take_due(p, NS_PER_S, &rest));
+        assert_int_equal(rest.change.kind, side ? KV_CHANGE_DELETED : KV_CHANGE_CREATED);
+        assert_int_equal(rest.change.at.dir, side ? old.dir : new.dir);
+    }
+    while (postponed__add(p, move, 0)) continue;
+    assert_int_equal(postponed__count(p), POSTPONED_MAX);
+    postponed__supersede(p, old);
+    postponed__supersede(p, new);
+    assert_int_equal(postponed__count(p), 0);
+    postponed__free(p);
+}
+
 /* ---- the queue ---- */
 
 static uint64_t now;
@@ -305,6 +326,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_watcher_converges_and_correct_entries_stay),
+        cmocka_unit_test(test_a_local_change_supersedes_its_half_of_a_postponed_rename),
         cmocka_unit_test_setup_teardown(test_repeated_writes_are_merged, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_pause_closes_only_without_hints, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_many_open_files_are_a_gap, setup, teardown),
