@@ -570,9 +570,9 @@ writeback, uptime\_ms, waiting\_requests
 restarts, upgrades
 	How often the process was replaced since mounting.
 
-inotify, inotify\_events, inotify\_missed, inotify\_gaps
-	Whether change events are on; since mounting, the events replayed, those that the kernel refused, and
-	the gaps.
+inotify, inotify\_events, inotify\_weakened, inotify\_missed, inotify\_gaps
+	Whether change events are on; since mounting, the events replayed, the changes with an event that was
+	postponed, replaced or left out, the events that could not be replayed, and the gaps.
 
 waiting\_reason
 	Why requests have been waiting for long, and the remedy; otherwise null.
