@@ -39,7 +39,7 @@ def check_command(path, documented, elsewhere):
     text, name = output(PROGRAM, *path, "--help"), " ".join(path)
     options = set(re.findall(r"(?<![\w`'\"-])(--[a-z][a-z0-9-]*|-[A-Za-z0]\b)", text))
     own_text = re.sub(rf"quorumfs (?!{path[0]})[a-z]+ .*", "", text)
-    verbs = set(re.findall(rf"^(?:usage:)? +quorumfs {name} ([a-z]+)\b", text, re.M))
+    verbs = set(re.findall(rf"^(?:usage:)? +quorumfs {name} ([a-z][a-z-]*)\b", text, re.M))
     if name == "kv":
         verbs |= set(re.findall(r"^  ([a-z]+) \[?[A-Z]", text, re.M))
         assert {"get", "watch"} <= verbs, verbs
