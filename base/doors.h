@@ -159,6 +159,18 @@ struct conn_cb {
 
 typedef bool net_revoked_fn(void *arg, const struct identity *peer);
 
+/* What the transport has counted in the outgoing direction of a connection. */
+struct conn_stats {
+    uint64_t delivered_bytes;
+    uint64_t busy_ns;                      /* during which bytes waited for the network, and not for either process */
+    uint64_t lost_packets;
+    uint32_t packet_bytes;                 /* the payload of a full packet */
+};
+
+struct net_traffic {
+    uint64_t sent, received;               /* bytes */
+};
+
 struct net;
 struct net_ops {
     int (*listen)(struct net *n, const char *addr, void (*accept)(void *arg, struct conn *c), void *arg);
@@ -174,6 +186,8 @@ struct net_ops {
     void (*revocations)(struct net *n, net_revoked_fn *revoked, void *arg);
     bool (*local)(struct conn *c);
     void (*pace)(struct conn *c, uint64_t bytes_per_s);
+    struct conn_stats (*stats)(struct conn *c);
+    struct net_traffic (*traffic)(struct conn *c);
 };
 struct net {
     const struct net_ops *ops;
@@ -231,6 +245,12 @@ static inline bool conn_local(struct conn *c) { return c->ops->local && c->ops->
 static inline void conn_pace(struct conn *c, uint64_t bytes_per_s)
 {
     if (c->ops->pace) c->ops->pace(c, bytes_per_s);
+}
+static inline struct conn_stats conn_stats(struct conn *c) { return c->ops->stats ? c->ops->stats(c) : (struct conn_stats){0}; }
+/* Returns the traffic of all programs on the network interface of an established connection, or zeros. */
+static inline struct net_traffic conn_traffic(struct conn *c)
+{
+    return c->ops->traffic ? c->ops->traffic(c) : (struct net_traffic){0};
 }
 static inline void conn_pause(struct conn *c, bool on) { c->ops->pause(c, on); }  /* stops reading: back-pressure */
 static inline void conn_close(struct conn *c) { c->ops->close(c); }               /* closed() comes later */

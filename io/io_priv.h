@@ -2,6 +2,7 @@
 #ifndef QFS_IO_PRIV_H
 #define QFS_IO_PRIV_H
 
+#include <net/if.h>
 #include <sys/resource.h>
 #include <uv.h>
 
@@ -160,6 +161,7 @@ enum io__owes { IO_OWES_NOTHING, IO_OWES_AT_EMPTY, IO_OWES_AT_LOW };
 
 struct io__conn {
     struct conn base;
+    char interface[IF_NAMESIZE]; /* empty until conn_traffic() has looked it up */
     struct io__owned owned;
     struct io__net *net;
     struct list dirty, later;

@@ -18,6 +18,7 @@ io_sources = files(
   'local.c',
   'loop.c',
   'memory.c',
+  'meter.c',
   'net.c',
   'origin.c',
   'process.c',

@@ -14,6 +14,7 @@
 
 #include "io/io_priv.h"
 #include "io/local.h"
+#include "io/meter.h"
 #include "base/address.h"
 
 #define ACCEPT_BURST   64
@@ -255,6 +256,15 @@ static void op_pace(struct conn *c, uint64_t bytes_per_s)
     (void)!setsockopt(container_of(c, struct io__conn, base)->fd, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof rate);
 }
 
+static struct conn_stats op_stats(struct conn *c) { return io__meter_socket(container_of(c, struct io__conn, base)->fd); }
+
+static struct net_traffic op_traffic(struct conn *base)
+{
+    struct io__conn *c = container_of(base, struct io__conn, base);
+    if (!c->interface[0] && !io__socket_interface(c->fd, c->interface)) return (struct net_traffic){0};
+    return io__meter_interface(c->interface);
+}
+
 const struct net_ops io__net_ops = {
     .listen = op_listen,
     .dial = op_dial,
@@ -268,6 +278,8 @@ const struct net_ops io__net_ops = {
     .revocations = io__tls_revocations,
     .local = op_local,
     .pace = op_pace,
+    .stats = op_stats,
+    .traffic = op_traffic,
 };
 
 void io__net_init(struct io__net *n, struct io_loop *l)

@@ -25,6 +25,9 @@ enum {
     RAFT_FRAME_PIECES_ACK,              /* u64 term, u64 transfer: the sender has all of its pieces */
     RAFT_FRAME_REPORT,                  /* struct node_report, as u64 fields */
     RAFT_FRAME_CLAIMS,                  /* to the leader: a sequence of struct band_claim */
+    RAFT_FRAME_LINKS = 40,              /* the sender's row of the link table (raft/links/table.h) */
+    RAFT_FRAME_FILLER,                  /* bytes that only test the link */
+    RAFT_FRAME_ECHO,                    /* empty; the receiver sends it back */
 };
 
 /* Payload, by its place in the log. */

@@ -19,6 +19,9 @@
 #define FLOW_NS      (20 * NS_PER_MS)
 #define SEGMENT_BYTES (16 * KIB) /* connections take turns on a machine's link with so much */
 #define HEALED_NS    (100 * NS_PER_MS) /* TCP's retransmission comes that much later, at most */
+#define MSS_BYTES    1448u             /* the payload of a full packet */
+#define RTO_NS       (200 * NS_PER_MS)
+#define RTO_PERCENT  10u               /* of lost packets; TCP repeats the others at once */
 
 enum packet_kind { PACKET_ACCEPT, PACKET_OPEN, PACKET_FRAME, PACKET_RESET };
 
@@ -60,6 +63,7 @@ struct end {
     uint64_t flown;     /* rises while it is busy */
     uint64_t line_free; /* when the direction from us has sent what it is sending */
     uint64_t pace;      /* bytes per second; 0: no limit */
+    struct conn_stats stats;
     struct list inbox, stragglers;
     struct sim_event work, silence, dial, flow;
     struct sim_event segment; /* the links are free for more of the inbox */
@@ -99,6 +103,8 @@ struct sim_net {
     uint64_t slow[SIM_PROCS_MAX][SIM_PROCS_MAX]; /* ns more */
     unsigned machine[SIM_PROCS_MAX];             /* of each process */
     struct link out[SIM_PROCS_MAX], in[SIM_PROCS_MAX]; /* of each machine */
+    unsigned loss_percent[SIM_PROCS_MAX];              /* likewise */
+    bool drops_large[SIM_PROCS_MAX];
     struct sim_net_stats stats;
 };
 
@@ -118,9 +124,23 @@ static bool is_open(const struct sim_net *n, unsigned from, unsigned to)
     return from == to || (!n->cut[from][to] && sim_powered(n->world, from) && sim_powered(n->world, to));
 }
 
+static bool drops_large(const struct end *e)
+{
+    unsigned own = e->net->machine[e->proc], other = e->net->machine[e->to];
+    return own != other && (e->net->drops_large[own] || e->net->drops_large[other]);
+}
+
+/* Whether a frame for `e` cannot pass because of its size. */
+static bool is_stuck(const struct end *e)
+{
+    if (!e || !drops_large(e)) return false;
+    list_for_each(i, &e->inbox) if (container_of(i, struct packet, link)->n >= MSS_BYTES) return true;
+    return false;
+}
+
 static bool reachable(const struct end *e)
 {
-    return is_open(e->net, e->proc, e->to) && is_open(e->net, e->to, e->proc);
+    return is_open(e->net, e->proc, e->to) && is_open(e->net, e->to, e->proc) && !is_stuck(e) && !is_stuck(e->peer);
 }
 
 static uint64_t delay(struct sim_net *n)
@@ -153,7 +173,7 @@ static void kick(struct end *e)
         sim_at(n->world, &e->work, now(n));
     } else if (head != &e->inbox) {
         struct packet *p = container_of(head, struct packet, link);
-        bool waits = p->unsent || (e->paused && p->kind >= PACKET_FRAME);
+        bool waits = p->unsent || (e->paused && p->kind >= PACKET_FRAME) || (p->n >= MSS_BYTES && drops_large(e));
         if (!waits && is_open(n, e->to, e->proc)) sim_at(n->world, &e->work, p->at);
     }
 }
@@ -230,7 +250,7 @@ static void part(struct end *e, bool silently)
     e->peer = NULL;
     if (!peer) return;
     if (silently) {
-        if (!is_open(e->net, e->proc, e->to)) cut_short(peer, 0); /* will not be sent again */
+        if (!is_open(e->net, e->proc, e->to) || is_stuck(peer)) cut_short(peer, 0); /* will not be sent again */
         peer->peer = NULL;
         peer->orphan = true;
     } else {
@@ -416,6 +436,7 @@ static struct end *end_new(struct sim_net *n, unsigned proc, unsigned to)
 {
     struct end *e = xcalloc(1, sizeof(*e));
     e->base.ops = &ops;
+    e->stats.packet_bytes = MSS_BYTES;
     e->net = n;
     e->proc = proc;
     e->to = to;
@@ -588,6 +609,8 @@ static void on_segment(struct sim_event *ev)
     p->unsent -= bytes;
     if (e->peer && reachable(e) && sim_runs(n->world, e->proc)) {
         e->peer->flown++;
+        e->peer->stats.delivered_bytes += bytes;
+        e->peer->stats.busy_ns += passed - now(n);
         e->base.moved += p->unsent > 0;
     }
     sim_at(n->world, &e->segment, passed);
@@ -610,12 +633,29 @@ static void queue_on_links(struct end *e, struct packet *p, uint64_t latency)
     sim_at(n->world, &e->segment, now(n));
 }
 
+/* Draws the packets of a frame that are lost, and returns how long that stalls the connection. */
+static uint64_t lose_packets(struct end *e, size_t bytes)
+{
+    struct sim_net *n = e->net;
+    unsigned own = n->machine[e->proc], other = n->machine[e->to];
+    unsigned percent = own == other ? 0 : (unsigned)max_u64(n->loss_percent[own], n->loss_percent[other]);
+    uint64_t stall_ns = 0;
+    for (size_t at = 0; percent && at <= bytes; at += MSS_BYTES) {
+        if (!prng_chance(&n->prng, percent)) continue;
+        e->stats.lost_packets++;
+        if (prng_chance(&n->prng, RTO_PERCENT)) stall_ns += RTO_NS;
+    }
+    return stall_ns;
+}
+
 static void post_frame(struct end *e, uint8_t type, const struct slice *v, unsigned nv, size_t bytes)
 {
     struct sim_net *n = e->net;
     struct list *before = e->peer->inbox.prev;
     uint64_t start = max_u64(now(n), e->line_free);
     uint64_t line_ns = n->cfg.bytes_per_s ? bytes * NS_PER_S / n->cfg.bytes_per_s : 0;
+    line_ns += lose_packets(e, bytes);
+    e->stats.busy_ns += line_ns;
     e->line_free = start + max_u64(line_ns, e->pace ? bytes * NS_PER_S / e->pace : 0);
     flow(e);
     struct packet *p = post(e->peer, PACKET_FRAME, e->line_free + delay(n) + n->slow[e->proc][e->to], bytes);
@@ -623,6 +663,7 @@ static void post_frame(struct end *e, uint8_t type, const struct slice *v, unsig
     p->corrupt = happens(n, n->cfg.corrupt_ppm);
     gather(p, v, nv);
     queue_on_links(e->peer, p, p->at - e->line_free);
+    if (!p->unsent) e->stats.delivered_bytes += bytes;
     e->under_way += bytes + FRAME_HEADER_BYTES;
     /* Overtakes the one before it, if that is another frame of the kind. */
     if (!lossy(n, type) || !prng_chance(&n->prng, n->cfg.reorder_percent) || before == &e->peer->inbox) return;
@@ -698,6 +739,7 @@ static int op_send(struct conn *c, uint8_t type, const struct slice *v, unsigned
     }
     if (queued(e) >= n->cfg.queue_low) e->owes = true;
     if (!reachable(e)) watch_silence(e);
+    if (is_stuck(e->peer)) watch_silence(e->peer);
     return 0;
 }
 
@@ -726,9 +768,18 @@ static bool op_local(struct conn *c)
     return e->net->machine[e->proc] == e->net->machine[e->to];
 }
 
+static struct conn_stats op_stats(struct conn *c) { return of(c)->stats; }
+
+static struct net_traffic op_traffic(struct conn *c)
+{
+    const struct sim_net *n = of(c)->net;
+    unsigned machine = n->machine[of(c)->proc];
+    return (struct net_traffic){.sent = n->out[machine].bytes, .received = n->in[machine].bytes};
+}
+
 static const struct net_ops ops = {
     .listen = op_listen, .dial = op_dial, .send = op_send, .queued = op_queued, .pause = op_pause, .close = op_close, .flow = op_flow,
-    .local = op_local, .pace = op_pace};
+    .local = op_local, .pace = op_pace, .stats = op_stats, .traffic = op_traffic};
 
 /* ---- weather --------------------------------------------------------------------------------------------------------
  */
@@ -768,6 +819,8 @@ void sim_heal(struct sim_net *n)
 {
     memset(n->cut, 0, sizeof(n->cut));
     memset(n->slow, 0, sizeof(n->slow));
+    memset(n->loss_percent, 0, sizeof(n->loss_percent));
+    memset(n->drops_large, 0, sizeof(n->drops_large));
     for (unsigned i = 0; i < SIM_PROCS_MAX; i++) n->out[i].bytes_per_s = n->in[i].bytes_per_s = 0;
     way_changed(n);
 }
@@ -784,6 +837,14 @@ void sim_limit_machine(struct sim_net *n, unsigned proc, uint64_t out_bytes_per_
 {
     n->out[n->machine[proc]].bytes_per_s = out_bytes_per_s;
     n->in[n->machine[proc]].bytes_per_s = in_bytes_per_s;
+}
+
+void sim_lose_packets(struct sim_net *n, unsigned proc, unsigned percent) { n->loss_percent[n->machine[proc]] = percent; }
+
+void sim_drop_large_packets(struct sim_net *n, unsigned proc, bool on)
+{
+    n->drops_large[n->machine[proc]] = on;
+    way_changed(n);
 }
 
 uint64_t sim_machine_sent(const struct sim_net *n, unsigned proc) { return n->out[n->machine[proc]].bytes; }

@@ -52,6 +52,10 @@ struct sim_net_config *sim_net_config(struct sim_net *n);
 void sim_share_machine(struct sim_net *n, unsigned proc, unsigned host);
 /* Overrides machine_bytes_per_s for the machine of a process; 0: as configured. sim_heal() ends it, too. */
 void sim_limit_machine(struct sim_net *n, unsigned proc, uint64_t out_bytes_per_s, uint64_t in_bytes_per_s);
+/* The link of a process's machine loses this share of its packets in both directions, and TCP repeats them. */
+void sim_lose_packets(struct sim_net *n, unsigned proc, unsigned percent);
+/* That link drops every full packet, so a connection stalls at its first large frame. sim_heal() ends both faults. */
+void sim_drop_large_packets(struct sim_net *n, unsigned proc, bool on);
 /* The bytes that the machine of a process has sent over a limited link. */
 uint64_t sim_machine_sent(const struct sim_net *n, unsigned proc);
 

@@ -34,6 +34,10 @@ enum {
     KV_FRAME_STAGE = 100,       /* as CALL, without seq and floor; from version 7 (kv/server/stage.h) */
     KV_FRAME_STAGE_RESP,        /* u64 call, i32 status, u64 stage */
     KV_FRAME_STAGED_CALL,       /* as CALL, with a u64 stage in place of the op */
+    KV_FRAME_ADVISE = 110,      /* nothing; from version 8: asks for ADVICE, now and whenever it changes */
+    KV_FRAME_ADVICE,            /* u64 term, u64 leader (0: unknown), u8 KV_ADVICE_ flags */
+    KV_FRAME_FORWARD,           /* nothing; from version 8: asks a follower to pass all later frames to its leader */
+    KV_FRAME_FORWARDED,         /* from that follower to the leader: the client's address and identity */
 };
 
 #define KV_CALL_HEAD 33u
@@ -47,6 +51,9 @@ struct kv__hello {
     uint32_t restarts;  /* of the mount process; encoded after mount_mode unless one of them is 0 */
     uint8_t mount_mode; /* 0 is not encoded; any other value needs a connection that has agreed on protocol 6 */
 };
+
+/* The reasons to read from another node than the one that sends them. */
+enum { KV_ADVICE_WITNESS = 1, KV_ADVICE_BAD_LINK = 2, KV_ADVICE_SLOW_DISK = 4 };
 
 struct kv__ack {
     uint32_t version;

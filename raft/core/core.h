@@ -134,7 +134,8 @@ enum raft_event_kind {
     RAFT_EV_SNAPSHOT_INSTALLED,     /* index, term: state and log start there, durably. Index 0: given up. members: the
                                      * configuration there; NULL: it is of a time before the first change */
     RAFT_EV_READ,                   /* read_id, rising: from when may I read my state? see RAFT_UP_READS */
-    RAFT_EV_TRANSFER,               /* peer; 0: to the most caught-up voter */
+    RAFT_EV_TRANSFER,               /* peer; 0: to the most caught-up voter. ok: the leader steps down at once
+                                     * instead, and leaves the next election to the others */
     RAFT_EV_MEMBERS,                /* members: the configuration wanted (seats); ok: also if nothing changes. Answer:
                                      * verdict, and RAFT_UP_CONFIG if it is taken */
     RAFT_EV_FILLED,                 /* ok: whether this node has all file data that its state refers to; assumed at first.

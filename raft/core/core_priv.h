@@ -261,6 +261,7 @@ uint64_t raft__disk_late_at(const struct raft *r); /* UINT64_MAX: nothing waits 
 /* transfer.c */
 const struct raft_peer *raft__heir(const struct raft *r, uint64_t id); /* 0: the fittest; NULL: nobody is fit */
 void raft__on_transfer(struct raft *r, uint64_t to);
+void raft__step_aside(struct raft *r);
 void raft__transfer_advance(struct raft *r);
 void raft__on_timeout_now(struct raft *r, const struct raft_msg *m);
 

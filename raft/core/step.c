@@ -209,7 +209,10 @@ static void dispatch(struct raft *r, const struct raft_event *ev)
     case RAFT_EV_SNAPSHOT_RECEIVED: raft__on_snapshot_received(r, ev); break;
     case RAFT_EV_SNAPSHOT_INSTALLED: raft__on_snapshot_installed(r, ev); break;
     case RAFT_EV_READ: raft__on_read(r, ev->read_id); break;
-    case RAFT_EV_TRANSFER: raft__on_transfer(r, ev->peer); break;
+    case RAFT_EV_TRANSFER:
+        if (ev->ok) raft__step_aside(r);
+        else raft__on_transfer(r, ev->peer);
+        break;
     case RAFT_EV_MEMBERS: raft__on_members(r, ev); break;
     case RAFT_EV_FILLED: r->unfilled = !ev->ok; break;
     case RAFT_EV_PEER_DOWN: on_peer(r, ev->peer, true); break;

@@ -5,6 +5,8 @@
  * breaks before it was told, the leader goes on as before (its lease: read.c). */
 #include "raft/core/core_priv.h"
 
+#define ABSTAIN_TIMEOUTS 6
+
 static bool fit(const struct raft *r, const struct raft_peer *p)
 {
     bool votes = p->votes[0] && p->votes[1];
@@ -37,6 +39,16 @@ void raft__on_transfer(struct raft *r, uint64_t to)
     r->transferee = best->id;
     r->transfer_at = r->now + r->config.election_ns;
     r->timeout_sent = false;
+}
+
+/* A leader with a slow link may need many seconds to bring a successor up to date. The others can elect one of them
+ * without its uncommitted entries, as they would after its crash. */
+void raft__step_aside(struct raft *r)
+{
+    if (r->role != RAFT_LEADER) return;
+    r->lease_off = true;
+    raft__become_follower(r, r->hard.term, 0);
+    r->election_at += ABSTAIN_TIMEOUTS * r->config.election_ns;
 }
 
 void raft__transfer_advance(struct raft *r)
