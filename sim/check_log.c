@@ -69,12 +69,19 @@ static struct version *version_of(struct slot *at, uint64_t term)
     return v->next = xcalloc(1, sizeof *v);
 }
 
+static uint64_t hash_of(const struct log_entry *e) { return e->data ? hash64(e->kind, e->data->p, e->data->n) : e->kind; }
+
+void sim_checks_appended_offline(struct sim_checks *k, const struct log_entry *e)
+{
+    *version_of(slot(k, e->index), e->term) = (struct version){.term = e->term, .hash = hash_of(e)};
+}
+
 static void on_appended(void *arg, const struct log_entry *e)
 {
     struct seen *s = arg;
     struct sim_cluster *c = cluster_of(s);
     if (s->server->gate.shut) return;
-    uint64_t hash = e->data ? hash64(e->kind, e->data->p, e->data->n) : e->kind;
+    uint64_t hash = hash_of(e);
     uint64_t before = raft__term_at(&s->core->terms, e->index - 1);
     struct slot *at = slot(c->checks, e->index);
     struct version *v = version_of(at, e->term);

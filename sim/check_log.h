@@ -26,6 +26,7 @@ void sim_checks_free(struct sim_checks *k);
 const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_server *s);
 /* A server has just recovered: its log matches all others, too; what it holds for certain is what was committed. */
 void sim_checks_recovered(struct sim_checks *k, const struct sim_server *s);
+void sim_checks_appended_offline(struct sim_checks *k, const struct log_entry *e); /* in a new term, as `recover` does */
 void sim_checks_ended(struct sim_checks *k, struct sim_server *s);
 void sim_checks_wiped(struct sim_checks *k, struct sim_server *s);
 

@@ -159,6 +159,18 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
 }
 
+/* Returns the intact copies on members that have been down for a while. */
+static unsigned resting_copies(struct laws *w, struct laws_file *f)
+{
+    unsigned count = 0;
+    laws_each_machine(m, w)
+    {
+        const struct laws_copy *copy = laws_copy_on(f, m);
+        count += m->member && copy->state >= COPY_HIDDEN && laws_now(w) >= copy->excused_until;
+    }
+    return count;
+}
+
 void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 {
     unsigned storage = 0;
@@ -171,6 +183,7 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
         unsigned left = laws_excused_copies(w, f);
         if (left == 1 && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
+        if (left) left += resting_copies(w, f);
         if (left < needed)
             laws_broken(w, LAW_NO_HARM, "the removal of %s %u leaves %u of %u copies: %s",
                         removed->server->witness ? "witness" : "server", laws_id(removed), left, needed,
@@ -199,12 +212,20 @@ static bool has_healthy_majority(struct laws *w)
     return healthy > voters / 2;
 }
 
+/* The leader does not know of a surplus copy. It looks for one only when the holders have returned or been removed. */
+static bool can_be_repaired(struct laws *w, struct laws_file *f)
+{
+    bool known = !band_of(w, f).keepers.n || !resting_copies(w, f);
+    laws_each_machine(m, w) known |= laws_serves(m) && laws_is_counted(w, f, m);
+    return known && laws_intact_copies(w, f);
+}
+
 /* Returns a file that has an intact copy, but fewer copies than `wanted`. */
 static struct laws_file *find_short(struct laws *w, unsigned wanted)
 {
     laws_each_file(f, w)
     {
-        if (laws_intact_copies(w, f) && laws_excused_copies(w, f) < wanted) return f;
+        if (laws_excused_copies(w, f) < wanted && can_be_repaired(w, f)) return f;
     }
     return NULL;
 }

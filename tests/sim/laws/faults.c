@@ -195,6 +195,14 @@ static void account(struct laws *w, const struct laws_fault *f, int step)
     laws_census_after_fault(w, f->machine);
 }
 
+static bool begin(struct laws *w, struct laws_fault f)
+{
+    if (!laws_serves(f.machine) || !f.kind->begin(w, &f)) return false;
+    account(w, &f, 1);
+    if (f.kind->end) w->faults[w->nfaults++] = f;
+    return true;
+}
+
 void laws_inject(struct laws *w)
 {
     enum { ATTEMPTS = 8 };
@@ -202,13 +210,19 @@ void laws_inject(struct laws *w)
     for (unsigned i = 0; i < ATTEMPTS && w->nfaults < LAWS_FAULTS_MAX; i++) {
         struct laws_fault f = {.kind = draw_kind(w)};
         f.machine = laws_any_member(w);
-        if (!laws_serves(f.machine) || !f.kind->begin(w, &f)) continue;
         f.ends_at = prng_chance(&w->rng, 25) ? UINT64_MAX : laws_now(w) + prng_between(&w->rng, 2000, 50000);
+        if (!begin(w, f)) continue;
         was_injected[f.kind - kinds] = true;
-        account(w, &f, 1);
-        if (f.kind->end) w->faults[w->nfaults++] = f;
         return;
     }
+}
+
+bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name)
+{
+    laws_census(w);
+    for (const struct laws_fault_kind *kind = kinds; kind < kinds + KINDS; kind++)
+        if (strcmp(kind->name, name) == 0) return begin(w, (struct laws_fault){kind, m, .ends_at = UINT64_MAX});
+    return false;
 }
 
 void laws_end_faults(struct laws *w, uint64_t due)

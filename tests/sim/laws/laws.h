@@ -126,7 +126,8 @@ static inline struct laws_copy *laws_copy_on(struct laws_file *f, const struct l
 
 /* ---- world.c ---- */
 
-struct laws *laws_new(uint64_t seed); /* draws a layout and starts it */
+/* Starts a cluster. `layout` has the number of stores of each member, or w for a witness. NULL draws one. */
+struct laws *laws_new(uint64_t seed, const char *layout);
 void laws_free(struct laws *w);
 void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* draws its disks and starts it */
 void laws_switch_off(struct laws *w, struct laws_machine *m);
@@ -168,6 +169,7 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 /* ---- faults.c ---- */
 
 void laws_inject(struct laws *w);
+bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
 void laws_end_faults(struct laws *w, uint64_t due);
 const char *laws_unused_fault(void); /* one that no run has injected, or NULL */
 
@@ -177,6 +179,15 @@ void laws_operate(struct laws *w);
 void laws_continue_change(struct laws *w);
 void laws_set_copies(struct laws *w);
 void laws_scrub(struct laws *w);
+
+/* ---- recover.c ---- */
+
+void laws_recover(struct laws *w);
+
+/* ---- stories.c ---- */
+
+#define LAWS_STORIES 7u
+void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */
 

@@ -44,13 +44,14 @@ static void take_step(struct laws *w)
                                                    write_files,  write_files,  delete_files, laws_try_claim};
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
+    if (prng_chance(&w->rng, 2)) laws_recover(w);
     uint64_t longest_pause = prng_chance(&w->rng, 50) ? 1000 : 10000;
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
 static void run(uint64_t seed)
 {
-    struct laws *w = laws_new(seed);
+    struct laws *w = laws_new(seed, NULL);
     laws_sleep(w, 3000);
     laws_set_copies(w);
     if (prng_chance(&w->rng, 60)) schedule_snapshots(w);
@@ -71,6 +72,8 @@ static void run(uint64_t seed)
     laws_free(w);
 }
 
+static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
+
 static void test_laws(void **state)
 {
     sim_seeds(1, SEEDS, run);
@@ -80,7 +83,7 @@ static void test_laws(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

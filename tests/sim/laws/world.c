@@ -7,12 +7,11 @@
 
 /* ---- machines ---- */
 
-void laws_provision(struct laws *w, struct laws_machine *m, bool witness)
+static void provision(struct laws *w, struct laws_machine *m, bool witness, uint64_t stores)
 {
     struct sim_server *s = m->server;
     uint64_t system = prng_between(&w->rng, 24, 40) * LAWS_SEGMENT;
     uint64_t storage = prng_between(&w->rng, 3, 6) * LAWS_WRITTEN_MAX;
-    uint64_t stores = witness ? 0 : prng_below(&w->rng, 3);
     uint64_t own = witness || stores ? system : storage;
     uint64_t others = prng_chance(&w->rng, 30) ? own : 0;
     sim_disk_capacity(s->disk, own + others);
@@ -23,6 +22,11 @@ void laws_provision(struct laws *w, struct laws_machine *m, bool witness)
     sim_say(w->cluster, "laws: %s %u has %" PRIu64 " of %" PRIu64 " KiB free, and %" PRIu64 " stores",
             witness ? "witness" : "server", laws_id(m), own / KIB, (own + others) / KIB, stores);
     sim_server_start(w->cluster, s->at);
+}
+
+void laws_provision(struct laws *w, struct laws_machine *m, bool witness)
+{
+    provision(w, m, witness, witness ? 0 : prng_below(&w->rng, 3));
 }
 
 void laws_switch_off(struct laws *w, struct laws_machine *m)
@@ -68,17 +72,21 @@ static struct sim_options draw_options(struct prng *rng, uint64_t seed)
     return o;
 }
 
-struct laws *laws_new(uint64_t seed)
+struct laws *laws_new(uint64_t seed, const char *layout)
 {
     struct laws *w = xcalloc(1, sizeof *w);
     prng_seed(&w->rng, hash_mix(seed));
     struct sim_options o = draw_options(&w->rng, seed);
+    if (layout) o.members = (unsigned)strlen(layout);
     uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, (o.members - 1) / 2) : 0;
     w->cluster = sim_cluster_new(&o);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
         w->machines[i].member = w->machines[i].voter = true;
-        laws_provision(w, &w->machines[i], i >= o.members - witnesses);
+        if (layout)
+            provision(w, &w->machines[i], layout[i] == 'w', layout[i] == 'w' ? 0 : (uint64_t)(layout[i] - '0'));
+        else
+            laws_provision(w, &w->machines[i], i >= o.members - witnesses);
     }
     laws_connect(w);
     return w;

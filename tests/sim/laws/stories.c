@@ -1,0 +1,125 @@
+/* stories.c - runs with a fixed layout and fixed faults, which do not depend on what a seed happens to draw. */
+#include "tests/sim/laws/laws.h"
+
+#define FILE_BYTES            (32 * KIB)
+#define REQUIRE(w, condition) ((condition) ? (void)0 : sim_fail((w)->cluster, "line %d: %s", __LINE__, #condition))
+
+static void write_bytes(struct laws *w, uint64_t bytes)
+{
+    for (uint64_t end = w->written + bytes; w->written < end;) {
+        int err = laws_write(w, FILE_BYTES);
+        if (err) laws_try_without_faulty(w, FILE_BYTES);
+        REQUIRE(w, err == 0);
+    }
+}
+
+static void set_copies(struct laws *w, uint32_t copies)
+{
+    const struct kv_copies settings = {.copies = copies, .min = 1, .out_after_s = 60};
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+}
+
+static struct laws *begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes)
+{
+    struct laws *w = laws_new(seed, layout);
+    laws_sleep(w, 3000);
+    set_copies(w, copies);
+    write_bytes(w, bytes);
+    laws_sleep(w, LAWS_NOTICE_MS + 2000);
+    return w;
+}
+
+static void strike(struct laws *w, unsigned id, const char *fault)
+{
+    REQUIRE(w, laws_inject_named(w, &w->machines[id - 1], fault));
+    laws_sleep(w, LAWS_NOTICE_MS + 4000);
+}
+
+static void end(struct laws *w)
+{
+    laws_check_repair(w);
+    laws_try_reads(w);
+    laws_free(w);
+}
+
+/* The first file is in no band when member 2 stops. Once the witness is full, its band goes to member 1 alone. */
+static void returning_member_keeps_the_last_copy(uint64_t seed)
+{
+    struct laws *w = begin(seed, "00w", 2, 0);
+    write_bytes(w, FILE_BYTES);
+    laws_sleep(w, 1000);
+    laws_switch_off(w, &w->machines[1]);
+    write_bytes(w, 3 * MIB);
+    strike(w, 1, "is switched off");
+    REQUIRE(w, laws_intact_copies(w, w->files) == 0);
+    laws_switch_on(w, &w->machines[1]);
+    laws_sleep(w, 20000);
+    REQUIRE(w, laws_read(w, w->files) == 0);
+    end(w);
+}
+
+static void smaller_disk_is_not_counted(uint64_t seed)
+{
+    struct laws *w = begin(seed, "0000", 2, LAWS_WRITTEN_MAX);
+    strike(w, 4, "gets a smaller, empty disk");
+    end(w);
+}
+
+/* The move cannot end, because one of the new holders is off. */
+static void scrub_covers_moving_data(uint64_t seed)
+{
+    struct laws *w = begin(seed, "000", 2, LAWS_WRITTEN_MAX);
+    strike(w, 1, "is switched off");
+    set_copies(w, 3);
+    laws_sleep(w, 20000);
+    strike(w, 3, "has corrupt blocks");
+    laws_scrub(w);
+    laws_sleep(w, 20000);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
+    end(w);
+}
+
+static void corrupt_copy_is_read_elsewhere(uint64_t seed)
+{
+    struct laws *w = begin(seed, "00w", 2, 2 * MIB);
+    strike(w, (unsigned)sim_leader(w->cluster) + 1, "has corrupt blocks");
+    end(w);
+}
+
+static void dead_store_is_repaired_elsewhere(uint64_t seed)
+{
+    struct laws *w = begin(seed, "0001", 3, 3 * MIB);
+    strike(w, 4, "has a dead store");
+    end(w);
+}
+
+/* Without the real witness, every commit needs the member whose store is gone. */
+static void member_without_its_store_is_a_witness(uint64_t seed)
+{
+    struct laws *w = begin(seed, "11w", 2, MIB / 4);
+    strike(w, 2, "has a store unmounted");
+    write_bytes(w, 3 * MIB);
+    strike(w, 3, "is switched off");
+    write_bytes(w, 3 * MIB);
+    laws_end_faults(w, UINT64_MAX);
+    end(w);
+}
+
+static void repair_leaves_space_for_writes(uint64_t seed)
+{
+    struct laws *w = begin(seed, "11w", 2, 3 * MIB);
+    strike(w, 2, "has a dead store");
+    strike(w, 3, "is switched off");
+    write_bytes(w, 3 * MIB);
+    end(w);
+}
+
+void laws_tell_story(uint64_t seed)
+{
+    static void (*const stories[LAWS_STORIES])(uint64_t) = {
+        returning_member_keeps_the_last_copy, smaller_disk_is_not_counted,      scrub_covers_moving_data,
+        corrupt_copy_is_read_elsewhere,       dead_store_is_repaired_elsewhere, member_without_its_store_is_a_witness,
+        repair_leaves_space_for_writes,
+    };
+    stories[seed % LAWS_STORIES](seed);
+}
