@@ -30,7 +30,6 @@ cli_sources = files(
   'kv/kv_watch.c',
   'main.c',
   'lock_list.c',
-  'mount/memory_limit.c',
   'mount/mount.c',
   'mount/mount_caller.c',
   'mount/mount_check.c',

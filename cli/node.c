@@ -287,6 +287,7 @@ int cmd_node(int argc, char **argv)
     struct node_options o = {0};
     struct node_conf conf = {0};
     struct buf words = {0};
+    io_require_allocations();
     int code = parse_options(argc, argv, &o);
     if (!code && o.config) code = read_config(o.config, &conf);
     if (!code && o.config && !o.get) code = apply_config(argc, argv, &conf, &words, &o);

@@ -2,6 +2,7 @@ daemon_sources = files(
   'identify.c',
   'log.c',
   'member_file.c',
+  'memory_watch.c',
   'node_process.c',
   'process.c',
   'succession.c',

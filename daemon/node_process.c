@@ -5,6 +5,7 @@
 #include "admin/client/identity.h"
 #include "admin/monitor/monitor.h"
 #include "daemon/member_file.h"
+#include "daemon/memory_watch.h"
 #include "daemon/node_process.h"
 #include "admin/client/stores.h"
 #include "admin/client/renewal.h"
@@ -206,6 +207,8 @@ int node_process_run(const struct node_args *args)
     p.config.node.seed = io_random();
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
+    p.config.process_status = memory_watch_status;
+    memory_watch_start(&p.trace);
     bound_clients(&p);
     open_and_serve(&p, &why);
     io_loop_free(p.loop);

@@ -104,6 +104,9 @@ void io_child_release(struct io_child *c);
 
 /* Makes malloc serve requests below `allocation_max` from the heap, and keep up to `retained` freed bytes for reuse. */
 void io_retain_heap(uint64_t allocation_max, uint64_t retained);
+/* Makes a failed allocation in OpenSSL or libuv end the process as xmalloc() does, so that it is not taken for the fault of
+ * a peer. It must precede any use of those libraries. */
+void io_require_allocations(void);
 /* Asks for short time slices, for this thread and those that it starts. Since Linux 6.12, such a thread preempts others
  * when it wakes up, and its share of the processor stays the same. Older kernels ignore the request. */
 void io_prefer_latency(void);

@@ -143,6 +143,7 @@ struct kv_server_config {
     const struct trace *trace;
     void (*fatal)(void *arg, int err, const char *text);        /* stop the process */
     void *fatal_arg;
+    void (*process_status)(struct buf *out);                    /* appends fields to the status; may be NULL */
     enum kv_defrag defrag;
     uint64_t band_bytes;                /* for the simulator: the largest band; 0: 1 GiB */
     bool manual_bands;                  /* for the simulator: the leader does not cut or assign bands by itself */

@@ -134,6 +134,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.node }} has damage that its last scrub could not repair. Check its log.
+      - alert: QuorumfsMemoryLow
+        expr: quorumfs_memory_low > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} is running out of memory. Its log names the limit.
       - alert: QuorumfsDataLost
         expr: quorumfs_lost_ranges > 0
         for: 1m

@@ -1,6 +1,7 @@
 util_sources = files(
   'fatal.c',
   'file.c',
+  'memory.c',
   'number.c',
   'pidfile.c',
   'text.c',

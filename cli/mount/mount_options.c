@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
-#include "cli/mount/memory_limit.h"
+#include "util/memory.h"
 #include "cli/options.h"
 
 #define DEFAULT_TIMEOUT_MS 30000

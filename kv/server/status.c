@@ -263,6 +263,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     STATUS_PRINT(out, addr, "%s", s->config.listen);
     STATUS_PUT(out, process, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
     STATUS_PUT(out, clock, (uint64_t)clock_wall(s->clock) / NS_PER_S);
+    if (s->config.process_status) s->config.process_status(out);
     security(s, out);
     consensus(s, &st, out);
     kv__machines_status(s, out);

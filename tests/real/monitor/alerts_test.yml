@@ -28,8 +28,9 @@ tests:
       - {series: 'quorumfs_scrub_interval_seconds', values: 600+0x30 600+0x30}
       - {series: 'quorumfs_scrub_estimate_seconds', values: 500+0x30 700+0x30}
       - {series: 'quorumfs_scrub_last_unrepaired_ranges', values: 0+0x30 1+0x30}
+      - {series: 'quorumfs_memory_low', values: 0+0x30 1+0x30}
       - {series: 'quorumfs_lost_ranges', values: 0+0x30 1+0x30}
       - {series: 'quorumfs_certificate_expiry_timestamp_seconds', values: 9000000+0x30 90000+0x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 21}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 60m, exp_samples: [{labels: '{}', value: 22}]}

@@ -1,0 +1,134 @@
+/* memory.c - see memory.h. uv_get_constrained_memory() is not enough: it ignores ancestors, and before libuv 1.45 also
+ * cgroup version 2. */
+#include "util/memory.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "util/file.h"
+
+#define ROOT "/sys/fs/cgroup"
+
+/* The start of a file, after a line feed, so that every line follows one. */
+struct kernel_file {
+    char text[8 * KIB];
+};
+
+struct memory_survey {
+    struct memory_bound tightest;
+    uint64_t lowest_limit, ram, resident;
+    bool has_swap;
+};
+
+/* A missing file reads as an empty one. */
+static void load(struct kernel_file *file, const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+    int fd = snprintf(path, sizeof path, "%s/%s", dir, name) < (int)sizeof path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int64_t n = fd < 0 ? 0 : file_read_at(fd, file->text + 1, sizeof file->text - 2, 0);
+    file->text[0] = '\n';
+    file->text[n > 0 ? n + 1 : 1] = '\0';
+    if (fd >= 0) close(fd);
+}
+
+static uint64_t number_after(const struct kernel_file *file, const char *label, uint64_t fallback)
+{
+    const char *at = strstr(file->text, label);
+    char *end;
+    if (!at) return fallback;
+    uint64_t value = strtoull(at += strlen(label), &end, 10);
+    return end == at ? fallback : value;
+}
+
+/* A missing file and the word "max" both give the fallback. */
+static uint64_t number_in(const char *dir, const char *name, uint64_t fallback)
+{
+    struct kernel_file file;
+    load(&file, dir, name);
+    return number_after(&file, "\n", fallback);
+}
+
+static void consider(struct memory_survey *s, struct memory_bound bound, uint64_t used)
+{
+    bound.available = bound.limit - min_u64(bound.limit, used);
+    if (!s->tightest.name || bound.available < s->tightest.available) s->tightest = bound;
+}
+
+static uint64_t reclaimable(const char *group, bool unified)
+{
+    struct kernel_file stat;
+    load(&stat, group, "memory.stat");
+    return number_after(&stat, unified ? "\nactive_file " : "\ntotal_active_file ", 0) +
+           number_after(&stat, unified ? "\ninactive_file " : "\ntotal_inactive_file ", 0) +
+           number_after(&stat, "\nslab_reclaimable ", 0);
+}
+
+static void consider_group(struct memory_survey *s, const char *group, bool unified)
+{
+    uint64_t limit = number_in(group, unified ? "memory.max" : "memory.limit_in_bytes", UINT64_MAX);
+    if (unified) limit = min_u64(limit, number_in(group, "memory.high", UINT64_MAX));
+    if (limit >= s->ram) return;
+    s->lowest_limit = min_u64(s->lowest_limit, limit);
+    uint64_t used = number_in(group, unified ? "memory.current" : "memory.usage_in_bytes", 0);
+    bool may_swap = unified ? number_in(group, "memory.swap.max", UINT64_MAX) > 0
+                            : number_in(group, "memory.memsw.limit_in_bytes", UINT64_MAX) > limit;
+    struct memory_bound bound = {.name = "the limit of its control group",
+                                 .limit = limit,
+                                 .own = s->resident,
+                                 .may_swap = s->has_swap && may_swap};
+    consider(s, bound, used - min_u64(used, reclaimable(group, unified)));
+}
+
+/* A line of /proc/self/cgroup is "ID:CONTROLLERS:GROUP". Version 2 names no controllers. A container may see only its
+ * own group, at the root. The walk ends there, so it finds that limit as well. */
+static void consider_hierarchy(struct memory_survey *s, char *line)
+{
+    char group[PATH_MAX];
+    strsep(&line, ":");
+    char *controllers = strsep(&line, ":");
+    if (!line) return;
+    bool unified = !*controllers, has_memory = unified;
+    while (controllers && !has_memory) has_memory = strcmp(strsep(&controllers, ","), "memory") == 0;
+    const char *root = unified ? ROOT : ROOT "/memory";
+    if (!has_memory || snprintf(group, sizeof group, "%s%s", root, line) >= (int)sizeof group) return;
+    for (char *end = group + strlen(group); end; end = strrchr(group + strlen(root), '/')) {
+        *end = '\0';
+        consider_group(s, group, unified);
+    }
+}
+
+static void consider_rlimit(struct memory_survey *s, unsigned resource, const char *name, uint64_t used)
+{
+    struct rlimit r;
+    if (getrlimit(resource, &r) == 0 && r.rlim_cur != RLIM_INFINITY)
+        consider(s, (struct memory_bound){.name = name, .limit = r.rlim_cur, .own = used}, used);
+}
+
+static struct memory_survey survey(void)
+{
+    struct memory_survey s = {.ram = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE)};
+    struct kernel_file file;
+    s.lowest_limit = s.ram;
+
+    load(&file, "/proc/self", "status");
+    s.resident = number_after(&file, "\nRssAnon:", 0) * KIB;
+    consider_rlimit(&s, RLIMIT_DATA, "its limit on data (ulimit -d)", number_after(&file, "\nVmData:", 0) * KIB);
+    consider_rlimit(&s, RLIMIT_AS, "its limit on address space (ulimit -v)", number_after(&file, "\nVmSize:", 0) * KIB);
+
+    load(&file, "/proc", "meminfo");
+    s.has_swap = number_after(&file, "\nSwapFree:", 0) > 0;
+    struct memory_bound ram = {.name = "the machine's RAM", .limit = s.ram, .own = s.resident, .may_swap = s.has_swap};
+    consider(&s, ram, s.ram - min_u64(s.ram, number_after(&file, "\nMemAvailable:", s.ram / KIB) * KIB));
+
+    load(&file, "/proc/self", "cgroup");
+    for (char *rest = file.text; rest;) consider_hierarchy(&s, strsep(&rest, "\n"));
+    return s;
+}
+
+uint64_t memory_limit(void) { return survey().lowest_limit; }
+
+struct memory_bound memory_tightest(void) { return survey().tightest; }
