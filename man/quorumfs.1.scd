@@ -622,6 +622,9 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--state* _FILE_
 	Keep the last report in _FILE_ instead of /run/quorumfs-notify.state.
 
+*--timeout* _TIME_
+	Wait this long for each member's reply. The default is 5s.
+
 ## locks
 
 Lists the holders of file locks on all mounts, and the waiters in queue order.

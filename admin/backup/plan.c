@@ -153,6 +153,7 @@ static bool plan_path(struct planner *p, const struct backup__member *wanted, co
 
 static void skip_volume(struct planner *p, const struct backup__member *present)
 {
+    check(present);
     add_step(p, ACTION_SKIP, &present->path, present, (struct buf){0});
     p->skipping = true;
     if (present->path.n == 0)

@@ -107,6 +107,9 @@ struct cluster_facts {
 };
 /* Asks the nodes of `cluster` and, through them, all members. */
 void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *out);
+/* The same with a limit for each reply; 0 selects the default. */
+void facts_ask_within(struct io_loop *loop, const struct cluster *cluster, uint64_t reply_ms,
+                      struct cluster_facts *out);
 /* The same, with each node's status text supplied by a function that returns 0 or a negative error. */
 struct facts_source {
     int (*status)(void *arg, const char *addr, struct buf *text);

@@ -185,11 +185,26 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
     f->leader = leads >= 0 && f->sound + f->fenced > f->voters / 2 ? who : -1;
 }
 
-static int ask_and_wait(void *loop, const char *addr, struct buf *text) { return cli_node_status(loop, addr, ASK_MS, text); }
+struct patient_source {
+    struct io_loop *loop;
+    uint64_t reply_ms;
+};
+
+static int ask_and_wait(void *arg, const char *addr, struct buf *text)
+{
+    const struct patient_source *source = arg;
+    return cli_node_status(source->loop, addr, source->reply_ms, text);
+}
+
+void facts_ask_within(struct io_loop *loop, const struct cluster *cluster, uint64_t reply_ms, struct cluster_facts *f)
+{
+    struct patient_source source = {loop, reply_ms ? reply_ms : ASK_MS};
+    facts_collect(&(struct facts_source){.status = ask_and_wait, .arg = &source}, cluster, f);
+}
 
 void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *f)
 {
-    facts_collect(&(struct facts_source){.status = ask_and_wait, .arg = loop}, cluster, f);
+    facts_ask_within(loop, cluster, 0, f);
 }
 
 /* ", "-separated behind `title`: those voters that do not answer, or that answer with this standing. */

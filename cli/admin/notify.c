@@ -21,10 +21,11 @@
 #define DEFAULT_STATE  "/run/quorumfs-notify.state" /* It must be writable when a disk is full or dead. */
 #define UNDELIVERED    "undelivered\n"
 
-enum { STATE_MODE = 0600, COMMAND_TIMEOUT_S = 120, SIGNAL_STATUS = 128 };
+enum { DEFAULT_TIMEOUT_MS = 5000, STATE_MODE = 0600, COMMAND_TIMEOUT_S = 120, SIGNAL_STATUS = 128 };
 
 struct notify_args {
     const char *spec, *config, *state;
+    uint64_t timeout_ms;
     bool test;
 };
 
@@ -35,6 +36,8 @@ static const struct option_row options[] = {
     {"--config FILE", OPTION_PATH, FIELD(config), "read NOTIFY from this file (default " DEFAULT_CONFIG ")"},
     {"--state FILE", OPTION_PATH, FIELD(state), "keep the last report here (default " DEFAULT_STATE ")"},
     {"--test", OPTION_ON, FIELD(test), "run the command even if nothing has changed"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each member's reply (default 5s)",
+     .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},
     {0},
 };
 
@@ -67,7 +70,7 @@ static char *check_health(const struct notify_args *a, const struct node_conf *c
     if (find_cluster(a, conf, &cluster))
         return str_printf("unavailable\nthis machine cannot check the cluster; `quorumfs notify` prints the cause\n");
     struct io_loop *loop = io_loop_new();
-    facts_ask(loop, &cluster, &facts);
+    facts_ask_within(loop, &cluster, a->timeout_ms, &facts);
     io_loop_free(loop);
     json_t *problems = health_problems(&facts);
     buf_printf(&report, "%s\n", health_name(&facts, problems));
@@ -133,7 +136,7 @@ static int notify(const struct notify_args *a, const struct node_conf *conf)
 
 int cmd_notify(int argc, char **argv)
 {
-    struct notify_args a = {.config = DEFAULT_CONFIG, .state = DEFAULT_STATE};
+    struct notify_args a = {.config = DEFAULT_CONFIG, .state = DEFAULT_STATE, .timeout_ms = DEFAULT_TIMEOUT_MS};
     int code = options_parse(&command_line, argc, argv, &a, NULL);
     if (code) return code;
     char *text = file_read_text(a.config);

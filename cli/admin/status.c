@@ -218,17 +218,6 @@ static bool add_lost_address(json_t *problems, const struct cluster *cluster, st
     return lost;
 }
 
-struct patient_source {
-    struct io_loop *loop;
-    uint64_t reply_ms;
-};
-
-static int ask_node(void *arg, const char *addr, struct buf *text)
-{
-    const struct patient_source *source = arg;
-    return cli_node_status(source->loop, addr, source->reply_ms, text);
-}
-
 int cmd_status(int argc, char **argv)
 {
     struct status_args a = {0};
@@ -238,8 +227,7 @@ int cmd_status(int argc, char **argv)
     if (code) return code;
     struct cluster_facts f;
     struct io_loop *loop = io_loop_new();
-    if (a.timeout_ms) facts_collect(&(struct facts_source){ask_node, &(struct patient_source){loop, a.timeout_ms}}, &cluster, &f);
-    else facts_ask(loop, &cluster, &f);
+    facts_ask_within(loop, &cluster, a.timeout_ms, &f);
     io_loop_free(loop);
     bool healthy = health_has_quorum(&f);
     json_t *problems = health_problems(&f);

@@ -15,7 +15,8 @@ class Pipelines(JobCase):
     def setUp(self):
         super().setUp()
         write("in", "1\n2\nbad\n4\n")
-        script("rows", r'while read -r n; do [ $n != bad ] || { echo "cannot parse" >&2; exit 3; }; printf "rows\t1\n"; done')
+        script("rows",
+               r'while read -r n; do [ $n != bad ] || { echo "cannot parse" >&2; exit 3; }; printf "rows\t1\n"; done')
 
     def assert_crash_is_shown(self):
         log = re.search(r"(\S+) ends with:\n(    \| .*\n)*    \| cannot parse", self.said)
@@ -77,7 +78,8 @@ class QuotedFields(JobCase):
     def test_every_way_of_cutting_warns(self):
         for row in '"a, b",1', 'x, "a, b"', '"a ""x"", b",1', r'"a\", b",1', 'x,"a\nb",1':
             write("in", "k,1\n" * 3000 + row)
-            for job in (("--app=identity",), ("--app=sort", "--sort-key=1,1"), ("--app=wc", "--columns=1", "--skip-bad=1"),
+            for job in (("--app=identity",), ("--app=sort", "--sort-key=1,1"),
+                        ("--app=wc", "--columns=1", "--skip-bad=1"),
                         ("--map=cat", "--reduce=cat", "--partition=field:1")):
                 self.job(*job, "--field-separator=,", "--split-size=8k", warning="in, line 3001 .*--input-format csv")
 
@@ -125,7 +127,8 @@ class Directories(JobCase):
         self.assertEqual(self.job("--map=lib/run", "--file=lib", "--reducers=0", "--task-records=1"), b"t\nt\n")
 
     def test_resume_notices_a_changed_file(self):
-        self.job("--map=cat lib/tools/*/*", f"--reduce=test -e {os.getcwd()}/go && cat", "--file=lib", how=WORKER, status=1)
+        self.job("--map=cat lib/tools/*/*", f"--reduce=test -e {os.getcwd()}/go && cat",
+                 "--file=lib", how=WORKER, status=1)
         write("go", "")
         write("lib/tools/deep/names.py", "new\t1")
         self.mr("run", "--resume=out", WORKER)

@@ -109,8 +109,10 @@ class Resume(JobCase):
 
     def test_jobs_of_release_0_4_0(self):
         self.resume_jobs_of("0.4.0")
-        tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1", "--worker-timeout=10")
-        self.assertEqual(parts("files"), b"old lime\t6\nnew fig\t1\nnew fig\t5\nnew kiwi\t4\nnew pear\t2\nnew plum\t3\n")
+        tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1",
+             "--worker-timeout=10")
+        self.assertEqual(parts("files"),
+                         b"old lime\t6\nnew fig\t1\nnew fig\t5\nnew kiwi\t4\nnew pear\t2\nnew plum\t3\n")
 
     def resume_jobs_of(self, release):
         tool("tar", "xzf", f"{os.environ['TOP']}/tests/fixtures/mr/jobs-{release}.tgz")
