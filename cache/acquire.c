@@ -1,21 +1,16 @@
 /* acquire.c - decides which leases to ask for, and installs the rows that arrive with them.
  *
  * A lease costs a commit, and a recall if another client needs the inode. The mount therefore asks for directories and
- * their children at once, for the siblings only when a program scans the directory, and for files in a contended
- * directory only when they are used repeatedly. */
+ * their children at once, for the siblings only when a program scans the directory (scan.h), and for files in a
+ * contended directory only when they are used repeatedly. */
 #include "cache/state.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
 
-#define DENIED_FIRST_NS          (10 * NS_PER_MS)
-#define DENIED_LONGEST_NS        (4 * NS_PER_S)
-#define SCAN_MISSES              3u /* So many children that miss within SCAN_NS indicate a scan. */
-#define SCAN_NS                  (200 * NS_PER_MS)
-#define PREFETCH_LOOKS           4096u
-#define PREFETCH_BYTES_PER_INODE 4096u /* of the memory limit, so that a prefetch does not evict itself */
-#define REPEATED_MISSES          16u
-#define DATA_MISS_WEIGHT         4u
+#define DENIED_FIRST_NS   (10 * NS_PER_MS)
+#define DENIED_LONGEST_NS (4 * NS_PER_S)
+#define REPEATED_MISSES   16u
+#define DATA_MISS_WEIGHT  4u
 
 struct acquisition {
     struct list link;
@@ -28,7 +23,7 @@ struct acquisition {
 
 static size_t wanted_count(const struct cache *c) { return c->leases.wanted.n / KV_LEASE_REQUEST_BYTES; }
 
-static bool ask(struct cache *c, struct entry *e, enum kv_lease level)
+bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level)
 {
     struct demand *d = &e->demand;
     struct fs_attr attr;
@@ -36,49 +31,17 @@ static bool ask(struct cache *c, struct entry *e, enum kv_lease level)
     if (e->level >= level || d->asking || c->now < d->shared.until || c->now < d->denied.until) return false;
     if (e->level == KV_LEASE_ATTR && fs_getattr(c->fs, e->ino, &attr) == 0 && attr.size > KV_LEASE_ENTRIES_MAX)
         return false;
+    if (e->level == KV_LEASE_ATTR && cache__listing(c, e)) return false;
     if (wanted_count(c) == KV_LEASE_BATCH_MAX) cache__send_wanted(c);
     d->asking = true;
     kv_lease_request_encode(&(struct kv_lease_request){e->ino, level, e->level}, &c->leases.wanted);
     return true;
 }
 
-struct prefetch {
-    struct cache *cache;
-    uint64_t dir;
-    enum kv_lease level;
-    bool directories;
-    uint64_t asks, looks; /* what is left */
-};
-
-static bool prefetch_child(void *ctx, struct slice name, const struct fs_attr *attr)
+uint64_t cache__asking_since(const struct cache *c)
 {
-    struct prefetch *p = ctx;
-    if (p->asks == 0 || p->looks-- == 0) return false;
-    if (S_ISDIR(attr->mode) && !p->directories) return true;
-    struct entry *e = cache__entry(p->cache, attr->ino);
-    cache__set_parent(p->cache, e, p->dir);
-    p->asks -= ask(p->cache, e, p->level);
-    return true;
-}
-
-/* Starts at the child that missed and wraps around. For KV_LEASE_ATTR the store also sends small directories whole. */
-static void prefetch_siblings(struct cache *c, const struct entry *e, enum kv_lease level, bool directories)
-{
-    struct prefetch p = {.cache = c, .dir = e->parent, .level = level, .directories = directories};
-    p.asks = min_u64(KV_LEASE_BATCH_MAX - FOOTPRINT_MAX, c->config.bytes / PREFETCH_BYTES_PER_INODE);
-    p.looks = min_u64(PREFETCH_LOOKS, 4 * p.asks);
-    if (fs_entries(c->fs, p.dir, slice_str(e->name ? e->name : ""), prefetch_child, &p) == 1)
-        fs_entries(c->fs, p.dir, (struct slice){0}, prefetch_child, &p);
-}
-
-static void prefetch_if_scanning(struct cache *c, const struct kv_op *op, struct entry *dir, const struct entry *e)
-{
-    bool removes = op->code == KV_UNLINK || op->code == KV_RMDIR;
-    bool just_listed = dir->demand.listed && c->now - dir->demand.listed < SCAN_NS;
-    bool scanning = cache__burst(&dir->demand.child_misses, c->now, SCAN_NS) >= SCAN_MISSES;
-    if (op->code == KV_LOOKUP && (scanning || just_listed)) prefetch_siblings(c, e, KV_LEASE_ATTR, true);
-    if (!kv_is_change(op->code) || !(scanning || (removes && just_listed))) return;
-    prefetch_siblings(c, e, KV_LEASE_EXCLUSIVE, removes && just_listed);
+    const struct list *all = &c->leases.acquisitions;
+    return list_empty(all) ? c->now : container_of(all->next, struct acquisition, link)->sent;
 }
 
 static bool is_directory_of(const struct kv_op *op, uint64_t ino)
@@ -104,12 +67,12 @@ void cache__want(struct cache *c, const struct kv_op *op, struct entry *e, enum 
 {
     struct entry *dir = cache__find(c, e->parent);
     if (is_directory_of(op, e->ino)) {
-        ask(c, e, level);
-    } else if (dir && dir->level >= KV_LEASE_SHARED) {
-        if (ask(c, e, level)) prefetch_if_scanning(c, op, dir, e);
+        if (!cache__ask(c, e, level) && e->level == KV_LEASE_ATTR && cache__listing(c, e)) cache__want_page(c, e, op);
+    } else if (dir && dir->level >= (dir->listing ? KV_LEASE_ATTR : KV_LEASE_SHARED)) {
+        if (cache__ask(c, e, level)) cache__scan_missed(c, op, dir, e);
     } else {
         e->demand.misses += op->code == KV_READ || op->code == KV_WRITE ? DATA_MISS_WEIGHT : 1;
-        if (e->demand.misses >= REPEATED_MISSES || e->level != KV_LEASE_NONE) ask(c, e, level);
+        if (e->demand.misses >= REPEATED_MISSES || e->level != KV_LEASE_NONE) cache__ask(c, e, level);
     }
 }
 
@@ -118,7 +81,7 @@ void cache__want(struct cache *c, const struct kv_op *op, struct entry *e, enum 
 static void install(struct cache *c, struct entry *e, const struct kv_lease_image *image)
 {
     bool valid = image->inode.n == 0 || fs_import_inode(c->fs, e->ino, image->inode);
-    if (valid && e->level >= KV_LEASE_SHARED) valid = fs_import_entries(c->fs, e->ino, image->entries);
+    if (valid && (e->level >= KV_LEASE_SHARED || e->listing)) valid = fs_import_entries(c->fs, e->ino, image->entries);
     if (!valid) cache__epoch_close(c);
 }
 
@@ -133,9 +96,10 @@ static void leave_volume(struct cache *c, uint64_t volume)
 
 static void apply_image(struct cache *c, const struct kv_lease_image *image)
 {
-    struct entry *e = cache__entry(c, image->ino);
+    struct entry *e = image->kind == KV_IMAGE_LIMIT ? NULL : cache__entry(c, image->ino);
     switch (image->kind) {
     case KV_IMAGE_LIMIT:
+        c->leases.limit = image->ino;
         break;
     case KV_IMAGE_FULL:
         leave_volume(c, image->ino);
@@ -143,6 +107,7 @@ static void apply_image(struct cache *c, const struct kv_lease_image *image)
     case KV_IMAGE_GRANTED:
     case KV_IMAGE_CREATED:
         if (e->demand.withdrawn) break;
+        if (image->level >= KV_LEASE_SHARED && image->inode.n) cache__listing_forget(c, e);
         cache__hold(c, e, image->level);
         install(c, e, image);
         break;
@@ -175,7 +140,9 @@ static void finish_asking(struct cache *c, struct slice requests)
     while (kv_lease_request_next(&in, &request)) {
         struct entry *e = cache__entry(c, request.ino);
         e->demand.asking = e->demand.withdrawn = false;
-        if (e->level < request.level) cache__back_off(&e->demand.denied, c->now, DENIED_FIRST_NS, DENIED_LONGEST_NS);
+        bool awaits_entries = e->level == KV_LEASE_ATTR && request.cached < KV_LEASE_ATTR;
+        if (e->level < request.level && !awaits_entries)
+            cache__back_off(&e->demand.denied, c->now, DENIED_FIRST_NS, DENIED_LONGEST_NS);
     }
 }
 
@@ -193,6 +160,7 @@ static void on_acquired(struct kv_call *call, const struct kv_reply *reply)
     list_remove(&a->link);
     buf_free(&a->requests);
     free(a);
+    cache__scans_continue(c);
     cache__wake(c);
     cache__epoch_step(c);
 }
@@ -207,6 +175,7 @@ void cache__send_wanted(struct cache *c)
     *a = (struct acquisition){.requests = l->wanted, .sent = c->now, .call = {.done = on_acquired, .arg = c}};
     a->call.op = (struct kv_op){.code = KV_LEASE_ACQUIRE, .off = c->epoch.id, .data = buf_slice(&a->requests)};
     a->call.op.flags = KV_LEASE_VOLUMES | (l->want_inos ? KV_LEASE_WANT_INOS : 0);
+    a->call.op.flags |= cache__page_entries(c) << KV_LEASE_COUNT_SHIFT;
     l->wanted = (struct buf){0};
     l->asking_inos |= l->want_inos;
     l->want_inos = false;

@@ -4,18 +4,33 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define DATA_IDLE_NS  (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
-#define ENTRY_IDLE_NS (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
-#define IDLE_CHECK_NS (5 * NS_PER_S)
-#define ENTRIES_MAX   (KV_LEASES_MAX - 8 * KV_LEASE_BATCH_MAX)
-#define PATTERN_SHARE 16u /* Access patterns take at most 1/16 of the limit. */
-#define SKIPS_MAX     16u /* entries in use that one round of eviction passes over */
+#define DATA_IDLE_NS      (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
+#define ENTRY_IDLE_NS     (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
+#define IDLE_CHECK_NS     (5 * NS_PER_S)
+#define IDLE_STEP_ENTRIES 4096u /* bounds the pause for returning idle leases */
+#define IDLE_STEP_NS      (20 * NS_PER_MS)
+#define PATTERN_SHARE     16u /* Access patterns take at most 1/16 of the limit. */
+#define SKIPS_MAX         16u /* entries in use that one round of eviction passes over */
 
 #define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
 #define OVERSIZED_FIRST_NS   (2 * NS_PER_S)
 #define OVERSIZED_LONGEST_NS (60 * NS_PER_S)
 
-static uint64_t metadata_bytes(const struct cache *c) { return c->entries.bytes + omap_bytes(c->fs->map); }
+static uint64_t metadata_bytes(const struct cache *c)
+{
+    return c->entries.bytes + omap_bytes(c->fs->map) + omap_bytes(c->current_names);
+}
+
+/* The margin is for the leases that are requested before others are returned. */
+uint64_t cache__entries_max(const struct cache *c)
+{
+    return c->config.leases_max ? c->config.leases_max : c->leases.limit - c->leases.limit / 8;
+}
+
+bool cache__is_crowded(const struct cache *c)
+{
+    return c->entries.count > cache__entries_max(c) / 4 * 3 || metadata_bytes(c) > c->config.bytes / 8 * 3;
+}
 
 /* Returns the lease. A listing that filled much of the cache would soon be evicted again, so it is not requested for a
  * while. The result says whether that is the case. */
@@ -23,6 +38,7 @@ static bool shed(struct cache *c, struct entry *e)
 {
     uint64_t before = metadata_bytes(c);
     cache__release(c, e, KV_LEASE_NONE);
+    cache__listing_forget(c, e);
     bool oversized = metadata_bytes(c) + c->config.bytes / 4 < before;
     if (oversized) cache__back_off(&e->demand.shared, c->now, OVERSIZED_FIRST_NS, OVERSIZED_LONGEST_NS);
     return oversized;
@@ -32,14 +48,17 @@ void cache__limit_listing(struct cache *c, struct entry *e)
 {
     struct fs_attr attr;
     uint64_t quarter = c->config.bytes / 4;
-    if (e->level < KV_LEASE_SHARED || metadata_bytes(c) <= 3 * quarter || fs_getattr(c->fs, e->ino, &attr)) return;
+    if ((e->level < KV_LEASE_SHARED && !e->listing) || metadata_bytes(c) <= 3 * quarter ||
+        fs_getattr(c->fs, e->ino, &attr))
+        return;
     if (S_ISDIR(attr.mode) && attr.size > quarter / NAME_BYTES_MAX) shed(c, e);
 }
 
-/* Frees the least recently used entry. If that is still needed, it moves to the other end and the result is false. */
-static bool evict_oldest(struct cache *c)
+static struct entry *oldest(const struct cache *c) { return container_of(c->entries.lru.next, struct entry, lru); }
+
+/* Frees the entry. If it is still needed, it becomes the most recently used one and the result is false. */
+static bool evict(struct cache *c, struct entry *e)
 {
-    struct entry *e = container_of(c->entries.lru.next, struct entry, lru);
     bool in_use = e->pins || e->demand.asking || cache__dirty(c, e);
     if (in_use) cache__limit_listing(c, e);
     if (in_use || shed(c, e) || e->held != KV_LEASE_NONE) {
@@ -56,8 +75,9 @@ void cache__trim(struct cache *c)
 {
     uint64_t limit = c->config.bytes;
     for (unsigned skips = 0; skips < SKIPS_MAX && c->entries.count;) {
-        if (c->entries.count <= ENTRIES_MAX && metadata_bytes(c) <= limit / 2) break;
-        skips += !evict_oldest(c);
+        if (c->entries.count <= cache__entries_max(c) && metadata_bytes(c) <= limit / 2) break;
+        struct entry *passed = cache__take_passed(c);
+        skips += !evict(c, passed ? passed : oldest(c));
     }
     cache__patterns_trim(&c->patterns, limit / PATTERN_SHARE);
     uint64_t unsettled = 2 * c->stream.bytes + cache__rescue_bytes(c); /* The client has a copy of each chunk. */
@@ -79,8 +99,13 @@ static void shrink_if_idle(struct cache *c)
         cache__patterns_trim(&c->patterns, 0);
         c->data_used = 0;
     }
-    while (c->entries.count && c->now - container_of(c->entries.lru.next, struct entry, lru)->used >= ENTRY_IDLE_NS)
-        shrunk |= evict_oldest(c);
+    for (unsigned n = 0; c->entries.count && c->now - oldest(c)->used >= ENTRY_IDLE_NS; n++) {
+        if (n == IDLE_STEP_ENTRIES) {
+            cache__tick_by(c, c->now + IDLE_STEP_NS);
+            return;
+        }
+        shrunk |= evict(c, oldest(c));
+    }
     if (shrunk) c->config.hooks.shrunk(c->config.hooks.arg);
 }
 
@@ -95,6 +120,8 @@ static void on_tick(struct timer *timer)
 {
     struct cache *c = cache__enter(timer->arg);
     c->tick_at = UINT64_MAX;
+    if (c->requests.timed) cache__wake(c);
+    c->requests.timed = false;
     cache__release_idle(c);
     shrink_if_idle(c);
     cache__trim(c);
@@ -109,6 +136,10 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     c->tick = (struct timer){.fire = on_tick, .arg = c};
     c->replica = kv_replica_new();
     c->fs = kv_replica_fs(c->replica);
+    c->current_names = omap_new();
+    c->leases.limit = KV_LEASES_MAX;
+    list_init(&c->scans.passing);
+    list_init(&c->scans.passed);
     list_init(&c->fetches);
     list_init(&c->leases.acquisitions);
     list_init(&c->leases.exclusive);
@@ -147,6 +178,7 @@ void cache_free(struct cache *c)
     cache__ranges_free(&c->data);
     cache__patterns_free(&c->patterns);
     cache__entries_free(&c->entries);
+    omap_free(c->current_names);
     kv_replica_free(c->replica);
     free(c);
 }

@@ -51,6 +51,8 @@ struct cache_allocator {
 struct cache_config {
     uint64_t bytes; /* The memory limit. With 0 the cache takes no leases and forwards everything. */
     bool writeback;
+    /* The simulator lowers these limits. With 0 they follow from the memory limit. A page has at least two entries. */
+    uint32_t page_entries, leases_max;
     char host[CACHE_HOST_MAX + 1]; /* names the mount's directories in lost+found */
     struct cache_hooks hooks;
     struct cache_allocator blocks;
@@ -72,6 +74,7 @@ void cache_free(struct cache *c);
  * - done() may run before this function returns, and reply->data is valid only until the cache is called again;
  * - calls that are in progress together may take effect in any order;
  * - the attributes in a READDIR reply have only a valid inode number and file type;
+ * - a READDIR reply that does not end the directory may be short, but it is never empty;
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
 void cache_call(struct cache *c, struct kv_call *call);
 /* Completes `call` when all changes that have completed so far are committed or rescued. It fails with -EIO if changes
@@ -107,7 +110,8 @@ void cache_unpause(struct cache *c);
 void cache_mark(struct cache *c, struct cache_mark mark, uint64_t id);
 
 struct cache_stats {
-    uint64_t hits, misses; /* queries about inodes */
+    uint64_t hits, misses;                   /* queries about inodes */
+    uint64_t fetched_pages, confirmed_pages; /* of large directories; a confirmed page was not sent again */
     uint64_t local_changes, synchronous_changes;
     uint64_t recalls;   /* leases that other clients took away */
     uint64_t conflicts; /* changes that waited for another mount's lease */

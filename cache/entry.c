@@ -56,6 +56,7 @@ static struct entry *entry_new(struct entries *table, uint64_t ino)
     list_init(&e->children);
     list_init(&e->sibling);
     list_init(&e->loan.link);
+    list_init(&e->scan.link);
     if (++table->count > table->nbuckets) resize(table, 2 * table->nbuckets);
     link_entry(table, e);
     table->bytes += ENTRY_BYTES;
@@ -88,6 +89,9 @@ void cache__entry_free(struct entries *table, struct entry *e)
     list_remove(&e->sibling);
     while (!list_empty(&e->children)) list_remove(e->children.next);
     list_remove(&e->loan.link);
+    list_remove(&e->scan.link);
+    if (e->listing) buf_free(&e->listing->order.children);
+    free(e->listing);
     table->count--;
     table->bytes -= ENTRY_BYTES;
     free_name(table, e);
@@ -105,7 +109,7 @@ void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent)
 
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name)
 {
-    if (name.n == 0 || slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."))) return;
+    if (name.n == 0 || cache__is_dots(name)) return;
     cache__set_parent(c, e, parent);
     if (e->name && slice_eq(slice_str(e->name), name)) return;
     free_name(&c->entries, e);
@@ -145,6 +149,22 @@ const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t s
     return *start ? start : "/";
 }
 
+struct slice cache__name_key(struct name_key *key, uint64_t ino, struct slice name)
+{
+    check(name.n <= FS_NAME_MAX);
+    store_u64(key->bytes, ino);
+    if (name.n) memcpy(key->bytes + sizeof ino, name.p, name.n);
+    return slice_of(key->bytes, sizeof ino + name.n);
+}
+
+/* Returns an empty name, which leads to no inode, if the replica's entry may be outdated. */
+static struct slice if_current(const struct cache *c, uint64_t ino, struct slice name)
+{
+    const struct entry *dir = name.n ? cache__find(c, ino) : NULL;
+    bool outdated = dir && dir->listing && !cache__is_dots(name) && !cache__knows_name(c, dir, name, NULL);
+    return outdated ? slice_str("") : name;
+}
+
 static void add_to_footprint(void *ctx, uint64_t ino, enum kv_access access)
 {
     struct footprint *f = ctx;
@@ -156,7 +176,10 @@ static void add_to_footprint(void *ctx, uint64_t ino, enum kv_access access)
 struct footprint cache__footprint(struct cache *c, const struct kv_op *op)
 {
     struct footprint f = {.cache = c};
-    if (op->code != KV_GET) kv_footprint(c->fs, op, add_to_footprint, &f);
+    struct kv_op known = *op;
+    known.name = if_current(c, op->ino, op->name);
+    known.name2 = if_current(c, op->ino2, op->name2);
+    if (op->code != KV_GET) kv_footprint(c->fs, &known, add_to_footprint, &f);
     return f;
 }
 

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#define GRANT_WAIT_NS   (100 * NS_PER_MS) /* Queries must work even if nothing can be committed. */
 #define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
 #define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
 
@@ -13,6 +14,7 @@ static bool is_anchored(const struct cache *c, const struct entry *e)
     if (e->ino == FS_ROOT_INO) return true;
     const struct entry *dir = cache__find(c, e->parent);
     if (!dir || dir->pins || !e->name || fs_child(c->fs, dir->ino, slice_str(e->name), NULL) != e->ino) return false;
+    if (!cache__knows_name(c, dir, slice_str(e->name), NULL)) return false;
     return fs_getattr(c->fs, e->ino, &attr) == 0 && (S_ISDIR(attr.mode) || attr.nlink == 1);
 }
 
@@ -33,10 +35,11 @@ static enum verdict check_leases(const struct footprint *f, const struct kv_op *
     struct cache *c = f->cache;
     bool missing = false;
     bool hopeless = f->n == 0;
+    cache__scan_note(f, op);
     for (unsigned i = 0; i < f->n; i++) {
         struct entry *e = f->entry[i];
         enum kv_lease level = level_for(op, f->access[i]);
-        if (e->level >= level) {
+        if (e->level >= level || (e->level == KV_LEASE_ATTR && cache__pages_cover(c, e, op))) {
             hopeless |= !is_settled(c, e);
             continue;
         }
@@ -49,15 +52,42 @@ static enum verdict check_leases(const struct footprint *f, const struct kv_op *
     return cache__valid_at(c, c->now) ? VERDICT_DONE : VERDICT_FORWARD;
 }
 
-/* A query never waits for a grant, because the leader answers faster than a commit. */
+static bool wait_until(struct cache *c, uint64_t time)
+{
+    if (time <= c->now) return false;
+    c->requests.timed = true;
+    cache__tick_by(c, time);
+    return true;
+}
+
+/* The leader replies faster than a commit, so a single query does not wait for a grant. A scan does, because all its
+ * queries would be forwarded in the meantime. */
+static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool requested)
+{
+    struct cache *c = f->cache;
+    if (f->n == 0 || (op->code != KV_LOOKUP && op->code != KV_READDIR)) return false;
+    const struct entry *dir = f->entry[0];
+    if (op->code == KV_LOOKUP ? !cache__is_scanned(c, dir) : !dir->listing) return false;
+    if (requested) return wait_until(c, cache__asking_since(c) + GRANT_WAIT_NS);
+    if (!dir->listing) return false;
+    if (dir->level == KV_LEASE_ATTR) return dir->listing->fetching && !cache__pages_cover(c, dir, op);
+    return dir->demand.shared.until <= c->now + EARNED_PAUSE_NS && wait_until(c, dir->demand.shared.until);
+}
+
 static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     struct footprint f = cache__footprint(c, op);
     if (op->code == KV_LOOKUP && f.n == 2) cache__seen_at(c, f.entry[1], op->ino, op->name);
-    if (op->code == KV_READDIR && f.n == 1) f.entry[0]->demand.listed = c->now;
-    if (op->code == KV_SEEK || check_leases(&f, op, may_ask) != VERDICT_DONE) return VERDICT_FORWARD;
+    if (op->code == KV_SEEK) return VERDICT_FORWARD;
+    enum verdict verdict = check_leases(&f, op, may_ask);
+    if (verdict != VERDICT_DONE) {
+        bool requested = verdict == VERDICT_STALL;
+        return (may_ask || requested) && scan_waits(&f, op, requested) ? VERDICT_STALL : VERDICT_FORWARD;
+    }
+    f.entry[0]->demand.served += op->code == KV_READDIR ? EARNED_SERVED / 2 : 1;
     if (op->code == KV_READ) return cache__read(c, f.entry[0], op, may_ask, reply);
     kv_replica_query(c->replica, op, reply);
+    if (op->code == KV_READDIR) cache__finish_readdir(c, f.entry[0], op, reply);
     return VERDICT_DONE;
 }
 

@@ -7,6 +7,7 @@ cache_sources = files(
   'forward.c',
   'handover.c',
   'kernel.c',
+  'listing.c',
   'local.c',
   'loss.c',
   'pace.c',
@@ -18,6 +19,7 @@ cache_sources = files(
   'request.c',
   'rescue.c',
   'rescue_plan.c',
+  'scan.c',
   'stream.c',
   'wall.c',
 )

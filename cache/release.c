@@ -7,7 +7,8 @@
 #define CONTENDED_FIRST_NS   (1 * NS_PER_S)
 #define CONTENDED_LONGEST_NS (30 * NS_PER_S)
 #define NO_NAMES_NS          (10 * NS_PER_S)
-#define SWEEP_RECALLS        3u /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
+#define SWEEP_RECALLS        3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
+#define SWEEP_ENTRIES        1024u /* A few changes must not cost a reader all leases in a large directory. */
 #define SWEEP_NS             (1 * NS_PER_S)
 
 static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
@@ -33,10 +34,10 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 static void drop(struct cache *c, struct entry *e)
 {
     if (e->level == KV_LEASE_NONE) return;
+    cache__listing_outdate(c, e);
     e->level = KV_LEASE_NONE;
-    e->demand.misses = 0;
+    e->demand.misses = e->demand.served = 0;
     fs_forget(c->fs, e->ino);
-    fs_forget_entries(c->fs, e->ino, slice_str(""), slice_str(""));
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
     cache__names_uncertain(c, e);
@@ -46,6 +47,7 @@ void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
 {
     if (keep < KV_LEASE_ATTR) drop(c, e);
     if (e->level > keep) e->level = keep;
+    cache__scan_released(c, e);
     enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
     if (needed < e->held || (e->demand.asking && !e->demand.withdrawn)) {
         e->demand.withdrawn = e->demand.asking;
@@ -75,10 +77,12 @@ static void release_siblings(struct cache *c, uint64_t parent)
     struct entry *dir = cache__find(c, parent);
     if (!dir || cache__burst(&dir->demand.child_recalls, c->now, SWEEP_NS) < SWEEP_RECALLS) return;
     dir->demand.child_recalls.count = 0;
+    unsigned left = SWEEP_ENTRIES;
     list_for_each_safe(link, next, &dir->children)
     {
         struct entry *e = container_of(link, struct entry, sibling);
         if (c->now - e->used < SIBLING_IDLE_NS) continue;
+        if (left-- == 0) break;
         list_remove(link);
         if (e->level != KV_LEASE_NONE) cache__release(c, e, KV_LEASE_NONE);
     }
@@ -96,8 +100,13 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
         cache__back_off(&e->demand.exclusive, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
         cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
+    bool earned = e->demand.served >= EARNED_SERVED && recall->level != KV_LEASE_NONE && cache__listing(c, e);
     cache__release(c, e, recall->level);
     if (recall->level >= KV_LEASE_SHARED) return;
+    if (earned) {
+        e->demand.shared = (struct backoff){.until = c->now + EARNED_PAUSE_NS};
+        return;
+    }
     cache__back_off(&e->demand.shared, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
     release_siblings(c, e->parent);
 }
@@ -123,6 +132,7 @@ void cache__release_epoch(struct cache *c)
     {
         struct entry *e = container_of(link, struct entry, lru);
         drop(c, e);
+        cache__scan_released(c, e);
         cache__hold(c, e, KV_LEASE_NONE);
         e->demand.withdrawn = e->demand.asking;
     }

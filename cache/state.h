@@ -9,6 +9,7 @@
  *   recovery.c  applies changes late           loss.c      reports those that cannot be applied
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
+ *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -33,7 +34,7 @@
  *
  *  1. The cache answers only while the epoch is ACTIVE and renewed.
  *  2. It then has the current rows of every entry whose level is at least ATTR, unless a synchronous change that may
- *     touch the entry is in flight.
+ *     touch the entry is in flight. At level ATTR, a directory's entries are current only in part (listing.h).
  *  3. level <= held, and an entry is in leases.deferred exactly if level < held.
  *  4. A local change uses only entries that are EXCLUSIVE and not pinned.
  *  5. An entry is not freed while it is held, pinned or dirty.
@@ -45,8 +46,10 @@
 #define QFS_CACHE_STATE_H
 
 #include "cache/cache.h"
+#include "cache/listing.h"
 #include "cache/pattern.h"
 #include "cache/ranges.h"
+#include "cache/scan.h"
 #include "cache/stream.h"
 #include "cache/wall.h"
 
@@ -76,6 +79,7 @@ struct demand {
     bool asking;
     bool withdrawn; /* A return follows the request, so its grant must be ignored. */
     uint32_t misses;
+    uint32_t served; /* weighs the queries that the current lease has served */
     uint64_t listed; /* when the directory was last read */
     struct burst child_misses, child_recalls;
     struct backoff shared, exclusive; /* after a recall */
@@ -98,6 +102,8 @@ struct entry {
     uint64_t used, changed;
     struct demand demand;
     struct loan loan;
+    struct scan_marks scan;
+    struct listing *listing; /* may be NULL */
 };
 
 struct entries {
@@ -138,6 +144,7 @@ struct epoch {
 struct leases {
     struct buf wanted; /* requests that have not been sent */
     bool want_inos, asking_inos;
+    uint64_t limit; /* how many the store allows */
     struct list acquisitions;
     struct list exclusive; /* entries, least recently changed first */
     struct list deferred;  /* entries whose return waits for a kernel timeout */
@@ -148,6 +155,7 @@ struct requests {
     struct list draining; /* wait for a chunk to commit */
     struct list sent;
     uint32_t blind; /* changes in flight that may use inodes that the replica cannot name */
+    bool timed;     /* A stalled request waits for the next tick. */
     struct timer wake;
 };
 
@@ -171,6 +179,8 @@ struct cache {
     struct kv_replica *replica;
     struct fs *fs;
     struct entries entries;
+    struct omap *current_names; /* (directory, first name) to the last name of a range (listing.c) */
+    struct scans scans;
     struct ranges data;
     struct patterns patterns;
     struct list fetches;
@@ -197,6 +207,9 @@ static inline struct cache *cache__enter(struct cache *c)
 
 /* ---- cache.c ---- */
 void cache__tick_by(struct cache *c, uint64_t at);
+uint64_t cache__entries_max(const struct cache *c);
+/* Whether the entries have taken most of their share. */
+bool cache__is_crowded(const struct cache *c);
 /* Enforces the memory limit. This frees entries. */
 void cache__trim(struct cache *c);
 /* Drops a large directory if the metadata is far over its share. Eviction misses one that is changed without pause. */
@@ -218,6 +231,15 @@ uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MA
 const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t size);
 /* Puts a slash and the name before *start, if that leaves one byte of `out` free. */
 bool cache__path_prepend(const char *out, char **start, const char *name);
+static inline bool cache__is_dots(struct slice name)
+{
+    return slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."));
+}
+/* A key for an ordered map. The name has at most FS_NAME_MAX bytes. */
+struct name_key {
+    uint8_t bytes[sizeof(uint64_t) + FS_NAME_MAX];
+};
+struct slice cache__name_key(struct name_key *key, uint64_t ino, struct slice name);
 struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 /* Records an event, and returns how many there have been in the current window. */
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);
@@ -246,6 +268,10 @@ void cache__names_uncertain(struct cache *c, const struct entry *dir);
 void cache__fail_dependents(struct cache *c);
 
 /* ---- acquire.c ---- */
+/* Queues a request, unless it is needless or would be denied. Returns whether it did. */
+bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level);
+/* When the oldest request in flight was sent, or the current time. */
+uint64_t cache__asking_since(const struct cache *c);
 /* Notes that `op` lacks a lease, and queues requests if that is worthwhile. */
 void cache__want(struct cache *c, const struct kv_op *op, struct entry *e, enum kv_lease level);
 void cache__send_wanted(struct cache *c);
@@ -256,6 +282,8 @@ void cache__withdraw_exclusive(struct cache *c);
 void cache__acquisitions_free(struct cache *c);
 
 /* ---- release.c ---- */
+#define EARNED_SERVED   128u /* A lease on a large directory that has served so much was worth its recall. */
+#define EARNED_PAUSE_NS (20 * NS_PER_MS) /* It is requested again when the other client has had this much time. */
 /* Records a lease that the store has granted, or a change under an exclusive one. */
 void cache__hold(struct cache *c, struct entry *e, enum kv_lease level);
 /* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. */

@@ -84,6 +84,15 @@ static void schedule(struct thread *t)
     clock_arm(clock, &t->timer, clock_now(clock) + 1 + prng_below(&w->rng, rests ? REST_NS : THINK_NS));
 }
 
+static size_t count_entries(struct slice listing)
+{
+    struct reader in = reader_of(listing);
+    struct slice name;
+    size_t count = 0;
+    for (struct fs_attr attr; kv_dirent_next(&in, &name, &attr);) count++;
+    return count;
+}
+
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
 {
     struct thread *t = call->arg;
@@ -99,6 +108,8 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     event->session = call->session;
     event->seq = call->seq;
     event->off = reply->off;
+    if (code == KV_READDIR && reply->status >= 0 && !reply->off) event->listed = count_entries(reply->data);
+    a->world->sums->short_listings += event->listed > 0;
     event->created = reply->status >= 0 ? kv_created(&call->op, reply) : 0;
     event->from_cluster = reply->index && code != KV_LOOKUP;
     event->losses = stats.losses;
@@ -173,7 +184,7 @@ void sim__actor_start(struct actor *a)
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
     a->ending = false;
-    a->local_changes = a->top = 0;
+    a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
     memset(a->dirs, 0, sizeof a->dirs);
     memset(a->files, 0, sizeof a->files);
@@ -198,6 +209,8 @@ void sim__actor_kill(struct actor *a)
     sums->fallbacks += reads.fallbacks;
     sums->staged_bytes += kv_client_stage_stats(a->client).staged_bytes;
     sums->stage_fallbacks += kv_client_stage_stats(a->client).fallbacks;
+    sums->fetched_pages += stats.fetched_pages;
+    sums->confirmed_pages += stats.confirmed_pages;
     sums->hits += stats.hits;
     sums->local_changes += stats.local_changes;
     sums->recalls += stats.recalls;

@@ -347,6 +347,15 @@ static void take_step(struct checker *k, const struct step *step)
         sim__reject(k->world, step->event, "a change is not linearizable");
 }
 
+static void shorten_listing(struct kv_reply *reply, size_t entries)
+{
+    struct reader in = reader_of(reply->data);
+    struct slice name;
+    for (struct fs_attr attr; entries && kv_dirent_next(&in, &name, &attr);) entries--;
+    reply->data.n -= reader_left(&in);
+    reply->off = 0;
+}
+
 /* A change that failed, or had no effect, is an observation as well. */
 static bool is_explained(struct checker *k, const struct event *e)
 {
@@ -359,6 +368,7 @@ static bool is_explained(struct checker *k, const struct event *e)
         return digest == e->digest;
     }
     sim__run_query(k, &op);
+    if (e->listed) shorten_listing(&result->reply, e->listed);
     return e->digest == (e->name_only ? result->reply.attr.ino : sim__reply_digest(op.code, &result->reply));
 }
 

@@ -12,11 +12,9 @@
 static uint64_t below(struct actor *a, uint64_t n) { return prng_below(&a->world->rng, n); }
 static bool chance(struct actor *a, uint32_t percent) { return prng_chance(&a->world->rng, percent); }
 
-static struct slice some_name(struct actor *a)
-{
-    static const char names[] = "abcdefgh";
-    return slice_of(&names[below(a, a->world->names)], 1);
-}
+static const char names[] = "abcdefgh";
+
+static struct slice some_name(struct actor *a) { return slice_of(&names[below(a, a->world->names)], 1); }
 
 static uint64_t some_of(struct actor *a, const uint64_t *known)
 {
@@ -82,7 +80,7 @@ static struct kv_op name_op(struct actor *a, bool change)
     op.code = change ? changes[below(a, sizeof changes / sizeof *changes)]
                      : queries[below(a, sizeof queries / sizeof *queries)];
     op.ino = some_of(a, op.code == KV_LINK ? a->files : a->dirs);
-    if (op.code != KV_READDIR) op.name = some_name(a);
+    if (op.code != KV_READDIR || (a->world->tiny && chance(a, 50))) op.name = some_name(a);
     if (op.code == KV_RENAME || op.code == KV_LINK) op.ino2 = some_of(a, a->dirs);
     if (op.code == KV_RENAME || op.code == KV_MKNOD) op.name2 = some_name(a);
     if (op.code == KV_RENAME && chance(a, 20)) op.flags = FS_RENAME_EXCHANGE;
@@ -130,6 +128,20 @@ static struct kv_op foreign_op(struct actor *a)
         .code = KV_READDIR, .ino = a->foreign && chance(a, 70) ? a->foreign : FS_ROOT_INO, .len = MIB};
 }
 
+/* Lists a directory, and then looks up each name or resumes the listing at it. */
+static struct kv_op scan_op(struct actor *a)
+{
+    if (!a->scanned) {
+        a->scanned = chance(a, 50) ? a->top : some_of(a, a->dirs);
+        a->scan_step = 0;
+        return (struct kv_op){.code = KV_READDIR, .ino = a->scanned, .len = MIB};
+    }
+    struct kv_op op = {.code = chance(a, 70) ? KV_LOOKUP : KV_READDIR, .ino = a->scanned, .len = MIB};
+    op.name = slice_of(&names[a->scan_step++], 1);
+    if (a->scan_step == a->world->names) a->scanned = 0;
+    return op;
+}
+
 struct kv_op sim__draw_op(struct actor *a)
 {
     bool change = chance(a, a->change_percent);
@@ -147,6 +159,7 @@ struct kv_op sim__draw_op(struct actor *a)
                               .mode = S_IFDIR};
     }
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
+    if (a->world->tiny && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
     if (chance(a, 2)) return (struct kv_op){0};
     if (chance(a, 4)) return foreign_op(a);
     if (chance(a, 50)) return name_op(a, change);

@@ -111,6 +111,8 @@ static void add_actor(struct world *w, bool caches)
     struct actor *a = &w->actors[w->nactors];
     *a = (struct actor){.world = w, .proc = FIRST_PROC + w->nactors++, .recovery = {.run = recover, .arg = a}};
     if (caches) a->config.bytes = prng_chance(&w->rng, 20) ? 24 * KIB : 4 * MIB;
+    if (w->tiny) a->config.page_entries = (uint32_t)prng_between(&w->rng, 2, 3);
+    if (w->tiny && prng_chance(&w->rng, 40)) a->config.leases_max = (uint32_t)prng_between(&w->rng, 4, 16);
     a->config.writeback = caches && prng_chance(&w->rng, 60);
     a->change_percent = prng_chance(&w->rng, 25) ? 0 : (uint32_t)prng_between(&w->rng, 5, 60);
     if (w->solo && a == w->actors) {
@@ -127,7 +129,8 @@ static void populate(struct world *w)
 {
     prng_seed(&w->rng, ~w->cluster->opt.seed);
     w->nthreads = (unsigned)prng_between(&w->rng, 1, THREADS_MAX);
-    w->names = (unsigned)prng_between(&w->rng, 2, 8);
+    w->tiny = w->cluster->opt.seed % 2;
+    w->names = (unsigned)prng_between(&w->rng, w->tiny ? 6 : 2, 8);
     w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
     w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
     w->solo = w->faults && prng_chance(&w->rng, SOLO_PERCENT);

@@ -25,6 +25,7 @@ struct event {
     uint64_t losses;       /* how many the cache had reported when the call returned */
     uint64_t session, seq; /* of a synchronous change */
     uint64_t off, created; /* from the reply */
+    size_t listed;         /* the entries in a reply to READDIR that stops before the end */
     bool from_cluster;     /* The cache had no part in the reply. */
     bool committed;        /* Set by the checker. */
     bool excused;          /* Set by the checker: the call may have seen a change that was lost or applied late. */
@@ -59,6 +60,8 @@ struct actor {
     uint64_t dirs[KNOWN_MAX], files[KNOWN_MAX];
     uint64_t top, foreign; /* foreign: an inode of the swarm's workload */
     uint32_t change_percent;
+    uint64_t scanned; /* the directory that it is working through, or 0 */
+    unsigned scan_step;
     bool ending;
     struct sim_event recovery;
 };
@@ -74,6 +77,7 @@ struct world {
     bool faults, finishing;
     bool in_volume; /* The directory TOP_NAME is a volume. */
     bool volume_exists;
+    bool tiny;               /* Pages and lease limits are tiny, and the actors scan directories. */
     bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
     struct event *events;
     size_t nevents, capacity;

@@ -1,0 +1,57 @@
+/* scan.h - asks for leases ahead of a program that scans a directory or walks a tree.
+ *
+ * A scan keeps no queue. From time to time it *looks ahead*: it walks the replica from the inode that the program used
+ * last, in depth-first order, and asks for the leases that are missing within a window. Such a lease is a *guess*. The
+ * window grows when guesses are used and shrinks when they are not. A request recalls nothing, and nothing here decides
+ * what the cache may reply.
+ *
+ * A directory is *walked* once a program has listed it and two of its subdirectories, and so is every directory that is
+ * then listed below it. Looking ahead crosses only walked directories, so it stays within the program's tree. */
+#ifndef QFS_CACHE_SCAN_H
+#define QFS_CACHE_SCAN_H
+
+#include "cache/cache.h"
+
+struct entry;
+struct footprint;
+
+enum scan_kind { SCAN_QUERIES, SCAN_CHANGES, SCAN_KINDS };
+
+struct scan {
+    uint64_t position; /* an inode */
+    uint64_t moved_at;
+    uint32_t window;         /* in directory entries */
+    uint32_t used;           /* guesses since it last looked ahead */
+    bool incomplete;         /* It then met directories whose entries had not arrived. */
+    bool files, directories; /* what the program uses */
+};
+
+struct scans {
+    struct scan of[SCAN_KINDS];
+    uint32_t period; /* rises after each pause in all scanning; 0 is no period */
+    uint64_t active_at, looked_at;
+    struct list passing, passed; /* transient entries that were used after and before `looked_at` */
+};
+
+/* What scans know of one inode. */
+struct scan_marks {
+    struct list link;    /* in scans.passing or scans.passed */
+    uint64_t last_child; /* the subdirectory that was listed last */
+    uint32_t child_period, walked_period, scanned_period;
+    bool guessed[SCAN_KINDS];
+    bool transient; /* It was guessed when the cache was nearly full. */
+};
+
+/* Call the first for each operation that the cache tries, and the second if it then asks for the lease of a child. */
+void cache__scan_note(const struct footprint *f, const struct kv_op *op);
+void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e);
+/* Call it when leases or entries have arrived. */
+void cache__scans_continue(struct cache *c);
+/* Call it when the level of a lease has fallen. */
+void cache__scan_released(struct cache *c, struct entry *e);
+bool cache__is_scanned(const struct cache *c, const struct entry *dir);
+/* An entry that should be evicted before all others, or NULL. A scan that does not fit into the cache thus replaces its
+ * own latest entries, and the next one finds the earlier ones. */
+struct entry *cache__take_passed(struct cache *c);
+
+#endif
