@@ -45,8 +45,9 @@ static void on_polled(struct kv_call *call, const struct kv_reply *reply)
     c->epoch.polling = false;
     if (reply->status == -EINTR) return;
     cache__renew(c, &in, c->epoch.polled);
+    bool recalled = reader_left(&in) > 0;
     while (kv_lease_request_next(&in, &recall)) cache__recall(c, &recall);
-    cache__stream_flush(c);
+    if (recalled) cache__stream_flush(c);
     cache__epoch_step(c);
 }
 

@@ -148,7 +148,8 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     uint64_t created = kv_created(op, reply);
     for (unsigned i = 0; i < nbases; i++) cache__stream_base(c, &bases[i]);
     if (created) cache__stream_base(c, &(struct base){.attr = reply->attr, .created = true});
-    uint64_t chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
+    uint64_t chunk = cache__stream_merge(c, op, reply->attr.ctime);
+    if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stats.local_changes++;
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
     if (op->code == KV_WRITE || op->code == KV_SETATTR) cache__invalidate(c, f->entry[0]);
@@ -187,7 +188,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
         c->leases.want_inos = may_ask && !c->leases.asking_inos;
         return may_ask || c->leases.asking_inos ? VERDICT_STALL : VERDICT_FORWARD;
     }
-    if (verdict == VERDICT_STALL || !cache__stream_admits(c, op->data.n)) return VERDICT_STALL;
+    if (verdict == VERDICT_STALL || !cache__stream_admits(c, op)) return VERDICT_STALL;
     execute(&f, op, reply);
     return VERDICT_DONE;
 }

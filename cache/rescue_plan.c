@@ -99,7 +99,7 @@ static void replay(struct planner *p, const struct kv_lease_record *record)
     check(kv_op_decode(record->op, &op) == 0);
     struct item *item = find(p, record->ino ? record->ino : op.ino);
     check(item);
-    p->rescue->changes++;
+    p->rescue->changes += kv_lease_changes(&op);
     if (record->ino) item->has_news = S_ISREG(item->attr.mode) || S_ISDIR(item->attr.mode) || S_ISLNK(item->attr.mode);
     if (record->ino && S_ISLNK(item->attr.mode)) put_bytes(&item->target, op.name2);
     if (op.code == KV_WRITE) replay_write(item, &op, record->time);

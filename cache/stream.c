@@ -12,6 +12,8 @@
 #define SHORT_QUEUE_NS  (100 * NS_PER_MS)
 #define CHUNK_BYTES     ((size_t)512 * KIB)
 #define BULK_BYTES      ((size_t)64 * KIB)
+#define MERGED_BYTES    ((size_t)1 * MIB) /* as much as cp(1) writes at once */
+#define MERGE_DELAY_NS  (50 * NS_PER_MS)  /* replaces CHANGE_DELAY_NS while a large write keeps growing */
 #define HEAVY_WORK      64u
 
 static void chunk_free(struct stream *s, struct chunk *chunk)
@@ -41,9 +43,10 @@ void cache__stream_settle(struct cache *c, uint64_t number)
 static uint64_t count_changes(const struct chunk *chunk)
 {
     struct kv_lease_record record;
+    struct kv_op op;
     uint64_t changes = 0;
     for (struct reader in = reader_of(buf_slice(&chunk->records)); kv_lease_record_next(&in, &record);)
-        changes += record.op.n > 0;
+        if (record.op.n && kv_op_decode(record.op, &op) == 0) changes += kv_lease_changes(&op);
     return changes;
 }
 
@@ -94,6 +97,8 @@ void cache__stream_flush(struct cache *c)
     struct chunk *chunk = xmalloc(sizeof *chunk);
     *chunk = (struct chunk){
         .number = ++s->sent, .position = s->position++, .work = s->work, .records = s->records, .bases = s->bases};
+    chunk->delay = s->write.op.len >= BULK_BYTES ? min_u64(c->now - s->first_change_at, MERGE_DELAY_NS) : 0;
+    s->write.op.len = 0;
     list_push_back(&s->chunks, &chunk->link);
     s->bytes += chunk->records.n;
     s->records = s->bases = (struct buf){0};
@@ -120,11 +125,30 @@ void cache__stream_resume(struct cache *c, uint64_t epoch)
 
 /* ---- adding records ---- */
 
-static void added(struct cache *c, uint32_t work)
+static bool can_grow(const struct open_write *w, size_t bytes)
+{
+    return w->op.len && bytes && w->op.len + bytes <= MERGED_BYTES && w->merged < UINT16_MAX;
+}
+
+static bool same_caller(const struct fs_caller *a, const struct fs_caller *b)
+{
+    return a->known == b->known && a->keeps_setid == b->keeps_setid && a->uid == b->uid && a->gid == b->gid;
+}
+
+static bool continues(const struct open_write *w, const struct kv_op *op)
+{
+    if (op->code != KV_WRITE || op->ino != w->op.ino || op->flags != w->op.flags || !can_grow(w, op->data.n))
+        return false;
+    return (op->flags & KV_AT_END || op->off == w->op.off + w->op.len) && same_caller(&op->caller, &w->op.caller);
+}
+
+/* A full chunk stays open if another write of `bytes` could join its last one. */
+static void added(struct cache *c, uint32_t work, size_t bytes)
 {
     struct stream *s = &c->stream;
+    bool full = s->records.n >= CHUNK_BYTES && !can_grow(&s->write, bytes);
     s->work += work;
-    if (s->work >= KV_LEASE_BATCH_MAX || s->records.n >= CHUNK_BYTES) cache__stream_flush(c);
+    if (s->work >= KV_LEASE_BATCH_MAX || full) cache__stream_flush(c);
 }
 
 void cache__stream_base(struct cache *c, const struct base *base) { buf_append(&c->stream.bases, base, sizeof *base); }
@@ -133,11 +157,32 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
 {
     struct stream *s = &c->stream;
     check(s->state == STREAM_FLOWING && s->epoch == c->epoch.id);
-    if (s->last_change <= s->sent) clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
+    if (s->last_change <= s->sent) {
+        s->first_change_at = c->now;
+        clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
+    }
     s->last_change = s->sent + 1;
     if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
+    s->write = (struct open_write){.op = {.ino = op->ino, .off = op->off, .flags = op->flags, .caller = op->caller},
+                                   .at = s->records.n,
+                                   .written_at = c->now};
+    if (op->code == KV_WRITE && kv_client_level(c->client) >= LEVEL_0_5) s->write.op.len = op->data.n;
     kv_lease_change_encode(op, new_ino, time, &s->records);
-    added(c, heavy ? HEAVY_WORK : 1);
+    added(c, heavy ? HEAVY_WORK : 1, op->data.n);
+    return s->last_change;
+}
+
+uint64_t cache__stream_merge(struct cache *c, const struct kv_op *op, int64_t ctime)
+{
+    struct stream *s = &c->stream;
+    if (!continues(&s->write, op)) return 0;
+    check(s->state == STREAM_FLOWING && s->last_change == s->sent + 1);
+    if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
+    kv_lease_write_extend(&s->records, s->write.at, op->data, ctime);
+    s->write.op.len += op->data.n;
+    s->write.merged++;
+    s->write.written_at = c->now;
+    added(c, 0, op->data.n);
     return s->last_change;
 }
 
@@ -146,7 +191,8 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level)
     struct stream *s = &c->stream;
     if (s->records.n == 0) clock_arm(c->clock, &s->timer, c->now + RETURN_DELAY_NS);
     kv_lease_return_encode(ino, level, &s->records);
-    added(c, 1);
+    s->write.op.len = 0;
+    added(c, 1, 0);
 }
 
 /* A unix socket is never a slow link, so it need not prove its speed. */
@@ -163,15 +209,18 @@ void cache__stream_syncing(struct cache *c, uint64_t ino)
     if (ino != s->bulk_ino && s->last_change > s->committed) s->short_until = c->now + SHORT_QUEUE_NS;
 }
 
-bool cache__stream_admits(struct cache *c, uint64_t bytes)
+bool cache__stream_admits(struct cache *c, const struct kv_op *op)
 {
     struct stream *s = &c->stream;
+    uint64_t bytes = op->data.n;
+    if (s->records.n >= CHUNK_BYTES && !continues(&s->write, op)) cache__stream_flush(c);
     if (cache__stream_too_slow(c, s->bytes + s->records.n + bytes)) {
         cache__stream_flush(c);
         return list_empty(&s->chunks);
     }
     if (list_empty(&s->chunks)) return true;
-    uint64_t age = c->now - chunk_of(s->chunks.next)->sent.time + CHANGE_DELAY_NS;
+    const struct chunk *oldest = chunk_of(s->chunks.next);
+    uint64_t age = c->now - oldest->sent.time + max_u64(oldest->delay, CHANGE_DELAY_NS);
     if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
         if (s->bytes >= s->pace.pipeline) return false;
         if (c->now < s->short_until && s->bytes >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;
@@ -180,7 +229,24 @@ bool cache__stream_admits(struct cache *c, uint64_t bytes)
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }
 
-static void on_timer(struct timer *timer) { cache__stream_flush(cache__enter(timer->arg)); }
+/* Whether the writer of a large record is still at work, or is only waiting for earlier chunks. */
+static bool write_may_grow(const struct cache *c)
+{
+    const struct stream *s = &c->stream;
+    if (s->write.op.len < BULK_BYTES) return false;
+    if (s->calls && !list_empty(&c->requests.stalled)) return true;
+    return c->now - s->write.written_at < CHANGE_DELAY_NS && c->now - s->first_change_at < MERGE_DELAY_NS;
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct cache *c = cache__enter(timer->arg);
+    if (write_may_grow(c)) {
+        clock_arm(c->clock, timer, c->now + CHANGE_DELAY_NS);
+    } else {
+        cache__stream_flush(c);
+    }
+}
 
 void cache__stream_init(struct cache *c)
 {

@@ -27,6 +27,7 @@ struct chunk {
     bool in_flight;
     uint64_t number, position;
     uint32_t work;
+    uint64_t delay; /* from its first change until it was closed */
     struct pace_mark sent;
     struct buf records, bases;
 };
@@ -42,6 +43,14 @@ static inline bool chunk_next_base(const struct chunk *chunk, size_t *at, struct
     return true;
 }
 
+/* The WRITE record that ends the open chunk. Adjacent writes join it, because each record becomes an extent. */
+struct open_write {
+    struct kv_op op; /* without its data; `len` counts the bytes, and is 0 if there is no such record */
+    size_t at;       /* in stream.records */
+    uint32_t merged;
+    uint64_t written_at;
+};
+
 enum stream_state { STREAM_FLOWING, STREAM_STOPPED, STREAM_RESUMING };
 
 /* Chunks are numbered from 1 over the lifetime of the cache. Their positions count from 0 in each epoch. */
@@ -50,6 +59,8 @@ struct stream {
     uint64_t id;               /* the epoch in which the changes were made */
     uint64_t epoch;            /* the epoch in which they are sent; another one after the stream has resumed */
     struct buf records, bases; /* of chunk `sent + 1` */
+    struct open_write write;
+    uint64_t first_change_at; /* in that chunk */
     uint32_t work;
     uint64_t sent, committed;
     uint64_t last_change; /* the last chunk that has a change */
@@ -80,6 +91,8 @@ void cache__stream_open(struct cache *c, uint64_t epoch);
 void cache__stream_base(struct cache *c, const struct base *base);
 /* Returns the number of the chunk that takes the change. */
 uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t new_ino, int64_t time, bool heavy);
+/* The same for a write that can join the previous one, which it has left with this ctime. Otherwise it returns 0. */
+uint64_t cache__stream_merge(struct cache *c, const struct kv_op *op, int64_t ctime);
 void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
 /* Closes the open chunk, and sends it if the stream is flowing. */
 void cache__stream_flush(struct cache *c);
@@ -87,8 +100,8 @@ void cache__stream_flush(struct cache *c);
 void cache__stream_syncing(struct cache *c, uint64_t ino);
 /* Whether so many bytes alone would take too long to commit. */
 bool cache__stream_too_slow(struct cache *c, uint64_t bytes);
-/* Whether a local change of this size may be added now. If not, a commit will wake the requests. */
-bool cache__stream_admits(struct cache *c, uint64_t bytes);
+/* Whether a local change may be added now. If not, a commit will wake the requests. */
+bool cache__stream_admits(struct cache *c, const struct kv_op *op);
 /* Stops waiting for the chunks up to this number, which have been either committed or rescued. */
 void cache__stream_settle(struct cache *c, uint64_t number);
 /* Lets the stream flow again, starting with the chunks that are not committed. */

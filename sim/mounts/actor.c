@@ -107,6 +107,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     event->digest = code ? sim__reply_digest(code, reply) : 0;
     event->session = call->session;
     event->seq = call->seq;
+    event->ctime = reply->attr.ctime;
     event->off = reply->off;
     if (code == KV_READDIR && reply->status >= 0 && !reply->off) event->listed = count_entries(reply->data);
     a->world->sums->short_listings += event->listed > 0;
@@ -184,6 +185,7 @@ void sim__actor_start(struct actor *a)
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);
     a->life = ++w->lives;
     a->ending = false;
+    a->next_write.ino = 0;
     a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
     memset(a->dirs, 0, sizeof a->dirs);

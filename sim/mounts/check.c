@@ -20,6 +20,7 @@ struct step {
     uint64_t tick, order;
     uint64_t index;
     struct kv_lease_record change;
+    struct slice part;   /* of a merged write: where the log entry has the data */
     uint64_t next_ino;   /* of the real store before a synchronous change */
     struct event *event; /* NULL if nobody recorded a reply */
     bool ends_loss;      /* `event` is the last change of a loss, and is not executed. */
@@ -150,20 +151,44 @@ static void check_lateness(struct checker *k, const struct event *late)
     }
 }
 
+/* Takes the bytes of one call from the start of a merged write. The reference store runs each call by itself. */
+static struct slice split_write(struct checker *k, struct kv_op *merged, const struct event *e)
+{
+    struct kv_op op = sim__decoded(buf_slice(&e->op));
+    bool copies = op.code == KV_COPY_RANGE;
+    struct slice part = slice_of(merged->data.p, min_u64(copies ? e->off : op.data.n, merged->data.n));
+    bool in_place = merged->flags & KV_AT_END ? op.flags & KV_AT_END : merged->off == e->off;
+    if (!copies && (op.code != KV_WRITE || op.ino != merged->ino || !in_place || !slice_eq(part, op.data)))
+        sim__reject(k->world, e, "a merged write differs from its parts");
+    merged->off += part.n;
+    merged->data = slice_sub(merged->data, part.n, merged->data.n - part.n);
+    k->world->sums->merged_writes++;
+    return part;
+}
+
+static void add_record(struct checker *k, const struct kv_lease_record *change, uint64_t stream, bool late)
+{
+    struct kv_op op = sim__decoded(change->op);
+    uint32_t calls = kv_lease_changes(&op);
+    for (uint32_t i = 1; i <= calls; i++) {
+        struct event *e = next_local_change(k, stream);
+        struct step step = {.tick = late ? applied_tick(k) : e->returned, .change = *change, .event = e};
+        if (calls > 1) step.part = split_write(k, &op, e);
+        if (i < calls) step.change.time = e->ctime;
+        if (calls > 1 || sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) step.change.op = buf_slice(&e->op);
+        if (!slice_eq(step.change.op, buf_slice(&e->op)))
+            sim__reject(k->world, e, "the stream skipped or reordered a change");
+        if (late) check_lateness(k, e);
+        add_step(k, step);
+    }
+}
+
 static void add_chunk(struct checker *k, const struct kv_op *chunk)
 {
     struct kv_lease_record change;
     uint64_t stream = find_epoch(k, chunk->off).stream;
-    bool late = stream != chunk->off;
-    for (struct reader in = reader_of(chunk->data); kv_lease_record_next(&in, &change);) {
-        if (change.op.n == 0) continue;
-        struct event *e = next_local_change(k, stream);
-        if (sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) change.op = buf_slice(&e->op);
-        if (!slice_eq(change.op, buf_slice(&e->op)))
-            sim__reject(k->world, e, "the stream skipped or reordered a change");
-        if (late) check_lateness(k, e);
-        add_step(k, (struct step){.tick = late ? applied_tick(k) : e->returned, .change = change, .event = e});
-    }
+    for (struct reader in = reader_of(chunk->data); kv_lease_record_next(&in, &change);)
+        if (change.op.n) add_record(k, &change, stream, stream != chunk->off);
 }
 
 static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code, const struct kv_reply *reply)
@@ -261,9 +286,9 @@ static void check_suffixes(struct checker *k)
 
 /* ---- linearizability ---- */
 
-uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry)
+static uint64_t run_op(struct checker *k, struct kv_op op, const struct kv_lease_record *change, uint64_t index,
+                       const uint8_t *entry)
 {
-    struct kv_op op = sim__decoded(change->op);
     struct kv_reply reply = {0};
     k->store->fs.freed = 0;
     k->store->streamed = change;
@@ -271,6 +296,11 @@ uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change
     kv__exec_unwatched(k->store, &op, index, entry, &reply);
     kv__history_close(&k->store->history);
     return sim__reply_digest(op.code, &reply);
+}
+
+uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry)
+{
+    return run_op(k, sim__decoded(change->op), change, index, entry);
 }
 
 void sim__run_query(struct checker *k, const struct kv_op *op)
@@ -341,7 +371,8 @@ static void take_step(struct checker *k, const struct step *step)
     struct kv_op op = sim__decoded(step->change.op);
     kv_footprint(&k->store->fs, &op, add_inode, &used);
     check_untouched(k, step, &used);
-    uint64_t digest = sim__run_change(k, &step->change, step->index, entry_at(k, step->index).p);
+    if (step->part.n) op.data = step->part;
+    uint64_t digest = run_op(k, op, &step->change, step->index, entry_at(k, step->index).p);
     note_touched(k, step, &used);
     if (step->event && digest != step->event->digest)
         sim__reject(k->world, step->event, "a change is not linearizable");

@@ -159,6 +159,12 @@ struct kv_op sim__draw_op(struct actor *a)
                               .mode = S_IFDIR};
     }
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
+    struct kv_op write = a->next_write;
+    a->next_write.ino = 0;
+    if (write.ino && change) {
+        write.data = some_data(a);
+        return write;
+    }
     if (a->world->tiny && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
     if (chance(a, 2)) return (struct kv_op){0};
     if (chance(a, 4)) return foreign_op(a);
@@ -180,6 +186,9 @@ void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *
     if (op->code == KV_VOLUME_CREATE && (reply->status == 0 || reply->status == -EEXIST))
         a->world->volume_exists = true;
     if (reply->status < 0) return;
+    if (op->code == KV_WRITE)
+        a->next_write =
+            (struct kv_op){.code = KV_WRITE, .ino = op->ino, .off = op->off + op->data.n, .flags = op->flags};
     if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
     if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;
     if (op->ino == FS_ROOT_INO) a->top = reply->attr.ino;

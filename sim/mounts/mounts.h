@@ -12,7 +12,7 @@ struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
     uint64_t local_bytes, follower_bytes, fallbacks; /* of reads from the nearest node */
     uint64_t staged_bytes, stage_fallbacks;          /* of changes that went through a mount's own node */
-    uint64_t fetched_pages, confirmed_pages, short_listings;
+    uint64_t fetched_pages, confirmed_pages, short_listings, merged_writes;
     uint64_t crashes, pauses, partitions, cancellations;
     uint64_t lost_changes, reported_losses, rescued_files;
     uint64_t late_changes, late_in_new_session;

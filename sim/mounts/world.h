@@ -25,6 +25,7 @@ struct event {
     uint64_t losses;       /* how many the cache had reported when the call returned */
     uint64_t session, seq; /* of a synchronous change */
     uint64_t off, created; /* from the reply */
+    int64_t ctime;         /* likewise */
     size_t listed;         /* the entries in a reply to READDIR that stops before the end */
     bool from_cluster;     /* The cache had no part in the reply. */
     bool committed;        /* Set by the checker. */
@@ -62,6 +63,7 @@ struct actor {
     uint32_t change_percent;
     uint64_t scanned; /* the directory that it is working through, or 0 */
     unsigned scan_step;
+    struct kv_op next_write; /* continues its last write; without data */
     bool ending;
     struct sim_event recovery;
 };

@@ -115,12 +115,62 @@ static void a_sync_of_another_file_does_not_hide_a_loss(void **state)
     rig_stop(&r);
 }
 
+static uint64_t count_extents(const struct omap *map)
+{
+    const uint8_t kind = ROW_EXTENT;
+    struct omap_iter it;
+    uint64_t count = 0;
+    for (omap_seek(&it, map, slice_of(&kind, 1)); it.valid && omap_iter_key(&it).p[0] == kind; omap_next(&it)) count++;
+    return count;
+}
+
+/* Writes 12 MiB, and returns how many extent rows a node has gained by that. */
+static uint64_t rows_after_writes(size_t size, uint32_t flags)
+{
+    static uint8_t data[MIB];
+    struct rig r;
+    uint64_t before = 0;
+    rig_start(&r, true, ROOMY);
+    struct kv_op op = {.code = KV_WRITE, .ino = rig_make(&r.a, FS_ROOT_INO, "f", S_IFREG), .flags = flags};
+    const struct omap *map = kv_server_map(r.cluster->servers[sim_leader(r.cluster)].kv);
+    /* The first 8 MiB only prove the speed of the link. */
+    for (; op.off < 20ULL * MIB; op.off += size) {
+        if (op.off == 8ULL * MIB) {
+            assert_int_equal(sync_of(&r.a, op.ino), 0);
+            before = count_extents(map);
+        }
+        op.data = slice_of(memset(data, (int)(op.off / size), size), size);
+        assert_int_equal(rig_call(&r.a, op), 0);
+        sim_sleep(r.cluster, size / (64ULL * KIB));
+    }
+    const struct fs_attr local = r.a.reply.attr;
+    assert_int_equal(rig_call(&r.kv, (struct kv_op){.code = KV_GETATTR, .ino = op.ino}), 0);
+    assert_int_equal(r.kv.reply.attr.version, local.version);
+    assert_int_equal(r.kv.reply.attr.mtime, local.mtime);
+    for (op.code = KV_READ, op.len = size, op.off = 18ULL * MIB; op.off < local.size; op.off += size) {
+        assert_int_equal(rig_call(&r.kv, op), 0);
+        assert_true(slice_eq(r.kv.reply.data, slice_of(memset(data, (int)(op.off / size), size), size)));
+    }
+    uint64_t rows = count_extents(map) - before;
+    rig_stop(&r);
+    return rows;
+}
+
+static void adjacent_writes_take_no_more_memory_than_large_ones(void **state)
+{
+    assert_int_equal(rows_after_writes(MIB, 0), 12);
+    assert_int_equal(rows_after_writes(128ULL * KIB, 0), 12);
+    assert_int_equal(rows_after_writes(128ULL * KIB, KV_AT_END), 12);
+    assert_int_equal(rows_after_writes(4ULL * KIB, 0), 12);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(busy_writers_do_not_starve_a_listing),
         cmocka_unit_test(a_growing_directory_stays_within_the_memory_limit),
         cmocka_unit_test(a_listing_that_does_not_fit_is_not_fetched_again_and_again),
+        cmocka_unit_test(adjacent_writes_take_no_more_memory_than_large_ones),
         cmocka_unit_test(a_sync_of_another_file_does_not_hide_a_loss),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));

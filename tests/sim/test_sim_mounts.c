@@ -25,7 +25,7 @@ static void random_runs(void **state)
     if (sums.runs < SEEDS / 10) return; /* A replayed seed need not contain every fault. */
     assert_true(seen.hits && seen.kernel_hits && seen.local_changes && seen.recalls && seen.conflicts);
     assert_true(seen.local_bytes && seen.follower_bytes && seen.fallbacks);
-    assert_true(seen.fetched_pages && seen.confirmed_pages && seen.short_listings);
+    assert_true(seen.fetched_pages && seen.confirmed_pages && seen.short_listings && seen.merged_writes);
     assert_true(seen.staged_bytes && seen.stage_fallbacks);
     assert_true(seen.crashes && seen.pauses && seen.partitions && seen.cancellations);
     assert_true(seen.lost_changes && seen.reported_losses && seen.rescued_files);
