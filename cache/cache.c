@@ -10,6 +10,7 @@
 #define IDLE_STEP_ENTRIES 4096u /* bounds the pause for returning idle leases */
 #define IDLE_STEP_NS      (20 * NS_PER_MS)
 #define PATTERN_SHARE     16u /* Access patterns take at most 1/16 of the limit. */
+#define SNAPSHOT_SHARE    6u
 #define SKIPS_MAX         16u /* entries in use that one round of eviction passes over */
 
 #define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
@@ -81,9 +82,10 @@ void cache__trim(struct cache *c)
     }
     cache__patterns_trim(&c->patterns, limit / PATTERN_SHARE);
     uint64_t unsettled = 2 * c->stream.bytes + cache__rescue_bytes(c); /* The client has a copy of each chunk. */
-    uint64_t taken = metadata_bytes(c) + c->patterns.bytes + c->charged + unsettled;
+    uint64_t taken =
+        metadata_bytes(c) + c->patterns.bytes + c->charged + unsettled + cache__snapshots_bytes(c->snapshots);
     cache__ranges_trim(&c->data, limit - min_u64(limit, taken), c->now - min_u64(c->now, DATA_IDLE_NS));
-    if (c->entries.count) cache__tick_by(c, c->now + IDLE_CHECK_NS);
+    if (c->entries.count || cache__snapshots_bytes(c->snapshots)) cache__tick_by(c, c->now + IDLE_CHECK_NS);
 }
 
 void cache_charge(struct cache *c, uint64_t bytes)
@@ -99,6 +101,7 @@ static void shrink_if_idle(struct cache *c)
         cache__patterns_trim(&c->patterns, 0);
         c->data_used = 0;
     }
+    shrunk |= cache__snapshots_expire(c->snapshots, c->now);
     for (unsigned n = 0; c->entries.count && c->now - oldest(c)->used >= ENTRY_IDLE_NS; n++) {
         if (n == IDLE_STEP_ENTRIES) {
             cache__tick_by(c, c->now + IDLE_STEP_NS);
@@ -137,6 +140,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     c->replica = kv_replica_new();
     c->fs = kv_replica_fs(c->replica);
     c->current_names = omap_new();
+    c->snapshots = cache__snapshots_new(client, config->bytes / SNAPSHOT_SHARE);
     c->leases.limit = KV_LEASES_MAX;
     list_init(&c->scans.passing);
     list_init(&c->scans.passed);
@@ -159,6 +163,7 @@ void cache_set_root(struct cache *c, uint64_t ino) { c->root = ino; }
 void cache_retire(struct cache *c)
 {
     c->retired = true;
+    cache__snapshots_clear(c->snapshots);
     if (c->epoch.state == EPOCH_OPENING) kv_cancel(c->client, &c->epoch.open);
     if (c->epoch.polling) kv_cancel(c->client, &c->epoch.poll);
     c->epoch.state = EPOCH_NONE;
@@ -179,6 +184,7 @@ void cache_free(struct cache *c)
     cache__patterns_free(&c->patterns);
     cache__entries_free(&c->entries);
     omap_free(c->current_names);
+    cache__snapshots_free(c->snapshots);
     kv_replica_free(c->replica);
     free(c);
 }
@@ -188,6 +194,7 @@ struct cache_stats cache_stats(const struct cache *c)
     struct cache_stats stats = c->stats;
     stats.epoch = c->epoch.id;
     stats.bytes = c->config.bytes ? metadata_bytes(c) + c->patterns.bytes + c->charged + c->data.bytes : 0;
+    stats.bytes += cache__snapshots_bytes(c->snapshots);
     stats.limit_bytes = c->config.bytes;
     stats.uncommitted_bytes = cache__rescue_bytes(c);
     if (c->stream.last_change > c->stream.committed) stats.uncommitted_bytes += c->stream.bytes + c->stream.records.n;

@@ -9,7 +9,9 @@
 #include "kv/kv.h"
 
 #define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
-#define CACHE_HOST_MAX  64u
+/* How long the cache relies on what it has heard of the list of snapshots. The commands that change it wait longer. */
+#define CACHE_SNAPSHOT_NS (40 * NS_PER_MS)
+#define CACHE_HOST_MAX    64u
 
 /* One consequence of a loss of changes. The ledger stores these numbers. */
 enum cache_mark_kind {
@@ -73,9 +75,11 @@ void cache_free(struct cache *c);
 /* Like kv_call(), with these differences:
  * - done() may run before this function returns, and reply->data is valid only until the cache is called again;
  * - calls that are in progress together may take effect in any order;
- * - the attributes in a READDIR reply have only a valid inode number and file type;
+ * - the attributes in a READDIR reply have only a valid inode number and file type, except in a snapshot;
+ * - in a snapshot, the inode flags are valid only in the reply to a GETATTR with CACHE_WITH_FLAGS;
  * - a READDIR reply that does not end the directory may be short, but it is never empty;
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
+#define CACHE_WITH_FLAGS 1u
 void cache_call(struct cache *c, struct kv_call *call);
 /* Completes `call` when all changes that have completed so far are committed or rescued. It fails with -EIO if changes
  * were not applied since the previous sync, or changes of the inode call->op.ino since the previous sync of that inode.

@@ -149,14 +149,6 @@ const char *cache__path(const struct cache *c, uint64_t ino, char *out, size_t s
     return *start ? start : "/";
 }
 
-struct slice cache__name_key(struct name_key *key, uint64_t ino, struct slice name)
-{
-    check(name.n <= FS_NAME_MAX);
-    store_u64(key->bytes, ino);
-    if (name.n) memcpy(key->bytes + sizeof ino, name.p, name.n);
-    return slice_of(key->bytes, sizeof ino + name.n);
-}
-
 /* Returns an empty name, which leads to no inode, if the replica's entry may be outdated. */
 static struct slice if_current(const struct cache *c, uint64_t ino, struct slice name)
 {

@@ -165,6 +165,15 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     cache__request_finish(r, reply);
 }
 
+static void on_snapshot_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    struct cache *c = cache__enter(r->cache);
+    r->in_flight = false;
+    if (!c->retired && !c->paused) cache__snapshots_learn(c->snapshots, &r->op, r->sent.time, reply);
+    cache__request_finish(r, reply);
+}
+
 /* After a RELEASE the store may free these unlinked files without a recall. */
 static void release_orphans(struct cache *c, struct slice inos)
 {
@@ -282,6 +291,10 @@ static void order_query(struct request *r)
 
 void cache__request_forward(struct request *r)
 {
+    if (kv_reads_snapshot(&r->op)) {
+        send_op(r, &r->op, on_snapshot_reply);
+        return;
+    }
     if (kv_is_change(r->op.code)) {
         pin(r);
         r->chunk = r->cache->stream.last_change;

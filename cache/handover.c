@@ -19,6 +19,7 @@ bool cache_prepare_pause(struct cache *c, uint64_t change)
 bool cache_pause(struct cache *c)
 {
     cache__enter(c)->paused = true;
+    cache__snapshots_clear(c->snapshots);
     cache__epoch_close(c);
     return c->epoch.state == EPOCH_NONE && is_settled(c, c->stream.last_change, c->kernel.clear_at);
 }

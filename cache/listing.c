@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cache/name_key.h"
+
 #define BYTES_PER_PAGE_ENTRY 4096u /* of the memory limit */
 #define PAGE_ENTRIES_MIN     256u  /* A cache that is too small for such pages would evict them before their use. */
 #define PAGES_AHEAD          2u
@@ -39,7 +41,7 @@ struct listing *cache__listing(struct cache *c, struct entry *dir)
 
 static bool is_range_of(const struct omap_iter *it, uint64_t dir)
 {
-    return it->valid && load_u64(omap_iter_key(it).p) == dir;
+    return it->valid && load_be64(omap_iter_key(it).p) == dir;
 }
 
 static struct slice first_of(const struct omap_iter *range)

@@ -221,6 +221,7 @@ static enum verdict try_copy(struct cache *c, const struct kv_op *op, bool may_a
 enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     enum verdict verdict = VERDICT_FORWARD;
+    if (kv_reads_snapshot(op)) return cache__snapshots_query(c->snapshots, op, c->now, reply) ? VERDICT_DONE : verdict;
     if (c->epoch.state != EPOCH_ACTIVE) return verdict;
     if (!kv_is_change(op->code)) {
         verdict = try_query(c, op, may_ask, reply);

@@ -20,7 +20,9 @@ cache_sources = files(
   'rescue.c',
   'rescue_plan.c',
   'scan.c',
+  'snapshots.c',
   'stream.c',
+  'tour.c',
   'wall.c',
 )
 cache_lib = static_library('qfs_cache', cache_sources, include_directories: root, dependencies: [kv_dep])

@@ -134,7 +134,7 @@ void cache_call(struct cache *c, struct kv_call *call)
         return;
     }
     cache__trim(cache__enter(c));
-    cache__epoch_step(c);
+    if (!kv_reads_snapshot(&call->op)) cache__epoch_step(c);
     enum verdict verdict = cache__try_local(c, &call->op, true, &reply);
     if (kv_kind_of(call->op.code) == KV_KIND_FILE_QUERY)
         ++*(verdict == VERDICT_DONE ? &c->stats.hits : &c->stats.misses);

@@ -10,6 +10,7 @@
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
+ *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -50,6 +51,7 @@
 #include "cache/pattern.h"
 #include "cache/ranges.h"
 #include "cache/scan.h"
+#include "cache/snapshots.h"
 #include "cache/stream.h"
 #include "cache/wall.h"
 
@@ -181,6 +183,7 @@ struct cache {
     struct entries entries;
     struct omap *current_names; /* (directory, first name) to the last name of a range (listing.c) */
     struct scans scans;
+    struct cache_snapshots *snapshots;
     struct ranges data;
     struct patterns patterns;
     struct list fetches;
@@ -235,11 +238,6 @@ static inline bool cache__is_dots(struct slice name)
 {
     return slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."));
 }
-/* A key for an ordered map. The name has at most FS_NAME_MAX bytes. */
-struct name_key {
-    uint8_t bytes[sizeof(uint64_t) + FS_NAME_MAX];
-};
-struct slice cache__name_key(struct name_key *key, uint64_t ino, struct slice name);
 struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 /* Records an event, and returns how many there have been in the current window. */
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);

@@ -46,8 +46,7 @@ struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
                          .st_ctim = time_of(a->ctime)};
 }
 
-/* Also records the reference and the name that the kernel gains from the reply. */
-static struct fuse_entry_param entry_of(const struct request *r, const struct fs_attr *a)
+struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a)
 {
     struct node *n = mount__node_report(r->m, a);
     n->lookups++;
@@ -68,7 +67,7 @@ void mount__reply_stale(struct request *r, int status) { mount__reply_err(r, sta
 
 void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 {
-    struct fuse_entry_param e = entry_of(r, attr);
+    struct fuse_entry_param e = mount__entry_of(r, attr);
     fuse_reply_entry(r->req, &e);
     mount__end(r);
 }
@@ -105,7 +104,7 @@ bool mount__reply_open(struct request *r)
 
 bool mount__reply_create(struct request *r, const struct fs_attr *attr)
 {
-    struct fuse_entry_param e = entry_of(r, attr);
+    struct fuse_entry_param e = mount__entry_of(r, attr);
     bool wanted = fuse_reply_create(r->req, &e, &r->fi) == 0;
     mount__end(r);
     return wanted;

@@ -88,15 +88,13 @@ void mount__replay(struct mount *m, struct slice request)
 
 void mount__call(struct mount *m, struct kv_call *call)
 {
-    if (kv_reads_snapshot(&call->op)) return kv_call(m->client, call); /* Snapshots have no leases. */
     cache_charge(m->cache, m->nodes.count * NODE_BYTES);
     cache_call(m->cache, call);
 }
 
 void mount__call_cancel(struct mount *m, struct kv_call *call)
 {
-    if (kv_reads_snapshot(&call->op)) kv_cancel(m->client, call);
-    else cache_cancel(m->cache, call);
+    cache_cancel(m->cache, call);
 }
 
 void mount__send(struct request *r)
@@ -137,7 +135,7 @@ void mount__cancel(struct request *r)
 void mount__withdraw(struct request *r)
 {
     if (r->must_complete) return;
-    if (r->phase != REQUEST_CALL || kv_reads_snapshot(&r->call.op)) return mount__cancel(r);
+    if (r->phase != REQUEST_CALL) return mount__cancel(r);
     cache_withdraw(r->m->cache, &r->call);
 }
 

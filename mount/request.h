@@ -64,6 +64,7 @@ struct request {
     size_t size;
     bool flag;             /* the operation's own */
     bool statx;            /* a GETATTR that the kernel sent as STATX */
+    bool plus;             /* a READDIR that the kernel sent as READDIRPLUS */
     bool direct;           /* a READ or WRITE that bypasses the page cache */
     struct notice *notice; /* in REQUEST_NOTICE */
     struct buf dentry[2];  /* the names involved, as keys of dentry.c */
@@ -100,6 +101,8 @@ void mount__reply_xattr(struct request *r, struct slice value); /* r->size: the 
 void mount__reply_ioctl(struct request *r, struct slice out);
 void mount__reply_lseek(struct request *r, uint64_t off);
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
+/* Also records the reference and the name r->dentry[0] that the kernel gains from the entry. */
+struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a);
 struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a);
 void mount__answer_err(fuse_req_t req, int status);
 void mount__answer_none(fuse_req_t req);

@@ -30,6 +30,7 @@ void mount__stats_begin(struct request *r)
 {
     const struct fuse_in_header *header = r->m->in.mem;
     uint32_t opcode = header->opcode == FUSE_RENAME2 ? FUSE_RENAME : header->opcode;
+    if (opcode == FUSE_READDIRPLUS) opcode = FUSE_READDIR;
     if (opcode >= MOUNT_OPCODES || !operation_names[opcode]) return;
     r->timing = (struct request_timing){&r->m->stats.operations[opcode], clock_now(r->m->clock)};
 }

@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SNAPSHOT_SECONDS 1.0 /* For this long, stat(2) can still succeed inside a snapshot that has been deleted. */
+
 /* ---- hooks of the cache ---- */
 
 /* A negative offset leaves the pages alone, so this notification never blocks. */
@@ -100,6 +102,11 @@ static bool acl_may_be_stale(const struct node *node, const struct fs_attr *attr
     return attr->ctime != node->checked_ctime && (node->checked_ctime == 0 || node->acl_read || attr->has_xattr);
 }
 
+bool mount__lends_freely(const struct mount *m, uint64_t ino)
+{
+    return fs_tag_of(ino) && fs_tag_of(ino) != FS_TAG_LIST && !m->strict && m->cache_config.bytes;
+}
+
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr)
 {
     const double seconds = (double)CACHE_KERNEL_NS / (double)NS_PER_S;
@@ -107,6 +114,9 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     struct timeouts timeouts = {0};
     const struct node *node = mount__node_find(m, attr->ino);
     bool lookup = r->call.op.code == KV_LOOKUP;
+    /* The name of a snapshot itself is not lent, because another snapshot can take it. */
+    if (mount__lends_freely(m, attr->ino))
+        return (struct timeouts){mount__lends_freely(m, r->call.op.ino) ? SNAPSHOT_SECONDS : 0, SNAPSHOT_SECONDS};
     /* A notification cannot defeat the reply that first makes an inode known to the kernel. */
     if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */

@@ -4,8 +4,9 @@
  * other requests wait for that. Offset 0 (also rewinddir) starts over with a fresh page. The inode of ".." is asked for
  * once a stream, at the same time as the first page.
  *
- * There is no READDIRPLUS: with timeouts of 0 the kernel asks again for all that it brings. Measured with 1,000
- * entries, listing got slower by half and `ls -l` no faster. */
+ * READDIRPLUS carries attributes only in a named snapshot. The kernel may not keep the names of live files, so it would
+ * ask for each of them again. Their entries have the node id 0, which makes them plain entries. */
+#include "mount/kernel/caching.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
@@ -26,6 +27,7 @@ struct dir {
     unsigned refs;                /* the handle, and the requests */
     struct list waiters;          /* requests */
     struct dir_stream stream;
+    struct buf attrs;             /* a struct fs_attr for each entry of the page, if the kernel may keep them */
 };
 
 static void step(struct request *r);
@@ -37,6 +39,7 @@ static void dir_unref(struct dir *d)
     list_remove(&d->link);
     if (d->asking_up) mount__call_cancel(d->m, &d->up);
     dir__close(&d->stream);
+    buf_free(&d->attrs);
     mount__slot_free(&d->m->ledger, d->id);
     mount__node_unpin(d->m, mount__node_find(d->m, d->ino));
     free(d);
@@ -94,9 +97,11 @@ static int take_page(struct dir *d, const struct kv_reply *reply)
     struct slice name;
     struct fs_attr attr;
     dir__begin_page(&d->stream, reply->off == 1);
+    buf_clear(&d->attrs);
     while (kv_dirent_next(&in, &name, &attr)) {
         if (!sane(name)) return QE_FRAME;
         dir__add(&d->stream, name, attr.ino, attr.mode);
+        if (mount__lends_freely(d->m, d->ino)) buf_append(&d->attrs, &attr, sizeof attr);
     }
     return in.bad || (!d->stream.ended && d->stream.count == 0) ? QE_FRAME : 0;
 }
@@ -131,10 +136,12 @@ static void ask_page(struct request *r)
 
 /* ---- replies ---- */
 
-static bool add(struct request *r, struct buf *out, const char *name, const struct stat *st, uint64_t next)
+static bool add(struct request *r, struct buf *out, const char *name, const struct fuse_entry_param *e, uint64_t next)
 {
     size_t room = r->size - out->n;
-    size_t n = fuse_add_direntry(r->req, (char *)out->p + out->n, room, name, st, (off_t)next);
+    char *at = (char *)out->p + out->n;
+    size_t n = r->plus ? fuse_add_direntry_plus(r->req, at, room, name, e, (off_t)next)
+                       : fuse_add_direntry(r->req, at, room, name, &e->attr, (off_t)next);
     if (n > room) return false;
     out->n += n;
     return true;
@@ -146,9 +153,26 @@ static bool add_dots(struct request *r, struct buf *out)
     for (uint64_t at = r->off; at < 2; at++) {
         uint64_t ino = mount__inode_of(at ? r->dir->parent : r->dir->ino);
         struct stat st = {.st_ino = mount__shown_inode(&r->m->root, ino), .st_mode = S_IFDIR};
-        if (!add(r, out, at ? ".." : ".", &st, at + 1)) return false;
+        if (!add(r, out, at ? ".." : ".", &(struct fuse_entry_param){.attr = st}, at + 1)) return false;
     }
     return true;
+}
+
+static bool add_entry(struct request *r, struct buf *out, size_t index)
+{
+    const struct dir *d = r->dir;
+    const struct dir_entry *e = &d->stream.entries[index];
+    const char *name = (const char *)dir__name(&d->stream, e).p;
+    struct fuse_entry_param entry = {.attr = {.st_ino = mount__shown_inode(&r->m->root, e->ino), .st_mode = e->mode}};
+    if (r->plus && d->attrs.n) {
+        const struct fs_attr *attr = (const struct fs_attr *)d->attrs.p + index;
+        if (fuse_add_direntry_plus(r->req, NULL, 0, name, &entry, 0) > r->size - out->n) return false;
+        /* The name of a file is recorded only to drop it after a removal. */
+        buf_clear(&r->dentry[0]);
+        if (S_ISDIR(attr->mode)) mount__dentry_key(&r->dentry[0], d->ino, name);
+        entry = mount__entry_of(r, attr);
+    }
+    return add(r, out, name, &entry, e->offset);
 }
 
 static void reply_from_page(struct request *r, size_t first)
@@ -158,11 +182,7 @@ static void reply_from_page(struct request *r, size_t first)
     buf_clear(out);
     buf_reserve(out, r->size);
     size_t end = first;
-    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room) {
-        const struct dir_entry *e = &d->stream.entries[end];
-        struct stat st = {.st_ino = mount__shown_inode(&r->m->root, e->ino), .st_mode = e->mode};
-        room = add(r, out, (const char *)dir__name(&d->stream, e).p, &st, e->offset);
-    }
+    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room) room = add_entry(r, out, end);
     dir__replied(&d->stream, first, end);
     mount__reply_data(r, buf_slice(out));
     dir_unref(d);
@@ -183,7 +203,7 @@ static void step(struct request *r)
     reply_from_page(r, first);
 }
 
-void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);
     if (!r) return;
@@ -192,7 +212,18 @@ void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, s
     r->size = min_u64(size, MOUNT_IO_MAX);
     r->off = (uint64_t)off;
     r->flag = off == 0;
+    r->plus = plus;
     step(r);
+}
+
+void mount__op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    read_dir(req, ino, size, off, fi, false);
+}
+
+void mount__op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    read_dir(req, ino, size, off, fi, true);
 }
 
 static struct dir *dir_new(struct mount *m, uint64_t ino)

@@ -74,5 +74,7 @@ void mount__op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, void *arg
     if (command != FS_IOC_GETFLAGS && command != FS_IOC_FSGETXATTR) return mount__answer_err(req, -ENOTTY);
     struct request *r =
         mount__begin(req, KV_GETATTR, ino, command == FS_IOC_GETFLAGS ? finish_get_flags : finish_get_xflags);
-    if (r) mount__send(r);
+    if (!r) return;
+    r->call.op.flags = CACHE_WITH_FLAGS;
+    mount__send(r);
 }

@@ -199,7 +199,7 @@ static void a_listing_larger_than_the_cache_needs_few_waits(void **state)
     struct rig r;
     uint64_t top = start(&r, false, MIB, SHAPE(LARGE_DIRECTORY));
     assert_smooth(scan(&r.a, top, LIKE_LS), LARGE_DIRECTORY);
-    assert_in_range(scan(&r.a, top, LIKE_TAR).waits, 1, LARGE_DIRECTORY / 20);
+    assert_smooth(scan(&r.a, top, LIKE_TAR), LARGE_DIRECTORY);
     rig_stop(&r);
 }
 
@@ -285,6 +285,45 @@ static void files_are_created_locally_in_a_large_directory(void **state)
     rig_stop(&r);
 }
 
+#define SNAPSHOTS (FS_ROOT_INO | FS_TAG_LIST)
+
+static uint64_t top_in_snapshot(struct party *p)
+{
+    assert_int_equal(rig_call(p, named(KV_LOOKUP, SNAPSHOTS, "nightly")), 0);
+    assert_int_equal(rig_call(p, named(KV_LOOKUP, p->reply.attr.ino, "top")), 0);
+    return p->reply.attr.ino;
+}
+
+static void scan_snapshot(const unsigned *shape, uint64_t entries)
+{
+    struct rig r;
+    uint64_t live = start(&r, false, ROOMY, shape);
+    assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_CREATE, 0, "nightly")), 0);
+    rig_make(&r.kv, live, "later", S_IFREG);
+    uint64_t top = top_in_snapshot(&r.a);
+    struct walk du = scan(&r.a, top, LIKE_DU);
+    assert_smooth(du, entries);
+    assert_int_equal(du.commits, 0);
+    assert_smooth(scan(&r.b, top, LIKE_RSYNC), entries);
+
+    assert_int_equal(top_in_snapshot(&r.a), top);
+    assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_DELETE, 0, "nightly")), 0);
+    assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_CREATE, 0, "nightly")), 0);
+    sim_sleep(r.cluster, CACHE_SNAPSHOT_NS / NS_PER_MS);
+    assert_int_equal(rig_call(&r.a, named(KV_LOOKUP, top_in_snapshot(&r.a), "later")), 0);
+    assert_int_equal(rig_call(&r.a, named(KV_GETATTR, top, "")), -ESTALE);
+    sim_sleep(r.cluster, 40000);
+    assert_in_range(cache_stats(r.b.cache).bytes, 0, 64ULL * KIB);
+    rig_stop(&r);
+}
+
+static void a_snapshot_needs_few_waits_and_no_commits(void **state)
+{
+    scan_snapshot(SHAPE(6000), 6000);
+    scan_snapshot(SHAPE(500, 10), 5500);
+    scan_snapshot(SHAPE(4, 4, 4, 6, 12), 5076);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -296,6 +335,7 @@ int main(void)
         cmocka_unit_test(a_listing_larger_than_the_cache_needs_few_waits),
         cmocka_unit_test(a_second_scan_finds_what_fits),
         cmocka_unit_test(a_walk_leases_only_what_it_uses),
+        cmocka_unit_test(a_snapshot_needs_few_waits_and_no_commits),
         cmocka_unit_test(a_guess_recalls_no_writer),
         cmocka_unit_test(a_change_costs_a_reader_one_page),
         cmocka_unit_test(files_are_created_locally_in_a_large_directory),
