@@ -73,9 +73,12 @@ void cache__snapshots_learn(struct cache_snapshots *s, const struct kv_op *op, u
 {
     const struct fs_attr *attr = &reply->attr;
     if (reply->status == -ESTALE) cache__snapshots_clear(s);
+    bool absent = reply->status == -ENOENT || reply->status == -ENODATA;
     /* A READ can come from a follower, which may not know of a deletion yet. */
-    if (reply->status < 0 || op->code == KV_READ) return;
+    if ((reply->status < 0 && !absent) || op->code == KV_READ) return;
     s->used = max_u64(s->used, sent);
+    if (!is_list(op->ino)) remember(s, fs_tag_of(op->ino), ITSELF, attr, sent + CACHE_SNAPSHOT_NS);
+    if (absent) return;
     uint64_t until = sent + (is_list(op->ino) || is_list(attr->ino) ? CACHE_SNAPSHOT_NS : CONTENTS_NS);
     if (fs_tag_of(attr->ino)) {
         if (op->code == KV_LOOKUP) remember(s, op->ino, op->name, attr, until);
@@ -84,7 +87,6 @@ void cache__snapshots_learn(struct cache_snapshots *s, const struct kv_op *op, u
     if (is_list(op->ino)) return;
     if (op->code == KV_READDIR) remember_listing(s, op->ino, reply->data, sent);
     if (op->code == KV_READDIR || op->code == KV_READLINK) cache__tour_visit(s->tour, op, reply, sent);
-    remember(s, fs_tag_of(op->ino), ITSELF, attr, sent + CACHE_SNAPSHOT_NS);
 }
 
 bool cache__snapshots_query(struct cache_snapshots *s, const struct kv_op *op, uint64_t now, struct kv_reply *reply)

@@ -141,8 +141,6 @@ static struct walk scan(struct party *p, uint64_t top, enum style style)
     uint64_t before = sim_applied_last(p->cluster->checks);
     visit(&w, top);
     w.commits = sim_applied_last(p->cluster->checks) - before;
-    print_message("style %d: %u entries, %u waits, %u commits\n", style, (unsigned)w.entries, (unsigned)w.waits,
-                  (unsigned)w.commits);
     return w;
 }
 
@@ -305,6 +303,9 @@ static void scan_snapshot(const unsigned *shape, uint64_t entries)
     assert_smooth(du, entries);
     assert_int_equal(du.commits, 0);
     assert_smooth(scan(&r.b, top, LIKE_RSYNC), entries);
+
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(&r.a, named(KV_GETXATTR, top, "user.x")), -ENODATA);
+    assert_int_equal(r.a.took_ns, 0);
 
     assert_int_equal(top_in_snapshot(&r.a), top);
     assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_DELETE, 0, "nightly")), 0);
