@@ -59,7 +59,7 @@ struct collecting {
 static void collect(void *ctx, uint32_t off, uint32_t len)
 {
     struct collecting *x = ctx;
-    node__ranges_push(&x->ranges, x->index, off, len);
+    data_ranges_push(&x->ranges, x->index, off, len);
 }
 
 /* The caller frees `v`. */

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
 
@@ -17,8 +18,8 @@ static void compare_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     const struct node *copy = x->copy->node;
     uint64_t until;
     struct band b;
-    if (x->copy->cluster->opt.trusts_claims && node__band_at(copy, index, &b) && b.keepers.n) return;
-    if (!node__owes(copy, index, &until) || !node__owes(x->source->node, index, &until)) return;
+    if (x->copy->cluster->opt.trusts_claims && data__band_at(copy->data, index, &b) && b.keepers.n) return;
+    if (!data__owes(copy->data, index, &until) || !data__owes(x->source->node->data, index, &until)) return;
     if (index > copy->applied || log_has(copy->log, index, off, len) || !log_has(x->source->node->log, index, off, len))
         return;
     sim_fail(x->copy->cluster, "server %u %s, but lacks bytes %u+%u of entry %" PRIu64 ", which server %u has",
@@ -36,7 +37,7 @@ static const struct sim_server *most_advanced(const struct sim_cluster *c, const
 void sim_check_copy(const struct sim_server *s, const char *event)
 {
     struct comparison x = {.copy = s, .source = most_advanced(s->cluster, s), .event = event};
-    if (!x.source || !s->kv || !s->node || s->node->in.active || s->node->refill.last.lost_bytes) return;
+    if (!x.source || !s->kv || !s->node || s->node->in.active || s->node->data->refill.last.lost_bytes) return;
     struct fs fs = {.map = kv_server_map(x.source->kv)};
     fs_all_ranges(&fs, compare_range, &x);
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 
 struct sim_options scene_options(uint64_t seed, const char *title)
@@ -119,7 +120,7 @@ bool scene_caught_up(void *arg)
 bool scene_refills(void *arg)
 {
     const struct node *n = ((struct sim_server *)arg)->node;
-    return n && node__refilling(n) && n->refill.pass_bytes && n->refill.missing;
+    return n && data__refilling(n->data) && n->data->refill.pass_bytes && n->data->refill.missing;
 }
 
 static void series_go_on(struct series *s, struct kv_call *call);

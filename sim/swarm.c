@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "kv/server/server.h"
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/assigner.h"
 #include "sim/check_bands.h"
@@ -233,7 +234,7 @@ static void check_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct sim_server *s = ctx;
     uint64_t until;
-    if (node__owes(s->node, index, &until) && !log_has(s->node->log, index, off, len))
+    if (data__owes(s->node->data, index, &until) && !log_has(s->node->log, index, off, len))
         sim_fail(s->cluster, "server %u lacks bytes %u+%u of entry %llu, which belong to a file", s->at + 1, off, len,
                  ULL(index));
 }

@@ -1,4 +1,4 @@
-/* lost.c - which files have lost bytes: those that no member of the cluster has any more (raft/node_fetch.c).
+/* lost.c - which files have lost bytes: those that no member of the cluster has any more (raft/data/fetch.h).
  *
  * For people only: the log says once which parts of which files, the status as long as it is so. Nothing depends on it; who
  * reads such a part asks all members anew. Known here are reads that failed and what a refill could not fetch: up to

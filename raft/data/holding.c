@@ -1,5 +1,5 @@
 /* holding.c - see holding.h. */
-#include "raft/node/node_priv.h"
+#include "raft/data/data_priv.h"
 
 #define STEP_ROUNDS      256u /* Each covers a small band, or about 1 MiB of a large one. */
 #define STEP_RANGES      4096u
@@ -10,40 +10,9 @@
 #define STALLED_NS       (1 * NS_PER_S)
 #define CORRUPT_RANGES   1024u
 
-static uint64_t now(const struct node *n) { return clock_now(n->clock); }
+static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
-static void step_at(struct node *n, uint64_t at) { clock_arm(n->clock, &n->holding.timer, at); }
-
-/* ---- looking up bands ---- */
-
-bool node__band_from(const struct node *n, uint64_t index, struct band *out)
-{
-    return n->sm.band_from && n->sm.band_from(n->sm.arg, index, out);
-}
-
-bool node__band_at(const struct node *n, uint64_t index, struct band *out)
-{
-    return node__band_from(n, index, out) && out->first <= index;
-}
-
-static bool has_role(const struct node *n, uint64_t index, uint64_t *until, bool (*role)(const struct band *, uint64_t))
-{
-    struct band b;
-    *until = UINT64_MAX;
-    if (!node__band_from(n, index, &b)) return true;
-    *until = index < b.first ? b.first - 1 : b.last;
-    return index < b.first || !b.keepers.n || role(&b, n->cfg.id);
-}
-
-bool node__owes(const struct node *n, uint64_t index, uint64_t *until)
-{
-    return has_role(n, index, until, band_owed_by);
-}
-
-bool node__keeps(const struct node *n, uint64_t index, uint64_t *until)
-{
-    return has_role(n, index, until, band_involves);
-}
+static void step_at(struct node_data *nd, uint64_t at) { clock_arm(nd->clock, &nd->holding.timer, at); }
 
 /* ---- duties ---- */
 
@@ -96,126 +65,126 @@ static enum band_holding finding_of(const struct duty *d)
 static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLETE && !d->differs[BAND_COMPLETE]; }
 
 /* Starts or stops claiming, after a change of the duty or of its row. claim_step() also ends a fulfilled duty. */
-static void compare_with_row(struct node *n, struct duty *d)
+static void compare_with_row(struct node_data *nd, struct duty *d)
 {
     bool differs = d->state != DUTY_UNCHECKED && d->differs[finding_of(d)];
     if (differs && !list_empty(&d->claim_link)) return;
     list_remove(&d->claim_link);
     if (!differs && !is_fulfilled(d)) return;
     d->claim_at = 0;
-    list_push_front(&n->holding.claims, &d->claim_link);
-    step_at(n, 0);
+    list_push_front(&nd->holding.claims, &d->claim_link);
+    step_at(nd, 0);
 }
 
-static void enter(struct node *n, struct duty *d, enum duty_state state)
+static void enter(struct node_data *nd, struct duty *d, enum duty_state state)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     d->state = state;
     d->serial = ++h->serials;
     list_remove(&d->link);
     list_remove(&d->claim_link);
     if (state == DUTY_UNCHECKED) {
         list_push_back(&h->unchecked, &d->link);
-        step_at(n, 0);
+        step_at(nd, 0);
     } else if (state != DUTY_COMPLETE && d->holds) {
         list_push_back(&h->incomplete, &d->link);
-        node__refill_poll(n);
+        data__refill_poll(nd);
     }
-    compare_with_row(n, d);
+    compare_with_row(nd, d);
 }
 
 /* A copy is read before it is confirmed if it will be the only one, if it is left over from a time when no scrub
  * covered it, or if it may have been retracted for corruption. */
-static bool must_verify(const struct node *n, const struct band *b)
+static bool must_verify(const struct node_data *nd, const struct band *b)
 {
-    const struct scrub_record *scrub = log_scrub_record(n->log);
-    enum band_holding recorded = band_holding_of(b, n->cfg.id);
+    const struct scrub_record *scrub = log_scrub_record(nd->log);
+    enum band_holding recorded = band_holding_of(b, nd->cfg->id);
     if (recorded != BAND_LACKING) return recorded == BAND_EXCUSED;
-    if (b->holders.n == 1 && b->holders.ids[0] == n->cfg.id) return true;
-    if (b->keepers.n && !band_has(&b->keepers, n->cfg.id)) return true;
+    if (b->holders.n == 1 && b->holders.ids[0] == nd->cfg->id) return true;
+    if (b->keepers.n && !band_has(&b->keepers, nd->cfg->id)) return true;
     return scrub->last.unrepaired || scrub->current.unrepaired;
 }
 
 /* Brings the band's duty up to date, or creates it. The band may have absorbed its neighbours. */
-static struct duty *duty_for(struct node *n, const struct band *b)
+static struct duty *duty_for(struct node_data *nd, const struct band *b)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct duty *d = duty_from(h, b->last), *part;
     if (!d || d->last != b->last) d = duty_new(h, b->last);
     while ((part = duty_from(h, b->first)) != d) {
         for (size_t i = 0; i < part->corrupt.n; i++)
-            node__ranges_push(&d->corrupt, part->corrupt.v[i].index, part->corrupt.v[i].off, part->corrupt.v[i].n);
+            data_ranges_push(&d->corrupt, part->corrupt.v[i].index, part->corrupt.v[i].off, part->corrupt.v[i].n);
         duty_end(h, part);
     }
     d->first = b->first;
     for (enum band_holding finding = BAND_LACKING; finding <= BAND_EXCUSED; finding++)
-        d->differs[finding] = band_claim_differs(b, n->cfg.id, finding);
-    d->holds = band_has(&b->holders, n->cfg.id);
+        d->differs[finding] = band_claim_differs(b, nd->cfg->id, finding);
+    d->holds = band_has(&b->holders, nd->cfg->id);
     d->copies = band_copies(b).n;
-    d->owed = band_owed_by(b, n->cfg.id);
+    d->owed = band_owed_by(b, nd->cfg->id);
     if (d->generation == b->generation) return d;
     d->generation = b->generation;
-    d->verifies = must_verify(n, b);
+    d->verifies = must_verify(nd, b);
     d->backoff_ns = 0;
-    enter(n, d, DUTY_UNCHECKED);
+    enter(nd, d, DUTY_UNCHECKED);
     return d;
 }
 
 /* The refill's count does not look at a band that is moving away. */
-static bool needs_duty(const struct node *n, const struct band *b)
+static bool needs_duty(const struct node_data *nd, const struct band *b)
 {
-    bool may_lack = !n->refill.filled || n->refill.missing;
-    return band_claim_differs(b, n->cfg.id, BAND_COMPLETE) || (may_lack && !band_has(&b->holders, n->cfg.id));
+    bool may_lack = !nd->refill.filled || nd->refill.missing;
+    return band_claim_differs(b, nd->cfg->id, BAND_COMPLETE) || (may_lack && !band_has(&b->holders, nd->cfg->id));
 }
 
-void node_band_changed(struct node *n, const struct band *b)
+void data_band_changed(struct node_data *nd, const struct band *b)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct duty *d = duty_from(h, b->first);
-    node__refill_note_band_entry(n);
-    if (!band_involves(b, n->cfg.id)) {
+    data__refill_note_band_entry(nd);
+    if (!band_involves(b, nd->cfg->id)) {
         for (; d && d->last <= b->last; d = duty_from(h, b->first)) duty_end(h, d);
-        if (band_surplus_on(b, n->cfg.id)) node__surplus_review(n, b->first, b->last);
-    } else if ((d && d->last <= b->last) || needs_duty(n, b)) {
-        compare_with_row(n, duty_for(n, b));
+        if (band_surplus_on(b, nd->cfg->id)) data__surplus_review(nd, b->first, b->last);
+    } else if ((d && d->last <= b->last) || needs_duty(nd, b)) {
+        compare_with_row(nd, duty_for(nd, b));
     }
 }
 
-static struct duty *duty_at(struct node *n, uint64_t index)
+static struct duty *duty_at(struct node_data *nd, uint64_t index)
 {
     struct band b;
-    struct duty *d = duty_from(&n->holding, index);
+    struct duty *d = duty_from(&nd->holding, index);
     if (d && d->first <= index) return d;
-    return node__band_at(n, index, &b) && band_involves(&b, n->cfg.id) ? duty_for(n, &b) : NULL;
+    return data__band_at(nd, index, &b) && band_involves(&b, nd->cfg->id) ? duty_for(nd, &b) : NULL;
 }
 
-void node__holding_lacks(struct node *n, uint64_t index)
+void data__holding_lacks(struct node_data *nd, uint64_t index)
 {
-    const struct duty *d = duty_at(n, index);
-    n->holding.losses_pending |= d && d->state == DUTY_UNCHECKED;
+    const struct duty *d = duty_at(nd, index);
+    nd->holding.losses_pending |= d && d->state == DUTY_UNCHECKED;
 }
 
 static bool add_corrupt(struct duty *d, struct node_range range)
 {
     for (const struct node_range *r = d->corrupt.v; r && r < d->corrupt.v + d->corrupt.n; r++)
         if (r->index == range.index && r->off <= range.off && range.off + range.n <= r->off + r->n) return false;
-    node__ranges_push(&d->corrupt, range.index, range.off, range.n);
+    data_ranges_push(&d->corrupt, range.index, range.off, range.n);
     d->missing += range.n;
     return true;
 }
 
-void node__holding_corrupt(struct node *n, struct node_range range)
+void data__holding_corrupt(struct node_data *nd, struct node_range range)
 {
-    struct duty *d = duty_at(n, range.index);
+    struct duty *d = duty_at(nd, range.index);
     if (!d || d->corrupt.n >= CORRUPT_RANGES || !add_corrupt(d, range)) return;
-    if (d->state != DUTY_UNCHECKED) enter(n, d, DUTY_LACKING);
+    if (d->state != DUTY_UNCHECKED) enter(nd, d, DUTY_LACKING);
 }
 
 /* An empty band is deleted without notice. */
-static bool is_current(const struct node *n, const struct duty *d)
+static bool is_current(const struct node_data *nd, const struct duty *d)
 {
     struct band b;
-    return node__band_at(n, d->last, &b) && b.last == d->last && b.generation == d->generation;
+    return data__band_at(nd, d->last, &b) && b.last == d->last && b.generation == d->generation;
 }
 
 /* ---- checking ---- */
@@ -227,11 +196,11 @@ static struct duty *first_unchecked(const struct holding *h)
 
 static void verified(struct log_verify *v, bool intact)
 {
-    struct node *n = v->arg;
-    struct holding *h = &n->holding;
+    struct node_data *nd = v->arg;
+    struct holding *h = &nd->holding;
     struct duty *d = first_unchecked(h);
     h->check.busy = false;
-    step_at(n, 0);
+    step_at(nd, 0);
     if (!d || d->serial != h->check.serial || (intact && !h->check.singly)) {
         h->check.nbatch = 0;
     } else if (!h->check.singly) {
@@ -242,35 +211,35 @@ static void verified(struct log_verify *v, bool intact)
     }
 }
 
-static void verify_batch(struct node *n)
+static void verify_batch(struct node_data *nd)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     uint32_t skipped = h->check.singly ? h->check.nbatch - 1 : 0;
     h->check.busy = true;
-    log_verify_ranges(n->log, &h->check.verify, h->check.batch + skipped, h->check.nbatch - skipped);
+    log_verify_ranges(nd->log, &h->check.verify, h->check.batch + skipped, h->check.nbatch - skipped);
 }
 
-static uint32_t absent_bytes(const struct node *n, const struct log_range *r)
+static uint32_t absent_bytes(const struct node_data *nd, const struct log_range *r)
 {
     const struct log_read entry = {.index = r->index};
     uint32_t absent = 0;
     for (uint32_t off = r->off, end = off + r->n, run; off < end; off += run) {
         bool here;
-        run = log_run(n->log, &entry, off, end - off, &here);
+        run = log_run(nd->log, &entry, off, end - off, &here);
         if (!here) absent += run;
     }
     return absent;
 }
 
 /* Examines the next ranges of the band, and leaves those to be verified in the batch. Returns their number. */
-static uint32_t check_some(struct node *n, struct duty *d)
+static uint32_t check_some(struct node_data *nd, struct duty *d)
 {
-    struct holding *h = &n->holding;
-    uint32_t count = log_list_used(n->log, &h->check.at, d->last, h->check.batch);
+    struct holding *h = &nd->holding;
+    uint32_t count = log_list_used(nd->log, &h->check.at, d->last, h->check.batch);
     h->check.singly = false;
     for (uint32_t i = 0; i < count; i++) {
         struct log_range r = h->check.batch[i];
-        uint32_t absent = absent_bytes(n, &r);
+        uint32_t absent = absent_bytes(nd, &r);
         d->missing += absent;
         if (d->verifies && absent < r.n) h->check.batch[h->check.nbatch++] = r;
     }
@@ -282,39 +251,39 @@ static void begin_check(struct holding *h, struct duty *d)
     h->check.serial = d->serial;
     h->check.at = (struct log_position){.index = d->first};
     h->check.nbatch = 0;
-    d->missing = node__ranges_bytes(&d->corrupt);
+    d->missing = data_ranges_bytes(&d->corrupt);
 }
 
 /* Returns when the checks continue. */
-static uint64_t check_step(struct node *n)
+static uint64_t check_step(struct node_data *nd)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct duty *d;
     uint32_t ranges = 0;
     for (uint32_t round = 0; !h->check.busy && (d = first_unchecked(h)); round++) {
-        if (round == STEP_ROUNDS || ranges >= STEP_RANGES) return now(n) + STEP_GAP_NS;
-        if (!node__refill_reached_goal(n) || log_durable(n->log) < d->last) return now(n) + POLL_NS;
+        if (round == STEP_ROUNDS || ranges >= STEP_RANGES) return now(nd) + STEP_GAP_NS;
+        if (!data__refill_reached_goal(nd) || log_durable(nd->log) < d->last) return now(nd) + POLL_NS;
         if (d->serial != h->check.serial) begin_check(h, d);
         if (h->check.nbatch)
-            verify_batch(n);
+            verify_batch(nd);
         else if (h->check.at.index <= d->last)
-            ranges += (uint32_t)max_u64(check_some(n, d), 1);
+            ranges += (uint32_t)max_u64(check_some(nd, d), 1);
         else
-            enter(n, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
+            enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
     }
     if (h->losses_pending && list_empty(&h->unchecked)) {
         h->losses_pending = false;
-        node__refill_poll(n);
+        data__refill_poll(nd);
     }
     return UINT64_MAX;
 }
 
 /* ---- lost data ---- */
 
-uint64_t node__holding_lost(const struct node *n)
+uint64_t data__holding_lost(const struct node_data *nd)
 {
     uint64_t bytes = 0;
-    list_for_each(l, &n->holding.incomplete)
+    list_for_each(l, &nd->holding.incomplete)
     {
         const struct duty *d = container_of(l, struct duty, link);
         if (d->state == DUTY_EXCUSED) bytes += d->missing;
@@ -323,20 +292,20 @@ uint64_t node__holding_lost(const struct node *n)
 }
 
 /* A range that is partly absent also counts as corrupt, so this omits that part. */
-static uint64_t live_corrupt_bytes(const struct node *n, const struct duty *d)
+static uint64_t live_corrupt_bytes(const struct node_data *nd, const struct duty *d)
 {
     uint64_t bytes = 0;
     for (const struct node_range *r = d->corrupt.v; r && r < d->corrupt.v + d->corrupt.n; r++) {
         const struct log_range range = {r->index, r->off, r->n};
-        if (log_is_live(n->log, range)) bytes += r->n - absent_bytes(n, &range);
+        if (log_is_live(nd->log, range)) bytes += r->n - absent_bytes(nd, &range);
     }
     return bytes;
 }
 
 /* Returns false if the budget has ended before the band. */
-static bool recount_band(struct node *n, struct duty *d, uint32_t *budget)
+static bool recount_band(struct node_data *nd, struct duty *d, uint32_t *budget)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct log_range batch[LOG_VERIFY_RANGES];
     if (h->recount.serial != d->serial) {
         h->recount.serial = d->serial;
@@ -345,26 +314,26 @@ static bool recount_band(struct node *n, struct duty *d, uint32_t *budget)
     }
     while (h->recount.at.index <= d->last) {
         if (*budget == 0) return false;
-        uint32_t count = log_list_used(n->log, &h->recount.at, d->last, batch);
-        for (uint32_t i = 0; i < count; i++) h->recount.missing += absent_bytes(n, &batch[i]);
+        uint32_t count = log_list_used(nd->log, &h->recount.at, d->last, batch);
+        for (uint32_t i = 0; i < count; i++) h->recount.missing += absent_bytes(nd, &batch[i]);
         *budget -= (uint32_t)min_u64(*budget, max_u64(count, 1));
     }
-    d->missing = h->recount.missing + live_corrupt_bytes(n, d);
+    d->missing = h->recount.missing + live_corrupt_bytes(nd, d);
     h->recount.serial = 0;
     if (!d->missing) { /* A pass ends the excuse. */
         d->backoff_ns = 0;
-        node__refill_poll(n);
+        data__refill_poll(nd);
     }
     return true;
 }
 
-void node__holding_recount(struct node *n)
+void data__holding_recount(struct node_data *nd)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     uint32_t budget = STEP_RANGES;
-    if (n->dead || n->in.active) return;
+    if (data__view(nd).stopped || data__view(nd).receiving) return;
     for (struct duty *d; (d = duty_from(h, h->recount.last)); h->recount.last = d->last + 1)
-        if (d->state == DUTY_EXCUSED && !recount_band(n, d, &budget)) return;
+        if (d->state == DUTY_EXCUSED && !recount_band(nd, d, &budget)) return;
     h->recount.last = 0;
 }
 
@@ -372,49 +341,51 @@ void node__holding_recount(struct node *n)
 
 /* A restart must find the assignment, or it would drop the data under an older row. It must also know that the band's
  * entries are committed, or a snapshot would discard them. */
-static bool may_confirm(struct node *n, const struct duty *d)
+static bool may_confirm(struct node_data *nd, const struct duty *d)
 {
-    struct holding *h = &n->holding;
-    h->recovered |= !log_trimming(n->log);
-    return h->recovered && !n->report.disowns && log_commit_recorded(n->log, &h->commit, d->generation);
+    struct holding *h = &nd->holding;
+    h->recovered |= !log_trimming(nd->log);
+    return h->recovered && !nd->report->disowns && log_commit_recorded(nd->log, &h->commit, d->generation);
 }
 
-void node__claims_received(struct node *n, uint64_t member, struct slice claims)
+void data_claims_received(struct node_data *nd, uint64_t member, struct slice claims)
 {
-    bool stalled = n->commit < log_last(n->log) && now(n) > n->moved_at + STALLED_NS; /* Repetitions would pile up. */
-    if (!n->dead && n->role == RAFT_LEADER && !stalled && n->sm.claims) n->sm.claims(n->sm.arg, member, claims);
+    bool stalled = data__view(nd).commit < log_last(nd->log) &&
+                   now(nd) > data__view(nd).committed_at + STALLED_NS; /* Repetitions would pile up. */
+    if (!data__view(nd).stopped && data__view(nd).leads && !stalled && nd->sm->claims)
+        nd->sm->claims(nd->sm->arg, member, claims);
 }
 
-bool node__holding_disowns(struct node *n, bool lags)
+bool data__holding_disowns(struct node_data *nd, bool lags)
 {
-    struct holding *h = &n->holding;
-    h->knows_rows = n->surplus.fenced && (h->knows_rows || node__may_drop(n, n->applied));
-    return (n->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(n->log));
+    struct holding *h = &nd->holding;
+    h->knows_rows = nd->surplus.fenced && (h->knows_rows || data_may_drop(nd, data__view(nd).applied));
+    return (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
 }
 
-void node__claims_void(struct node *n, uint64_t member)
+void data_claims_void(struct node_data *nd, uint64_t member)
 {
     struct buf claims = {0};
-    for (struct band b = {0}; n->role == RAFT_LEADER && node__band_from(n, b.last + 1, &b);)
+    for (struct band b = {0}; data__view(nd).leads && data__band_from(nd, b.last + 1, &b);)
         if (band_claim_differs(&b, member, BAND_LACKING))
             band_claim_encode(&(struct band_claim){b.last, b.generation, BAND_LACKING}, &claims);
-    if (claims.n) node__claims_received(n, member, buf_slice(&claims));
+    if (claims.n) data_claims_received(nd, member, buf_slice(&claims));
     buf_free(&claims);
 }
 
-static void send_claims(struct node *n, struct slice claims)
+static void send_claims(struct node_data *nd, struct slice claims)
 {
-    const struct peer *leader = n->leader ? node__peer(n, n->leader) : NULL;
-    if (n->role == RAFT_LEADER)
-        node__claims_received(n, n->cfg.id, claims);
-    else if (leader && leader->up && leader->level >= LEVEL_0_4)
-        conn_send(leader->out, RAFT_FRAME_CLAIMS, &claims, 1);
+    struct data_peer leader = data__peer(nd, data__view(nd).leader);
+    if (data__view(nd).leads)
+        data_claims_received(nd, nd->cfg->id, claims);
+    else if (leader.out && leader.level >= LEVEL_0_4)
+        conn_send(leader.out, RAFT_FRAME_CLAIMS, &claims, 1);
 }
 
 /* Sends the claims that are due, and returns when the next ones are. */
-static uint64_t claim_step(struct node *n)
+static uint64_t claim_step(struct node_data *nd)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct buf out = {0};
     uint64_t next = UINT64_MAX;
     uint32_t count = 0;
@@ -422,38 +393,38 @@ static uint64_t claim_step(struct node *n)
     {
         struct duty *d = container_of(l, struct duty, claim_link);
         const struct band_claim claim = {.last = d->last, .generation = d->generation, .holding = finding_of(d)};
-        if (d->claim_at > now(n) || count++ == CLAIMS_PER_FRAME) {
-            next = min_u64(next, max_u64(d->claim_at, now(n) + POLL_NS));
+        if (d->claim_at > now(nd) || count++ == CLAIMS_PER_FRAME) {
+            next = min_u64(next, max_u64(d->claim_at, now(nd) + POLL_NS));
             break;
         }
-        if (is_fulfilled(d) || !is_current(n, d)) {
+        if (is_fulfilled(d) || !is_current(nd, d)) {
             duty_end(h, d);
-        } else if (claim.holding != BAND_LACKING && !may_confirm(n, d)) {
-            next = now(n) + POLL_NS;
+        } else if (claim.holding != BAND_LACKING && !may_confirm(nd, d)) {
+            next = now(nd) + POLL_NS;
         } else {
-            if (n->cfg.watch && n->cfg.watch->claiming) n->cfg.watch->claiming(n->cfg.watch->arg, &claim);
+            if (nd->cfg->watch && nd->cfg->watch->claiming) nd->cfg->watch->claiming(nd->cfg->watch->arg, &claim);
             band_claim_encode(&claim, &out);
-            d->claim_at = now(n) + CLAIM_AGAIN_NS;
+            d->claim_at = now(nd) + CLAIM_AGAIN_NS;
             next = min_u64(next, d->claim_at);
             list_remove(l);
             list_push_back(&h->claims, l);
         }
     }
-    if (out.n) send_claims(n, buf_slice(&out));
+    if (out.n) send_claims(nd, buf_slice(&out));
     buf_free(&out);
     return next;
 }
 
 static void step(struct timer *t)
 {
-    struct node *n = t->arg;
-    if (n->dead) return;
-    uint64_t next = now(n) + POLL_NS;
-    if (!n->in.active) {
-        next = check_step(n);
-        next = min_u64(next, claim_step(n));
+    struct node_data *nd = t->arg;
+    if (data__view(nd).stopped) return;
+    uint64_t next = now(nd) + POLL_NS;
+    if (!data__view(nd).receiving) {
+        next = check_step(nd);
+        next = min_u64(next, claim_step(nd));
     }
-    if (next != UINT64_MAX) step_at(n, next);
+    if (next != UINT64_MAX) step_at(nd, next);
 }
 
 /* ---- fetching ---- */
@@ -464,9 +435,9 @@ static bool precedes(const struct duty *a, const struct duty *b)
     return a->owed != b->owed && a->copies == b->copies ? a->owed : a->copies < b->copies;
 }
 
-struct duty *node__holding_next(struct node *n, bool urgent, uint64_t *due_at)
+struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due_at)
 {
-    struct holding *h = &n->holding;
+    struct holding *h = &nd->holding;
     struct duty *best = NULL;
     *due_at = UINT64_MAX;
     list_for_each(l, &h->incomplete)
@@ -475,43 +446,42 @@ struct duty *node__holding_next(struct node *n, bool urgent, uint64_t *due_at)
         uint64_t at = d->failed_at < h->woken_at || !d->backoff_ns ? 0 : d->failed_at + d->backoff_ns;
         if (urgent && (!d->owed || d->backoff_ns)) continue;
         *due_at = min_u64(*due_at, at);
-        if (at <= now(n) && (!best || precedes(d, best))) best = d;
+        if (at <= now(nd) && (!best || precedes(d, best))) best = d;
     }
     return best;
 }
 
-bool node__holding_wants(const struct node *n, uint64_t last, uint64_t serial)
+bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t serial)
 {
-    return duty_of(&n->holding, last, serial);
+    return duty_of(&nd->holding, last, serial);
 }
 
-void node__holding_stored(struct node *n, uint64_t last, uint64_t serial, uint64_t bytes)
+void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes)
 {
-    struct duty *d = duty_of(&n->holding, last, serial);
+    struct duty *d = duty_of(&nd->holding, last, serial);
     if (d) d->missing -= min_u64(d->missing, bytes);
 }
 
-void node__holding_fetched(struct node *n, uint64_t last, uint64_t serial, enum pass_result result)
+void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result)
 {
-    struct duty *d = duty_of(&n->holding, last, serial);
+    struct duty *d = duty_of(&nd->holding, last, serial);
     if (!d) return;
-    d->failed_at = now(n);
-    d->backoff_ns =
-        min_u64(max_u64(2 * d->backoff_ns, PULL_RETRY_NS), result == PASS_EXCUSED ? LOST_RETRY_NS : PULL_RETRY_NS_MAX);
+    d->failed_at = now(nd);
+    d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
     if (result == PASS_COMPLETE) {
         d->corrupt.n = 0;
-        enter(n, d, DUTY_COMPLETE);
+        enter(nd, d, DUTY_COMPLETE);
     } else if (result == PASS_EXCUSED && d->state != DUTY_EXCUSED) {
-        enter(n, d, DUTY_EXCUSED);
-        node_own_report(n)->lost_bytes += d->missing;
-        node__report_send(n); /* The leader needs the amount when the claim arrives. */
+        enter(nd, d, DUTY_EXCUSED);
+        nd->report->lost_bytes += d->missing;
+        nd->host.send_report(nd->host.arg); /* The leader needs the amount when the claim arrives. */
     }
 }
 
-uint64_t node__holding_incoming(const struct node *n)
+uint64_t data__holding_incoming(const struct node_data *nd)
 {
     uint64_t bytes = 0;
-    list_for_each(l, &n->holding.incomplete)
+    list_for_each(l, &nd->holding.incomplete)
     {
         const struct duty *d = container_of(l, struct duty, link);
         if (!d->owed && d->state == DUTY_LACKING) bytes += d->missing;
@@ -526,31 +496,31 @@ static void end_all(struct holding *h)
     for (struct duty *d; (d = duty_from(h, 0));) duty_end(h, d);
 }
 
-void node__holding_init(struct node *n)
+void data__holding_init(struct node_data *nd)
 {
-    struct holding *h = &n->holding;
-    h->timer = (struct timer){.fire = step, .arg = n};
-    h->check.verify = (struct log_verify){.done = verified, .arg = n};
+    struct holding *h = &nd->holding;
+    h->timer = (struct timer){.fire = step, .arg = nd};
+    h->check.verify = (struct log_verify){.done = verified, .arg = nd};
     h->duties = omap_new();
     list_init(&h->unchecked);
     list_init(&h->incomplete);
     list_init(&h->claims);
 }
 
-void node__holding_free(struct node *n)
+void data__holding_free(struct node_data *nd)
 {
-    clock_disarm(n->clock, &n->holding.timer);
-    end_all(&n->holding);
-    omap_free(n->holding.duties);
+    clock_disarm(nd->clock, &nd->holding.timer);
+    end_all(&nd->holding);
+    omap_free(nd->holding.duties);
 }
 
 /* The refill's count examines the owed bands that the node has confirmed. */
-void node__holding_begin(struct node *n)
+void data__holding_begin(struct node_data *nd)
 {
-    end_all(&n->holding);
-    n->holding.losses_pending = false;
-    for (struct band b = {0}; node__band_from(n, b.last + 1, &b);) {
-        bool counted = band_holding_of(&b, n->cfg.id) == BAND_COMPLETE && band_owed_by(&b, n->cfg.id);
-        if (band_involves(&b, n->cfg.id) && !counted) duty_for(n, &b);
+    end_all(&nd->holding);
+    nd->holding.losses_pending = false;
+    for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
+        bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
+        if (band_involves(&b, nd->cfg->id) && !counted) duty_for(nd, &b);
     }
 }

@@ -16,8 +16,8 @@
  *
  * A node that has lost data and lacks the current rows cannot retract anything. It reports that it *disowns* its
  * confirmations, and the leader retracts all of them. The node confirms what it still has once it has caught up. */
-#ifndef QFS_RAFT_NODE_HOLDING_H
-#define QFS_RAFT_NODE_HOLDING_H
+#ifndef QFS_RAFT_DATA_HOLDING_H
+#define QFS_RAFT_DATA_HOLDING_H
 
 #include "raft/log/drop.h"
 #include "raft/data/ranges.h"
@@ -46,7 +46,7 @@ struct holding {
     struct list unchecked, incomplete, claims;
     uint64_t serials;
     uint64_t woken_at;   /* passes that failed before then are due again */
-    bool losses_pending; /* an unchecked duty stems from node__holding_lacks() */
+    bool losses_pending; /* an unchecked duty stems from data__holding_lacks() */
     bool recovered;      /* what the log found at its start has been synced */
     bool knows_rows;     /* It is fenced, but has caught up with the bands. */
     struct log_commit_record commit;
@@ -69,39 +69,26 @@ struct holding {
 /* What a refill pass has found out about a band. */
 enum pass_result { PASS_FAILED, PASS_EXCUSED, PASS_COMPLETE };
 
-struct node;
+struct node_data;
 
-/* Finds the first band that ends at or after the entry. */
-bool node__band_from(const struct node *n, uint64_t index, struct band *out);
-static inline bool node__has_bands(const struct node *n) { return node__band_from(n, 0, &(struct band){0}); }
-/* Finds the band that contains the entry. */
-bool node__band_at(const struct node *n, uint64_t index, struct band *out);
-/* Returns whether the cluster relies on this node for the entry's data. The same is true up to the entry `*until`. */
-bool node__owes(const struct node *n, uint64_t index, uint64_t *until);
-
-/* Returns whether the node is a holder or a keeper of the entry's data, or has to keep it until it has settled. */
-bool node__keeps(const struct node *n, uint64_t index, uint64_t *until);
-
-void node__holding_init(struct node *n);
-void node__holding_free(struct node *n);
+void data__holding_init(struct node_data *nd);
+void data__holding_free(struct node_data *nd);
 /* Forgets all findings, after a start, an installation or the loss of a disk. */
-void node__holding_begin(struct node *n);
-void node__holding_lacks(struct node *n, uint64_t index); /* The refill has found data of this entry absent. */
+void data__holding_begin(struct node_data *nd);
+void data__holding_lacks(struct node_data *nd, uint64_t index); /* The refill has found data of this entry absent. */
 /* The range is unreadable here and could not be repaired. */
-void node__holding_corrupt(struct node *n, struct node_range range);
-uint64_t node__holding_incoming(const struct node *n); /* bytes that are still to be moved here */
-uint64_t node__holding_lost(const struct node *n);     /* bytes that it is excused from having */
+void data__holding_corrupt(struct node_data *nd, struct node_range range);
+uint64_t data__holding_incoming(const struct node_data *nd); /* bytes that are still to be moved here */
+uint64_t data__holding_lost(const struct node_data *nd);     /* bytes that it is excused from having */
 /* Continues to count the lost bytes again, because deletions and overwrites reduce them. */
-void node__holding_recount(struct node *n);
+void data__holding_recount(struct node_data *nd);
 
 /* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only owed bands
  * that have not been tried yet. */
-struct duty *node__holding_next(struct node *n, bool urgent, uint64_t *due_at);
-bool node__holding_wants(const struct node *n, uint64_t last, uint64_t serial); /* The pass is still of use. */
-void node__holding_stored(struct node *n, uint64_t last, uint64_t serial, uint64_t bytes);
-void node__holding_fetched(struct node *n, uint64_t last, uint64_t serial, enum pass_result result);
-void node__claims_received(struct node *n, uint64_t member, struct slice claims);
-bool node__holding_disowns(struct node *n, bool lags);
-void node__claims_void(struct node *n, uint64_t member); /* on the leader, for a member that disowns them */
+struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due_at);
+bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t serial); /* The pass is still of use. */
+void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes);
+void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result);
+bool data__holding_disowns(struct node_data *nd, bool lags);
 
 #endif

@@ -1,5 +1,7 @@
 /* ranges.c - see ranges.h. */
-#include "raft/node/node_priv.h"
+#include "raft/data/ranges.h"
+
+#include <stdlib.h>
 
 #define FIRST_CAPACITY 256u
 
@@ -9,7 +11,7 @@ static void grow(struct ranges *rs)
     rs->v = xrealloc(rs->v, rs->cap * sizeof *rs->v);
 }
 
-void node__ranges_push(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
+void data_ranges_push(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
 {
     if (rs->n == rs->cap) grow(rs);
     rs->v[rs->n++] = (struct node_range){index, off, len};
@@ -22,7 +24,7 @@ static int by_address(const void *a, const void *b)
     return x->off < y->off ? -1 : x->off > y->off;
 }
 
-void node__ranges_join(struct ranges *rs)
+void data_ranges_join(struct ranges *rs)
 {
     size_t kept = 0;
     if (rs->n) qsort(rs->v, rs->n, sizeof *rs->v, by_address);
@@ -36,16 +38,16 @@ void node__ranges_join(struct ranges *rs)
     rs->n = kept;
 }
 
-void node__ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
+void data_ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len)
 {
     if (rs->n == rs->cap) {
-        node__ranges_join(rs);
+        data_ranges_join(rs);
         if (rs->n >= rs->cap / 2) grow(rs);
     }
-    node__ranges_push(rs, index, off, len);
+    data_ranges_push(rs, index, off, len);
 }
 
-uint64_t node__ranges_bytes(const struct ranges *rs)
+uint64_t data_ranges_bytes(const struct ranges *rs)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < rs->n; i++) bytes += rs->v[i].n;

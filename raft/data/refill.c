@@ -1,15 +1,12 @@
 /* refill.c - see refill.h. */
 #include <inttypes.h>
 
-#include "base/format.h"
-#include "raft/node/node_priv.h"
+#include "raft/data/data_priv.h"
 
 #define STEP_ENTRIES  4096u
 #define STEP_GAP_NS   (2 * NS_PER_MS)
 #define REQUEST_BYTES (4u * MIB) /* each stored request costs a piece in memory, so a range is rarely split */
-#define WINDOW_BYTES  (8u * MIB)
 #define BURST_BYTES   (1u * MIB)
-#define STORE_BYTES   (16u * MIB)
 #define BUSY_NS       (200 * NS_PER_MS)
 #define BUSY_READS    (256u * KIB) /* per second; fewer do not slow the refill down */
 #define YIELD_FACTOR  4u           /* the longest pause after a burst, as a multiple of its duration */
@@ -22,163 +19,116 @@
 #define GIVE_UP_BYTES (16u * MIB)    /* A pass over a band ends when this much waits for silent members. */
 #define LOST_RANGES   1024u
 
-static uint64_t now(const struct node *n) { return clock_now(n->clock); }
+static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
-static void step_at(struct node *n, uint64_t at) { clock_arm(n->clock, &n->refill.timer, at); }
+static void step_at(struct node_data *nd, uint64_t at) { clock_arm(nd->clock, &nd->refill.timer, at); }
 
-static void set_filled(struct node *n, bool filled)
+static void set_filled(struct node_data *nd, bool filled)
 {
-    n->refill.filled = filled;
-    struct raft_event ev = {.kind = RAFT_EV_FILLED, .now = now(n), .ok = filled};
-    node__step(n, &ev);
+    nd->refill.filled = filled;
+    nd->host.set_filled(nd->host.arg, filled);
 }
 
-static void set_missing(struct node *n, uint64_t bytes)
+static void set_missing(struct node_data *nd, uint64_t bytes)
 {
-    node_own_report(n)->missing_bytes = n->refill.missing = bytes;
+    nd->report->missing_bytes = nd->refill.missing = bytes;
 }
 
 /* The entries that the node had at its start may since have been truncated. */
-bool node__refill_reached_goal(const struct node *n)
+bool data__refill_reached_goal(const struct node_data *nd)
 {
-    return n->applied >= min_u64(n->refill.goal, max_u64(log_last(n->log), raft_known_commit(n->core)));
-}
-
-/* ---- silent members ---- */
-
-void node__silent_add(struct silent_members *set, const struct fetch *f)
-{
-    uint64_t ids[RAFT_PEERS_MAX];
-    for (uint32_t i = node__fetch_silent(f, ids, RAFT_PEERS_MAX); i-- > 0;) {
-        uint32_t k = 0;
-        while (k < set->n && set->ids[k] != ids[i]) k++;
-        if (k == set->n && k < RAFT_PEERS_MAX) set->ids[set->n++] = ids[i];
-    }
-}
-
-void node__silent_warn(const struct node *n, const struct silent_members *set, uint64_t bytes)
-{
-    struct buf ids = {0};
-    for (uint32_t i = 0; i < set->n; i++) buf_printf(&ids, "%s%" PRIu64, i ? ", " : "", set->ids[i]);
-    put_u8(&ids, 0);
-    trace_warn(n->trace,
-               "node %" PRIu64 ": the rebuild waits for member %s: the others lack %" PRIu64
-               " bytes of files, and it may have them. If it is permanently lost, remove it from the cluster",
-               n->cfg.id, (const char *)ids.p, bytes);
-    buf_free(&ids);
+    return data__view(nd).applied >= min_u64(nd->refill.goal, max_u64(log_last(nd->log), raft_known_commit(nd->core)));
 }
 
 /* ---- the walk ---- */
 
 static void find_absent(void *ctx, uint32_t off, uint32_t len)
 {
-    struct node *n = ctx;
-    struct refill *r = &n->refill;
+    struct node_data *nd = ctx;
+    struct refill *r = &nd->refill;
     const struct log_read entry = {.index = r->cursor};
     for (uint32_t end = off + len, run; off < end; off += run) {
         bool here;
-        run = log_run(n->log, &entry, off, (uint32_t)min_u64(end - off, REQUEST_BYTES), &here);
+        run = log_run(nd->log, &entry, off, (uint32_t)min_u64(end - off, REQUEST_BYTES), &here);
         if (here) continue;
         if (r->phase == REFILL_COUNT) {
             r->counted += run;
-            node__holding_lacks(n, r->cursor);
+            data__holding_lacks(nd, r->cursor);
         } else {
-            node__ranges_push(&r->queue, r->cursor, off, run);
+            data_ranges_push(&r->queue, r->cursor, off, run);
         }
     }
 }
 
 /* Visits entries until the step is used up or enough ranges are queued. */
-static void walk(struct node *n)
+static void walk(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    uint64_t last = r->band.last ? r->band.last : n->applied, wanted_until = r->band.last;
-    for (uint32_t i = 0; i < STEP_ENTRIES && r->queue.n < REFILL_REQUESTS; i++) {
-        r->cursor = log_next_payload(n->log, r->cursor);
+    struct refill *r = &nd->refill;
+    uint64_t last = r->band.last ? r->band.last : data__view(nd).applied, wanted_until = r->band.last;
+    for (uint32_t i = 0; i < STEP_ENTRIES && r->queue.n < REPAIR_REQUESTS; i++) {
+        r->cursor = log_next_payload(nd->log, r->cursor);
         if (r->cursor > last) {
             r->cursor = UINT64_MAX;
             return;
         }
-        if (r->cursor > wanted_until && !node__owes(n, r->cursor, &wanted_until)) {
+        if (r->cursor > wanted_until && !data__owes(nd, r->cursor, &wanted_until)) {
             r->cursor = wanted_until + 1;
             continue;
         }
-        n->sm.live_ranges(n->sm.arg, r->cursor, find_absent, n);
+        nd->sm->live_ranges(nd->sm->arg, r->cursor, find_absent, nd);
         r->cursor++;
     }
 }
 
-static void enter(struct node *n, enum refill_phase phase)
+static void enter(struct node_data *nd, enum refill_phase phase)
 {
-    struct refill *r = &n->refill;
+    struct refill *r = &nd->refill;
     r->phase = phase;
-    r->phase_at = now(n);
+    r->phase_at = now(nd);
     r->cursor = r->counted = r->band.last = 0;
-    r->queue.n = r->queue_at = r->halves.n = r->lost.n = 0;
+    r->queue.n = r->queue_at = r->lost.n = 0;
+    repair_cancel(nd->queue, REPAIR_REFILL);
 }
 
 /* ---- fetching ---- */
 
-static void stored(struct log_store *s, int err)
+static void count_stored(struct node_data *nd, uint32_t bytes)
 {
-    struct node *n = s->arg;
-    struct refill *r = &n->refill;
-    uint32_t bytes = s->data->n;
-    node__surplus_review(n, s->index, s->index);
-    blob_unref(s->data);
-    *s = (struct log_store){0};
-    r->nstores--;
-    r->store_bytes -= bytes;
-    step_at(n, 0);
-    if (r->phase != REFILL_FETCH) return;
-    r->pass.no_space |= err != 0;
-    if (err) return;
+    struct refill *r = &nd->refill;
     r->pass_bytes += bytes;
-    node_own_report(n)->fetched_bytes += bytes;
-    if (r->band.last) node__holding_stored(n, r->band.last, r->band.serial, bytes);
+    nd->report->fetched_bytes += bytes;
+    if (r->band.last) data__holding_stored(nd, r->band.last, r->band.serial, bytes);
     if (r->band.last && !r->band.owed) return;
-    r->last = (struct refill_outcome){.lost_bytes = r->last.lost_bytes}; /* it is no longer stuck */
+    r->last = (struct repair_tally){.lost_bytes = r->last.lost_bytes}; /* it is no longer stuck */
     r->waiting_since = 0;
     r->fetched_bytes += bytes;
-    set_missing(n, r->missing - min_u64(r->missing, bytes));
+    set_missing(nd, r->missing - min_u64(r->missing, bytes));
 }
 
-static void store(struct node *n, const struct fetch *f, struct slice bytes)
+static void on_result(void *arg, const struct repair_result *result)
 {
-    struct refill *r = &n->refill;
-    struct log_store *s = r->stores;
-    check(r->nstores < REFILL_STORES);
-    while (s->done) s++;
-    *s = (struct log_store){.index = f->index, .off = f->off, .data = blob_new(bytes.n), .done = stored, .arg = n};
-    memcpy(s->data->p, bytes.p, bytes.n);
-    r->nstores++;
-    r->store_bytes += bytes.n;
-    log_store(n->log, s);
+    struct node_data *nd = arg;
+    struct refill *r = &nd->refill;
+    struct node_range range = result->part.range;
+    check(r->phase == REFILL_FETCH);
+    repair_tally_add(&r->pass, result);
+    if (result->outcome == REPAIR_STORED) count_stored(nd, range.n);
+    if (result->outcome == REPAIR_LOST && r->lost.n < LOST_RANGES)
+        data_ranges_add(&r->lost, range.index, range.off, range.n);
 }
 
-static void not_received(struct refill *r, const struct fetch *f, int err)
+static bool lags(const struct node_data *nd)
 {
-    if (f->dead) return;
-    if (f->partly) {
-        node__ranges_push(&r->halves, f->index, f->off + f->n / 2, f->n - f->n / 2);
-        node__ranges_push(&r->halves, f->index, f->off, f->n / 2);
-    } else if (err == QE_GONE) {
-        r->pass.lost_bytes += f->n;
-        if (r->lost.n < LOST_RANGES) node__ranges_add(&r->lost, f->index, f->off, f->n);
-    } else {
-        r->pass.waiting_bytes += f->n;
-        node__silent_add(&r->pass.silent, f);
-    }
+    return data__view(nd).leader && raft_known_commit(nd->core) > log_last(nd->log);
 }
-
-static bool lags(const struct node *n) { return n->leader && raft_known_commit(n->core) > log_last(n->log); }
 
 /* Returns the bytes per second that clients read from all members. */
-static uint64_t read_rate(struct node *n)
+static uint64_t read_rate(struct node_data *nd)
 {
-    uint64_t rate = node_own_report(n)->read_rate;
-    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
-        const struct node_report *report = p->used ? node_member_report(n, p->member.id) : NULL;
+    uint64_t rate = nd->report->read_rate;
+    for (uint32_t slot = 0; slot < DATA_PEERS; slot++) {
+        uint64_t id = nd->host.peer(nd->host.arg, slot).id;
+        const struct node_report *report = id ? nd->host.report(nd->host.arg, id) : NULL;
         if (report) rate += report->read_rate;
     }
     return rate;
@@ -186,415 +136,407 @@ static uint64_t read_rate(struct node *n)
 
 /* The pause grows with the clients' writes and reads. A node whose log lags takes the longest, or it would need another
  * snapshot. */
-static void end_burst(struct node *n)
+static void end_burst(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    uint64_t took = min_u64(now(n) - r->burst.begun_at, YIELD_MAX_NS), most = YIELD_FACTOR * r->burst.bytes;
-    uint64_t elapsed_us = min_u64(now(n) - r->burst.ended_at, YIELD_MAX_NS) / NS_PER_US;
-    uint64_t traffic = log_logged(n->log) - r->burst.logged + read_rate(n) * elapsed_us / (NS_PER_S / NS_PER_US);
-    uint64_t owed = lags(n) ? most : min_u64(YIELD_WEIGHT * traffic, most);
-    r->burst.ended_at = now(n);
-    r->burst.logged = log_logged(n->log);
-    r->burst.next_at = now(n) + min_u64(took * owed / r->burst.bytes, YIELD_MAX_NS);
+    struct refill *r = &nd->refill;
+    uint64_t took = min_u64(now(nd) - r->burst.begun_at, YIELD_MAX_NS), most = YIELD_FACTOR * r->burst.bytes;
+    uint64_t elapsed_us = min_u64(now(nd) - r->burst.ended_at, YIELD_MAX_NS) / NS_PER_US;
+    uint64_t traffic = log_logged(nd->log) - r->burst.logged + read_rate(nd) * elapsed_us / (NS_PER_S / NS_PER_US);
+    uint64_t owed = lags(nd) ? most : min_u64(YIELD_WEIGHT * traffic, most);
+    r->burst.running = false;
+    r->burst.ended_at = now(nd);
+    r->burst.logged = log_logged(nd->log);
+    r->burst.next_at = now(nd) + min_u64(took * owed / r->burst.bytes, YIELD_MAX_NS);
 }
 
-/* This may run inside node__fetch_spread(), so it leaves further requests to the timer. */
-static void received(struct fetch *f, int err, struct slice bytes)
+static void on_progress(void *arg)
 {
-    struct node *n = f->node;
-    struct refill *r = &n->refill;
-    r->requests--;
-    r->request_bytes -= f->n;
-    if (!r->requests) end_burst(n);
-    step_at(n, 0);
-    if (r->phase != REFILL_FETCH) return;
-    if (err)
-        not_received(r, f, err);
-    else
-        store(n, f, bytes);
+    struct node_data *nd = arg;
+    if (nd->refill.burst.running && !repair_load(nd->queue, REPAIR_REFILL).requests) end_burst(nd);
+    step_at(nd, 0);
 }
 
-static bool is_busy(struct node *n)
+static bool is_busy(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    if (r->seen_applied + r->band_entries < n->applied) r->busy_until = now(n) + BUSY_NS;
-    r->seen_applied = n->applied;
+    struct refill *r = &nd->refill;
+    if (r->seen_applied + r->band_entries < data__view(nd).applied) r->busy_until = now(nd) + BUSY_NS;
+    r->seen_applied = data__view(nd).applied;
     r->band_entries = 0;
-    return now(n) < r->busy_until || lags(n) || read_rate(n) >= BUSY_READS;
+    return now(nd) < r->busy_until || lags(nd) || read_rate(nd) >= BUSY_READS;
 }
 
 /* An idle cluster gets a sliding window, and a busy one bursts with pauses. */
-static bool window_allows(struct node *n, uint32_t bytes)
+static bool window_allows(struct node_data *nd, uint32_t bytes)
 {
-    struct refill *r = &n->refill;
-    if (r->requests == REFILL_REQUESTS || r->requests + r->nstores == REFILL_STORES || r->store_bytes >= STORE_BYTES)
-        return false;
-    bool busy = is_busy(n);
-    if (busy && r->requests) return r->burst.bytes + bytes <= BURST_BYTES;
-    if (busy && now(n) < r->burst.next_at) {
-        step_at(n, r->burst.next_at);
+    struct refill *r = &nd->refill;
+    struct repair_load load = repair_load(nd->queue, REPAIR_REFILL);
+    if (!repair_has_room(nd->queue, REPAIR_REFILL, bytes)) return false;
+    bool busy = is_busy(nd);
+    if (busy && load.requests) return r->burst.bytes + bytes <= BURST_BYTES;
+    if (busy && now(nd) < r->burst.next_at) {
+        step_at(nd, r->burst.next_at);
         return false;
     }
-    if (r->requests && r->request_bytes + bytes > WINDOW_BYTES) return false;
-    r->burst.begun_at = now(n);
-    r->burst.bytes = r->request_bytes;
+    r->burst.begun_at = now(nd);
+    r->burst.bytes = load.request_bytes;
     return true;
 }
 
-static bool has_queued(const struct refill *r) { return r->halves.n || r->queue_at < r->queue.n; }
+static bool has_queued(const struct refill *r) { return r->queue_at < r->queue.n; }
 
 /* Returns how much more may be requested. A move, and a repair that cannot be completed, leave space for new writes. */
-static uint64_t space_allowance(const struct node *n)
+static uint64_t space_allowance(const struct node_data *nd)
 {
-    const struct refill *r = &n->refill;
+    const struct refill *r = &nd->refill;
     bool optional = r->band.last && !r->band.owed;
-    if (!optional && !log_lacks(n->log, r->missing, 0)) return UINT64_MAX;
-    uint64_t room = min_u64(log_room(n->log), LOG_CAPACITY_MAX);
-    uint64_t bytes = 2 * (room - min_u64(room, node_room_step(n)));
-    return bytes - min_u64(bytes, r->request_bytes + r->store_bytes);
+    if (!optional && !log_lacks(nd->log, r->missing, 0)) return UINT64_MAX;
+    uint64_t room = min_u64(log_room(nd->log), LOG_CAPACITY_MAX);
+    uint64_t bytes = 2 * (room - min_u64(room, nd->cfg->log.segment_bytes));
+    struct repair_load load = repair_load(nd->queue, REPAIR_REFILL);
+    return bytes - min_u64(bytes, load.request_bytes + load.store_bytes);
 }
 
-static void request_queued(struct node *n, uint64_t allowance)
+static void request_queued(struct node_data *nd, uint64_t allowance)
 {
-    struct refill *r = &n->refill;
-    for (uint32_t i = 0; i < REFILL_REQUESTS && has_queued(r); i++) {
-        struct node_range next = r->halves.n ? r->halves.v[r->halves.n - 1] : r->queue.v[r->queue_at];
-        if (!allowance || !window_allows(n, next.n)) return;
+    struct refill *r = &nd->refill;
+    for (; has_queued(r); r->queue_at++) {
+        struct node_range next = r->queue.v[r->queue_at];
+        if (!allowance || !window_allows(nd, next.n)) return;
         allowance -= min_u64(allowance, next.n);
-        if (r->halves.n)
-            r->halves.n--;
-        else
-            r->queue_at++;
-        r->requests++;
-        r->request_bytes += next.n;
+        r->burst.running = true;
         r->burst.bytes += next.n;
-        node__fetch_spread(n, next, is_busy(n), received, NULL);
+        repair_submit(nd->queue,
+                      (struct repair_request){.cause = REPAIR_REFILL, .range = next, .spare_leader = is_busy(nd)});
     }
 }
 
 /* ---- the phases ---- */
 
-static void summarize(struct node *n)
+static void summarize(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
+    struct refill *r = &nd->refill;
     if (r->fetched_bytes)
-        trace_info(n->trace, "node %" PRIu64 ": fetched %" PRIu64 " bytes of file data in %" PRIu64 " s", n->cfg.id,
-                   r->fetched_bytes, (uint64_t)((now(n) - r->begun_at) / NS_PER_S));
+        trace_info(nd->trace, "node %" PRIu64 ": fetched %" PRIu64 " bytes of file data in %" PRIu64 " s", nd->cfg->id,
+                   r->fetched_bytes, (uint64_t)((now(nd) - r->begun_at) / NS_PER_S));
     r->fetched_bytes = 0;
-    r->begun_at = now(n);
+    r->begun_at = now(nd);
 }
 
-static void tell_lost(struct node *n)
+static void tell_lost(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    node__ranges_join(&r->lost);
-    trace_error(n->trace,
+    struct refill *r = &nd->refill;
+    data_ranges_join(&r->lost);
+    trace_error(nd->trace,
                 "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
-                n->cfg.id, r->pass.lost_bytes, r->lost.v[0].index, r->lost.v[0].off);
-    if (n->sm.lost) n->sm.lost(n->sm.arg, r->lost.v, r->lost.n);
+                nd->cfg->id, r->pass.lost_bytes, r->lost.v[0].index, r->lost.v[0].off);
+    if (nd->sm->lost) nd->sm->lost(nd->sm->arg, r->lost.v, r->lost.n);
 }
 
-static void report(struct node *n)
+static void report(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    if (!r->pass.waiting_bytes || !r->waiting_since) r->waiting_since = r->pass.waiting_bytes ? now(n) : 0;
-    if (now(n) < r->waiting_since + SILENCE_NS) r->pass.waiting_bytes = r->pass.silent.n = 0;
-    if (r->pass.waiting_bytes && !r->last.waiting_bytes && !r->filled)
-        node__silent_warn(n, &r->pass.silent, r->pass.waiting_bytes);
+    struct refill *r = &nd->refill;
+    if (!r->pass.waiting_bytes || !r->waiting_since) r->waiting_since = r->pass.waiting_bytes ? now(nd) : 0;
+    if (now(nd) < r->waiting_since + SILENCE_NS) r->pass.waiting_bytes = r->pass.silent.n = 0;
+    if (r->pass.waiting_bytes && !r->last.waiting_bytes && !r->filled) repair_tally_warn(&r->pass, nd->cfg);
     if (r->pass.no_space && !r->last.no_space)
-        trace_warn(n->trace, "node %" PRIu64 ": no disk space for the remaining %" PRIu64 " bytes of file data",
-                   n->cfg.id, r->missing);
-    if (r->pass.lost_bytes > r->last.lost_bytes) tell_lost(n);
+        trace_warn(nd->trace, "node %" PRIu64 ": no disk space for the remaining %" PRIu64 " bytes of file data",
+                   nd->cfg->id, r->missing);
+    if (r->pass.lost_bytes > r->last.lost_bytes) tell_lost(nd);
     r->last = r->pass;
 }
 
-static void end_fetch(struct node *n)
+static void end_fetch(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    bool conclusive = r->conclusive && r->members_index == raft_members_now(n->core)->index;
+    struct refill *r = &nd->refill;
+    bool conclusive = r->conclusive && r->members_index == raft_members_now(nd->core)->index;
     bool exhausted = conclusive && !r->pass.waiting_bytes && !r->pass.no_space;
-    if (conclusive) report(n);
-    r->backoff_ns = min_u64(max_u64(2 * r->backoff_ns, PULL_RETRY_NS), exhausted ? LOST_RETRY_NS : PULL_RETRY_NS_MAX);
-    r->fetch_at = now(n) + r->backoff_ns;
+    if (conclusive) report(nd);
+    r->backoff_ns = repair_backoff(r->backoff_ns, exhausted);
+    r->fetch_at = now(nd) + r->backoff_ns;
     r->count_at = 0;
-    enter(n, REFILL_PAUSE);
-    step_at(n, 0);
+    enter(nd, REFILL_PAUSE);
+    step_at(nd, 0);
     if (!exhausted) return;
-    summarize(n);
-    if (!r->filled) set_filled(n, true);
+    summarize(nd);
+    if (!r->filled) set_filled(nd, true);
 }
 
-static void end_band(struct node *n)
+static void end_band(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
+    struct refill *r = &nd->refill;
     enum pass_result result = r->pass.lost_bytes ? PASS_EXCUSED : PASS_COMPLETE;
-    bool members_changed = r->members_index != raft_members_now(n->core)->index;
-    bool may_turn_up = r->pass.lost_bytes && (members_changed || log_awaits_store(n->log));
+    bool members_changed = r->members_index != raft_members_now(nd->core)->index;
+    bool may_turn_up = r->pass.lost_bytes && (members_changed || log_awaits_store(nd->log));
     if (r->pass.waiting_bytes || r->pass.no_space || may_turn_up) result = PASS_FAILED;
-    if (result == PASS_EXCUSED && !r->band.excused) tell_lost(n);
-    node__holding_fetched(n, r->band.last, r->band.serial, result);
-    enter(n, r->band.resumes);
-    step_at(n, result == PASS_FAILED ? now(n) + STEP_GAP_NS : 0);
+    if (result == PASS_EXCUSED && !r->band.excused) tell_lost(nd);
+    data__holding_fetched(nd, r->band.last, r->band.serial, result);
+    enter(nd, r->band.resumes);
+    step_at(nd, result == PASS_FAILED ? now(nd) + STEP_GAP_NS : 0);
 }
 
-static bool any_peer_up(const struct node *n)
+static bool any_peer_up(const struct node_data *nd)
 {
-    for (uint32_t i = 0; i < n->npeers; i++)
-        if (n->peers[i].used && n->peers[i].up) return true;
+    for (uint32_t i = 0; i < DATA_PEERS; i++)
+        if (nd->host.peer(nd->host.arg, i).out) return true;
     return false;
 }
 
-static void fetch_step(struct node *n)
+static void fetch_step(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
+    struct refill *r = &nd->refill;
     if (r->queue_at == r->queue.n && r->cursor != UINT64_MAX) {
         r->queue.n = r->queue_at = 0;
-        walk(n);
+        walk(nd);
     }
-    uint64_t allowance = has_queued(r) ? space_allowance(n) : UINT64_MAX;
-    r->pass.no_space |= !allowance && !r->requests && !r->nstores;
+    uint64_t allowance = has_queued(r) ? space_allowance(nd) : UINT64_MAX;
+    r->pass.no_space |= !allowance && repair_idle(nd->queue, REPAIR_REFILL);
     bool cut_off =
-        r->pass.waiting_bytes && (!any_peer_up(n) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));
-    bool outdated = r->band.last && !node__holding_wants(n, r->band.last, r->band.serial);
+        r->pass.waiting_bytes && (!any_peer_up(nd) || (r->band.last && r->pass.waiting_bytes > GIVE_UP_BYTES));
+    bool outdated = r->band.last && !data__holding_wants(nd, r->band.last, r->band.serial);
     if (r->pass.no_space || cut_off || outdated || (!has_queued(r) && r->cursor == UINT64_MAX)) {
-        if (r->requests || r->nstores) return;
+        if (!repair_idle(nd->queue, REPAIR_REFILL)) return;
         if (r->band.last)
-            end_band(n);
+            end_band(nd);
         else
-            end_fetch(n);
+            end_fetch(nd);
         return;
     }
-    request_queued(n, allowance);
-    if (!has_queued(r)) step_at(n, r->queue.n ? 0 : now(n) + STEP_GAP_NS);
+    request_queued(nd, allowance);
+    if (!has_queued(r)) step_at(nd, r->queue.n ? 0 : now(nd) + STEP_GAP_NS);
 }
 
-static void begin_pass(struct node *n)
+static void begin_pass(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    enter(n, REFILL_FETCH);
-    r->pass = (struct refill_outcome){0};
+    struct refill *r = &nd->refill;
+    enter(nd, REFILL_FETCH);
+    r->pass = (struct repair_tally){0};
     r->pass_bytes = 0;
-    r->members_index = raft_members_now(n->core)->index;
-    step_at(n, 0);
+    r->members_index = raft_members_now(nd->core)->index;
+    step_at(nd, 0);
 }
 
 /* Starts a pass over the next band that is due, and returns false if there is none. */
-static bool begin_band(struct node *n, bool urgent, uint64_t *due_at)
+static bool begin_band(struct node_data *nd, bool urgent, uint64_t *due_at)
 {
-    struct refill *r = &n->refill;
-    const struct duty *d = node__holding_next(n, urgent, due_at);
+    struct refill *r = &nd->refill;
+    const struct duty *d = data__holding_next(nd, urgent, due_at);
     if (!d) return false;
     enum refill_phase resumes = r->phase;
-    begin_pass(n);
+    begin_pass(nd);
     r->band = (struct refill_band){
         .last = d->last, .serial = d->serial, .owed = d->owed, .excused = d->state == DUTY_EXCUSED, .resumes = resumes};
     r->cursor = d->first;
     for (size_t i = 0; i < d->corrupt.n; i++) {
         struct node_range bad = d->corrupt.v[i];
-        if (log_is_live(n->log, (struct log_range){bad.index, bad.off, bad.n}))
-            node__ranges_push(&r->halves, bad.index, bad.off, bad.n);
+        if (log_is_live(nd->log, (struct log_range){bad.index, bad.off, bad.n}))
+            data_ranges_push(&r->queue, bad.index, bad.off, bad.n);
     }
     return true;
 }
 
 /* Bands that have lost a copy here come first, one by one, so that each counts again as soon as it is complete. */
-static bool bands_come_first(struct node *n)
+static bool bands_come_first(struct node_data *nd)
 {
     uint64_t due_at;
-    return node__refill_reached_goal(n) && (n->holding.losses_pending || node__holding_next(n, true, &due_at));
+    return data__refill_reached_goal(nd) && (nd->holding.losses_pending || data__holding_next(nd, true, &due_at));
 }
 
-static void begin_fetch(struct node *n)
+static void begin_fetch(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    begin_pass(n);
-    r->conclusive = node__refill_reached_goal(n);
+    struct refill *r = &nd->refill;
+    begin_pass(nd);
+    r->conclusive = data__refill_reached_goal(nd);
     if (!r->announced)
-        trace_info(n->trace, "node %" PRIu64 ": fetching %" PRIu64 " bytes of file data from the other members",
-                   n->cfg.id, r->missing);
+        trace_info(nd->trace, "node %" PRIu64 ": fetching %" PRIu64 " bytes of file data from the other members",
+                   nd->cfg->id, r->missing);
     r->announced = true;
 }
 
-static void count_step(struct node *n)
+static void count_step(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    walk(n);
+    struct refill *r = &nd->refill;
+    walk(nd);
     if (r->cursor != UINT64_MAX) {
-        set_missing(n, max_u64(r->missing, r->counted));
-        step_at(n, now(n) + STEP_GAP_NS);
+        set_missing(nd, max_u64(r->missing, r->counted));
+        step_at(nd, now(nd) + STEP_GAP_NS);
         return;
     }
-    set_missing(n, r->counted);
+    set_missing(nd, r->counted);
     if (!r->missing) {
-        enter(n, REFILL_DONE);
-        r->last = (struct refill_outcome){0};
-        summarize(n);
-        if (!list_empty(&n->holding.incomplete)) step_at(n, 0);
-        if (!r->filled) set_filled(n, true);
-    } else if (!r->replaying && now(n) >= r->fetch_at && !bands_come_first(n)) {
-        begin_fetch(n);
+        enter(nd, REFILL_DONE);
+        r->last = (struct repair_tally){0};
+        summarize(nd);
+        if (!list_empty(&nd->holding.incomplete)) step_at(nd, 0);
+        if (!r->filled) set_filled(nd, true);
+    } else if (!r->replaying && now(nd) >= r->fetch_at && !bands_come_first(nd)) {
+        begin_fetch(nd);
     } else { /* Reads and deletions reduce the count between two passes. */
         if (r->replaying) r->fetch_at = UINT64_MAX;
-        r->count_at = now(n) + max_u64(RECOUNT_NS, RECOUNT_SHARE * (now(n) - r->phase_at));
-        enter(n, REFILL_PAUSE);
-        step_at(n, 0);
+        r->count_at = now(nd) + max_u64(RECOUNT_NS, RECOUNT_SHARE * (now(nd) - r->phase_at));
+        enter(nd, REFILL_PAUSE);
+        step_at(nd, 0);
     }
 }
 
 /* A fenced node may need its data before a leader can be elected, so it replays only what it knows to be committed. */
-static bool has_replayed(const struct node *n)
+static bool has_replayed(const struct node_data *nd)
 {
     struct raft_status status;
-    if (node__refill_reached_goal(n)) return true;
-    raft_status(n->core, &status);
-    return status.standing != RAFT_VOTER && n->applied >= raft_known_commit(n->core);
+    if (data__refill_reached_goal(nd)) return true;
+    raft_status(nd->core, &status);
+    return status.standing != RAFT_VOTER && data__view(nd).applied >= raft_known_commit(nd->core);
 }
 
-static void pause_step(struct node *n)
+static void pause_step(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    if (r->requests || r->nstores) return; /* of a pass that a snapshot has interrupted */
-    if (r->replaying && has_replayed(n)) {
+    struct refill *r = &nd->refill;
+    if (!repair_idle(nd->queue, REPAIR_REFILL)) return; /* of a pass that a snapshot has interrupted */
+    if (r->replaying && has_replayed(nd)) {
         r->replaying = false;
         r->fetch_at = 0;
     }
-    if (!r->conclusive && node__refill_reached_goal(n)) r->fetch_at = 0;
+    if (!r->conclusive && data__refill_reached_goal(nd)) r->fetch_at = 0;
     uint64_t due = min_u64(r->count_at, r->fetch_at), band_due;
-    if (r->count_at && bands_come_first(n)) {
-        if (!n->holding.losses_pending) begin_band(n, true, &band_due);
+    if (r->count_at && bands_come_first(nd)) {
+        if (!nd->holding.losses_pending) begin_band(nd, true, &band_due);
         return;
     }
-    if (now(n) < due) {
-        if (begin_band(n, false, &band_due)) return;
+    if (now(nd) < due) {
+        if (begin_band(nd, false, &band_due)) return;
         due = min_u64(due, band_due);
-        step_at(n, r->conclusive ? due : min_u64(due, now(n) + POLL_NS));
+        step_at(nd, r->conclusive ? due : min_u64(due, now(nd) + POLL_NS));
         return;
     }
-    enter(n, REFILL_COUNT);
-    count_step(n);
+    enter(nd, REFILL_COUNT);
+    count_step(nd);
 }
 
-static void done_step(struct node *n)
+static void done_step(struct node_data *nd)
 {
     uint64_t due;
-    if (!begin_band(n, false, &due) && due != UINT64_MAX) step_at(n, due);
+    if (!begin_band(nd, false, &due) && due != UINT64_MAX) step_at(nd, due);
 }
 
 static void step(struct timer *t)
 {
-    struct node *n = t->arg;
-    if (n->dead) return;
-    if (n->in.active) { /* The state is about to be replaced. */
-        step_at(n, now(n) + POLL_NS);
+    struct node_data *nd = t->arg;
+    if (data__view(nd).stopped) return;
+    if (data__view(nd).receiving) { /* The state is about to be replaced. */
+        step_at(nd, now(nd) + POLL_NS);
         return;
     }
-    switch (n->refill.phase) {
+    switch (nd->refill.phase) {
     case REFILL_PAUSE:
-        pause_step(n);
+        pause_step(nd);
         break;
     case REFILL_COUNT:
-        count_step(n);
+        count_step(nd);
         break;
     case REFILL_FETCH:
-        fetch_step(n);
+        fetch_step(nd);
         break;
     case REFILL_DONE:
-        done_step(n);
+        done_step(nd);
         break;
     }
 }
 
 /* ---- the interface ---- */
 
-void node__refill_begin(struct node *n, uint64_t missing)
+void data__refill_init(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    r->timer.fire = step;
-    r->timer.arg = n;
-    enter(n, REFILL_PAUSE);
-    r->goal = max_u64(log_last(n->log), raft_known_commit(n->core));
+    nd->refill.timer = (struct timer){.fire = step, .arg = nd};
+    repair_set_client(nd->queue, REPAIR_REFILL,
+                      (struct repair_client){.arg = nd, .result = on_result, .progress = on_progress});
+}
+
+void data_refill(struct node_data *nd, uint64_t missing)
+{
+    struct refill *r = &nd->refill;
+    enter(nd, REFILL_PAUSE);
+    r->goal = max_u64(log_last(nd->log), raft_known_commit(nd->core));
     r->count_at = r->fetch_at = r->backoff_ns = r->waiting_since = 0;
-    r->last = (struct refill_outcome){0};
+    r->last = (struct repair_tally){0};
     r->announced = false;
     r->replaying &= !missing; /* What a snapshot lacks was live at its index. */
-    if (!r->fetched_bytes) r->begun_at = now(n);
-    set_missing(n, missing);
-    node__holding_begin(n);
-    node__surplus_review(n, 0, UINT64_MAX);
-    step_at(n, 0);
-    set_filled(n, false);
+    if (!r->fetched_bytes) r->begun_at = now(nd);
+    set_missing(nd, missing);
+    data__holding_begin(nd);
+    data__surplus_review(nd, 0, UINT64_MAX);
+    step_at(nd, 0);
+    set_filled(nd, false);
 }
 
-void node__refill_start(struct node *n)
+void data_start(struct node_data *nd)
 {
-    n->refill.replaying = true;
-    node__refill_begin(n, 0);
+    nd->refill.replaying = true;
+    data_refill(nd, 0);
 }
 
-void node__refill_free(struct node *n)
+void data__refill_free(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    clock_disarm(n->clock, &r->timer);
-    for (uint32_t i = 0; i < REFILL_STORES; i++) blob_unref(r->stores[i].data);
+    struct refill *r = &nd->refill;
+    clock_disarm(nd->clock, &r->timer);
     free(r->queue.v);
-    free(r->halves.v);
     free(r->lost.v);
 }
 
-void node__refill_wake(struct node *n)
+void data_members_changed(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
+    struct refill *r = &nd->refill;
     r->backoff_ns = 0;
-    n->holding.woken_at = now(n);
-    if (!list_empty(&n->holding.incomplete)) node__refill_poll(n);
+    nd->holding.woken_at = now(nd);
+    if (!list_empty(&nd->holding.incomplete)) data__refill_poll(nd);
     if ((r->phase == REFILL_FETCH && !r->band.last) || !r->missing) return;
     r->fetch_at = 0;
-    step_at(n, 0);
+    step_at(nd, 0);
 }
 
-void node__refill_poll(struct node *n)
+void data__refill_poll(struct node_data *nd)
 {
-    if (n->refill.phase == REFILL_PAUSE || n->refill.phase == REFILL_DONE) step_at(n, 0);
+    if (nd->refill.phase == REFILL_PAUSE || nd->refill.phase == REFILL_DONE) step_at(nd, 0);
 }
 
-void node__refill_note_band_entry(struct node *n)
+void data__refill_note_band_entry(struct node_data *nd)
 {
-    struct refill *r = &n->refill;
-    r->band_entries += r->band_entry_after != n->applied;
-    r->band_entry_after = n->applied;
+    struct refill *r = &nd->refill;
+    r->band_entries += r->band_entry_after != data__view(nd).applied;
+    r->band_entry_after = data__view(nd).applied;
 }
 
-bool node__refill_waits_only_for(struct node *n, uint64_t id)
+bool data_waits_only_for(struct node_data *nd, uint64_t id)
 {
-    const struct refill *r = &n->refill;
-    const struct peer *p = node__peer(n, id);
+    const struct refill *r = &nd->refill;
+    struct data_peer peer = data__peer(nd, id);
     bool only = r->last.silent.n == 1 && r->last.silent.ids[0] == id && !r->last.no_space;
-    return !r->filled && only && p && !p->up && any_peer_up(n);
+    return !r->filled && only && peer.id && !peer.out && any_peer_up(nd);
 }
 
-bool node__refilling(const struct node *n) { return !n->refill.filled && n->refill.phase == REFILL_FETCH; }
+bool data__refilling(const struct node_data *nd) { return !nd->refill.filled && nd->refill.phase == REFILL_FETCH; }
 
-uint64_t node__own_room(const struct node *n)
+bool data_installing(const struct node_data *nd)
 {
-    uint64_t room = log_room(n->log); /* half of the free space */
-    if (n->refill.filled) return room;
+    return data__view(nd).receiving || now(nd) < data__view(nd).retry_at || data__refilling(nd);
+}
+
+uint64_t data_own_room(const struct node_data *nd)
+{
+    uint64_t room = log_room(nd->log); /* half of the free space */
+    if (nd->refill.filled) return room;
     /* With bands, new data can pass through the log of a node that has no space to keep it. */
-    uint64_t passing = node__has_bands(n) ? min_u64(room, node_room_step(n)) : 0;
-    return max_u64(passing, room - min_u64(room, n->refill.missing / 2));
+    uint64_t passing = data_has_bands(nd) ? min_u64(room, nd->cfg->log.segment_bytes) : 0;
+    return max_u64(passing, room - min_u64(room, nd->refill.missing / 2));
 }
 
-void node__refill_status(const struct node *n, struct node_status *out)
+void data__refill_status(const struct node_data *nd, struct node_status *out)
 {
-    const struct refill *r = &n->refill;
-    uint64_t elapsed_ms = (now(n) - r->phase_at) / NS_PER_MS;
+    const struct refill *r = &nd->refill;
+    uint64_t elapsed_ms = (now(nd) - r->phase_at) / NS_PER_MS;
     out->filled = r->filled;
     out->missing_bytes = r->missing;
-    out->incoming_bytes = node__holding_incoming(n);
+    out->incoming_bytes = data__holding_incoming(nd);
     if (r->phase == REFILL_FETCH && r->pass_bytes && elapsed_ms)
         out->refill_seconds = r->missing / max_u64(r->pass_bytes * (NS_PER_S / NS_PER_MS) / elapsed_ms, 1) + 1;
-    if (r->last.no_space && !out->lacks_bytes) out->lacks_bytes = log_lacks(n->log, r->missing, 0);
-    if (r->filled || out->nwaits) return;
-    out->nwaits = r->last.silent.n;
-    memcpy(out->waits_for, r->last.silent.ids, sizeof out->waits_for);
-    out->waits_bytes = r->last.waiting_bytes;
+    if (r->last.no_space && !out->lacks_bytes) out->lacks_bytes = log_lacks(nd->log, r->missing, 0);
+    if (!r->filled && !out->nwaits) repair_tally_status(&r->last, out);
 }

@@ -17,32 +17,16 @@
  * and a leader does not count the node as a copy. A member that does not reply has denied nothing, so the node waits
  * for it. Lost ranges are requested again at growing intervals, in case a copy reappears.
  *
- * The walk covers only the data that the node owes (node__owes()). Between its passes, the same code fetches single
+ * The walk covers only the data that the node owes (data__owes()). Between its passes, the same code fetches single
  * bands for holding.h.
  *
- * Memory is bounded by the request window, the pending stores and the ranges of one entry. */
-#ifndef QFS_RAFT_NODE_REFILL_H
-#define QFS_RAFT_NODE_REFILL_H
+ * Memory is bounded by the window of the repair queue and the ranges of one entry. */
+#ifndef QFS_RAFT_DATA_REFILL_H
+#define QFS_RAFT_DATA_REFILL_H
 
-#include "raft/data/ranges.h"
-
-#define REFILL_REQUESTS 64u  /* in flight */
-#define REFILL_STORES   256u /* requested or not yet durable */
+#include "raft/data/repair.h"
 
 enum refill_phase { REFILL_PAUSE, REFILL_COUNT, REFILL_FETCH, REFILL_DONE };
-
-/* A set of members that may have data and did not reply. */
-struct silent_members {
-    uint64_t ids[RAFT_PEERS_MAX];
-    uint32_t n;
-};
-
-struct refill_outcome {
-    uint64_t lost_bytes;    /* every member denied them */
-    uint64_t waiting_bytes; /* only the silent members may have them */
-    struct silent_members silent;
-    bool no_space;
-};
 
 /* The band that a FETCH pass is confined to. */
 struct refill_band {
@@ -68,20 +52,16 @@ struct refill {
     uint64_t members_index; /* of the configuration at its start */
     struct ranges queue;    /* those from `queue_at` on are still to be requested */
     size_t queue_at;
-    struct ranges halves; /* a stack of parts of ranges that no member has whole */
-    struct ranges lost;   /* the first of the lost ranges */
-    struct refill_outcome pass, last;
+    struct ranges lost; /* the first of the lost ranges */
+    struct repair_tally pass, last;
     uint64_t pass_bytes;
     uint64_t waiting_since; /* for silent members, without any progress; 0: it is not waiting */
-
-    uint32_t requests, nstores;
-    uint64_t request_bytes, store_bytes;
-    struct log_store stores[REFILL_STORES]; /* a slot is free while its `done` is NULL */
 
     uint64_t seen_applied, busy_until; /* clients count as active for a moment after each applied entry */
     uint64_t band_entries;             /* those since `seen_applied` that changed bands, which do not count */
     uint64_t band_entry_after;
     struct {
+        bool running;
         uint64_t begun_at, bytes, next_at;
         uint64_t ended_at, logged; /* the time and log_logged() at the end of the previous one */
     } burst;
@@ -89,27 +69,14 @@ struct refill {
     bool announced;
 };
 
-struct node;
-struct fetch;
+struct node_data;
 
-void node__refill_start(struct node *n);
-/* Starts again after an installation or a change of disks. `missing` is an estimate until the first count ends. */
-void node__refill_begin(struct node *n, uint64_t missing);
-void node__refill_free(struct node *n);
-/* A member has connected or left, so a refill that waits for one tries again. */
-void node__refill_wake(struct node *n);
-void node__refill_poll(struct node *n); /* A band may have become due. */
-void node__refill_note_band_entry(struct node *n);
-bool node__refill_reached_goal(const struct node *n);
-/* Returns true if the node has all that the others have, except for this member, which is unreachable. */
-bool node__refill_waits_only_for(struct node *n, uint64_t id);
-bool node__refilling(const struct node *n); /* it is fetching data that it is not yet excused from having */
-/* Returns log_room() without the space that the missing data will take. */
-uint64_t node__own_room(const struct node *n);
-void node__refill_status(const struct node *n, struct node_status *out);
-
-/* Adds the members that did not reply to a fetch that ended with -ENOTCONN. */
-void node__silent_add(struct silent_members *set, const struct fetch *f);
-void node__silent_warn(const struct node *n, const struct silent_members *set, uint64_t bytes);
+void data__refill_init(struct node_data *nd);
+void data__refill_free(struct node_data *nd);
+void data__refill_poll(struct node_data *nd); /* A band may have become due. */
+void data__refill_note_band_entry(struct node_data *nd);
+bool data__refill_reached_goal(const struct node_data *nd);
+bool data__refilling(const struct node_data *nd); /* it is fetching data that it is not yet excused from having */
+void data__refill_status(const struct node_data *nd, struct node_status *out);
 
 #endif

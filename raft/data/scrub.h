@@ -1,26 +1,20 @@
-/* scrub.h - background verification and repair of one node's disk. Private to raft/node.
+/* scrub.h - background verification and repair of one node's disk.
  *
- * A pass checks `meta`, then the data in log order, then the checkpoint. It has one operation in flight at a time.
- * node_scrub.c schedules and paces the pass, and node_scrub_repair.c handles a batch that failed its check. */
-#ifndef QFS_RAFT_NODE_SCRUB_H
-#define QFS_RAFT_NODE_SCRUB_H
+ * A pass checks `meta`, then the data in log order, then the checkpoint. It has one batch in flight at a time.
+ * The ranges of a batch that fails its check go to the repair queue. */
+#ifndef QFS_RAFT_DATA_SCRUB_H
+#define QFS_RAFT_DATA_SCRUB_H
 
-#include "raft/raft.h"
-
-#define SCRUB_SPLITS_MAX 16u /* enough to halve LOG_VERIFY_RANGE_BYTES down to one byte */
-#define SCRUB_LOST_MAX   1024u
+#include "raft/data/ranges.h"
 
 enum scrub_phase { SCRUB_META, SCRUB_DATA, SCRUB_CHECKPOINT, SCRUB_SETTLE };
 
 struct scrub_repair {
-    struct log_range suspects[LOG_VERIFY_RANGES + SCRUB_SPLITS_MAX]; /* a stack with the lowest range on top */
-    uint32_t nsuspects;
-    struct log_range range, failed; /* the range in hand; the last one that could not be repaired */
-    struct blob *copy;
-    struct log_read read;
-    struct log_store store;
-    struct node_range lost[SCRUB_LOST_MAX]; /* ascending */
-    uint32_t nlost;
+    bool due;             /* The batch has failed its check. */
+    struct ranges failed; /* the parts of the batch that could not be repaired */
+    const char *reason;
+    struct node_range last_failed;
+    struct ranges lost; /* in this pass */
 };
 
 /* Recovery reads the log and the checkpoint, so their damage is repaired only by a newer checkpoint. */
@@ -51,12 +45,8 @@ struct scrub {
     struct scrub_renewal renewal;
 };
 
-void node__scrub_init(struct node *n);
-void node__scrub_free(struct node *n);
-void node__scrub_status(const struct node *n, struct node_status *out);
-/* Checks the top suspect, and repairs or splits it. It ends with a call of node__scrub_continue(). */
-void node__scrub_repair(struct node *n);
-void node__scrub_continue(struct node *n);
-void node__scrub_count_repairs(struct node *n, uint64_t count);
+void data__scrub_init(struct node_data *nd);
+void data__scrub_free(struct node_data *nd);
+void data__scrub_status(const struct node_data *nd, struct node_status *out);
 
 #endif

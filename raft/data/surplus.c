@@ -1,6 +1,6 @@
 /* surplus.c - see surplus.h. */
 #include "raft/log/drop.h"
-#include "raft/node/node_priv.h"
+#include "raft/data/data_priv.h"
 
 #define STEP_ENTRIES 4096u
 #define STEP_GAP_NS  (2 * NS_PER_MS)
@@ -13,68 +13,71 @@ static struct index_span *top(const struct surplus *s)
     return s->spans.n ? (struct index_span *)(s->spans.p + s->spans.n) - 1 : NULL;
 }
 
-static void step_in(struct node *n, uint64_t ns) { clock_arm(n->clock, &n->surplus.timer, clock_now(n->clock) + ns); }
+static void step_in(struct node_data *nd, uint64_t ns)
+{
+    clock_arm(nd->clock, &nd->surplus.timer, clock_now(nd->clock) + ns);
+}
 
 /* A restart replays old rows, and a fenced node may have lost the newer ones. Either would delete a copy that it has
  * confirmed since. A fenced node knows all of them once it has the entry that the leader appended for it. */
-bool node__may_drop(const struct node *n, uint64_t as_of)
+bool data_may_drop(const struct node_data *nd, uint64_t as_of)
 {
-    if (n->surplus.fenced) return raft_fence_goal(n->core) && as_of >= raft_fence_goal(n->core);
-    return as_of >= min_u64(n->surplus.floor, log_last(n->log));
+    if (nd->surplus.fenced) return raft_fence_goal(nd->core) && as_of >= raft_fence_goal(nd->core);
+    return as_of >= min_u64(nd->surplus.floor, log_last(nd->log));
 }
 
-bool node__can_spare(struct node *n, const struct band *b, bool short_of_space)
+bool data_can_spare(struct node_data *nd, const struct band *b, bool short_of_space)
 {
-    uint32_t needed = short_of_space ? n->surplus.min : n->surplus.target, copies = 0;
-    if (!needed || !band_surplus_on(b, n->cfg.id)) return false;
+    uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target, copies = 0;
+    if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
     for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
-        const struct node_report *report = node_member_report(n, *id);
-        if (report && node__peer(n, *id)->is_member)
+        const struct node_report *report = nd->host.report(nd->host.arg, *id);
+        if (report && data__peer(nd, *id).is_member)
             copies += short_of_space ? !report->disowns : report->complete != 0;
     }
     return copies >= needed;
 }
 
 /* This becomes true before a refill stops for lack of space, and before writes have to wait. */
-static bool is_short_of_space(const struct node *n)
+static bool is_short_of_space(const struct node_data *nd)
 {
-    return log_room(n->log) < max_u64(2 * node_room_step(n), n->cfg.log.tight_bytes);
+    return log_room(nd->log) < max_u64(2 * (uint64_t)nd->cfg->log.segment_bytes, nd->cfg->log.tight_bytes);
 }
 
-static void keep(struct node *n, uint64_t first, uint64_t last)
+static void keep(struct node_data *nd, uint64_t first, uint64_t last)
 {
-    struct surplus *s = &n->surplus;
-    if (!s->kept.last) s->kept_at = clock_now(n->clock);
+    struct surplus *s = &nd->surplus;
+    if (!s->kept.last) s->kept_at = clock_now(nd->clock);
     s->kept = (struct index_span){s->kept.last ? min_u64(s->kept.first, first) : first, max_u64(s->kept.last, last)};
 }
 
-static void review_kept(struct node *n)
+static void review_kept(struct node_data *nd)
 {
-    struct surplus *s = &n->surplus;
-    if (!s->kept.last || top(s) || (clock_now(n->clock) < s->kept_at + REVIEW_NS && !is_short_of_space(n))) return;
-    node__surplus_review(n, s->kept.first, s->kept.last);
+    struct surplus *s = &nd->surplus;
+    if (!s->kept.last || top(s) || (clock_now(nd->clock) < s->kept_at + REVIEW_NS && !is_short_of_space(nd))) return;
+    data__surplus_review(nd, s->kept.first, s->kept.last);
     s->kept.last = 0;
 }
 
 /* Returns false if the node has to wait. */
-static bool drop_some(struct node *n, struct index_span *span, uint32_t *budget)
+static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *budget)
 {
     struct band b;
-    uint64_t last = min_u64(span->last, log_first(n->log) - 1);
-    bool is_short = is_short_of_space(n);
+    uint64_t last = min_u64(span->last, log_first(nd->log) - 1);
+    bool is_short = is_short_of_space(nd);
     --*budget;
-    if (span->first > last || !node__band_from(n, span->first, &b) || b.first > last) {
-        n->surplus.spans.n -= sizeof *span;
-    } else if (!band_surplus_on(&b, n->cfg.id)) {
+    if (span->first > last || !data__band_from(nd, span->first, &b) || b.first > last) {
+        nd->surplus.spans.n -= sizeof *span;
+    } else if (!band_surplus_on(&b, nd->cfg->id)) {
         span->first = b.last + 1;
-    } else if (!node__can_spare(n, &b, is_short) || !(n->surplus.current || is_short)) {
-        keep(n, max_u64(span->first, b.first), min_u64(last, b.last));
+    } else if (!data_can_spare(nd, &b, is_short) || !(nd->surplus.current || is_short)) {
+        keep(nd, max_u64(span->first, b.first), min_u64(last, b.last));
         span->first = b.last + 1;
-    } else if (node__may_drop(n, n->applied)) {
+    } else if (data_may_drop(nd, data__view(nd).applied)) {
         uint64_t first = max_u64(span->first, b.first);
         last = min_u64(last, b.last);
-        if (n->cfg.watch && n->cfg.watch->dropping) n->cfg.watch->dropping(n->cfg.watch->arg, first, last);
-        span->first = log_drop(n->log, first, last, budget);
+        if (nd->cfg->watch && nd->cfg->watch->dropping) nd->cfg->watch->dropping(nd->cfg->watch->arg, first, last);
+        span->first = log_drop(nd->log, first, last, budget);
     } else {
         return false;
     }
@@ -83,25 +86,25 @@ static bool drop_some(struct node *n, struct index_span *span, uint32_t *budget)
 
 static void step(struct timer *t)
 {
-    struct node *n = t->arg;
-    bool waits = n->in.active;
-    if (n->dead) return;
-    review_kept(n);
-    for (uint32_t budget = STEP_ENTRIES; budget && !waits && top(&n->surplus);)
-        waits = !drop_some(n, top(&n->surplus), &budget);
-    if (top(&n->surplus))
-        step_in(n, waits ? POLL_NS : STEP_GAP_NS);
-    else if (n->surplus.kept.last)
-        step_in(n, POLL_NS);
+    struct node_data *nd = t->arg;
+    bool waits = data__view(nd).receiving;
+    if (data__view(nd).stopped) return;
+    review_kept(nd);
+    for (uint32_t budget = STEP_ENTRIES; budget && !waits && top(&nd->surplus);)
+        waits = !drop_some(nd, top(&nd->surplus), &budget);
+    if (top(&nd->surplus))
+        step_in(nd, waits ? POLL_NS : STEP_GAP_NS);
+    else if (nd->surplus.kept.last)
+        step_in(nd, POLL_NS);
 }
 
-void node__surplus_review(struct node *n, uint64_t first, uint64_t last)
+void data__surplus_review(struct node_data *nd, uint64_t first, uint64_t last)
 {
-    struct surplus *s = &n->surplus;
+    struct surplus *s = &nd->surplus;
     struct band b;
-    if (!node__band_from(n, first, &b) || b.first > last) return;
+    if (!data__band_from(nd, first, &b) || b.first > last) return;
     struct index_span span = {first, last};
-    if (!top(s)) step_in(n, 0);
+    if (!top(s)) step_in(nd, 0);
     if (s->spans.n == SPANS_MAX * sizeof span) {
         buf_clear(&s->spans);
         span = (struct index_span){0, UINT64_MAX};
@@ -109,35 +112,35 @@ void node__surplus_review(struct node *n, uint64_t first, uint64_t last)
     buf_append(&s->spans, &span, sizeof span);
 }
 
-void node__surplus_trimmed(struct node *n)
+void data_log_trimmed(struct node_data *nd)
 {
-    node__surplus_review(n, n->surplus.trimmed, log_first(n->log) - 1);
-    n->surplus.trimmed = log_first(n->log);
+    data__surplus_review(nd, nd->surplus.trimmed, log_first(nd->log) - 1);
+    nd->surplus.trimmed = log_first(nd->log);
 }
 
-void node__surplus_standing(struct node *n, enum raft_standing standing)
+void data_set_standing(struct node_data *nd, enum raft_standing standing)
 {
-    if (n->surplus.fenced) n->surplus.floor = log_last(n->log);
-    n->surplus.fenced = standing != RAFT_VOTER;
+    if (nd->surplus.fenced) nd->surplus.floor = log_last(nd->log);
+    nd->surplus.fenced = standing != RAFT_VOTER;
 }
 
 /* The state machine calls this once a second. */
-void node_set_copies(struct node *n, uint32_t target, uint32_t min)
+void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
 {
-    struct surplus *s = &n->surplus;
+    struct surplus *s = &nd->surplus;
     s->target = target;
     s->min = min;
-    s->current = n->leader && s->horizon && n->applied >= s->horizon;
-    s->horizon = n->leader ? raft_known_commit(n->core) : 0;
+    s->current = data__view(nd).leader && s->horizon && data__view(nd).applied >= s->horizon;
+    s->horizon = data__view(nd).leader ? raft_known_commit(nd->core) : 0;
 }
 
-void node__surplus_init(struct node *n)
+void data__surplus_init(struct node_data *nd)
 {
-    n->surplus = (struct surplus){.timer = {.fire = step, .arg = n}, .floor = log_last(n->log)};
+    nd->surplus = (struct surplus){.timer = {.fire = step, .arg = nd}, .floor = log_last(nd->log)};
 }
 
-void node__surplus_free(struct node *n)
+void data__surplus_free(struct node_data *nd)
 {
-    clock_disarm(n->clock, &n->surplus.timer);
-    buf_free(&n->surplus.spans);
+    clock_disarm(nd->clock, &nd->surplus.timer);
+    buf_free(&nd->surplus.spans);
 }

@@ -5,8 +5,8 @@
  * as soon as the minimum number are reachable. Any other copy is kept, serves reads, and is reviewed again.
  *
  * Entries that followers may still need whole stay until the log is trimmed. */
-#ifndef QFS_RAFT_NODE_SURPLUS_H
-#define QFS_RAFT_NODE_SURPLUS_H
+#ifndef QFS_RAFT_DATA_SURPLUS_H
+#define QFS_RAFT_DATA_SURPLUS_H
 
 #include "raft/raft.h"
 
@@ -24,20 +24,14 @@ struct surplus {
     uint64_t floor;   /* The node has confirmed no assignment after this entry that it has not applied. */
     uint64_t trimmed; /* log_first() at the last review */
     bool fenced;
-    uint32_t target, min; /* see node_set_copies() */
+    uint32_t target, min; /* see data_set_copies() */
 };
 
-struct node;
+struct node_data;
 
-void node__surplus_init(struct node *n);
-void node__surplus_free(struct node *n);
+void data__surplus_init(struct node_data *nd);
+void data__surplus_free(struct node_data *nd);
 /* Surplus data may have appeared in these entries. */
-void node__surplus_review(struct node *n, uint64_t first, uint64_t last);
-void node__surplus_trimmed(struct node *n);
-void node__surplus_standing(struct node *n, enum raft_standing standing); /* at the start, and whenever it may change */
-/* Returns whether the bands as of this entry are at least as new as every confirmation that this node has ever sent. */
-bool node__may_drop(const struct node *n, uint64_t as_of);
-/* Returns whether the other members' copies of the band allow this node to delete its own. */
-bool node__can_spare(struct node *n, const struct band *b, bool short_of_space);
+void data__surplus_review(struct node_data *nd, uint64_t first, uint64_t last);
 
 #endif

@@ -42,12 +42,18 @@ enum log_disk_state {
 };
 const char *log_disk_state_name(enum log_disk_state state);
 
+/* The errors of a disk since the node started. A page counts once, however often it is read. */
+struct log_disk_errors {
+    uint64_t read, write, checksum;
+};
+
 struct log_disk {
     const char *path;
     const char *note; /* the cause of the state and the next step, or "" */
     enum log_disk_state state;
     uint64_t size, free; /* of its filesystem; 0 if that is unknown */
     uint64_t used;       /* by this log's files */
+    struct log_disk_errors errors;
 };
 /* Lists the data directory, then the stores. The list is valid until the loop's next turn. */
 uint32_t log_disks(struct log *log, const struct log_disk **out);

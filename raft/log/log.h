@@ -123,6 +123,7 @@ struct log_read {
     uint32_t off, n;
     uint8_t *p;                                     /* n bytes, the caller's until done */
     bool staged;                                    /* of what a snapshot that is being received has brought so far */
+    uint32_t run;                                   /* After QE_CORRUPT, so many bytes at the start are all intact or all damaged. */
     void (*done)(struct log_read *r, int err);      /* 0; QE_CORRUPT: rotten here; QE_GONE: not here */
     void *arg;
     void *priv;

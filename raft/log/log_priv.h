@@ -280,7 +280,8 @@ struct job {                            /* reads spans, one disk operation at a 
     uint32_t at_off, page0;             /* progress in v[at]; first page being read */
     struct pages mem;
     int err;
-    uint32_t bad_seg;
+    uint32_t bad_len;                   /* After QE_CORRUPT, so many bytes of v[at] from at_off on are damaged. */
+    uint32_t narrow;                    /* After an I/O error, reads are limited to so many pages; 0: they are not. */
     bool verify;                        /* bypasses the page cache and copies nothing */
     uint64_t disk_bytes;                /* read so far */
     void (*done)(struct job *j);        /* frees it by raft__job_free */

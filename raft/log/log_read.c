@@ -8,6 +8,7 @@
 #define SPAN_PAGES_MAX (READ_BYTES_MAX / PAGE_BYTES)
 #define GAP_PAGES 2u                    /* read through rather than twice */
 #define TRY_PAGES 16u
+#define NARROW_PAGES 16u
 
 struct job *raft__job_new(struct log *log, void (*done)(struct job *j), void *user)
 {
@@ -15,7 +16,6 @@ struct job *raft__job_new(struct log *log, void (*done)(struct job *j), void *us
     j->log = log;
     j->done = done;
     j->user = user;
-    j->bad_seg = SEG_NONE;
     list_push_back(&log->jobs, &j->link);
     return j;
 }
@@ -63,48 +63,60 @@ void raft__jobs_drop(struct log *log)
 
 static void job_step(struct job *j);
 
+/* Ends the job. The pages from its position up to `end_page` are damaged. */
+static void job_damaged(struct job *j, uint64_t end_page)
+{
+    const struct span *sp = &j->v[j->at];
+    j->err = QE_CORRUPT;
+    j->bad_len = (uint32_t)min_u64(end_page * PAGE_DATA - sp->pos, sp->len) - j->at_off;
+}
+
+static bool is_intact(const struct job *j, const struct seg *s, uint32_t page)
+{
+    struct page_tag tag;
+    return raft__page_check(j->mem.p + (size_t)(page - j->page0) * PAGE_BYTES, s->kind, s->no, page, &tag);
+}
+
 /* Copies what [page0, page0 + npages) holds of the spans from j->at on; stops where more has to be read. */
 static void job_copy(struct job *j, uint32_t npages)
 {
-    enum { UNKNOWN, GOOD } seen[SPAN_PAGES_MAX] = {UNKNOWN};
-    const struct seg *s = raft__seg_at(j->log, j->v[j->at].seg);
+    bool intact[SPAN_PAGES_MAX] = {false};
+    struct seg *s = raft__seg_at(j->log, j->v[j->at].seg);
     uint64_t begin = (uint64_t)j->page0 * PAGE_DATA, end = begin + (uint64_t)npages * PAGE_DATA;
     while (j->at < j->n) {
         struct span *sp = &j->v[j->at];
         uint64_t pos = (uint64_t)sp->pos + j->at_off;
         if (raft__seg_at(j->log, sp->seg) != s || pos < begin || pos >= end) return;
-        uint64_t step = min_u64(sp->len - j->at_off, end - pos);
-        for (uint64_t pg = pos / PAGE_DATA; pg <= (pos + step - 1) / PAGE_DATA; pg++) {
-            uint32_t k = (uint32_t)(pg - j->page0);
-            struct page_tag tag;
-            if (seen[k] == GOOD) continue;
-            if (!raft__page_check(j->mem.p + (size_t)k * PAGE_BYTES, s->kind, s->no, (uint32_t)pg, &tag)) {
-                j->err = QE_CORRUPT;
-                j->bad_seg = sp->seg;
-                j->at_off += (uint32_t)(max_u64(pos, pg * PAGE_DATA) - pos);
-                return;
-            }
-            seen[k] = GOOD;
-        }
+        uint64_t stop = min_u64((uint64_t)sp->pos + sp->len, end);
+        uint32_t page = (uint32_t)(pos / PAGE_DATA), end_page = raft__stream_pages(stop);
+        while (page < end_page && (intact[page - j->page0] || is_intact(j, s, page))) intact[page++ - j->page0] = true;
+        uint64_t step = max_u64(min_u64(stop, (uint64_t)page * PAGE_DATA), pos) - pos;
         if (!j->verify) raft__stream_get(j->mem.p, pos - begin, sp->to + j->at_off, step);
         j->at_off += (uint32_t)step;
+        if (page < end_page) {
+            while (page < end_page && !is_intact(j, s, page)) page++;
+            job_damaged(j, page);
+        }
         if (j->at_off < sp->len) return;
         j->at++;
         j->at_off = 0;
     }
 }
 
+/* A disk fails a whole request for one bad sector, so the job repeats it in smaller parts until it has found the page. */
 static void job_got(struct disk_io *io, int64_t result)
 {
     struct job *j = container_of(io, struct job, io);
     if (raft__submitted(j->log)) return;
-    size_t at = j->at;
-    uint32_t off = j->at_off;
-    if (result >= 0) job_copy(j, (uint32_t)((uint64_t)result / PAGE_BYTES));
-    if (!j->err && j->at == at && j->at_off == off) {      /* an error, or the file is shorter than it was */
-        j->err = QE_CORRUPT;
-        j->bad_seg = j->v[j->at].seg;
-    }
+    struct seg *s = raft__seg_at(j->log, j->v[j->at].seg);
+    if (result >= PAGE_BYTES)
+        job_copy(j, (uint32_t)((uint64_t)result / PAGE_BYTES));
+    else if (result >= 0 || result == -ENOENT || !raft__seg_readable(s))
+        job_damaged(j, UINT32_MAX);
+    else if (io->n > PAGE_BYTES)
+        j->narrow = io->n > NARROW_PAGES * PAGE_BYTES ? NARROW_PAGES : 1;
+    else
+        job_damaged(j, j->page0 + 1);
     job_step(j);
 }
 
@@ -123,10 +135,10 @@ static void job_step(struct job *j)
         end = max_u64(end, raft__stream_pages((uint64_t)j->v[i].pos + j->v[i].len));
     }
     j->page0 = (uint32_t)page0;
-    uint32_t n = (uint32_t)min_u64(end - page0, SPAN_PAGES_MAX);
+    uint32_t n = (uint32_t)min_u64(end - page0, j->narrow ? j->narrow : SPAN_PAGES_MAX);
     raft__pages_reserve(&j->mem, n);
     j->io = (struct disk_io){.op = DISK_READ, .lane = DISK_LANE_READ, .off = page0 * PAGE_BYTES, .p = j->mem.p,
-                             .n = n * PAGE_BYTES, .uncached = j->verify, .done = job_got};
+                             .n = n * PAGE_BYTES, .uncached = j->verify || j->narrow, .done = job_got};
     j->disk_bytes += j->io.n;
     raft__seg_name(j->io.name, s->kind, s->no);
     raft__store_submit(j->log, s->store, &j->io, &j->mem);
@@ -255,6 +267,10 @@ static void read_done(struct job *j)
 {
     struct log_read *r = j->user;
     int err = j->err;
+    if (err == QE_CORRUPT) {
+        uint32_t intact = (uint32_t)(j->v[j->at].to - r->p) + j->at_off;
+        r->run = intact ? intact : j->bad_len;
+    }
     raft__job_free(j);
     r->done(r, err);
 }

@@ -33,7 +33,7 @@ void node__restored(struct node *n, uint64_t index)
 {
     memset(n->digests, 0, sizeof n->digests);
     n->doubt.index = 0;
-    node__linger_forget(n);
+    data_state_replaced(n->data);
     if (n->cfg.watch) n->cfg.watch->restored(n->cfg.watch->arg, index, n->sm.digest(n->sm.arg));
 }
 
@@ -115,10 +115,10 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
     }
     if (up->flags & RAFT_UP_CONFIG) node__members_append(n, up);
     if (up->flags & RAFT_UP_HARD) log_set_hard(n->log, &up->hard);
-    if (up->flags & RAFT_UP_HARD) node__surplus_standing(n, up->hard.standing);
+    if (up->flags & RAFT_UP_HARD) data_set_standing(n->data, up->hard.standing);
     for (uint32_t i = 0; i < up->nmsgs; i++) {
         struct raft_msg *m = &up->msgs[i];
-        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(node__own_room(n));
+        if (m->type == RAFT_MSG_APPEND_RESP) m->commit = raft_room_encode(data_own_room(n->data));
         node__send(n, m);
     }
     if (up->flags & RAFT_UP_COMMIT) {
@@ -152,7 +152,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
         n->leader = up->leader;
     }
     if (flags & RAFT_UP_MEMBERS) node__peers_fit(n);
-    if (flags & RAFT_UP_MEMBERS) node__refill_wake(n);
+    if (flags & RAFT_UP_MEMBERS) data_members_changed(n->data);
     if (flags & RAFT_UP_INSTALL && !keep_suffix) n->change_lost = n->commit + 1;
     if (flags & RAFT_UP_INSTALL) node__snap_install(n, keep_suffix);
     if (flags & RAFT_UP_IGNORE_SNAPSHOT) node__snap_ignore(n);
@@ -398,9 +398,6 @@ static void slow_fired(struct timer *t)
     if (n->dead) return;
     uint64_t now = clock_now(n->clock);
     node__snap_timeouts(n, now);
-    node__fetch_timeouts(n, now);
-    node__mend_again(n, now);
-    node__repair_summary(n, now);
 }
 
 /* ---- the log's reports ---- */
@@ -433,16 +430,20 @@ static void log_trimmed(void *arg, uint64_t first)
     ev.index = first;
     if (!n->core) return;
     node__step(n, &ev);
-    node__surplus_trimmed(n);
+    data_log_trimmed(n->data);
 }
 
 static void log_live_ranges(void *arg, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
 {
     struct node *n = arg;
-    if (!node__linger_ranges(n, index, emit, ctx)) n->sm.live_ranges(n->sm.arg, index, emit, ctx);
+    if (!data_linger_ranges(n->data, index, emit, ctx)) n->sm.live_ranges(n->sm.arg, index, emit, ctx);
 }
 
-static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len) { node__mend(arg, index, off, len); }
+static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct node *n = arg;
+    data_damaged(n->data, (struct node_range){index, off, len});
+}
 
 static void log_starved(void *arg)
 {
@@ -454,7 +455,7 @@ static void log_starved(void *arg)
 static void log_stores_changed(void *arg)
 {
     struct node *n = arg;
-    if (!n->dead) node__refill_begin(n, 0);
+    if (!n->dead) data_refill(n->data, 0);
 }
 
 /* ---- creation ---- */
@@ -465,6 +466,8 @@ static void set_defaults(struct node_config *c)
     if (!c->election_ms) c->election_ms = 300;
     if (!c->checkpoint_bytes) c->checkpoint_bytes = 64 * MIB;
     if (!c->inflight_bytes) c->inflight_bytes = NODE_INFLIGHT_BYTES;
+    if (!c->scrub.interval_s) c->scrub.interval_s = 7 * 24 * 3600;
+    if (!c->scrub.rate) c->scrub.rate = 32 * MIB;
     if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
     if (!c->log.segment_bytes) c->log.segment_bytes = 16 * MIB;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
@@ -547,8 +550,6 @@ static void init_reads_and_timers(struct node *n)
     list_init(&n->reads_new);
     list_init(&n->reads_asked);
     list_init(&n->reads_ready);
-    list_init(&n->fetches);
-    node__forward_init(n);
     n->tick = (struct timer){.fire = tick_fired, .arg = n};
     n->turn = (struct timer){.fire = turn_fired, .arg = n};
     n->slow = (struct timer){.fire = slow_fired, .arg = n};
@@ -577,7 +578,6 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     set_defaults(&n->cfg);
     n->members_applied = node__first_members(n);
     prng_seed(&n->rng, config->seed);
-    n->fetch_id = hash_mix(config->seed); /* answers to what an earlier life asked for may still come */
     init_reads_and_timers(n);
     node__relay_init(n);
     n->cfg.log.cb = (struct log_callbacks){.arg = n,
@@ -594,8 +594,10 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     *out = n; /* restore_end() reports live payload through the caller's pointer */
     struct log_recovered rec;
     int err = log_open(disk, clock, &n->cfg.log, &n->log, &rec, why);
+    if (!err) node__data_init(n);
     if (!err) err = restore_checkpoint(n, why);
     if (err) {
+        data_free(n->data);
         if (n->log) log_close(n->log);
         free(n);
         *out = NULL;
@@ -605,10 +607,8 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     else if (n->cluster_id) log_set_identity(n->log, n->cluster_id); /* it ended right after its first snapshot */
     n->damaged = rec.damaged;
     if (rec.raft.hard.standing == RAFT_UNFORMED) await_others(n);
-    node__holding_init(n);
-    node__surplus_init(n);
-    node__surplus_standing(n, rec.raft.hard.standing);
     n->core = make_core(n, &rec.raft);
+    data_attach(n->data, n->core, rec.raft.hard.standing);
     bool stray = raft_members_now(n->core)->n == 0;
     if (stray && !n->cfg.join && n->cfg.nmembers == 0) {
         static const char text[] = "this data directory has no member list yet: list the members with --cluster, or use --join "
@@ -622,10 +622,9 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     if (stray)
         trace_info(n->trace, "node %llu: not a member yet; waiting to be added with: quorumfs member add %llu=%s -C ...",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->cfg.id, node__own_addr(n));
-    node__scrub_init(n);
     struct raft_event ev = event(n, RAFT_EV_START);
     node__step(n, &ev);
-    node__refill_start(n);
+    data_start(n->data);
     node_check_space(n); /* It may lead, and admit data by its own report, before the first second is over. */
     return 0;
 }
@@ -639,15 +638,9 @@ void node_free(struct node *n)
     clock_disarm(n->clock, &n->slow);
     node__ckpt_abort(n);
     node__snap_in_abort(n);
-    node__fetch_stop(n);
-    node__forward_free(n);
-    node__refill_free(n);
-    node__holding_free(n);
-    node__linger_forget(n);
-    node__surplus_free(n);
-    node__scrub_free(n);
     node__peers_stop(n);
     node__relay_free(n);
+    data_free(n->data);
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);
     buf_free(&n->out);
@@ -703,11 +696,11 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta) { log_live_add
 bool node_disk_full(const struct node *n, uint64_t bytes)
 {
     uint64_t proposed = min_u64(n->inflight_bytes, bytes); /* raft_room() has counted them */
-    return node__own_room(n) < bytes || raft_room(n->core) < bytes - proposed;
+    return data_own_room(n->data) < bytes || raft_room(n->core) < bytes - proposed;
 }
 
 /* The log tells half of what is there, for large entries that come at once. */
-uint64_t node_room(const struct node *n) { return 2 * min_u64(node__own_room(n), raft_room(n->core)); }
+uint64_t node_room(const struct node *n) { return 2 * min_u64(data_own_room(n->data), raft_room(n->core)); }
 
 uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
 
@@ -730,7 +723,6 @@ void node_status(struct node *n, struct node_status *out)
                                 .checkpoint_index = n->ckpt_index,
                                 .snapshots_sent = n->snapshots_sent,
                                 .snapshots_installed = n->snapshots_installed,
-                                .repairs = n->repairs,
                                 .relayed_bytes = n->relay.bytes,
                                 .relay_exclusions = n->relay.exclusions,
                                 .damaged = n->damaged};
@@ -742,8 +734,7 @@ void node_status(struct node *n, struct node_status *out)
     out->disk_avail = space.avail;
     out->ndisks = log_disks(n->log, &out->disks);
     node__snap_status(n, out);
-    node__refill_status(n, out);
-    node__scrub_status(n, out);
+    data_status(n->data, out);
     node__health_status(n, out);
     for (uint32_t i = 0; i < n->npeers; i++) out->peers_connected += n->peers[i].up && n->peers[i].is_member;
 }

@@ -1,5 +1,6 @@
 /* node_health.c - moves leadership away from a full disk or a witness, and finds the conditions that make operations
  * hang. */
+#include "raft/log/drop.h"
 #include "raft/node/node_priv.h"
 
 #define HAND_OVER_RETRY_NS (10 * NS_PER_S)
@@ -24,7 +25,7 @@ static void hand_over_to(struct node *n, uint64_t heir)
 bool node_hand_over(struct node *n)
 {
     struct raft_status status;
-    uint64_t own = node__own_room(n);
+    uint64_t own = data_own_room(n->data);
     if (n->dead || n->role != RAFT_LEADER) return false;
     raft_status(n->core, &status);
     if (status.transferee) return true;
@@ -63,7 +64,7 @@ static void hand_over_from_witness(struct node *n)
 
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes)
 {
-    return (id == n->cfg.id ? node__own_room(n) : raft_follower_room(n->core, id)) < bytes;
+    return (id == n->cfg.id ? data_own_room(n->data) : raft_follower_room(n->core, id)) < bytes;
 }
 
 bool node_awaits_store(const struct node *n) { return log_awaits_store(n->log); }
@@ -105,17 +106,9 @@ static bool follower_reclaims(struct node *n)
 bool node_reclaiming(struct node *n, uint64_t promised)
 {
     uint64_t needed = promised + n->cfg.log.tight_bytes;
-    bool short_here = node__own_room(n) < needed, short_there = raft_room(n->core) < needed;
+    bool short_here = data_own_room(n->data) < needed, short_there = raft_room(n->core) < needed;
     if (short_here && !log_reclaiming(n->log)) return false;
     return short_there ? follower_reclaims(n) : short_here;
-}
-
-/* The refill's figure covers data outside bands, and is updated less often. */
-static uint64_t count_lost(struct node *n)
-{
-    if (n->report.lost_bytes) node__holding_recount(n);
-    uint64_t in_bands = node__holding_lost(n);
-    return in_bands ? in_bands : min_u64(n->refill.last.lost_bytes, n->refill.missing);
 }
 
 static void update_report(struct node *n)
@@ -127,13 +120,9 @@ static void update_report(struct node *n)
     n->report.disk_bytes = space.total / max_u64(n->cfg.log.sharers, 1);
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
-    if (node__has_bands(n)) n->report.capacity -= min_u64(n->report.capacity, log_closed_to_moves(n->log));
+    if (data_has_bands(n->data)) n->report.capacity -= min_u64(n->report.capacity, log_closed_to_moves(n->log));
     n->report.degraded = space.degraded;
-    n->report.lost_bytes = count_lost(n);
-    bool has_data = n->refill.filled && !(n->refill.missing && log_awaits_store(n->log));
-    bool lags = behind_ns(n, clock_now(n->clock)) >= COMPLETE_LAG_NS;
-    n->report.disowns = node__holding_disowns(n, lags);
-    n->report.complete = has_data && !node_installing(n) && !lags && !n->report.disowns && !raft_forsaken(n->core);
+    data_update_report(n->data, behind_ns(n, clock_now(n->clock)) >= COMPLETE_LAG_NS);
 }
 
 void node_check_space(struct node *n)
@@ -147,7 +136,7 @@ void node_check_space(struct node *n)
     update_report(n);
     node__report_send(n);
     node__ckpt_cover(n);
-    if (n->refill.phase == REFILL_DONE && !n->in.active) log_lacks_nothing(n->log);
+    if (data_lacks_nothing(n->data)) log_lacks_nothing(n->log);
     if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
     if (n->role == RAFT_LEADER && n->cfg.witness && !n->dead) hand_over_from_witness(n);
 }

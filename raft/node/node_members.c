@@ -381,7 +381,7 @@ int64_t node_change(struct node *n, const struct node_change *change, struct buf
     int64_t err = edit(&want, change, why);
     if (err) return err;
     /* Otherwise a dead member could never be removed once every other one waits for data that only it may have. */
-    bool gives_up = change->what == NODE_CHANGE_REMOVE && node__refill_waits_only_for(n, change->id);
+    bool gives_up = change->what == NODE_CHANGE_REMOVE && data_waits_only_for(n->data, change->id);
     if (gives_up) node__step(n, &(struct raft_event){.kind = RAFT_EV_FILLED, .now = clock_now(n->clock), .ok = true});
     enum raft_verdict v = propose(n, &want, false, &who, &index);
     if (gives_up) node__step(n, &(struct raft_event){.kind = RAFT_EV_FILLED, .now = clock_now(n->clock)});

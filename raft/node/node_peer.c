@@ -154,7 +154,7 @@ static void out_acked(struct peer *p, struct slice payload)
                (unsigned long long)p->member.id);
     tell_core(n, p->member.id, RAFT_EV_PEER_UP);
     node__snap_peer_up(n);
-    node__refill_wake(n);
+    data_members_changed(n->data);
 }
 
 static void out_frame(struct conn *c, uint8_t type, struct slice payload)
@@ -172,7 +172,7 @@ static void out_frame(struct conn *c, uint8_t type, struct slice payload)
     if (type == RAFT_FRAME_SNAPSHOT_ACK)
         node__snap_acked(n, p, payload);
     else if (type == RAFT_FRAME_FETCH_RESP)
-        node__fetch_resp(n, p, payload);
+        data_fetch_replied(n->data, p->member.id, payload);
     else
         conn_close(c);
 }
@@ -198,7 +198,7 @@ static void out_closed(struct conn *c, int err)
     if (!was_up && p->addrs[!p->dialled][0]) p->dialled = !p->dialled;
     if (!was_up) return;
     node__snap_stop(n, p, true);
-    node__fetch_peer_down(n, p->member.id);
+    data_peer_down(n->data, p->member.id);
     tell_core(n, p->member.id, RAFT_EV_PEER_DOWN);
 }
 
@@ -253,7 +253,7 @@ static void retire(struct peer *p)
     node__relay_disconnect(p, true);
     node__relay_bypass(p);
     p->up = p->used = p->is_member = false;
-    if (!n->dead) node__fetch_peer_down(n, id);
+    if (!n->dead) data_peer_down(n->data, id);
 }
 
 /* A member by the configuration in effect. It may be at `other`, too, unless that is ""; then it may be where it says that
@@ -348,7 +348,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         node__snap_frame(p->node, p, payload);
         break;
     case RAFT_FRAME_FETCH:
-        node__fetch_frame(p->node, c, payload);
+        data_fetch_requested(p->node->data, p->member.id, c, payload);
         break;
     case RAFT_FRAME_ADVANCE:
         node__ckpt_advance(p->node, payload);
@@ -363,7 +363,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         node__report_received(p, payload);
         break;
     case RAFT_FRAME_CLAIMS:
-        node__claims_received(p->node, p->member.id, payload);
+        data_claims_received(p->node->data, p->member.id, payload);
         break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);

@@ -4,18 +4,13 @@
 
 #include <stdlib.h>
 
-#include "raft/data/forward.h"
-#include "raft/data/holding.h"
-#include "raft/data/linger.h"
-#include "raft/data/refill.h"
+#include "raft/data/data.h"
 #include "raft/node/relay.h"
-#include "raft/data/scrub.h"
 #include "raft/node/thrift.h"
-#include "raft/data/surplus.h"
 #include "raft/raft.h"
 
 #define NODE_WIRE_VERSION 8u            /* HELLO_ACK adds one for each level in use above LEVEL_0_1, so older nodes refuse it */
-#define NODE_PEERS (2 * RAFT_PEERS_MAX)  /* members, and guests: nodes whose configuration this node does not share */
+#define NODE_PEERS DATA_PEERS           /* members, and guests: nodes whose configuration this node does not share */
 #define NODE_DEFERRED_MAX 64            /* messages that wait for entries from disk, per peer */
 #define NODE_INFLIGHT_BYTES (32u * MIB) /* proposed and not applied, at the leader */
 #define NODE_INFLIGHT_ENTRIES 1024u
@@ -28,19 +23,6 @@
 #define SNAP_WINDOW 4u                  /* blocks under way to one follower */
 #define SNAP_RETRY_NS (1 * NS_PER_S)
 #define SNAP_MOVING_NS (20 * NS_PER_S)  /* the same, while bytes are on their way: a block on a line of 128 kbit/s */
-#define PULL_WINDOW 64u                 /* payload ranges under way from the leader while a snapshot is installed */
-#define PULL_BYTES  (4u * MIB)          /* and their bytes, unless it is one range */
-#define PULL_RETRY_NS (1 * NS_PER_S)    /* ranges that a silent member may have are asked for again; twice as late each time, */
-#define PULL_RETRY_NS_MAX (16 * NS_PER_S)   /* up to this, or as soon as somebody connects */
-#define LOST_RETRY_NS (3600 * NS_PER_S) /* the longest interval between requests for a lost range */
-#define FETCH_TIMEOUT_NS (2 * NS_PER_S)
-#define FETCH_WAIT_NS (10 * NS_PER_S)   /* for a member that is gone, where nothing is committed meanwhile */
-#define FETCH_NS_A_BYTE  (2 * NS_PER_US) /* and for what was asked of the peer and has not come: a line of 4 Mbit/s */
-#define MEND_AGAIN_NS (600 * NS_PER_S) /* damage that nobody could be asked about, or that there was no space to mend */
-#define FETCH_AVOID_NS (60 * NS_PER_S)
-#define REPAIR_SUMMARY_NS (10 * NS_PER_S)
-#define FETCH_BYTES_MAX (8u * MIB)
-#define FETCH_HALVES_MIN 256u           /* ranges that nobody has as a whole are halved down to this */
 
 struct peer;
 
@@ -98,29 +80,6 @@ struct peer {
     uint64_t report_until;              /* when `report` is out of date */
 };
 
-/* Payload asked from a peer: for a repair, or while a snapshot is installed. */
-struct fetch {
-    struct list link;                   /* node.fetches */
-    struct node *node;
-    uint64_t id, index;
-    uint32_t off, n;
-    uint32_t tried;                     /* bit per peer place */
-    uint64_t lacks[NODE_PEERS];         /* who has answered that it has not all of it */
-    uint32_t nlacks;
-    bool partly;                        /* one that answered may have a part: to be asked for in halves */
-    bool dead;                          /* one that answered knows that all of it has been deleted */
-    uint64_t first;                     /* asked first, and what it calls dead is; 0: nobody is preferred */
-    uint64_t holders[RAFT_PEERS_MAX];   /* of `first`, a leader that has lost it: who else is a member */
-    uint32_t nholders;
-    bool holders_told;
-    uint64_t settled;                   /* the band's settled generation when the fetch began, or 0 */
-    bool moved;                         /* one that answered knows a later one, so the denials prove nothing */
-    uint64_t at_peer;
-    uint64_t deadline;
-    void (*done)(struct fetch *f, int err, struct slice bytes);
-    void *arg;
-};
-
 /* A snapshot that is coming in: blocks, then the payload that cannot be left to the refill, then the switch. */
 struct snap_in {
     bool active;
@@ -134,18 +93,16 @@ struct snap_in {
     bool pulling, installing;
     struct ranges ranges;               /* to be pulled; those before range_at were asked for */
     size_t range_at;
-    struct ranges halves;               /* of those that nobody had as a whole; asked for first, lest there are very many */
-    uint32_t pulls, pull_bytes;         /* fetches and stores under way, of so many bytes */
     uint64_t gone;
     struct ranges later, lost;          /* nobody who answered has them, and some did not; or all did */
     uint64_t retry_at, retry_ns;        /* when `later` is asked for again, 0: not yet; how long that was put off */
-    struct silent_members silent;
+    struct repair_tally tally;
     uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */
     uint64_t settled_bytes; /* the part of deferred_bytes that is in settled bands */
     uint64_t older_bytes;               /* while planning: live data that is left before the newest, which cannot wait */
     struct band band;                   /* see incoming_band() */
     bool defers;
-    bool told_silent, asking;           /* the log says so; inside pull_more() */
+    bool told_silent;                   /* the log says so */
     struct raft_members members;        /* n 0: it tells none */
 };
 
@@ -221,29 +178,18 @@ struct node {
     struct {
         uint64_t bytes, since;                  /* file data that clients have asked for since the last report */
     } reads;
-    struct {
-        uint64_t until, ranges, bytes;          /* repairs are counted instead of logged until then; 0: the next is logged */
-    } repair_log;
 
-    struct refill refill;
-    struct holding holding;
-    struct surplus surplus;
-    struct forwarding forwarding;
-    struct linger linger;
-    struct scrub scrub;
+    struct node_data *data;
     struct relay relay;
     struct snap_in in;
     uint64_t in_pause_until, in_pause_ns;   /* none is begun before; how long that was for want of space */
     uint64_t in_lacks;                  /* so much space was missing */
     uint64_t in_wanted, in_wanted_from; /* index of one that came when none could be begun, 0: none; and its sender */
-    struct list fetches;
-    uint64_t fetch_id;
-    uint64_t mend_at;                   /* when compaction tries damaged segments again; 0: not */
     uint64_t refused, refused_until;    /* that node was refused and will come again: until then it is not said once more */
 
     struct node_digest digests[NODE_DIGESTS];   /* our own, of the last indexes */
     struct node_digest doubt;           /* the leader's, which is not ours; index 0: there is none */
-    uint64_t snapshots_sent, snapshots_installed, repairs;
+    uint64_t snapshots_sent, snapshots_installed;
     bool damaged;
 };
 
@@ -308,24 +254,9 @@ void node__snap_ignore(struct node *n);
 void node__snap_peer_up(struct node *n);
 void node__snap_status(const struct node *n, struct node_status *out);
 void node__snap_timeouts(struct node *n, uint64_t now);
-/* node_fetch.c */
-void node__fetch(struct node *n, uint64_t first, uint64_t index, uint32_t off, uint32_t len,
-                 void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
-/* Asks the least busy member first; with `spare_leader`, the leader only if no other one answers. */
-void node__fetch_spread(struct node *n, struct node_range range, bool spare_leader,
-                        void (*done)(struct fetch *f, int err, struct slice bytes), void *arg);
-/* Reads the range in two parts, after a fetch that ended with `partly`. */
-void node__read_halves(struct node *n, struct log_read *want);
-void node__fetch_frame(struct node *n, struct conn *c, struct slice payload);
-void node__fetch_resp(struct node *n, struct peer *p, struct slice payload);
-void node__fetch_peer_down(struct node *n, uint64_t id);
-void node__fetch_timeouts(struct node *n, uint64_t now);
-void node__fetch_stop(struct node *n);
-void node__mend(struct node *n, uint64_t index, uint32_t off, uint32_t len);    /* damaged payload, from a peer */
-void node__mend_again(struct node *n, uint64_t now);
-void node__repair_summary(struct node *n, uint64_t now);
-/* Who may have the range of a fetch that ended with -ENOTCONN and has not said; no more than max of them. */
-uint32_t node__fetch_silent(const struct fetch *f, uint64_t *ids, uint32_t max);
+
+/* node_data.c */
+void node__data_init(struct node *n);
 
 /* node_health.c */
 void node__health_status(struct node *n, struct node_status *out);

@@ -42,7 +42,7 @@ void node__report_received(struct peer *p, struct slice payload)
         memcpy((uint8_t *)&p->report + fields[i], &value, sizeof value);
     }
     p->report_until = clock_now(p->node->clock) + REPORT_VALID_NS;
-    if (p->report.disowns) node__claims_void(p->node, p->member.id);
+    if (p->report.disowns) data_claims_void(p->node->data, p->member.id);
 }
 
 const struct node_report *node_member_report(struct node *n, uint64_t id)

@@ -31,11 +31,13 @@ static void ack_to(struct node *n, uint64_t from, uint64_t index, uint32_t next,
     conn_send(p->in, RAFT_FRAME_SNAPSHOT_ACK, &v, 1);
 }
 
-static void in_reset(struct snap_in *in)
+static void in_reset(struct node *n)
 {
-    struct ranges *all[] = {&in->ranges, &in->halves, &in->later, &in->lost};
-    for (int i = 0; i < 4; i++) free(all[i]->v);
-    *in = (struct snap_in){.pulls = in->pulls, .pull_bytes = in->pull_bytes}; /* fetches under way find the snapshot gone */
+    repair_cancel(data_repairs(n->data), REPAIR_INSTALL);
+    free(n->in.ranges.v);
+    free(n->in.later.v);
+    free(n->in.lost.v);
+    n->in = (struct snap_in){0};
 }
 
 void node__snap_in_abort(struct node *n)
@@ -43,7 +45,7 @@ void node__snap_in_abort(struct node *n)
     if (!n->in.active || n->in.installing) return;
     if (n->in.ckpt) log_ckpt_abort(n->in.ckpt);
     n->sm.restore_cancel(n->sm.arg);
-    in_reset(&n->in);
+    in_reset(n);
 }
 
 /* Finds the band of the incoming snapshot that contains the entry. Ranges ascend, so the last one is remembered. */
@@ -66,7 +68,7 @@ static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_
     const struct keeping *k = ctx;
     struct node *n = k->node;
     const struct band *b = incoming_band(n, index);
-    if (!b || !node__can_spare(n, b, true) || n->in.index < n->applied || !node__may_drop(n, n->in.index))
+    if (!b || !data_can_spare(n->data, b, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index))
         k->emit(k->ctx, index, off, len);
 }
 
@@ -117,7 +119,8 @@ static void in_room(void *arg)
  * let go of what makes room. */
 static bool in_can_begin(const struct node *n)
 {
-    return !n->ckpt && !n->in.pulls && log_ckpt_ready(n->log) && !(log_tight(n->log) && log_trimming(n->log));
+    return !n->ckpt && repair_idle(data_repairs(n->data), REPAIR_INSTALL) && log_ckpt_ready(n->log) &&
+           !(log_tight(n->log) && log_trimming(n->log));
 }
 
 /* One that came too early is asked for again as soon as it can begin. */
@@ -160,46 +163,17 @@ static void all_pulled(struct node *n)
     if (n->in.gone)
         trace_info(n->trace, "node %llu: snapshot %llu: %llu ranges were already deleted on the leader",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->in.index, (unsigned long long)n->in.gone);
-    node__ranges_join(&n->in.lost);
+    data_ranges_join(&n->in.lost);
     struct raft_event ev = {
         .kind = RAFT_EV_SNAPSHOT_RECEIVED, .now = clock_now(n->clock), .index = n->in.index, .term = n->in.term};
     node__step(n, &ev);
-}
-
-struct pull {
-    struct node *node;
-    uint64_t snapshot;
-    uint32_t n;
-    struct log_store store;
-};
-
-static void pull_end(struct pull *pl)
-{
-    struct node *n = pl->node;
-    bool ours = n->in.active && n->in.index == pl->snapshot;
-    n->in.pulls--;
-    n->in.pull_bytes -= pl->n;
-    free(pl);
-    if (ours) pull_more(n);
-    if (n->in_wanted) node__wake(n);
-}
-
-static void pull_stored(struct log_store *s, int err)
-{
-    struct pull *pl = s->arg;
-    struct node *n = pl->node;
-    if (err && n->in.active && n->in.index == pl->snapshot) {
-        make_room(n);
-        in_failed(n);
-    }
-    pull_end(pl);
 }
 
 /* What is not here is to be pulled. */
 static void want_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct node *n = ctx;
-    if (!log_has(n->log, index, off, len)) node__ranges_push(&n->in.ranges, index, off, len);
+    if (!log_has(n->log, index, off, len)) data_ranges_push(&n->in.ranges, index, off, len);
 }
 
 /* May the data be fetched after the switch? Only if no leader will take this node for a complete copy meanwhile. Leaders of
@@ -246,70 +220,40 @@ static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     }
 }
 
-static void want_part(struct node *n, const struct fetch *f, uint32_t off, uint32_t len)
+static bool is_absent(void *arg, struct node_range range)
 {
-    if (len && !log_has(n->log, f->index, off, len)) node__ranges_push(&n->in.halves, f->index, off, len);
+    struct node *n = arg;
+    return !log_has(n->log, range.index, range.off, range.n);
 }
 
-/* What is gone at the leader is dead in its newer state. That may be a part of the range only: the others are wanted. */
-static bool pull_rest(struct node *n, const struct fetch *f, struct slice told)
+static void pulled(void *arg, const struct repair_result *result)
 {
-    struct reader r = reader_of(told);
-    uint32_t gone = get_u32(&r), here = get_u32(&r);
-    if (!reader_done(&r) || gone > f->n || here > f->n - gone || here == f->n || gone + here == 0) return false;
-    n->in.gone++;
-    uint32_t rest = f->n - gone - here;
-    want_part(n, f, f->off + gone + here, rest);
-    want_part(n, f, f->off + gone, here);
-    return true;
+    struct node *n = arg;
+    struct node_range range = result->part.range;
+    repair_tally_add(&n->in.tally, result);
+    n->in.gone += result->outcome == REPAIR_OBSOLETE;
+    if (result->outcome == REPAIR_LOST) data_ranges_add(&n->in.lost, range.index, range.off, range.n);
+    if (result->outcome == REPAIR_WAITING) data_ranges_add(&n->in.later, range.index, range.off, range.n);
+    if (result->outcome != REPAIR_NO_SPACE) return;
+    make_room(n);
+    in_failed(n);
 }
 
-/* Nobody gave it. It is lost, and the install goes on without it, only where every member has said that it lacks it. */
-static void not_pulled(struct node *n, const struct fetch *f, int err)
+static void pull_progressed(void *arg)
 {
-    if (f->partly) {
-        want_part(n, f, f->off + f->n / 2, f->n - f->n / 2);
-        want_part(n, f, f->off, f->n / 2);
-    } else if (err == QE_GONE) {
-        node__ranges_add(&n->in.lost, f->index, f->off, f->n);
-    } else {
-        node__silent_add(&n->in.silent, f);
-        node__ranges_add(&n->in.later, f->index, f->off, f->n);
-    }
-}
-
-static void pulled(struct fetch *f, int err, struct slice bytes)
-{
-    struct pull *pl = f->arg;
-    struct node *n = pl->node;
-    if (!n->in.active || n->in.index != pl->snapshot) {
-        pull_end(pl);
-        return;
-    }
-    if (err == -ESTALE || (err == QE_GONE && pull_rest(n, f, bytes))) { /* -ESTALE: its band has settled since */
-        pull_end(pl);
-        return;
-    }
-    if (err) {
-        not_pulled(n, f, err);
-        pull_end(pl);
-        return;
-    }
-    struct blob *copy = blob_new(bytes.n);
-    memcpy(copy->p, bytes.p, bytes.n);
-    pl->store = (struct log_store){.index = f->index, .off = f->off, .data = copy, .done = pull_stored, .arg = pl};
-    log_store(n->log, &pl->store);
-    blob_unref(copy);
+    struct node *n = arg;
+    pull_more(n);
+    if (n->in_wanted) node__wake(n);
 }
 
 /* Some members have not said whether they have what the others lack: they are asked again in a while. */
 static void pull_later(struct node *n)
 {
     struct snap_in *in = &n->in;
-    node__ranges_join(&in->later);
-    if (!in->told_silent) node__silent_warn(n, &in->silent, node__ranges_bytes(&in->later));
+    data_ranges_join(&in->later);
+    if (!in->told_silent) repair_tally_warn(&in->tally, &n->cfg);
     in->told_silent = true;
-    in->retry_ns = in->retry_ns ? min_u64(2 * in->retry_ns, PULL_RETRY_NS_MAX) : PULL_RETRY_NS;
+    in->retry_ns = repair_backoff(in->retry_ns, false);
     in->retry_at = clock_now(n->clock) + in->retry_ns;
     node__slow_at(n, in->retry_at);
 }
@@ -319,10 +263,7 @@ void node__snap_status(const struct node *n, struct node_status *out)
     const struct snap_in *in = &n->in;
     if (in->active || clock_now(n->clock) < n->in_pause_until) out->lacks_bytes = n->in_lacks;
     if (in->active) out->snapshot_blocks_left = (uint32_t)max_u64(in->blocks - in->next, 1);
-    if (!in->active || !in->retry_at) return;
-    out->nwaits = in->silent.n;
-    memcpy(out->waits_for, in->silent.ids, sizeof out->waits_for);
-    out->waits_bytes = node__ranges_bytes(&in->later);
+    if (in->active && in->retry_at) repair_tally_status(&in->tally, out);
 }
 
 /* It may be one that is waited for. */
@@ -339,7 +280,7 @@ static void pull_again(struct node *n)
 {
     struct snap_in *in = &n->in;
     in->retry_at = 0;
-    in->silent.n = 0;
+    in->tally = (struct repair_tally){0};
     in->range_at = in->ranges.n = 0;
     for (size_t i = 0; i < in->later.n; i++) want_range(n, in->later.v[i].index, in->later.v[i].off, in->later.v[i].n);
     in->later.n = 0;
@@ -349,27 +290,14 @@ static void pull_again(struct node *n)
 static void pull_more(struct node *n)
 {
     struct snap_in *in = &n->in;
-    if (!in->pulling || in->retry_at || in->asking) return;
-    in->asking = true; /* a fetch may end at once, and not one inside the other */
-    while ((in->halves.n || in->range_at < in->ranges.n) && in->pulls < PULL_WINDOW) {
-        bool half = in->halves.n > 0;
-        struct node_range r = half ? in->halves.v[in->halves.n - 1] : in->ranges.v[in->range_at];
-        if (in->pulls && in->pull_bytes + r.n > PULL_BYTES) break;
-        if (half)
-            in->halves.n--;
-        else
-            in->range_at++;
-        struct pull *pl = xcalloc(1, sizeof *pl);
-        pl->node = n;
-        pl->snapshot = in->index;
-        pl->n = r.n;
-        in->pulls++;
-        in->pull_bytes += r.n;
-        node__fetch(n, in->from, r.index, r.off, r.n, pulled, pl);
-        if (!in->active) return;
+    struct repair_queue *queue = data_repairs(n->data);
+    if (!in->pulling || in->retry_at) return;
+    for (; in->range_at < in->ranges.n; in->range_at++) {
+        struct node_range range = in->ranges.v[in->range_at];
+        if (!repair_has_room(queue, REPAIR_INSTALL, range.n)) return;
+        repair_submit(queue, (struct repair_request){.cause = REPAIR_INSTALL, .range = range, .leader = in->from});
     }
-    in->asking = false;
-    if (in->halves.n || in->range_at < in->ranges.n || in->pulls) return;
+    if (!repair_idle(queue, REPAIR_INSTALL)) return;
     if (in->later.n) {
         pull_later(n);
     } else {
@@ -382,7 +310,7 @@ static void pull_more(struct node *n)
  * them to other members. */
 static bool has_space(struct node *n)
 {
-    uint64_t bytes = node__ranges_bytes(&n->in.ranges) + n->in.deferred_bytes - n->in.settled_bytes;
+    uint64_t bytes = data_ranges_bytes(&n->in.ranges) + n->in.deferred_bytes - n->in.settled_bytes;
     uint64_t lacks = log_lacks(n->log, bytes, n->in.ranges.n + n->in.deferred_ranges);
     if (lacks < n->in_lacks) n->in_pause_ns = 0; /* there comes space */
     n->in_lacks = lacks;
@@ -432,6 +360,7 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
         return;
     }
     in->pulling = true;
+    repair_set_client(data_repairs(n->data), REPAIR_INSTALL, (struct repair_client){n, is_absent, pulled, pull_progressed});
     trace_info(n->trace, "node %llu: snapshot %llu: %zu payload ranges to pull", (unsigned long long)n->cfg.id,
                (unsigned long long)in->index, in->ranges.n);
 }
@@ -483,7 +412,7 @@ void node__snap_frame(struct node *n, struct peer *p, struct slice payload)
     in_block(n, block, bytes);
     if (!n->in.active || n->in.blocked) return;
     ack_to(n, m.from, m.index, n->in.next, false);
-    if (n->in.pulling && n->in.pulls == 0 && n->in.range_at == 0) pull_more(n);
+    pull_more(n);
 }
 
 /* No space for it: the old state stays, and the leader begins anew. */
@@ -493,7 +422,7 @@ static void install_gave_up(struct node *n)
     in_pause(n);
     n->in.installing = false;
     n->sm.restore_cancel(n->sm.arg);
-    in_reset(&n->in);
+    in_reset(n);
     struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_INSTALLED, .now = clock_now(n->clock)};
     node__step(n, &ev);
     node__wake(n);
@@ -505,7 +434,7 @@ static void tell_lost(struct node *n)
     trace_error(n->trace,
                 "node %llu: no reachable member has %llu bytes of file data (entry %llu, offset %u); snapshot installed without "
                 "them",
-                (unsigned long long)n->cfg.id, (unsigned long long)node__ranges_bytes(lost),
+                (unsigned long long)n->cfg.id, (unsigned long long)data_ranges_bytes(lost),
                 (unsigned long long)lost->v[0].index, lost->v[0].off);
     if (n->sm.lost) n->sm.lost(n->sm.arg, lost->v, lost->n);
 }
@@ -524,10 +453,10 @@ static void install_done(void *arg, int err)
         return;
     }
     node__restored(n, n->in.index);
-    node__refill_begin(n, n->in.deferred_bytes); /* before the core acknowledges the snapshot */
+    data_refill(n->data, n->in.deferred_bytes); /* before the core acknowledges the snapshot */
     if (n->in.lost.n) tell_lost(n);
     struct snap_in in = n->in;
-    in_reset(&n->in);
+    in_reset(n);
     if (in.members.n) n->members_applied = in.members;
     n->applied = in.index;
     n->applied_term = in.term;
@@ -567,8 +496,6 @@ void node__snap_ignore(struct node *n)
     node__snap_in_abort(n);
     if (have_durably(n, index)) ack_to(n, from, index, blocks, true); /* else it only came at a bad time */
 }
-
-bool node_installing(const struct node *n) { return n->in.active || clock_now(n->clock) < n->in_pause_until || node__refilling(n); }
 
 /* ---- time ---- */
 

@@ -9,6 +9,7 @@
 
 #include "kv/space/place.h"
 #include "kv/server/server.h"
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/assigner.h"
 #include "sim/check_bands.h"
@@ -256,7 +257,7 @@ static void frees_space_and_forwards(uint64_t seed)
     assert_true(status_of(1).log.moved_bytes < BAND_BYTES / 4);
 
     read_values('v');
-    assert_int_equal(server(1)->node->forwarding.bytes, BAND_BYTES);
+    assert_int_equal(server(1)->node->data->reads.forwarded, BAND_BYTES);
     uint64_t passes = node_scrub(server(1)->node, 0);
     AWAIT(status_of(1).scrub.record.passes == passes);
     assert_int_equal(stored_bytes(1, band), 0);
@@ -266,6 +267,10 @@ static void frees_space_and_forwards(uint64_t seed)
     expect(cas, 0);
     finish();
 }
+
+static void hold_fetch(void *held, struct repair_fetch *fetch) { *(struct repair_fetch **)held = fetch; }
+
+static void ignore_result(void *arg, const struct repair_result *result) {}
 
 static void transaction_reads_what_it_deletes(uint64_t seed)
 {
@@ -278,14 +283,20 @@ static void transaction_reads_what_it_deletes(uint64_t seed)
     new_band('v', "2");
     uint64_t live = status_of(2).log.live_bytes;
     struct request r;
-    struct forwarding *window = &server(1)->node->forwarding;
-    window->request_bytes += 64 * MIB; /* The leader's request waits behind others until the holder has applied. */
+    struct node_data *leader = server(1)->node->data;
+    struct repair_fetch *held = NULL; /* The leader's request waits until the holder has applied. */
+    struct repair_queue *usual = leader->queue;
+    leader->queue =
+        repair_new(leader->log, leader->clock, (struct repair_host){.arg = (void *)&held, .fetch = hold_fetch});
+    repair_set_client(leader->queue, REPAIR_READ, (struct repair_client){.result = ignore_result});
     send_request(&r, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
     AWAIT(status_of(2).log.live_bytes < live);
     sim_sleep(cluster, 500);
-    window->request_bytes -= 64 * MIB;
-    assert_int_equal(scene_ask(cluster, &(struct kv_op){.code = KV_GET, .name = slice_str("v4")}), 0);
+    assert_non_null(held);
+    data__fetch(leader, held);
     end_request(&r, 0);
+    repair_free(leader->queue);
+    leader->queue = usual;
     AWAIT(status_of(2).log.live_bytes == live - VALUE_BYTES);
     buf_free(&request);
     finish();

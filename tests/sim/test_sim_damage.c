@@ -10,6 +10,7 @@
 
 #include "kv/server/server.h"
 #include "raft/core/core_priv.h"
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
@@ -312,8 +313,8 @@ struct hoard {
 static bool installed_hoarding(void *arg)
 {
     struct hoard *h = arg;
-    const struct refill *r = &h->s->node->refill;
-    h->peak = max_u64(h->peak, r->queue.cap + r->halves.cap + r->lost.cap);
+    const struct refill *r = &h->s->node->data->refill;
+    h->peak = max_u64(h->peak, r->queue.cap + repair_load(h->s->node->data->queue, REPAIR_REFILL).requests + r->lost.cap);
     return scene_installed(h->s);
 }
 
@@ -575,7 +576,7 @@ static void test_many_tries(void **state) { sim_seeds(1, 4, many_tries); }
 
 /* ---- who sent a snapshot has lost its disk ---- */
 
-static bool is_filled(void *arg) { return ((struct sim_server *)arg)->node->refill.filled; }
+static bool is_filled(void *arg) { return ((struct sim_server *)arg)->node->data->refill.filled; }
 
 /* An emptied server that has begun to pull so many values, v0, v1 ..., over lines of that speed. */
 static struct sim_server *pulling(const struct sim_options *o, unsigned n, uint64_t bytes_per_s, uint8_t *bytes, uint32_t nbytes)
@@ -684,7 +685,7 @@ static void read_back(uint64_t seed)
 
 static void test_read_back(void **state) { sim_seeds(1, 8, read_back); }
 
-static bool has_mended(void *arg) { return ((struct sim_server *)arg)->node->repairs > 0; }
+static bool has_mended(void *arg) { return ((struct sim_server *)arg)->node->data->repairs > 0; }
 
 static void read_rest(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
@@ -870,10 +871,10 @@ static void late_answer(uint64_t seed)
     struct log_read r = {.index = a.index, .off = a.off, .n = a.n, .p = got, .done = read_done, .arg = &err};
     node_payload(s->node, &r);
     sim_sleep(c, 20);
-    uint64_t asked = s->node->fetch_id;
+    uint64_t asked = s->node->data->fetcher.last_id;
     sim_server_end(c, s->at, SIM_KILLED);
     sim_server_start(c, s->at);
-    if (asked - s->node->fetch_id < 1000) sim_fail(c, "it numbers its requests as its former life did");
+    if (asked - s->node->data->fetcher.last_id < 1000) sim_fail(c, "it numbers its requests as its former life did");
     sim_sleep(c, 50);
     err = 1;
     r = (struct log_read){.index = b.index, .off = b.off, .n = b.n, .p = got, .done = read_done, .arg = &err};

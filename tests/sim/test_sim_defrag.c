@@ -6,6 +6,7 @@
 
 #include "kv/server/server.h"
 #include "raft/log/log_priv.h"
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 
 enum { RECORD = 100, RECORDS = 1500, SIZE = RECORD * RECORDS, SETTLE_MS = 16000 };
@@ -136,7 +137,7 @@ static void a_merged_read_repairs_corruption(void **state)
     meter.cached = true;
     fs_read(leader_fs(), file, SIZE / 2, 1, corrupt_piece, leader());
     expect_contents(&rig.kv, file);
-    assert_true(leader()->node->repairs > 0);
+    assert_true(leader()->node->data->repairs > 0);
 }
 
 /* ---- defragmentation ---- */
@@ -350,8 +351,8 @@ static void pinned_data_survives_a_rewrite_a_restart_and_corruption(void **state
     node_scrub(leader()->node, 0);
     sim_sleep(rig.cluster, SETTLE_MS);
     assert_int_equal(restarted->kv->store->pins.n, 0);
-    assert_true(leader()->node->scrub.record->last.repaired > 0);
-    assert_int_equal(leader()->node->scrub.record->last.unrepaired, 0);
+    assert_true(leader()->node->data->scrub.record->last.repaired > 0);
+    assert_int_equal(leader()->node->data->scrub.record->last.unrepaired, 0);
     expect_pinned_contents();
     assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SESSION_CLOSE}), 0);
     sim_sleep(rig.cluster, 1000);

@@ -439,7 +439,7 @@ static void counts_only_the_lost_part(uint64_t seed)
         s->suspect = true;
         REQUIRE(load_u64(indexes.p + 8) < log_first(s->node->log));
         log_drop(s->node->log, load_u64(indexes.p), load_u64(indexes.p + 8), &(uint32_t){UINT32_MAX});
-        node__refill_begin(s->node, 0);
+        data_refill(s->node->data, 0);
     }
     buf_free(&indexes);
     sim_sleep(rig.c, 600000); /* Lost data is by now requested only rarely. */

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_copies.h"
 #include "sim/nemesis.h"
@@ -106,7 +107,7 @@ static bool asks_two_members(void *arg)
 {
     const struct sim_server *s = arg;
     unsigned asked = 0;
-    list_for_each(link, &s->node->fetches) asked |= 1u << container_of(link, struct fetch, link)->at_peer;
+    list_for_each(link, &s->node->data->fetcher.fetches) asked |= 1u << container_of(link, struct fetch, link)->at_peer;
     return __builtin_popcount(asked) == 2;
 }
 
@@ -114,7 +115,7 @@ static void fetches_from_all_members(uint64_t seed)
 {
     struct sim_options o = scene_short_log(seed, "fetches from all members", 3, 3);
     struct sim_cluster *c = start(&o);
-    put_values(c, 'v', 2 * REFILL_REQUESTS);
+    put_values(c, 'v', 2 * REPAIR_REQUESTS);
     set_link(c, MIB);
     struct sim_server *s = scene_wipe(c, follower(c, 1)->at);
     await(s, asks_two_members, "asks both members at once");
@@ -340,7 +341,7 @@ static bool waits_for_member(void *arg) { return status_of(arg).nwaits; }
 static bool refills_conclusively(void *arg)
 {
     const struct node *n = ((struct sim_server *)arg)->node;
-    return scene_refills(arg) && n->applied >= n->refill.goal;
+    return scene_refills(arg) && n->applied >= n->data->refill.goal;
 }
 
 /* Two rebuilding servers reach only each other. What the other lacks is not deleted, so the first keeps waiting. */
@@ -631,12 +632,12 @@ static void restart_fetches_no_deleted_data(uint64_t seed)
     sim_server_end(c, s->at, SIM_POWER_CUT);
     sim_isolate(c, s->at, seed % 2);
     sim_server_start(c, s->at);
-    uint64_t last_request = s->node->fetch_id;
+    uint64_t last_request = s->node->data->fetcher.last_id;
     sim_sleep(c, 5000);
     sim_isolate(c, s->at, false);
     must_complete(s);
-    assert_int_equal(s->node->fetch_id - last_request, 0);
-    assert_false(s->node->refill.announced);
+    assert_int_equal(s->node->data->fetcher.last_id - last_request, 0);
+    assert_false(s->node->data->refill.announced);
     sim_cluster_free(c);
 }
 

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
@@ -275,9 +276,9 @@ static void test_a_pass_that_exceeds_the_interval_is_reported(void **state)
     for (char key[] = "d"; key[0] <= 'l'; key[0]++) scene_put(*state, key, value, sizeof value);
     sim_sleep(*state, 100);
     assert_in_range(status(s).pass_seconds, 120, 125);
-    assert_false(s->node->scrub.warned);
+    assert_false(s->node->data->scrub.warned);
     sim_sleep(*state, 100000);
-    assert_true(s->node->scrub.warned);
+    assert_true(s->node->data->scrub.warned);
 }
 
 static void test_the_estimate_follows_a_slow_disk(void **state)

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "kv/server/server.h"
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
@@ -676,7 +677,7 @@ static void test_thinner_line(void **state) { sim_seeds(1, 4, thinner_line); }
 static bool fetches(void *server)
 {
     const struct node *n = ((struct sim_server *)server)->node;
-    return n && node__refilling(n) && n->refill.requests;
+    return n && data__refilling(n->data) && repair_load(n->data->queue, REPAIR_REFILL).requests;
 }
 
 /* While a server is refilled its connection to the leader breaks, the leader's to it does not: it goes on with the snapshot that

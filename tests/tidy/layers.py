@@ -47,8 +47,8 @@ PUBLIC = ("base/address.h base/authority.h base/calendar.h base/format.h io/auth
 SUBFOLDERS = {
     "raft/core": "",
     "raft/log": "core",
-    "raft/data": ". core log node",
-    "raft/node": ". core data log",
+    "raft/data": ". core log",
+    "raft/node": ". core data/data.h log",
     "kv/proto": ".",
     "kv/lock": ".",
     "kv/store": ". lock proto",

@@ -1,0 +1,77 @@
+/* data.c - creates the parts of raft/data, and combines their figures. */
+#include "raft/data/data_priv.h"
+
+static void start_fetch(void *nd, struct repair_fetch *request) { data__fetch(nd, request); }
+
+static void review_stored(void *nd, uint64_t index) { data__surplus_review(nd, index, index); }
+
+struct node_data *data_new(const struct data_config *config)
+{
+    struct node_data *nd = xcalloc(1, sizeof *nd);
+    nd->host = config->host;
+    nd->log = config->log;
+    nd->clock = config->clock;
+    nd->cfg = config->node;
+    nd->sm = config->sm;
+    nd->trace = config->node->trace;
+    nd->report = config->report;
+    nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, review_stored});
+    data__fetch_init(nd);
+    data__payload_init(nd);
+    data__refill_init(nd);
+    data__holding_init(nd);
+    return nd;
+}
+
+void data_attach(struct node_data *nd, struct raft *core, enum raft_standing standing)
+{
+    nd->core = core;
+    data__surplus_init(nd);
+    data_set_standing(nd, standing);
+    data__scrub_init(nd);
+}
+
+void data_free(struct node_data *nd)
+{
+    if (!nd) return;
+    data__fetch_free(nd);
+    repair_free(nd->queue);
+    data__payload_free(nd);
+    data__refill_free(nd);
+    data__holding_free(nd);
+    data_state_replaced(nd);
+    data__surplus_free(nd);
+    data__scrub_free(nd);
+    free(nd);
+}
+
+struct repair_queue *data_repairs(struct node_data *nd) { return nd->queue; }
+
+/* The refill's figure covers data outside bands, and is updated less often. */
+static uint64_t count_lost(struct node_data *nd)
+{
+    if (nd->report->lost_bytes) data__holding_recount(nd);
+    uint64_t in_bands = data__holding_lost(nd);
+    return in_bands ? in_bands : min_u64(nd->refill.last.lost_bytes, nd->refill.missing);
+}
+
+void data_update_report(struct node_data *nd, bool lags)
+{
+    struct node_report *report = nd->report;
+    bool has_data = nd->refill.filled && !(nd->refill.missing && log_awaits_store(nd->log));
+    report->lost_bytes = count_lost(nd);
+    report->disowns = data__holding_disowns(nd, lags);
+    report->complete = has_data && !data_installing(nd) && !lags && !report->disowns && !raft_forsaken(nd->core);
+}
+
+bool data_lacks_nothing(const struct node_data *nd)
+{
+    return nd->refill.phase == REFILL_DONE && !data__view(nd).receiving;
+}
+
+void data_status(const struct node_data *nd, struct node_status *out)
+{
+    out->repairs = nd->repairs;
+    data__refill_status(nd, out);
+    data__scrub_status(nd, out);
+}

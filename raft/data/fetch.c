@@ -1,0 +1,232 @@
+/* fetch.c - see fetch.h. */
+#include "raft/data/data_priv.h"
+
+#define TIMEOUT_NS   (2 * NS_PER_S)
+#define NS_PER_BYTE  (2 * NS_PER_US) /* Outstanding requests extend the timeout as on a link of 4 Mbit/s. */
+#define HALVES_MIN   256u            /* A range is halved down to this if the peer does not locate its damage. */
+#define COST_LEADER  (DATA_COST_AVOIDED / 2)
+#define COST_NO_COPY (2 * DATA_COST_AVOIDED)
+
+static void finish(struct fetch *f, int err, struct slice bytes)
+{
+    list_remove(&f->link);
+    f->repair->done(f->repair, err, bytes);
+    free(f);
+}
+
+static void expire_at(struct node_data *nd, uint64_t at)
+{
+    if (nd->fetcher.timer_at && nd->fetcher.timer_at <= at) return;
+    nd->fetcher.timer_at = at;
+    clock_arm(nd->clock, &nd->fetcher.timer, at);
+}
+
+static uint64_t asked_of(const struct node_data *nd, uint64_t peer)
+{
+    uint64_t bytes = 0;
+    list_for_each(l, &nd->fetcher.fetches)
+    {
+        const struct fetch *f = container_of(l, struct fetch, link);
+        if (f->at_peer == peer) bytes += f->repair->request.range.n;
+    }
+    return bytes;
+}
+
+static bool ask(struct fetch *f, uint32_t slot)
+{
+    struct node_data *nd = f->data;
+    struct data_peer peer = nd->host.peer(nd->host.arg, slot);
+    struct node_range range = f->repair->request.range;
+    uint8_t payload[32];
+    f->tried |= 1u << slot;
+    store_u64(payload, f->id);
+    store_u64(payload + 8, range.index);
+    store_u32(payload + 16, range.off);
+    store_u32(payload + 20, range.n);
+    store_u64(payload + 24, f->settled);
+    struct slice v = slice_of(payload, f->settled ? sizeof payload : 24);
+    if (conn_send(peer.out, RAFT_FRAME_FETCH, &v, 1)) return false;
+    f->at_peer = peer.id;
+    f->deadline = clock_now(nd->clock) + TIMEOUT_NS + asked_of(nd, peer.id) * NS_PER_BYTE;
+    expire_at(nd, f->deadline);
+    return true;
+}
+
+/* ---- choosing a source ---- */
+
+static bool find_band(const struct fetch *f, struct band *out)
+{
+    return f->settled && data__band_at(f->data, f->repair->request.range.index, out);
+}
+
+static uint64_t cost_of(const struct fetch *f, struct data_peer peer, const struct band_members *copies)
+{
+    const struct node_data *nd = f->data;
+    const struct repair_request *request = &f->repair->request;
+    if (peer.id == request->leader) return 0;
+    if (!peer.is_member) return 2 * COST_NO_COPY;
+    uint64_t cost = nd->host.source_cost(nd->host.arg, peer.id, asked_of(nd, peer.id) + request->range.n);
+    cost = min_u64(cost, DATA_COST_AVOIDED) + (band_has(copies, peer.id) ? 0 : COST_NO_COPY);
+    return request->spare_leader && peer.id == data__view(nd).leader ? cost + COST_LEADER : cost;
+}
+
+/* Returns DATA_PEERS if no peer is left. A node of another history asks none, because its indexes name other bytes. */
+static uint32_t best_slot(const struct fetch *f)
+{
+    const struct node_data *nd = f->data;
+    struct band b;
+    struct band_members copies = find_band(f, &b) ? band_copies(&b) : (struct band_members){0};
+    uint64_t least = UINT64_MAX;
+    uint32_t best = DATA_PEERS;
+    for (uint32_t slot = 0; slot < DATA_PEERS && !raft_forsaken(nd->core); slot++) {
+        struct data_peer peer = nd->host.peer(nd->host.arg, slot);
+        uint64_t cost = peer.out && !(f->tried & 1u << slot) ? cost_of(f, peer, &copies) : UINT64_MAX;
+        if (cost < least) least = cost, best = slot;
+    }
+    return best;
+}
+
+static bool has_denied(const struct fetch *f, uint64_t id)
+{
+    for (uint32_t i = 0; i < f->ndenied; i++)
+        if (f->denied[i] == id) return true;
+    return false;
+}
+
+/* A node that installs a checkpoint lacks the newest configuration, so it uses the leader's. */
+static void list_silent(struct fetch *f)
+{
+    struct band b;
+    uint64_t leader = f->repair->request.leader;
+    bool banded = find_band(f, &b);
+    if (!leader) f->nmembers = data__members(f->data, f->members);
+    if (leader && !f->nmembers) band_add(&f->repair->silent, leader);
+    for (const uint64_t *id = f->members; id < f->members + f->nmembers; id++)
+        if (*id != f->data->cfg->id && !has_denied(f, *id) && (!banded || band_involves(&b, *id)))
+            band_add(&f->repair->silent, *id);
+}
+
+/* An installation fetches only data that has no keepers in its checkpoint, whatever the old state says. */
+static uint64_t settled_generation(const struct node_data *nd, const struct repair_request *request)
+{
+    struct band b;
+    return !request->leader && data__band_at(nd, request->range.index, &b) ? b.settled_generation : 0;
+}
+
+/* Data never counts as lost because a member could not be asked, or because its band moved between two replies. */
+static void ask_next(struct fetch *f)
+{
+    for (uint32_t slot; (slot = best_slot(f)) < DATA_PEERS;)
+        if (ask(f, slot)) return;
+    list_silent(f);
+    bool moved = f->moved || f->settled != settled_generation(f->data, &f->repair->request);
+    finish(f, moved || f->repair->silent.n ? -ENOTCONN : QE_GONE, (struct slice){0});
+}
+
+void data__fetch(struct node_data *nd, struct repair_fetch *repair)
+{
+    if (data__view(nd).stopped) return;
+    struct fetch *f = xmalloc(sizeof *f);
+    *f = (struct fetch){
+        .data = nd, .repair = repair, .id = ++nd->fetcher.last_id, .settled = settled_generation(nd, &repair->request)};
+    list_push_back(&nd->fetcher.fetches, &f->link);
+    ask_next(f);
+}
+
+/* ---- replies ---- */
+
+static void note_parts(struct repair_fetch *repair, struct slice details)
+{
+    struct reader r = reader_of(details);
+    uint32_t len = repair->request.range.n, deleted = get_u32(&r), run = get_u32(&r);
+    if (!reader_done(&r) || deleted + (uint64_t)run > len) return;
+    if (deleted == len)
+        repair->obsolete = true;
+    else if (deleted || run)
+        repair->split = run == len ? len / 2 : deleted ? deleted : run;
+}
+
+static void note_members(struct fetch *f, struct slice details)
+{
+    struct reader r = reader_of(details);
+    uint8_t count = get_u8(&r);
+    for (f->nmembers = 0; f->nmembers < count && f->nmembers < RAFT_PEERS_MAX; f->nmembers++)
+        f->members[f->nmembers] = get_u64(&r);
+    if (!reader_done(&r)) f->nmembers = 0;
+}
+
+static void refused(struct fetch *f, int err, struct slice details)
+{
+    struct repair_fetch *repair = f->repair;
+    bool from_leader = f->at_peer == repair->request.leader, unreadable = err == QE_CORRUPT || err == -ENODATA;
+    if (err == QE_GONE) note_parts(repair, details);
+    if (err == QE_CORRUPT && !repair->split && repair->request.range.n > HALVES_MIN)
+        repair->split = repair->request.range.n / 2;
+    if (unreadable && from_leader) note_members(f, details);
+    if ((unreadable || err == QE_GONE || err == -ENXIO) && f->ndenied < DATA_PEERS)
+        f->denied[f->ndenied++] = f->at_peer;
+    f->moved |= err == -ESTALE;
+    repair->obsolete |= f->moved && repair->request.leader;
+    if (repair->request.leader && repair->obsolete)
+        finish(f, QE_GONE, (struct slice){0});
+    else
+        ask_next(f);
+}
+
+void data_fetch_replied(struct node_data *nd, uint64_t peer, struct slice payload)
+{
+    struct reader r = reader_of(payload);
+    uint64_t id = get_u64(&r);
+    int32_t err = (int32_t)get_u32(&r);
+    struct slice bytes = get_bytes(&r, reader_left(&r));
+    if (r.bad) return;
+    list_for_each(l, &nd->fetcher.fetches)
+    {
+        struct fetch *f = container_of(l, struct fetch, link);
+        if (f->id != id || f->at_peer != peer) continue;
+        if (err == 0 && bytes.n == f->repair->request.range.n)
+            finish(f, 0, bytes);
+        else
+            refused(f, err, bytes);
+        return;
+    }
+}
+
+void data_peer_down(struct node_data *nd, uint64_t id)
+{
+    list_for_each_safe(l, next, &nd->fetcher.fetches)
+    {
+        struct fetch *f = container_of(l, struct fetch, link);
+        if (f->at_peer == id) ask_next(f);
+    }
+}
+
+static void expire(struct timer *timer)
+{
+    struct node_data *nd = timer->arg;
+    nd->fetcher.timer_at = 0;
+    if (data__view(nd).stopped) return;
+    list_for_each_safe(l, next, &nd->fetcher.fetches)
+    {
+        struct fetch *f = container_of(l, struct fetch, link);
+        if (f->deadline > clock_now(nd->clock)) {
+            expire_at(nd, f->deadline);
+            continue;
+        }
+        nd->host.source_timed_out(nd->host.arg, f->at_peer);
+        ask_next(f);
+    }
+}
+
+/* The ids start at random, because replies to the previous process may still arrive. */
+void data__fetch_init(struct node_data *nd)
+{
+    nd->fetcher = (struct fetcher){.last_id = hash_mix(nd->cfg->seed), .timer = {.fire = expire, .arg = nd}};
+    list_init(&nd->fetcher.fetches);
+}
+
+void data__fetch_free(struct node_data *nd)
+{
+    clock_disarm(nd->clock, &nd->fetcher.timer);
+    list_for_each_safe(l, next, &nd->fetcher.fetches) free(container_of(l, struct fetch, link));
+}

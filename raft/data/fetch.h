@@ -1,0 +1,45 @@
+/* fetch.h - asks the peers for a range, one after the other. fetch_reply.c is the other side.
+ *
+ * A range is lost when every member has denied it. In a settled band, the keepers and holders suffice, and the others
+ * are asked last. A loss is not recorded, so a later request finds a copy that has reappeared.
+ *
+ * FETCH       u64 request, u64 index, u32 offset, u32 length, and the band's u64 settled generation unless that is 0
+ * FETCH_RESP  u64 request, i32 error, and the bytes or the error's details:
+ *
+ *     QE_GONE     u32 deleted bytes at the start, u32 bytes after them that are all readable or all not
+ *     -ENODATA    No part is readable. A leader adds a u8 count and the u64 ids of the members.
+ *     QE_CORRUPT  The same, but a part may be readable. Releases up to 0.4.0 send it.
+ *     -ENXIO      The member does not hold the band.
+ *     -ESTALE     The member knows a later settled generation.
+ *     -EAGAIN     The member cannot tell yet. */
+#ifndef QFS_RAFT_DATA_FETCH_H
+#define QFS_RAFT_DATA_FETCH_H
+
+#include "raft/data/data.h"
+
+struct fetch {
+    struct list link;
+    struct node_data *data;
+    struct repair_fetch *repair;
+    uint64_t id, at_peer, deadline;
+    uint32_t tried; /* one bit for each slot of a peer */
+    uint64_t denied[DATA_PEERS];
+    uint32_t ndenied;
+    uint64_t members[RAFT_PEERS_MAX]; /* according to repair_request.leader */
+    uint32_t nmembers;
+    uint64_t settled; /* the band's settled generation when the fetch began, or 0 */
+    bool moved;       /* A peer knows a later one, so the denials prove nothing. */
+};
+
+struct fetcher {
+    struct list fetches;
+    uint64_t last_id;
+    struct timer timer;
+    uint64_t timer_at; /* 0 while it is not armed */
+};
+
+void data__fetch_init(struct node_data *nd);
+void data__fetch_free(struct node_data *nd);
+void data__fetch(struct node_data *nd, struct repair_fetch *repair);
+
+#endif

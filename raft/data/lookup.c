@@ -1,0 +1,52 @@
+/* lookup.c - finds peers, members and bands. */
+#include "raft/data/data_priv.h"
+
+struct data_peer data__peer(const struct node_data *nd, uint64_t id)
+{
+    for (uint32_t slot = 0; slot < DATA_PEERS; slot++) {
+        struct data_peer peer = nd->host.peer(nd->host.arg, slot);
+        if (peer.id == id) return peer;
+    }
+    return (struct data_peer){0};
+}
+
+uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX])
+{
+    const struct raft_members *ms = raft_members_now(nd->core);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ms->n; i++)
+        if (!ms->joint || ms->next[i] != RAFT_NO_SEAT) ids[count++] = ms->m[i].id;
+    return count;
+}
+
+bool data__band_from(const struct node_data *nd, uint64_t index, struct band *out)
+{
+    return nd->sm->band_from && nd->sm->band_from(nd->sm->arg, index, out);
+}
+
+bool data__band_at(const struct node_data *nd, uint64_t index, struct band *out)
+{
+    return data__band_from(nd, index, out) && out->first <= index;
+}
+
+static bool has_role(const struct node_data *nd, uint64_t index, uint64_t *until,
+                     bool (*role)(const struct band *, uint64_t))
+{
+    struct band b;
+    *until = UINT64_MAX;
+    if (!data__band_from(nd, index, &b)) return true;
+    *until = index < b.first ? b.first - 1 : b.last;
+    return index < b.first || !b.keepers.n || role(&b, nd->cfg->id);
+}
+
+bool data__owes(const struct node_data *nd, uint64_t index, uint64_t *until)
+{
+    return has_role(nd, index, until, band_owed_by);
+}
+
+bool data__keeps(const struct node_data *nd, uint64_t index, uint64_t *until)
+{
+    return has_role(nd, index, until, band_involves);
+}
+
+bool data_has_bands(const struct node_data *nd) { return data__band_from(nd, 0, &(struct band){0}); }

@@ -1,0 +1,120 @@
+/* payload.c - see payload.h. */
+#include <inttypes.h>
+
+#include "raft/data/data_priv.h"
+
+#define SUMMARY_NS (10 * NS_PER_S)
+#define RETRY_NS   (600 * NS_PER_S) /* until compaction returns to damage that could not be repaired */
+
+struct local_read {
+    struct node_data *data;
+    struct log_read read;
+};
+
+/* Logs the first repair, and then one summary for each interval in which there were more. */
+static void log_repair(struct node_data *nd, struct node_range range, int err)
+{
+    struct payload_reads *reads = &nd->reads;
+    if (reads->summarizing) {
+        reads->ranges++;
+        reads->bytes += range.n;
+        return;
+    }
+    trace_warn(nd->trace, "entry %" PRIu64 ", bytes %u+%u: %s; asking the peers", range.index, range.off, range.n,
+               err_text(err));
+    reads->summarizing = true;
+    clock_arm(nd->clock, &reads->summary, clock_now(nd->clock) + SUMMARY_NS);
+}
+
+static void summarize(struct timer *timer)
+{
+    struct node_data *nd = timer->arg;
+    struct payload_reads *reads = &nd->reads;
+    reads->summarizing = reads->ranges > 0;
+    if (!reads->summarizing) return;
+    trace_warn(nd->trace, "asked the peers for %" PRIu64 " more damaged or missing ranges, %" PRIu64 " bytes in all",
+               reads->ranges, reads->bytes);
+    reads->ranges = reads->bytes = 0;
+    clock_arm(nd->clock, timer, clock_now(nd->clock) + SUMMARY_NS);
+}
+
+static void retry(struct timer *timer)
+{
+    struct node_data *nd = timer->arg;
+    nd->reads.retrying = false;
+    if (!data__view(nd).stopped) log_look_again(nd->log);
+}
+
+static void postpone(struct node_data *nd, const struct repair_request *part)
+{
+    if (part->corrupt) data__holding_corrupt(nd, part->range);
+    if (!nd->reads.retrying) clock_arm(nd->clock, &nd->reads.retry, clock_now(nd->clock) + RETRY_NS);
+    nd->reads.retrying = true;
+}
+
+static void on_result(void *arg, const struct repair_result *result)
+{
+    struct node_data *nd = arg;
+    const struct repair_request *part = &result->part;
+    if (part->forwards) {
+        if (result->outcome == REPAIR_FETCHED) nd->reads.forwarded += part->range.n;
+        return;
+    }
+    nd->repairs += result->outcome == REPAIR_FETCHED;
+    if (result->outcome == REPAIR_NO_SPACE)
+        trace_warn(nd->trace, "there is no space to store a repaired range of entry %" PRIu64, part->range.index);
+    if (result->outcome == REPAIR_NO_SPACE || result->outcome == REPAIR_WAITING) postpone(nd, part);
+    if (result->outcome == REPAIR_LOST && part->corrupt) data__holding_corrupt(nd, part->range);
+}
+
+/* Data that is still being moved here is left to the refill. */
+static bool is_kept_here(const struct node_data *nd, uint64_t index, bool corrupt)
+{
+    struct band b;
+    return !data__band_at(nd, index, &b) || (corrupt && band_involves(&b, nd->cfg->id)) ||
+           band_owed_by(&b, nd->cfg->id);
+}
+
+static void on_local_read(struct log_read *attempt, int err)
+{
+    struct local_read *local = container_of(attempt, struct local_read, read);
+    struct node_data *nd = local->data;
+    struct log_read *read = attempt->arg;
+    read->run = attempt->run;
+    free(local);
+    if ((err != QE_CORRUPT && err != QE_GONE) || !read->n) {
+        read->done(read, err);
+        return;
+    }
+    bool kept = is_kept_here(nd, read->index, err == QE_CORRUPT);
+    if (kept) log_repair(nd, (struct node_range){read->index, read->off, read->n}, err);
+    repair_read(nd->queue, read, err, !kept);
+}
+
+void data_payload(struct node_data *nd, struct log_read *read)
+{
+    struct local_read *local = xmalloc(sizeof *local);
+    local->data = nd;
+    local->read = (struct log_read){
+        .index = read->index, .off = read->off, .n = read->n, .p = read->p, .done = on_local_read, .arg = read};
+    log_read(nd->log, &local->read);
+}
+
+void data_damaged(struct node_data *nd, struct node_range range)
+{
+    log_repair(nd, range, QE_CORRUPT);
+    repair_submit(nd->queue, (struct repair_request){.cause = REPAIR_COMPACTION, .range = range});
+}
+
+void data__payload_init(struct node_data *nd)
+{
+    nd->reads = (struct payload_reads){.summary = {.fire = summarize, .arg = nd}, .retry = {.fire = retry, .arg = nd}};
+    repair_set_client(nd->queue, REPAIR_READ, (struct repair_client){.arg = nd, .result = on_result});
+    repair_set_client(nd->queue, REPAIR_COMPACTION, (struct repair_client){.arg = nd, .result = on_result});
+}
+
+void data__payload_free(struct node_data *nd)
+{
+    clock_disarm(nd->clock, &nd->reads.summary);
+    clock_disarm(nd->clock, &nd->reads.retry);
+}
