@@ -480,6 +480,7 @@ static void never_committed(uint64_t seed)
 {
     static uint8_t bytes[300000];
     struct sim_options o = scene_short_log(seed, "never committed", 3, 3);
+    o.node.inflight_bytes = 4 * MIB;
     struct sim_cluster *c = scene_with_values(&o, bytes, sizeof bytes);
     unsigned old = (unsigned)sim_leader(c);
     sim_isolate(c, old, true);
