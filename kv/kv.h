@@ -306,6 +306,8 @@ enum kv_admin_what {
     KV_ADMIN_SCRUB = 5,                         /* any node: node_scrub() with id as the rate; the text is its result */
     KV_ADMIN_MOVE = NODE_CHANGE_MOVE,           /* member id is now at member_addr */
     KV_ADMIN_REMOVE_FORCED = 7,                 /* even if the member has last copies (kv/proto/copies.h); since 0.4.0 */
+    KV_ADMIN_LOST_RANGES = 8,                   /* any node since 0.5.0: some of node_scrub_status.lost from number id on,
+                                                 * as lines of index, offset and length */
 };
 #define KV_ADMIN_WAIT_MAX_MS (3600u * 1000)
 struct kv_admin_call {

@@ -280,6 +280,8 @@ struct node_scrub_status {
     uint64_t due;                       /* the next pass, in seconds since 1970; 0: none is scheduled */
     uint64_t pass_seconds;              /* the estimated length of a scheduled pass */
     uint64_t interval_s;                /* 0: the schedule is off */
+    const struct node_range *lost;      /* what the latest pass has found on no member; valid until the loop runs again */
+    size_t nlost;
 };
 
 struct node_status {

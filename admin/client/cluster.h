@@ -20,6 +20,7 @@ enum {
     EXIT_ABSENT = 4,      /* no such key */
     EXIT_CONFLICT = 5,    /* cas: the value was another one; txn: a condition did not hold */
     EXIT_GONE = 6,        /* watch: events of that revision are no longer kept */
+    EXIT_PARTIAL = 7,     /* backup --skip-damaged has left out files */
 };
 
 /* The message that goes with EXIT_UNREACHABLE. */
