@@ -185,8 +185,8 @@ static void announce_fewer_copies(const struct admin *j, const struct view *v, c
     if (j->replacing || j->announced || after >= v->status.effective ||
         (v->step != DRAIN_DONE && v->step != DRAIN_MOVE))
         return;
-    fprintf(stderr, "without node %" PRIu64 ", the cluster keeps %s of the data instead of %" PRIu32 "\n",
-            change->leave, counted(after, "copy", "copies").text, v->status.effective);
+    fail(EXIT_OK, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %" PRIu32,
+         change->leave, counted(after, "copy", "copies").text, v->status.effective);
 }
 
 int drain_run(struct admin *j, uint64_t id, bool succeeded)

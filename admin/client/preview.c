@@ -87,7 +87,7 @@ void preview_suggest_copies(FILE *to, const struct cluster_facts *f)
     status.settings.recorded = 0;
     const struct forecast after = preview_forecast(f, &(struct forecast_change){.settings = &status.settings});
     bool helps = status.effective < 3 || after.survives > preview_forecast(f, NULL).survives;
-    if (after.copies <= status.effective || after.fault || !after.avail_bytes || !helps) return;
+    if (after.copies <= status.effective || after.fault || after.excess_bytes || !after.avail_bytes || !helps) return;
     fprintf(to, "note: `quorumfs copies auto` would raise the copies from %" PRIu32 " to %u, and leave %s free\n",
             status.effective, after.copies, sized(after.avail_bytes).text);
 }

@@ -162,16 +162,22 @@ uint64_t budget_available(const struct budget *b)
     return most;
 }
 
-uint64_t budget_size(const struct budget *b)
+static uint64_t size_on(const struct budget *b, plan_set members)
 {
     uint64_t size[RAFT_PEERS_MAX] = {0};
     plan_set known = 0;
-    plan_for_each(m, b->eligible & ~b->out)
+    plan_for_each(m, members)
     {
         size[m] = b->members[m].disk_bytes;
         if (size[m]) known |= plan_one(m);
     }
     return budget_bound(size, known, (unsigned)min_u64(b->k, plan_count(known)));
+}
+
+uint64_t budget_size(const struct budget *b)
+{
+    plan_set members = b->eligible & ~b->out;
+    return max_u64(size_on(b, members), size_on(b, members & ~b->degraded));
 }
 
 plan_set budget_paced(const struct budget *b)

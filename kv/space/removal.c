@@ -57,20 +57,47 @@ static struct removal verdict(uint64_t bytes, enum kv_stuck obstacle)
     return (struct removal){.step = obstacle ? DRAIN_BLOCKED : DRAIN_MOVE, .obstacle = obstacle, .bytes = bytes};
 }
 
+/* Returns the data whose counted copies are all on members or disks that are away. */
+static uint64_t out_of_reach(const struct evidence *e)
+{
+    const struct census *c = &e->in.census;
+    uint64_t bytes = e->status->stuck >= KV_STUCK_SOURCE ? c->settled[0] : 0;
+    for (plan_set set = 1; set <= c->budget.all; set++)
+        if (!(set & c->budget.reachable)) bytes += c->settled[set];
+    return bytes;
+}
+
+static uint64_t under_repair(const struct evidence *e)
+{
+    uint64_t bytes = 0;
+    if (!e->status->moving_bytes || e->status->stuck) return 0;
+    for (plan_set set = 0; set <= e->in.census.budget.all; set++)
+        if (plan_count(set & e->others) < e->after.copies) bytes += e->in.census.settled[set];
+    return bytes;
+}
+
+/* A member can have copies that are not counted: a band with one bad range, or one that it has kept while copies are
+ * missing. It therefore also stays while any data is out of reach or under repair. */
 static struct removal judge_bands(const struct evidence *e)
 {
     uint64_t held = max_u64(e->member->held_bytes, e->member->last_copy_bytes);
     if (e->is_estimated) return verdict(held, KV_STUCK_NOT);
-    return verdict(max_u64(held, relied_on(e, e->after.copies)), obstacle_to(e, e->after.copies));
+    if (out_of_reach(e)) return verdict(max_u64(held, out_of_reach(e)), KV_STUCK_SOURCE);
+    uint64_t lacking = max_u64(relied_on(e, e->after.copies), under_repair(e));
+    return verdict(max_u64(held, lacking), obstacle_to(e, e->after.copies));
 }
 
 /* Every member keeps everything, and one that is down catches up by itself. If a single copy is to remain, the drain
  * puts the data into bands, which has it verified. */
-static struct removal judge_full_copies(const struct evidence *e, bool is_fenced)
+static struct removal judge_full_copies(const struct evidence *e, const struct safety_member *seen)
 {
-    if (e->after.copies == 1 && !is_fenced && !e->is_estimated)
+    if (e->after.copies == 1 && !seen->fenced && !e->is_estimated)
         return verdict(census_total(&e->in.census), obstacle_to(e, 1));
     unsigned copies = (unsigned)min_u64(e->after.copies, max_u64(e->takers, 2));
+    /* A member that has just started does not count as a copy yet, but probably is one. */
+    if (seen->status && status_is(seen->status->file_data, "checking") && !seen->fenced &&
+        plan_count(e->others & e->in.census.budget.complete) < copies)
+        return verdict(census_total(&e->in.census), KV_STUCK_NOT);
     return verdict(relied_on(e, copies), obstacle_to(e, copies));
 }
 
@@ -94,5 +121,5 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     e.others = trusted_members(v, &e.in) & ~e.leaver;
     e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);
     e.takers += change->join.id && !change->join.witness && !budget_find(b, change->join.id);
-    return e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen->fenced);
+    return e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen);
 }

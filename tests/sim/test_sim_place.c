@@ -359,6 +359,50 @@ static void drains_across_a_leader_change(uint64_t seed)
     end();
 }
 
+static bool move_is_stalled(void) { return status().stuck == KV_STUCK_STALLED; }
+
+/* Both followers reach the leader, but not each other. With odd seeds, the leader takes no data. */
+static void a_stalled_move_is_reassigned_or_reported(uint64_t seed)
+{
+    BEGIN(3, NO_WITNESS, 16, 16, 16);
+    set_copies(1, 1, 600);
+    put(100);
+    AWAIT(is_at_rest);
+    sim_sleep(rig.c, 10000);
+    unsigned taker = (leading() + 2) % 3;
+    rig.subject = (leading() + 1) % 3;
+    sim_cut(rig.c->net, taker, rig.subject, true);
+    sim_cut(rig.c->net, rig.subject, taker, true);
+    if (seed % 2) REQUIRE(ask(kv_op_member_drain(leading() + 1, true)) == 0);
+    REQUIRE(ask(kv_op_member_drain(rig.subject + 1, true)) == 0);
+    sim_sleep(rig.c, 10000);
+    REQUIRE(!subject_holds_nothing());
+    if (seed % 2) {
+        AWAIT(move_is_stalled);
+        REQUIRE(member(taker).stalled && status().move_rate == 0);
+        sim_heal(rig.c->net);
+    }
+    AWAIT(subject_holds_nothing);
+    end();
+}
+
+static void auto_keeps_its_number_when_a_member_joins(uint64_t seed)
+{
+    BEGIN(3, 3, 16, 16, 4, 5);
+    set_copies(KV_COPIES_AUTO, 1, 60);
+    put(20);
+    AWAIT(is_at_rest);
+    uint64_t before = df().avail;
+    restart_leader();
+    sim_sleep(rig.c, 15000);
+    join(3);
+    sim_sleep(rig.c, 3000);
+    REQUIRE(status().effective == 2 && df().avail > before);
+    set_copies(KV_COPIES_AUTO, 1, 60);
+    REQUIRE(status().effective == 3 && status().settings.recorded == 3);
+    end();
+}
+
 static void gives_up_last_copies_only_by_force(uint64_t seed)
 {
     BEGIN(3, NO_WITNESS, 8, 8, 8);
@@ -638,6 +682,8 @@ SCENARIO(takes_writes_before_the_first_reports, 2)
 SCENARIO(fills_unequal_disks_and_gets_the_space_back, 1)
 SCENARIO(goes_out_and_returns, 2)
 SCENARIO(drains_across_a_leader_change, 2)
+SCENARIO(a_stalled_move_is_reassigned_or_reported, 2)
+SCENARIO(auto_keeps_its_number_when_a_member_joins, 1)
 SCENARIO(gives_up_last_copies_only_by_force, 1)
 SCENARIO(counts_lost_data_until_it_is_deleted, 1)
 SCENARIO(counts_only_the_lost_part, 2)
@@ -657,6 +703,8 @@ int main(void)
         cmocka_unit_test(test_fills_unequal_disks_and_gets_the_space_back),
         cmocka_unit_test(test_goes_out_and_returns),
         cmocka_unit_test(test_drains_across_a_leader_change),
+        cmocka_unit_test(test_a_stalled_move_is_reassigned_or_reported),
+        cmocka_unit_test(test_auto_keeps_its_number_when_a_member_joins),
         cmocka_unit_test(test_gives_up_last_copies_only_by_force),
         cmocka_unit_test(test_counts_lost_data_until_it_is_deleted),
         cmocka_unit_test(test_counts_only_the_lost_part),

@@ -36,6 +36,7 @@ refute grep -q "or delete them" <<<"$said"
 say "the member stays until the disk is back"
 expect 1 "node 1 stays a member.*no member that has the data is reachable" q member remove -C "$C" 1
 grep -Eq "^  /?v[0-9] " <<<"$said" || die "no file is listed: $said"
+for n in 2 3; do mount -o remount,size=24M "$D/n$n"; done # Local nodes count on only a third of their disks.
 mount --bind "$WORK/medium" "$WORK/store"
 until_ok 60 has_values 10s
 until_ok 30 q status -C "$C" --check
@@ -59,7 +60,7 @@ put_values 1 12
 until_ok 60 store_has 10000
 q transfer -C "$C" 4 >/dev/null
 umount --lazy "$WORK/store"
-until_ok 30 shows "node 4 lacks"
+until_ok 30 shows "of file data has fewer than 2 copies"
 put_values 13 16
 has_values 60s || die "data was lost with the store"
 for n in 4 5 6; do end $n; done

@@ -29,6 +29,7 @@ stop() {
     wait "$pid"
 }
 restart() {
+    q member ok-to-stop -C "$C" "$1" --wait 60s
     stop "$1"
     QFS=$2 node "$1" "${options[@]}"
     both_progress
@@ -68,6 +69,7 @@ lead 2
 
 say "an absent member holds the switch back, and $RELEASE installs a snapshot from an upgraded leader"
 stop 3
+expect 1 "node 3 does not answer" q member ok-to-stop -C "$C" 1
 rm -r "$D/n3"
 trimmed() { [ "$(field 1 first)" -gt 1 ] && [ "$(field 2 first)" -gt 1 ]; }
 until_ok 60 trimmed

@@ -343,6 +343,9 @@ static void test_a_removal_waits_for_confirmed_copies(void **state)
     s.members[2].held_bytes = 0;
     c.settled[FIRST | SECOND] = 2 * MIB;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_DONE);
+    s.moving_bytes = c.settled[FIRST] = MIB; /* Node 3 may have a copy that is not counted. */
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
+    s.moving_bytes = c.settled[FIRST] = 0;
     c.fresh[FIRST | THIRD] = 2 * MIB;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
     c.budget.members[1].capacity = 3 * MIB;
