@@ -38,7 +38,8 @@ static bool parse_uids(const char *columns, struct proc_status *out)
 
 bool proc_status_parse(const char *text, struct proc_status *out)
 {
-    *out = (struct proc_status){.parent = (pid_t)number(text, "PPid:", DECIMAL),
+    *out = (struct proc_status){.state = *field(text, "State:"),
+                                .parent = (pid_t)number(text, "PPid:", DECIMAL),
                                 .tracer = (pid_t)number(text, "TracerPid:", DECIMAL),
                                 .capabilities = number(text, "CapEff:", HEX),
                                 .pending = number(text, "SigPnd:", HEX) | number(text, "ShdPnd:", HEX),

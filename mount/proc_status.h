@@ -11,6 +11,7 @@
 /* A field that the text lacks is zero. */
 struct proc_status {
     char name[PROC_NAME_MAX];
+    char state; /* the letter that ps(1) shows */
     pid_t parent, tracer;
     uid_t real_uid, fs_uid;
     uint64_t capabilities;                      /* the effective set */

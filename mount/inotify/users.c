@@ -10,6 +10,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "mount/proc_status.h"
+
 #define PROC_PATH_BYTES 48
 
 static const char *proc_path(char path[PROC_PATH_BYTES], pid_t process, const char *file)
@@ -20,14 +22,10 @@ static const char *proc_path(char path[PROC_PATH_BYTES], pid_t process, const ch
 
 enum thread_state users__state(pid_t thread)
 {
-    char path[PROC_PATH_BYTES], text[256];
-    int fd = open(proc_path(path, thread, "status"), O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return THREAD_IDLE;
-    ssize_t size = read(fd, text, sizeof text - 1);
-    close(fd);
-    text[size < 0 ? 0 : size] = '\0';
-    if (strstr(text, "\nState:\tR")) return THREAD_RUNNABLE;
-    return strstr(text, "\nState:\tD") ? THREAD_BLOCKED : THREAD_IDLE;
+    struct proc_status status;
+    if (!proc_status(thread, &status)) return THREAD_IDLE;
+    if (status.state == 'R') return THREAD_RUNNABLE;
+    return status.state == 'D' ? THREAD_BLOCKED : THREAD_IDLE;
 }
 
 /* ---- working directories and descriptors ---- */
