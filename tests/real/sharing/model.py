@@ -126,7 +126,8 @@ class Run:
                 os.truncate(a + path, size)
                 n.data = n.data[:size] + b"\0" * (size - len(n.data))
             elif op == "chmod":
-                n.mode = r.choice([0o644, 0o600, 0o755, 0o400, 0o4711])
+                # Only root writes to a read-only file, and keeps the set-user-id bit when it writes.
+                n.mode = r.choice([0o644, 0o600, 0o755] + ([0o400, 0o4711] if os.geteuid() == 0 else []))
                 os.chmod(a + path, n.mode)
             else:
                 dpath, d = self.pick(lambda n: n.kids is not None)

@@ -51,5 +51,5 @@ echo bbbb > "$M/s"; touch -d 2020-01-01 "$M/s"
 [ "$(cat "$m2/s")" = bbbb ] || die "old pages after open"
 [ "$(cat <&6)" = bbbb ] || die "old pages on an open descriptor"; exec 6<&-
 replayed "$M" "$m2"
-umount "$m2"
+fusermount3 -u "$m2"
 agree; down
