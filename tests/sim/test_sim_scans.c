@@ -283,6 +283,39 @@ static void files_are_created_locally_in_a_large_directory(void **state)
     rig_stop(&r);
 }
 
+/* Makes all nodes believe that the mount holds so many leases. */
+static void pretend_leases(const struct party *p, uint32_t leases)
+{
+    struct kv__holder holder;
+    sim_sleep(p->cluster, 500);
+    for (unsigned i = 0; i < p->cluster->opt.n; i++) {
+        struct omap *map =
+            (struct omap *)(uintptr_t)kv_server_map(p->cluster->servers[i].kv); /* NOLINT(performance-no-int-to-ptr) */
+        assert_true(kv__holder_load(map, kv_client_session(p->client), &holder));
+        holder.leases = leases;
+        kv__holder_save(map, &holder);
+    }
+}
+
+static uint64_t leases_after_scan(uint32_t own, uint32_t others)
+{
+    struct rig r;
+    uint64_t top = start(&r, false, ROOMY, SHAPE(100));
+    pretend_leases(&r.a, own);
+    pretend_leases(&r.b, others);
+    assert_int_equal(scan(&r.a, top, LIKE_DU).entries, 100);
+    uint64_t leases = leases_on_node(&r.a);
+    rig_stop(&r);
+    return leases;
+}
+
+static void the_nodes_bound_the_leases_of_all_mounts(void **state)
+{
+    assert_int_equal(leases_after_scan(KV_LEASES_MAX, 0), KV_LEASES_MAX + 101);
+    assert_int_equal(leases_after_scan(KV_LEASES_POOL / 2 - 10, KV_LEASES_POOL / 2), KV_LEASES_POOL / 2);
+    assert_int_equal(leases_after_scan(KV_LEASES_MAX - 10, KV_LEASES_POOL), KV_LEASES_MAX);
+}
+
 #define SNAPSHOTS (FS_ROOT_INO | FS_TAG_LIST)
 
 static uint64_t top_in_snapshot(struct party *p)
@@ -337,6 +370,7 @@ int main(void)
         cmocka_unit_test(a_second_scan_finds_what_fits),
         cmocka_unit_test(a_walk_leases_only_what_it_uses),
         cmocka_unit_test(a_snapshot_needs_few_waits_and_no_commits),
+        cmocka_unit_test(the_nodes_bound_the_leases_of_all_mounts),
         cmocka_unit_test(a_guess_recalls_no_writer),
         cmocka_unit_test(a_change_costs_a_reader_one_page),
         cmocka_unit_test(files_are_created_locally_in_a_large_directory),
