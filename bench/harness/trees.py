@@ -93,9 +93,9 @@ def scans(system: System) -> Values:
 
 def latency(system: System) -> Values:
     assert isinstance(system, TcpQuorumfs)
-    delayed = system.start_proxies()
+    launchers: dict[str, list[object]] = {" over TCP": [], " with 1 ms": system.start_proxies()}
     for command, tree in usual_scans(system):
-        for where, system.launcher in (" over TCP", []), (" with 1 ms", delayed):
+        for where, system.launcher in launchers.items():
             yield from first_scan(system, command, tree, where)
 
 
