@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "base/base.h"
-
 #define SENT_BYTES_COLUMN 8u /* of /proc/net/dev, where the received bytes are column 0 */
 
 struct conn_stats io__meter_socket(int fd)

@@ -2,7 +2,7 @@
 #ifndef QFS_IO_METER_H
 #define QFS_IO_METER_H
 
-#include "base/doors.h"
+#include "base/base.h"
 
 /* Both return zeros for what the kernel does not report. */
 struct conn_stats io__meter_socket(int fd);

@@ -33,6 +33,14 @@ struct status_peer {
     bool silent;
 };
 
+/* link.ID STATE RATE BACKLOG */
+struct status_link {
+    uint64_t peer;
+    const char *state;        /* of the direction towards the peer */
+    uint64_t rate;            /* bytes per second; 0 if it has not been measured */
+    uint64_t backlog_seconds; /* that the peer needs to catch up; only the leader knows them */
+};
+
 /* host.ID NAME */
 struct status_host {
     uint64_t id;
@@ -81,6 +89,7 @@ struct status {
     struct kv_copies_status *copies; /* the decoded copies_status, which only a leader has; or NULL */
     STATUS_LIST(status_member) members;
     STATUS_LIST(status_peer) peers;
+    STATUS_LIST(status_link) links;
     STATUS_LIST(status_host) hosts;
     STATUS_LIST(status_disk) disks;
     STATUS_LIST(status_mount) connected_mounts; /* A session outlives a crash of its machine for a while. */
@@ -108,6 +117,8 @@ static inline const char *status_shown(const char *text) { return text ? text : 
 
 /* Returns the id of the node's cluster, or 0 if it has not reported one. */
 uint64_t status_cluster_id(const struct status *s);
+/* Returns a zeroed struct if the node has not reported that link. */
+struct status_link status_link_to(const struct status *s, uint64_t peer);
 
 /* ---- the table ---- */
 

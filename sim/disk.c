@@ -39,6 +39,7 @@ struct sim_disk {
     struct list lane[DISK_LANES];               /* operations, by enum disk_lane, in order */
     uint64_t lane_free[DISK_LANES];
     uint32_t pending, slow;
+    uint64_t read_ns;
     bool shut;
     struct timer timer;
     struct {
@@ -434,6 +435,7 @@ static void op_submit(struct disk *door, struct disk_io *io)
     uint64_t now = clock_now(d->clock), begin = now, bytes = io->op == DISK_ALLOC ? (io->durable ? io->off : 0) : io->n;
     uint64_t cost = prng_between(&d->rng, d->cfg.op_ns_min, max_u64(d->cfg.op_ns_min, d->cfg.op_ns_max));
     cost = (cost + bytes * d->cfg.mib_ns / MIB) * d->slow;
+    if (io->op == DISK_READ) cost += d->read_ns;
     if (io->lane == DISK_LANE_IDLE) cost *= 4;  /* it rests, for half of the time or more */
     if (io->lane != DISK_LANE_READ) begin = max_u64(now, d->lane_free[io->lane]);
     io->door = begin + cost;
@@ -798,6 +800,7 @@ bool sim_disk_delete(struct sim_disk *d, const char *name)
 }
 
 void sim_disk_slow(struct sim_disk *d, uint32_t factor) { d->slow = factor ? factor : 1; }
+void sim_disk_slow_reads(struct sim_disk *d, uint64_t ns) { d->read_ns = ns; }
 void sim_disk_exhaust(struct sim_disk *d, bool on) { d->exhausted = on; }
 
 void sim_disk_capacity(struct sim_disk *d, uint64_t bytes) { d->cfg.capacity = bytes; }

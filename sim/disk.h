@@ -72,6 +72,7 @@ bool sim_disk_delete(struct sim_disk *d, const char *name);
 /* A block of a random file, weighed by size. False: the disk is empty. */
 bool sim_disk_any_block(struct sim_disk *d, struct prng *r, char name[DISK_NAME_MAX], uint64_t *block);
 void sim_disk_slow(struct sim_disk *d, uint32_t factor);        /* 1: as configured */
+void sim_disk_slow_reads(struct sim_disk *d, uint64_t ns);      /* Each read takes so much longer. */
 void sim_disk_hang(struct sim_disk *d, bool on);                /* nothing completes meanwhile */
 bool sim_disk_hangs(const struct sim_disk *d);
 /* All operations in the mask fail with err from now on; 0 ends that. */

@@ -5,6 +5,7 @@
 #include "admin/client/copies.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/placement.h"
+#include "admin/monitor/slow.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -207,6 +208,7 @@ json_t *health_problems(const struct cluster_facts *f)
     } else if (refuses_writes(f)) {
         json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
     }
+    slow_problems(problems, f);
     check_clocks(problems, f);
     return problems;
 }

@@ -8,7 +8,7 @@ monitor_sources = files(
   'monitor.c',
   'overview.c',
   'placement.c',
-  'survey.c',
+  'slow.c', 'survey.c',
   'table.c',
 )
 monitor_sources += custom_target('status-page', input: ['page.html', 'page.css', 'page.js'], output: 'page.c',

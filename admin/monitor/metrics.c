@@ -13,7 +13,7 @@
 struct metric {
     const char *name, *type;
     void (*write)(FILE *to, const struct metric *m, const struct node_facts *n);
-    const char *key; /* for placed() and field_value() */
+    const char *key; /* for placed(), link_is() and field_value() */
     const char *help;
 };
 
@@ -107,6 +107,25 @@ static void peer_lag(FILE *to, const struct metric *m, const struct node_facts *
 
 static void peer_up(FILE *to, const struct metric *m, const struct node_facts *n) { write_peers(to, m, n, false); }
 
+/* The key is a state. */
+static void link_is(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    for (size_t i = 0; i < n->status.links.n; i++)
+        put_labelled(to, m, n, "peer", n->status.links.v[i].peer, status_is(n->status.links.v[i].state, m->key));
+}
+
+static void link_rate(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    for (size_t i = 0; i < n->status.links.n; i++)
+        put_labelled(to, m, n, "peer", n->status.links.v[i].peer, n->status.links.v[i].rate);
+}
+
+static void peer_backlog(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    for (size_t i = 0; status_is(n->status.role, "leader") && i < n->status.links.n; i++)
+        put_labelled(to, m, n, "peer", n->status.links.v[i].peer, n->status.links.v[i].backlog_seconds);
+}
+
 /* A label must be UTF-8, which a path need not be. */
 static void put_label(FILE *to, const char *text)
 {
@@ -191,6 +210,11 @@ static const struct metric metrics[] = {
     {"fenced", "gauge", fenced, NULL, "1 if the node has lost data and is being rebuilt."},
     {"peer_up", "gauge", peer_up, NULL, "1 if the leader has heard from the peer within an election timeout."},
     {"peer_lag_entries", "gauge", peer_lag, NULL, "Committed entries that the peer lacks, according to the leader."},
+    {"peer_backlog_seconds", "gauge", peer_backlog, NULL, "The leader's estimate of the time to store those entries."},
+    {"link_down", "gauge", link_is, "down", "1 if the node and the peer cannot exchange full packets."},
+    {"link_slow", "gauge", link_is, "slow", "1 if the link to the peer is much slower than the others."},
+    {"link_lossy", "gauge", link_is, "lossy", "1 if the link to the peer loses packets although it is not full."},
+    {"link_bytes_per_second", "gauge", link_rate, NULL, "The last measured rate of the link to the peer, or 0."},
     {"commit_duration_seconds", "histogram", commit_histogram, NULL, "Time from proposing a log entry to applying it."},
     {"store_size_bytes", "gauge", per_disk, NULL, "Size of the filesystem of a store or of the data directory."},
     {"store_available_bytes", "gauge", per_disk, NULL, "Available space in that filesystem."},

@@ -6,6 +6,7 @@
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/report.h"
+#include "admin/monitor/slow.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/table.h"
 #include "util/json.h"
@@ -39,6 +40,7 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     if (facts_host(f, n->member.id, value)) json_object_set_new(member, "host", report_string(value));
     json_object_set_new(member, "member_role", json_string(status_role(f, n)));
     json_object_set_new(member, "disks", disks_json(n));
+    json_object_set_new(member, "links", slow_links_json(n));
     if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
     json_t *problems = json_array();
     if (n->is_member) health_member_problems(problems, f, n);
@@ -74,6 +76,7 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
     json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
                              problems, "leader", "members", members, "mounts", "mount_details");
     json_object_set_new(root, "volumes", json_array());
+    json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
     json_set_number(root, "survives", health_survives(f));
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());

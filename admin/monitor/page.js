@@ -221,7 +221,7 @@ function drawDisks(members) {
 function drawStatus(status) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
-  drawHealth(status.health, status.problems, status.summary);
+  drawHealth(status.health, [...status.problems, ...status.slow], status.summary);
   byId("leader").textContent = leader ? leader.host ?? `node ${leader.id}` : "none";
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);

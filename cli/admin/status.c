@@ -5,6 +5,7 @@
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
+#include "admin/monitor/slow.h"
 #include "admin/monitor/table.h"
 #include "admin/client/catch_up.h"
 #include "admin/client/diagnose.h"
@@ -170,6 +171,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         for (size_t k = 0; k < n->status.lines.n; k++) add_json(m, n->status.lines.v[k].key, n->status.lines.v[k].value);
         json_object_set_new(m, "witness", json_boolean(copies_is_witness(f, n)));
         json_object_set_new(m, "disks", disks_json(n));
+        json_object_set_new(m, "links", slow_links_json(n));
         json_array_append_new(members, m);
     }
     bool led = f->leader >= 0;
@@ -181,6 +183,7 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
     struct kv_copies_status copies;
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_object_set(root, "problems", problems);
+    json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
@@ -243,6 +246,7 @@ int cmd_status(int argc, char **argv)
         status_table(stdout, &f);
         if (f.leader >= 0) print_space(&f);
         disks_print(stdout, &f);
+        slow_print_notes(stdout, &f);
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
         bool leaderless = !healthy && !health_outage(&f);

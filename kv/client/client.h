@@ -81,6 +81,8 @@ struct kv_client {
         uint32_t version;                   /* the client protocol of this connection */
         enum format_level level;                   /* see kv_client_level(); 0 before the first report */
         bool feed_wanted;
+        bool advised;                       /* the client has asked for advice on this connection */
+        bool forwarded;                     /* `target` is a follower, which passes the frames to the leader */
         uint32_t feed_lapses;
     } protocol;
     struct kv__reach reach;
@@ -164,6 +166,7 @@ void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version);
 void kv__link_want(struct kv_client *c);                    /* calls wait: see to it that there is a connection */
 void kv__link_sent(struct kv_client *c);                    /* an answer is waited for from now on */
 void kv__link_retry_later(struct kv_client *c);             /* drops the connection and tries again after a while */
+void kv__link_move(struct kv_client *c, const char *addr);  /* drops the connection, because the leader is there */
 void kv__link_close(struct kv_client *c);
 
 #endif

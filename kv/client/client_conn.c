@@ -9,7 +9,10 @@
  * for five, where only watches wait for events), it is pinged; after another second the next node is tried. The ping
  * makes sure that it was not this process that stood still. And should a call stay without an answer for very long
  * although pings are answered, a new connection repeats it - but not while parts of large frames come or go, which over a
- * slow link takes long. */
+ * slow link takes long.
+ *
+ * A mount need not wait for that silence, because the nodes from which it reads announce a new leader (nearby.c). If it
+ * reaches only followers, it asks one of them to forward the connection (kv/server/tunnel.h). */
 #include "kv/client/client.h"
 #include "base/address.h"
 
@@ -71,6 +74,7 @@ static void drop(struct kv_client *c)
     struct conn *conn = c->conn;
     c->conn = NULL;
     c->node = 0;
+    c->protocol.advised = c->protocol.forwarded = false;
     c->state = LINK_IDLE;
     clock_disarm(c->clock, &c->retry);
     clock_disarm(c->clock, &c->watch);
@@ -154,6 +158,13 @@ static void redirected(struct kv_client *c, uint64_t leader, const char *addr)
     c->hint[0] = 0;
     if (good) memcpy(c->hint, addr, strlen(addr) + 1);
     next(c, soon);
+}
+
+void kv__link_move(struct kv_client *c, const char *addr)
+{
+    if (c->state == LINK_DIAL && !c->protocol.forwarded && strcmp(addr, c->target) == 0) return;
+    snprintf(c->hint, sizeof c->hint, "%s", addr);
+    next(c, true);
 }
 
 void kv__link_want(struct kv_client *c)
@@ -244,6 +255,7 @@ static void watch_fired(struct timer *t)
     kv__client_enter(c);
     look_at_bytes(c, now);
     kv__waiting_connected(c);
+    if (c->protocol.advised) kv__nearby_choose(c); /* redials the nodes that would announce a new leader */
     uint64_t quiet = silence(c);
     if (flying(c) && now >= give_up_at(c)) {
         trace_warn(c->trace, "client: %s has not answered a request; reconnecting", c->target);
@@ -292,6 +304,19 @@ static const char *leader_addr(const struct kv__ack *a)
     return "";
 }
 
+/* Returns whether the follower that sent the greeting has been asked to forward the connection. */
+static bool ask_to_forward(struct kv_client *c, const struct kv__ack *a)
+{
+    if (!c->config.mount || c->state != LINK_DIAL || c->protocol.forwarded || a->level < LEVEL_0_5) return false;
+    if (!kv__reach_is_cut_from(c, leader_addr(a)) || conn_send(c->conn, KV_FRAME_FORWARD, NULL, 0)) return false;
+    trace_info(c->trace, "client: cannot reach the leader at %s; connecting through %s", leader_addr(a), c->target);
+    c->protocol.forwarded = true;
+    c->node = 0;
+    greet(c);
+    clock_arm(c->clock, &c->retry, clock_now(c->clock) + kv__reach_dial_ns(c));
+    return true;
+}
+
 static void on_ack(struct kv_client *c, struct slice payload)
 {
     struct kv__ack a;
@@ -308,7 +333,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     }
     c->node = a.node;
     if (a.leader != a.node || !a.leader) {
-        redirected(c, a.leader, leader_addr(&a));
+        if (!ask_to_forward(c, &a)) redirected(c, a.leader, leader_addr(&a));
         return;
     }
     c->protocol.level = level_max(c->protocol.level, a.level);
@@ -386,6 +411,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     case KV_FRAME_REFUSED: on_refused(c, payload); break;
     case KV_FRAME_REPLY:
     case KV_FRAME_REPLY_UPDATE: kv__client_reply(c, type, payload); break;
+    case KV_FRAME_ADVICE: kv__nearby_advised(c, NULL, payload); break;
     case KV_FRAME_EVENTS: kv__watch_events(c, payload); break;
     case KV_FRAME_WATCH_END: kv__watch_ended(c, payload); break;
     case KV_FRAME_RELEASE_NOW:

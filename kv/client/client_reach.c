@@ -5,6 +5,7 @@
 #include "kv/enroll.h"
 
 #define DIAL_FACTOR_MAX 4u
+#define CUT_NS          (2 * NS_PER_S)
 
 static unsigned find(const struct kv__reach *r, const char *addr)
 {
@@ -60,6 +61,16 @@ void kv__reach_leader(struct kv_client *c)
     c->reach.n = c->reach.timeouts = 0;
     c->reach.waiting.disconnected_at = 0;
     c->reach.ever_connected = true;
+}
+
+bool kv__reach_is_cut_from(const struct kv_client *c, const char *addr)
+{
+    const struct kv__reach *r = &c->reach;
+    unsigned i = find(r, addr);
+    uint64_t since = r->waiting.disconnected_at;
+    if (i == r->n || !since || clock_now(c->clock) < since + CUT_NS) return false;
+    int err = r->attempts[i].err;
+    return !identity_error(err) && err != QE_NOT_LEADER && err != QE_CLUSTER && err != QE_VERSION;
 }
 
 /* When many clients connect at once, their handshakes queue at the node. With a fixed limit, all of them could keep

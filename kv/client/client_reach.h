@@ -32,5 +32,7 @@ uint64_t kv__reach_dial_ns(const struct kv_client *c);
 void kv__waiting_disconnected(struct kv_client *c); /* a connection has failed */
 void kv__waiting_connected(struct kv_client *c);    /* called about once a second while replies are due */
 void kv__waiting_report(struct kv_client *c);
+/* Whether the network has kept the client from this address, and from any leader, for longer than an election takes. */
+bool kv__reach_is_cut_from(const struct kv_client *c, const char *addr);
 
 #endif

@@ -5,15 +5,24 @@
  * client without timers. */
 #include "kv/client/client.h"
 
-#define DIAL_NS        (4 * NS_PER_S) /* No read waits for a dial. */
-#define RETRY_NS       (1 * NS_PER_S)
-#define HANG_NS        (1 * NS_PER_S)
-#define HANG_PAUSE_MAX (32 * NS_PER_S)
+#define DIAL_NS  (4 * NS_PER_S) /* No read waits for a dial. */
+#define RETRY_NS (1 * NS_PER_S)
+#define HANG_NS  (1 * NS_PER_S)
+
+static const struct backoff_rule hang_rule = {RETRY_NS, 32 * NS_PER_S, 32 * NS_PER_S};
 
 #define for_each_source(s, c)                                                                                          \
     for (struct kv__source * (s) = (c)->nearby.sources; (s) && (s) < (c)->nearby.sources + RAFT_PEERS_MAX; (s)++)
 
 /* ---- ending a connection ---- */
+
+static void return_calls(struct kv__source *s)
+{
+    for (struct list *call; (call = list_pop_front(&s->flight));) {
+        list_push_back(&s->client->free_lane.queue, call);
+        s->client->nearby.stats.fallbacks++;
+    }
+}
 
 static void disconnect(struct kv__source *s, uint64_t pause)
 {
@@ -24,13 +33,11 @@ static void disconnect(struct kv__source *s, uint64_t pause)
     }
     s->conn = NULL;
     s->ready = false;
+    s->version = s->advice = 0;
     s->retry_at = clock_now(c->clock) + pause;
     clock_disarm(c->clock, &s->deadline);
     kv__stage_source_lost(s);
-    for (struct list *call; (call = list_pop_front(&s->flight));) {
-        list_push_back(&c->free_lane.queue, call);
-        c->nearby.stats.fallbacks++;
-    }
+    return_calls(s);
 }
 
 static void fail(struct kv__source *s, uint64_t pause)
@@ -43,11 +50,10 @@ static void fail(struct kv__source *s, uint64_t pause)
 void kv__nearby_give_up(struct kv__source *s)
 {
     struct kv_client *c = s->client;
-    bool repeated = s->hang_pause && clock_now(c->clock) < s->retry_at + HANG_PAUSE_MAX;
-    s->hang_pause = repeated ? min_u64(2 * s->hang_pause, HANG_PAUSE_MAX) : RETRY_NS;
+    backoff_fail(&s->hangs, &hang_rule, clock_now(c->clock));
     trace_info(c->trace, "client: node %llu at %s does not answer; using other nodes", (unsigned long long)s->member.id,
                s->member.addr);
-    fail(s, s->hang_pause);
+    fail(s, s->hangs.pause_ns);
 }
 
 static void expect_progress(struct kv__source *s)
@@ -76,6 +82,8 @@ static void on_open(struct conn *conn)
     if (s) kv__link_greet(s->client, conn, kv_version_of(kv_client_level(s->client)));
 }
 
+static bool has_advice(uint32_t version) { return version >= kv_version_of(LEVEL_0_5); }
+
 static void on_ack(struct kv__source *s, struct slice payload)
 {
     struct kv__ack ack;
@@ -85,9 +93,39 @@ static void on_ack(struct kv__source *s, struct slice payload)
         return;
     }
     if (!s->ready) s->local = conn_local(s->conn);
+    if (!s->ready && ack.version < kv_version_of(kv_client_level(s->client))) on_open(s->conn);
     s->ready = true;
+    if (has_advice(ack.version) && !has_advice(s->version)) conn_send(s->conn, KV_FRAME_ADVISE, NULL, 0);
     s->version = ack.version;
     kv__stage_heard(s);
+    if (s->client->protocol.forwarded && ack.node == s->client->node) kv__link_move(s->client, s->member.addr);
+}
+
+static void follow_election(struct kv_client *c, uint64_t term, uint64_t leader)
+{
+    if (!c->nearby.term || term <= c->nearby.term || !leader) return;
+    c->nearby.term = term;
+    for_each_source(s, c) if (s->member.id == leader && leader != c->node) kv__link_move(c, s->member.addr);
+}
+
+void kv__nearby_advised(struct kv_client *c, struct kv__source *source, struct slice payload)
+{
+    struct reader in = reader_of(payload);
+    uint64_t term = get_u64(&in);
+    uint64_t leader = get_u64(&in);
+    uint8_t flags = get_u8(&in);
+    if (in.bad) return;
+    if (!source) {
+        c->nearby.leader_advice = flags;
+        if (leader == c->node) c->nearby.term = term;
+        kv__nearby_choose(c);
+        return;
+    }
+    source->moved = source->conn->moved;
+    source->advice = flags;
+    if (flags && kv__nearby_choose(c) != source) return_calls(source);
+    follow_election(c, term, leader);
+    kv__client_pump(c);
 }
 
 static void on_stage_resp(struct kv__source *s, struct slice payload)
@@ -141,6 +179,8 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         on_ack(s, payload);
     } else if (type == KV_FRAME_REPLY) {
         on_reply(s, payload);
+    } else if (type == KV_FRAME_ADVICE) {
+        kv__nearby_advised(c, s, payload);
     } else if (type == KV_FRAME_STAGE_RESP) {
         on_stage_resp(s, payload);
     } else {
@@ -182,25 +222,52 @@ static void dial_followers(struct kv_client *c)
     if (kv_client_level(c) < LEVEL_0_3) return;
     for_each_source(s, c)
     {
-        if (!s->member.id || s->member.id == c->nearby.leader || s->conn || now < s->retry_at) continue;
+        /* A forwarded client dials the leader, too, to learn when it is reachable again. */
+        bool connected = s->member.id == c->nearby.leader && !c->protocol.forwarded;
+        if (!s->member.id || connected || s->conn || now < s->retry_at) continue;
         s->conn = net_dial(c->net, s->member.addr, &callbacks, s);
         conn_patient(s->conn);
         clock_arm(c->clock, &s->deadline, now + DIAL_NS);
     }
 }
 
+enum cost { COST_LOCAL, COST_FOLLOWER, COST_LEADER, COST_LOCAL_SLOW, COST_REMOTE_SLOW, COST_WITNESS };
+
+/* If this machine's link is bad, no other node is an alternative to its disk. */
+static enum cost cost_of(bool local, bool leads, uint8_t advice)
+{
+    if (local) return advice & KV_ADVICE_SLOW_DISK && !(advice & KV_ADVICE_BAD_LINK) ? COST_LOCAL_SLOW : COST_LOCAL;
+    if (advice) return advice & KV_ADVICE_WITNESS ? COST_WITNESS : COST_REMOTE_SLOW;
+    return leads ? COST_LEADER : COST_FOLLOWER;
+}
+
+static enum cost leader_cost(const struct kv_client *c)
+{
+    return cost_of(c->nearby.leader_is_local, true, c->nearby.leader_advice);
+}
+
 struct kv__source *kv__nearby_choose(struct kv_client *c)
 {
     struct kv__source *best = NULL;
-    if (c->nearby.leader_is_local) return NULL;
+    enum cost lowest = leader_cost(c);
     for_each_source(s, c)
     {
-        if (!s->ready) continue;
-        if (s->local) return s;
-        if (s->member.id != c->nearby.leader && (!best || s->rank < best->rank)) best = s;
+        if (!s->ready || s->member.id == c->nearby.leader) continue;
+        enum cost cost = cost_of(s->local, false, s->advice);
+        if (cost > lowest || (cost == lowest && (!best || s->rank > best->rank))) continue;
+        best = s;
+        lowest = cost;
     }
-    if (c->state == LINK_READY) dial_followers(c);
+    if (c->state == LINK_READY && (lowest != COST_LOCAL || c->protocol.forwarded)) dial_followers(c);
     return best;
+}
+
+struct kv__source *kv__nearby_local(struct kv_client *c)
+{
+    if (c->nearby.leader_is_local) return NULL;
+    for_each_source(s, c) if (s->ready && s->local && s->member.id != c->nearby.leader) return s;
+    dial_followers(c);
+    return NULL;
 }
 
 static bool is_member(const struct kv__ack *ack, const struct raft_member *member)
@@ -221,18 +288,27 @@ static void add_source(struct kv_client *c, const struct raft_member *member)
     if (!slot) return;
     slot->member = *member;
     slot->rank = prng_u64(&c->rng);
-    slot->retry_at = slot->hang_pause = 0;
+    slot->retry_at = 0;
+    slot->hangs = (struct backoff){0};
 }
 
 void kv__nearby_members(struct kv_client *c, const struct kv__ack *ack)
 {
     if (!c->nearby.sources && !c->config.mount) return;
     c->nearby.leader = ack->node;
-    c->nearby.leader_is_local = conn_local(c->conn);
+    c->nearby.leader_is_local = !c->protocol.forwarded && conn_local(c->conn);
+    if (c->nearby.sources && has_advice(ack->version) && !c->protocol.advised) {
+        c->protocol.advised = true;
+        c->nearby.leader_advice = 0;
+        conn_send(c->conn, KV_FRAME_ADVISE, NULL, 0);
+    }
     for_each_source(s, c)
     {
         bool member = is_member(ack, &s->member);
-        if (!member || (s->conn && c->nearby.leader_is_local && list_empty(&s->flight))) disconnect(s, 0);
+        bool unused = leader_cost(c) == COST_LOCAL && list_empty(&s->flight);
+        bool unreachable = c->protocol.forwarded && s->ready && s->member.id == ack->node;
+        if (!member || unreachable || (s->conn && unused)) disconnect(s, 0);
+        if (s->ready && s->version < kv_version_of(kv_client_level(c))) on_open(s->conn); /* after an upgrade */
         if (!member) s->member.id = 0;
     }
     for (uint32_t i = 0; i < ack->n; i++) add_source(c, &ack->members[i]);

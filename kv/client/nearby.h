@@ -1,12 +1,14 @@
 /* nearby.h - reads file data from the nearest node instead of the leader, and writes it through the node on this
  * machine. Private to kv/client.
  *
- * nearby.c keeps a connection to each candidate node and chooses one. nearby_read.c routes the reads, and
+ * nearby.c keeps a connection to each candidate node and chooses one by the advice that the nodes derive
+ * from their link table (kv/server/advice.h). nearby_read.c routes the reads, and
  * nearby_stage.c the large changes. A call that a node declines or does not answer returns to the client's queue
  * unchanged, so the leader has the last word. */
 #ifndef QFS_KV_NEARBY_H
 #define QFS_KV_NEARBY_H
 
+#include "base/backoff.h"
 #include "kv/proto/wire.h"
 
 struct kv__ccall;
@@ -22,7 +24,9 @@ struct kv__source {
     struct list flight; /* calls, oldest first */
     struct timer deadline;
     uint64_t moved; /* conn->moved when the deadline was set */
-    uint64_t retry_at, hang_pause;
+    uint64_t retry_at;
+    struct backoff hangs;
+    uint8_t advice; /* KV_ADVICE_ flags */
 };
 
 struct kv__call_stage {
@@ -43,7 +47,8 @@ struct kv__staging {
     unsigned pings;     /* since the node was last heard */
     uint64_t replied_at;
     uint64_t round_trip; /* the fastest reply of this leader, or 0 */
-    uint64_t pause, paused_until;
+    struct backoff failures;
+    uint64_t declined_until;
     struct kv_stage_stats stats;
 };
 
@@ -52,6 +57,8 @@ struct kv__nearby {
     uint32_t small_bytes;
     uint64_t leader;
     bool leader_is_local;
+    uint8_t leader_advice;
+    uint64_t term; /* of the newest leader that the client has heard of; 0 until a leader has given advice */
     struct kv_read_stats stats;
     struct kv__staging staging;
 };
@@ -62,6 +69,10 @@ struct kv__nearby {
 void kv__nearby_members(struct kv_client *c, const struct kv__ack *ack);
 /* Returns the node that should serve the next read, or NULL for the leader. */
 struct kv__source *kv__nearby_choose(struct kv_client *c);
+/* Returns the follower on this machine, or NULL. */
+struct kv__source *kv__nearby_local(struct kv_client *c);
+/* Handles KV_FRAME_ADVICE from a source, or from the leader if that is NULL. */
+void kv__nearby_advised(struct kv_client *c, struct kv__source *source, struct slice payload);
 /* Sends `op` in place of the call's own operation. Returns false if the connection cannot take it. */
 bool kv__nearby_send(struct kv__source *source, struct kv__ccall *q, const struct kv_op *op);
 /* Stops using a node that does not answer, for a time that doubles with each repeat. */

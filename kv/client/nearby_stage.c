@@ -11,17 +11,11 @@
 #define PINGS_MAX    2u
 #define FRESH_NS     (5 * NS_PER_S) /* The nodes keep a stage for twice as long. */
 #define DECLINED_NS  (100 * NS_PER_MS)
-#define PAUSE_MIN_NS (1 * NS_PER_S)
-#define PAUSE_MAX_NS (32 * NS_PER_S)
 
 static void pause_staging(struct kv_client *c)
 {
-    struct kv__staging *st = &c->nearby.staging;
-    uint64_t now = clock_now(c->clock);
-    if (now < st->paused_until) return;
-    bool repeated = st->pause && now < st->paused_until + st->pause;
-    st->pause = repeated ? min_u64(2 * st->pause, PAUSE_MAX_NS) : PAUSE_MIN_NS;
-    st->paused_until = now + st->pause;
+    static const struct backoff_rule rule = {1 * NS_PER_S, 32 * NS_PER_S, 0};
+    backoff_fail(&c->nearby.staging.failures, &rule, clock_now(c->clock));
 }
 
 void kv__stage_drop(struct kv__ccall *q)
@@ -107,7 +101,7 @@ void kv__stage_replied(struct kv__source *source, const struct kv__stage_resp *r
     if (resp->status) {
         fall_back(q);
         if (resp->status == QE_GONE) pause_staging(c);
-        st->paused_until = max_u64(st->paused_until, st->replied_at + DECLINED_NS);
+        st->declined_until = st->replied_at + DECLINED_NS;
     } else {
         kv__stage_drop(q);
         q->stage.state = KV_STAGE_READY;
@@ -135,12 +129,11 @@ static bool is_large(const struct kv_client *c, size_t bytes)
 
 static struct kv__source *local_source(struct kv_client *c)
 {
-    struct kv__source *source = kv__nearby_choose(c);
-    uint32_t version = kv_version_of(LEVEL_0_4);
-    if (!source || !source->local || source->member.id == c->nearby.leader) return NULL;
-    if (source->version >= version) return source;
-    kv__link_greet(c, source->conn, version); /* The connection is older than the cluster's upgrade. */
-    return NULL;
+    const struct kv__staging *st = &c->nearby.staging;
+    uint64_t now = clock_now(c->clock);
+    if (backoff_active(&st->failures, now) || now < st->declined_until) return NULL;
+    struct kv__source *source = kv__nearby_local(c);
+    return source && source->version >= kv_version_of(LEVEL_0_4) ? source : NULL;
 }
 
 void kv__stage_start(struct kv_client *c, struct kv__ccall *q)
@@ -148,7 +141,7 @@ void kv__stage_start(struct kv_client *c, struct kv__ccall *q)
     struct kv__staging *st = &c->nearby.staging;
     if (!kv__may_stage(q->code) || !is_large(c, q->op.n) || st->waiting_bytes >= WINDOW_BYTES) return;
     if (c->state != LINK_READY || !c->session || kv_client_level(c) < LEVEL_0_4) return;
-    struct kv__source *source = clock_now(c->clock) < st->paused_until ? NULL : local_source(c);
+    struct kv__source *source = local_source(c);
     if (!source || (st->waiting_bytes && source != st->source)) return;
     uint8_t head[KV_CALL_HEAD];
     kv__call_encode(&(struct kv__call){.id = q->id, .session = c->session}, head);

@@ -35,6 +35,13 @@ const char *status_field_text(const struct status *s, const struct status_field 
 
 uint64_t status_cluster_id(const struct status *s) { return s->cluster ? strtoull(s->cluster, NULL, 16) : 0; }
 
+struct status_link status_link_to(const struct status *s, uint64_t peer)
+{
+    for (size_t i = 0; i < s->links.n; i++)
+        if (s->links.v[i].peer == peer) return s->links.v[i];
+    return (struct status_link){0};
+}
+
 /* ---- words ---- */
 
 struct parser {
@@ -101,6 +108,14 @@ static void take_peer(struct parser *p, uint64_t id)
     peer.match = number(p);
     peer.silent = !status_is(word(p), "recent");
     if (!p->bad) APPEND(p->out->peers, peer);
+}
+
+static void take_link(struct parser *p, uint64_t id)
+{
+    struct status_link link = {.peer = id, .state = word(p)};
+    link.rate = number(p);
+    link.backlog_seconds = number(p);
+    if (!p->bad) APPEND(p->out->links, link);
 }
 
 static void take_host(struct parser *p, uint64_t id)
@@ -174,6 +189,7 @@ static const struct {
     {"disk", take_disk},
     {"disk_note", take_disk_note},
     {"host", take_host},
+    {"link", take_link},
     {"lost", take_loss},
     {"member", take_member},
     {"mount", take_mount},
@@ -249,6 +265,7 @@ void status_free(struct status *s)
     free(s->copies);
     free(s->members.v);
     free(s->peers.v);
+    free(s->links.v);
     free(s->hosts.v);
     free(s->disks.v);
     free(s->connected_mounts.v);

@@ -15,6 +15,7 @@
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
+#include "raft/links.h"
 
 #include <stdlib.h>
 
@@ -409,6 +410,7 @@ static void piece_read(struct log_read *r, int err)
         q->read_err = err;
         q->read_bad = q->portion + (uint32_t)(r - q->reads);
     }
+    if (q->reads_locally) kv__advice_read_ended(q->server);
     if (--q->reading > 0) return;
     free(q->reads);
     q->reads = NULL;
@@ -423,6 +425,8 @@ static void begin_reads(struct kv__query *q, uint32_t n)
     q->reads = kv__piece_reads(&q->res, q->portion, n, piece_read, q);
     q->reading = n;
     q->read_err = 0;
+    q->reads_locally = node_has_payloads(s->node, q->reads, n);
+    if (q->reads_locally) kv__advice_reads_began(s, n);
     node_payloads(s->node, q->reads, n);
 }
 

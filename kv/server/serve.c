@@ -12,6 +12,7 @@
  * a while, and more clients than there is room for are told so and closed. */
 #include "kv/server/server.h"
 #include "kv/server/space.h"
+#include "kv/server/tunnel.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
 #include "kv/server/enroll.h"
@@ -338,9 +339,18 @@ static void on_enroll(struct kv__conn *c, struct slice payload)
     if (become_client(c)) kv__enroll(c, payload);
 }
 
+static void on_forward(struct kv__conn *c)
+{
+    struct conn *conn = c->conn;
+    conn->arg = NULL;
+    forget(c);
+    kv__tunnel_open(c->server, conn);
+}
+
 static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
 {
     bool may_stage = c->version >= kv_version_of(LEVEL_0_4);
+    bool may_reroute = c->version >= kv_version_of(LEVEL_0_5);
     kv__machines_notice(c);
     if (type == KV_FRAME_HELLO) on_hello(c, payload);
     else if (type == KV_FRAME_STATUS) send_status(c);
@@ -349,6 +359,9 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     else if (type == KV_FRAME_CALL && c->client) on_call(c, payload, false);
     else if (type == KV_FRAME_STAGED_CALL && may_stage) on_call(c, payload, true);
     else if (type == KV_FRAME_STAGE && may_stage) kv__stage_request(c, payload);
+    else if (type == KV_FRAME_ADVISE && may_reroute) kv__advice_subscribe(c);
+    else if (type == KV_FRAME_FORWARD && may_reroute && !c->forwarded) on_forward(c);
+    else if (type == KV_FRAME_FORWARDED && !c->client) kv__tunnel_accept(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
     else kv__conn_refuse(c, QE_FRAME, "the client sent an unexpected frame");
@@ -360,7 +373,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     if (!c) return;
     c->refs++;
     c->framed = conn->moved;
-    if (type != RAFT_FRAME_HELLO || c->client) {
+    if (type != RAFT_FRAME_HELLO || c->client || c->forwarded) {
         take_frame(c, type, payload);
         kv__stage_release(c->server);
     } else if (kv__access_peer(c)) {
@@ -421,7 +434,7 @@ static void look_at(struct kv__conn *c, uint64_t now)
     if (kv__flow_unread(c, now)) {
         trace_warn(c->server->trace, "client at %s is not reading its replies; connection closed", c->conn->peer);
         hang_up(c);
-    } else if (!c->client && now - c->since >= KV_STRANGER_NS) {
+    } else if ((!c->client && now - c->since >= KV_STRANGER_NS) || kv__tunnel_expired(c)) {
         hang_up(c);
     }
 }
@@ -465,5 +478,6 @@ void kv__serve_tick(struct kv_server *s)
 
 void kv__serve_free(struct kv_server *s)
 {
+    kv__tunnels_free(s);
     list_for_each_safe(l, next, &s->conns) hang_up(container_of(l, struct kv__conn, link));
 }

@@ -104,6 +104,7 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     s->leading = leads;
     s->term = term;
     s->leader = leader;
+    kv__advice_update(s);
     kv__place_role(s->place, leads, leader != 0);
     if (won) {
         s->mono = clock_now(s->clock);
@@ -181,6 +182,7 @@ static void tick_fired(struct timer *t)
     kv__orphans_tick(s);
     kv__admit_tick(s);
     node_check_space(s->node);
+    kv__advice_update(s);
     kv__place_tick(s->place);
 }
 
@@ -214,6 +216,8 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     list_init(&s->free_pending);
     list_init(&s->queries);
     list_init(&s->free_queries);
+    list_init(&s->tunnels);
+    kv__advice_init(s);
     kv__watch_init(s);
     kv__leases_init(s);
     kv__admin_init(s);
@@ -301,6 +305,7 @@ void kv_server_free(struct kv_server *s)
     kv__query_free_all(s);
     kv__leases_free(s);
     kv__lost_free(s);
+    kv__advice_free(s);
     kv__locks_reset(s);
     check(list_empty(&s->conns));
     clock_disarm(s->clock, &s->turn);

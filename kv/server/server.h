@@ -9,6 +9,7 @@
 #define QFS_KV_SERVER_H
 
 #include "kv/server/admit.h"
+#include "kv/server/advice.h"
 #include "kv/server/bulk.h"
 #include "kv/server/defrag.h"
 #include "kv/server/group.h"
@@ -74,6 +75,9 @@ struct kv__conn {
     struct list watches, watch_link;        /* server.watching, if there are watches */
     uint32_t nwatches;
     bool releasing;
+    bool wants_advice;
+    bool forwarded;                         /* see tunnel.h */
+    char forwarder[IDENTITY_SERIAL_MAX + 1]; /* the serial number of that node's first certificate */
     bool noticed;                           /* machines.c has looked at its identity */
     struct kv__enrolling *enrolling;        /* its request of enroll.c that waits for the log, or NULL */
     uint64_t since, session;                /* session: of its last call that named one */
@@ -96,6 +100,7 @@ struct kv__query {
     struct kv__result res;                  /* while payload is being read */
     struct log_read *reads;
     uint32_t reading;
+    bool reads_locally;                     /* those reads need no other member */
     uint32_t portion, passed;               /* pieces that are done, and those that are read now end before `passed` */
     int read_err;
     uint32_t read_bad;                      /* the piece that it is about */
@@ -217,6 +222,8 @@ struct kv_server {
     struct omap *lock_silence;              /* locks.c: session to ticks since its last poll; may be NULL */
     struct kv__defrag defrag;
     struct kv__traffic traffic;
+    struct kv__advice advice;
+    struct list tunnels;
     struct kv__lost lost;
     struct kv__expiry expiry;
     struct kv__admission admission;

@@ -6,6 +6,7 @@
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
 #include "kv/status.h"
+#include "raft/links.h"
 #include "base/address.h"
 #include "base/format.h"
 
@@ -57,6 +58,18 @@ static void consensus(struct kv_server *s, const struct node_status *st, struct 
         bool known = node_member(s->node, p->id, &m);
         line(out, "member.%" PRIu64 " %s %s %s", p->id, raft_seat_name(p->seat, p->seat_next, r->joint),
              p->fenced ? "fenced" : "sound", known ? m.addr : "-");
+    }
+}
+
+static void links(struct kv_server *s, const struct raft_status *r, struct buf *out)
+{
+    const struct links *table = node_links(s->node);
+    STATUS_PUT(out, link_impaired, links_is_impaired(table, r->id));
+    STATUS_PUT(out, disk_slow, links_disk_stays_slow(table, clock_now(s->clock)));
+    for (const struct raft_peer_status *p = r->peers; p < r->peers + r->npeers; p++) {
+        if (p->id == r->id) continue;
+        line(out, "link.%" PRIu64 " %s %" PRIu64 " %" PRIu64, p->id, link_state_name(links_state(table, r->id, p->id)),
+             links_rate(table, r->id, p->id), node_backlog_seconds(s->node, p));
     }
 }
 
@@ -266,6 +279,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     if (s->config.process_status) s->config.process_status(out);
     security(s, out);
     consensus(s, &st, out);
+    links(s, &st.raft, out);
     kv__machines_status(s, out);
     storage(&st, out);
     disks(&st, out);

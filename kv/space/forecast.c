@@ -24,6 +24,14 @@ static plan_set keeping_up(const struct forecast_input *in)
     return result;
 }
 
+/* Returns the members that the best connected of these voters would not reach as the leader. */
+static plan_set beyond_reach(const struct forecast_input *in, plan_set voters)
+{
+    plan_set least = voters ? in->cut[plan_first(voters)] : 0;
+    plan_for_each(m, voters) least = plan_count(in->cut[m] & voters) < plan_count(least & voters) ? in->cut[m] : least;
+    return least;
+}
+
 /* Returns what the logs of a majority can take. */
 static uint64_t log_free(const struct budget *b)
 {
@@ -66,6 +74,7 @@ static void note_fault(struct forecast *f, enum forecast_fault fault, uint64_t m
 
 static struct forecast assess(const struct forecast_input *in, plan_set stopped)
 {
+    stopped |= beyond_reach(in, keeping_up(in) & in->census.budget.voters & ~stopped);
     const struct budget b = without(in->census.budget, stopped);
     struct budget_balance balance = budget_balance(&b);
     balance.log_free = log_free(&b);
@@ -113,6 +122,9 @@ static void remove_member(struct forecast_input *in, unsigned m)
     b->members[m] = b->members[last];
     b->assigned[m] = b->assigned[last];
     in->backlog_ms[m] = in->backlog_ms[last];
+    in->cut[m] = in->cut[last];
+    in->cut[last] = 0;
+    for (unsigned i = 0; i < last; i++) in->cut[i] = move_position(in->cut[i], last, m);
     in->serving = move_position(in->serving, last, m);
     in->working = move_position(in->working, last, m);
 }

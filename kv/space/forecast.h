@@ -16,6 +16,7 @@ struct forecast_input {
     plan_set serving;                    /* members whose copies can be read */
     plan_set working;                    /* members without a fault, which a commit can rely on if they vote */
     uint64_t backlog_ms[RAFT_PEERS_MAX]; /* how long a member needs to store the entries that it lacks */
+    plan_set cut[RAFT_PEERS_MAX];        /* the members to which its link is down */
 };
 
 /* Any parts can be combined, and a zeroed struct changes nothing. Ids that are not members are ignored. */

@@ -198,9 +198,22 @@ static bool is_serving(const struct safety_member *m)
            !status_is(m->status->disk, "late");
 }
 
-static uint64_t backlog_ms(const struct safety_member *m)
+static uint64_t backlog_ms(const struct safety_view *v, const struct safety_member *m)
 {
-    return m->status ? status_or(m->status->behind_seconds, 0) * (NS_PER_S / NS_PER_MS) : 0;
+    uint64_t own = m->status ? status_or(m->status->behind_seconds, 0) : 0;
+    return max_u64(own, status_link_to(v->leader, m->id).backlog_seconds) * (NS_PER_S / NS_PER_MS);
+}
+
+static bool is_down(const struct safety_member *from, const struct safety_member *to)
+{
+    return from->status && status_is(status_link_to(from->status, to->id).state, "down");
+}
+
+static plan_set cut_from(const struct safety_view *v, const struct budget *b, const struct safety_member *m)
+{
+    plan_set cut = 0;
+    for_each_member(other, v) cut |= is_down(m, other) && is_down(other, m) ? budget_find(b, other->id) : 0;
+    return cut;
 }
 
 void safety_input(const struct safety_view *v, struct forecast_input *out)
@@ -217,7 +230,8 @@ void safety_input(const struct safety_view *v, struct forecast_input *out)
         update_member(b, plan_first(own), seen);
         if (is_serving(seen)) out->serving |= own;
         if (is_working(seen) && has_quorum) out->working |= own;
-        out->backlog_ms[plan_first(own)] = backlog_ms(seen);
+        out->backlog_ms[plan_first(own)] = backlog_ms(v, seen);
+        out->cut[plan_first(own)] = cut_from(v, b, seen);
     }
     budget_derive(b);
     if (!b->placing) recount_full_copies(&out->census);

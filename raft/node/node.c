@@ -580,6 +580,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     prng_seed(&n->rng, config->seed);
     init_reads_and_timers(n);
     node__relay_init(n);
+    node__links_init(n);
     n->cfg.log.cb = (struct log_callbacks){.arg = n,
                                            .persisted = log_persisted,
                                            .hard_persisted = log_hard_persisted,
@@ -599,6 +600,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     if (err) {
         data_free(n->data);
         if (n->log) log_close(n->log);
+        node__links_free(n);
         free(n);
         *out = NULL;
         return err;
@@ -640,6 +642,7 @@ void node_free(struct node *n)
     node__snap_in_abort(n);
     node__peers_stop(n);
     node__relay_free(n);
+    node__links_free(n);
     data_free(n->data);
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);

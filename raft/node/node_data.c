@@ -1,8 +1,6 @@
 /* node_data.c - connects the node to raft/data. */
 #include "raft/node/node_priv.h"
 
-#define AVOID_NS (60 * NS_PER_S) /* after a fetch from a peer has timed out */
-
 static struct data_view view(void *arg)
 {
     const struct node *n = arg;
@@ -32,14 +30,13 @@ static const struct node_report *report(void *n, uint64_t id) { return node_memb
 static uint64_t source_cost(void *arg, uint64_t id, uint64_t bytes)
 {
     struct node *n = arg;
-    return clock_now(n->clock) < node__peer(n, id)->avoid_until ? DATA_COST_AVOIDED : bytes;
+    return links_avoids_source(n->links, id, clock_now(n->clock)) ? DATA_COST_AVOIDED : bytes;
 }
 
 static void source_timed_out(void *arg, uint64_t id)
 {
     struct node *n = arg;
-    struct peer *p = node__peer(n, id);
-    if (p) p->avoid_until = clock_now(n->clock) + AVOID_NS;
+    links_penalize(n->links, id, LINKS_READ, clock_now(n->clock));
 }
 
 static void set_filled(void *arg, bool filled)

@@ -1,66 +1,11 @@
-/* node_health.c - moves leadership away from a full disk or a witness, and finds the conditions that make operations
- * hang. */
+/* node_health.c - keeps the node's report current, and finds the conditions that make operations hang. */
 #include "raft/log/drop.h"
 #include "raft/node/node_priv.h"
 
-#define HAND_OVER_RETRY_NS (10 * NS_PER_S)
-#define COMPLETE_LAG_NS    (5 * NS_PER_S)
-#define HEIR_LAG_ENTRIES   64u
-#define BLOCKED_CHECKS     2u
-#define STALL_NS           (5 * NS_PER_S)
-#define STALL_SENDING_NS   (60 * NS_PER_S) /* while a large entry is crossing a slow link */
-
-static bool tried_lately(const struct node *n)
-{
-    return n->health.hand_over_term == n->term && clock_now(n->clock) < n->health.hand_over_at + HAND_OVER_RETRY_NS;
-}
-
-static void hand_over_to(struct node *n, uint64_t heir)
-{
-    n->health.hand_over_term = n->term;
-    n->health.hand_over_at = clock_now(n->clock);
-    node_transfer(n, heir);
-}
-
-bool node_hand_over(struct node *n)
-{
-    struct raft_status status;
-    uint64_t own = data_own_room(n->data);
-    if (n->dead || n->role != RAFT_LEADER) return false;
-    raft_status(n->core, &status);
-    if (status.transferee) return true;
-    if (tried_lately(n)) return false;
-    /* The margin keeps disks that fill at the same rate from passing the leadership around. */
-    uint64_t heir = raft_heir_with_room(n->core, 2 * own + n->cfg.log.segment_bytes / 2);
-    if (!heir) return false;
-    trace_warn(n->trace, "node %llu: the disk is nearly full; transferring leadership to node %llu",
-               (unsigned long long)n->cfg.id, (unsigned long long)heir);
-    hand_over_to(n, heir);
-    return true;
-}
-
-/* A member with a full disk would hand the leadership back. */
-static bool can_relieve_witness(struct node *n, const struct raft_peer_status *peer)
-{
-    const struct node_report *report = node_member_report(n, peer->id);
-    bool can_lead = peer->seat == RAFT_VOTING && peer->recent && peer->match + HEIR_LAG_ENTRIES >= n->commit;
-    return can_lead && report && !report->witness && report->complete && report->free_bytes;
-}
-
-/* A witness has to fetch all data that is read from it, so it leads only until a storage member has caught up. */
-static void hand_over_from_witness(struct node *n)
-{
-    struct raft_status status;
-    const struct raft_peer_status *heir = NULL;
-    raft_status(n->core, &status);
-    if (status.transferee || status.joint || tried_lately(n)) return;
-    for (const struct raft_peer_status *p = status.peers; p < status.peers + status.npeers; p++)
-        if (can_relieve_witness(n, p) && (!heir || p->match > heir->match)) heir = p;
-    if (!heir) return;
-    trace_info(n->trace, "node %llu: this node is a witness; transferring leadership to node %llu",
-               (unsigned long long)n->cfg.id, (unsigned long long)heir->id);
-    hand_over_to(n, heir->id);
-}
+#define COMPLETE_LAG_NS  (5 * NS_PER_S)
+#define BLOCKED_CHECKS   2u
+#define STALL_NS         (5 * NS_PER_S)
+#define STALL_SENDING_NS (60 * NS_PER_S) /* while a large entry is crossing a slow link */
 
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes)
 {
@@ -137,8 +82,8 @@ void node_check_space(struct node *n)
     node__report_send(n);
     node__ckpt_cover(n);
     if (data_lacks_nothing(n->data)) log_lacks_nothing(n->log);
-    if (n->role == RAFT_LEADER && log_room(n->log) == 0) node_hand_over(n);
-    if (n->role == RAFT_LEADER && n->cfg.witness && !n->dead) hand_over_from_witness(n);
+    node__links_tick(n);
+    node__handover_tick(n);
 }
 
 static bool is_sending_large_entry(const struct node *n, uint64_t now)

@@ -68,7 +68,10 @@ static void send_hello(struct node *n, struct conn *c, uint8_t type, uint64_t to
     greet(n, c, type, to, type == RAFT_FRAME_HELLO_ACK ? node__level_text(node__own_level(n)) : node__hello_addr(n));
 }
 
-void node__send_relay_hello(struct peer *p, struct conn *c) { greet(p->node, c, RAFT_FRAME_HELLO, p->member.id, RELAY_HELLO); }
+void node__send_side_hello(struct peer *p, struct conn *c, const char *purpose)
+{
+    greet(p->node, c, RAFT_FRAME_HELLO, p->member.id, purpose);
+}
 
 bool node__peer_relays(const struct peer *p) { return p->up && p->level >= LEVEL_0_3 && node__own_level(p->node) >= LEVEL_0_3; }
 
@@ -152,6 +155,7 @@ static void out_acked(struct peer *p, struct slice payload)
     memcpy(p->member.addr, p->addrs[p->dialled], ADDR_MAX);
     trace_info(n->trace, "node %llu: connected to member %llu", (unsigned long long)n->cfg.id,
                (unsigned long long)p->member.id);
+    node__link_connected(p);
     tell_core(n, p->member.id, RAFT_EV_PEER_UP);
     node__snap_peer_up(n);
     data_members_changed(n->data);
@@ -186,6 +190,7 @@ static void out_closed(struct conn *c, int err)
     p->up = false;
     drop_deferred(p);
     node__relay_disconnect(p, false);
+    link_channel_disconnect(p->link.channel);
     node__relay_bypass(p);
     if (n->dead) return;
     if (was_up && clock_now(n->clock) >= p->up_at + STAYS_NS) p->backoff_ns = BACKOFF_MIN_NS;
@@ -237,6 +242,7 @@ static struct peer *take_place(struct node *n, const struct raft_member *m)
     memcpy(p->addrs[0], m->addr, ADDR_MAX);
     p->redial = (struct timer){.fire = redial_fired, .arg = p};
     list_init(&p->deferred);
+    node__link_init(p);
     return p;
 }
 
@@ -250,6 +256,7 @@ static void retire(struct peer *p)
     node__snap_stop(n, p, false);
     node__hang_up(&p->out);
     node__hang_up(&p->in);
+    node__link_free(p);
     node__relay_disconnect(p, true);
     node__relay_bypass(p);
     p->up = p->used = p->is_member = false;
@@ -365,6 +372,8 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_CLAIMS:
         data_claims_received(p->node->data, p->member.id, payload);
         break;
+    case RAFT_FRAME_FILLER:
+        break;
     case RAFT_FRAME_DIGEST:
         node__digest_told(p, payload);
         break;
@@ -428,17 +437,24 @@ static void says_where(struct peer *p, const char *addr)
     snprintf(p->said, ADDR_MAX, "%s", addr);
 }
 
+/* Takes over a further connection of a peer, which may be unknown. Returns false if it is the main one. */
+static bool accept_side(struct peer *p, struct conn *c, const char *purpose)
+{
+    bool for_pieces = strcmp(purpose, RELAY_HELLO) == 0;
+    if (!for_pieces && strcmp(purpose, LINK_CHANNEL_HELLO) != 0) return false;
+    if (!p || p->node->dead) node__hang_up(&c);
+    else if (for_pieces) node__relay_accept(p, c);
+    else link_channel_accept(p->link.channel, c);
+    return true;
+}
+
 void node_accept(struct node *n, struct conn *c, struct slice hello)
 {
     struct hello h = {0};
     int unread = read_hello(hello, &h), err = unread;
     struct peer *p = err ? NULL : node__peer(n, h.from);
     if (!err) err = hello_fits(n, &h, h.from);
-    if (!err && strcmp(h.addr, RELAY_HELLO) == 0) {
-        if (p && !n->dead) node__relay_accept(p, c);
-        else node__hang_up(&c);
-        return;
-    }
+    if (!err && accept_side(p, c, h.addr)) return;
     if (!err && !p && !n->dead) p = take_guest(n, &h);
     if (!err && !p) err = QE_CLUSTER;
     if (err || n->dead) {
@@ -614,5 +630,6 @@ void node__peers_stop(struct node *n)
         node__hang_up(&p->out);
         node__hang_up(&p->in);
         node__relay_disconnect(p, true);
+        node__link_free(p);
     }
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "raft/data/data.h"
+#include "raft/node/node_links.h"
 #include "raft/node/relay.h"
 #include "raft/node/thrift.h"
 #include "raft/raft.h"
@@ -62,7 +63,6 @@ struct peer {
     enum format_level level;                   /* the highest that its last HELLO_ACK announced; 0 before the first */
     uint64_t greeted_at, up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
-    uint64_t avoid_until;               /* a fetch from it has timed out, so a refill prefers others */
     uint64_t ousted_at;                 /* see oust() */
     uint32_t ousted;
     struct timer redial;
@@ -71,6 +71,7 @@ struct peer {
     struct thrift thrift;
     struct snap_out snap;
     struct relay_peer relay;
+    struct peer_link link;
     uint64_t in_cluster;                /* the cluster id its HELLO named */
     struct flow {
         uint64_t whole, seen, at;       /* while nothing is under way in parts; as looked at last; and since when */
@@ -165,7 +166,6 @@ struct node {
     uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
 
     struct {
-        uint64_t hand_over_term, hand_over_at;  /* the last attempt to leave a full disk */
         uint64_t durable;                       /* at the last node_check_space() */
         unsigned blocked_checks;                /* consecutive ones without progress */
     } health;
@@ -181,6 +181,9 @@ struct node {
 
     struct node_data *data;
     struct relay relay;
+    struct links *links;
+    struct timer links_timer;
+    struct node_handover handover;
     struct snap_in in;
     uint64_t in_pause_until, in_pause_ns;   /* none is begun before; how long that was for want of space */
     uint64_t in_lacks;                  /* so much space was missing */
@@ -218,7 +221,7 @@ void node__send(struct node *n, const struct raft_msg *m);
 void node__send_now(struct peer *p, const struct raft_msg *m); /* bypasses thrift.h */
 void node__hang_up(struct conn **c);                    /* closes it without a callback; it may be NULL */
 bool node__peer_relays(const struct peer *p);           /* it is connected, and both nodes support relaying */
-void node__send_relay_hello(struct peer *p, struct conn *c);
+void node__send_side_hello(struct peer *p, struct conn *c, const char *purpose); /* on a further connection */
 /* node_members.c */
 struct raft_members node__first_members(const struct node *n);
 const char *node__own_addr(const struct node *n);

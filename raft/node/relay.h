@@ -102,8 +102,7 @@ struct relay_staging {
     uint64_t routed_mib_ns;       /* the same through the followers */
     uint64_t arrived_at;          /* when the oldest stage was last acknowledged */
     uint64_t delay;               /* accumulated lateness of the route through the followers */
-    uint64_t pause, direct_until;
-    uint64_t flow, flowed_at; /* of the connection to the leader */
+    uint64_t flow, flowed_at;     /* of the connection to the leader */
 };
 
 struct relay_peer {
@@ -114,7 +113,7 @@ struct relay_peer {
     uint64_t round_trip; /* the shortest since the handshake */
     uint64_t done_at;    /* when it last completed a transfer */
     uint64_t delay;      /* accumulated lateness after its predecessor */
-    uint64_t pause, excluded_until, last_until;
+    uint64_t last_until;
 };
 
 struct relay {
@@ -166,8 +165,6 @@ unsigned relay__first_pending(const struct relay_transfer *t);
 /* ---- relay_pace.c ---- */
 /* The lateness at which a follower is overdue. */
 uint64_t relay__patience(const struct node *n);
-/* How long to avoid a route, given the length and the end of the previous pause. */
-uint64_t relay__next_pause(uint64_t pause, uint64_t ended, uint64_t now);
 uint64_t relay__expected_ns(const struct relay *r, size_t bytes);
 /* The bytes per second at which the leader sends pieces to the first follower, or 0 for no limit. */
 uint64_t relay__send_rate(const struct relay *r);

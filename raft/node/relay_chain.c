@@ -49,14 +49,17 @@ static bool too_distant(const struct relay *r, const struct peer *p, size_t byte
 static bool may_join(const struct peer *p, const struct raft_peer_status *status, size_t bytes, uint64_t now)
 {
     const struct relay *r = &p->node->relay;
-    if (!p->is_member || !p->in || !node__peer_relays(p) || now < p->relay.excluded_until) return false;
+    if (!p->is_member || !p->in || !node__peer_relays(p)) return false;
+    if (!links_may_relay(p->node->links, p->node->cfg.id, p->member.id, now)) return false;
     if (!status->recent || strcmp(status->state, "replicate") != 0) return false;
     return held_bytes(r, p) + bytes <= RELAY_HELD_BYTES && !too_distant(r, p, bytes, now);
 }
 
-/* The writer's machine is last, because its outgoing link already carries the data to the leader. */
+/* The writer's machine is last, because its outgoing link already carries the data to the leader. Only a
+ * member that sends slowly comes after it. */
 static unsigned rank(const struct peer *p, const char *writer, uint64_t now)
 {
+    if (links_is_impaired(p->node->links, p->member.id)) return 3;
     if (same_host(p->in->peer, writer)) return 2;
     return now < p->relay.last_until;
 }
@@ -68,6 +71,16 @@ static bool is_holder(const struct node_holders *holders, const struct peer *p)
     for (uint32_t i = 0; i < holders->n; i++)
         if (holders->ids[i] == p->member.id) return true;
     return false;
+}
+
+/* The followers that are left out get the entry from the leader. */
+static void skip_bad_links(const struct node *n, struct chain *chain, uint64_t now)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < chain->n; i++)
+        if (!kept || links_may_relay(n->links, chain->peers[kept - 1]->member.id, chain->peers[i]->member.id, now))
+            chain->peers[kept++] = chain->peers[i];
+    chain->n = kept;
 }
 
 /* Has one follower per host, since relaying within a machine saves nothing. */
@@ -88,6 +101,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
             chain.peers[at] = chain.peers[at - 1];
         chain.peers[at] = p;
     }
+    skip_bad_links(n, &chain, now);
     return chain;
 }
 

@@ -1,7 +1,7 @@
 /* relay_pace.c - keeps stalled and slow followers out of the chain.
  *
  * A hop may take twice the expected time of a transfer. What it takes beyond that accumulates, and at half an election
- * timeout the hop is overdue. An overdue follower is excluded for a time that doubles with each repeat, and gets its
+ * timeout the hop is overdue. The link table then excludes that follower for a while, and it gets its
  * entries directly. The follower before it may be the cause, so that one moves towards the end of the chain.
  *
  * The first follower has no predecessor to compare it with: when it is late, the leader's own link may be slow. The
@@ -9,26 +9,18 @@
  * the first follower is excluded. Otherwise the race has measured the leader's link, and sets the expected time. */
 #include "raft/node/node_priv.h"
 
-#define SLOWER_BY      3u /* Two TCP connections that share a link can differ by a factor of two. */
-#define SHARED_BY      3u /* A follower forwards pieces after the stages that it has already queued. */
-#define RACE_CHECK_NS  (1 * NS_PER_S)
-#define RACE_EVERY_NS  (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
-#define PAUSE_MIN_NS   (250 * NS_PER_MS)
-#define PAUSE_MAX_NS   (30 * NS_PER_S)
-#define PAUSE_RESET_NS (5 * NS_PER_S)
-#define AVERAGE_OVER   8u
-#define PACED_OVER     4u
-#define PACED_MARGIN   10u
-#define ANSWER_NS      (5 * NS_PER_MS)
-#define PACED_BYTES    ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
+#define SLOWER_BY     3u /* Two TCP connections that share a link can differ by a factor of two. */
+#define SHARED_BY     3u /* A follower forwards pieces after the stages that it has already queued. */
+#define RACE_CHECK_NS (1 * NS_PER_S)
+#define RACE_EVERY_NS (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
+#define LAST_NS       (30 * NS_PER_S) /* for which a suspect stays at the end of the chain */
+#define AVERAGE_OVER  8u
+#define PACED_OVER    4u
+#define PACED_MARGIN  10u
+#define ANSWER_NS     (5 * NS_PER_MS)
+#define PACED_BYTES   ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
 
 uint64_t relay__patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
-
-uint64_t relay__next_pause(uint64_t pause, uint64_t ended, uint64_t now)
-{
-    bool repeat = pause && now < ended + pause + PAUSE_RESET_NS;
-    return repeat ? min_u64(2 * pause, PAUSE_MAX_NS) : PAUSE_MIN_NS;
-}
 
 uint64_t relay__expected_ns(const struct relay *r, size_t bytes) { return r->mib_ns / KIB * bytes / KIB; }
 
@@ -125,16 +117,14 @@ static uint64_t due_at(const struct node *n, const struct relay_transfer *t, uns
 static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop, uint64_t now)
 {
     struct peer *p = t->hops[hop].peer;
-    struct relay_peer *state = &p->relay;
-    state->pause = relay__next_pause(state->pause, state->excluded_until, now);
-    state->excluded_until = now + state->pause;
-    state->delay = 0;
-    t->hops[hop ? hop - 1 : 0].peer->relay.last_until = state->excluded_until + PAUSE_MAX_NS;
+    uint64_t pause = links_penalize(n->links, p->member.id, LINKS_RELAY, now);
+    p->relay.delay = 0;
+    t->hops[hop ? hop - 1 : 0].peer->relay.last_until = now + pause + LAST_NS;
     n->relay.exclusions++;
     n->relay.paced_mib_ns = 0;
     trace_info(n->trace, "node %llu: relayed data is slow to reach member %llu; sending to it directly for %llu ms",
                (unsigned long long)n->cfg.id, (unsigned long long)p->member.id,
-               (unsigned long long)(state->pause / NS_PER_MS));
+               (unsigned long long)(pause / NS_PER_MS));
     if (hop == 0) node__relay_disconnect(p, false); /* discards the queued pieces */
     node__relay_bypass(p);
 }

@@ -17,7 +17,7 @@ static void on_open(struct conn *c)
     struct peer *p = c->arg;
     p->relay.open = true;
     p->relay.rate = 0;
-    node__send_relay_hello(p, c);
+    node__send_side_hello(p, c, RELAY_HELLO);
 }
 
 static void on_reply(struct conn *c, uint8_t type, struct slice payload)

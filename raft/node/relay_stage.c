@@ -157,7 +157,14 @@ static void route_through_followers(struct node *n, struct buf *route)
         if (id == n->cfg.id || (id != n->leader && takes_stages(node__peer(n, id)))) ids[count++] = id;
     }
     unsigned left_out = n->relay.staging.ends_chain;
-    for (unsigned i = 1; i + left_out < count; i++) put_u64(route, ids[(self + i) % count]);
+    uint64_t now = clock_now(n->clock), from = n->cfg.id;
+    for (unsigned i = 1; i + left_out < count; i++) {
+        uint64_t to = ids[(self + i) % count];
+        bool forwards = !links_is_impaired(n->links, to) && links_state(n->links, to, n->leader) != LINK_DOWN;
+        if (!forwards || !links_may_relay(n->links, from, to, now)) continue;
+        put_u64(route, to);
+        from = to;
+    }
 }
 
 static void send_stage(struct node *n, struct relay_stage *s, bool direct)
@@ -192,7 +199,7 @@ uint64_t node_stage(struct node *n, struct blob *data)
     s->sending = true;
     st->sending_bytes += data->n;
     relay__dial(node__peer(n, n->leader)); /* for the acknowledgement */
-    send_stage(n, s, !st->mib_ns || now >= st->measured_at + MEASURE_NS || now < st->direct_until);
+    send_stage(n, s, !st->mib_ns || now >= st->measured_at + MEASURE_NS);
     return id;
 }
 
@@ -230,17 +237,28 @@ static void resend_directly(struct node *n)
     }
 }
 
+/* The origin cannot tell which follower was late. Returns the pause, or 0 if the route is already direct. */
+static uint64_t penalize_route(struct node *n, uint64_t now)
+{
+    struct buf route = {0};
+    uint64_t pause = 0;
+    route_through_followers(n, &route);
+    for (struct reader in = reader_of(buf_slice(&route)); reader_left(&in);)
+        pause = links_penalize(n->links, get_u64(&in), LINKS_RELAY, now);
+    buf_free(&route);
+    return pause;
+}
+
 static void avoid_followers(struct node *n, uint64_t now)
 {
     struct relay_staging *st = &n->relay.staging;
     st->delay = 0;
     resend_directly(n);
-    if (now < st->direct_until) return;
-    st->pause = relay__next_pause(st->pause, st->direct_until, now);
-    st->direct_until = now + st->pause;
+    uint64_t pause = penalize_route(n, now);
+    if (!pause) return;
     n->relay.exclusions++;
     trace_info(n->trace, "node %llu: staged data is slow to pass the other followers; sending it directly for %llu ms",
-               (unsigned long long)n->cfg.id, (unsigned long long)(st->pause / NS_PER_MS));
+               (unsigned long long)n->cfg.id, (unsigned long long)(pause / NS_PER_MS));
 }
 
 static uint64_t average(uint64_t old, uint64_t sample)

@@ -201,7 +201,7 @@ static void a_read_survives_the_death_of_its_node(void **state)
 }
 
 /* The node still answers greetings. After a checkpoint and a restart, some of its reads need the disk. */
-static void a_hanging_disk_is_tried_less_and_less(void **state)
+static void a_hanging_disk_delays_one_read(void **state)
 {
     struct scene *s = *state;
     struct party *p = &s->rig.kv;
@@ -215,11 +215,11 @@ static void a_hanging_disk_is_tried_less_and_less(void **state)
     sim_disk_hang(disk, true);
     for (unsigned i = 0; i < 60; i++) {
         read_expecting(p, read_op(s), 'a');
-        assert_true(p->took_ns < NS_PER_S + 100 * NS_PER_MS);
-        delayed += p->took_ns >= NS_PER_S;
+        assert_true(p->took_ns < 200 * NS_PER_MS);
+        delayed += p->took_ns >= 100 * NS_PER_MS;
         sim_sleep(s->rig.cluster, 500);
     }
-    assert_in_range(delayed, 2, 6);
+    assert_int_equal(delayed, 1);
     sim_disk_hang(disk, false);
     sim_sleep(s->rig.cluster, 30000);
     expect_return_to_local_reads(s);
@@ -296,7 +296,7 @@ int main(void)
         SCENE(a_node_that_cannot_follow_its_leader_stops_serving),
         SCENE(a_frozen_node_delays_one_read),
         SCENE(a_read_survives_the_death_of_its_node),
-        SCENE(a_hanging_disk_is_tried_less_and_less),
+        SCENE(a_hanging_disk_delays_one_read),
         SCENE(a_snapshot_is_read_only_from_a_node_that_has_it),
         SCENE(a_deleted_snapshot_does_not_answer_for_the_heir_of_its_tag),
     };

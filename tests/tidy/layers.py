@@ -37,10 +37,11 @@ PRIVATE = {
 MODULES = "util daemon admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("base/address.h base/authority.h base/calendar.h base/format.h io/authority.h io/library.h io/store.h "
+PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h "
+          "io/authority.h io/library.h io/store.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/status.h mount/proc_status.h mount/restart.h "
-          "mr/settings.h mr/text.h mr/tls.h")
+          "mr/settings.h mr/text.h mr/tls.h raft/links.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
@@ -48,7 +49,8 @@ SUBFOLDERS = {
     "raft/core": "",
     "raft/log": "core",
     "raft/data": ". core log",
-    "raft/node": ". core data/data.h log",
+    "raft/links": ". core",
+    "raft/node": ". core data/data.h links log",
     "kv/proto": ".",
     "kv/lock": ".",
     "kv/store": ". lock proto",

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "raft/links.h"
+
 struct fake_cluster *fake_cluster;
 
 struct node {
@@ -13,6 +15,7 @@ struct node {
     bool believes;
     uint64_t believed_term;
     struct list reads;
+    struct links *links;
     unsigned refs;
     bool dead, poked;
 };
@@ -195,6 +198,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     n->cfg = *config;
     n->sm = *sm;
     n->refs = 1;
+    n->links = links_new(config->id);
     list_init(&n->reads);
     *out = n;
     n->c->nodes[config->id] = n;
@@ -208,6 +212,7 @@ void node_free(struct node *n)
     if (!n) return;
     n->dead = true;
     n->c->nodes[n->cfg.id] = NULL;
+    links_free(n->links);
     unref(n);
 }
 
@@ -314,6 +319,9 @@ bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_fu
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
 bool node_reclaiming(struct node *n, uint64_t promised) { return false; }
 bool node_hand_over(struct node *n) { return false; }
+struct links *node_links(struct node *n) { return n->links; }
+uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *follower) { return 0; }
+bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count) { return false; }
 void node_check_space(struct node *n) {}
 uint64_t node_room_step(const struct node *n) { return 1000; }
 

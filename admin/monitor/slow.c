@@ -1,0 +1,147 @@
+/* slow.c - see slow.h. */
+#include "admin/monitor/slow.h"
+
+#include "admin/monitor/report.h"
+#include "kv/space/safety.h"
+
+#define BYTES_PER_MBIT 125000.0
+#define SLOW_SYNC_US   UINT64_C(100000)
+#define SLOWER_BY      3u
+
+#define each_member(m, f)                                                                                              \
+    for (const struct node_facts *(m) = (f)->nodes; (m) < (f)->nodes + (f)->n; (m)++)                                  \
+        if ((m)->is_member && (m)->answered && !(m)->stranger)
+
+/* Either list may be NULL, in which case Jansson frees the finding. */
+struct findings {
+    json_t *problems, *notes;
+};
+
+/* ---- links ---- */
+
+struct link_faults {
+    unsigned down, lossy, slow;
+    uint64_t rate; /* the best of the slow links */
+};
+
+static void count_direction(struct link_faults *sum, const struct node_facts *from, const struct node_facts *to)
+{
+    struct status_link link = status_link_to(&from->status, to->member.id);
+    sum->down += status_is(link.state, "down");
+    sum->lossy += status_is(link.state, "lossy");
+    if (!status_is(link.state, "slow")) return;
+    sum->slow++;
+    sum->rate = max_u64(sum->rate, link.rate);
+}
+
+static void count_between(struct link_faults *sum, const struct node_facts *a, const struct node_facts *b)
+{
+    count_direction(sum, a, b);
+    count_direction(sum, b, a);
+}
+
+static void add_link(const struct findings *out, const char *subject, const struct link_faults *faults, bool witness)
+{
+    if (faults->lossy)
+        json_array_append_new(out->problems, json_sprintf("%s loses packets; check the cables and ports", subject));
+    else if (faults->slow)
+        json_array_append_new(witness ? out->notes : out->problems,
+                              json_sprintf("%s is much slower than the others (%.3g Mbit/s)", subject,
+                                           (double)faults->rate / BYTES_PER_MBIT));
+}
+
+static bool is_impaired(const struct node_facts *n) { return status_nonzero(n->status.link_impaired); }
+
+static void check_own_link(const struct findings *out, const struct cluster_facts *f, const struct node_facts *n)
+{
+    struct link_faults faults = {0};
+    char subject[64];
+    each_member(other, f) count_between(&faults, n, other);
+    snprintf(subject, sizeof subject, "the link of node %" PRIu64, n->member.id);
+    add_link(out, subject, &faults, status_nonzero(n->status.witness));
+}
+
+/* A member that has just returned is still down for the others, so both ends must agree on that. */
+static void check_pair(const struct findings *out, const struct node_facts *a, const struct node_facts *b)
+{
+    struct link_faults faults = {0};
+    char subject[96];
+    count_between(&faults, a, b);
+    snprintf(subject, sizeof subject, "the link between node %" PRIu64 " and node %" PRIu64, a->member.id,
+             b->member.id);
+    if (faults.down == 2)
+        json_array_append_new(out->problems, json_sprintf("%s is down; check routes, firewalls and the MTU", subject));
+    else if (!is_impaired(a) && !is_impaired(b))
+        add_link(out, subject, &faults, status_nonzero(a->status.witness) || status_nonzero(b->status.witness));
+}
+
+/* ---- members ---- */
+
+static bool syncs_slowly(const struct cluster_facts *f, const struct node_facts *n)
+{
+    uint64_t own = status_or(n->status.sync_us_p50, 0);
+    if (own < SLOW_SYNC_US) return false;
+    each_member(other, f)
+    {
+        if (status_nonzero(other->status.sync_us_p50) && status_below(other->status.sync_us_p50, own / SLOWER_BY))
+            return true;
+    }
+    return false;
+}
+
+static void check_member(json_t *notes, const struct cluster_facts *f, const struct node_facts *n)
+{
+    uint64_t id = n->member.id;
+    uint64_t backlog = f->leader < 0 ? 0 : status_link_to(&f->nodes[f->leader].status, id).backlog_seconds;
+    if (status_nonzero(n->status.disk_slow))
+        json_array_append_new(notes, json_sprintf("node %" PRIu64 " reads slowly from its disk", id));
+    if (syncs_slowly(f, n))
+        json_array_append_new(notes, json_sprintf("node %" PRIu64 " writes slowly to its disk", id));
+    if (backlog * NS_PER_S > FORECAST_BACKLOG_MAX_MS * NS_PER_MS)
+        json_array_append_new(notes, json_sprintf("node %" PRIu64 " needs about %" PRIu64 " s to catch up, and "
+                                                  "cannot replace a failed member until then",
+                                                  id, backlog));
+}
+
+static void check_all(const struct findings *out, const struct cluster_facts *f)
+{
+    each_member(n, f)
+    {
+        if (is_impaired(n)) check_own_link(out, f, n);
+        each_member(other, f) if (other->member.id > n->member.id) check_pair(out, n, other);
+        check_member(out->notes, f, n);
+    }
+}
+
+void slow_problems(json_t *problems, const struct cluster_facts *f)
+{
+    check_all(&(struct findings){.problems = problems}, f);
+}
+
+json_t *slow_notes(const struct cluster_facts *f)
+{
+    json_t *notes = json_array();
+    check_all(&(struct findings){.notes = notes}, f);
+    return notes;
+}
+
+void slow_print_notes(FILE *to, const struct cluster_facts *f)
+{
+    json_t *notes = slow_notes(f);
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        fprintf(to, "%-11s %s\n", i ? "" : "slow:", json_string_value(json_array_get(notes, i)));
+    json_decref(notes);
+}
+
+json_t *slow_links_json(const struct node_facts *n)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; !n->stranger && i < n->status.links.n; i++) {
+        const struct status_link *link = &n->status.links.v[i];
+        json_array_append_new(list, json_pack("{sI so so? sI}", "peer", (json_int_t)link->peer, "state",
+                                              report_string(link->state), "bytes_per_second",
+                                              link->rate ? json_integer((json_int_t)link->rate) : NULL,
+                                              "backlog_seconds", (json_int_t)link->backlog_seconds));
+    }
+    return list;
+}

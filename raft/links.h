@@ -1,0 +1,14 @@
+/* links.h - a node's link table, for the layer above. */
+#ifndef QFS_RAFT_LINKS_H
+#define QFS_RAFT_LINKS_H
+
+#include "raft/links/table.h"
+#include "raft/raft.h"
+
+struct links *node_links(struct node *n);
+/* Leader: returns the seconds that a follower needs before it can help to commit. */
+uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *follower);
+/* Whether the node can serve all these reads from its own disks. */
+bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count);
+
+#endif

@@ -1,0 +1,39 @@
+/* node_links.h - feeds the link table (node_links.c), and moves the leadership by it (node_handover.c). */
+#ifndef QFS_RAFT_NODE_LINKS_H
+#define QFS_RAFT_NODE_LINKS_H
+
+#include "base/backoff.h"
+#include "raft/links.h"
+#include "raft/links/backlog.h"
+#include "raft/links/channel.h"
+
+struct peer;
+
+struct peer_link {
+    struct link_channel *channel;
+    struct conn_stats counted[3]; /* of the connections that carry data, at the last tick */
+    struct net_traffic traffic;   /* likewise */
+    struct link_backlog backlog;
+    enum link_state logged;
+};
+
+struct node_handover {
+    uint64_t term, at;    /* of the last attempt */
+    unsigned ticks;       /* consecutive ones at which another member had better links */
+    uint64_t forced_term; /* If this node still leads in that term, it steps down. */
+    struct backoff pause;
+};
+
+/* ---- node_links.c ---- */
+void node__links_init(struct node *n);
+void node__links_free(struct node *n);
+void node__links_tick(struct node *n);
+void node__link_init(struct peer *p);
+void node__link_free(struct peer *p);
+/* Called before anything else is sent on a new connection. */
+void node__link_connected(struct peer *p);
+
+/* ---- node_handover.c ---- */
+void node__handover_tick(struct node *n);
+
+#endif
