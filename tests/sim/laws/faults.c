@@ -4,7 +4,9 @@
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
 
-#define ALL_OPS (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
+#define ALL_OPS      (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
+#define SLOW_LINK    (UINT64_C(256) * KIB) /* bytes per second */
+#define LOSS_PERCENT 5u
 
 /* ---- the budget ---- */
 
@@ -41,17 +43,52 @@ static bool switch_off(struct laws *w, struct laws_fault *f)
 
 static void switch_on(struct laws *w, struct laws_fault *f) { laws_switch_on(w, f->machine); }
 
+static void repair_network(struct laws *w, struct laws_fault *f) { sim_heal(w->cluster->net); }
+
+/* The network has one fault at a time. */
+static bool network_is_faulty(const struct laws *w)
+{
+    for (const struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++)
+        if (f->kind && (f->kind->unreachable || f->kind->end == repair_network)) return true;
+    return false;
+}
+
 static bool isolate(struct laws *w, struct laws_fault *f)
 {
-    laws_each_machine(m, w)
-    {
-        if (m->unreachable) return false;
-    }
+    if (network_is_faulty(w)) return false;
     sim_isolate(w->cluster, f->machine->server->at, true);
     return true;
 }
 
-static void reconnect(struct laws *w, struct laws_fault *f) { sim_isolate(w->cluster, f->machine->server->at, false); }
+static bool slow_link(struct laws *w, struct laws_fault *f)
+{
+    if (network_is_faulty(w)) return false;
+    sim_limit_machine(w->cluster->net, f->machine->server->at, SLOW_LINK, SLOW_LINK);
+    return true;
+}
+
+static bool lose_packets(struct laws *w, struct laws_fault *f)
+{
+    if (network_is_faulty(w)) return false;
+    sim_lose_packets(w->cluster->net, f->machine->server->at, LOSS_PERCENT);
+    return true;
+}
+
+static bool drop_large_packets(struct laws *w, struct laws_fault *f)
+{
+    if (network_is_faulty(w)) return false;
+    sim_drop_large_packets(w->cluster->net, f->machine->server->at, true);
+    return true;
+}
+
+static bool cut_one_link(struct laws *w, struct laws_fault *f)
+{
+    const struct laws_machine *other = laws_any_member(w);
+    if (network_is_faulty(w) || other == f->machine) return false;
+    sim_cut(w->cluster->net, f->machine->server->at, other->server->at, true);
+    sim_cut(w->cluster->net, other->server->at, f->machine->server->at, true);
+    return true;
+}
 
 /* ---- the data directory ---- */
 
@@ -157,7 +194,12 @@ static bool corrupt_blocks(struct laws *w, struct laws_fault *fault)
 
 static const struct laws_fault_kind kinds[] = {
     {"is switched off", 5, .begin = switch_off, .end = switch_on},
-    {"is cut off", 1, .begin = isolate, .end = reconnect, .unreachable = true},
+    {"is cut off", 1, .begin = isolate, .end = repair_network, .unreachable = true},
+    {"has a slow link", 1, .begin = slow_link, .end = repair_network, .half_broken = true},
+    {"loses packets", 1, .begin = lose_packets, .end = repair_network, .half_broken = true},
+    {"drops large packets", 1, .begin = drop_large_packets, .end = repair_network, .half_broken = true,
+     .unreachable = true},
+    {"is cut from one member", 1, .begin = cut_one_link, .end = repair_network, .half_broken = true},
     {"gets an empty disk", 2, .begin = replace_disk},
     {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .end = enlarge_disk},
     {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
