@@ -163,6 +163,7 @@ static void skip_volume(struct planner *p, const struct backup__member *present)
 static void visit(void *ctx, struct backup__member *wanted, struct backup__member *present)
 {
     struct planner *p = ctx;
+    check(wanted || present);
     const struct backup__member *shown = wanted ? wanted : present;
     while (p->stack.n && !kv_path_contains(buf_slice(&p->path), buf_slice(&shown->path))) {
         p->stack.n -= sizeof(struct ancestor);
