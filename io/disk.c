@@ -118,7 +118,7 @@ static void on_wake(uv_async_t *h) { drain(container_of(h, struct io_disk, wake)
 static int64_t op_try_read(struct disk *base, const char *name, uint64_t off, void *p, uint32_t n)
 {
     struct io_disk *d = of(base);
-    return d->closed ? -EAGAIN : io__files_try_read(d->store ? d->store->files : d->files, name, off, p, n);
+    return d->closed ? -EAGAIN : io__files_try_read(d->files, name, off, p, n);
 }
 
 static int op_list(struct disk *base, void (*each)(void *arg, const char *name, uint64_t size), void *arg)
@@ -199,6 +199,26 @@ int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct b
     return 0;
 }
 
+static void op_submit_read(struct disk *base, struct disk_io *io)
+{
+    if (io->op == DISK_READ) op_submit(base, io);
+}
+
+static int op_settle_nothing(struct disk *base, const char *name) { return 0; }
+
+int io_disk_inspect(struct io_loop *l, const char *dir, struct disk **out, struct buf *why)
+{
+    static const struct disk_ops read_ops = {.submit = op_submit_read, .try_read = op_try_read, .list = op_list,
+                                             .load = op_load, .space = op_space, .settle = op_settle_nothing};
+    struct io__files *files;
+    int err = io__files_inspect(dir, &files, why);
+    if (err) return err;
+    struct io_disk *d = disk_new(l, &read_ops);
+    d->files = files;
+    *out = &d->base.disk;
+    return 0;
+}
+
 static void on_closed(uv_handle_t *h) { free(container_of((uv_async_t *)h, struct io_disk, wake)); }
 
 void io_disk_close(struct disk *base)
@@ -241,7 +261,7 @@ static int64_t op_run(struct store_door *door, struct disk_io *io)
 
 struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk *data)
 {
-    static const struct disk_ops store_ops = {.submit = op_submit, .try_read = op_try_read};
+    static const struct disk_ops store_ops = {.submit = op_submit};
     struct io_disk *d = disk_new(l, &store_ops);
     d->base.run = op_run;
     d->store = io__store_new(dir, of(data)->files);

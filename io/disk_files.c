@@ -56,7 +56,7 @@ struct io__files {
     struct io__cow cow;
     uv_mutex_t mutex; /* the cache and the counters; never held across a system call */
     uv_cond_t hurried;
-    bool hurry;
+    bool hurry, read_only;
     struct list buckets[BUCKETS];
     struct list recent; /* the one used last at the front */
     unsigned cached;
@@ -130,7 +130,7 @@ static int open_fd(struct io__files *f, const char *name, bool create, bool *cre
     int fd;
     *created = false;
     do {
-        fd = openat(f->dir, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+        fd = openat(f->dir, name, (f->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NOFOLLOW);
         if (fd >= 0 || errno != ENOENT || !create) break;
         fd = openat(f->dir, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_CREAT | O_EXCL, 0600);
         *created = fd >= 0;
@@ -487,7 +487,11 @@ int64_t io__files_read(struct io__files *f, const char *name, uint64_t off, void
     if (err) return err;
     int64_t r = read_all(file->fd, p, n, off);
     put(f, file);
-    return r;
+    if (r != -EIO || n != DISK_BLOCK || (off | (uintptr_t)p) % DISK_BLOCK) return r;
+    /* The page cache reads large folios, so a bad sector also fails its neighbours. */
+    struct disk_io io = {.off = off, .p = p, .n = DISK_BLOCK};
+    snprintf(io.name, sizeof io.name, "%s", name);
+    return read_device(f, &io, O_DIRECT) == DISK_BLOCK ? (int64_t)DISK_BLOCK : r;
 }
 
 /* Never opens a file: looking up a name may wait for the device. */
@@ -630,6 +634,20 @@ int io__files_open_store(const char *dir, bool create, struct io__files **out)
     io__cow_init(&cow, fd);
     *out = files_new(fd, -1, &cow);
     return 0;
+}
+
+int io__files_inspect(const char *dir, struct io__files **out, struct buf *why)
+{
+    struct io__cow cow;
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return explain(why, -errno, "cannot open the directory %s: %s", dir, err_text(-errno));
+    io__cow_init(&cow, fd);
+    struct io__files *f = *out = files_new(fd, openat(fd, LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), &cow);
+    f->read_only = true;
+    if (f->lock < 0 || flock(f->lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return 0;
+    int err = held_by(f->lock, dir, why);
+    io__files_close(f);
+    return err;
 }
 
 int io__files_dir(const struct io__files *f) { return f->dir; }

@@ -16,4 +16,7 @@ bool io_store_has_consent(const char *dir); /* see STORE_CONSENT */
 /* Returns disk_probe.doubt for a store of the node with this data directory. */
 const char *io_store_doubt(const char *dir, const char *data);
 
+/* As io_disk_open(), for a directory that may be read-only, full or damaged. Only reads are ever carried out. */
+int io_disk_inspect(struct io_loop *l, const char *dir, struct disk **out, struct buf *why);
+
 #endif

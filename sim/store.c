@@ -62,12 +62,6 @@ static void submit(struct disk *d, struct disk_io *io)
     clock_arm(s->clock, &s->timer, clock_now(s->clock) + REQUEST_NS);
 }
 
-static int64_t try_read(struct disk *d, const char *name, uint64_t off, void *p, uint32_t n)
-{
-    struct sim_store *s = store_of(d);
-    return !s->open || hangs(s) ? -EAGAIN : disk_try_read(sim_disk_door(s->open), name, off, p, n);
-}
-
 static int64_t run(struct store_door *door, struct disk_io *io)
 {
     struct sim_store *s = store_of(&door->disk);
@@ -78,7 +72,7 @@ static int64_t run(struct store_door *door, struct disk_io *io)
 
 void sim_store_init(struct sim_store *s, struct clock *clock, struct sim_disk *mounted)
 {
-    static const struct disk_ops ops = {.submit = submit, .try_read = try_read};
+    static const struct disk_ops ops = {.submit = submit};
     *s = (struct sim_store){.door = {.disk.ops = &ops, .run = run},
                             .mounted = mounted,
                             .bare = sim_disk_new(clock, &(struct sim_disk_config){.capacity = 64 * MIB}),

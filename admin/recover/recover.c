@@ -30,6 +30,7 @@ static bool better(const struct survivor *a, const struct survivor *b)
 {
     if (a->last_term != b->last_term) return a->last_term > b->last_term;
     if (a->last != b->last) return a->last > b->last;
+    if (a->read_only != b->read_only) return b->read_only;
     return a->rec.raft.hard.standing == RAFT_VOTER && b->rec.raft.hard.standing != RAFT_VOTER;
 }
 
@@ -81,6 +82,7 @@ static int complete_data(struct recovery *r, struct survivor *best)
         printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,
                r->yes ? "was" : "will be");
     show_lost_files(&d);
+    recover_data_free(&d);
     for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
         if ((!c->log || c->ckpt_err) && kv_offline_has_bands(best->state))
             printf("\n%s cannot rejoin, but may have the only copy of some data. Reading that fails until you give this\n"
@@ -185,6 +187,7 @@ static int recover(struct recovery *r)
     struct survivor *best = best_of(&r->all);
     if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
     if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
+    if (survivor_check_writable(best)) return EXIT_FAILED;
     show_loss(best);
     if (!r->address && recovered_find_machine(best->dir, &r->machine)) r->address = r->machine.node.addr;
     if (!r->address && r->yes)
@@ -202,6 +205,7 @@ static int run(struct recovery *r, const struct cluster *rejoin)
     if (r->copy_to && survivors_add(&r->all, r->copy_to, false)) return EXIT_FAILED;
     for (unsigned i = 0; i < r->ndirs; i++)
         if (survivors_add(&r->all, r->dirs[i], r->copy_to != NULL)) return EXIT_FAILED;
+    if ((r->rejoin || r->copy_to) && survivor_check_writable(r->all.v)) return EXIT_FAILED;
     if (r->rejoin) return recover_rejoin(&r->all.v[0], rejoin, r->address, r->yes);
     if (r->copy_to) return recover_copy_to_first(&r->all, r->yes);
     return recover(r);
@@ -210,6 +214,7 @@ static int run(struct recovery *r, const struct cluster *rejoin)
 int recover_run(struct recovery *r, const struct cluster *rejoin)
 {
     survivors_init(&r->all);
+    r->all.dry_run = !r->yes;
     int code = run(r, rejoin);
     fflush(stdout);
     survivors_close(&r->all);

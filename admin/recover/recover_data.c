@@ -9,6 +9,7 @@
 struct transfer {
     struct recover_data *r;
     struct survivors *all;
+    const struct recover_source *source; /* the one that is being salvaged */
     bool copy;
     uint64_t storing; /* bytes that are not durable yet */
     int err, read_err;
@@ -44,6 +45,11 @@ static void await_stores(struct transfer *t, uint64_t limit)
 /* Takes the reference to `data`. */
 static void store_range(struct transfer *t, struct node_range range, struct blob *data)
 {
+    t->r->found += range.n;
+    if (!t->copy) {
+        blob_unref(data);
+        return;
+    }
     struct log_store *store = xmalloc(sizeof *store);
     *store = (struct log_store){.index = range.index, .off = range.off, .data = data, .done = was_stored, .arg = t};
     if (!t->writing) log_inspect_stores(t->r->target->log, false);
@@ -51,24 +57,6 @@ static void store_range(struct transfer *t, struct node_range range, struct blob
     t->storing += range.n;
     log_store(t->r->target->log, store);
     await_stores(t, STORING_BYTES);
-}
-
-/* Returns false if the source cannot read the range. */
-static bool copy_range(struct transfer *t, struct log *source, struct node_range range)
-{
-    struct blob *data = blob_new(range.n);
-    struct log_read read = {
-        .index = range.index, .off = range.off, .n = range.n, .p = data->p, .done = was_read, .arg = t};
-    t->reading = true;
-    log_read(source, &read);
-    while (t->reading && !t->all->err) io_loop_run(t->all->loop);
-    if (t->reading) return false; /* the disk may still write to the buffer */
-    if (t->read_err) {
-        blob_unref(data);
-        return false;
-    }
-    store_range(t, range, data);
-    return true;
 }
 
 /* Shortens the range to a prefix that the log has entirely or not at all, and returns which. */
@@ -84,18 +72,53 @@ static bool source_has_prefix(const struct recover_source *source, struct node_r
     return source->log && range->index <= source->last && has_prefix(source->log, range);
 }
 
-/* Handles a prefix of a range that the target lacks, and returns its length. */
-static uint32_t complete_prefix(struct transfer *t, struct node_range range)
+/* Shortens the range to a prefix that the log can read entirely or not at all. Returns its bytes, or NULL. */
+static struct blob *read_prefix(struct transfer *t, struct log *log, struct node_range *range)
 {
-    struct recover_data *r = t->r;
-    for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !has_failed(t); s++) {
-        if (!source_has_prefix(s, &range) || (t->copy && !copy_range(t, s->log, range))) continue;
-        r->found += range.n;
-        return range.n;
+    has_prefix(log, range);
+    while (!has_failed(t)) {
+        struct blob *data = blob_new(range->n);
+        struct log_read read = {
+            .index = range->index, .off = range->off, .n = range->n, .p = data->p, .done = was_read, .arg = t};
+        t->reading = true;
+        log_read(log, &read);
+        while (t->reading && !t->all->err) io_loop_run(t->all->loop);
+        if (t->reading) break; /* The log still refers to the buffer. */
+        if (!t->read_err) return data;
+        blob_unref(data);
+        if (t->read_err != QE_CORRUPT || read.run == range->n) break;
+        range->n = read.run;
     }
-    r->absent += range.n;
-    return range.n;
+    return NULL;
 }
+
+/* ---- the missing ranges, by their ends ---- */
+
+static struct slice key_of(uint8_t key[2 * ORDERED_MAX], uint64_t index, uint32_t end)
+{
+    size_t len = store_ordered(key, index);
+    return slice_of(key, len + store_ordered(key + len, end));
+}
+
+static void add_missing(struct recover_data *r, struct node_range range)
+{
+    uint8_t key[2 * ORDERED_MAX];
+    if (range.n) omap_put(r->missing, key_of(key, range.index, range.off + range.n), slice_of(&range, sizeof range));
+    r->absent += range.n;
+}
+
+/* Finds the first missing range that overlaps the bytes from `off` to `end`. */
+static bool find_missing(const struct recover_data *r, uint64_t index, uint32_t off, uint32_t end,
+                         struct node_range *out)
+{
+    uint8_t key[2 * ORDERED_MAX];
+    struct omap_iter it;
+    if (off >= end || !omap_seek(&it, r->missing, key_of(key, index, off + 1))) return false;
+    memcpy(out, omap_iter_value(&it).p, sizeof *out);
+    return out->index == index && out->off < end;
+}
+
+/* ---- sources with a log ---- */
 
 /* The target's disk need not be large enough for the bands of other members. */
 static bool is_wanted(const struct survivor *target, uint64_t index)
@@ -107,90 +130,65 @@ static bool is_wanted(const struct survivor *target, uint64_t index)
 static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
     struct transfer *t = ctx;
-    if (!is_wanted(t->r->target, index)) return;
-    for (uint32_t end = off + len; off < end && !has_failed(t);) {
-        struct node_range range = {index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
-        off += has_prefix(t->r->target->log, &range) ? range.n : complete_prefix(t, range);
+    struct recover_data *r = t->r;
+    struct node_range range;
+    if (!is_wanted(r->target, index)) return;
+    for (uint32_t end = off + len; off < end && !has_failed(t); off += range.n) {
+        range = (struct node_range){index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
+        struct blob *own = read_prefix(t, r->target->log, &range), *copy = NULL;
+        for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !own && !copy; s++)
+            if (s->log && index <= s->last) copy = read_prefix(t, s->log, &range);
+        if (copy) store_range(t, range, copy);
+        if (!own && !copy) add_missing(r, range);
+        blob_unref(own);
     }
 }
 
 /* ---- sources without a log ---- */
 
-struct salvaged {
-    struct transfer *t;
-    struct buf wanted; /* the live struct node_range of which the target lacks something, ascending */
-    uint64_t last;
-    struct node_range record;
-    const uint8_t *bytes;
-};
-
-static void note_wanted(void *salvaged, uint64_t index, uint32_t off, uint32_t len)
+static int take_record(void *transfer, uint64_t index, uint32_t off, struct slice bytes)
 {
-    struct salvaged *s = salvaged;
-    const struct survivor *target = s->t->r->target;
-    if (is_wanted(target, index) && !log_has(target->log, index, off, len))
-        buf_append(&s->wanted, &(struct node_range){index, off, len}, sizeof(struct node_range));
-}
-
-static void take_part(const struct salvaged *s, uint32_t off, uint32_t len)
-{
-    uint32_t end = (uint32_t)min_u64((uint64_t)off + len, (uint64_t)s->record.off + s->record.n);
-    for (off = (uint32_t)max_u64(off, s->record.off); off < end && !has_failed(s->t);) {
-        struct node_range range = {s->record.index, off, end - off};
-        bool lacks = !has_prefix(s->t->r->target->log, &range);
-        if (lacks) s->t->r->found += range.n;
-        if (lacks && s->t->copy) {
-            struct blob *data = blob_new(range.n);
-            memcpy(data->p, s->bytes + (off - s->record.off), range.n);
-            store_range(s->t, range, data);
-        }
-        off += range.n;
+    struct transfer *t = transfer;
+    struct node_range gap;
+    uint8_t key[2 * ORDERED_MAX];
+    uint32_t end = off + (uint32_t)bytes.n;
+    while (index <= t->source->last && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
+        uint32_t from = (uint32_t)max_u64(off, gap.off), to = (uint32_t)min_u64(end, gap.off + gap.n);
+        struct blob *data = blob_new(to - from);
+        memcpy(data->p, bytes.p + (from - off), data->n);
+        omap_del(t->r->missing, key_of(key, index, gap.off + gap.n));
+        t->r->absent -= gap.n;
+        add_missing(t->r, (struct node_range){index, gap.off, from - gap.off});
+        add_missing(t->r, (struct node_range){index, to, gap.off + gap.n - to});
+        store_range(t, (struct node_range){index, from, to - from}, data);
     }
-}
-
-static int take_record(void *salvaged, uint64_t index, uint32_t off, struct slice bytes)
-{
-    struct salvaged *s = salvaged;
-    const struct node_range *wanted = (const struct node_range *)s->wanted.p;
-    size_t count = s->wanted.n / sizeof *wanted, at = 0;
-    if (index > s->last) return 0;
-    for (size_t end = count; at < end;) {
-        size_t middle = (at + end) / 2;
-        if (wanted[middle].index < index)
-            at = middle + 1;
-        else
-            end = middle;
-    }
-    s->record = (struct node_range){index, off, (uint32_t)bytes.n};
-    s->bytes = bytes.p;
-    for (; at < count && wanted[at].index == index; at++) take_part(s, wanted[at].off, wanted[at].n);
-    return s->t->err ? s->t->err : s->t->all->err;
+    return t->err ? t->err : t->all->err;
 }
 
 static void salvage_sources(struct transfer *t)
 {
     const struct recover_data *r = t->r;
-    for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !has_failed(t); s++) {
-        struct salvaged salvaged = {.t = t, .last = s->last};
-        if (!s->log) kv_offline_ranges(r->target->state, note_wanted, &salvaged);
-        int err = salvaged.wanted.n ? log_salvage(s->disk, take_record, &salvaged) : 0;
-        await_stores(t, 0);
-        buf_free(&salvaged.wanted);
-        if (err) t->err = err;
-    }
+    for (t->source = r->sources; t->source < r->sources + r->nsources && r->absent && !has_failed(t); t->source++)
+        if (!t->source->log) t->err = log_salvage(t->source->disk, take_record, t);
+}
+
+void recover_data_free(struct recover_data *r)
+{
+    omap_free(r->missing);
+    r->missing = NULL;
 }
 
 int recover_data(struct recover_data *r, bool copy)
 {
     struct transfer t = {.r = r, .all = r->target->all, .copy = copy};
     r->found = r->absent = 0;
-    salvage_sources(&t);
-    uint64_t uncopied = copy ? 0 : r->found;
+    r->missing = omap_new();
     kv_offline_ranges(r->target->state, complete_range, &t);
-    r->absent -= min_u64(r->absent, uncopied);
+    salvage_sources(&t);
     await_stores(&t, 0);
     log_inspect_stores(r->target->log, true);
     if (!has_failed(&t)) return EXIT_OK;
+    recover_data_free(r);
     if (t.err == -ENOSPC && r->target->config.stores.n)
         fail(EXIT_FAILED,
              "the stores of %s are full or unavailable. Mount them, or start the node once with a further "
@@ -214,11 +212,21 @@ static bool may_be_elsewhere(const struct recover_data *r, uint64_t index)
     return false;
 }
 
+static uint32_t count_missing(const struct recover_data *r, struct fs_loc loc, uint32_t len)
+{
+    struct node_range gap;
+    uint64_t bytes = 0;
+    for (uint32_t off = loc.off, end = off + len; find_missing(r, loc.index, off, end, &gap); off = gap.off + gap.n)
+        bytes += min_u64(end, gap.off + gap.n) - max_u64(off, gap.off);
+    return (uint32_t)bytes;
+}
+
 static uint32_t count_lost(void *ctx, struct fs_loc loc, uint32_t len)
 {
     const struct recover_data *r = ctx;
     uint32_t lost = 0;
     if (may_be_elsewhere(r, loc.index)) return 0;
+    if (is_wanted(r->target, loc.index)) return count_missing(r, loc, len);
     for (uint32_t done = 0; done < len;) {
         struct node_range range = {loc.index, loc.off + done, len - done};
         bool here = has_prefix(r->target->log, &range);

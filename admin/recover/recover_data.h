@@ -14,16 +14,18 @@ struct recover_source {
 
 struct recover_data {
     struct survivor *target; /* after survivor_replay() */
-    struct recover_source sources[RAFT_PEERS_MAX];
+    struct recover_source sources[2 * RAFT_PEERS_MAX];
     unsigned nsources;
     struct band_members elsewhere; /* survivors whose directories are not here */
     uint64_t found, absent;        /* the result of recover_data(): bytes that a source has, and that none has */
+    struct omap *missing;          /* the absent ranges */
 };
 
-/* Looks for the data that the target should have and lacks. With `copy`, it also stores it there, durably. It returns
- * an exit code and has printed any error. */
+/* Looks for the data that the target should have and cannot read. With `copy`, it also stores it there, durably. It
+ * returns an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);
 /* Lists what has data on no survivor. Returns the bytes of that data. */
 uint64_t recover_lost(struct recover_data *r, struct at_risk *out);
+void recover_data_free(struct recover_data *r); /* after a successful recover_data() */
 
 #endif

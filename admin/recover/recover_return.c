@@ -116,7 +116,9 @@ static int add_source(struct recover_data *d, const struct survivor *s)
     uint64_t cluster = s->log ? s->rec.cluster_id : 0;
     int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
     if (!cluster)
-        return fail(EXIT_FAILED, "%s: %s", s->dir, err && err != -ENOENT ? err_text(err) : "it has no file data");
+        return fail(EXIT_FAILED, "%s: %s", s->dir,
+                    err && err != -ENOENT ? err_text(err)
+                                          : "it is not a node's data directory or store, or it has no file data");
     if (cluster != d->target->rec.cluster_id) {
         if (!kv_offline_fork(d->target->state, cluster, &fork))
             return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
@@ -125,6 +127,8 @@ static int add_source(struct recover_data *d, const struct survivor *s)
     }
     if (!s->log) printf("%s: all its segments are searched for file data\n", s->dir);
     d->sources[d->nsources++] = source;
+    if (s->log && s->rec.damaged && cluster == d->target->rec.cluster_id) /* Its log ends at the damage. */
+        d->sources[d->nsources++] = (struct recover_source){.disk = s->disk, .last = UINT64_MAX};
     return EXIT_OK;
 }
 
@@ -137,6 +141,7 @@ int recover_copy_to_first(struct survivors *all, bool yes)
     int code = survivor_replay(d.target, d.target->sure);
     for (const struct survivor *s = all->v + 1; s < all->v + all->n && !code; s++) code = add_source(&d, s);
     if (!code) code = recover_data(&d, yes);
+    recover_data_free(&d);
     if (code) return code;
     if (d.found)
         printf("%s lacked %s of file data, which %s copied.\n", dir, sized(d.found).text, yes ? "was" : "will be");

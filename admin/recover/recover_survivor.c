@@ -8,6 +8,7 @@
 #include "base/format.h"
 #include "admin/client/stores.h"
 #include "admin/setup/recovered.h"
+#include "io/store.h"
 #include "util/text.h"
 
 /* ---- what the log reports ---- */
@@ -94,6 +95,22 @@ static void show(const struct survivor *s)
         printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(s->ckpt_err));
 }
 
+static int open_disk(struct survivor *s, struct buf *why)
+{
+    int err = s->read_only ? -EROFS : io_disk_open(s->all->loop, s->dir, &s->disk, why);
+    if (err != -EROFS && err != -EIO && err != -ENOSPC) return err;
+    s->read_only = true;
+    buf_clear(why);
+    return io_disk_inspect(s->all->loop, s->dir, &s->disk, why);
+}
+
+int survivor_check_writable(const struct survivor *s)
+{
+    if (!s->read_only || s->all->dry_run) return EXIT_OK;
+    return fail(EXIT_FAILED, "%s cannot be written. Copy it to a working disk, and repeat the command with the copy",
+                s->dir);
+}
+
 static int open_log(struct survivor *s, struct buf *why)
 {
     struct io_loop *loop = s->all->loop;
@@ -104,7 +121,7 @@ static int open_log(struct survivor *s, struct buf *why)
                                            .trimmed = trimmed,
                                            .live_ranges = live_ranges},
                                     .trace = &s->all->trace};
-    int err = io_disk_open(loop, s->dir, &s->disk, why);
+    int err = open_disk(s, why);
     if (!err) err = log_owner(s->disk, &s->config.node_id);
     if (!err) stores_open_recorded(loop, s->disk, &s->config.stores);
     if (!err) err = log_open(s->disk, io_clock(loop), &s->config, &s->log, &s->rec, why);
@@ -112,17 +129,18 @@ static int open_log(struct survivor *s, struct buf *why)
     return err;
 }
 
-int survivors_add(struct survivors *all, const char *dir, bool may_be_store)
+int survivors_add(struct survivors *all, const char *dir, bool is_source)
 {
     struct buf why = {0};
     struct stat st;
     check(all->n <= RAFT_PEERS_MAX);
-    bool is_store = may_be_store && stat(machine_path(dir, LOG_STORE_MARKER).text, &st) == 0 && S_ISREG(st.st_mode);
-    if (!is_store && stat(machine_path(dir, "meta").text, &st))
+    bool is_store = stat(machine_path(dir, "meta").text, &st) != 0;
+    if (is_store && !is_source)
         return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(-errno));
     struct survivor *s = &all->v[all->n++];
-    *s = (struct survivor){.all = all, .dir = dir};
-    int err = is_store ? io_disk_open(all->loop, dir, &s->disk, &why) : open_log(s, &why);
+    *s = (struct survivor){.all = all, .dir = dir, .read_only = is_source || all->dry_run};
+    int err = is_store ? open_disk(s, &why) : open_log(s, &why);
+    if (s->disk && (err == -EIO || (is_source && err == -ENOENT))) err = QE_CORRUPT;
     if (err == QE_CORRUPT) {
         printf("%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n, (const char *)why.p);
     } else if (err) {
@@ -149,9 +167,10 @@ void survivors_close(struct survivors *all)
         if (s->disk) io_disk_close(s->disk);
         stores_close(&s->config.stores, EXIT_FAILED);
         if (s->log) log_close(s->log);
-        for (uint32_t i = 0; i < s->config.stores.n; i++) recovered_restore_owner(s->config.stores.dirs[i].path);
+        for (uint32_t i = 0; i < s->config.stores.n && !s->read_only; i++)
+            recovered_restore_owner(s->config.stores.dirs[i].path);
         stores_free(&s->config.stores);
-        if (s->disk) recovered_restore_owner(s->dir);
+        if (s->disk && !s->read_only) recovered_restore_owner(s->dir);
     }
     io_loop_free(all->loop);
 }

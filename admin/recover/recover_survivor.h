@@ -11,6 +11,7 @@ struct survivor {
     struct survivors *all;
     const char *dir;
     struct disk *disk;
+    bool read_only;
     struct log_config config;
     struct log *log; /* NULL if the directory is too damaged to open */
     struct log_recovered rec;
@@ -29,15 +30,18 @@ struct survivors {
     struct trace trace;
     struct survivor v[RAFT_PEERS_MAX + 1];
     unsigned n;
-    int err; /* is set when a log fails, which also stops the loop */
+    bool dry_run; /* All directories are opened read-only. */
+    int err;      /* is set when a log fails, which also stops the loop */
     const char *err_what;
 };
 
 void survivors_init(struct survivors *all);
 void survivors_close(struct survivors *all);
-/* Opens the next directory, and prints what it holds. A damaged one is not an error. With `may_be_store`, it may also
- * be a store on its own, which gets no log. */
-int survivors_add(struct survivors *all, const char *dir, bool may_be_store);
+/* Opens the next directory, and prints what it holds. A damaged one is not an error. A mere source of file data
+ * is only read, and may be any directory with segments, such as a store on its own. */
+int survivors_add(struct survivors *all, const char *dir, bool is_source);
+/* Fails if the command is to change the directory and cannot. */
+int survivor_check_writable(const struct survivor *s);
 
 static inline uint64_t survivor_id(const struct survivor *s) { return s->config.node_id; }
 /* Returns whether a node of some cluster could start on it. */

@@ -12,6 +12,7 @@
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
 #include "raft/data/surplus.h"
+#include "raft/log/damage.h"
 
 struct node_data {
     struct data_host host;

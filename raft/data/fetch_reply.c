@@ -108,7 +108,7 @@ static int why_absent(const struct reply *a)
     if (!data__band_at(a->data, a->read.index, &b)) return QE_CORRUPT;
     if (b.settled_generation > a->settled) return -ESTALE;
     /* A keeper that is being replaced may have the last copy on an absent disk, so the new holders must wait for it. */
-    if (band_has(&b.keepers, a->data->cfg->id) && log_awaits_store(a->data->log)) return -EAGAIN;
+    if (band_has(&b.keepers, a->data->cfg->id) && log_may_regain_data(a->data->log)) return -EAGAIN;
     return band_wanted_by(&b, a->data->cfg->id) ? QE_CORRUPT : -ENXIO;
 }
 
@@ -121,7 +121,8 @@ static void reply_read(struct log_read *r, int err)
     if (err == QE_CORRUPT && r->run < r->n) err = describe_parts(a, 0, r->run, &bytes);
     if (absent) err = which_are_here(a, &bytes);
     if (absent && err == QE_CORRUPT) err = why_absent(a);
-    if (err == QE_CORRUPT && log_awaits_store(a->data->log)) err = -EAGAIN; /* The data may come back with its disk. */
+    if (err == QE_CORRUPT && log_may_regain_data(a->data->log))
+        err = -EAGAIN; /* The data may come back with its disk. */
     if (err == QE_CORRUPT) add_members(a, &bytes);
     if (err == QE_CORRUPT && peer.level > LEVEL_0_3) err = -ENODATA;
     if (peer.in == a->conn) reply(a->conn, a->id, err, bytes);

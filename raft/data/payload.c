@@ -45,9 +45,8 @@ static void retry(struct timer *timer)
     if (!data__view(nd).stopped) log_look_again(nd->log);
 }
 
-static void postpone(struct node_data *nd, const struct repair_request *part)
+static void retry_later(struct node_data *nd)
 {
-    if (part->corrupt) data__holding_corrupt(nd, part->range);
     if (!nd->reads.retrying) clock_arm(nd->clock, &nd->reads.retry, clock_now(nd->clock) + RETRY_NS);
     nd->reads.retrying = true;
 }
@@ -63,8 +62,9 @@ static void on_result(void *arg, const struct repair_result *result)
     nd->repairs += result->outcome == REPAIR_FETCHED;
     if (result->outcome == REPAIR_NO_SPACE)
         trace_warn(nd->trace, "there is no space to store a repaired range of entry %" PRIu64, part->range.index);
-    if (result->outcome == REPAIR_NO_SPACE || result->outcome == REPAIR_WAITING) postpone(nd, part);
-    if (result->outcome == REPAIR_LOST && part->corrupt) data__holding_corrupt(nd, part->range);
+    bool failed =
+        result->outcome == REPAIR_NO_SPACE || result->outcome == REPAIR_WAITING || result->outcome == REPAIR_LOST;
+    if (failed && part->corrupt) data__holding_corrupt(nd, part->range);
 }
 
 /* Data that is still being moved here is left to the refill. */
@@ -75,11 +75,28 @@ static bool is_kept_here(const struct node_data *nd, uint64_t index, bool corrup
            band_owed_by(&b, nd->cfg->id);
 }
 
+static void on_local_read(struct log_read *attempt, int err);
+
+/* The stalled store may have the only copy, and may just be spinning up. */
+static void on_remote_read(struct log_read *attempt, int err)
+{
+    attempt->done = on_local_read;
+    if (err)
+        log_read(container_of(attempt, struct local_read, read)->data->log, attempt);
+    else
+        on_local_read(attempt, 0);
+}
+
 static void on_local_read(struct log_read *attempt, int err)
 {
     struct local_read *local = container_of(attempt, struct local_read, read);
     struct node_data *nd = local->data;
     struct log_read *read = attempt->arg;
+    if (err == -EAGAIN) {
+        attempt->done = on_remote_read;
+        repair_read(nd->queue, attempt, err, true);
+        return;
+    }
     read->run = attempt->run;
     free(local);
     if ((err != QE_CORRUPT && err != QE_GONE) || !read->n) {
@@ -97,12 +114,13 @@ void data_payload(struct node_data *nd, struct log_read *read)
     local->data = nd;
     local->read = (struct log_read){
         .index = read->index, .off = read->off, .n = read->n, .p = read->p, .done = on_local_read, .arg = read};
-    log_read(nd->log, &local->read);
+    log_read_promptly(nd->log, &local->read);
 }
 
 void data_damaged(struct node_data *nd, struct node_range range)
 {
     log_repair(nd, range, QE_CORRUPT);
+    retry_later(nd);
     repair_submit(nd->queue, (struct repair_request){.cause = REPAIR_COMPACTION, .range = range});
 }
 

@@ -266,7 +266,7 @@ static void end_band(struct node_data *nd)
     struct refill *r = &nd->refill;
     enum pass_result result = r->pass.lost_bytes ? PASS_EXCUSED : PASS_COMPLETE;
     bool members_changed = r->members_index != raft_members_now(nd->core)->index;
-    bool may_turn_up = r->pass.lost_bytes && (members_changed || log_awaits_store(nd->log));
+    bool may_turn_up = r->pass.lost_bytes && (members_changed || log_may_regain_data(nd->log));
     if (r->pass.waiting_bytes || r->pass.no_space || may_turn_up) result = PASS_FAILED;
     if (result == PASS_EXCUSED && !r->band.excused) tell_lost(nd);
     data__holding_fetched(nd, r->band.last, r->band.serial, result);

@@ -84,6 +84,7 @@ static void begin_pass(struct node_data *nd)
     s->record->end = log_last(nd->log) + 1;
     s->record->at = s->next = (struct log_position){0};
     s->record->current.bytes = s->record->current.unrepaired = 0;
+    log_look_again(nd->log);
     trace_info(nd->trace, "scrub: started");
     s->warned = false;
     warn_if_too_slow(nd);

@@ -6,7 +6,7 @@
  * Compaction of one segment, the one with the least live payload below the limit: walk its pieces, ask which ranges are
  * live, read and verify them, put them into the payload segment, sync, and only then switch the places and free the victim.
  * Pieces are immutable and named by (index, offset, length), so a crash at any step leaves a valid copy somewhere.
- * Damage on the way: the victim stays as it is and is not tried again until that is mended or dead. No space: later. */
+ * Damaged ranges stay in the victim, which is tried again when the first of them is repaired or dead. No space: later. */
 #include "raft/log/log_priv.h"
 
 #define CHUNK_BYTES (1u * MIB)
@@ -217,11 +217,19 @@ void log_keep_only(struct log *log, void (*ranges)(void *arg, log_range_fn *emit
 struct chunk {
     size_t n, cap;
     struct pay_item **v;
+    struct buf holes;                   /* struct hole, ascending */
+};
+
+/* A damaged range of v[item], relative to the start of that item. */
+struct hole {
+    size_t item;
+    uint32_t off, end;
 };
 
 static void chunk_free(struct log *log, struct chunk *c)
 {
     for (size_t i = 0; i < c->n; i++) raft__pay_free(log, c->v[i]);
+    buf_free(&c->holes);
     free(c->v);
     free(c);
 }
@@ -247,11 +255,17 @@ static void moved_item(struct log *log, struct pay_item *it, int err)
     raft__gc_wake(log);
 }
 
-static void chunk_add(struct log *log, struct chunk *c, struct job *j, const struct piece *p, uint32_t off, uint32_t len)
+static struct pay_item *item_new(uint64_t index, uint32_t off, struct blob *data)
 {
     struct pay_item *it = xcalloc(1, sizeof *it);
-    *it = (struct pay_item){.index = p->index, .off = off, .data = blob_new(len), .done = moved_item};
+    *it = (struct pay_item){.index = index, .off = off, .data = data, .done = moved_item};
     list_init(&it->link);
+    return it;
+}
+
+static void chunk_add(struct log *log, struct chunk *c, struct job *j, const struct piece *p, uint32_t off, uint32_t len)
+{
+    struct pay_item *it = item_new(p->index, off, blob_new(len));
     if (c->n == c->cap) {
         c->cap = c->cap ? c->cap * 2 : 64;
         c->v = xrealloc(c->v, c->cap * sizeof *c->v);
@@ -260,30 +274,82 @@ static void chunk_add(struct log *log, struct chunk *c, struct job *j, const str
     raft__job_span(j, (struct span){.seg = p->seg, .pos = p->pos + (off - p->off), .len = len, .to = it->data->p});
 }
 
+/* Records the damage at which the job has stopped, and moves the job past it. */
+static void skip_damage(struct job *j, struct chunk *c)
+{
+    struct hole hole = {j->at, j->at_off, j->at_off + j->bad_len};
+    struct hole *last = c->holes.n ? (struct hole *)(c->holes.p + c->holes.n) - 1 : NULL;
+    if (last && last->item == hole.item && last->end == hole.off)
+        last->end = hole.end;
+    else
+        buf_append(&c->holes, &hole, sizeof hole);
+    j->err = 0;
+    j->at_off = hole.end < j->v[j->at].len ? hole.end : 0;
+    j->at += j->at_off == 0;
+}
+
+static void report_damage(struct log *log, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct gc *g = &log->gc;
+    struct seg *s = raft__seg_at(log, g->victim);
+    if (!g->damaged) {
+        g->damaged = omap_new();
+        s->rot_index = index;
+        s->rot_off = off;
+        if (raft__seg_answers(s))
+            trace_warn(log->trace, "log: segment %llu is damaged; it is kept until the damaged data is repaired or deleted",
+                       (unsigned long long)s->no);
+    }
+    omap_put(g->damaged, slice_of(&index, sizeof index), slice_str(""));
+    if (raft__seg_answers(s) && log->cfg.cb.damaged) log->cfg.cb.damaged(log->cfg.cb.arg, index, off, len);
+}
+
+static void move_part(struct log *log, const struct pay_item *item, uint32_t off, uint32_t end)
+{
+    if (log->gc.bad || off == end) return;
+    struct blob *data = end - off == item->data->n ? blob_ref(item->data) : blob_new(end - off);
+    if (data != item->data) memcpy(data->p, item->data->p + off, data->n);
+    log->moved_bytes += data->n;
+    log->gc.out++;
+    raft__pay_put(log, item_new(item->index, item->off + off, data));
+}
+
+static void move_chunk(struct log *log, const struct chunk *c)
+{
+    const struct hole *holes = (const struct hole *)c->holes.p;
+    for (size_t i = 0, h = 0; i < c->n; i++) {
+        const struct pay_item *item = c->v[i];
+        uint32_t off = 0;
+        for (; h < c->holes.n / sizeof *holes && holes[h].item == i; off = holes[h++].end) {
+            move_part(log, item, off, holes[h].off);
+            report_damage(log, item->index, item->off + holes[h].off, holes[h].end - holes[h].off);
+        }
+        move_part(log, item, off, item->data->n);
+    }
+}
+
+/* A damaged victim may not become free, so its copies must not take the last space. */
+static bool may_salvage(const struct log *log)
+{
+    const struct seg *s = raft__seg_at(log, log->gc.victim);
+    return raft__seg_answers(s) && (log->gc.moving || (s->store ? raft__stores_have_room(log) : !log_tight(log)));
+}
+
 static void chunk_read(struct job *j)
 {
     struct log *log = j->log;
     struct gc *g = &log->gc;
     struct chunk *c = j->priv;
+    if (j->err) {
+        skip_damage(j, c);
+        g->bad |= !may_salvage(log);
+        if (!g->bad) {
+            raft__job_start(j);
+            return;
+        }
+    }
     g->reading = false;
-    if (j->err && g->victim != SEG_NONE) {
-        struct seg *s = raft__seg_at(log, g->victim);
-        g->bad = true;
-        s->rot_index = c->v[j->at]->index;
-        s->rot_off = c->v[j->at]->off + j->at_off;
-        if (raft__seg_readable(s)) {
-            trace_warn(log->trace, "log: segment %llu is damaged; it will not be compacted until it is repaired", (unsigned long long)s->no);
-            if (log->cfg.cb.damaged) log->cfg.cb.damaged(log->cfg.cb.arg, c->v[j->at]->index, c->v[j->at]->off, c->v[j->at]->data->n);
-        }
-    }
-    if (!g->bad) {
-        for (size_t i = 0; i < c->n; i++) {
-            log->moved_bytes += c->v[i]->data->n;
-            g->out++;
-            raft__pay_put(log, c->v[i]);
-        }
-        c->n = 0;
-    }
+    move_chunk(log, c);
     chunk_free(log, c);
     raft__job_free(j);
     raft__gc_wake(log);
@@ -344,12 +410,14 @@ static void finish(struct log *log)
     for (size_t i = 0; i < g->nmoved; i++) raft__seg_unpin(log, g->moved[i].seg);
     g->nmoved = g->moved_at = 0;
     g->victim = SEG_NONE;
-    if (!g->bad) log->compactions++;
+    if (!g->bad && !g->damaged) log->compactions++;
+    omap_free(g->damaged);
+    g->damaged = NULL;
     if (g->futile < FUTILE_MAX) g->futile += g->bad ? FUTILE_FAILURE : 1;
     if (slot != SEG_NONE && log->seg[slot]) raft__seg_touch(log, log->seg[slot]);
 }
 
-/* Puts the copies in place of the victim's pieces, entry by entry; what has no copy is dead. */
+/* Puts the copies in place of the victim's pieces, entry by entry; what has no copy is dead or damaged. */
 static bool switch_step(struct log *log)
 {
     struct gc *g = &log->gc;
@@ -365,7 +433,8 @@ static bool switch_step(struct log *log)
         while (first + k < g->nmoved && g->moved[first + k].index == p->index) k++;
         g->at_index = p->index + 1;
         g->at_off = 0;
-        raft__place_put(log, &log->places, p->index, k ? g->moved + first : NULL, k, g->victim);
+        bool damaged = g->damaged && omap_get(g->damaged, slice_of(&p->index, sizeof p->index), &(struct slice){0});
+        raft__place_put(log, &log->places, p->index, k ? g->moved + first : NULL, k, damaged ? SEG_NONE : g->victim);
         g->moved_at += k;
     }
     return false;

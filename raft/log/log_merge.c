@@ -121,6 +121,7 @@ static void start_group(struct log *log, const struct group *group, log_read_fn 
     *members = (struct members){.single = single, .n = group->n};
     memcpy(members->v, group->v, group->n * sizeof *group->v);
     struct job *job = raft__job_new(log, on_group_read, arg);
+    job->prompt = true;
     job->priv = members;
     job->drop = drop_members;
     for (size_t i = 0; i < group->n; i++) raft__job_span(job, group->v[i].span);

@@ -184,11 +184,18 @@ uint64_t raft__batch_prev_seg(const uint8_t *page)
 int raft__batch_get(const uint8_t *seg, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
                     struct batch_head *h)
 {
-    return raft__batch_at(seg + (size_t)at * PAGE_BYTES, npages, kind, number, at, h);
+    struct page_tag tag;
+    const uint8_t *page = seg + (size_t)at * PAGE_BYTES;
+    if (raft__batch_head_at(page, npages, kind, number, at, h)) return QE_CORRUPT;
+    for (uint32_t i = 1; i < h->npages; i++) {
+        page += PAGE_BYTES;
+        if (!raft__page_check(page, kind, number, at + i, &tag) || tag.head || tag.seq != h->seq) return QE_CORRUPT;
+    }
+    return 0;
 }
 
-int raft__batch_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
-                   struct batch_head *h)
+int raft__batch_head_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
+                        struct batch_head *h)
 {
     struct page_tag tag;
     check(at < npages);
@@ -201,10 +208,6 @@ int raft__batch_at(const uint8_t *page, uint32_t npages, enum page_kind kind, ui
     if (h->committed >= NUMBER_MAX) return QE_CORRUPT;
     if (h->npages == 0 || h->npages > npages - at || h->base_index >= NUMBER_MAX) return QE_CORRUPT;
     if (h->bytes < BATCH_HEAD || raft__stream_pages(h->bytes) != h->npages) return QE_CORRUPT;
-    for (uint32_t i = 1; i < h->npages; i++) {
-        page += PAGE_BYTES;
-        if (!raft__page_check(page, kind, number, at + i, &tag) || tag.head || tag.seq != h->seq) return QE_CORRUPT;
-    }
     return 0;
 }
 

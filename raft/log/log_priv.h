@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 
+#include "raft/log/damage.h"
 #include "raft/log/log.h"
 #include "raft/log/store_priv.h"
 #include "raft/log/verify.h"
@@ -93,13 +94,31 @@ void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uin
 /* The batch at page `at` of a segment of npages pages in memory: 0 or QE_CORRUPT. */
 int raft__batch_get(const uint8_t *seg, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
                     struct batch_head *h);
-/* The same, given a pointer to that page; the pages in memory end before `npages`. */
-int raft__batch_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
-                   struct batch_head *h);
+/* Checks only the first page, to which `page` points. The pages in memory end before `npages`. */
+int raft__batch_head_at(const uint8_t *page, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
+                        struct batch_head *h);
 /* Of a checked page that begins a batch; UINT64_MAX: it does not. */
 uint64_t raft__batch_prev_seg(const uint8_t *page);
 /* The next record of a batch's stream (`pos` from the batch's first page; begins at BATCH_HEAD): 0 or QE_CORRUPT. */
 int raft__record_get(const uint8_t *batch, const struct batch_head *h, uint32_t *pos, struct record *r, uint32_t *data_pos);
+
+/* ---- log_walk.c ---- */
+
+struct batch_walk {
+    struct batch_head head;
+    uint32_t pages;                     /* No other batch begins within so many pages, even if the walk could not begin. */
+    const uint8_t *batch;
+    enum page_kind kind;
+    uint64_t number;
+    uint32_t page, pos, records, rest_pos;
+    bool whole;
+    struct record rest;
+};
+/* Takes the arguments of raft__batch_head_at(). Returns false if no batch begins at the page. */
+bool raft__walk_begin(struct batch_walk *w, const uint8_t *batch, uint32_t npages, enum page_kind kind, uint64_t number,
+                      uint32_t page);
+/* Returns the next intact part of a record, which may be empty, and its position in the batch's stream. */
+bool raft__walk_next(struct batch_walk *w, struct record *part, uint32_t *pos);
 
 /* ---- segments: log_seg.c ---- */
 
@@ -140,6 +159,7 @@ struct seg {
 
 static inline bool raft__seg_present(const struct seg *s) { return !s->lost && (!s->store || s->store->trusted); }
 static inline bool raft__seg_readable(const struct seg *s) { return !s->lost && (!s->store || s->store->readable); }
+static inline bool raft__seg_answers(const struct seg *s) { return raft__seg_readable(s) && !(s->store && s->store->dir->dead); }
 
 struct spare {
     uint64_t no;
@@ -265,6 +285,18 @@ uint64_t raft__place_live_of(const struct places *m, uint64_t index);
 void raft__place_zero_live(struct log *log, struct places *m);
 const char *raft__place_invariant(const struct log *log);   /* for tests */
 
+/* ---- bad pages: log_damage.c ---- */
+
+struct log_damage {
+    struct omap *pages;                 /* NULL while there are none */
+    uint64_t retried_at;                /* Pages that failed before this time are read again. */
+    struct log_disk_errors errors;      /* of the data directory */
+};
+/* `err` is QE_CORRUPT for a wrong checksum. `direct` means that the page cache was not consulted. */
+void raft__damage_note(struct log *log, const struct seg *s, uint32_t page, int err, bool direct);
+/* Returns how many of these pages precede the first one that is known to be unreadable. */
+uint32_t raft__damage_avoid(const struct log *log, const struct seg *s, uint32_t page, uint32_t pages, bool direct);
+
 /* ---- reading: log_read.c ---- */
 
 struct span {                           /* bytes of one segment to bring into memory */
@@ -282,6 +314,7 @@ struct job {                            /* reads spans, one disk operation at a 
     int err;
     uint32_t bad_len;                   /* After QE_CORRUPT, so many bytes of v[at] from at_off on are damaged. */
     uint32_t narrow;                    /* After an I/O error, reads are limited to so many pages; 0: they are not. */
+    bool prompt;                        /* see log_read_promptly() */
     bool verify;                        /* bypasses the page cache and copies nothing */
     uint64_t disk_bytes;                /* read so far */
     void (*done)(struct job *j);        /* frees it by raft__job_free */
@@ -473,6 +506,7 @@ struct gc {
     uint64_t live_seen;
     struct piece *moved;                /* where the copies lie, ascending, their segments pinned */
     size_t nmoved, moved_cap, moved_at;
+    struct omap *damaged;               /* the entries of which a damaged part stays in the victim; may be NULL */
 };
 
 struct held {                           /* blobs to let go at the end of the turn */
@@ -533,6 +567,7 @@ struct log {
     struct list jobs, late, block_reads;
     struct pages scratch;
     struct stores stores;
+    struct log_damage damage;
 
     struct timer turn, mark, retry, local;
     struct held held;

@@ -63,6 +63,13 @@ void raft__jobs_drop(struct log *log)
 
 static void job_step(struct job *j);
 
+static void job_end_later(struct job *j)
+{
+    list_remove(&j->link);
+    list_push_back(&j->log->late, &j->link);
+    raft__log_wake(j->log);
+}
+
 /* Ends the job. The pages from its position up to `end_page` are damaged. */
 static void job_damaged(struct job *j, uint64_t end_page)
 {
@@ -94,7 +101,7 @@ static void job_copy(struct job *j, uint32_t npages)
         if (!j->verify) raft__stream_get(j->mem.p, pos - begin, sp->to + j->at_off, step);
         j->at_off += (uint32_t)step;
         if (page < end_page) {
-            while (page < end_page && !is_intact(j, s, page)) page++;
+            while (page < end_page && !is_intact(j, s, page)) raft__damage_note(j->log, s, page++, QE_CORRUPT, j->verify);
             job_damaged(j, page);
         }
         if (j->at_off < sp->len) return;
@@ -109,14 +116,18 @@ static void job_got(struct disk_io *io, int64_t result)
     struct job *j = container_of(io, struct job, io);
     if (raft__submitted(j->log)) return;
     struct seg *s = raft__seg_at(j->log, j->v[j->at].seg);
-    if (result >= PAGE_BYTES)
+    if (result >= PAGE_BYTES) {
         job_copy(j, (uint32_t)((uint64_t)result / PAGE_BYTES));
-    else if (result >= 0 || result == -ENOENT || !raft__seg_readable(s))
+    } else if (result >= 0 || result == -ENOENT || !raft__seg_answers(s)) {
         job_damaged(j, UINT32_MAX);
-    else if (io->n > PAGE_BYTES)
+    } else if (io->urgent && s->store->dir->stalled) {
+        j->err = -EAGAIN;
+    } else if (j->narrow != 1) {
         j->narrow = io->n > NARROW_PAGES * PAGE_BYTES ? NARROW_PAGES : 1;
-    else
+    } else {
+        raft__damage_note(j->log, s, j->page0, (int)result, j->verify);
         job_damaged(j, j->page0 + 1);
+    }
     job_step(j);
 }
 
@@ -136,9 +147,18 @@ static void job_step(struct job *j)
     }
     j->page0 = (uint32_t)page0;
     uint32_t n = (uint32_t)min_u64(end - page0, j->narrow ? j->narrow : SPAN_PAGES_MAX);
+    uint32_t bad = 0;
+    while (page0 + bad < end && !raft__damage_avoid(j->log, s, j->page0 + bad, 1, j->verify)) bad++;
+    if (bad) {
+        job_damaged(j, page0 + bad);
+        job_end_later(j);
+        return;
+    }
+    n = raft__damage_avoid(j->log, s, j->page0, n, j->verify);
     raft__pages_reserve(&j->mem, n);
     j->io = (struct disk_io){.op = DISK_READ, .lane = DISK_LANE_READ, .off = page0 * PAGE_BYTES, .p = j->mem.p,
                              .n = n * PAGE_BYTES, .uncached = j->verify || j->narrow, .done = job_got};
+    j->io.urgent = j->prompt && s->store && !j->narrow;
     j->disk_bytes += j->io.n;
     raft__seg_name(j->io.name, s->kind, s->no);
     raft__store_submit(j->log, s->store, &j->io, &j->mem);
@@ -146,13 +166,11 @@ static void job_step(struct job *j)
 
 void raft__job_start(struct job *j)
 {
-    if (!j->err && j->n) {
-        job_step(j);
+    if (j->err || j->at == j->n) {
+        job_end_later(j);
         return;
     }
-    list_remove(&j->link);
-    list_push_back(&j->log->late, &j->link);
-    raft__log_wake(j->log);
+    job_step(j);
 }
 
 /* ---- payload ---- */
@@ -275,9 +293,10 @@ static void read_done(struct job *j)
     r->done(r, err);
 }
 
-void log_read(struct log *log, struct log_read *r)
+static void start_read(struct log *log, struct log_read *r, bool prompt)
 {
     struct job *j = raft__job_new(log, read_done, r);
+    j->prompt = prompt;
     int got = r->staged ? 0 : from_memory(log, r->index, r->off, r->n, r->p);
     if (got < 0)
         j->err = got;
@@ -285,6 +304,10 @@ void log_read(struct log *log, struct log_read *r)
         j->err = QE_GONE;
     raft__job_start(j);
 }
+
+void log_read(struct log *log, struct log_read *r) { start_read(log, r, false); }
+
+void log_read_promptly(struct log *log, struct log_read *r) { start_read(log, r, true); }
 
 /* ---- whole entries ---- */
 

@@ -70,7 +70,7 @@ static int load(struct salvage *s, const struct file *f, uint32_t pages)
     return raft__pages_load(s->disk, name, 0, pages, &s->mem);
 }
 
-typedef int batch_fn(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h);
+typedef int batch_fn(struct salvage *s, struct batch_walk *walk);
 
 static int each_batch(struct salvage *s, enum page_kind kind, batch_fn *visit)
 {
@@ -80,10 +80,10 @@ static int each_batch(struct salvage *s, enum page_kind kind, batch_fn *visit)
         if (f->kind != kind) continue;
         err = load(s, f, f->pages);
         for (uint32_t page = 1; page < f->pages && !err;) {
-            struct batch_head h;
-            bool sound = raft__batch_get(s->mem.p, f->pages, kind, f->no, page, &h) == 0;
-            if (sound) err = visit(s, kind, s->mem.p + (size_t)page * PAGE_BYTES, &h);
-            page += sound ? h.npages : 1;
+            struct batch_walk walk;
+            if (raft__walk_begin(&walk, s->mem.p + (size_t)page * PAGE_BYTES, f->pages, kind, f->no, page))
+                err = visit(s, &walk);
+            page += walk.pages;
         }
     }
     return err;
@@ -104,13 +104,14 @@ static void prove(struct salvage *s, uint64_t term, uint64_t index)
     omap_put(s->proven, slice_of(&term, sizeof term), slice_of(row, sizeof row));
 }
 
-static int note_proofs(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h)
+static int note_proofs(struct salvage *s, struct batch_walk *walk)
 {
+    const struct batch_head *h = &walk->head;
     struct succession previous = {.index = h->base_index, .term = h->base_term};
-    uint32_t pos = BATCH_HEAD, at;
+    uint32_t at;
     struct record r;
     prove(s, h->base_term, min_u64(h->base_index, h->committed));
-    for (uint32_t i = 0; i < h->records && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
+    while (raft__walk_next(walk, &r, &at)) {
         previous.next_term = r.term;
         if (r.index == previous.index + 1 && r.term != previous.term)
             buf_append(&s->successions, &previous, sizeof previous);
@@ -128,16 +129,16 @@ static void prove_ends_of_terms(struct salvage *s)
 
 /* ---- reporting ---- */
 
-static int report(struct salvage *s, enum page_kind kind, const uint8_t *batch, const struct batch_head *h)
+static int report(struct salvage *s, struct batch_walk *walk)
 {
-    uint32_t pos = BATCH_HEAD, at;
+    uint32_t at;
     struct record r;
     int err = 0;
-    for (uint32_t i = 0; i < h->records && !err && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
-        bool committed = kind == PAGE_LOG ? r.index <= proven_upto(s, r.term) : r.kind == KIND_PIECE;
+    while (!err && raft__walk_next(walk, &r, &at)) {
+        bool committed = walk->kind == PAGE_LOG ? r.index <= proven_upto(s, r.term) : r.kind == KIND_PIECE;
         if (!committed || r.len == 0) continue;
         buf_reserve(&s->bytes, r.len);
-        raft__stream_get(batch, at, s->bytes.p, r.len);
+        raft__stream_get(walk->batch, at, s->bytes.p, r.len);
         err = s->emit(s->ctx, r.index, r.off, slice_of(s->bytes.p, r.len));
     }
     return err;

@@ -56,7 +56,7 @@ int raft__pages_load(struct disk *disk, const char *name, uint32_t page0, uint32
     memset(mem->p, 0, (size_t)n * PAGE_BYTES);
     int64_t got = disk_load(disk, name, (uint64_t)page0 * PAGE_BYTES, mem->p, (size_t)n * PAGE_BYTES);
     if (got >= 0 || got == -ENOENT) return 0;
-    if (got != -EIO) return (int)got;
+    if (!raft__is_media_error(got)) return (int)got;
     for (uint32_t i = 0; i < n; i++) {          /* unreadable blocks count as damaged ones */
         uint8_t *p = mem->p + (size_t)i * PAGE_BYTES;
         got = disk_load(disk, name, (uint64_t)(page0 + i) * PAGE_BYTES, p, PAGE_BYTES);
@@ -423,14 +423,12 @@ static void place_records(struct scan *sc)
     }
 }
 
-static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, const struct batch_head *h)
+static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, struct batch_walk *walk)
 {
     struct log *log = sc->log;
-    const uint8_t *batch = sc->mem.p + (size_t)page * PAGE_BYTES;
-    uint32_t pos = BATCH_HEAD, at;
+    uint32_t at;
     struct record r;
-    for (uint32_t i = 0; i < h->records; i++) {
-        if (raft__record_get(batch, h, &pos, &r, &at)) return;
+    while (raft__walk_next(walk, &r, &at)) {
         if (r.kind != KIND_PIECE || r.len == 0 || r.index > sc->base) continue;
         if (r.index >= log->first && r.index <= log->last) continue;     /* the log has it, checked */
         struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
@@ -442,17 +440,13 @@ static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, const s
 
 static int scan_payload(struct scan *sc, struct seg *s)
 {
-    struct batch_head h;
+    struct batch_walk walk;
     if (s->used >= s->pages) return 0;
     int err = load(sc, s, 0, s->pages);
-    for (uint32_t page = s->used ? s->used : 1; page < s->pages && !err;) {
-        if (raft__batch_get(sc->mem.p, s->pages, PAGE_PAYLOAD, s->no, page, &h)) {
-            page++;
-            continue;
-        }
-        payload_batch(sc, s, page, &h);
-        sc->log->pay.uncovered += (uint64_t)h.npages * PAGE_BYTES;
-        page += h.npages;
+    for (uint32_t page = s->used ? s->used : 1; page < s->pages && !err; page += walk.pages) {
+        if (!raft__walk_begin(&walk, sc->mem.p + (size_t)page * PAGE_BYTES, s->pages, PAGE_PAYLOAD, s->no, page)) continue;
+        payload_batch(sc, s, page, &walk);
+        sc->log->pay.uncovered += (uint64_t)walk.head.npages * PAGE_BYTES;
     }
     return err;
 }

@@ -26,6 +26,8 @@ void raft__table_free(struct log *log)
         if (log->seg[i]) seg_free(log->seg[i]);
     free(log->seg);
     free(log->table.vacant);
+    omap_free(log->damage.pages);
+    omap_free(log->gc.damaged);
 }
 
 static uint32_t take_slot(struct log *log)

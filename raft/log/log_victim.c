@@ -128,6 +128,7 @@ struct seg *raft__victim_next(const struct log *log)
 
 void log_look_again(struct log *log)
 {
+    log->damage.retried_at = clock_now(log->clock);
     for (uint32_t i = 0; i < log->nseg; i++) {
         struct seg *s = log->seg[i];
         if (!s || !s->rot_index) continue;

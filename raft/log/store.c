@@ -29,7 +29,10 @@ struct store_dir *raft__store_dir_at(const struct log *log, const char *path)
 void raft__store_touch(struct log *log, const struct store *store)
 {
     for (uint32_t i = 0; i < log->nseg; i++)
-        if (log->seg[i] && log->seg[i]->store == store) raft__seg_touch(log, log->seg[i]);
+        if (log->seg[i] && log->seg[i]->store == store) {
+            log->seg[i]->rot_index = 0; /* Its readable data may have to move now. */
+            raft__seg_touch(log, log->seg[i]);
+        }
     raft__gc_wake(log);
     raft__log_wake(log);
 }
@@ -49,11 +52,23 @@ void raft__store_forget(struct log *log, struct store *store)
 
 static bool is_complete(const struct store *store) { return store->trusted && store->unscanned == 0; }
 
+static bool is_awaited(const struct store *store)
+{
+    return !is_complete(store) && store->generation && !store->retired && !store->expendable;
+}
+
 bool log_awaits_store(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        if (is_awaited(log->stores.known[i])) return true;
+    return false;
+}
+
+bool log_may_regain_data(const struct log *log)
 {
     for (uint32_t i = 0; i < log->stores.nknown; i++) {
         const struct store *store = log->stores.known[i];
-        if (!is_complete(store) && store->generation && !store->retired && !store->expendable) return true;
+        if (is_awaited(store) && (!store->readable || store->dir->dead || store->unscanned)) return true;
     }
     return false;
 }

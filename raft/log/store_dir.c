@@ -252,6 +252,9 @@ static enum store_step marker_read(struct store_dir *d, int64_t result)
 {
     struct store_marker found = {0};
     int err = result < 0 ? (int)result : raft__store_marker_get(d->mem.p, (uint64_t)result, &found);
+    if (d->dead && result >= 0) log_look_again(d->log);
+    d->errors.read += !d->dead && raft__is_media_error(result);
+    d->dead = result < 0 && result != -ENOENT;
     if (!d->store) {
         d->marker = found;
         d->marker_err = err;
@@ -301,6 +304,7 @@ static enum store_step found_new(struct store_dir *d, bool found)
 static enum store_step marker_written(struct store_dir *d, int64_t result)
 {
     if (result != (int64_t)d->io.n) {
+        d->errors.write++;
         raft__store_dir_fail(d, result < 0 ? (int)result : -EIO, "a write");
         return STORE_IDLE;
     }

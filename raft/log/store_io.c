@@ -4,10 +4,10 @@
  * fails at once, so that its owner can use another disk or ask a peer. */
 #include "raft/log/log_priv.h"
 
-#define HANG_TICKS      20u  /* without any completion in the lane */
-#define STUCK_TICKS     120u /* of one operation, while others complete */
-#define READ_ERRORS_MAX 16u  /* Fewer count as bad blocks, which are repaired one by one. */
-#define FULL_TICKS      10u  /* after a refusal, because a quota does not show in the free space */
+#define HANG_TICKS  20u  /* without any completion in the lane */
+#define STUCK_TICKS 120u /* of one operation, while others complete */
+#define STALL_TICKS 2u   /* without any completed read; clients are then served by other members */
+#define FULL_TICKS  10u  /* after a refusal, because a quota does not show in the free space */
 
 struct store_op {
     struct disk_io io;
@@ -16,6 +16,8 @@ struct store_op {
     struct disk_io *original; /* NULL once it has been abandoned */
     struct pages *mem, kept;
     uint32_t ticks;
+    enum { READ_WHOLE, READ_PAGES, READ_CONFIRM } stage; /* see continue_read() */
+    uint32_t next, good_end, bad_pages;
 };
 
 static void op_free(struct store_op *op)
@@ -42,14 +44,51 @@ static void judge(struct store_dir *d, const struct disk_io *io, int64_t result)
 {
     if (io->op == DISK_WRITE && result >= 0 && result != io->n) result = -EIO;
     if (result >= 0) return;
+    d->errors.write += io->op != DISK_READ && result != -ENOSPC;
     if (result == -ENOSPC)
         d->full_ticks = FULL_TICKS;
     else if (io->op != DISK_READ)
         raft__store_dir_fail(d, (int)result, "a write");
     else if (result == -ENOENT)
         lose_file(d, io->name);
-    else if (++d->read_errors >= READ_ERRORS_MAX)
-        raft__store_dir_fail(d, (int)result, "reading");
+}
+
+static bool read_page(struct store_op *op, uint32_t off)
+{
+    op->io.off = op->original->off + off;
+    op->io.p = (uint8_t *)op->original->p + off;
+    op->io.n = PAGE_BYTES;
+    op->ticks = 0;
+    return true;
+}
+
+/* A failed read of the marker or of a scan is repeated page by page, and bad pages become zeros. A good page is then
+ * read again, to tell bad sectors from a disk that has died meanwhile. Returns true if op->io is to be submitted again.
+ */
+static bool continue_read(struct store_op *op, int64_t *result)
+{
+    struct store_dir *d = op->dir;
+    if (op->original != &d->io || d->io.op != DISK_READ || d->io.n == PAGE_BYTES) return false;
+    if (op->stage == READ_CONFIRM) {
+        if (*result == PAGE_BYTES) *result = d->io.n;
+        if (d->step == STORE_SCAN_SEGMENT || !d->errors.read) d->errors.read += op->bad_pages;
+        return false;
+    }
+    if (op->stage == READ_WHOLE) {
+        op->stage = READ_PAGES;
+        return raft__is_media_error(*result) && read_page(op, 0);
+    }
+    op->next += PAGE_BYTES;
+    if (*result == PAGE_BYTES) {
+        op->good_end = op->next;
+    } else {
+        memset(op->io.p, 0, PAGE_BYTES);
+        op->bad_pages++;
+    }
+    if (op->next < d->io.n) return read_page(op, op->next);
+    op->stage = READ_CONFIRM;
+    *result = -EIO;
+    return op->good_end && read_page(op, op->good_end - PAGE_BYTES);
 }
 
 static void op_done(struct disk_io *io, int64_t result)
@@ -58,6 +97,11 @@ static void op_done(struct disk_io *io, int64_t result)
     struct store_dir *d = op->dir;
     struct disk_io *original = op->original;
     d->quiet_ticks[io->lane] = 0;
+    d->stalled &= io->lane != DISK_LANE_READ;
+    if (continue_read(op, &result)) {
+        disk_submit(&d->door->disk, io);
+        return;
+    }
     op_free(op);
     if (original == &d->io) {
         raft__store_dir_result(d, result);
@@ -90,7 +134,7 @@ void raft__store_submit(struct log *log, struct store *store, struct disk_io *io
         return;
     }
     log->inflight++;
-    if (store->readable)
+    if (store->readable && !(io->urgent && store->dir->stalled))
         disk_submit(&store->dir->door->disk, &op_new(store->dir, io, mem)->io);
     else
         refuse(log, io);
@@ -111,7 +155,9 @@ void raft__store_control(struct store_dir *d)
         disk_submit(&d->door->disk, &op->io);
         return;
     }
-    int64_t result = d->door->run(d->door, &op->io);
+    int64_t result;
+    do result = d->door->run(d->door, &op->io);
+    while (result != -EINPROGRESS && continue_read(op, &result));
     if (result == -EINPROGRESS) {
         hang(d);
         return;
@@ -120,18 +166,19 @@ void raft__store_control(struct store_dir *d)
     raft__store_dir_result(d, result);
 }
 
+static void abandon(struct store_op *op)
+{
+    if (op->original && op->original != &op->dir->io) refuse(op->dir->log, op->original);
+    if (op->original && op->mem) {
+        op->kept = *op->mem;
+        *op->mem = (struct pages){0};
+    }
+    op->original = NULL;
+}
+
 void raft__store_abandon_ops(struct store_dir *d)
 {
-    list_for_each(l, &d->ops)
-    {
-        struct store_op *op = container_of(l, struct store_op, link);
-        if (op->original && op->original != &d->io) refuse(d->log, op->original);
-        if (op->original && op->mem) {
-            op->kept = *op->mem;
-            *op->mem = (struct pages){0};
-        }
-        op->original = NULL;
-    }
+    list_for_each(l, &d->ops) abandon(container_of(l, struct store_op, link));
     d->busy = false;
 }
 
@@ -145,6 +192,8 @@ void raft__store_watch(struct store_dir *d)
     {
         struct store_op *op = container_of(l, struct store_op, link);
         op->ticks++;
+        d->stalled |= op->io.lane == DISK_LANE_READ && min_u64(op->ticks, d->quiet_ticks[DISK_LANE_READ]) > STALL_TICKS;
+        if (d->stalled && op->io.urgent) abandon(op);
         hangs |= op->ticks > STUCK_TICKS || (op->ticks > HANG_TICKS && d->quiet_ticks[op->io.lane] > HANG_TICKS);
     }
     if (hangs && !d->hanging) hang(d);
@@ -155,12 +204,12 @@ void raft__store_free_ops(struct store_dir *d)
     list_for_each_safe(l, next, &d->ops) op_free(container_of(l, struct store_op, link));
 }
 
+/* Even a read with RWF_NOWAIT starts read-ahead, and waits while the queue of the device is full. Only threads may
+ * therefore read from a store. */
 int64_t raft__seg_try_read(struct log *log, const struct seg *s, uint64_t off, void *p, uint32_t n)
 {
     char name[DISK_NAME_MAX];
-    if (!raft__seg_readable(s)) return -EAGAIN;
+    if (s->store || s->lost) return -EAGAIN;
     raft__seg_name(name, s->kind, s->no);
-    if (!s->store) return disk_try_read(log->disk, name, off, p, n);
-    int64_t got = disk_try_read(&s->store->dir->door->disk, name, off, p, n);
-    return got < 0 ? -EAGAIN : got; /* The real read counts the error. */
+    return disk_try_read(log->disk, name, off, p, n);
 }

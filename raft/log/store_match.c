@@ -69,7 +69,7 @@ static void attach(struct store_dir *d, struct store *store)
     d->store = store;
     d->valid_from = d->marker.generation;
     d->failed = false;
-    d->read_errors = 0;
+    if (d->problem != LOG_DISK_HANGING) d->errors = (struct log_disk_errors){0};
     if (d->note[0]) trace_info(log->trace, "log: store %s: it is in use now", d->path);
     raft__store_dir_report(d, LOG_DISK_OK, "%s", "");
 }

@@ -23,6 +23,7 @@
 #define STORE_MARKER_PAGES 2u
 #define STORE_NOTE_MAX     800u
 #define STORE_RETIRED      "it holds no data any more; remove its --store option, and then the disk"
+#define STORE_ONLY_DAMAGE  "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`"
 #define STORE_NOT_GIVEN    "no --store option names it; add the option again, unless the other members have its data"
 
 struct image;
@@ -107,7 +108,10 @@ struct store_dir {
 
     struct list ops; /* struct store_op of store_io.c */
     uint32_t quiet_ticks[DISK_LANES];
-    uint32_t read_errors, full_ticks;
+    struct log_disk_errors errors;
+    bool dead;    /* Not even its marker can be read, so its errors say nothing about single pages. */
+    bool stalled; /* No read has completed for a few seconds. */
+    uint32_t full_ticks;
     uint32_t failed_probes;
 };
 
@@ -182,8 +186,13 @@ bool raft__store_may_create(const struct store_dir *d);
 
 /* ---- store_io.c ---- */
 
+/* Filesystems report damage with these errors. */
+static inline bool raft__is_media_error(int64_t err)
+{
+    return err == -EIO || err == -ENODATA || err == -EBADMSG || err == -EUCLEAN || err == -EILSEQ;
+}
 /* As raft__submit(), on the disk of `store`, which may be NULL. If the store goes away first, the operation fails and
- * `mem`, its buffer or NULL, is emptied. */
+ * `mem`, its buffer or NULL, is emptied. An `urgent` read also fails while the store is stalled. */
 void raft__store_submit(struct log *log, struct store *store, struct disk_io *io, struct pages *mem);
 void raft__store_control(struct store_dir *d); /* runs d->io, and passes its result to raft__store_dir_result() */
 void raft__store_abandon_ops(struct store_dir *d);

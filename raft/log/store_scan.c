@@ -149,7 +149,6 @@ void raft__store_reconcile(struct store_dir *d)
     for (const struct listed *file = files; file < files + n; file++) {
         struct seg *s = file->seg ? file->seg : add_unscanned(log, file->no, file->pages);
         s->pages = file->pages;
-        s->rot_index = 0;
         store->bytes += (uint64_t)s->pages * PAGE_BYTES;
         log->next_no = max_u64(log->next_no, file->no % NUMBER_MAX + 1);
         if (max_u64(s->used, 1) >= s->pages) set_scanned(s);
@@ -179,13 +178,12 @@ static bool is_wanted(const struct store_dir *d, const struct record *r)
 }
 
 /* Returns false if the batch has to wait until the log has caught up. */
-static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, const uint8_t *batch,
-                       const struct batch_head *h)
+static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct batch_walk *walk)
 {
     struct log *log = d->log;
-    uint32_t pos = BATCH_HEAD, at;
+    uint32_t at;
     struct record r;
-    for (uint32_t i = 0; i < h->records && raft__record_get(batch, h, &pos, &r, &at) == 0; i++) {
+    while (raft__walk_next(walk, &r, &at)) {
         if (d->store->adopted && !d->store->horizon && r.index > raft__trusted(log)) {
             d->scan_after = r.index;
             return false;
@@ -195,22 +193,22 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, const 
         raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
         raft__seg_note(s, r.index);
     }
-    s->last_page = (uint32_t)max_u64(s->last_page, page + h->npages - 1);
-    log->pay.uncovered += (uint64_t)h->npages * PAGE_BYTES;
+    s->last_page = (uint32_t)max_u64(s->last_page, page + walk->pages - 1);
+    log->pay.uncovered += (uint64_t)walk->pages * PAGE_BYTES;
     return true;
 }
 
 /* Returns the page at which the next read begins. */
 static uint32_t take_pages(struct store_dir *d, struct seg *s, uint32_t end)
 {
-    struct batch_head h;
+    struct batch_walk walk;
     struct page_tag tag;
     uint32_t page = d->scan_page;
     while (page < end) {
         const uint8_t *batch = d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES;
-        if (raft__batch_at(batch, end, PAGE_PAYLOAD, s->no, page, &h) == 0) {
-            if (!take_batch(d, s, page, batch, &h)) break;
-            page += h.npages;
+        if (raft__walk_begin(&walk, batch, end, PAGE_PAYLOAD, s->no, page)) {
+            if (!take_batch(d, s, page, &walk)) break;
+            page += walk.pages;
             continue;
         }
         bool may_be_cut = page > d->scan_page && end < s->pages;

@@ -247,9 +247,18 @@ void log_space(struct log *log, struct log_space *out)
     out->avail += out->store_free;
 }
 
+static bool has_only_damage(const struct store_dir *d)
+{
+    for (uint32_t i = 0; i < d->log->nseg; i++) {
+        const struct seg *s = d->log->seg[i];
+        if (s && s->store == d->store && (!s->rot_index || !list_empty(&s->move) || s == victim(d->log))) return false;
+    }
+    return d->store->nsegs > 0;
+}
+
 static struct log_disk describe(const struct store_dir *d)
 {
-    struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem};
+    struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem, .errors = d->errors};
     if (!d->store) {
         if (disk.state == LOG_DISK_OK) disk.state = LOG_DISK_SCANNING;
         return disk;
@@ -257,6 +266,7 @@ static struct log_disk describe(const struct store_dir *d)
     disk.size = d->probe.total;
     disk.free = d->probe.avail;
     disk.used = d->store->bytes;
+    if ((d->has_retire || d->failed) && !d->dead && has_only_damage(d)) disk.note = STORE_ONLY_DAMAGE;
     if (disk.state != LOG_DISK_OK) return disk;
     if (d->has_retire) {
         disk.state = LOG_DISK_RETIRING;
@@ -275,7 +285,8 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
     const char *path = log->cfg.stores.data_path;
     if (!all->report) all->report = xcalloc(1 + LOG_STORES_MAX + STORES_KNOWN_MAX, sizeof *all->report);
     struct log_disk *disk = all->report;
-    *disk = (struct log_disk){.path = path ? path : "-", .note = "", .used = log->file_bytes};
+    *disk =
+        (struct log_disk){.path = path ? path : "-", .note = "", .used = log->file_bytes, .errors = log->damage.errors};
     list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;
     if (disk_space(log->disk, &disk->size, &disk->free)) disk->size = disk->free = 0;
     for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++) *++disk = describe(d);

@@ -533,6 +533,107 @@ static void test_a_hanging_disk_stalls_neither_the_log_nor_reads(void **state)
     }
 }
 
+/* Damages a page inside each of the first long ranges on the first store, and returns the number of bytes on them. */
+static uint64_t damage_pages(struct fixture *f, unsigned count, bool unreadable)
+{
+    char name[DISK_NAME_MAX];
+    for (uint64_t i = 1, done = 0; done < count; i++) {
+        assert_true(i <= f->r->sm.index);
+        const struct ref *ref = f->r->sm.refs[i];
+        const struct piece *p = ref->len ? raft__place_find(&f->r->log->places, i, ref->off) : NULL;
+        if (!p) continue;
+        uint32_t pos = p->pos + ref->off - p->off, page = raft__stream_pages(pos);
+        if ((page + 1) * PAGE_DATA > min_u64(pos + ref->len, p->pos + p->len)) continue;
+        raft__seg_name(name, PAGE_PAYLOAD, raft__seg_at(f->r->log, p->seg)->no);
+        done += unreadable ? sim_disk_unreadable(f->disk[0], name, page)
+                           : sim_disk_flip(f->disk[0], name, (uint64_t)page * PAGE_BYTES + 100, 1);
+    }
+    return (uint64_t)count * PAGE_DATA;
+}
+
+/* Checks the contents of all live data that is present, and returns the number of other bytes. */
+static uint64_t absent_bytes(struct fixture *f)
+{
+    struct rig *r = f->r;
+    uint8_t bytes[ENTRY_BYTES];
+    uint64_t sum = 0;
+    bool here;
+    for (uint64_t i = 1; i <= r->sm.index; i++)
+        for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++)
+            for (uint32_t off = ref->off, end = off + ref->len, run; off < end; off += run) {
+                run = log_run(r->log, &(struct log_read){.index = i}, off, end - off, &here);
+                if (!here && ref == r->sm.refs[i]) sum += run; /* The other references overlap the first. */
+                assert_true(!here || (rig_read_log(r, r->log, i, off, run, bytes) == 0 &&
+                                      content_is(i, r->terms[i], off, run, bytes)));
+            }
+    return sum;
+}
+
+static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
+{
+    enum { BAD_PAGES = 3 };
+    for (int unreadable = 0; unreadable < 2; unreadable++) {
+        struct fixture f;
+        set_up(&f, 41, "a");
+        fill(&f, 300);
+        uint64_t damaged = damage_pages(&f, BAD_PAGES, unreadable);
+        f.r->strict = false;
+        for (unsigned i = 0; i < 8; i++) rig_check_refs(f.r);
+        assert_state(&f, 0, OK);
+        assert_int_equal(disk_at(&f, 0).errors.read, unreadable * BAD_PAGES);
+        assert_int_equal(disk_at(&f, 0).errors.checksum, !unreadable * BAD_PAGES);
+        sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
+        run_s(&f, 5);
+        assert_string_equal(disk_at(&f, 0).note, STORE_ONLY_DAMAGE);
+        restart(&f, "");
+        assert_int_equal(absent_bytes(&f), damaged);
+        tear_down(&f);
+    }
+}
+
+static void test_a_scan_passes_bad_sectors(void **state)
+{
+    struct fixture f;
+    set_up(&f, 42, "a");
+    append(&f, 300);
+    checkpoint(&f);
+    run_s(&f, 2);
+    uint64_t damaged = damage_pages(&f, 2, true);
+    assert_true(sim_disk_unreadable(f.disk[0], LOG_STORE_MARKER, 0));
+    f.r->strict = false;
+    stop(&f, false);
+    start(&f, "a");
+    run_s(&f, 2);
+    assert_state(&f, 0, OK);
+    assert_int_equal(absent_bytes(&f), damaged);
+    tear_down(&f);
+}
+
+static void test_only_a_prompt_read_gives_up_on_a_slow_disk(void **state)
+{
+    struct fixture f;
+    struct bytes_got got[2] = {0};
+    uint8_t byte;
+    uint64_t index = 1;
+    set_up(&f, 43, "a");
+    fill(&f, 80);
+    while (!f.r->sm.refs[index][0].len) index++;
+    struct log_read prompt = {
+        .index = index, .off = f.r->sm.refs[index][0].off, .n = 1, .p = &byte, .done = rig_read_done, .arg = got};
+    struct log_read patient = prompt;
+    patient.arg = got + 1;
+    assert_int_equal(log_try_read(f.r->log, index, prompt.off, 1, &byte), -EAGAIN);
+    sim_disk_hang(f.disk[0], true);
+    log_read_promptly(f.r->log, &prompt);
+    log_read(f.r->log, &patient);
+    run_s(&f, 4);
+    assert_true(got[0].err == -EAGAIN && !got[1].done);
+    sim_disk_hang(f.disk[0], false);
+    run_s(&f, 1);
+    assert_true(got[1].done && got[1].err == 0);
+    tear_down(&f);
+}
+
 static void test_fetched_data_does_not_fill_the_data_disk(void **state)
 {
     struct fixture f;
@@ -793,6 +894,9 @@ int main(void)
         cmocka_unit_test(test_a_repaired_disk_is_used_again),
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
+        cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
+        cmocka_unit_test(test_a_scan_passes_bad_sectors),
+        cmocka_unit_test(test_only_a_prompt_read_gives_up_on_a_slow_disk),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
         cmocka_unit_test(test_a_node_without_its_stores_leaves_space_on_the_data_disk),
         cmocka_unit_test(test_a_snapshot_does_not_fill_the_data_disk),

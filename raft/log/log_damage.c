@@ -1,0 +1,64 @@
+/* log_damage.c - remembers the pages that could not be read.
+ *
+ * Each page counts as one error of its disk. A disk can take many seconds to give up on a bad sector, so reads of an
+ * unreadable page fail at once for a while. */
+#include "raft/log/log_priv.h"
+
+#define PAGES_MAX       65536u
+#define AVOID_NS        (600 * NS_PER_S)
+#define READ_ERRORS_MAX 16u /* A store with this many bad pages is emptied. */
+
+struct bad_page {
+    uint64_t seg, page;
+    uint64_t direct_at, cached_at; /* when each kind of read last failed; the page cache may still have the data */
+};
+
+static struct slice key_of(uint8_t key[2 * ORDERED_MAX], uint64_t seg, uint32_t page)
+{
+    size_t len = store_ordered(key, seg);
+    return slice_of(key, len + store_ordered(key + len, page));
+}
+
+static void count(struct log *log, struct store_dir *d, int err)
+{
+    struct log_disk_errors *errors = d ? &d->errors : &log->damage.errors;
+    if (err == QE_CORRUPT)
+        errors->checksum++;
+    else if (++errors->read >= READ_ERRORS_MAX && d)
+        raft__store_dir_fail(d, err, "reading");
+}
+
+void raft__damage_note(struct log *log, const struct seg *s, uint32_t page, int err, bool direct)
+{
+    struct log_damage *all = &log->damage;
+    struct bad_page bad = {.seg = s->no, .page = page};
+    uint8_t bytes[2 * ORDERED_MAX];
+    struct slice key = key_of(bytes, s->no, page), known;
+    if (!raft__seg_readable(s)) return;
+    if (!all->pages || omap_count(all->pages) == PAGES_MAX) {
+        omap_free(all->pages);
+        all->pages = omap_new();
+    }
+    if (omap_get(all->pages, key, &known))
+        memcpy(&bad, known.p, sizeof bad);
+    else
+        count(log, s->store ? s->store->dir : NULL, err);
+    if (err != QE_CORRUPT) bad.direct_at = clock_now(log->clock);
+    if (err != QE_CORRUPT && !direct) bad.cached_at = bad.direct_at;
+    omap_put(all->pages, key, slice_of(&bad, sizeof bad));
+}
+
+uint32_t raft__damage_avoid(const struct log *log, const struct seg *s, uint32_t page, uint32_t pages, bool direct)
+{
+    uint8_t key[2 * ORDERED_MAX];
+    struct omap_iter it;
+    if (!log->damage.pages) return pages;
+    for (omap_seek(&it, log->damage.pages, key_of(key, s->no, page)); it.valid; omap_next(&it)) {
+        struct bad_page bad;
+        memcpy(&bad, omap_iter_value(&it).p, sizeof bad);
+        if (bad.seg != s->no || bad.page >= page + pages) break;
+        uint64_t at = direct ? bad.direct_at : bad.cached_at;
+        if (at > log->damage.retried_at && clock_now(log->clock) < at + AVOID_NS) return (uint32_t)bad.page - page;
+    }
+    return pages;
+}
