@@ -8,6 +8,7 @@ cli_sources = files(
   'admin/recover_options.c',
   'admin/revoke.c',
   'admin/scrub.c',
+  'admin/scrub_damage.c',
   'admin/scrub_text.c',
   'admin/status.c',
   'backup/advice.c',

@@ -386,6 +386,10 @@ remains or a member refuses, and otherwise 3 if a member does not answer.
 *--timeout* _TIME_
 	Give up on a member that stops answering or is catching up for this long. The default is 60s.
 
+*--list-damaged*
+	After the pass, name every file and snapshot that refers to lost data, and the next steps. With *--json*, the
+	array *damaged* has the *type* and *name* of each, and the *lost_bytes* of a file.
+
 *--json*
 	Print the summary as a JSON object.
 
@@ -496,6 +500,9 @@ subcommands but *list* need the role admin.
 
 *--verify*
 	Check the backup in _FILE_, without a cluster. Here - means standard input.
+
+*--skip-damaged*
+	Leave out the files that have lost data, list them on stderr, and exit with 7 if there are any. All data is read twice.
 
 *--stall-timeout* _TIME_
 	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.
@@ -712,6 +719,9 @@ replays it.
 
 *3*
 	The cluster did not answer in time.
+
+*7*
+	*backup --skip-damaged* wrote an archive that lacks some files.
 
 # EXAMPLE
 

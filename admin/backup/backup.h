@@ -27,6 +27,7 @@ struct backup_job {
     /* A restore reports each volume that it cannot recreate as it was. */
     void (*warn)(struct backup_job *job, const char *text);
     bool despite_locks; /* backup_replace() also replaces locked files. */
+    bool skip_damaged;  /* backup_create() leaves out the files that have lost data, and warns of each. */
 
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
@@ -34,6 +35,7 @@ struct backup_job {
     const char *action;   /* for messages */
     uint64_t kept;        /* existing entries that undelete left alone */
     uint64_t sockets;     /* left out, because tar cannot store them */
+    uint64_t damaged;     /* left out because of skip_damaged */
     bool changed;         /* A restore has begun to create files. */
     bool stuck; /* A thread is blocked on the output. The loop cannot be freed, so the process must _exit(). */
     int err;    /* the first failure */

@@ -10,6 +10,7 @@ struct creation {
     struct backup__increment increment; /* if job->since is set */
     struct buf members;                 /* the struct backup__member that have not been written */
     struct omap *links;                 /* inode number to u32 names still to come and the first path */
+    struct omap *damaged;               /* the numbers of the inodes that have lost data */
     struct backup__fetch fetch;
     struct backup__writer *writer;
 };
@@ -86,9 +87,61 @@ static void take_member(struct creation *c, struct backup__member *member)
     if (member->path.n == 0 && !S_ISDIR(member->attr.mode)) backup__read_failed(c->job, -ENOTDIR, &c->dir);
     if (c->job->since && !backup__increment_has(&c->increment, buf_slice(&member->path))) return;
     if (member->attr.nlink > 1 && !S_ISDIR(member->attr.mode)) resolve_link(c, member);
-    backup__fetch_add(&c->fetch, buf_slice(&member->ranges));
     buf_append(&c->members, member, sizeof *member);
     *member = (struct backup__member){0};
+}
+
+/* ---- damaged files ---- */
+
+static int read_through(struct backup__fetch *fetch, const struct backup__member *member)
+{
+    const struct kv_file_range *ranges = (const struct kv_file_range *)member->ranges.p;
+    struct slice bytes = {0};
+    int err = 0;
+    for (size_t i = 0; i < member->ranges.n / sizeof *ranges; i++)
+        for (uint64_t left = ranges[i].len; left && !err; left -= bytes.n)
+            err = backup__fetch_next(fetch, left, &bytes);
+    return err;
+}
+
+/* Returns how many members were read before a request failed. That request may also cover later members. */
+static size_t count_readable(struct creation *c, struct backup__member *members, size_t count)
+{
+    struct backup__fetch fetch = {.job = c->job, .session = c->fetch.session};
+    size_t done = 0;
+    int err = 0;
+    for (size_t i = 0; i < count; i++) backup__fetch_add(&fetch, buf_slice(&members[i].ranges));
+    while (done < count && (err = read_through(&fetch, &members[done])) == 0) done++;
+    if (err && err != -EIO) backup__read_failed(c->job, err, &members[done].path);
+    backup__fetch_free(&fetch);
+    return done;
+}
+
+static struct slice inode_of(const struct backup__member *member)
+{
+    return slice_of(&member->attr.ino, sizeof member->attr.ino);
+}
+
+/* A stream cannot take back a member that it has begun, so the files are read once beforehand. */
+static void find_damaged(struct creation *c, struct backup__member *members, size_t count)
+{
+    for (size_t at = 0, batch = count; at < count && !c->job->err;) {
+        size_t tried = min_u64(batch, count - at), readable = count_readable(c, members + at, tried);
+        at += readable;
+        if (tried == 1 && !readable) omap_put(c->damaged, inode_of(&members[at++]), slice_str(""));
+        batch = readable == tried ? 2 * tried : 1;
+    }
+}
+
+static bool is_damaged(const struct creation *c, const struct backup__member *member)
+{
+    return omap_get(c->damaged, inode_of(member), &(struct slice){0});
+}
+
+static void leave_out(struct creation *c, struct backup__member *member)
+{
+    c->job->damaged++;
+    if (!c->job->err) backup__warn(c->job, "left out, because it has lost data: %s", backup__text(&member->path));
 }
 
 /* ---- writing ---- */
@@ -112,9 +165,15 @@ static void write_member(struct creation *c, struct backup__member *member)
 static void write_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
-    for (size_t i = 0; i < c->members.n / sizeof *members; i++) {
+    size_t count = c->members.n / sizeof *members;
+    if (c->job->skip_damaged) find_damaged(c, members, count);
+    for (size_t i = 0; i < count; i++)
+        if (!is_damaged(c, &members[i])) backup__fetch_add(&c->fetch, buf_slice(&members[i].ranges));
+    for (size_t i = 0; i < count; i++) {
         if (S_ISSOCK(members[i].attr.mode))
             c->job->sockets++;
+        else if (is_damaged(c, &members[i]))
+            leave_out(c, &members[i]);
         else if (!c->job->err)
             write_member(c, &members[i]);
         backup__member_free(&members[i]);
@@ -156,12 +215,13 @@ static void write_tree(struct creation *c, int fd, bool compress)
 int backup_create(struct backup_job *job, const char *dir, int fd, bool compress)
 {
     if (backup__libarchive_load(job)) return job->err;
-    struct creation c = {.job = job, .links = omap_new(), .fetch.job = job};
+    struct creation c = {.job = job, .links = omap_new(), .damaged = omap_new(), .fetch.job = job};
     job->action = "back up";
     if (backup__path_argument(job, dir, &c.dir) == 0 && open_trees(&c) == 0) write_tree(&c, fd, compress);
     backup__fetch_free(&c.fetch);
     backup__increment_free(&c.increment);
     omap_free(c.links);
+    omap_free(c.damaged);
     buf_free(&c.members);
     buf_free(&c.dir);
     return job->err;

@@ -263,8 +263,9 @@ static void on_copied(struct backup__inode *inode, struct kv_op rest, uint64_t c
 static bool is_harmless(const struct change *change, int status)
 {
     enum kv_code code = change->call.op.code;
-    if (code == KV_SETFLAGS) return status == -ENOENT;                  /* An increment has removed the file. */
-    if (code == KV_UNLINK) return status == -ENOENT && change->created; /* There was no temporary file. */
+    if (code == KV_SETFLAGS) return status == -ENOENT; /* An increment has removed the file. */
+    /* There was no temporary file, or the base of an increment has left out a damaged file. */
+    if (code == KV_UNLINK) return status == -ENOENT && (change->created || change->inode->pipeline->job->base_id);
     return code == KV_REMOVEXATTR && status == -ENODATA;
 }
 

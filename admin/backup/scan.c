@@ -13,7 +13,9 @@ int backup__read_failed(struct backup_job *job, int err, struct buf *path)
     if (err == -ENOENT) cause = "no such directory; give the path from the root of the cluster, not of this machine";
     if (err == -ENOENT && job->snapshot)
         cause = "the snapshot has no such directory; see `quorumfs undelete --list PATH`";
-    if (err == -EIO) cause = "no node can read this file or one shortly after it; run `quorumfs scrub` to find it";
+    if (err == -EIO)
+        cause = "no node can read this file or one shortly after it; `quorumfs scrub --list-damaged` names it, and "
+                "`quorumfs backup --skip-damaged` saves the rest";
     if (err == -ESTALE || err == QE_SESSION)
         cause = job->snapshot ? "the snapshot has been deleted; choose one from `quorumfs snapshot list`"
                               : "the snapshot has expired or was lost when the nodes restarted; start the backup again";

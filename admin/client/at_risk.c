@@ -1,8 +1,12 @@
 /* at_risk.c - see at_risk.h. */
 #include "admin/client/at_risk.h"
 
+#include <stdlib.h>
+
 #include "admin/client/words.h"
 #include "util/text.h"
+
+#define RANGES_PER_SEARCH 65536u
 
 /* ---- asking ---- */
 
@@ -21,13 +25,12 @@ static int ask_remaining(struct cli_client *client, const uint64_t *removed, uns
     return err;
 }
 
-static int ask_pages(struct cli_client *client, const struct band_members *remaining, uint64_t timeout_ms,
-                     struct buf *records)
+static int ask_pages(struct cli_client *client, struct kv_op op, uint64_t timeout_ms, struct buf *records)
 {
     struct buf position = {0};
     int err;
     do {
-        const struct kv_op op = kv_op_at_risk(remaining, buf_slice(&position));
+        op.name = buf_slice(&position);
         struct kv_reply reply;
         struct buf page = {0};
         err = cli_call(client, &op, timeout_ms, &reply, &page);
@@ -50,43 +53,93 @@ int at_risk_find(const struct cluster *cluster, const uint64_t *removed, unsigne
     *out = (struct at_risk){0};
     cli_client_open(&client, cluster, "at-risk");
     int err = ask_remaining(&client, removed, count, timeout_ms, &remaining);
-    if (!err) err = ask_pages(&client, &remaining, timeout_ms, &out->records);
+    if (!err) err = ask_pages(&client, kv_op_at_risk(&remaining, (struct slice){0}), timeout_ms, &out->records);
     cli_client_close(&client);
     if (err == 0 || err == -EOPNOTSUPP) return EXIT_OK; /* Before 0.4.0, every member has everything. */
     return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot list the files that would be lost: %s",
                 err == -ETIMEDOUT ? NO_ANSWER_TEXT : err_text(err));
 }
 
+static int compare_ranges(const void *left, const void *right)
+{
+    const struct node_range *a = left, *b = right;
+    return a->index != b->index ? (a->index > b->index) - (a->index < b->index) : (a->off > b->off) - (a->off < b->off);
+}
+
+/* Encodes the union of the first range and those that touch it, and returns their number. */
+static size_t put_union(const struct node_range *ranges, size_t count, struct buf *out)
+{
+    uint64_t end = ranges->off;
+    size_t taken = 0;
+    for (; taken < count && ranges[taken].index == ranges->index && ranges[taken].off <= end; taken++)
+        end = max_u64(end, ranges[taken].off + ranges[taken].n);
+    put_u64(out, ranges->index);
+    put_u32(out, ranges->off);
+    put_u32(out, (uint32_t)end - ranges->off);
+    return taken;
+}
+
+int at_risk_find_users(const struct cluster *cluster, struct node_range *ranges, size_t count, uint64_t timeout_ms,
+                       struct at_risk *out)
+{
+    struct cli_client client;
+    struct buf data = {0};
+    int err = 0;
+    if (!count) return 0;
+    qsort(ranges, count, sizeof *ranges, compare_ranges);
+    cli_client_open(&client, cluster, "at-risk");
+    for (size_t at = 0; at < count && !err; buf_clear(&data)) {
+        while (at < count && data.n / KV_RANGE_BYTES < RANGES_PER_SEARCH)
+            at += put_union(ranges + at, count - at, &data);
+        put_u8(&data, 0);
+        err =
+            ask_pages(&client, (struct kv_op){.code = KV_AT_RISK, .data = buf_slice(&data)}, timeout_ms, &out->records);
+    }
+    cli_client_close(&client);
+    buf_free(&data);
+    return err;
+}
+
 /* ---- showing ---- */
 
-/* Returns the bytes of the file's further records, and skips them. */
-static uint64_t rest_of_file(struct reader *in, uint64_t ino)
+/* Adds to a counter in the map, and returns its new value. */
+static uint64_t add_to(struct omap *counters, struct slice key, uint64_t amount)
 {
-    struct kv_at_risk next;
-    uint64_t bytes = 0;
-    for (struct reader ahead = *in; kv_at_risk_next(&ahead, &next) && !next.is_snapshot && next.id == ino; *in = ahead)
-        bytes += next.bytes;
-    return bytes;
+    struct slice known;
+    uint8_t sum[sizeof amount];
+    store_u64(sum, amount + (omap_get(counters, key, &known) ? load_u64(known.p) : 0));
+    omap_put(counters, key, slice_of(sum, sizeof sum));
+    return load_u64(sum);
 }
 
-void at_risk_print(FILE *to, const struct at_risk *list)
+void at_risk_each(const struct at_risk *list, void (*visit)(void *ctx, const struct kv_at_risk *record), void *ctx)
 {
-    struct omap *snapshots = omap_new(); /* the ids of those that have been printed */
-    struct buf name = {0};
-    struct kv_at_risk record;
-    for (struct reader in = reader_of(buf_slice(&list->records)); kv_at_risk_next(&in, &record); buf_clear(&name)) {
-        struct slice id = slice_of(&record.id, sizeof record.id), unused;
-        text_escape(&name, record.name, "");
-        put_u8(&name, 0);
-        if (!record.is_snapshot) {
-            fprintf(to, "  %s (%s)\n", (char *)name.p, sized(record.bytes + rest_of_file(&in, record.id)).text);
-        } else if (!omap_get(snapshots, id, &unused)) {
-            fprintf(to, "  snapshot %s\n", (char *)name.p);
-            omap_put(snapshots, id, id);
-        }
+    struct omap *bytes = omap_new(), *visits = omap_new();
+    struct kv_at_risk record = {0};
+    struct slice id = slice_of(&record.id, sizeof record.id);
+    for (struct reader in = reader_of(buf_slice(&list->records)); kv_at_risk_next(&in, &record);)
+        if (!record.is_snapshot) add_to(bytes, id, record.bytes);
+    for (struct reader in = reader_of(buf_slice(&list->records)); kv_at_risk_next(&in, &record);) {
+        const uint64_t name[] = {record.is_snapshot, record.id, hash64(0, record.name.p, record.name.n)};
+        if (!record.is_snapshot) record.bytes = add_to(bytes, id, 0);
+        if (add_to(visits, slice_of(name, sizeof name), 1) == 1) visit(ctx, &record);
     }
-    buf_free(&name);
-    omap_free(snapshots);
+    omap_free(bytes);
+    omap_free(visits);
 }
+
+static void print_record(void *to, const struct kv_at_risk *record)
+{
+    struct buf name = {0};
+    text_escape(&name, record->name, "");
+    put_u8(&name, 0);
+    if (record->is_snapshot)
+        fprintf(to, "  snapshot %s\n", (char *)name.p);
+    else
+        fprintf(to, "  %s (%s)\n", (char *)name.p, sized(record->bytes).text);
+    buf_free(&name);
+}
+
+void at_risk_print(FILE *to, const struct at_risk *list) { at_risk_each(list, print_record, to); }
 
 void at_risk_free(struct at_risk *list) { buf_free(&list->records); }

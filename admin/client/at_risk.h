@@ -13,6 +13,11 @@ struct at_risk {
  * error. The timeout applies to each request. The caller frees `out` in any case. */
 int at_risk_find(const struct cluster *cluster, const uint64_t *removed, unsigned count, uint64_t timeout_ms,
                  struct at_risk *out);
+/* Adds what refers to the ranges, which it sorts in place. Returns 0 or an error. */
+int at_risk_find_users(const struct cluster *cluster, struct node_range *ranges, size_t count, uint64_t timeout_ms,
+                       struct at_risk *out);
+/* Visits each name of a file once, with all of the file's affected bytes, and each snapshot once. */
+void at_risk_each(const struct at_risk *list, void (*visit)(void *ctx, const struct kv_at_risk *record), void *ctx);
 /* Prints an indented line for each file and snapshot. */
 void at_risk_print(FILE *to, const struct at_risk *list);
 void at_risk_free(struct at_risk *list);

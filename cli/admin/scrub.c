@@ -7,6 +7,7 @@
 
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
+#include "cli/admin/scrub_damage.h"
 #include "cli/options.h"
 #include "util/json.h"
 #include "admin/client/words.h"
@@ -17,7 +18,7 @@
 #define PROGRESS_LINE_MS   10000u /* when stderr is not a terminal */
 
 static const char usage[] =
-    "usage: quorumfs scrub [-C CLUSTER] [--node ID] [--rate SIZE] [--timeout TIME] [--json]\n"
+    "usage: quorumfs scrub [-C CLUSTER] [--node ID] [--rate SIZE] [--timeout TIME] [--list-damaged] [--json]\n"
     "\n"
     "Makes every member verify its data on disk now, and repair damage from the other members.\n"
     "A running pass starts again. The pass continues if this command is interrupted.\n";
@@ -35,7 +36,9 @@ struct target {
 struct run {
     const char *cluster, *member;
     uint64_t only, rate, timeout_ms;
-    bool json;
+    bool json, list;
+    struct cluster members;
+    struct at_risk damaged;
     struct io_loop *loop;
     struct target targets[2 * RAFT_PEERS_MAX];
     unsigned count;
@@ -154,7 +157,9 @@ static void print_json(const struct run *r)
 {
     json_t *members = json_array();
     for (unsigned i = 0; i < r->count; i++) json_array_append_new(members, target_json(&r->targets[i]));
-    put_json(json_pack("{so}", "members", members), JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    json_t *object = json_pack("{so}", "members", members);
+    if (r->list) json_object_set_new(object, "damaged", scrub_damage_json(&r->damaged));
+    put_json(object, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
 
 static void print_summary(const struct run *r)
@@ -167,6 +172,7 @@ static void print_summary(const struct run *r)
             scrub_print_result(t->node);
         putchar('\n');
     }
+    if (r->damaged.records.n) scrub_damage_print(&r->damaged);
 }
 
 static int verdict(const struct run *r)
@@ -175,11 +181,40 @@ static int verdict(const struct run *r)
     fflush(stdout);
     for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
         if (t->code && !t->error[0])
-            return fail(EXIT_FAILED,
-                        "damage remains; the node's log gives the reason, and `quorumfs status` lists lost files");
+            return fail(EXIT_FAILED, "damage remains; the node's log gives the reason%s",
+                        r->list ? "" : ", and `quorumfs scrub --list-damaged` names the files");
         if (t->code && code != EXIT_FAILED) code = t->code;
     }
     return code ? fail(code, "the scrub is incomplete") : EXIT_OK;
+}
+
+/* The data of deleted files and snapshots is freed in the background. */
+static void await_deletions(struct run *r)
+{
+    uint64_t deadline = now_ms(r->loop) + r->timeout_ms;
+    fputs("only deleted data or a running backup is damaged; waiting until that data is freed\n", stderr);
+    for (struct target *t = r->targets; t < r->targets + r->count; t++)
+        for (; t->code && !t->error[0] && now_ms(r->loop) < deadline; pause_ms(POLL_MS)) poll_target(t, r->timeout_ms);
+}
+
+static void find_damaged(struct run *r)
+{
+    struct buf ranges = {0};
+    int err = 0;
+    for (struct target *t = r->targets; t < r->targets + r->count; t++) {
+        int failure = t->code && !t->error[0] ? scrub_damage_ask(r->loop, t->node->member.addr, &ranges) : 0;
+        if (failure) err = failure;
+        if (t->code && !t->error[0]) poll_target(t, r->timeout_ms);
+    }
+    int failure = at_risk_find_users(&r->members, (struct node_range *)ranges.p, ranges.n / sizeof(struct node_range),
+                                     r->timeout_ms, &r->damaged);
+    if (err || failure)
+        fail(EXIT_FAILED,
+             "the list of damaged files is incomplete: %s. It needs a quorum, and release 0.5.0 on all members",
+             err_text(err ? err : failure));
+    else if (ranges.n && !r->damaged.records.n)
+        await_deletions(r);
+    buf_free(&ranges);
 }
 
 static int scrub_members(struct run *r, struct cluster_facts *f)
@@ -196,6 +231,7 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
         return fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", r->only);
     for (unsigned i = 0; i < r->count; i++) start(&r->targets[i], r->rate);
     follow(r);
+    if (r->list) find_damaged(r);
     if (r->json)
         print_json(r);
     else
@@ -219,6 +255,7 @@ static const struct option_row options[] = {
      .min = 1 << 20},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms),
      "give up on a member that stops answering or is catching up for this long (default 60s)"},
+    {"--list-damaged", OPTION_ON, FIELD(list), "then name the files and snapshots that refer to lost data"},
     {"--json", OPTION_ON, FIELD(json), "print the summary as a JSON object"},
     {0},
 };
@@ -235,13 +272,13 @@ int cmd_scrub(int argc, char **argv)
     struct run r = {.timeout_ms = DEFAULT_TIMEOUT_MS};
     int code = options_parse(&command_line, argc, argv, &r, NULL);
     if (code) return code;
-    struct cluster cluster;
-    code = cluster_parse("scrub", r.cluster, &cluster);
+    code = cluster_parse("scrub", r.cluster, &r.members);
     if (code) return code;
     struct cluster_facts facts;
     r.loop = io_loop_new();
-    facts_ask(r.loop, &cluster, &facts);
+    facts_ask(r.loop, &r.members, &facts);
     code = scrub_members(&r, &facts);
+    at_risk_free(&r.damaged);
     facts_free(&facts);
     io_loop_free(r.loop);
     return code;

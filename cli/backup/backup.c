@@ -59,6 +59,8 @@ static const struct option_row backup_options[] = {
      .once = true},
     {"--stall-timeout TIME", OPTION_TIME, FIELD(job.stall_ms),
      "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
+    {"--skip-damaged", OPTION_ON, FIELD(job.skip_damaged),
+     "leave out and list the files that have lost data; the exit code is then 7"},
     {"--verify", OPTION_ON, FIELD(verify), "check the backup in FILE (- means stdin), without a cluster",
      .tag = OFFLINE},
     {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors", .tag = OFFLINE},
@@ -175,6 +177,11 @@ static int finish_job(struct command *c)
 {
     backup_meter_stop(&c->meter);
     int code = c->job.err ? report_failure(c) : EXIT_OK;
+    if (!code && c->job.damaged)
+        code = fail(
+            EXIT_PARTIAL,
+            "the backup lacks %llu damaged file%s; keep your older backups, and see `quorumfs scrub --list-damaged`",
+            (unsigned long long)c->job.damaged, c->job.damaged == 1 ? "" : "s");
     if (c->job.stuck) {
         kv_client_close(c->job.kv, clock_now(io_clock(c->job.loop)) + NS_PER_S, exit_now, &code);
         for (;;) io_loop_run(c->job.loop);

@@ -124,7 +124,8 @@ static bool refuse(struct kv__conn *c, enum role needed)
 
 bool kv__access_admin(struct kv__conn *c, const struct kv__admin_ask *ask)
 {
-    if (ask->what == KV_ADMIN_SCRUB) return kv__access_audit(c, "scrub") || refuse(c, ROLE_ADMIN);
+    if (ask->what == KV_ADMIN_SCRUB || ask->what == KV_ADMIN_LOST_RANGES)
+        return kv__access_audit(c, "scrub") || refuse(c, ROLE_ADMIN);
     static const char *const verbs[] = {
         [KV_ADMIN_ADD] = "member add",       [KV_ADMIN_PROMOTE] = "member promote",
         [KV_ADMIN_REMOVE] = "member remove", [KV_ADMIN_REMOVE_FORCED] = "member remove --force",

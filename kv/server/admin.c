@@ -2,6 +2,7 @@
  * leader, answered when it is complete, refused or out of time; what it has to wait for - a learner that catches up,
  * another change - is looked at again after each turn that applied something, and by a timer. Nothing is lost if the
  * connection or the leader goes: the same request to the next leader goes on where it stands. */
+#include "base/format.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 
 #define LOOK_NS (20 * NS_PER_MS)
+#define LOST_PAGE_RANGES 1024u
 
 struct kv__admin {
     struct list link; /* server.admins */
@@ -87,12 +89,28 @@ static void try_change(struct kv_server *s, struct kv__admin *a, uint64_t now)
     buf_free(&why);
 }
 
+static void list_lost_ranges(struct kv_server *s, struct kv__admin *a)
+{
+    struct node_status st;
+    struct buf text = {0};
+    node_status(s->node, &st);
+    for (uint64_t i = a->ask.id; i < st.scrub.nlost && i - a->ask.id < LOST_PAGE_RANGES; i++)
+        buf_printf(&text, "%llu %u %u\n", (unsigned long long)st.scrub.lost[i].index, st.scrub.lost[i].off, st.scrub.lost[i].n);
+    put_u8(&text, 0);
+    kv__admin_resp_encode(st.scrub.running ? QE_BUSY : 0, 0, "", (const char *)text.p, kv__out(a->conn));
+    kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);
+    buf_free(&text);
+    drop(a);
+}
+
 static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
 {
     if (!a->conn->conn) { /* nobody waits any more */
         drop(a);
     } else if (a->ask.what == KV_ADMIN_SCRUB) {
         answer(s, a, 0, "%llu", (unsigned long long)node_scrub(s->node, a->ask.id));
+    } else if (a->ask.what == KV_ADMIN_LOST_RANGES) {
+        list_lost_ranges(s, a);
     } else if (a->ask.what == KV_ADMIN_TRANSFER) {
         look_at_transfer(s, a);
     } else if (a->index && node_change_done(s->node, a->index)) {

@@ -60,6 +60,7 @@ void data_update_report(struct node_data *nd, bool lags)
     struct node_report *report = nd->report;
     bool has_data = nd->refill.filled && !(nd->refill.missing && log_awaits_store(nd->log));
     report->lost_bytes = count_lost(nd);
+    data__scrub_review(nd);
     report->disowns = data__holding_disowns(nd, lags);
     report->complete = has_data && !data_installing(nd) && !lags && !report->disowns && !raft_forsaken(nd->core);
 }

@@ -8,7 +8,6 @@
 #define SLEEP_MAX_S     600u  /* the wall clock may be set while the node sleeps */
 #define SAVE_NS         (10 * NS_PER_S)
 #define START_NS        (2 * NS_PER_S) /* time for the peers to connect */
-#define LOST_RANGES     1024u
 #define LOGGED_FAILURES 100u
 #define POLL_NS         (100 * NS_PER_MS)
 #define TIMED_MIN_NS    (60 * NS_PER_S) /* A shorter sample says little about the disk. */
@@ -78,6 +77,7 @@ static void begin_pass(struct node_data *nd)
     s->nbatch = 0;
     s->repair.due = false;
     s->repair.lost.n = 0;
+    s->repair.only_lost = true;
     s->repair.last_failed = (struct node_range){0};
     s->renewal.covers = 0;
     s->record->since = wall_seconds(nd);
@@ -269,6 +269,7 @@ static void settle(struct node_data *nd)
     if (s->renewal.after ? in_time || data__view(nd).checkpointing : in_time && log_meta_damaged(nd->log)) return;
     if (s->renewal.after || log_meta_damaged(nd->log)) {
         trace_warn(nd->trace, "scrub: the repairs cannot be completed without a quorum and free disk space");
+        s->repair.only_lost = false;
         s->record->current.unrepaired += max_u64(s->renewal.covers, 1);
     } else {
         count_repairs(nd, s->renewal.covers);
@@ -306,11 +307,11 @@ static void on_result(void *arg, const struct repair_result *result)
     struct node_range range = result->part.range;
     if (result->outcome == REPAIR_STORED) count_repairs(nd, 1);
     if (!reasons[result->outcome] || !is_live(nd, range)) return;
+    r->only_lost &= result->outcome == REPAIR_LOST;
     r->reason = reasons[result->outcome];
     data_ranges_add(&r->failed, range.index, range.off, range.n);
     if (result->outcome != REPAIR_LOST || result->part.corrupt) data__holding_corrupt(nd, range);
-    if (result->outcome == REPAIR_LOST && r->lost.n < LOST_RANGES)
-        data_ranges_add(&r->lost, range.index, range.off, range.n);
+    if (result->outcome == REPAIR_LOST) data_ranges_add(&r->lost, range.index, range.off, range.n);
 }
 
 /* Adjacent failures count as one range. */
@@ -388,6 +389,18 @@ uint64_t data_scrub(struct node_data *nd, uint64_t rate)
     return nd->scrub.record->passes + 1;
 }
 
+void data__scrub_review(struct node_data *nd)
+{
+    struct scrub *s = &nd->scrub;
+    struct ranges *lost = &s->repair.lost;
+    if (s->record->end || !lost->n || !s->repair.only_lost) return;
+    while (lost->n && !is_live(nd, lost->v[lost->n - 1])) lost->n--;
+    if (lost->n) return;
+    trace_info(nd->trace, "scrub: all the lost data has been deleted");
+    s->record->last.unrepaired = 0;
+    save(nd);
+}
+
 void data__scrub_status(const struct node_data *nd, struct node_status *out)
 {
     const struct scrub *s = &nd->scrub;
@@ -397,6 +410,8 @@ void data__scrub_status(const struct node_data *nd, struct node_status *out)
     uint64_t estimate = pass_bytes(nd);
     status->pass_seconds = estimate / achieved_rate(nd);
     if (status->due) status->interval_s = nd->cfg->scrub.interval_s;
+    status->lost = s->repair.lost.v;
+    status->nlost = s->repair.lost.n;
     if (!s->record->end) return;
     status->waiting = must_wait(nd);
     status->percent = (uint32_t)min_u64(s->record->current.bytes * 100 / (estimate + 1), 99);

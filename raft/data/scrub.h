@@ -15,6 +15,7 @@ struct scrub_repair {
     const char *reason;
     struct node_range last_failed;
     struct ranges lost; /* in this pass */
+    bool only_lost;     /* The pass has run from its start, and has left no other damage. */
 };
 
 /* Recovery reads the log and the checkpoint, so their damage is repaired only by a newer checkpoint. */
@@ -48,5 +49,7 @@ struct scrub {
 void data__scrub_init(struct node_data *nd);
 void data__scrub_free(struct node_data *nd);
 void data__scrub_status(const struct node_data *nd, struct node_status *out);
+/* Stops reporting the damage of the last pass once all the lost data has been deleted. */
+void data__scrub_review(struct node_data *nd);
 
 #endif

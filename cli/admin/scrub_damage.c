@@ -1,0 +1,83 @@
+/* scrub_damage.c - see scrub_damage.h. */
+#include "cli/admin/scrub_damage.h"
+
+#include <stdlib.h>
+
+#include "admin/monitor/report.h"
+#include "util/json.h"
+#include "util/text.h"
+
+#define ASK_NS (10 * NS_PER_S)
+
+static int parse_ranges(char *text, struct buf *ranges)
+{
+    for (; *text; text++) {
+        struct node_range range = {.index = strtoull(text, &text, 10)};
+        range.off = (uint32_t)strtoul(text, &text, 10);
+        range.n = (uint32_t)strtoul(text, &text, 10);
+        if (*text != '\n' || !range.n) return QE_FRAME;
+        buf_append(ranges, &range, sizeof range);
+    }
+    return 0;
+}
+
+int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf *ranges)
+{
+    size_t start = ranges->n, before;
+    int err;
+    do {
+        struct buf page = {0};
+        struct kv_admin_call call = {.what = KV_ADMIN_LOST_RANGES,
+                                     .id = (ranges->n - start) / sizeof(struct node_range),
+                                     .deadline = clock_now(io_clock(loop)) + ASK_NS};
+        memcpy(call.addr, addr, sizeof call.addr);
+        before = ranges->n;
+        err = cli_node_admin(loop, &call, &page);
+        put_u8(&page, 0);
+        if (!err) err = parse_ranges((char *)page.p, ranges);
+        buf_free(&page);
+    } while (!err && ranges->n > before);
+    return err;
+}
+
+static void print_deletion(void *unused, const struct kv_at_risk *record)
+{
+    struct buf name = {0}, quoted = {0};
+    if (!record->is_snapshot) return;
+    put_bytes(&name, record->name);
+    put_u8(&name, 0);
+    text_shell_quote(&quoted, (const char *)name.p);
+    printf("  quorumfs snapshot delete %.*s\n", (int)quoted.n, (const char *)quoted.p);
+    buf_free(&name);
+    buf_free(&quoted);
+}
+
+void scrub_damage_print(const struct at_risk *list)
+{
+    printf("\nNo member can read some data of:\n");
+    at_risk_print(stdout, list);
+    printf("\nIf a disk is absent, mount it. If an old disk or data directory still exists, copy the data back with\n"
+           "`quorumfs recover --copy-to`. Otherwise delete these files or replace them from a backup, and then run:\n");
+    at_risk_each(list, print_deletion, NULL);
+    printf("  quorumfs scrub --list-damaged\n"
+           "Until then, `quorumfs backup --skip-damaged` saves everything else.\n");
+}
+
+static void add_record(void *array, const struct kv_at_risk *record)
+{
+    json_t *object = json_pack("{ss}", "type", record->is_snapshot ? "snapshot" : "file");
+    struct buf name = {0};
+    put_bytes(&name, record->name);
+    put_u8(&name, 0);
+    json_object_set_new(object, "name", report_string((const char *)name.p));
+    buf_free(&name);
+    if (!record->is_snapshot) json_set_number(object, "lost_bytes", record->bytes);
+    json_array_append_new(array, object);
+}
+
+json_t *scrub_damage_json(const struct at_risk *list)
+{
+    json_t *array = json_array();
+    at_risk_each(list, add_record, array);
+    return array;
+}

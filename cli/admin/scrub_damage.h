@@ -1,0 +1,15 @@
+/* scrub_damage.h - `scrub --list-damaged`: names the files and snapshots that refer to lost data. */
+#ifndef QFS_CLI_ADMIN_SCRUB_DAMAGE_H
+#define QFS_CLI_ADMIN_SCRUB_DAMAGE_H
+
+#include <jansson.h>
+
+#include "admin/client/at_risk.h"
+
+/* Appends each struct node_range that the node's last pass has found lost. Returns 0 or an error. */
+int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf *ranges);
+/* Prints a list that is not empty, and the steps that end the damage. */
+void scrub_damage_print(const struct at_risk *list);
+json_t *scrub_damage_json(const struct at_risk *list);
+
+#endif
