@@ -23,6 +23,7 @@ raft_sources = files(
   'data/linger.c',
   'data/lookup.c',
   'data/payload.c',
+  'data/postponed.c',
   'data/ranges.c',
   'data/refill.c',
   'data/repair.c',

@@ -37,6 +37,7 @@ void data_free(struct node_data *nd)
     data__fetch_free(nd);
     repair_free(nd->queue);
     data__payload_free(nd);
+    data__postponed_free(nd);
     data__refill_free(nd);
     data__holding_free(nd);
     data_state_replaced(nd);
@@ -59,6 +60,7 @@ void data_update_report(struct node_data *nd, bool lags)
 {
     struct node_report *report = nd->report;
     bool has_data = nd->refill.filled && !(nd->refill.missing && log_awaits_store(nd->log));
+    if (nd->postponed.backoff_ns) has_data &= !nd->postponed.ranges.n && repair_idle(nd->queue, REPAIR_COMPACTION);
     report->lost_bytes = count_lost(nd);
     data__scrub_review(nd);
     report->disowns = data__holding_disowns(nd, lags);

@@ -9,6 +9,7 @@
 #include "raft/data/holding.h"
 #include "raft/data/linger.h"
 #include "raft/data/payload.h"
+#include "raft/data/postponed.h"
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
 #include "raft/data/surplus.h"
@@ -27,6 +28,7 @@ struct node_data {
     struct repair_queue *queue;
     struct fetcher fetcher;
     struct payload_reads reads;
+    struct postponed postponed;
     struct refill refill;
     struct holding holding;
     struct surplus surplus;

@@ -166,8 +166,7 @@ void data__holding_lacks(struct node_data *nd, uint64_t index)
 
 static bool add_corrupt(struct duty *d, struct node_range range)
 {
-    for (const struct node_range *r = d->corrupt.v; r && r < d->corrupt.v + d->corrupt.n; r++)
-        if (r->index == range.index && r->off <= range.off && range.off + range.n <= r->off + r->n) return false;
+    if (data_ranges_cover(&d->corrupt, range)) return false;
     data_ranges_push(&d->corrupt, range.index, range.off, range.n);
     d->missing += range.n;
     return true;

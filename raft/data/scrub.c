@@ -310,7 +310,7 @@ static void on_result(void *arg, const struct repair_result *result)
     r->only_lost &= result->outcome == REPAIR_LOST;
     r->reason = reasons[result->outcome];
     data_ranges_add(&r->failed, range.index, range.off, range.n);
-    if (result->outcome != REPAIR_LOST || result->part.corrupt) data__holding_corrupt(nd, range);
+    if (result->outcome != REPAIR_LOST || result->part.corrupt) data__repair_failed(nd, result);
     if (result->outcome == REPAIR_LOST) data_ranges_add(&r->lost, range.index, range.off, range.n);
 }
 

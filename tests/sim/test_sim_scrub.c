@@ -205,9 +205,11 @@ static void test_unreachable_peers_are_no_loss(void **state)
     assert_true(scrub(s).unrepaired > 0);
     assert_false(reports_loss(s));
     assert_int_equal(status(s).due, status(s).record.since + DAY_S);
+    assert_false(s->node->report.complete);
     sim_isolate(*state, s->at, false);
-    sim_sleep(*state, 20000);
-    expect_scrub(s, 1, 0);
+    sim_sleep(*state, 40000);
+    assert_true(s->node->report.complete);
+    expect_intact_after_restart(s);
 }
 
 static void test_repair_without_space_does_not_count(void **state)
@@ -218,7 +220,8 @@ static void test_repair_without_space_does_not_count(void **state)
     struct scrub_counts counts = scrub(s);
     assert_true(counts.repaired == 0 && counts.unrepaired > 0);
     sim_disk_exhaust(s->disk, false);
-    expect_scrub(s, 1, 0);
+    sim_sleep(*state, 20000);
+    expect_intact_after_restart(s);
 }
 
 static void restart_on_day(struct sim_server *s, int64_t day)
