@@ -150,6 +150,20 @@ int drain_abort(struct admin *j, uint64_t id, int code)
 
 /* ---- moving the data ---- */
 
+/* If several members will still keep everything, nothing moves. The removal only waits until they have the data. */
+static bool only_waits(const struct view *v) { return !v->status.placing && v->status.effective > 2; }
+
+static int time_out(const struct admin *j, const struct view *v)
+{
+    for (const struct node_facts *n = j->f.nodes; n < j->f.nodes + j->f.n && only_waits(v); n++)
+        if (n->is_member && n->answered && n->member.id != v->member.id && safety_is_catching_up(&n->status))
+            return fail(EXIT_UNREACHABLE,
+                        "cannot remove node %" PRIu64 ": node %" PRIu64
+                        " is still fetching its file data; repeat the command later",
+                        v->member.id, n->member.id);
+    return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", v->member.id, sized(v->bytes).text);
+}
+
 /* Returns 0 when `v` shows that the data has moved, or that it cannot. */
 static int await_move(struct admin *j, struct view *v, const struct forecast_change *change)
 {
@@ -164,8 +178,7 @@ static int await_move(struct admin *j, struct view *v, const struct forecast_cha
             return fail(EXIT_FAILED, "the removal of node %" PRIu64 " was cancelled", id);
         }
         seen = v->member.state == KV_MEMBER_DRAINING;
-        if (now(j) >= j->deadline)
-            return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->bytes).text);
+        if (now(j) >= j->deadline) return time_out(j, v);
         if (now(j) >= show_at) {
             fprintf(stderr, "moving data off node %" PRIu64 ": %s\n", id,
                     copies_progress(v->bytes, v->status.move_rate).text);
@@ -200,7 +213,7 @@ int drain_run(struct admin *j, uint64_t id, bool succeeded)
     if (succeeded || j->force) change.settings = &settings;
     int code = look_steadily(j, &change, &v);
     if (!code) announce_fewer_copies(j, &v, &change);
-    if (!code && v.step == DRAIN_MOVE && v.member.state != KV_MEMBER_DRAINING) {
+    if (!code && v.step == DRAIN_MOVE && !only_waits(&v) && v.member.state != KV_MEMBER_DRAINING) {
         code = set_draining(j, id, true);
         j->started_drain = !code;
     }

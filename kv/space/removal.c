@@ -67,10 +67,19 @@ static uint64_t out_of_reach(const struct evidence *e)
     return bytes;
 }
 
+/* The leader plans no repair for a member that has just started or joined, until that member has reported. */
+static bool awaits_report(const struct evidence *e)
+{
+    const struct budget *b = &e->in.census.budget;
+    for (const struct kv_member_copies *m = e->status->members; m < e->status->members + e->status->nmembers; m++)
+        if (!m->reachable && b->reachable & budget_find(b, m->id)) return true;
+    return false;
+}
+
 static uint64_t under_repair(const struct evidence *e)
 {
     uint64_t bytes = 0;
-    if (!e->status->moving_bytes || e->status->stuck) return 0;
+    if ((!e->status->moving_bytes || e->status->stuck) && !awaits_report(e)) return 0;
     for (plan_set set = 0; set <= e->in.census.budget.all; set++)
         if (plan_count(set & e->others) < e->after.copies) bytes += e->in.census.settled[set];
     return bytes;
