@@ -3,7 +3,8 @@
 
 #define FOLLOWING_S 5 /* A node that is less far behind is following the log. */
 
-#define for_each_member(m, v) for (const struct safety_member *m = (v)->members; m < (v)->members + (v)->nmembers; m++)
+#define for_each_member(m, v)                                                                                          \
+    for (const struct safety_member *(m) = (v)->members; (m) < (v)->members + (v)->nmembers; (m)++)
 
 static const struct status *newest_leader(const struct status *const *replies, unsigned count)
 {
