@@ -1,4 +1,4 @@
-cmocka_args = cmocka.version().version_compare('>=2') ? ['-include', meson.current_source_dir() / 'cmocka2.h'] : []
+cmocka_args = cmocka.version().version_compare('>=2') ? ['-isystem' + meson.current_source_dir() / 'cmocka2'] : []
 # The tests' own sources are not optimized, because compiling them takes longer than running them.
 cmocka = declare_dependency(dependencies: cmocka, compile_args: ['-O0', '-g1'] + cmocka_args)
 

@@ -92,7 +92,9 @@ def report(test, outcome, used, output, results):
     else:
         reason = f"exit {outcome}" if isinstance(outcome, int) else outcome
         kept = f", files in {test.cwd}" if test.scratch else ""
-        tail = "".join("\n    | " + line for line in lines[-LOG_LINES_SHOWN:])
+        # A case appends the logs of its daemons, which must not displace the failed assertion.
+        own = next((n for n, line in enumerate(lines) if line.startswith("## the end of ")), len(lines))
+        tail = "".join("\n    | " + line for line in lines[:own][-LOG_LINES_SHOWN:] + lines[own:][-LOG_LINES_SHOWN:])
         results.add("failed", test.name, f"{used}  {reason}, log {test.log}{kept}{tail}")
 
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # limit: 600
-# tier: long
 # writeback: long
 # Backups, snapshots, undelete, MapReduce, defragmentation, scrubs, fallocate and ENOSPC work when each byte is on one of
 # three members, and the files that a forced removal damages are the ones that it names.

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # limit: 400
-# tier: long
 # Machines join with less space than there is data, and a machine whose data does not fit on them cannot leave.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"

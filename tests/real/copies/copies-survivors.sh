@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # limit: 600
-# tier: long
 # Data comes back from a directory without a checkpoint and from a store on its own, and `recover` works on machines made
 # by `init`, from a witness and a node with a store.
 # shellcheck source=tests/real/lib/copies.sh

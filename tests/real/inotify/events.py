@@ -129,7 +129,7 @@ class Events(Watched):
         """A remount drops the unused entries, as memory pressure does."""
         self.prepare("mkdir -p a/b/c")
         w = self.watch("a/b/c")
-        subprocess.check_call(["mount", "-i", "-o", "remount", self.top])
+        subprocess.check_call(["mount", "-i", "--options-mode=ignore", "-o", "remount", self.top])
         self.expect(w, "mkdir a/b/c/new", "CREATE a/b/c/new/")
 
     def test_a_watched_file(self):

@@ -1,6 +1,6 @@
-/* cmocka2.h - precedes each test under cmocka 2, so that the tests can keep the interface of version 1. */
-#ifndef QFS_TESTS_CMOCKA2_H
-#define QFS_TESTS_CMOCKA2_H
+/* cmocka.h - wraps the header of cmocka 2, so that the tests can keep the interface of version 1. */
+#ifndef QFS_TESTS_CMOCKA2_CMOCKA_H
+#define QFS_TESTS_CMOCKA2_CMOCKA_H
 
 #define CMOCKA_DISABLE_DEPRECATION_WARNINGS
 
@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
+#include_next <cmocka.h>
 
 #undef stop /* Several tests have a function of this name. */
 
