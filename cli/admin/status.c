@@ -135,7 +135,8 @@ static void print_needs(const struct cluster_facts *f)
                (unsigned long long)f->nodes[i].member.id);
         silent = true;
     }
-    if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n");
+    if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n"
+                        "`quorumfs scrub --list-damaged` names all affected files and snapshots.\n");
 }
 
 static void add_json(json_t *ctx, const char *key, const char *val)

@@ -197,6 +197,19 @@ static void test_loss_is_reported_until_the_file_is_deleted(void **state)
     assert_int_equal(scrub(s).unrepaired, 0);
 }
 
+static void test_lost_data_is_requested_once(void **state)
+{
+    enum { BLOCKS = 64, RANGES = VALUE_BYTES / LOG_VERIFY_RANGE_BYTES + 1, EDGES = 2 * 3 };
+    for (unsigned i = 0; i < 3; i++) {
+        struct sim_server *s = after_leader(*state, i);
+        for (unsigned block = 0; block < BLOCKS; block++) corrupt(s, first_segment(s), 4 + block);
+    }
+    struct sim_server *s = after_leader(*state, 1);
+    uint64_t before = s->node->data->fetcher.last_id;
+    assert_int_equal(scrub(s).unrepaired, 1);
+    assert_in_range(s->node->data->fetcher.last_id - before, 1, RANGES + 2 * EDGES);
+}
+
 static void test_unreachable_peers_are_no_loss(void **state)
 {
     struct sim_server *s = after_leader(*state, 1);
@@ -336,6 +349,7 @@ int main(void)
         cmocka_unit_test_teardown(test_cached_entry_after_the_checkpoint, teardown),
         cmocka_unit_test_setup_teardown(test_checkpoint_and_meta_in_an_idle_cluster, setup, teardown),
         cmocka_unit_test_setup_teardown(test_loss_is_reported_until_the_file_is_deleted, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_lost_data_is_requested_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreachable_peers_are_no_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(test_repair_without_space_does_not_count, setup, teardown),
         cmocka_unit_test_setup_teardown(test_weekly_schedule_survives_daily_restarts, setup, teardown),

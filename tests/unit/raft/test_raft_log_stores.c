@@ -591,6 +591,24 @@ static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
     }
 }
 
+/* The other members wait for data that may return, so a rebuild would otherwise never end. */
+static void test_only_a_dead_disk_may_regain_its_data(void **state)
+{
+    struct fixture f;
+    set_up(&f, 44, "a");
+    fill(&f, 500);
+    damage_pages(&f, 16, true);
+    f.r->strict = false;
+    rig_check_refs(f.r);
+    run_s(&f, 3);
+    assert_state(&f, 0, FAILED);
+    assert_false(log_may_regain_data(f.r->log));
+    sim_disk_break(f.disk[0], 1u << DISK_READ, -EIO);
+    run_s(&f, 2);
+    assert_true(log_may_regain_data(f.r->log));
+    tear_down(&f);
+}
+
 static void test_a_scan_passes_bad_sectors(void **state)
 {
     struct fixture f;
@@ -895,6 +913,7 @@ int main(void)
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
+        cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
         cmocka_unit_test(test_a_scan_passes_bad_sectors),
         cmocka_unit_test(test_only_a_prompt_read_gives_up_on_a_slow_disk),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
