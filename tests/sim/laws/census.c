@@ -134,6 +134,7 @@ static void count_file(struct laws *w, struct laws_file *f)
         if (!m->server->node) continue;
         examine(w, m, f, false);
         bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
+        unmet |= copy->state == COPY_HIDDEN && laws_now(w) < min_u64(m->hang_noticed_at, copy->excused_until);
         if (!m->unreachable && (copy->state == COPY_INTACT || unmet))
             copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
         if (!was_intact || copy->state != COPY_ABSENT || !m->member) continue;

@@ -74,6 +74,17 @@ static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t tim
 
 /* ---- law 1 ---- */
 
+/* A copy can begin on one store and end on another. */
+static bool has_one_end(struct laws *w, const struct laws_file *f)
+{
+    struct laws_block b;
+    laws_each_machine(m, w)
+    {
+        if (laws_serves(m) && laws_locate(m, f, 0, &b) != laws_locate(m, f, f->range.n - 1, &b)) return true;
+    }
+    return false;
+}
+
 /* Returns a file with at most that many copies, if such files have more than `admitted` bytes. Of a file whose last
  * copy is damaged, only a part is lost. */
 static struct laws_file *find_unadmitted(struct laws *w, unsigned copies, uint64_t admitted)
@@ -82,7 +93,8 @@ static struct laws_file *find_unadmitted(struct laws *w, unsigned copies, uint64
     laws_each_file(f, w)
     {
         if (laws_now(w) < f->written_at + LAWS_NOTICE_MS || laws_excused_copies(w, f) > copies) continue;
-        bytes += laws_intact_copies(w, f) || !was_damaged_before(w, f, UINT64_MAX) ? f->range.n : 1;
+        bytes +=
+            laws_intact_copies(w, f) || !(was_damaged_before(w, f, UINT64_MAX) || has_one_end(w, f)) ? f->range.n : 1;
         if (bytes > admitted) return f;
     }
     return NULL;

@@ -4,9 +4,10 @@
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
 
-#define ALL_OPS      (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
-#define SLOW_LINK    (UINT64_C(256) * KIB) /* bytes per second */
-#define LOSS_PERCENT 5u
+#define ALL_OPS        (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
+#define SLOW_LINK      (UINT64_C(256) * KIB) /* bytes per second */
+#define LOSS_PERCENT   5u
+#define HANG_NOTICE_MS 22000u /* A store may be spinning up for this long. */
 
 /* ---- the budget ---- */
 
@@ -146,6 +147,10 @@ static bool choose_store(struct laws *w, struct laws_fault *f)
 {
     if (!f->machine->server->stores) return false;
     f->part = (unsigned)prng_below(&w->rng, f->machine->server->stores->n);
+    for (const struct laws_fault *other = w->faults; other < w->faults + w->nfaults; other++)
+        if (w->failing_disks && other->kind && other->kind->half_broken && other->machine == f->machine &&
+            other->part == f->part)
+            return false;
     return place_of(f)->mounted && sim_disk_serves_reads(store_of(f));
 }
 
@@ -172,10 +177,33 @@ static void replace_store(struct laws *w, struct laws_fault *f)
     sim_store_touch(place_of(f), LOG_STORE_NEW);
 }
 
+static bool hang_store(struct laws *w, struct laws_fault *fault)
+{
+    if (!choose_store(w, fault)) return false;
+    sim_disk_hang(store_of(fault), true);
+    fault->machine->hang_noticed_at = laws_now(w) + HANG_NOTICE_MS;
+    return true;
+}
+
+static void resume_store(struct laws *w, struct laws_fault *f) { sim_disk_hang(store_of(f), false); }
+
+static bool make_store_read_only(struct laws *w, struct laws_fault *f)
+{
+    if (!choose_store(w, f)) return false;
+    sim_disk_break(store_of(f), ALL_OPS & ~(1u << DISK_READ), -EROFS);
+    return true;
+}
+
+static void make_store_writable(struct laws *w, struct laws_fault *f)
+{
+    sim_disk_break(store_of(f), 0, 0);
+    sim_store_touch(place_of(f), LOG_STORE_NEW);
+}
+
 /* ---- blocks ---- */
 
 /* It spares the segments that a restart replays, where damage would also cost the member its vote. */
-static bool corrupt_blocks(struct laws *w, struct laws_fault *fault)
+static bool damage_blocks(struct laws *w, struct laws_fault *fault, unsigned percent, bool unreadable)
 {
     struct laws_machine *m = fault->machine;
     bool any = false;
@@ -184,11 +212,16 @@ static bool corrupt_blocks(struct laws *w, struct laws_fault *fault)
         struct laws_block b;
         if (laws_copy_on(f, m)->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || f->range.n < 3 * DISK_BLOCK)
             continue;
-        if (!prng_chance(&w->rng, 15) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
-        any |= sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1);
+        if (!prng_chance(&w->rng, percent) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
+        any |= unreadable ? sim_disk_unreadable(b.disk, b.name, b.number)
+                          : sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1);
     }
     return any;
 }
+
+static bool corrupt_blocks(struct laws *w, struct laws_fault *f) { return damage_blocks(w, f, 15, false); }
+
+static bool grow_bad_sectors(struct laws *w, struct laws_fault *f) { return damage_blocks(w, f, 10, true); }
 
 /* ---- the table ---- */
 
@@ -205,25 +238,34 @@ static const struct laws_fault_kind kinds[] = {
     {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
     {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store, .half_broken = true},
     {"has a dead store", 4, .begin = kill_store, .end = replace_store, .half_broken = true},
+    {"has a hanging store", 3, .begin = hang_store, .end = resume_store, .half_broken = true, .failing_disk = true},
+    {"has a read-only store", 3, .begin = make_store_read_only, .end = make_store_writable, .half_broken = true,
+     .failing_disk = true},
+    {"has bad sectors", 4, .begin = grow_bad_sectors, .failing_disk = true},
     {"has corrupt blocks", 5, .begin = corrupt_blocks},
 };
 #define KINDS (sizeof kinds / sizeof *kinds)
 
 static bool was_injected[KINDS];
 
-const char *laws_unused_fault(void)
+const char *laws_unused_fault(bool failing_disk)
 {
     for (size_t i = 0; i < KINDS; i++)
-        if (!was_injected[i]) return kinds[i].name;
+        if (!was_injected[i] && kinds[i].failing_disk == failing_disk) return kinds[i].name;
     return NULL;
+}
+
+static unsigned weight_of(const struct laws *w, const struct laws_fault_kind *kind)
+{
+    return kind->failing_disk && !w->failing_disks ? 0 : kind->weight;
 }
 
 static const struct laws_fault_kind *draw_kind(struct laws *w)
 {
     const struct laws_fault_kind *kind = kinds;
     uint64_t total = 0;
-    for (size_t i = 0; i < KINDS; i++) total += kinds[i].weight;
-    for (uint64_t at = prng_below(&w->rng, total); at >= kind->weight; kind++) at -= kind->weight;
+    for (size_t i = 0; i < KINDS; i++) total += weight_of(w, &kinds[i]);
+    for (uint64_t at = prng_below(&w->rng, total); at >= weight_of(w, kind); kind++) at -= weight_of(w, kind);
     return kind;
 }
 

@@ -50,12 +50,13 @@ struct laws_file {
 struct laws_machine {
     struct sim_server *server;
     bool used, member, voter;
-    bool small;           /* It may lack the space for a copy of everything. */
-    unsigned off;         /* the number of reasons for which it is switched off */
-    unsigned unreachable; /* the number of faults that keep the others from using it while it runs */
-    unsigned half_broken; /* the number of faults that law 4 is about */
-    uint64_t full_until;  /* It has been short of space, and may give up stand-in copies until then. */
-    uint64_t scrubbed_at; /* the start of its last complete scrub */
+    bool small;               /* It may lack the space for a copy of everything. */
+    unsigned off;             /* the number of reasons for which it is switched off */
+    unsigned unreachable;     /* the number of faults that keep the others from using it while it runs */
+    unsigned half_broken;     /* the number of faults that law 4 is about */
+    uint64_t full_until;      /* It has been short of space, and may give up stand-in copies until then. */
+    uint64_t hang_noticed_at; /* Until then, it may take a hanging store for a slow one. */
+    uint64_t scrubbed_at;     /* the start of its last complete scrub */
     uint64_t scrub_begun_at, scrub_pass;
     uint64_t removal_begun_at;
     bool absent_in_removal; /* so the command could not wait for its data */
@@ -77,6 +78,7 @@ struct laws_fault_kind {
     bool (*begin)(struct laws *w, struct laws_fault *f); /* returns false if it does not apply */
     void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
     bool half_broken, unreachable;                       /* see struct laws_machine */
+    bool failing_disk;                                   /* It is drawn only with laws.failing_disks. */
 };
 
 /* A change of the members, which runs in the background like a command in another terminal. */
@@ -103,8 +105,9 @@ struct laws {
     uint64_t ticks, next_tick_at;
     uint64_t members_index;
     uint64_t disturbed_at; /* the time of the last fault or command */
-    bool in_trial;         /* Faults neither begin nor end, and the operator waits. */
-    bool may_be_full;      /* Some storage member has been small. */
+    bool failing_disks;
+    bool in_trial;    /* Faults neither begin nor end, and the operator waits. */
+    bool may_be_full; /* Some storage member has been small. */
 
     /* What the operator saw last. */
     struct cluster_facts facts;
@@ -171,7 +174,7 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 void laws_inject(struct laws *w);
 bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
 void laws_end_faults(struct laws *w, uint64_t due);
-const char *laws_unused_fault(void); /* one that no run has injected, or NULL */
+const char *laws_unused_fault(bool failing_disk); /* one that no run has injected, or NULL */
 
 /* ---- operator.c ---- */
 

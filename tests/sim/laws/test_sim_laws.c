@@ -9,7 +9,7 @@
 
 #include "tests/sim/laws/laws.h"
 
-enum { STEPS = 16, SEEDS = 600, COVERING_SEEDS = 50 };
+enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 25, COVERING_SEEDS = 50 };
 
 static void write_files(struct laws *w)
 {
@@ -49,9 +49,10 @@ static void take_step(struct laws *w)
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
-static void run(uint64_t seed)
+static void run_with(uint64_t seed, bool failing_disks)
 {
     struct laws *w = laws_new(seed, NULL);
+    w->failing_disks = failing_disks;
     laws_sleep(w, 3000);
     laws_set_copies(w);
     if (prng_chance(&w->rng, 60)) schedule_snapshots(w);
@@ -72,18 +73,30 @@ static void run(uint64_t seed)
     laws_free(w);
 }
 
+static void run(uint64_t seed) { run_with(seed, false); }
+
+static void run_with_failing_disks(uint64_t seed) { run_with(seed, true); }
+
+static void test_failing_disks(void **state)
+{
+    sim_seeds(1, DISK_SEEDS, run_with_failing_disks);
+    if (sim_seed_count(DISK_SEEDS) >= DISK_SEEDS && laws_unused_fault(true))
+        sim_fail(NULL, "no server %s", laws_unused_fault(true));
+}
+
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
 
 static void test_laws(void **state)
 {
     sim_seeds(1, SEEDS, run);
-    if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault())
-        sim_fail(NULL, "no server %s", laws_unused_fault());
+    if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault(false))
+        sim_fail(NULL, "no server %s", laws_unused_fault(false));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws),
+                                       cmocka_unit_test(test_failing_disks)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 static void begin_trial(struct laws *w)
 {
     w->in_trial = true;
+    laws_each_machine(m, w) w->disturbed_at = max_u64(w->disturbed_at, m->hang_noticed_at);
     while (w->change.busy || laws_now(w) < w->disturbed_at + LAWS_NOTICE_MS) laws_sleep(w, LAWS_TICK_MS);
     laws_survey(w);
 }
