@@ -271,9 +271,11 @@ static void apply_one(struct node *n, const struct log_entry *e)
 }
 
 /* What the others have committed may be on their disks only. A checkpoint of it waits for the log here, and the log on a tight
- * disk for that checkpoint: there nothing is applied before it is durable. */
+ * disk for that checkpoint: there nothing is applied before it is durable. If a witness's log stays blocked although a checkpoint covers
+ * all of it, only the waiting entries can free space, by settling bands. */
 static uint64_t may_apply(const struct node *n)
 {
+    if (n->health.blocked_checks && n->ckpt_index >= log_durable(n->log) && n->cfg.witness) return n->commit;
     return log_tight(n->log) ? min_u64(n->commit, log_durable(n->log)) : n->commit;
 }
 

@@ -77,6 +77,7 @@ void node_check_space(struct node *n)
     /* A log that waits for its own checkpoint is blocked only briefly. */
     bool blocked = log_blocked(n->log) && log_durable(n->log) == n->health.durable;
     n->health.blocked_checks = blocked ? n->health.blocked_checks + 1 : 0;
+    if (blocked) node__wake(n);
     n->health.durable = log_durable(n->log);
     update_report(n);
     node__report_send(n);

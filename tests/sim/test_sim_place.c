@@ -11,6 +11,7 @@
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/store/copies.h"
+#include "raft/log/drop.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
