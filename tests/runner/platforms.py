@@ -5,15 +5,15 @@ import sys
 
 from . import TOP, catalog
 from .build import OPTIMIZED, QUICKSTART, Build, install_packages, run_quietly
-from .execute import Test, run_shared
+from .execute import Test, run_alone, run_shared
 
 SUITES = {"12": "bookworm", "13": "trixie", "sid": "unstable"}
 SYSROOT = os.path.join(TOP, "build-arm64-sysroot")
 QEMU = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", os.path.join(SYSROOT, "root")]
 # Seeds from 100000 on draw further features.
 SEEDS = [*(f"--seed {seed}" for seed in (2, 6, 7, 100001, 100002, 100003)), "--mounts --seed 1", "--mounts --seed 2"]
-# These start arm64 programs or use system calls that QEMU's user mode lacks.
-NOT_EMULATED = set("""""".split())
+# These need preadv2() or pwritev2(), which QEMU's user mode lacks.
+NOT_EMULATED = {"io-disk", "io-disk_faults"}
 
 
 def script(*path):
@@ -84,6 +84,5 @@ def run_on_arm64(args, selection, results):
     selection.require_matches()
     native.make(["quorumfs"], args.jobs)
     cross.make(["quorumfs", *(target for test in tests for target in test.targets)], args.jobs)
-    for test in tests:
-        test.alone = False
     run_shared(tests, args.jobs, results)
+    run_alone(tests, results)
