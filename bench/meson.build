@@ -4,3 +4,4 @@ executable('fsops', 'fsops.c', dependencies: base_dep, include_directories: root
 executable('delay', 'delay.c', include_directories: root)
 executable('populate', 'populate.c', dependencies: cluster_dep, include_directories: root)
 executable('inflate', 'inflate.c', dependencies: cluster_dep, include_directories: root)
+shared_module('slow_reads', 'slow_reads.c', name_prefix: '', dependencies: threads)

@@ -8,6 +8,7 @@ import time
 from .system import Failure, Machine, run, stop
 
 SUBNET = "10.77.0"
+UNITS = {"bit": 1, "kbit": 10**3, "mbit": 10**6, "gbit": 10**9}
 
 
 class Network(Machine):
@@ -15,16 +16,43 @@ class Network(Machine):
         """The caller must be in a private network namespace, which becomes the switch."""
         self.hosts = tuple(range(1, count + 1))
         self.pids = {host: self.new_namespace(stack) for host in self.hosts}
-        limit = ["root", "tbf", "rate", rate, "burst", "256kb", "latency", "3ms"]
+        unit = rate.lstrip("0123456789")
+        self.bytes_per_second = int(rate.removesuffix(unit)) * UNITS[unit] // 8
         run("ip", "link", "add", "switch", "up", "type", "bridge")
+        stack.callback(run, "ip", "link", "delete", "switch")
         for host, pid in self.pids.items():
             run("ip", "link", "add", f"port{host}", "type", "veth", "peer", "eth0", "netns", pid)
             run("ip", "link", "set", f"port{host}", "master", "switch", "up")
-            run("tc", "qdisc", "add", "dev", f"port{host}", *limit)
+            stack.callback(run, "ip", "link", "delete", f"port{host}")
             run(*self.on(host), "ip", "address", "add", f"{self.address(host)}/24", "dev", "eth0")
             run(*self.on(host), "ip", "link", "set", "lo", "up")
             run(*self.on(host), "ip", "link", "set", "eth0", "up")
-            run(*self.on(host), "tc", "qdisc", "add", "dev", "eth0", *limit)
+            self.limit(host, 1)
+
+    def limit(self, host: int, share: float) -> None:
+        limit = ["root", "tbf", "rate", f"{self.bytes_per_second * share:.0f}bps", "burst",
+                 f"{max(256 * share, 32):.0f}kb", "latency", "3ms"]
+        run("tc", "qdisc", "replace", "dev", f"port{host}", *limit)
+        run(*self.on(host), "tc", "qdisc", "replace", "dev", "eth0", *limit)
+
+    def drop(self, sender: int, receiver: int, match: str = "") -> None:
+        """Silently drops the packets that match an nftables expression."""
+        run(*self.on(receiver), "nft", "add table ip faults;",
+            "add chain ip faults input { type filter hook input priority 0; };",
+            f"add rule ip faults input ip saddr {self.address(sender)} {match} drop")
+
+    def drop_around(self, host: int, match: str = "") -> None:
+        if not match:
+            run("ip", "link", "set", f"port{host}", "nomaster")
+            return
+        for other in set(self.hosts) - {host}:
+            self.drop(host, other, match)
+            self.drop(other, host, match)
+
+    def send_single_packets(self) -> None:
+        """Otherwise a filter sees up to 64 KiB as one packet."""
+        for host in self.hosts:
+            run(*self.on(host), "ip", "link", "set", "eth0", "gso_max_segs", 1)
 
     @staticmethod
     def new_namespace(stack: contextlib.ExitStack) -> int:
@@ -46,3 +74,7 @@ class Network(Machine):
         """Counts what all hosts have sent, including packet headers."""
         links = json.loads(run("ip", "-json", "-statistics", "link"))
         return sum(link["stats64"]["rx"]["bytes"] for link in links if link["ifname"].startswith("port"))
+
+    def received_bytes(self, host: int) -> int:
+        link, = json.loads(run("ip", "-json", "-statistics", "link", "show", f"port{host}"))
+        return int(link["stats64"]["tx"]["bytes"])

@@ -51,9 +51,12 @@ class Quorumfs(System):
         self.administer("transfer", 1)
         return bool(json.loads(self.status())["leader"] == 1)
 
+    def options_of(self, node: int) -> list[object]:
+        return []
+
     def start_node(self, node: int) -> Process:
         return self.spawn(*self.command(node), "node", "--id", node, "--data", self.root / f"n{node}",
-                          "--listen", self.addresses[node], "--cluster", self.members, "--new")
+                          "--listen", self.addresses[node], "--cluster", self.members, "--new", *self.options_of(node))
 
     def status(self) -> str:
         return run(*self.command(), "status", "-C", self.members, "--json")
