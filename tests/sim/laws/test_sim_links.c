@@ -239,7 +239,7 @@ static void full_load_changes_nothing(void **state)
 static void a_leader_whose_link_is_full_of_reads_stays(void **state)
 {
     begin(3, 0);
-    cold_file();
+    scene_put(cluster, "cold", value, VALUE_BYTES);
     for (unsigned i = 0; i < 8; i++) start(NO_HOST, (struct kv_op){KV_GET, .name = slice_str("cold")}, 2);
     assert_in_range(speed(writer(0, WIDTH), 2), 1, 25);
     expect_calm(25);
