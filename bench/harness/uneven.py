@@ -214,7 +214,7 @@ def run_row(row: str, name: str, rate: str, root: Path, settings: Settings) -> l
             return [float("inf")] * len(ROWS[row].labels)
         print(f"{name:18} {row:20}", *(f"{value:.3f}" for value in values), cluster.findings(), file=sys.stderr)
         cluster.verify()
-        return values
+    return values
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:

@@ -13,10 +13,10 @@
 #define BUSY_NS         (200 * NS_PER_MS)
 
 /* The least number of ticks between two probes. */
-#define BUSY_TICKS_PER_PEER 3u
-#define CHANGED_TICKS       20u
-#define RECHECK_TICKS_MIN   8u
-#define REFRESH_TICKS       120u
+#define BUSY_TICKS        3u
+#define CHANGED_TICKS     20u
+#define RECHECK_TICKS_MIN 8u
+#define REFRESH_TICKS     120u
 
 #define LOSS_WINDOW  12u /* ticks */
 #define LOSSY_TICKS  6u
@@ -34,10 +34,12 @@ static void judge_probe(struct link_health *l, const struct link_activity *a, co
     l->load = a->bytes;
     l->probed = l->age = 0;
     l->load_changed = l->probe_due = false;
-    if (!is_slow(l))
-        l->strikes = is_fast(max_u64(l->rate, c->traffic), c) ? 0 : l->strikes + 1;
-    else if (l->rate * RECOVERED_BY >= c->usual_rate)
+    if (is_slow(l) ? l->rate * RECOVERED_BY >= c->usual_rate : is_fast(l->rate, c))
         l->strikes = 0;
+    else if (!is_slow(l) && !is_fast(c->traffic, c))
+        l->strikes++;
+    else if (!is_slow(l) && l->strikes)
+        l->strikes--; /* The other traffic may have been a probe. */
 }
 
 /* A steady load needs no new probe, and neither does one that shows by itself that the link is fast. */
@@ -45,7 +47,7 @@ static bool load_needs_probe(const struct link_health *l, const struct link_acti
 {
     if (l->used_ticks < USED_TICKS) return false;
     if (!l->rate || l->age >= REFRESH_TICKS) return true;
-    unsigned interval = a->busy_ns >= BUSY_NS ? BUSY_TICKS_PER_PEER * c->peers : CHANGED_TICKS;
+    unsigned interval = a->busy_ns >= BUSY_NS ? BUSY_TICKS + c->peers : CHANGED_TICKS;
     return l->load_changed && l->age >= interval && !is_fast(c->traffic, c);
 }
 
@@ -61,9 +63,13 @@ static unsigned tick_rate(struct link_health *l, const struct link_activity *a, 
         l->probe_due |= l->age >= min_u64(max_u64(l->slow_ticks / 4, RECHECK_TICKS_MIN), REFRESH_TICKS);
         return 0;
     }
+    /* The last probe was slow, but met other traffic or had nothing to be compared with. */
+    l->probe_due |= l->rate && l->age >= BUSY_TICKS && !is_fast(max_u64(l->rate, c->traffic), c);
     if (!l->strikes && !load_needs_probe(l, a, c)) return 0;
     l->probe_due |= l->age > 0;
-    return l->strikes > 1 ? LINK_SURVEY_RATE | LINK_SURVEY_WITNESSES : LINK_SURVEY_RATE;
+    if (!l->strikes) return LINK_SURVEY_RATE;
+    /* Before the verdict, the rates that it is compared with are measured once more. */
+    return l->strikes == STRIKES / 2 && !l->age ? LINK_SURVEY_RATE | LINK_SURVEY_WITNESSES : 0;
 }
 
 /* ---- loss ---- */

@@ -41,7 +41,7 @@ struct link_health {
     uint64_t load;       /* bytes per tick at the last probe */
     unsigned age;        /* ticks since that probe */
     unsigned used_ticks; /* consecutive ones with much data */
-    unsigned strikes;    /* consecutive slow probes */
+    unsigned strikes;    /* slow probes since the last fast one */
     unsigned slow_ticks, silent_ticks, sampling_ticks;
     unsigned losses; /* one bit for each recent tick */
     bool lossy, load_changed, probe_due;

@@ -218,6 +218,15 @@ static void a_slow_leader_hands_over(void **state)
     }
 }
 
+static void a_leader_that_was_never_fast_hands_over(void **state)
+{
+    begin(3, 0);
+    sim_limit_machine(cluster->net, 0, LINK / 10, 0);
+    const struct client *c = writer(NO_HOST, WIDTH);
+    sim_sleep(cluster, 26000);
+    assert_in_range(speed(c, 3), 85, 110);
+}
+
 static void a_lossy_leader_hands_over_even_when_idle(void **state)
 {
     begin(3, 0);
@@ -425,6 +434,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_slow_leader_hands_over),
+        TEST(a_leader_that_was_never_fast_hands_over),
         TEST(a_lossy_leader_hands_over_even_when_idle),
         TEST(full_load_changes_nothing),
         TEST(a_leader_whose_link_is_full_of_reads_stays),
