@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define DATA_IDLE_NS      (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
-#define ENTRY_IDLE_NS     (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
-#define IDLE_CHECK_NS     (5 * NS_PER_S)
-#define IDLE_STEP_ENTRIES 4096u /* bounds the pause for returning idle leases */
-#define IDLE_STEP_NS      (20 * NS_PER_MS)
-#define PATTERN_SHARE     16u /* Access patterns take at most 1/16 of the limit. */
-#define SNAPSHOT_SHARE    6u
-#define SKIPS_MAX         16u /* entries in use that one round of eviction passes over */
+#define DATA_IDLE_NS   (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
+#define ENTRY_IDLE_NS  (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
+#define IDLE_CHECK_NS  (5 * NS_PER_S)
+#define STEP_ENTRIES   4096u /* bounds the pause for returning idle or surplus leases */
+#define STEP_NS        (20 * NS_PER_MS)
+#define PATTERN_SHARE  16u /* Access patterns take at most 1/16 of the limit. */
+#define SNAPSHOT_SHARE 6u
+#define SKIPS_MAX      16u /* entries in use that one round of eviction passes over */
 
 #define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
 #define OVERSIZED_FIRST_NS   (2 * NS_PER_S)
@@ -75,8 +75,13 @@ static bool evict(struct cache *c, struct entry *e)
 void cache__trim(struct cache *c)
 {
     uint64_t limit = c->config.bytes;
-    for (unsigned skips = 0; skips < SKIPS_MAX && c->entries.count;) {
-        if (c->entries.count <= cache__entries_max(c) && metadata_bytes(c) <= limit / 2) break;
+    for (unsigned n = 0, skips = 0; skips < SKIPS_MAX && c->entries.count; n++) {
+        bool fits = metadata_bytes(c) <= limit / 2;
+        if (fits && c->entries.count <= cache__entries_max(c)) break;
+        if (fits && n >= STEP_ENTRIES) {
+            cache__tick_by(c, c->now + STEP_NS);
+            break;
+        }
         struct entry *passed = cache__take_passed(c);
         skips += !evict(c, passed ? passed : oldest(c));
     }
@@ -103,8 +108,8 @@ static void shrink_if_idle(struct cache *c)
     }
     shrunk |= cache__snapshots_expire(c->snapshots, c->now);
     for (unsigned n = 0; c->entries.count && c->now - oldest(c)->used >= ENTRY_IDLE_NS; n++) {
-        if (n == IDLE_STEP_ENTRIES) {
-            cache__tick_by(c, c->now + IDLE_STEP_NS);
+        if (n == STEP_ENTRIES) {
+            cache__tick_by(c, c->now + STEP_NS);
             return;
         }
         shrunk |= evict(c, oldest(c));

@@ -31,16 +31,22 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
     cache__tick_by(c, c->now + EXCLUSIVE_IDLE_NS);
 }
 
+/* Drops all that a lease has covered, except for the replica's rows. */
+static void stop_relying(struct cache *c, struct entry *e)
+{
+    e->level = KV_LEASE_NONE;
+    e->demand.misses = e->demand.served = 0;
+    cache__data_truncate(c, e->ino, 0);
+    cache__invalidate(c, e);
+    cache__names_uncertain(c, e);
+}
+
 static void drop(struct cache *c, struct entry *e)
 {
     if (e->level == KV_LEASE_NONE) return;
     cache__listing_outdate(c, e);
-    e->level = KV_LEASE_NONE;
-    e->demand.misses = e->demand.served = 0;
     fs_forget(c->fs, e->ino);
-    cache__data_truncate(c, e->ino, 0);
-    cache__invalidate(c, e);
-    cache__names_uncertain(c, e);
+    stop_relying(c, e);
 }
 
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
@@ -128,10 +134,15 @@ void cache__release_idle(struct cache *c)
 void cache__release_epoch(struct cache *c)
 {
     check(c->stream.committed == c->stream.sent && c->stream.state == STREAM_FLOWING);
+    /* Deleting the rows one by one would stall a mount with many leases. */
+    kv_replica_free(c->replica);
+    c->replica = kv_replica_new();
+    c->fs = kv_replica_fs(c->replica);
     list_for_each(link, &c->entries.lru)
     {
         struct entry *e = container_of(link, struct entry, lru);
-        drop(c, e);
+        cache__listing_forget(c, e);
+        if (e->level != KV_LEASE_NONE) stop_relying(c, e);
         cache__scan_released(c, e);
         cache__hold(c, e, KV_LEASE_NONE);
         e->demand.withdrawn = e->demand.asking;
