@@ -9,7 +9,7 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION   3u /* of all three parts */
+#define MOUNT_LEDGER_VERSION   4u /* of all three parts, and of the kinds of FUSE requests to expect */
 #define MOUNT_LEDGER_PUBLISHED 3u /* the first version with the member `client` */
 #define MOUNT_RESTARTS_MAX     10u
 #define MOUNT_LEDGER_MEMBERS   9u
