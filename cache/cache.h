@@ -9,9 +9,7 @@
 #include "kv/kv.h"
 
 #define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
-/* How long the cache relies on what it has heard of the list of snapshots. The commands that change it wait longer. */
-#define CACHE_SNAPSHOT_NS (40 * NS_PER_MS)
-#define CACHE_HOST_MAX    64u
+#define CACHE_HOST_MAX  64u
 
 /* One consequence of a loss of changes. The ledger stores these numbers. */
 enum cache_mark_kind {

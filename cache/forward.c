@@ -170,7 +170,8 @@ static void on_snapshot_reply(struct kv_call *call, const struct kv_reply *reply
     struct request *r = call->arg;
     struct cache *c = cache__enter(r->cache);
     r->in_flight = false;
-    if (!c->retired && !c->paused) cache__snapshots_learn(c->snapshots, &r->op, r->sent.time, reply);
+    bool vouched = kv_client_level(c->client) >= LEVEL_0_5;
+    if (vouched && !c->retired && !c->paused) cache__snapshots_learn(c->snapshots, &r->op, r->sent.time, reply);
     cache__request_finish(r, reply);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cache/name_key.h"
 #include "cache/tour.h"
+#include "kv/proto/vouch.h"
 
 #define IDLE_NS     (30 * NS_PER_S)
 #define CONTENTS_NS (60 * NS_PER_S) /* far less than it takes until another snapshot gets the same tag */
@@ -77,9 +78,9 @@ void cache__snapshots_learn(struct cache_snapshots *s, const struct kv_op *op, u
     /* A READ can come from a follower, which may not know of a deletion yet. */
     if ((reply->status < 0 && !absent) || op->code == KV_READ) return;
     s->used = max_u64(s->used, sent);
-    if (!is_list(op->ino)) remember(s, fs_tag_of(op->ino), ITSELF, attr, sent + CACHE_SNAPSHOT_NS);
+    if (!is_list(op->ino)) remember(s, fs_tag_of(op->ino), ITSELF, attr, sent + KV_VOUCH_NS);
     if (absent) return;
-    uint64_t until = sent + (is_list(op->ino) || is_list(attr->ino) ? CACHE_SNAPSHOT_NS : CONTENTS_NS);
+    uint64_t until = sent + (is_list(op->ino) || is_list(attr->ino) ? KV_VOUCH_NS : CONTENTS_NS);
     if (fs_tag_of(attr->ino)) {
         if (op->code == KV_LOOKUP) remember(s, op->ino, op->name, attr, until);
         remember(s, attr->ino, ITSELF, attr, until);

@@ -1,7 +1,7 @@
 /* snapshots.h - replies to queries about the metadata of named snapshots, and reads their directories ahead.
  *
  * The contents of a snapshot never change, so they need no lease. Only the list of snapshots does. A reply of the
- * leader vouches for a snapshot, or for a name in that list, for CACHE_SNAPSHOT_NS from when the query was sent. */
+ * leader vouches for a snapshot, or for a name in that list, for KV_VOUCH_NS from when the query was sent. */
 #ifndef QFS_CACHE_SNAPSHOTS_H
 #define QFS_CACHE_SNAPSHOTS_H
 

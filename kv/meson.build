@@ -44,6 +44,7 @@ kv_sources = files(
   'server/cas.c',
   'server/claims.c',
   'server/defrag.c',
+  'server/delayed.c',
   'server/enroll.c',
   'server/enroll_machines.c',
   'server/enroll_tokens.c',

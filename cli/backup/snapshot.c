@@ -3,9 +3,7 @@
 
 #include <inttypes.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "cache/cache.h"
 #include "cli/backup/catalog.h"
 #include "cli/kv.h"
 #include "admin/client/scope.h"
@@ -74,16 +72,12 @@ static int call(struct command *c, struct kv_op op, struct kv_reply *reply)
 
 /* ---- create and delete ---- */
 
-/* When the command returns, no mount relies on the earlier list of snapshots. The margin is for clock drift. */
-static void wait_for_mounts(void) { usleep((CACHE_SNAPSHOT_NS + CACHE_SNAPSHOT_NS / 8) / NS_PER_US); }
-
 static int create(struct command *c)
 {
     struct kv_reply reply;
     const char *name = c->parsed.count ? c->parsed.operands[0] : "";
     int err = catalog_create(&c->client, c->timeout_ms, name, &reply);
     if (err) return catalog_create_failed(err, name);
-    wait_for_mounts();
     if (name[0]) return printf("%s\n", name) < 0;
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, (uint32_t)reply.off - 1);
     if (code) return code;
@@ -103,7 +97,6 @@ static int delete_named(struct command *c)
         int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str(c->parsed.operands[i])}, NULL);
         if (err && err != -ENOENT) code = catalog_failed(err, "delete a snapshot");
     }
-    wait_for_mounts();
     return code;
 }
 

@@ -211,6 +211,7 @@ static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
     struct kv_statfs disk = {0};
+    if (kv_reads_snapshot(&q->op)) s->snapshot_read_at = clock_now(s->clock);
     if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, &s->res);

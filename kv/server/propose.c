@@ -15,6 +15,7 @@
  * leader looks at the clock every KV_TICK_NS; where it has not, it stood still (a machine that slept), and nobody could
  * have renewed anything with it. The same holds while changes are under way and none is applied. */
 #include "kv/space/place.h"
+#include "kv/server/delayed.h"
 #include "kv/server/server.h"
 #include "kv/server/upgrade.h"
 
@@ -428,7 +429,7 @@ static void send_outcome(struct kv_server *s, const struct kv__waiter *w, enum k
 {
     reply.update = kv__leases_update(s);
     if (w->code == KV_SESSION_OPEN && reply.status == 0) w->conn->session = reply.off;
-    kv__send_reply(w->conn, w->id, code ? code : w->code, &reply);
+    kv__send_change_reply(w->conn, w->id, code ? code : w->code, &reply);
 }
 
 void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code,

@@ -15,6 +15,7 @@
 #include "kv/server/tunnel.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
+#include "kv/server/delayed.h"
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
 #include "kv/server/any_node.h"
@@ -42,6 +43,7 @@ static void forget(struct kv__conn *c)
     else s->nstrangers--;
     kv__query_drop_held(c);
     kv__blocked_clear(c);
+    kv__delayed_drop(c);
     kv__watch_drop_all(c);
     kv__enroll_drop(c);
     kv__stage_forget(c);
@@ -229,7 +231,7 @@ static bool answered_before(struct kv__conn *c, const struct kv__call *call, enu
         return false;
     if (reply.status >= 0 && stored.p[0] != code) return false;
     if (code == KV_TXN) kv__txn_answer(kv__query_new(c, call, bytes), &reply);
-    else kv__send_reply(c, call->id, code, &reply);
+    else kv__send_change_reply(c, call->id, code, &reply);
     return true;
 }
 
@@ -413,6 +415,7 @@ void kv__serve_accept(void *arg, struct conn *conn)
     c->version = KV_VERSION_LEGACY;
     list_init(&c->held);
     list_init(&c->absent);
+    list_init(&c->delayed);
     list_init(&c->blocked.changes);
     list_init(&c->blocked.queries);
     list_init(&c->watches);

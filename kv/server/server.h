@@ -70,6 +70,7 @@ struct kv__conn {
     struct list held;                       /* queries that wait for room */
     struct list absent;                     /* and for a member that may have their bytes, until the next tick */
     struct kv__blocked blocked;             /* calls that wait for a lease */
+    struct list delayed;                    /* replies: see delayed.h */
     struct kv__applicant applicant;
     struct kv__releaser releaser;
     struct list watches, watch_link;        /* server.watching, if there are watches */
@@ -226,6 +227,7 @@ struct kv_server {
     struct list tunnels;
     struct kv__lost lost;
     struct kv__expiry expiry;
+    uint64_t snapshot_read_at;              /* the last query in a named snapshot, or in their list */
     struct kv__admission admission;
     uint64_t orphaned_bytes;                /* fs.orphaned_bytes when the mounts were last asked to release files */
     struct kv__leases leases;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cache/state.h"
 #include "kv/store/lease_table.h"
 #include "sim/check_log.h"
 
@@ -316,6 +317,38 @@ static void the_nodes_bound_the_leases_of_all_mounts(void **state)
     assert_int_equal(leases_after_scan(KV_LEASES_MAX - 10, KV_LEASES_POOL), KV_LEASES_MAX);
 }
 
+/* The limit falls sharply when an epoch ends, or when other mounts have taken the pool. */
+static void surplus_entries_go_in_steps(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, 4 * ROOMY);
+    struct cache *c = r.a.cache;
+    uint64_t allowed = cache__entries_max(c);
+    for (uint64_t ino = 1; ino <= allowed + 20000; ino++) cache__entry(c, ino);
+    rig_begin(&r.a, named(KV_GETATTR, FS_ROOT_INO, ""));
+    assert_in_range(c->entries.count, allowed + 15000, allowed + 19999);
+    assert_int_equal(rig_finish(&r.a), 0);
+    sim_sleep(r.cluster, 1000);
+    assert_int_equal(c->entries.count, allowed);
+    rig_stop(&r);
+}
+
+static void no_page_outlives_its_epoch(void **state)
+{
+    struct rig r;
+    uint64_t top = start(&r, false, ROOMY, SHAPE(3000));
+    uint64_t rows = omap_count(r.a.cache->fs->map);
+    scan(&r.a, top, LIKE_DU);
+    rig_pause(&r.a, true);
+    assert_int_equal(rig_call(&r.kv, named(KV_UNLINK, top, scattered(7))), 0);
+    rig_pause(&r.a, false);
+    sim_sleep(r.cluster, 2000);
+    assert_int_equal(leases_on_node(&r.a), 0);
+    assert_int_equal(omap_count(r.a.cache->fs->map), rows);
+    assert_smooth(scan(&r.a, top, LIKE_DU), 2999);
+    rig_stop(&r);
+}
+
 #define SNAPSHOTS (FS_ROOT_INO | FS_TAG_LIST)
 
 static uint64_t top_in_snapshot(struct party *p)
@@ -343,7 +376,6 @@ static void scan_snapshot(const unsigned *shape, uint64_t entries)
     assert_int_equal(top_in_snapshot(&r.a), top);
     assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_DELETE, 0, "nightly")), 0);
     assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_CREATE, 0, "nightly")), 0);
-    sim_sleep(r.cluster, CACHE_SNAPSHOT_NS / NS_PER_MS);
     assert_int_equal(rig_call(&r.a, named(KV_LOOKUP, top_in_snapshot(&r.a), "later")), 0);
     assert_int_equal(rig_call(&r.a, named(KV_GETATTR, top, "")), -ESTALE);
     sim_sleep(r.cluster, 40000);
@@ -358,6 +390,45 @@ static void a_snapshot_needs_few_waits_and_no_commits(void **state)
     scan_snapshot(SHAPE(4, 4, 4, 6, 12), 5076);
 }
 
+static uint64_t count_snapshots(struct party *p)
+{
+    assert_int_equal(rig_call(p, named(KV_GETATTR, SNAPSHOTS, "")), 0);
+    return p->reply.attr.size;
+}
+
+static void a_change_of_the_snapshots_is_visible_when_it_returns(void **state)
+{
+    static const enum kv_code creations[] = {KV_SNAPSHOT_CREATE, KV_SNAPSHOT_TAKE};
+    struct rig r;
+    start(&r, false, ROOMY, SHAPE(1));
+    for (unsigned i = 0; i < 8; i++) {
+        sim_sleep(r.cluster, 100);
+        assert_int_equal(count_snapshots(&r.a), 0);
+        assert_int_equal(rig_call(&r.kv, named(creations[i % 2], 0, "nightly")), 0);
+        assert_int_equal(count_snapshots(&r.a), 1);
+        uint64_t top = top_in_snapshot(&r.a);
+        assert_int_equal(rig_call(&r.kv, named(KV_SNAPSHOT_DELETE, 0, "nightly")), 0);
+        assert_int_equal(rig_call(&r.a, named(KV_LOOKUP, SNAPSHOTS, "nightly")), -ENOENT);
+        assert_int_equal(rig_call(&r.a, named(KV_GETATTR, top, "")), -ESTALE);
+    }
+    rig_stop(&r);
+}
+
+static void a_delayed_reply_survives_its_leader(void **state)
+{
+    struct rig r;
+    start(&r, false, ROOMY, SHAPE(1));
+    assert_int_equal(count_snapshots(&r.a), 0);
+    rig_begin(&r.kv, named(KV_SNAPSHOT_CREATE, 0, "nightly"));
+    while (rig_call(&r.b, named(KV_LOOKUP, SNAPSHOTS, "nightly"))) continue;
+    sim_sleep(r.cluster, 10);
+    assert_true(r.kv.busy);
+    sim_server_stop(r.cluster, (unsigned)sim_leader(r.cluster));
+    assert_int_equal(rig_finish(&r.kv), 0);
+    assert_int_equal(count_snapshots(&r.a), 1);
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +441,10 @@ int main(void)
         cmocka_unit_test(a_second_scan_finds_what_fits),
         cmocka_unit_test(a_walk_leases_only_what_it_uses),
         cmocka_unit_test(a_snapshot_needs_few_waits_and_no_commits),
+        cmocka_unit_test(a_change_of_the_snapshots_is_visible_when_it_returns),
+        cmocka_unit_test(a_delayed_reply_survives_its_leader),
+        cmocka_unit_test(surplus_entries_go_in_steps),
+        cmocka_unit_test(no_page_outlives_its_epoch),
         cmocka_unit_test(the_nodes_bound_the_leases_of_all_mounts),
         cmocka_unit_test(a_guess_recalls_no_writer),
         cmocka_unit_test(a_change_costs_a_reader_one_page),
