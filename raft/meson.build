@@ -66,6 +66,7 @@ raft_sources = files(
   'log/store_space.c',
   'node/checkpoint_send.c',
   'node/checkpoint_write.c',
+  'node/history.c',
   'node/node.c',
   'node/node_data.c',
   'node/node_digest.c',

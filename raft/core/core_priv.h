@@ -210,6 +210,7 @@ void raft__on_probe(struct raft *r, const struct raft_msg *m);
 void raft__on_probe_resp(struct raft *r, const struct raft_msg *m);
 
 /* follow.c */
+void raft__compare_snapshot(struct raft *r, const struct raft_msg *m);
 bool raft__follow(struct raft *r, const struct raft_msg *m); /* m is of the rightful leader: follow it */
 void raft__on_append(struct raft *r, const struct raft_msg *m);
 void raft__flush_ack(struct raft *r);

@@ -134,6 +134,12 @@ static void compare_histories(struct raft *r, const struct raft_msg *m, bool mee
     }
 }
 
+/* A snapshot names its last entry as an APPEND names the previous one. */
+void raft__compare_snapshot(struct raft *r, const struct raft_msg *m)
+{
+    if (!previous_matches(r, m)) compare_histories(r, m, false);
+}
+
 /* No leader by the rules lacks what is committed: a majority has lost it. They may be in the same terms again, so that their
  * entries look like those here and are others: this node keeps what it has, and takes no part any more. (After an install an
  * APPEND from before may still come.) */

@@ -39,6 +39,7 @@ void raft__on_snapshot(struct raft *r, const struct raft_msg *m)
         raft__drop(r, m, "an invalid snapshot");
         return;
     }
+    raft__compare_snapshot(r, m);
     if (!raft__follow(r, m)) return;
     if (m->index > r->commit) {
         if (!r->installing) r->up->flags |= RAFT_UP_SNAPSHOT_CHUNK;

@@ -264,6 +264,7 @@ static void apply_one(struct node *n, const struct log_entry *e)
     }
     n->applied = e->index;
     n->applied_term = e->term;
+    history_add(&n->history, e->index, e->term);
     n->since_ckpt += data.n + 64;
     if (n->role == RAFT_LEADER && e->index >= n->inflight_first)
         n->inflight_bytes -= min_u64(n->inflight_bytes, data.n);
@@ -490,7 +491,7 @@ static int restore_block(void *arg, struct slice block)
     n->ckpt_size += block.n;
     if (first) {
         struct raft_members ms;
-        int ours = node__members_from_block(block, &ms, &n->cluster_id);
+        int ours = node__members_from_block(block, &ms, &n->cluster_id, &n->history);
         if (ours < 0) return ours;
         if (ours && ms.n) n->members_applied = ms;
         if (ours) return 0;

@@ -17,6 +17,7 @@
 
 #define BLOCK_MAGIC   0x4d534651u /* "QFSM" */
 #define BLOCK_VERSION 1u
+#define BLOCK_VERSION_HISTORY 2u
 
 /* ---- addresses ------------------------------------------------------------------------------------------- */
 
@@ -146,19 +147,23 @@ void node__members_applied(struct node *n, uint64_t index, struct slice data)
 
 void node__members_block(const struct node *n, struct buf *block)
 {
+    bool has_history = log_level(n->log) >= LEVEL_0_5;
     put_u32(block, BLOCK_MAGIC);
-    put_u32(block, BLOCK_VERSION);
+    put_u32(block, has_history ? BLOCK_VERSION_HISTORY : BLOCK_VERSION);
+    if (has_history) history_encode(&n->history, block);
     put_u64(block, n->members_applied.index);
     raft_members_encode(&n->members_applied, n->cluster_id, block);
 }
 
 /* 1: it is ours, 0: the state machine's, or QE_CORRUPT, QE_VERSION. */
-int node__members_from_block(struct slice block, struct raft_members *out, uint64_t *cluster)
+int node__members_from_block(struct slice block, struct raft_members *out, uint64_t *cluster, struct history *history)
 {
     struct reader r = reader_of(block);
     *out = (struct raft_members){0};
     if (get_u32(&r) != BLOCK_MAGIC || r.bad) return 0;
-    if (get_u32(&r) != BLOCK_VERSION) return QE_VERSION;
+    uint32_t version = get_u32(&r);
+    if (version != BLOCK_VERSION && version != BLOCK_VERSION_HISTORY) return QE_VERSION;
+    if (version == BLOCK_VERSION_HISTORY) history_decode(&r, history);
     uint64_t index = get_u64(&r);
     if (r.bad || raft_members_decode(slice_of(r.p, reader_left(&r)), cluster, out)) return QE_CORRUPT;
     out->index = index;
@@ -176,7 +181,7 @@ static int pass_state_block(void *arg, struct slice block)
     struct state_blocks *s = arg;
     struct raft_members ms;
     uint64_t cluster;
-    int ours = s->begun ? 0 : node__members_from_block(block, &ms, &cluster);
+    int ours = s->begun ? 0 : node__members_from_block(block, &ms, &cluster, &(struct history){0});
     s->begun = true;
     return ours < 0 ? ours : ours ? 0 : s->each(s->arg, block);
 }
@@ -195,7 +200,7 @@ struct stored_members {
 static int take_first_block(void *arg, struct slice block)
 {
     struct stored_members *s = arg;
-    int ours = s->begun ? 0 : node__members_from_block(block, s->members, s->cluster);
+    int ours = s->begun ? 0 : node__members_from_block(block, s->members, s->cluster, &(struct history){0});
     s->begun = true;
     return ours < 0 ? ours : 0;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "raft/data/data.h"
+#include "raft/node/history.h"
 #include "raft/node/node_links.h"
 #include "raft/node/relay.h"
 #include "raft/node/thrift.h"
@@ -105,6 +106,7 @@ struct snap_in {
     bool defers;
     bool told_silent;                   /* the log says so */
     struct raft_members members;        /* n 0: it tells none */
+    struct history history;
 };
 
 struct node {
@@ -134,6 +136,7 @@ struct node {
     uint64_t term, leader;
     bool role_told;
     uint64_t commit, applied, applied_term;
+    struct history history;
     bool fetching_apply;
     bool apply_again;                   /* the last fetch failed */
     struct log_fetch apply_fetch;
@@ -232,7 +235,7 @@ struct blob *node__members_entry(const struct raft_members *ms, uint64_t cluster
 void node__members_append(struct node *n, const struct raft_update *up);
 void node__members_applied(struct node *n, uint64_t index, struct slice data);
 void node__members_block(const struct node *n, struct buf *block);
-int node__members_from_block(struct slice block, struct raft_members *out, uint64_t *cluster);
+int node__members_from_block(struct slice block, struct raft_members *out, uint64_t *cluster, struct history *history);
 uint32_t node__members_recovered(struct node *n, uint64_t checkpoint, struct raft_members out[3]);
 void node__name_cluster(struct node *n);
 void node__adopt_name(struct node *n, uint64_t cluster); /* if it has none */

@@ -334,7 +334,7 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
         err = 0;
     }
     uint64_t cluster;
-    int ours = block == 0 ? node__members_from_block(bytes, &in->members, &cluster) : 0;
+    int ours = block == 0 ? node__members_from_block(bytes, &in->members, &cluster, &in->history) : 0;
     if (!err && ours < 0) err = ours;
     if (!err && !ours) err = n->sm.restore_block(n->sm.arg, bytes);
     if (err) {
@@ -372,6 +372,23 @@ static bool have_durably(const struct node *n, uint64_t index)
     return index <= st.commit && index <= st.persisted;
 }
 
+/* Shows the core the part of the leader's snapshot that ends at this node's commit index, unless it is known to match.
+ * If its term differs, the core reports a fork and refuses the whole snapshot. */
+static void compare_history(struct node *n, struct raft_msg prefix, struct slice first_block)
+{
+    struct history theirs = {0};
+    struct raft_members members;
+    struct raft_status status;
+    uint64_t cluster;
+    raft_status(n->core, &status);
+    if (n->dead || status.commit >= prefix.index) return;
+    if (node__members_from_block(first_block, &members, &cluster, &theirs) != 1) return;
+    prefix.index = status.commit;
+    prefix.log_term = history_term_at(&theirs, prefix.index);
+    if (!prefix.log_term || (prefix.index == n->applied && prefix.log_term == n->applied_term)) return;
+    node__step(n, &(struct raft_event){.kind = RAFT_EV_MSG, .now = clock_now(n->clock), .msg = &prefix});
+}
+
 void node__snap_frame(struct node *n, struct peer *p, struct slice payload)
 {
     struct raft_msg m;
@@ -389,6 +406,7 @@ void node__snap_frame(struct node *n, struct peer *p, struct slice payload)
         conn_close(p->in);
         return;
     }
+    if (block == 0) compare_history(n, m, bytes);
     struct raft_event ev = {.kind = RAFT_EV_MSG, .now = clock_now(n->clock), .msg = &m};
     struct raft_update up;
     if (n->dead) return;
@@ -460,6 +478,7 @@ static void install_done(void *arg, int err)
     if (in.members.n) n->members_applied = in.members;
     n->applied = in.index;
     n->applied_term = in.term;
+    n->history = in.history;
     n->commit = max_u64(n->commit, in.index);
     n->ckpt_index = in.index;
     n->ckpt_size = in.bytes;

@@ -1101,15 +1101,13 @@ static void must_be_own(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     free(p);
 }
 
-/* Two of three get older copies of their directories back and write other entries where the third has what they have lost. Damage
- * on their disks is not mended from the third, nor that on its disk from them: the same places have other bytes there. */
-static void other_history(uint64_t seed)
+/* Reverts two of three servers to older directories. The first server has writes that they lack, and stays off. */
+static struct sim_cluster *fork_history(uint64_t seed)
 {
     struct sim_options o = scene_short_log(seed, "other history", 3, 3);
     struct sim_disk *old[3];
     o.unwatched = true;
     struct sim_cluster *c = sim_cluster_new(&o);
-    struct sim_server *third = &c->servers[0];
     sim_start_all(c);
     put_some(c, 1, 'a');
     sim_sleep(c, 1000);
@@ -1125,6 +1123,40 @@ static void other_history(uint64_t seed)
         c->servers[i].gate.disk = sim_disk_door(old[i]);
         sim_server_start(c, i);
     }
+    return c;
+}
+
+/* The leader has trimmed the entries at which the histories differ, and has restarted since. */
+static void forked_checkpoint(uint64_t seed)
+{
+    struct sim_cluster *c = fork_history(seed);
+    struct sim_server *forked = &c->servers[0];
+    for (unsigned round = 0; round < 5; round++) {
+        put_some(c, round < 3 ? 1 : 60, 'c');
+        for (unsigned i = 1; i < 3; i++) sim_server_end(c, i, SIM_KILLED);
+        for (unsigned i = 1; i < 3; i++) sim_server_start(c, i);
+    }
+    put_some(c, 1, 'c');
+    for (unsigned start = 0; start < 2; start++) {
+        sim_server_start(c, 0);
+        assert_true(log_first(c->servers[sim_leader(c)].node->log) > log_last(forked->node->log) + 1);
+        if (!sim_wait(c, is_forsaken, forked, 10000)) sim_fail(c, "the fork is not reported");
+        put_some(c, 30, 'd');
+        sim_sleep(c, 10000);
+        struct fs fs = {.map = kv_server_map(forked->kv)};
+        fs_all_ranges(&fs, must_be_own, &(struct wanted){.s = forked, .bytes = (const uint8_t *)"b"});
+        assert_int_equal(forked->node->snapshots_installed, 0);
+        sim_server_end(c, 0, SIM_KILLED);
+    }
+    sim_cluster_free(c);
+}
+
+/* Two of three get older copies of their directories back and write other entries where the third has what they have lost. Damage
+ * on their disks is not mended from the third, nor that on its disk from them: the same places have other bytes there. */
+static void other_history(uint64_t seed)
+{
+    struct sim_cluster *c = fork_history(seed);
+    struct sim_server *third = &c->servers[0];
     put_some(c, 30, 'c');
     sim_server_start(c, 0);
     if (!sim_wait(c, is_forsaken, third, 10000)) sim_fail(c, "the third follows those who have lost what it has");
@@ -1199,6 +1231,7 @@ static void last_write_lost(uint64_t seed)
 }
 
 static void test_last_write_lost(void **state) { sim_seeds(1, 12, last_write_lost); }
+static void test_forked_checkpoint(void **state) { sim_seeds(1, 6, forked_checkpoint); }
 static void test_other_history(void **state) { sim_seeds(1, 6, other_history); }
 static void test_scattered(void **state) { sim_seeds(1, 12, scattered); }
 static void test_not_yet_known(void **state) { sim_seeds(1, 6, not_yet_known); }
@@ -1234,6 +1267,7 @@ int main(void)
         cmocka_unit_test(test_full_then_not),
         cmocka_unit_test(test_replaced),
         cmocka_unit_test(test_other_history),
+        cmocka_unit_test(test_forked_checkpoint),
         cmocka_unit_test(test_scattered),
         cmocka_unit_test(test_not_yet_known),
         cmocka_unit_test(test_nowhere),
