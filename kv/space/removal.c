@@ -41,14 +41,18 @@ static bool shares_with_absent(const struct evidence *e)
     return false;
 }
 
+static enum kv_stuck shortage_after(const struct evidence *e, unsigned copies)
+{
+    if (e->takers < copies) return KV_STUCK_MEMBERS;
+    return e->after.excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
+}
+
 static enum kv_stuck obstacle_to(const struct evidence *e, unsigned copies)
 {
     bool lacks_disk = e->in.census.budget.degraded & e->leaver;
     if (lacks_disk && e->member->last_copy_bytes && e->status->bytes_by_copies[0]) return KV_STUCK_SOURCE;
     if (shares_with_absent(e)) return KV_STUCK_MEMBERS;
-    if (!relied_on(e, copies)) return KV_STUCK_NOT;
-    if (e->takers < copies) return KV_STUCK_MEMBERS;
-    return e->after.excess_bytes ? KV_STUCK_SPACE : KV_STUCK_NOT;
+    return relied_on(e, copies) ? shortage_after(e, copies) : KV_STUCK_NOT;
 }
 
 static struct removal verdict(uint64_t bytes, enum kv_stuck obstacle)
@@ -76,10 +80,24 @@ static bool awaits_report(const struct evidence *e)
     return false;
 }
 
+/* The leader's obstacle may concern only the copy that the leaving member should have. */
+static bool repair_advances(const struct evidence *e)
+{
+    enum kv_stuck stuck = e->status->stuck;
+    if (stuck < KV_STUCK_SOURCE && !shortage_after(e, e->after.copies)) stuck = KV_STUCK_NOT;
+    return (e->status->moving_bytes && !stuck) || awaits_report(e);
+}
+
+/* A storage member with working disks has kept, or could take, the copies that the others have no place for. */
+static bool is_needed_for_repair(const struct evidence *e)
+{
+    return e->status->stuck && !e->member->witness && !(e->in.census.budget.degraded & e->leaver);
+}
+
 static uint64_t under_repair(const struct evidence *e)
 {
     uint64_t bytes = 0;
-    if ((!e->status->moving_bytes || e->status->stuck) && !awaits_report(e)) return 0;
+    if (!repair_advances(e) && !is_needed_for_repair(e)) return 0;
     for (plan_set set = 0; set <= e->in.census.budget.all; set++)
         if (plan_count(set & e->others) < e->after.copies) bytes += e->in.census.settled[set];
     return bytes;
@@ -93,7 +111,9 @@ static struct removal judge_bands(const struct evidence *e)
     if (e->is_estimated) return verdict(held, KV_STUCK_NOT);
     if (out_of_reach(e)) return verdict(max_u64(held, out_of_reach(e)), KV_STUCK_SOURCE);
     uint64_t lacking = max_u64(relied_on(e, e->after.copies), under_repair(e));
-    return verdict(max_u64(held, lacking), obstacle_to(e, e->after.copies));
+    enum kv_stuck obstacle = obstacle_to(e, e->after.copies);
+    if (!obstacle && lacking && !repair_advances(e)) obstacle = shortage_after(e, e->after.copies);
+    return verdict(max_u64(held, lacking), obstacle);
 }
 
 /* Every member keeps everything, and one that is down catches up by itself. If a single copy is to remain, the drain

@@ -345,6 +345,14 @@ static void test_a_removal_waits_for_confirmed_copies(void **state)
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_DONE);
     s.moving_bytes = c.settled[FIRST] = MIB; /* Node 3 may have a copy that is not counted. */
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
+    s.stuck = KV_STUCK_SPACE;
+    c.budget.members[2].degraded = true; /* Only node 3 itself lacks the space. */
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
+    c.budget.members[2].degraded = false;
+    c.budget.members[1].capacity = 2 * MIB;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+    c.budget.members[1].capacity = 9 * MIB;
+    s.stuck = KV_STUCK_NOT;
     s.moving_bytes = c.settled[FIRST] = 0;
     c.fresh[FIRST | THIRD] = 2 * MIB;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_MOVE);
