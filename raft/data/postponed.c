@@ -1,7 +1,7 @@
 /* postponed.c - see postponed.h. */
 #include "raft/data/data_priv.h"
 
-#define RANGES_MAX 1024u /* Further ones are left to the next scrub. */
+#define RANGES_MAX 1024u /* Further ones are left to a scrub, which starts when these are repaired. */
 
 static void wait_longer(struct node_data *nd)
 {
@@ -15,6 +15,8 @@ static void repeat(struct timer *timer)
     struct ranges *ranges = &nd->postponed.ranges;
     bool idle = repair_idle(nd->queue, REPAIR_COMPACTION);
     if (data__view(nd).stopped || (idle && !ranges->n)) {
+        if (nd->postponed.overflowed) data_scrub(nd, 0);
+        nd->postponed.overflowed = false;
         nd->postponed.backoff_ns = 0;
         return;
     }
@@ -26,13 +28,19 @@ static void repeat(struct timer *timer)
     wait_longer(nd);
 }
 
+static bool has_keepers(const struct node_data *nd, uint64_t index)
+{
+    struct band b;
+    return data__band_at(nd, index, &b) && b.keepers.n;
+}
+
 void data__repair_failed(struct node_data *nd, const struct repair_result *result)
 {
     struct postponed *p = &nd->postponed;
     struct node_range range = result->part.range;
     data__holding_corrupt(nd, range);
-    if (result->outcome == REPAIR_LOST || !result->part.corrupt || data__band_at(nd, range.index, &(struct band){0}))
-        return;
+    if (result->outcome == REPAIR_LOST || !result->part.corrupt || has_keepers(nd, range.index)) return;
+    p->overflowed |= p->ranges.n == RANGES_MAX;
     if (p->ranges.n < RANGES_MAX && !data_ranges_cover(&p->ranges, range))
         data_ranges_push(&p->ranges, range.index, range.off, range.n);
     if (p->backoff_ns) return;

@@ -1,7 +1,8 @@
 /* postponed.h - repeats the repairs that have failed for lack of space or of a member.
  *
- * In a band, that is part of the node's duty (holding.h). Outside any band there is no confirmation to retract, so the
- * ranges wait here, and the node does not report itself complete meanwhile. */
+ * In a band that has settled, that is part of the node's duty (holding.h). Any other data counts without a
+ * confirmation, so the ranges wait here, and the node does not report itself complete meanwhile. After a restart, a
+ * scrub finds them again. */
 #ifndef QFS_RAFT_DATA_POSTPONED_H
 #define QFS_RAFT_DATA_POSTPONED_H
 
@@ -10,6 +11,7 @@
 struct postponed {
     struct timer timer;
     struct ranges ranges;
+    bool overflowed;
     uint64_t backoff_ns; /* 0 while nothing waits or is being repeated */
 };
 

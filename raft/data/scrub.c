@@ -429,6 +429,8 @@ void data__scrub_init(struct node_data *nd)
     s->renewal.needed = s->record->current.repaired > 0;
     if (!s->record->since) s->record->since = wall_seconds(nd); /* the next election or entry saves it */
     if (nd->cfg->scrub.interval_s == NODE_SCRUB_OFF) s->record->end = 0;
+    /* The record does not say which ranges are damaged, and they count as copies until they are found again. */
+    s->requested = due(nd) && !s->record->end && s->record->last.unrepaired;
     step_in(nd, START_NS);
 }
 

@@ -225,6 +225,19 @@ static void test_unreachable_peers_are_no_loss(void **state)
     expect_intact_after_restart(s);
 }
 
+static void test_failed_repair_survives_a_restart(void **state)
+{
+    struct sim_server *s = after_leader(*state, 1);
+    corrupt_value(s);
+    sim_isolate(*state, s->at, true);
+    assert_true(scrub(s).unrepaired > 0);
+    sim_sleep(*state, 1000);
+    restart(s);
+    sim_isolate(*state, s->at, false);
+    sim_sleep(*state, 40000);
+    expect_intact_after_restart(s);
+}
+
 static void test_repair_without_space_does_not_count(void **state)
 {
     struct sim_server *s = after_leader(*state, 1);
@@ -351,6 +364,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_loss_is_reported_until_the_file_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lost_data_is_requested_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreachable_peers_are_no_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_failed_repair_survives_a_restart, setup, teardown),
         cmocka_unit_test_setup_teardown(test_repair_without_space_does_not_count, setup, teardown),
         cmocka_unit_test_setup_teardown(test_weekly_schedule_survives_daily_restarts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_wrong_clock_does_not_postpone_the_schedule, setup, teardown),
