@@ -2,6 +2,7 @@
 #include "kv/server/claims.h"
 
 #include "kv/server/server.h"
+#include "kv/space/place.h"
 
 /* A member whose disk was emptied can retract its confirmation only when it has the band's row again. */
 static bool rests_on_lost_disk(const struct kv_server *s, const struct raft_status *raft, uint64_t last)
@@ -21,6 +22,7 @@ void kv__claims_propose(void *server, uint64_t member, struct slice claims)
     struct node_status status;
     node_status(s->node, &status);
     for (struct reader r = reader_of(claims); news.n < KV_PAGE_MAX && band_claim_next(&r, &claim);) {
+        if (!claim.generation) kv__place_offered(s->place, member, claim.last);
         if (!kv__band_claim_has_effect(s->store, member, &claim)) continue;
         if (claim.holding == BAND_LACKING || !rests_on_lost_disk(s, &status.raft, claim.last))
             band_claim_encode(&claim, &news);

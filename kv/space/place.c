@@ -249,6 +249,11 @@ void kv__place_band_changed(struct kv__place *pl, uint64_t last)
     wake(pl);
 }
 
+void kv__place_offered(struct kv__place *pl, uint64_t member, uint64_t last)
+{
+    place_view_offered(&pl->view, member, last);
+}
+
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 {
     pl->added_bytes += bytes;

@@ -29,6 +29,8 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
         p->band_total += b->bytes;
         if (b->proven && b->bytes && b->copies & p->budget.reachable) p->fetching |= b->holders & ~b->copies;
+        if (b->proven && b->copies && !(b->copies & p->budget.reachable))
+            plan_for_each(m, b->holders & ~b->copies) p->stranded[m] += b->bytes;
         if (b->proven)
             plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
         else
@@ -132,12 +134,12 @@ static plan_set best_taker(const struct plan *p, plan_set members, uint64_t byte
     return emptiest(p, prefer(members, indispensable(p, bytes)), bytes);
 }
 
-/* Returns the members that may be sent another band. */
+/* Returns the members that may be sent another band. One that may never arrive does not delay the others. */
 static plan_set with_window(const struct plan *p, plan_set members, unsigned divisor)
 {
     uint64_t window = max_u64(WINDOW_BANDS * p->budget.band_bytes, WINDOW_SEGMENTS * p->in->segment_bytes) / divisor;
     plan_set result = 0;
-    plan_for_each(m, members & ~p->budget.stalled) result |= p->incoming[m] < window ? plan_one(m) : 0;
+    plan_for_each(m, members & ~p->budget.stalled) result |= p->incoming[m] - p->stranded[m] < window ? plan_one(m) : 0;
     return result;
 }
 
@@ -302,13 +304,14 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     if (plan_count(holders) >= p->budget.k) return holders;
     if (!(copies & p->budget.reachable) && (copies || !b->proven)) {
         note_stuck(p, leaving, KV_STUCK_SOURCE);
-        return holders;
+        if (!(b->offered & p->budget.reachable)) return holders;
     }
     unsigned needed = p->budget.k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
     if (possible && copies) p->advancing |= leaving;
     if (possible < needed) note_stuck(p, leaving, lack_of_holders(p, b, members, needed));
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
-    for (; possible && open & ~holders; possible--) holders |= best_taker(p, prefer(open & ~holders, copies), b->bytes);
+    for (; possible && open & ~holders; possible--)
+        holders |= best_taker(p, prefer(open & ~holders, copies | b->offered), b->bytes);
     p->waiting_bytes += possible * b->bytes;
     return holders;
 }

@@ -21,6 +21,7 @@ struct plan_band {
     plan_set holders, confirmed, keepers;
     plan_set copies;  /* see band_copies() */
     plan_set excused; /* those of them that lack ranges of which they found no copy */
+    plan_set offered; /* members with an uncounted copy, which may be partial */
     bool proven;      /* Some generation has settled. Until then, every member keeps the band. */
     bool settled;
     bool departed; /* It has a holder that is no longer a member. */
@@ -53,6 +54,7 @@ struct plan {
     const struct plan_input *in;
     struct budget budget;
     uint64_t incoming[RAFT_PEERS_MAX]; /* the bands that it has been assigned and still has to fetch */
+    uint64_t stranded[RAFT_PEERS_MAX]; /* the part of that whose counted copies are all out of reach */
     uint64_t band_total;               /* the live bytes of all bands */
     plan_set fetching;                 /* members that have a band to fetch of which a copy is reachable */
 

@@ -135,9 +135,21 @@ static int compare_last(const void *last, const void *band)
     return (a > b) - (a < b);
 }
 
+static struct plan_band *find_band(const struct place_view *v, uint64_t last)
+{
+    return v->bands ? bsearch(&last, v->bands, v->input.nbands, sizeof *v->bands, compare_last) : NULL;
+}
+
+void place_view_offered(struct place_view *v, uint64_t member, uint64_t last)
+{
+    struct plan_band *b = find_band(v, last);
+    int m = place_view_find(v, member);
+    if (b && m >= 0) b->offered |= plan_one((unsigned)m);
+}
+
 void place_view_band_changed(struct place_view *v, uint64_t last)
 {
-    struct plan_band *b = v->bands ? bsearch(&last, v->bands, v->input.nbands, sizeof *b, compare_last) : NULL;
+    struct plan_band *b = find_band(v, last);
     if (b) b->stale = true;
 }
 

@@ -34,6 +34,7 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env);
 void place_view_update(struct place_view *v, const struct kv__place_env *env);
 void place_view_tick(struct place_view *v);
 void place_view_band_changed(struct place_view *v, uint64_t last);
+void place_view_offered(struct place_view *v, uint64_t member, uint64_t last);
 void place_view_forget_bands(struct place_view *v);
 /* Returns the member's position, or -1. */
 int place_view_find(const struct place_view *v, uint64_t id);

@@ -102,7 +102,7 @@ static bool must_verify(const struct node_data *nd, const struct band *b)
     if (recorded != BAND_LACKING) return recorded == BAND_EXCUSED;
     if (b->holders.n == 1 && b->holders.ids[0] == nd->cfg->id) return true;
     if (b->keepers.n && !band_has(&b->keepers, nd->cfg->id)) return true;
-    return scrub->last.unrepaired || scrub->current.unrepaired;
+    return scrub->last.unrepaired || scrub->current.unrepaired || nd->postponed.backoff_ns;
 }
 
 /* Brings the band's duty up to date, or creates it. The band may have absorbed its neighbours. */
@@ -372,7 +372,7 @@ void data_claims_void(struct node_data *nd, uint64_t member)
     buf_free(&claims);
 }
 
-static void send_claims(struct node_data *nd, struct slice claims)
+void data__send_claims(struct node_data *nd, struct slice claims)
 {
     struct data_peer leader = data__peer(nd, data__view(nd).leader);
     if (data__view(nd).leads)
@@ -409,7 +409,7 @@ static uint64_t claim_step(struct node_data *nd)
             list_push_back(&h->claims, l);
         }
     }
-    if (out.n) send_claims(nd, buf_slice(&out));
+    if (out.n) data__send_claims(nd, buf_slice(&out));
     buf_free(&out);
     return next;
 }

@@ -89,6 +89,7 @@ struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due
 bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t serial); /* The pass is still of use. */
 void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes);
 void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result);
+void data__send_claims(struct node_data *nd, struct slice claims); /* to the leader */
 bool data__holding_disowns(struct node_data *nd, bool lags);
 
 #endif

@@ -6,6 +6,7 @@
 #define STEP_GAP_NS  (2 * NS_PER_MS)
 #define POLL_NS      (100 * NS_PER_MS)
 #define REVIEW_NS    (1 * NS_PER_S)
+#define OFFER_BANDS  256u /* examined per second */
 #define SPANS_MAX    4096u
 
 static struct index_span *top(const struct surplus *s)
@@ -124,6 +125,30 @@ void data_set_standing(struct node_data *nd, enum raft_standing standing)
     nd->surplus.fenced = standing != RAFT_VOTER;
 }
 
+static bool is_out_of_reach(const struct node_data *nd, const struct band *b)
+{
+    const struct band_members copies = band_copies(b);
+    for (uint32_t i = 0; i < copies.n; i++)
+        if (nd->host.report(nd->host.arg, copies.ids[i])) return false;
+    return b->keepers.n && copies.n;
+}
+
+static void offer_copies(struct node_data *nd)
+{
+    struct surplus *s = &nd->surplus;
+    struct buf offers = {0};
+    struct band b;
+    if (!s->current || data__view(nd).stopped || data__view(nd).receiving || log_level(nd->log) < LEVEL_0_5) return;
+    if (!data__band_from(nd, s->offered + 1, &b)) s->offered = 0;
+    for (uint32_t i = 0; i < OFFER_BANDS && data__band_from(nd, s->offered + 1, &b); i++) {
+        s->offered = b.last;
+        if (is_out_of_reach(nd, &b) && log_stores_some(nd->log, b.first, b.last))
+            band_claim_encode(&(struct band_claim){.last = b.last}, &offers);
+    }
+    if (offers.n) data__send_claims(nd, buf_slice(&offers));
+    buf_free(&offers);
+}
+
 /* The state machine calls this once a second. */
 void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
 {
@@ -132,6 +157,7 @@ void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
     s->min = min;
     s->current = data__view(nd).leader && s->horizon && data__view(nd).applied >= s->horizon;
     s->horizon = data__view(nd).leader ? raft_known_commit(nd->core) : 0;
+    offer_copies(nd);
 }
 
 void data__surplus_init(struct node_data *nd)

@@ -4,6 +4,9 @@
  * only while the target number of holders are reachable and complete. A node that is short of space gives up its copy
  * as soon as the minimum number are reachable. Any other copy is kept, serves reads, and is reviewed again.
  *
+ * The rows do not record such a copy. While no counted copy of its band is reachable, the node *offers* it to the
+ * leader, which then assigns new holders. An offer is a claim of generation 0, so it never changes a row.
+ *
  * Entries that followers may still need whole stay until the log is trimmed. */
 #ifndef QFS_RAFT_DATA_SURPLUS_H
 #define QFS_RAFT_DATA_SURPLUS_H
@@ -23,6 +26,7 @@ struct surplus {
     bool current;     /* The node has reached it. Otherwise its rows and its target may be obsolete. */
     uint64_t floor;   /* The node has confirmed no assignment after this entry that it has not applied. */
     uint64_t trimmed; /* log_first() at the last review */
+    uint64_t offered; /* The search for copies to offer continues after this entry. */
     bool fenced;
     uint32_t target, min; /* see data_set_copies() */
 };

@@ -24,6 +24,19 @@ uint64_t log_drop(struct log *log, uint64_t first, uint64_t last, uint32_t *budg
     return first;
 }
 
+bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
+{
+    enum { ENTRIES_MAX = 256 };
+    struct place_at it;
+    for (unsigned i = 0; i < ENTRIES_MAX && raft__place_seek(&log->places, first, 0, &it); i++) {
+        const struct piece *p = raft__place_get(&log->places, &it);
+        if (!p || p->index > last) break;
+        if (p->seg != SEG_NONE && raft__place_live_of(&log->places, p->index)) return true;
+        first = p->index + 1;
+    }
+    return false;
+}
+
 bool log_commit_recorded(struct log *log, struct log_commit_record *record, uint64_t index)
 {
     if (log->meta.seq > record->after_seq) record->index = record->asked;

@@ -224,20 +224,12 @@ static bool has_healthy_majority(struct laws *w)
     return healthy > voters / 2;
 }
 
-/* The leader does not know of a surplus copy. It looks for one only when the holders have returned or been removed. */
-static bool can_be_repaired(struct laws *w, struct laws_file *f)
-{
-    bool known = !band_of(w, f).keepers.n || !resting_copies(w, f);
-    laws_each_machine(m, w) known |= laws_serves(m) && laws_is_counted(w, f, m);
-    return known && laws_intact_copies(w, f);
-}
-
 /* Returns a file that has an intact copy, but fewer copies than `wanted`. */
 static struct laws_file *find_short(struct laws *w, unsigned wanted)
 {
     laws_each_file(f, w)
     {
-        if (laws_excused_copies(w, f) < wanted && can_be_repaired(w, f)) return f;
+        if (laws_excused_copies(w, f) < wanted && laws_intact_copies(w, f)) return f;
     }
     return NULL;
 }

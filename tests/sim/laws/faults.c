@@ -318,3 +318,14 @@ void laws_end_faults(struct laws *w, uint64_t due)
         f->kind = NULL;
     }
 }
+
+bool laws_end_link_fault(struct laws *w, const struct laws_machine *m)
+{
+    for (struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++) {
+        if (!f->kind || f->kind->end != repair_network || f->machine != m) continue;
+        f->ends_at = 0;
+        laws_end_faults(w, 0);
+        return true;
+    }
+    return false;
+}

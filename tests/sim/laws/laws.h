@@ -174,7 +174,8 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 void laws_inject(struct laws *w);
 bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
 void laws_end_faults(struct laws *w, uint64_t due);
-const char *laws_unused_fault(bool failing_disk); /* one that no run has injected, or NULL */
+bool laws_end_link_fault(struct laws *w, const struct laws_machine *m); /* returns false if it has none */
+const char *laws_unused_fault(bool failing_disk);                       /* one that no run has injected, or NULL */
 
 /* ---- operator.c ---- */
 
@@ -189,7 +190,7 @@ void laws_recover(struct laws *w);
 
 /* ---- stories.c ---- */
 
-#define LAWS_STORIES 7u
+#define LAWS_STORIES 8u
 void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */

@@ -58,6 +58,24 @@ static void returning_member_keeps_the_last_copy(uint64_t seed)
     end(w);
 }
 
+/* Member 2 keeps its surplus copy, because member 1 is gone by the time that it learns of the move. */
+static void surplus_copy_is_a_source(uint64_t seed)
+{
+    struct laws *w = begin(seed, "00000", 5, MIB);
+    strike(w, 2, "is cut off");
+    set_copies(w, 1);
+    laws_sleep(w, 20000);
+    strike(w, 1, "is switched off");
+    set_copies(w, 2);
+    unsigned stranded = 0;
+    laws_each_file(f, w) stranded += !laws_intact_copies(w, f);
+    REQUIRE(w, stranded > 0);
+    w->faults[0].ends_at = 0;
+    laws_sleep(w, 90000);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= 2);
+    end(w);
+}
+
 static void smaller_disk_is_not_counted(uint64_t seed)
 {
     struct laws *w = begin(seed, "0000", 2, LAWS_WRITTEN_MAX);
@@ -119,7 +137,7 @@ void laws_tell_story(uint64_t seed)
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
         returning_member_keeps_the_last_copy, smaller_disk_is_not_counted,      scrub_covers_moving_data,
         corrupt_copy_is_read_elsewhere,       dead_store_is_repaired_elsewhere, member_without_its_store_is_a_witness,
-        repair_leaves_space_for_writes,
+        repair_leaves_space_for_writes,       surplus_copy_is_a_source,
     };
     stories[seed % LAWS_STORIES](seed);
 }

@@ -92,6 +92,14 @@ static bool is_faulty(const struct laws_machine *m)
     return m->member && m->server->node && (m->half_broken || m->server->lost);
 }
 
+/* A healthy member that is full limits the space. Returns whether writes still fail once this one has no fault. */
+static bool is_merely_full(struct laws *w, const struct laws_machine *m, uint32_t bytes)
+{
+    if (!m->small || !laws_end_link_fault(w, m) || is_faulty(m)) return false;
+    laws_sleep(w, ADAPT_MS);
+    return laws_write(w, bytes) == -ENOSPC;
+}
+
 void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 {
     laws_each_machine(m, w)
@@ -103,10 +111,11 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
         if (!is_faulty(m)) continue;
         sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
         laws_switch_off(w, m);
-        if (write_within(w, bytes, ADAPT_MS / 2) == 0)
+        bool helps = write_within(w, bytes, ADAPT_MS / 2) == 0;
+        laws_switch_on(w, m);
+        if (helps && !(err == -ENOSPC && is_merely_full(w, m, bytes)))
             laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err),
                         laws_id(m));
-        laws_switch_on(w, m);
     }
     w->in_trial = false;
 }
