@@ -9,7 +9,7 @@
 
 #include "tests/sim/laws/laws.h"
 
-enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 25, COVERING_SEEDS = 50 };
+enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50 };
 
 static void write_files(struct laws *w)
 {
@@ -84,6 +84,14 @@ static void test_failing_disks(void **state)
         sim_fail(NULL, "no server %s", laws_unused_fault(true));
 }
 
+/* These seeds have failed before, and lie outside the short sample. */
+static void test_earlier_failures(void **state)
+{
+    sim_seeds_of("test_failing_disks", 28, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 58, 1, run_with_failing_disks);
+    sim_seeds_of("test_laws", 182, 1, run);
+}
+
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
 
 static void test_laws(void **state)
@@ -96,7 +104,7 @@ static void test_laws(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws),
-                                       cmocka_unit_test(test_failing_disks)};
+                                       cmocka_unit_test(test_failing_disks), cmocka_unit_test(test_earlier_failures)};
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
