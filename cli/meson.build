@@ -1,6 +1,7 @@
 cli_sources = files(
   'admin/cert.c',
   'admin/copies.c',
+  'admin/disk.c',
   'admin/locks.c',
   'admin/member.c',
   'admin/notify.c',

@@ -7,10 +7,12 @@
 #include "daemon/member_file.h"
 #include "daemon/memory_watch.h"
 #include "daemon/node_process.h"
+#include "admin/client/store_request.h"
 #include "admin/client/stores.h"
 #include "admin/client/renewal.h"
 #include "io/authority.h"
 #include "kv/enroll.h"
+#include "raft/log/store_change.h"
 #include "admin/client/address.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
@@ -25,6 +27,7 @@ struct process {
     struct io_loop *loop;
     struct kv_server *server;
     struct renewal *renewal;
+    struct store_receiver stores; /* Its disk is set while the node serves. */
     struct trace trace;
     struct kv_status_call probes[RAFT_PEERS_MAX];
     struct timer address_check;
@@ -70,6 +73,7 @@ static void reload(void *arg)
 static void on_hangup(void *arg, int signum)
 {
     struct process *p = arg;
+    if (p->stores.disk) store_request_serve(&p->stores, p->args->data, node_log(kv_server_node(p->server)));
     reload(p);
     renewal_check(p->renewal);
 }
@@ -182,6 +186,7 @@ static void open_and_serve(struct process *p, struct buf *why)
         return;
     }
     stores_open(p->loop, disk, &p->config.node.log.stores);
+    p->stores = (struct store_receiver){.loop = p->loop, .disk = disk, .config = &p->config.node.log.stores};
     if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
         p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
     else
@@ -189,6 +194,7 @@ static void open_and_serve(struct process *p, struct buf *why)
     if (p->code && p->args->ca && address_is_missing(p->config.listen))
         fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
              p->config.listen);
+    p->stores.disk = NULL;
     io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
     stores_close(&p->config.node.log.stores, p->code);
     kv_server_free(p->server);

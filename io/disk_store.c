@@ -1,18 +1,36 @@
 /* disk_store.c - see disk_store.h. */
 #include "io/disk_store.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "io/disk_site.h"
 #include "io/io_priv.h"
+
+/* docs/FORMATS.md describes these files. */
+#define MARKER "store"
+#define LIST   "stores"
+
+static bool is_request(const char *name) { return strcmp(name, "new") == 0 || strcmp(name, "retire") == 0; }
+
+/* Returns 0 if the file does not exist. */
+static uint64_t modified_ns(const struct io__files *files, const char *name)
+{
+    struct stat st;
+    if (fstatat(io__files_dir(files), name, &st, AT_SYMLINK_NOFOLLOW) != 0) return 0;
+    return (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec;
+}
 
 struct io__store *io__store_new(const char *path, const struct io__files *data)
 {
     struct io__store *store = xcalloc(1, sizeof *store + strlen(path) + 1);
     memcpy(store->path, path, strlen(path) + 1);
     store->data_filesystem = io__filesystem_of(io__files_dir(data));
+    store->marked_ns = modified_ns(data, LIST);
     return store;
 }
 
@@ -28,6 +46,14 @@ void io__store_free(struct io__store *store)
     free(store);
 }
 
+static void find_device(struct io__store *store)
+{
+    struct stat st = {0};
+    fstat(io__files_dir(store->files), &st);
+    snprintf(store->device, sizeof store->device, "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
+    if (access(store->device, F_OK) != 0) store->device[0] = '\0';
+}
+
 /* The path is judged while the directory is open, so that probe() notices a mount or unmount in between. */
 static int open_store(struct io__store *store, bool create)
 {
@@ -35,6 +61,7 @@ static int open_store(struct io__store *store, bool create)
     int err = io__files_open_store(store->path, create, &store->files);
     if (err) return err;
     store->filesystem = io__filesystem_of(io__files_dir(store->files));
+    find_device(store);
     store->doubt = io__site_doubt(store->path, store->data_filesystem);
     return 0;
 }
@@ -60,6 +87,37 @@ static void add_file(void *list, const char *name, uint64_t size)
     buf_append(list, &file, sizeof file);
 }
 
+/* The marker of an idle store comes from the page cache, so that its disk can spin down. That still reveals a deleted
+ * marker, a filesystem that has shut down and a disk that was unplugged. */
+static int64_t read_marker(struct io__store *store, const struct disk_io *io)
+{
+    bool cached = atomic_exchange(&store->idle, true) && (!store->device[0] || access(store->device, F_OK) == 0);
+    int fd = cached ? openat(io__files_dir(store->files), MARKER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOATIME) : -1;
+    int64_t result = fd < 0 ? -1 : pread(fd, io->p, io->n, (off_t)io->off);
+    if (fd >= 0) close(fd);
+    if (result != io->n) result = io__files_run(store->files, io);
+    if (result != io->n) atomic_store(&store->idle, false);
+    return result;
+}
+
+static int64_t read_request(struct io__store *store, const struct disk_io *io)
+{
+    int64_t result = io__files_run(store->files, io);
+    uint64_t made_ns = result >= 0 || result == -EACCES ? modified_ns(store->files, io->name) : 0;
+    return made_ns && made_ns < store->marked_ns ? -ETIME : result;
+}
+
+static int64_t run_on_file(struct io__store *store, const struct disk_io *io)
+{
+    bool is_marker = strcmp(io->name, MARKER) == 0;
+    if (io->op == DISK_READ && is_marker) return read_marker(store, io);
+    if (io->op == DISK_READ && is_request(io->name)) return read_request(store, io);
+    int64_t result = io__files_run(store->files, io);
+    if (is_marker && result > 0) store->marked_ns = modified_ns(store->files, MARKER);
+    atomic_store(&store->idle, false);
+    return result;
+}
+
 int64_t io__store_run(struct io__store *store, const struct disk_io *io)
 {
     if (io->op == DISK_PROBE) return probe(store, io->durable, io->p);
@@ -68,5 +126,5 @@ int64_t io__store_run(struct io__store *store, const struct disk_io *io)
         return 0;
     }
     check(store->files);
-    return io->op == DISK_LIST ? io__files_list(store->files, add_file, io->p) : io__files_run(store->files, io);
+    return io->op == DISK_LIST ? io__files_list(store->files, add_file, io->p) : run_on_file(store, io);
 }

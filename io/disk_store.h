@@ -11,6 +11,9 @@ struct io__store {
     uint64_t data_filesystem;
     uint64_t filesystem; /* These two describe the open directory. */
     const char *doubt;
+    char device[48];    /* its directory in /sys, or "" */
+    uint64_t marked_ns; /* when a store was last taken into use here, at the latest */
+    atomic_bool idle;   /* The disk has returned the marker, and has had no work since. */
     char path[];
 };
 

@@ -47,12 +47,13 @@ struct status_host {
     const char *name;
 };
 
-/* disk.N STATE SIZE FREE USED PATH, followed by disk_note.N NOTE */
+/* disk.N STATE SIZE FREE USED PATH, followed by disk_note.N NOTE and disk_errors.N READ WRITE CHECKSUM */
 struct status_disk {
     unsigned number; /* 0 holds the data directory, and the others are stores */
     const char *state, *path;
     const char *note; /* the cause of a fault and the next step, or NULL */
     uint64_t size, free, used;
+    struct status_number read_errors, write_errors, checksum_errors;
     bool faulty;
 };
 

@@ -57,7 +57,8 @@ to correct *--address*, *--data* or *--http*.
 
 *--store* _DIR_
 	Also keep file data in this empty directory, on another disk. Give the option once for each disk.
-	Repeating the command adds stores, and restarts the node. The command refuses a directory whose disk
+	*join* also accepts a store of a replaced or removed member, and reuses its data. Repeating the command
+	adds stores, but unlike *disk add* it restarts the node. The command refuses a directory whose disk
 	seems not to be mounted; see *--store* of *node*.
 
 *--remove-store* _DIR_
@@ -301,6 +302,37 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--timeout* _TIME_
 	How long to wait for each member's reply. The default is 1500ms.
+
+*--json*
+	Print a JSON object.
+
+## disk
+
+The changes apply to the running node of a machine that *init* or *join* has set up. They print the space before
+and after, report their progress on standard error, and can be interrupted and repeated.
+
+*disk list*
+	Show the disks of all members, with their read, write and checksum errors since each node started.
+
+*disk add* _DIR_
+	Keep file data on the disk that is mounted at _DIR_, and make the node's user its owner. It must be empty,
+	or a store of this node or of a former member. This also cancels a removal, and retries a failed disk.
+
+*disk replace* _OLD_ [_NEW_]
+	Add _NEW_, remove _OLD_, and wait until the node has all its data. Without _NEW_, use the empty disk
+	that is now mounted at _OLD_.
+
+*disk remove* _DIR_
+	Move the data to the machine's other disks, and stop using _DIR_. This is refused if the data would not fit.
+
+*--dir* _DIR_
+	The directory that was given to *init* or *join*.
+
+*--dry-run*
+	Print the space before and after, and change nothing.
+
+*--force*
+	Give up a faulty disk that may have the only copy of some data, or start to empty one whose data may not fit.
 
 *--json*
 	Print a JSON object.

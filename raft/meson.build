@@ -58,6 +58,7 @@ raft_sources = files(
   'log/log_walk.c',
   'log/log_write.c',
   'log/store.c',
+  'log/store_change.c',
   'log/store_dir.c',
   'log/store_io.c',
   'log/store_list.c',

@@ -22,6 +22,7 @@ cluster_sources = files(
   'request.c',
   'revocation.c',
   'scope.c',
+  'store_request.c',
   'stores.c',
   'token_text.c',
   'util.c',

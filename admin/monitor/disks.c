@@ -5,7 +5,8 @@
 #include "admin/client/words.h"
 #include "admin/monitor/report.h"
 
-#define ROW "  %-9s %-9s %8s %8s %8s  %s\n"
+#define LIST_ROW "%-4s %-5s %-8s %7s %7s %7s %5s %5s %8s  %s\n"
+#define ROW      "  %-9s %-9s %8s %8s %8s  %s\n"
 
 void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx)
 {
@@ -37,13 +38,37 @@ void disks_print(FILE *to, const struct cluster_facts *f)
         if (n->is_member) disks_each(n, print_row, &table);
 }
 
+static void print_with_errors(void *to, const struct node_facts *n, const struct status_disk *disk)
+{
+    char node[32], size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX], used[SIZE_TEXT_MAX];
+    snprintf(node, sizeof node, "%" PRIu64, n->member.id);
+    fprintf(to, LIST_ROW, node, disk->number ? "store" : "data", disk->state, size_text(disk->size, size),
+            size_text(disk->free, available), size_text(disk->used, used), shown_number(disk->read_errors).text,
+            shown_number(disk->write_errors).text, shown_number(disk->checksum_errors).text, disk->path);
+    if (disk->note) fprintf(to, "     %s\n", disk->note);
+}
+
+void disks_print_list(FILE *to, const struct cluster_facts *f)
+{
+    fprintf(to, LIST_ROW, "node", "kind", "state", "size", "free", "used", "read", "write", "checksum", "path");
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member) continue;
+        if (!n->answered || n->stranger) fprintf(to, "%-4" PRIu64 " no answer\n", n->member.id);
+        disks_each(n, print_with_errors, to);
+    }
+}
+
+static json_t *count_json(struct status_number n) { return n.known ? json_integer((json_int_t)n.value) : json_null(); }
+
 static void add_json(void *list, const struct node_facts *n, const struct status_disk *disk)
 {
-    json_array_append_new(list,
-                          json_pack("{so ss sb sb sI sI sI so?}", "path", report_string(disk->path), "state",
-                                    disk->state, "store", disk->number != 0, "faulty", disk->faulty, "size_bytes",
-                                    (json_int_t)disk->size, "free_bytes", (json_int_t)disk->free, "used_bytes",
-                                    (json_int_t)disk->used, "note", disk->note ? report_string(disk->note) : NULL));
+    json_array_append_new(list, json_pack("{so ss sb sb sI sI sI so? so so so}", "path", report_string(disk->path),
+                                          "state", disk->state, "store", disk->number != 0, "faulty", disk->faulty,
+                                          "size_bytes", (json_int_t)disk->size, "free_bytes", (json_int_t)disk->free,
+                                          "used_bytes", (json_int_t)disk->used, "note",
+                                          disk->note ? report_string(disk->note) : NULL, "read_errors",
+                                          count_json(disk->read_errors), "write_errors", count_json(disk->write_errors),
+                                          "checksum_errors", count_json(disk->checksum_errors)));
 }
 
 json_t *disks_json(const struct node_facts *n)

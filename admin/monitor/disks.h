@@ -12,6 +12,8 @@ void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx);
 
 /* Prints a table of the disks of all members, and the notes about them. */
 void disks_print(FILE *to, const struct cluster_facts *f);
+/* Prints the same with the numbers of errors. */
+void disks_print_list(FILE *to, const struct cluster_facts *f);
 /* Returns a new array with an object for each disk. */
 json_t *disks_json(const struct node_facts *n);
 /* Appends a sentence to `problems` for each faulty disk. */

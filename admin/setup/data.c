@@ -2,6 +2,7 @@
 #include "admin/setup/data.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -32,12 +33,20 @@ static bool is_content(const char *name)
            strcmp(name, STORE_CONSENT) != 0;
 }
 
+/* Returns true for an empty file that the operator has created for the node. */
+static bool is_request(int dir, const char *name)
+{
+    struct stat st;
+    return strcmp(name, LOG_STORE_NEW) == 0 && fstatat(dir, name, &st, 0) == 0 && S_ISREG(st.st_mode) && !st.st_size;
+}
+
 bool data_is_empty(const char *dir)
 {
     DIR *entries = opendir(dir);
     if (!entries) return errno == ENOENT;
     bool empty = true;
-    for (const struct dirent *e; empty && (e = readdir(entries));) empty = !is_content(e->d_name);
+    for (const struct dirent *e; empty && (e = readdir(entries));)
+        empty = !is_content(e->d_name) || is_request(dirfd(entries), e->d_name);
     closedir(entries);
     return empty;
 }
@@ -181,16 +190,50 @@ static int divide(const char *dir, const char *marker)
     return err ? err : file_sync_directory(dir);
 }
 
+void data_descend(char dir[PATH_MAX])
+{
+    size_t length = strlen(dir);
+    if (is_divided(dir)) snprintf(dir + length, PATH_MAX - length, "/" INNER);
+}
+
 int data_make_empty(char dir[PATH_MAX])
 {
     const char *marker = marker_of(dir);
     int err = marker ? data_rename_aside(dir) : 0;
     if (err == -EBUSY || err == -EXDEV || err == -EACCES) err = divide(dir, marker);
     if (!err && is_divided(dir)) {
-        size_t length = strlen(dir);
-        snprintf(dir + length, PATH_MAX - length, "/" INNER);
+        data_descend(dir);
         if (marker_of(dir)) err = data_rename_aside(dir);
     }
     if (err) return fail(EXIT_FAILED, "cannot move the earlier data out of %s: %s", dir, err_text(err));
     return files_make_directory(dir, 0700);
+}
+
+/* ---- owners ---- */
+
+/* Links are left alone, because the node's user may have made them. */
+static int give_entry(int dir, const char *name, const struct stat *owner)
+{
+    struct stat st;
+    int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) return errno == ENOENT ? 0 : -errno;
+    bool differs = fstat(fd, &st) == 0 && st.st_uid != owner->st_uid &&
+                   (strcmp(name, ".") == 0 || (S_ISREG(st.st_mode) && st.st_nlink == 1));
+    int err = differs && fchownat(fd, "", owner->st_uid, owner->st_gid, AT_EMPTY_PATH) != 0 ? -errno : 0;
+    close(fd);
+    return err;
+}
+
+int data_give_store(const char *path, const char *model)
+{
+    struct stat owner;
+    if (geteuid() != 0 && access(path, W_OK) == 0) return EXIT_OK;
+    DIR *entries = stat(model, &owner) == 0 ? opendir(path) : NULL;
+    int err = entries ? 0 : -errno;
+    for (const struct dirent *e; entries && !err && (e = readdir(entries));)
+        err = give_entry(dirfd(entries), e->d_name, &owner);
+    if (entries) closedir(entries);
+    if (!err) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot give %s to the owner of %s: %s; check the disk, or run `chown` as root", path,
+                model, err_text(err));
 }

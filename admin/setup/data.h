@@ -26,4 +26,9 @@ int data_make_empty(char dir[PATH_MAX]);
 /* Renames `path` to the first unused PATH.oldN and says so. Returns 0 or a negative errno. */
 int data_rename_aside(const char *path);
 
+/* Gives a store's directory and files to the owner of `model`. */
+int data_give_store(const char *path, const char *model);
+/* Appends the inner directory to a path that data_make_empty() has divided. */
+void data_descend(char dir[PATH_MAX]);
+
 #endif

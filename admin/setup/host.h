@@ -19,8 +19,10 @@ struct host {
     int (*check_mount)(const struct machine *m);
     /* Makes m->data the node's data directory, once the node's id is known. */
     int (*place_data)(struct machine *m);
-    /* Lets the node write to a directory. */
-    int (*give)(const char *path);
+    /* Lets the node write to a store and its files. */
+    int (*give)(const struct machine *m, const char *path);
+    /* Records m->stores for the node's next start. */
+    int (*save_stores)(const struct machine *m);
     /* Configures the node for the machine's stage, and returns once it replies. With `restart`, the settings have
      * changed. */
     int (*start_node)(const struct machine *m, bool restart);

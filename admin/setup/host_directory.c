@@ -42,6 +42,11 @@ static int defaults(char data[PATH_MAX], char http[ADDR_MAX])
 
 static int accept_path(const char *path) { return EXIT_OK; }
 
+static int give(const struct machine *m, const char *path)
+{
+    return data_give_store(path, data_exists(m->data) ? m->data : machine_path(m->dir, "machine").text);
+}
+
 static int do_nothing(const struct machine *m) { return EXIT_OK; }
 
 /* An earlier membership may have had the same id. */
@@ -134,7 +139,8 @@ const struct host directory_host = {.load = load,
                                     .check_data = accept_path,
                                     .check_mount = do_nothing,
                                     .place_data = place_data,
-                                    .give = accept_path,
+                                    .give = give,
+                                    .save_stores = do_nothing,
                                     .start_node = start_node,
                                     .stop_node = stop_node,
                                     .mount = start_mount,

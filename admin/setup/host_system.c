@@ -152,7 +152,11 @@ static int give_to_user(const char *path)
     return fail(EXIT_FAILED, "cannot give %s to the user " USER ": %s", path, err_text(-errno));
 }
 
-static int give(const char *path) { return give_to_user(machine_path(path, ".").text); }
+static int give(const struct machine *m, const char *path)
+{
+    int code = give_to_user(machine_path(path, ".").text);
+    return code ? code : data_give_store(path, path);
+}
 
 /* The node reads the CA, and replaces the identities when it renews them. */
 static int place_data(struct machine *m)
@@ -160,7 +164,7 @@ static int place_data(struct machine *m)
     static const char *const names[] = {"ca.key", "ca.crt", "node.pem", "admin.pem", "mount.pem", "."};
     struct machine_path tls = machine_path(m->dir, MACHINE_TLS);
     int code = files_make_directory(m->data, 0700);
-    if (!code) code = give(m->data);
+    if (!code) code = give_to_user(machine_path(m->data, ".").text);
     for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)
         code = give_to_user(machine_path(tls.text, names[i]).text);
     return code;
@@ -186,6 +190,19 @@ static int configure_node(const struct machine *m)
     if (!code) code = write_block(NODE_CONF, (char *)lines.p);
     buf_free(&lines);
     return code;
+}
+
+static int save_stores(const struct machine *m)
+{
+    struct node_conf conf = {0};
+    char stores[MACHINE_STORES_TEXT];
+    int code = configure_node(m);
+    if (!code) code = read_conf(files_read, &conf);
+    if (!code && strcmp(node_conf_get(&conf, CONF_STORES), machine_stores_format(&m->stores, stores)) != 0)
+        code = fail(EXIT_FAILED, "another line of " NODE_CONF " sets STORES; change it to '%s', and repeat the command",
+                    stores);
+    node_conf_free(&conf);
+    return code ? code : systemd_control("daemon-reload", NULL);
 }
 
 static int poll_node(struct io_loop *loop, void *started)
@@ -339,6 +356,7 @@ const struct host system_host = {.load = load,
                                  .check_mount = check_mount,
                                  .place_data = place_data,
                                  .give = give,
+                                 .save_stores = save_stores,
                                  .start_node = start_node,
                                  .stop_node = stop_node,
                                  .mount = start_mount,

@@ -15,6 +15,7 @@
 #include "admin/setup/identities.h"
 #include "admin/setup/membership.h"
 #include "admin/setup/replace.h"
+#include "admin/setup/reuse.h"
 #include "admin/setup/up.h"
 #include "mount/mount.h"
 #include "admin/setup/clone.h"
@@ -93,6 +94,10 @@ static int resume(struct setup *s)
 {
     struct machine *m = &s->machine;
     if (m->stage == STAGE_LEAVING) return fail(EXIT_FAILED, "`quorumfs leave` was interrupted; repeat it first");
+    if (!is_repetition(s) && !s->request.has_token && (s->request.store_count || s->request.remove_store))
+        return fail(EXIT_FAILED, "%s was set up by `%s`, and was left unchanged; run `quorumfs disk %s DIR%s`",
+                    machine_subject(m), m->founder ? "init" : "join", s->request.store_count ? "add" : "remove",
+                    machine_option(m).text);
     if (!is_repetition(s))
         return fail(EXIT_FAILED,
                     "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave%s` first",
@@ -171,6 +176,7 @@ static int run_node(struct setup *s)
     struct token_grant *grant = &s->request.token.grant;
     uint32_t copies = 0;
     int code = m->stage == STAGE_ENROLLED ? replace_inherit(m, grant) : EXIT_OK;
+    if (!code && m->stage == STAGE_ENROLLED && !m->founder) code = reuse_stores(m, grant);
     if (!code && s->restart) membership_warn_of_restart(m);
     if (!code) code = host_of(m)->start_node(m, s->restart);
     if (!code) code = replace_recall(m, grant);

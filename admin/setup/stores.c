@@ -11,8 +11,7 @@
 #define ASK_MS 5000
 #define INNER  "/data" /* see data_make_empty() */
 
-/* Returns the position of the store that --store PATH has set up, or -1. */
-static int find(const struct machine_stores *stores, const char *path)
+int stores_find(const struct machine_stores *stores, const char *path)
 {
     for (unsigned i = 0; i < stores->n; i++) {
         const char *rest = data_is_within(stores->path[i], path) ? stores->path[i] + strlen(path) : NULL;
@@ -27,10 +26,16 @@ static int refuse_overlap(const char *path, const char *what, const char *other)
     return fail(EXIT_FAILED, "the store %s and %s %s must not contain each other", path, what, other);
 }
 
+/* A machine that joins without having left may have been reinstalled; see reuse.h. */
+static bool keeps_contents(const struct machine *m)
+{
+    return m->stage >= STAGE_MEMBER || (!m->founder && !m->has_left);
+}
+
 static int refuse_unmounted(const struct machine *m, const char *path)
 {
     struct buf dir = {0};
-    bool kept = m->stage >= STAGE_MEMBER && data_is_store(path);
+    bool kept = keeps_contents(m) && data_is_store(path);
     const char *doubt = kept ? NULL : io_store_doubt(path, m->data);
     if (!doubt) return EXIT_OK;
     text_shell_quote(&dir, path);
@@ -43,7 +48,7 @@ static int refuse_unmounted(const struct machine *m, const char *path)
 }
 
 /* A member's node decides itself whether a directory with data is one of its stores. */
-static int check_new(const char *command, const struct machine *m, const char *path)
+int stores_check_new(const char *command, const struct machine *m, const char *path)
 {
     if (strchr(path, ':')) return usage_error(command, "the store %s must not contain a colon", path);
     if (strlen(path) + strlen(INNER) >= sizeof *m->stores.path)
@@ -54,7 +59,7 @@ static int check_new(const char *command, const struct machine *m, const char *p
     if (!code) code = refuse_overlap(path, "the mount point", host_mount_point(m).text);
     for (unsigned i = 0; !code && i < m->stores.n; i++) code = refuse_overlap(path, "the store", m->stores.path[i]);
     if (!code) code = host_of(m)->check_data(path);
-    if (!code) code = data_check_store(path, m->has_left || m->stage >= STAGE_MEMBER);
+    if (!code) code = data_check_store(path, m->has_left || !m->founder || m->stage >= STAGE_MEMBER);
     return code ? code : refuse_unmounted(m, path);
 }
 
@@ -67,8 +72,8 @@ int stores_choose(struct setup *s, struct machine *m)
         return usage_error(r->command, "--store does not apply to a witness, which keeps no file data");
     for (size_t i = 0; !code && i < r->store_count; i++) {
         code = data_resolve(r->command, r->stores[i], path);
-        if (code || find(&m->stores, path) >= 0) continue;
-        code = check_new(r->command, m, path);
+        if (code || stores_find(&m->stores, path) >= 0) continue;
+        code = stores_check_new(r->command, m, path);
         if (!code) code = settings_make_directory(s, path, 0700);
         if (!code) memcpy(m->stores.path[m->stores.n++], path, strlen(path) + 1);
     }
@@ -91,9 +96,12 @@ int stores_prepare(struct machine *m, const struct machine *before)
     for (unsigned i = 0; !code && i < m->stores.n; i++) {
         char path[PATH_MAX];
         memcpy(path, m->stores.path[i], sizeof *m->stores.path);
-        if (before && find(&before->stores, path) >= 0) continue;
-        if (m->stage < STAGE_MEMBER) code = make_empty(path);
-        if (!code) code = host_of(m)->give(path);
+        if (before && stores_find(&before->stores, path) >= 0) continue;
+        if (keeps_contents(m))
+            data_descend(path);
+        else
+            code = make_empty(path);
+        if (!code && (m->stage >= STAGE_MEMBER || !data_is_store(path))) code = host_of(m)->give(m, path);
         memcpy(m->stores.path[i], path, sizeof *m->stores.path);
     }
     return code;
@@ -127,10 +135,15 @@ static int check_retired(const struct machine *m, const char *path)
     if (!n.answered) return fail(EXIT_FAILED, "only the node knows whether %s is empty; start it first", path);
     if (!search.in_use) return EXIT_OK;
     return fail(EXIT_FAILED,
-                "the store %s is not retired, and nothing was changed. Run `touch %s/" LOG_STORE_RETIRE
-                "`, and wait until `quorumfs "
-                "status` shows it as retired",
-                path, path);
+                "the store %s is not retired, and nothing was changed. To move its data away first, run: quorumfs disk "
+                "remove %s%s",
+                path, path, machine_option(m).text);
+}
+
+void stores_drop(struct machine_stores *stores, const char *path)
+{
+    int at = stores_find(stores, path);
+    if (at >= 0) memmove(stores->path + at, stores->path + at + 1, (--stores->n - (unsigned)at) * sizeof *stores->path);
 }
 
 /* A store that is not listed is ignored, so that the command can be repeated. */
@@ -138,11 +151,11 @@ static int remove_store(const struct setup_request *r, struct machine *m)
 {
     struct machine_stores *stores = &m->stores;
     char path[PATH_MAX];
-    int code = data_resolve(r->command, r->remove_store, path), at = code ? -1 : find(stores, path);
+    int code = data_resolve(r->command, r->remove_store, path), at = code ? -1 : stores_find(stores, path);
     if (!code && at < 0) fail(EXIT_OK, "warning: %s is not a store of this node", path);
     if (at < 0) return code;
     if (m->stage >= STAGE_MEMBER) code = check_retired(m, stores->path[at]);
-    if (!code) memmove(stores->path + at, stores->path + at + 1, (--stores->n - (unsigned)at) * sizeof *stores->path);
+    if (!code) stores_drop(stores, path);
     return code;
 }
 

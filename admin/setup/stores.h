@@ -5,6 +5,11 @@
 
 #include "admin/setup/settings.h"
 
+/* Returns the position of the store that --store PATH has set up, or -1. */
+int stores_find(const struct machine_stores *stores, const char *path);
+void stores_drop(struct machine_stores *stores, const char *path);
+/* Refuses a path that cannot become a further store of the machine. */
+int stores_check_new(const char *command, const struct machine *m, const char *path);
 /* Checks the stores of the request, creates their directories, and adds those that `m` lacks to it. */
 int stores_choose(struct setup *s, struct machine *m);
 /* Readies the stores that `m` has and `before` lacks for the node. `before` may be NULL. */

@@ -149,6 +149,18 @@ static void take_disk_note(struct parser *p, uint64_t id)
         if (p->out->disks.v[i].number == id) p->out->disks.v[i].note = p->rest;
 }
 
+static void take_disk_errors(struct parser *p, uint64_t id)
+{
+    uint64_t read = number(p), write = number(p), checksum = number(p);
+    for (size_t i = 0; i < p->out->disks.n && !p->bad; i++) {
+        struct status_disk *disk = &p->out->disks.v[i];
+        if (disk->number != id) continue;
+        disk->read_errors = (struct status_number){.known = true, .value = read};
+        disk->write_errors = (struct status_number){.known = true, .value = write};
+        disk->checksum_errors = (struct status_number){.known = true, .value = checksum};
+    }
+}
+
 static void take_mount_expires(struct parser *p, uint64_t id) { p->mount.expires = (int64_t)(number(p) & INT64_MAX); }
 
 static void take_mount_connected(struct parser *p, uint64_t id) { p->disconnected = status_is(p->rest, "0"); }
@@ -187,6 +199,7 @@ static const struct {
     void (*take)(struct parser *p, uint64_t id);
 } numbered[] = {
     {"disk", take_disk},
+    {"disk_errors", take_disk_errors},
     {"disk_note", take_disk_note},
     {"host", take_host},
     {"link", take_link},

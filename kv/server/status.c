@@ -82,6 +82,8 @@ static void disks(const struct node_status *st, struct buf *out)
         for (const char *c = d->path; *c; c++) put_u8(out, (uint8_t)*c < ' ' ? '?' : (uint8_t)*c);
         put_u8(out, '\n');
         if (d->note[0]) buf_printf(out, "disk_note.%u %s\n", i, d->note);
+        line(out, "disk_errors.%u %" PRIu64 " %" PRIu64 " %" PRIu64, i, d->errors.read, d->errors.write,
+             d->errors.checksum);
     }
 }
 

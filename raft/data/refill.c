@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"
+#include "raft/log/store_change.h"
 
 #define STEP_ENTRIES  4096u
 #define STEP_GAP_NS   (2 * NS_PER_MS)
@@ -321,6 +322,10 @@ static bool begin_band(struct node_data *nd, bool urgent, uint64_t *due_at)
     struct refill *r = &nd->refill;
     const struct duty *d = data__holding_next(nd, urgent, due_at);
     if (!d) return false;
+    if (log_adopts_store(nd->log)) {
+        *due_at = now(nd) + POLL_NS;
+        return false;
+    }
     enum refill_phase resumes = r->phase;
     begin_pass(nd);
     r->band = (struct refill_band){
@@ -338,6 +343,7 @@ static bool begin_band(struct node_data *nd, bool urgent, uint64_t *due_at)
 static bool bands_come_first(struct node_data *nd)
 {
     uint64_t due_at;
+    if (log_adopts_store(nd->log)) return false;
     return data__refill_reached_goal(nd) && (nd->holding.losses_pending || data__holding_next(nd, true, &due_at));
 }
 
@@ -368,7 +374,7 @@ static void count_step(struct node_data *nd)
         summarize(nd);
         if (!list_empty(&nd->holding.incomplete)) step_at(nd, 0);
         if (!r->filled) set_filled(nd, true);
-    } else if (!r->replaying && now(nd) >= r->fetch_at && !bands_come_first(nd)) {
+    } else if (!r->replaying && now(nd) >= r->fetch_at && !bands_come_first(nd) && !log_adopts_store(nd->log)) {
         begin_fetch(nd);
     } else { /* Reads and deletions reduce the count between two passes. */
         if (r->replaying) r->fetch_at = UINT64_MAX;
@@ -396,7 +402,7 @@ static void pause_step(struct node_data *nd)
         r->fetch_at = 0;
     }
     if (!r->conclusive && data__refill_reached_goal(nd)) r->fetch_at = 0;
-    uint64_t due = min_u64(r->count_at, r->fetch_at), band_due;
+    uint64_t due = log_adopts_store(nd->log) ? r->count_at : min_u64(r->count_at, r->fetch_at), band_due;
     if (r->count_at && bands_come_first(nd)) {
         if (!nd->holding.losses_pending) begin_band(nd, true, &band_due);
         return;

@@ -22,7 +22,7 @@ struct store *raft__store_of(const struct log *log, uint64_t seg)
 struct store_dir *raft__store_dir_at(const struct log *log, const char *path)
 {
     for (uint32_t i = 0; i < log->cfg.stores.n; i++)
-        if (strcmp(log->stores.dirs[i].path, path) == 0) return &log->stores.dirs[i];
+        if (!log->stores.dirs[i].removed && strcmp(log->stores.dirs[i].path, path) == 0) return &log->stores.dirs[i];
     return NULL;
 }
 
@@ -134,8 +134,10 @@ static void tick_fired(struct timer *t)
     struct log *log = t->arg;
     if (log->failed) return;
     for (uint32_t i = 0; i < log->cfg.stores.n; i++) {
-        raft__store_watch(&log->stores.dirs[i]);
-        log->stores.dirs[i].probe_due = true;
+        struct store_dir *d = &log->stores.dirs[i];
+        raft__store_watch(d);
+        d->probe_due = true;
+        d->scan_ticks = raft__trusted(log) < d->scan_after && !raft__installing(log) ? d->scan_ticks + 1 : 0;
     }
     raft__space_check(log);
     raft__log_wake(log);
@@ -155,6 +157,21 @@ void log_inspect_stores(struct log *log, bool inspect)
 
 /* ---- opening and closing ---- */
 
+void raft__store_dir_init(struct store_dir *d, struct log *log, struct log_store_dir dir)
+{
+    check(strlen(dir.path) < LOG_STORE_PATH_MAX);
+    *d = (struct store_dir){.log = log, .path = dir.path, .door = dir.door};
+    list_init(&d->ops);
+}
+
+void raft__store_dir_free(struct store_dir *d)
+{
+    raft__store_free_ops(d);
+    raft__pages_free(&d->mem);
+    buf_free(&d->files);
+    free(d->queue);
+}
+
 void raft__stores_init(struct log *log)
 {
     struct stores *all = &log->stores;
@@ -166,12 +183,8 @@ void raft__stores_init(struct log *log)
     prng_seed(&all->rng, config->seed);
     all->tick = (struct timer){.fire = tick_fired, .arg = log};
     all->soon = (struct timer){.fire = soon_fired, .arg = log};
-    all->dirs = xcalloc(config->n + 1, sizeof *all->dirs);
-    for (uint32_t i = 0; i < config->n; i++) {
-        check(strlen(config->dirs[i].path) < LOG_STORE_PATH_MAX);
-        all->dirs[i] = (struct store_dir){.log = log, .path = config->dirs[i].path, .door = config->dirs[i].door};
-        list_init(&all->dirs[i].ops);
-    }
+    all->dirs = xcalloc(LOG_STORES_MAX, sizeof *all->dirs);
+    for (uint32_t i = 0; i < config->n; i++) raft__store_dir_init(&all->dirs[i], log, config->dirs[i]);
 }
 
 static void open_dirs(struct log *log)
@@ -213,12 +226,7 @@ void raft__stores_free(struct log *log)
     struct stores *all = &log->stores;
     clock_disarm(log->clock, &all->tick);
     clock_disarm(log->clock, &all->soon);
-    for (struct store_dir *d = all->dirs; d < all->dirs + log->cfg.stores.n; d++) {
-        raft__store_free_ops(d);
-        raft__pages_free(&d->mem);
-        buf_free(&d->files);
-        free(d->queue);
-    }
+    for (struct store_dir *d = all->dirs; d < all->dirs + log->cfg.stores.n; d++) raft__store_dir_free(d);
     for (uint32_t i = 0; i < all->nknown; i++) free(all->known[i]);
     raft__pages_free(&all->list.mem);
     free(all->dirs);

@@ -31,6 +31,15 @@ void raft__store_dir_report(struct store_dir *d, enum log_disk_state problem, co
     memcpy(d->note, note, sizeof note);
 }
 
+struct store_word raft__store_word(const struct store_dir *d)
+{
+    struct store_word word = {0};
+    char *to = word.text;
+    for (const char *c = d->path; *c; *to++ = *c++)
+        if (strchr(" !\"#$&'()*;<>?[\\]^`{|}~", *c)) *to++ = '\\';
+    return word;
+}
+
 /* A compaction may have copied data to this store, and must not delete the original now. */
 static void distrust(struct store_dir *d)
 {
@@ -58,10 +67,16 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
 {
     if (d->failed) return;
     d->failed = true;
-    raft__store_dir_report(d, LOG_DISK_FAILED,
-                           "%s failed: %s; its data is being copied elsewhere. After replacing or repairing the disk, "
-                           "run: touch %s/" LOG_STORE_NEW,
-                           what, err_text(err), d->path);
+    if (err == -EACCES)
+        raft__store_dir_report(d, LOG_DISK_FAILED,
+                               "the node's user may not write to it; to set its owner, run: quorumfs disk add %s",
+                               raft__store_word(d).text);
+    else
+        raft__store_dir_report(
+            d, LOG_DISK_FAILED,
+            "%s failed: %s; its data is being copied elsewhere. After mounting a new disk in its place, "
+            "run: quorumfs disk replace %s",
+            what, err_text(err), raft__store_word(d).text);
     if (d->store) distrust(d);
 }
 
@@ -103,7 +118,7 @@ static enum store_step choose(struct store_dir *d)
     end_if_empty(d);
     if (!d->store && !list_empty(&d->ops)) return STORE_IDLE;
     if (!d->store && d->open) return STORE_RELEASE;
-    if (d->probe_due) return STORE_PROBE;
+    if (d->probe_due && !d->removed) return STORE_PROBE;
     if (!d->store) return STORE_IDLE;
     if (needs_marker(d)) return STORE_CREATE_MARKER;
     if (!may_scan(d)) return STORE_IDLE;
@@ -266,8 +281,20 @@ static enum store_step marker_read(struct store_dir *d, int64_t result)
     return STORE_FIND_RETIRE;
 }
 
-/* Only the file's existence matters, and it may belong to another user. */
-static bool exists(int64_t result) { return result >= 0 || result == -EACCES; }
+/* Only the file's existence matters, and it may belong to another user. The door reports -ETIME for a file that is
+ * older than the latest store at this path. If that store is absent, its disk has covered the file, which was meant for
+ * an earlier one. */
+static bool exists(const struct store_dir *d, int64_t result)
+{
+    if (result != -ETIME) return result >= 0 || result == -EACCES;
+    const struct store *absent = raft__store_absent_from(d->log, d->path);
+    return d->store || d->marker_err != -ENOENT || !absent || absent->retired;
+}
+
+static bool was_told_to_retire(const struct store_dir *d)
+{
+    return d->retiring_id && d->retiring_id == (d->store ? d->store->id : d->marker.id);
+}
 
 static enum store_step found_retire(struct store_dir *d, bool found)
 {
@@ -325,11 +352,11 @@ static enum store_step next_step(struct store_dir *d, int64_t result)
     case STORE_READ_MARKER:
         return marker_read(d, result);
     case STORE_FIND_RETIRE:
-        return found_retire(d, exists(result));
+        return found_retire(d, exists(d, result) || was_told_to_retire(d));
     case STORE_FIND_NEW:
-        return found_new(d, exists(result));
+        return found_new(d, exists(d, result));
     case STORE_TEST_REPAIR:
-        return exists(result) ? try_again(d) : STORE_IDLE;
+        return exists(d, result) ? try_again(d) : STORE_IDLE;
     case STORE_LIST:
         return result < 0 ? gone(d, (int)result) : STORE_MATCH;
     case STORE_CHECK_TAIL:

@@ -13,7 +13,7 @@
 
 #include "raft/log/log_priv.h"
 
-#define AFTER_REPLACING "if the disk was replaced or emptied, run: touch %s/" LOG_STORE_NEW
+#define AFTER_REPLACING "if the disk was replaced or emptied, run: quorumfs disk replace %s"
 #define NOT_OURS        "; correct --store, or move its files aside, since they may be last copies"
 
 static struct store *store_by_id(const struct log *log, uint64_t id)
@@ -23,7 +23,7 @@ static struct store *store_by_id(const struct log *log, uint64_t id)
     return NULL;
 }
 
-static struct store *absent_from(const struct log *log, const char *path)
+struct store *raft__store_absent_from(const struct log *log, const char *path)
 {
     for (uint32_t i = 0; i < log->stores.nknown; i++) {
         struct store *store = log->stores.known[i];
@@ -35,11 +35,14 @@ static struct store *absent_from(const struct log *log, const char *path)
 /* log_open() makes new stores in its second pass, so that their space counts from the start. */
 static bool makes_stores(const struct log *log) { return log->stores.adopting && !log->cfg.stores.inspect; }
 
-bool raft__store_may_create(const struct store_dir *d) { return makes_stores(d->log) && !absent_from(d->log, d->path); }
+bool raft__store_may_create(const struct store_dir *d)
+{
+    return makes_stores(d->log) && !raft__store_absent_from(d->log, d->path);
+}
 
 void raft__store_report_absent(struct store_dir *d, int err)
 {
-    const struct store *store = absent_from(d->log, d->path);
+    const struct store *store = raft__store_absent_from(d->log, d->path);
     d->probe = (struct disk_probe){0};
     if (err == -ENOENT || err == -ESTALE) d->failed = false;
     if (!store && err == -ENOENT && d->log->stores.opening) return; /* It may be created in a moment. */
@@ -49,18 +52,19 @@ void raft__store_report_absent(struct store_dir *d, int err)
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "another process or another --store uses this directory");
     else if (err == -ESTALE || (store && err == -ENOENT))
         raft__store_dir_report(d, LOG_DISK_MISSING, "its files are not there; mount the disk, or " AFTER_REPLACING,
-                               d->path);
+                               raft__store_word(d).text);
     else if (err == -ENOENT)
         raft__store_dir_report(d, LOG_DISK_MISSING, "the directory does not exist; mount its disk, or create it");
     else
         raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "the directory cannot be read: %s; check the disk and the permissions", err_text(err));
+                               "the directory cannot be read: %s; check the disk and its owner, or " AFTER_REPLACING,
+                               err_text(err), raft__store_word(d).text);
 }
 
 static void attach(struct store_dir *d, struct store *store)
 {
     struct log *log = d->log;
-    struct store *displaced = absent_from(log, d->path);
+    struct store *displaced = raft__store_absent_from(log, d->path);
     if (displaced && displaced != store && store->path[0]) /* They may have changed places. */
         memcpy(displaced->path, store->path, sizeof store->path);
     snprintf(store->path, sizeof store->path, "%s", d->path);
@@ -180,7 +184,7 @@ static void match_empty(struct store_dir *d, struct store *former)
 void raft__store_match(struct store_dir *d)
 {
     bool is_data_dir;
-    struct store *former = absent_from(d->log, d->path);
+    struct store *former = raft__store_absent_from(d->log, d->path);
     uint32_t number = inspect_files(d, &is_data_dir);
     bool is_former = former && former->number == number;
     if (d->marker_err == 0) {
@@ -193,8 +197,8 @@ void raft__store_match(struct store_dir *d)
         if (d->log->stores.adopting) adopt(d, former);
     } else if (is_former) {
         raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "its marker cannot be read; to use its data anyway, run: touch %s/" LOG_STORE_NEW,
-                               d->path);
+                               "its marker cannot be read; to use its data anyway, run: quorumfs disk add %s",
+                               raft__store_word(d).text);
     } else if (number) {
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it has the data of an unknown store" NOT_OURS);
     } else if (d->marker_err != -ENOENT) {

@@ -10,7 +10,7 @@
  *   store_list.c   the file `stores` and the markers   store_io.c     operations, errors and hangs
  *   store_dir.c    probing a directory                 store_scan.c   the segments of a store that is attached
  *   store_match.c  which store a directory holds       store_space.c  free space, placement and figures
- *   store.c        start, stop and the timer */
+ *   store.c        start, stop and the timer           store_change.c adding and removing directories */
 #ifndef QFS_RAFT_LOG_STORE_PRIV_H
 #define QFS_RAFT_LOG_STORE_PRIV_H
 
@@ -21,10 +21,11 @@
 #define STORE_NUMBER_SHIFT 46u /* a segment's number has that of its store above NUMBER_MAX */
 #define STORE_NUMBER_MAX   0xffffu
 #define STORE_MARKER_PAGES 2u
-#define STORE_NOTE_MAX     800u
-#define STORE_RETIRED      "it holds no data any more; remove its --store option, and then the disk"
+#define STORE_NOTE_MAX     1000u
+#define STORE_RETIRED      "it holds no data any more; run `quorumfs disk remove` for it, and then unmount it"
 #define STORE_ONLY_DAMAGE  "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`"
-#define STORE_NOT_GIVEN    "no --store option names it; add the option again, unless the other members have its data"
+#define STORE_NOT_GIVEN                                                                                                \
+    "no --store option names it; use it with `quorumfs disk add`, or give it up with `quorumfs disk remove`"
 
 struct image;
 struct seg;
@@ -86,8 +87,10 @@ struct store_dir {
     bool parked; /* it has failed and holds nothing, so it is left alone while its marker has `parked_id` */
     bool hanging;
     bool active; /* the marker has the present generation */
+    bool removed;
     uint64_t parked_id;
-    uint64_t valid_from; /* the lowest generation that the marker may show */
+    uint64_t retiring_id; /* see log_store_retire() */
+    uint64_t valid_from;  /* the lowest generation that the marker may show */
 
     /* What the latest probe found. */
     struct disk_probe probe, probing;
@@ -104,6 +107,7 @@ struct store_dir {
     uint32_t scan_page;       /* where `mem` begins */
     bool synced;              /* the last segment of the queue */
     uint64_t scan_after;      /* the scan waits until this entry is known to be committed */
+    uint32_t scan_ticks;      /* for which it has waited */
     bool tail_differs;
 
     struct list ops; /* struct store_op of store_io.c */
@@ -126,7 +130,7 @@ struct store_list {
 struct stores {
     struct store *known[STORES_KNOWN_MAX];
     uint32_t nknown;
-    struct store_dir *dirs; /* as many as in the configuration */
+    struct store_dir *dirs; /* LOG_STORES_MAX, of which cfg.stores.n are set up */
     struct store_list list;
     bool opening; /* log_open() is running */
     bool adopting;
@@ -152,6 +156,8 @@ struct store *raft__store_add(struct log *log);
 /* Returns the store of a segment number, or NULL. */
 struct store *raft__store_of(const struct log *log, uint64_t seg);
 struct store_dir *raft__store_dir_at(const struct log *log, const char *path);
+void raft__store_dir_init(struct store_dir *d, struct log *log, struct log_store_dir dir);
+void raft__store_dir_free(struct store_dir *d);
 void raft__store_touch(struct log *log, const struct store *store); /* has all its segments reviewed */
 /* Gives up an absent store and frees it. If it returns, it is scanned like any unknown store of this node. */
 void raft__store_forget(struct log *log, struct store *store);
@@ -174,6 +180,11 @@ void raft__store_dir_advance(struct store_dir *d);
 /* Sets the state that the operator sees, and logs it if it is new. */
 __attribute__((format(printf, 3, 4))) void raft__store_dir_report(struct store_dir *d, enum log_disk_state problem,
                                                                   const char *format, ...);
+/* Returns the path as one word of a shell command. */
+struct store_word {
+    char text[2 * LOG_STORE_PATH_MAX];
+};
+struct store_word raft__store_word(const struct store_dir *d);
 void raft__store_dir_detach(struct store_dir *d);
 void raft__store_dir_fail(struct store_dir *d, int err, const char *what);
 
@@ -182,6 +193,7 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what);
 /* Attaches the store that the directory holds, makes it a new one, or reports why it cannot be used. */
 void raft__store_match(struct store_dir *d);
 void raft__store_report_absent(struct store_dir *d, int err);
+struct store *raft__store_absent_from(const struct log *log, const char *path);
 bool raft__store_may_create(const struct store_dir *d);
 
 /* ---- store_io.c ---- */

@@ -272,7 +272,7 @@ static struct log_disk describe(const struct store_dir *d)
         disk.state = LOG_DISK_RETIRING;
         const struct list *queue = &d->log->stores.draining;
         if (!list_empty(queue) && !raft__victim_moves(d->log, container_of(queue->next, struct seg, move)))
-            disk.note = "no other disk has room for its data; add a store or delete files";
+            disk.note = "no other disk has room for its data; run `quorumfs disk add`, or delete files";
     } else if (d->nqueued || !raft__store_writable(d->log, d->store)) {
         disk.state = LOG_DISK_SCANNING;
     }
@@ -289,7 +289,8 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
         (struct log_disk){.path = path ? path : "-", .note = "", .used = log->file_bytes, .errors = log->damage.errors};
     list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;
     if (disk_space(log->disk, &disk->size, &disk->free)) disk->size = disk->free = 0;
-    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++) *++disk = describe(d);
+    for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
+        if (!d->removed) *++disk = describe(d);
     for (uint32_t i = 0; i < all->nknown; i++) {
         const struct store *store = all->known[i];
         if (store->dir || store->retired || raft__store_dir_at(log, store->path)) continue;

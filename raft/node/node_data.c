@@ -1,4 +1,5 @@
 /* node_data.c - connects the node to raft/data. */
+#include "raft/log/store_change.h"
 #include "raft/node/node_priv.h"
 
 static struct data_view view(void *arg)
@@ -94,3 +95,5 @@ void node_linger(struct node *n, struct node_range range) { data_linger(n->data,
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }
 
 bool node_installing(const struct node *n) { return data_installing(n->data); }
+
+struct log *node_log(struct node *n) { return n->log; }

@@ -40,6 +40,32 @@ on 1 'test -z "$(ls -A disk2)"; mount /srv/disk2'
 disk_is ok
 healthy 1
 
+say "a dead disk in fstab delays neither the node nor the mount"
+add_file 1 before-failure
+# A container has no device units, so a service that never starts takes the place of the disk.
+on 1 "printf '[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=sleep infinity\n' >/etc/systemd/system/dead.service
+    sed -i 's/bind,nofail/&,x-systemd.requires=dead.service/' /etc/fstab; systemctl unmask --quiet srv-disk2.mount"
+power_off 1
+boot 1
+intact 1
+disk_is missing
+expect 0 "srv-disk2.mount +start +waiting" on 1 "systemctl list-jobs"
+
+say "the disk is replaced by following the printed advice"
+pid=$(on 1 "systemctl show -P MainPID quorumfs")
+advice=$(on 1 "quorumfs status || true" | sed -n 's/.*replaced.* run: //p')
+expect 1 "Mount its disk" on 1 "$advice"
+on 1 "mkdir -m 755 /disks/3 /disks/4 disk3; mount --bind /disks/3 disk2"
+expect 0 "^/srv/disk2: in use" on 1 "$advice"
+expect 0 "^quorumfs$" on 1 "stat -c %U disk2/store"
+healthy 1
+on 1 "mount --bind /disks/4 disk3; quorumfs disk replace disk2 disk3; umount disk2"
+expect 0 "^$pid$" on 1 "systemctl show -P MainPID quorumfs"
+on 1 "systemctl restart quorumfs"
+healthy 1
+expect 0 "^1 +store +ok .*/srv/disk3$" on 2 "quorumfs disk list"
+intact 1
+
 say "one more machine"
 boot 4
 on 4 "dpkg -i new.deb >/dev/null; quorumfs join $(on 1 "quorumfs token create")"

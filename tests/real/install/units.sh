@@ -28,9 +28,11 @@ QUORUMFS_NODE_CONF=node.conf LIBMOUNT_FSTAB=fstab bash generator units
 expect 0 '^RequiresMountsFor="/srv/100%% data"$' cat units/quorumfs.service.d/data.conf
 
 say "the mount of a store is started before the node, but is not required"
-expect 0 '^After=srv-disk\\x201.mount$' cat units/quorumfs.service.d/stores.conf
+expect 0 '^After=srv-disk\\x201.mount$' cat units/quorumfs-stores.service
 grep -qx Wants=d2.mount <<<"$said"
 refute grep -q Requires <<<"$said"
+expect 0 '^ExecStartPre=-.timeout 5 systemctl start quorumfs-stores.service$' cat units/quorumfs.service.d/stores.conf
+refute grep -Eq 'After|Requires' <<<"$said"
 
 say "the timer and its service are valid"
 expect 0 '^$' systemd-analyze verify --man=no --recursive-errors=no "$PWD"/units/quorumfs-notify.{timer,service}

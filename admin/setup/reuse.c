@@ -1,0 +1,77 @@
+/* reuse.c - see reuse.h. */
+#include "admin/setup/reuse.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "admin/client/files.h"
+#include "admin/setup/data.h"
+#include "admin/setup/host.h"
+#include "admin/setup/replace.h"
+#include "raft/log/store_change.h"
+#include "util/file.h"
+
+#define UNCHANGED ", and was left unchanged; "
+
+static int assign(const char *path, struct buf *marker, uint64_t node)
+{
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), code = EXIT_OK;
+    if (dir < 0) return fail(EXIT_FAILED, "cannot open %s: %s", path, err_text(-errno));
+    if (flock(dir, LOCK_EX | LOCK_NB) != 0)
+        code = fail(EXIT_FAILED, "%s is in use by another node" UNCHANGED "stop that node first", path);
+    log_marker_assign(marker->p, node);
+    if (!code) code = files_write(machine_path(path, LOG_STORE_MARKER).text, buf_slice(marker), 0600);
+    close(dir);
+    return code;
+}
+
+static int take(struct admin *a, const struct machine *m, const char *path, uint64_t replaces, struct buf *marker)
+{
+    uint64_t cluster = 0, node = 0;
+    int err = file_read(machine_path(path, LOG_STORE_MARKER).text, LOG_STORE_MARKER_BYTES, marker);
+    if (err || log_marker_owner(buf_slice(marker), &cluster, &node))
+        return fail(EXIT_FAILED, "%s has a marker that this release cannot read" UNCHANGED "move its files away first",
+                    path);
+    const struct node_facts *own = facts_find(&a->f, m->node.id);
+    if (node == m->node.id && (!cluster || (own && cluster == status_cluster_id(&own->status)))) return EXIT_OK;
+    int code = admin_find_leader(a);
+    if (code) return code;
+    if (cluster != status_cluster_id(&a->f.nodes[a->f.leader].status))
+        return fail(EXIT_FAILED,
+                    "%s holds the data of another cluster" UNCHANGED "move its files away, and repeat the command",
+                    path);
+    if (node == m->node.id) return EXIT_OK;
+    const struct node_facts *owner = facts_find(&a->f, node);
+    if (owner && owner->is_member && node != replaces)
+        return fail(EXIT_FAILED,
+                    "%s belongs to node %" PRIu64 UNCHANGED
+                    "if that node is gone for good, run `quorumfs member remove %" PRIu64 "`, and repeat the command",
+                    path, node, node);
+    code = assign(path, marker, m->node.id);
+    if (!code && !a->json) printf("%s: reusing the data of node %" PRIu64 "\n", path, node);
+    return code;
+}
+
+int reuse_store(struct admin *a, const struct machine *m, const char *path, uint64_t replaces)
+{
+    struct buf marker = {0};
+    int code = data_is_store(path) ? take(a, m, path, replaces, &marker) : EXIT_OK;
+    buf_free(&marker);
+    return code ? code : host_of(m)->give(m, path);
+}
+
+int reuse_stores(const struct machine *m, struct token_grant *grant)
+{
+    struct cluster cluster;
+    struct admin a;
+    if (!m->stores.n) return EXIT_OK;
+    int code = replace_recall(m, grant);
+    if (!code) code = cluster_parse("join", m->dir, &cluster);
+    if (code) return code;
+    admin_open(&a, &cluster, ADMIN_TIMEOUT_MS);
+    for (unsigned i = 0; !code && i < m->stores.n; i++) code = reuse_store(&a, m, m->stores.path[i], grant->replaces);
+    admin_close(&a);
+    return code;
+}

@@ -1,0 +1,15 @@
+/* reuse.h - hands the store of a former member to this machine's node, which then scans it instead of fetching its
+ * data. A store holds only committed bytes, and those are the same on every member of a cluster. The functions print
+ * their errors and return an exit code. */
+#ifndef QFS_SETUP_REUSE_H
+#define QFS_SETUP_REUSE_H
+
+#include "admin/client/admin.h"
+#include "admin/client/machine.h"
+
+/* Also sets the owner of the directory, which may be empty. `replaces` is a member that this machine replaces, or 0. */
+int reuse_store(struct admin *a, const struct machine *m, const char *path, uint64_t replaces);
+/* Does that for all stores of a machine that joins. */
+int reuse_stores(const struct machine *m, struct token_grant *grant);
+
+#endif
