@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "io/disk_store.h"
+#include "io/elevator.h"
 #include "io/io_priv.h"
 #include "io/store.h"
 #include "util/fatal.h"
@@ -22,6 +23,8 @@ struct lane {
     uv_mutex_t mutex;
     uv_sem_t work;     /* counts the queue, and at the end one more for each thread */
     struct list queue; /* disk_io.link */
+    struct io__elevator elevator;
+    uv_cond_t turn; /* for the elevator */
     unsigned nthreads;
     uv_thread_t threads[READERS];
 };
@@ -60,17 +63,34 @@ static void finish(struct io_disk *d, struct disk_io *io)
     if (first) check(uv_async_send(&d->wake) == 0);
 }
 
+static bool has_elevator(const struct lane *l) { return l->disk->store && l == &l->disk->lanes[DISK_LANE_READ]; }
+
+static struct list *take(struct lane *l)
+{
+    uv_sem_wait(&l->work);
+    uv_mutex_lock(&l->mutex);
+    for (uint64_t ns; (ns = io__elevator_delay(&l->elevator, uv_hrtime()));) uv_cond_timedwait(&l->turn, &l->mutex, ns);
+    struct list *i = has_elevator(l) ? io__elevator_take(&l->elevator, &l->queue, uv_hrtime()) : list_pop_front(&l->queue);
+    uv_mutex_unlock(&l->mutex);
+    return i;
+}
+
+static void pass_turn(struct lane *l, uint64_t begun_ns)
+{
+    uv_mutex_lock(&l->mutex);
+    io__elevator_done(&l->elevator, begun_ns, uv_hrtime());
+    uv_cond_broadcast(&l->turn);
+    uv_mutex_unlock(&l->mutex);
+}
+
 static void run_lane(void *arg)
 {
     struct lane *l = arg;
-    for (;;) {
-        uv_sem_wait(&l->work);
-        uv_mutex_lock(&l->mutex);
-        struct list *i = list_pop_front(&l->queue);
-        uv_mutex_unlock(&l->mutex);
-        if (!i) break;
+    for (struct list *i; (i = take(l));) {
+        uint64_t begun_ns = uv_hrtime();
         struct disk_io *io = container_of(i, struct disk_io, link);
         io->door = (uint64_t)(l->disk->store ? io__store_run(l->disk->store, io) : io__files_run(l->disk->files, io));
+        if (has_elevator(l)) pass_turn(l, begun_ns);
         finish(l->disk, io);
     }
 }
@@ -153,7 +173,7 @@ static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
     sigset_t all, old;
     l->disk = d;
     list_init(&l->queue);
-    check(uv_mutex_init(&l->mutex) == 0 && uv_sem_init(&l->work, 0) == 0);
+    check(uv_mutex_init(&l->mutex) == 0 && uv_sem_init(&l->work, 0) == 0 && uv_cond_init(&l->turn) == 0);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++) {
@@ -167,6 +187,7 @@ static void stop_lane(struct lane *l)
 {
     for (unsigned i = 0; i < l->nthreads; i++) uv_sem_post(&l->work);
     for (unsigned i = 0; i < l->nthreads; i++) uv_thread_join(&l->threads[i]);
+    uv_cond_destroy(&l->turn);
     uv_sem_destroy(&l->work);
     uv_mutex_destroy(&l->mutex);
 }

@@ -494,6 +494,17 @@ int64_t io__files_read(struct io__files *f, const char *name, uint64_t off, void
     return read_device(f, &io, O_DIRECT) == DISK_BLOCK ? (int64_t)DISK_BLOCK : r;
 }
 
+/* The kernel shortens a request that exceeds the device's read-ahead, so it gets several. */
+void io__files_prefetch(struct io__files *f, const char *name, uint64_t off, uint32_t n)
+{
+    const uint32_t step = 512 * KIB;
+    struct file *file;
+    if (get(f, name, false, &file)) return;
+    for (uint32_t at = 0; at < n; at += step)
+        (void)posix_fadvise(file->fd, (off_t)(off + at), (off_t)min_u64(step, n - at), POSIX_FADV_WILLNEED);
+    put(f, file);
+}
+
 /* Never opens a file: looking up a name may wait for the device. */
 int64_t io__files_try_read(struct io__files *f, const char *name, uint64_t off, void *p, uint32_t n)
 {

@@ -11,6 +11,8 @@
 #include "io/disk_site.h"
 #include "io/io_priv.h"
 
+#define EXACT_READ_MIN (32u * KIB) /* Smaller reads profit from the kernel's read-ahead. */
+
 /* docs/FORMATS.md describes these files. */
 #define MARKER "store"
 #define LIST   "stores"
@@ -112,6 +114,8 @@ static int64_t run_on_file(struct io__store *store, const struct disk_io *io)
     bool is_marker = strcmp(io->name, MARKER) == 0;
     if (io->op == DISK_READ && is_marker) return read_marker(store, io);
     if (io->op == DISK_READ && is_request(io->name)) return read_request(store, io);
+    if (io->op == DISK_READ && !io->uncached && io->n >= EXACT_READ_MIN)
+        io__files_prefetch(store->files, io->name, io->off, io->n);
     int64_t result = io__files_run(store->files, io);
     if (is_marker && result > 0) store->marked_ns = modified_ns(store->files, MARKER);
     atomic_store(&store->idle, false);

@@ -24,6 +24,8 @@ int64_t io__store_run(struct io__store *store, const struct disk_io *io);
 /* In disk_files.c. The directory itself is locked, so opening it writes nothing to an unused mount point. */
 int io__files_open_store(const char *dir, bool create, struct io__files **out);
 int io__files_inspect(const char *dir, struct io__files **out, struct buf *why);
+/* Starts to read exactly these bytes. A read of them then causes no read-ahead, which may be data of other files. */
+void io__files_prefetch(struct io__files *f, const char *name, uint64_t off, uint32_t n);
 int io__files_dir(const struct io__files *f); /* its descriptor */
 
 #endif

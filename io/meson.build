@@ -9,6 +9,7 @@ io_sources = files(
   'disk_files.c',
   'disk_site.c',
   'disk_store.c',
+  'elevator.c',
   'grant.c',
   'huge.c',
   'identity.c',

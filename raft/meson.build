@@ -35,6 +35,7 @@ raft_sources = files(
   'links/link.c',
   'links/probe.c',
   'links/table.c',
+  'log/grouping.c',
   'log/log.c',
   'log/log_ckpt.c',
   'log/log_damage.c',

@@ -15,6 +15,7 @@
 #include "kv/server/machines.h"
 #include "kv/server/space.h"
 #include "kv/space/place.h"
+#include "raft/log/grouping.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -136,6 +137,11 @@ static void sm_fatal(void *arg, int err, const char *text)
     s->config.fatal(s->config.fatal_arg, err, text);
 }
 
+static void store_wrote(void *arg, struct node_range range, uint64_t ino)
+{
+    node_note_file(((struct kv_server *)arg)->node, range.index, range.off, range.n, ino);
+}
+
 static void store_live(void *arg, uint64_t index, int64_t delta)
 {
     struct kv_server *s = arg;
@@ -222,6 +228,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     kv__leases_init(s);
     kv__admin_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome,
+                              .wrote = store_wrote,
                               .replies_with = store_replies_with};
     s->store = kv__store_new(&cb);
     kv__space_init(s);

@@ -125,6 +125,15 @@ static int tmpfile_op(struct kv__store *st, const struct fs_ctx *ctx, const stru
     return err;
 }
 
+/* A change that is only tried out has no on_live. */
+static int write_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op *op, struct fs_loc loc, struct kv_reply *r)
+{
+    int err = fs_write(&st->fs, ctx, op->ino, op->off, op->flags & 1, op->data, loc, &r->attr, &r->off);
+    if (!err && st->fs.on_live && st->cb.wrote)
+        st->cb.wrote(st->cb.arg, (struct node_range){loc.index, loc.off, (uint32_t)op->data.n}, op->ino);
+    return err;
+}
+
 bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
                         struct kv_reply *r)
 {
@@ -145,7 +154,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_RMDIR: err = fs_rmdir(fs, &ctx, op->ino, op->name); break;
     case KV_RENAME: err = fs_rename(fs, &ctx, op->ino, op->name, op->ino2, op->name2, op->flags, held); break;
     case KV_SETATTR: err = set_attr(st, &ctx, op, &r->attr); break;
-    case KV_WRITE: err = fs_write(fs, &ctx, op->ino, op->off, op->flags & 1, op->data, loc, &r->attr, &r->off); break;
+    case KV_WRITE: err = write_op(st, &ctx, op, loc, r); break;
     case KV_FALLOCATE: err = fs_fallocate(fs, &ctx, op->ino, op->flags, op->off, op->len, &r->attr); break;
     case KV_COPY_RANGE: err = copy_range(st, &ctx, op, r); break;
     case KV_SETXATTR: err = fs_setxattr(fs, &ctx, op->ino, op->name, op->data, op->flags); break;

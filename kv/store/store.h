@@ -30,6 +30,8 @@ struct kv__store_cb {
     void (*band)(void *arg, const struct band *band);
     /* The reply to the change being applied contains these bytes of a band, which the change may also delete. May be NULL. */
     void (*replies_with)(void *arg, struct node_range range);
+    /* These bytes were written to a file. May be NULL. */
+    void (*wrote)(void *arg, struct node_range range, uint64_t ino);
 };
 
 struct kv__store {

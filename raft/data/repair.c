@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #define STORES_MAX      256u
-#define STORE_BYTES_MAX (16u * MIB)
+#define STORE_BYTES_MAX (32u * MIB) /* Half of it shares a sync, which is slow on a hard disk. */
 
 /* A client's read, which ends with the last of its parts. */
 struct ticket {

@@ -7,9 +7,11 @@
  * live, read and verify them, put them into the payload segment, sync, and only then switch the places and free the victim.
  * Pieces are immutable and named by (index, offset, length), so a crash at any step leaves a valid copy somewhere.
  * Damaged ranges stay in the victim, which is tried again when the first of them is repaired or dead. No space: later. */
+#include "raft/log/grouping.h"
 #include "raft/log/log_priv.h"
 
 #define CHUNK_BYTES (1u * MIB)
+#define GROUP_BYTES (16u * MIB)         /* of a chunk that is sorted */
 #define FUTILE_MAX  64u                 /* even the fullest victims free six segments */
 #define FUTILE_FAILURE 16u              /* an attempt that found no space, and is repeated a second later */
 #define TIGHT_NS    (60 * NS_PER_S)     /* a snapshot that had no room comes again */
@@ -371,18 +373,46 @@ static uint64_t add_live(struct log *log, struct chunk *c, struct job *j, const 
     return bytes;
 }
 
+struct ranked {
+    uint64_t file;
+    struct span span;
+    struct pay_item *item;
+};
+
+static int by_file_and_position(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+    if (x->file != y->file) return x->file < y->file ? -1 : 1;
+    return (x->span.pos > y->span.pos) - (x->span.pos < y->span.pos);
+}
+
+/* Data that enters a store is grouped by file. Data that is in a store keeps its order, so it is read without seeks. */
+static void chunk_sort(const struct log *log, struct chunk *c, struct job *j, bool by_file)
+{
+    struct ranked *all = xcalloc(c->n + 1, sizeof *all);
+    for (size_t i = 0; i < c->n; i++)
+        all[i] = (struct ranked){by_file ? raft__file_at(log, c->v[i]->index, c->v[i]->off) : 0, j->v[i], c->v[i]};
+    qsort(all, c->n, sizeof *all, by_file_and_position);
+    for (size_t i = 0; i < c->n; i++) {
+        j->v[i] = all[i].span;
+        c->v[i] = all[i].item;
+    }
+    free(all);
+}
+
 static void walk_step(struct log *log)
 {
     struct gc *g = &log->gc;
     struct seg *s = raft__seg_at(log, g->victim);
     struct ranges r = {0};
-    uint64_t bytes = 0;
+    bool sorted = s->store || (g->moving && raft__files_alternate(log, s->lo, s->hi));
+    uint64_t bytes = 0, limit = sorted ? GROUP_BYTES : CHUNK_BYTES;
     uint32_t looked = 0;
     struct chunk *c = xcalloc(1, sizeof *c);
     struct job *j = raft__job_new(log, chunk_read, NULL);
     j->priv = c;
     j->drop = chunk_drop;
-    for (const struct piece *p; looked < STEP_ITEMS && bytes < CHUNK_BYTES && (p = next_piece(log, s)); looked++) {
+    for (const struct piece *p; looked < STEP_ITEMS && bytes < limit && (p = next_piece(log, s)); looked++) {
         g->at_index = p->index;
         g->at_off = p->off + (p->len ? p->len : 1);     /* its parts, should it be cut before the next step, are copied now */
         if (p->seg != g->victim) continue;
@@ -390,8 +420,9 @@ static void walk_step(struct log *log)
         bytes += add_live(log, c, j, p, &r);
     }
     free(r.v);
+    if (sorted) chunk_sort(log, c, j, !s->store);
     g->live_seen += bytes;
-    if (looked < STEP_ITEMS && bytes < CHUNK_BYTES) g->phase = GC_SYNC;
+    if (looked < STEP_ITEMS && bytes < limit) g->phase = GC_SYNC;
     if (!g->moving && !raft__victim_worth(log, s, g->live_seen)) {
         s->keep = true;
         s->keep_live = s->live;
@@ -440,6 +471,13 @@ static bool switch_step(struct log *log)
     return false;
 }
 
+static int by_address(const void *a, const void *b)
+{
+    const struct piece *x = a, *y = b;
+    if (x->index != y->index) return x->index < y->index ? -1 : 1;
+    return (x->off > y->off) - (x->off < y->off);
+}
+
 static bool compact_step(struct log *log)
 {
     struct gc *g = &log->gc;
@@ -463,6 +501,7 @@ static bool compact_step(struct log *log)
             raft__pay_sync(log);
             return false;
         }
+        if (g->nmoved) qsort(g->moved, g->nmoved, sizeof *g->moved, by_address);
         g->phase = GC_SWITCH;
         g->at_index = raft__seg_at(log, g->victim)->lo;
         g->at_off = 0;

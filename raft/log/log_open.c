@@ -324,6 +324,7 @@ void log_close(struct log *log)
     raft__pages_free(&log->scratch);
     free(log->w.v);
     free(log->gc.moved);
+    buf_free(&log->gc.hints);
     free(log->held.v);
     free(log->ring);
     free(log->runs);

@@ -9,6 +9,7 @@
 #include "raft/log/log_priv.h"
 
 #define SYNC_BYTES (4u * MIB)
+#define STORE_SYNC_BYTES (32u * MIB) /* A sync takes a hard disk as long as writing 5 MiB. */
 
 void raft__pay_free(struct log *log, struct pay_item *it)
 {
@@ -87,7 +88,7 @@ static void close_segment(struct log *log)
     raft__gc_wake(log);
 }
 
-/* The items keep their order, on which compaction relies. */
+/* The items keep their order. */
 static void restart_all(struct log *log)
 {
     struct pay *p = &log->pay;
@@ -314,7 +315,7 @@ void raft__pay_turn(struct log *log)
         close_segment(log);
     }
     bool queued = !list_empty(&p->queue);
-    if (p->unsynced && p->want_sync && (!queued || p->unsynced >= SYNC_BYTES)) {
+    if (p->unsynced && p->want_sync && (!queued || p->unsynced >= (p->in_store ? STORE_SYNC_BYTES : SYNC_BYTES))) {
         sync_now(log);
         return;
     }

@@ -504,8 +504,9 @@ struct gc {
     bool moving;                        /* see raft__victim_moves() */
     uint64_t out;                       /* items put and not yet durable */
     uint64_t live_seen;
-    struct piece *moved;                /* where the copies lie, ascending, their segments pinned */
+    struct piece *moved;                /* where the copies lie, ascending in GC_SWITCH, their segments pinned */
     size_t nmoved, moved_cap, moved_at;
+    struct buf hints;                   /* see grouping.h */
     struct omap *damaged;               /* the entries of which a damaged part stays in the victim; may be NULL */
 };
 

@@ -6,6 +6,7 @@
 #include "raft/log/log_priv.h"
 
 #define SPAN_PAGES_MAX (READ_BYTES_MAX / PAGE_BYTES)
+#define STORE_PAGES_MAX (5 * SPAN_PAGES_MAX) /* A hard disk would seek between the parts of a request. */
 #define GAP_PAGES 2u                    /* read through rather than twice */
 #define TRY_PAGES 16u
 #define NARROW_PAGES 16u
@@ -87,7 +88,7 @@ static bool is_intact(const struct job *j, const struct seg *s, uint32_t page)
 /* Copies what [page0, page0 + npages) holds of the spans from j->at on; stops where more has to be read. */
 static void job_copy(struct job *j, uint32_t npages)
 {
-    bool intact[SPAN_PAGES_MAX] = {false};
+    bool intact[STORE_PAGES_MAX] = {false};
     struct seg *s = raft__seg_at(j->log, j->v[j->at].seg);
     uint64_t begin = (uint64_t)j->page0 * PAGE_DATA, end = begin + (uint64_t)npages * PAGE_DATA;
     while (j->at < j->n) {
@@ -140,13 +141,14 @@ static void job_step(struct job *j)
     const struct span *sp = &j->v[j->at];
     const struct seg *s = raft__seg_at(j->log, sp->seg);
     uint64_t page0 = (sp->pos + j->at_off) / PAGE_DATA, end = raft__stream_pages((uint64_t)sp->pos + sp->len);
-    for (size_t i = j->at + 1; i < j->n && j->v[i].seg == sp->seg && end - page0 < SPAN_PAGES_MAX; i++) {
+    uint32_t most = s->store ? STORE_PAGES_MAX : SPAN_PAGES_MAX;
+    for (size_t i = j->at + 1; i < j->n && j->v[i].seg == sp->seg && end - page0 < most; i++) {
         uint64_t p = j->v[i].pos / PAGE_DATA;
         if (p < page0 || p > end + GAP_PAGES) break;
         end = max_u64(end, raft__stream_pages((uint64_t)j->v[i].pos + j->v[i].len));
     }
     j->page0 = (uint32_t)page0;
-    uint32_t n = (uint32_t)min_u64(end - page0, j->narrow ? j->narrow : SPAN_PAGES_MAX);
+    uint32_t n = (uint32_t)min_u64(end - page0, j->narrow ? j->narrow : most);
     uint32_t bad = 0;
     while (page0 + bad < end && !raft__damage_avoid(j->log, s, j->page0 + bad, 1, j->verify)) bad++;
     if (bad) {

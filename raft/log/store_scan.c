@@ -218,6 +218,21 @@ static uint32_t take_pages(struct store_dir *d, struct seg *s, uint32_t end)
     return page;
 }
 
+/* Pages of zeros were never written or are unreadable, and the last page of a write may have been torn by a crash. */
+static void count_damage(struct store_dir *d, const struct seg *s)
+{
+    static const uint8_t zeros[PAGE_BYTES];
+    struct page_tag tag;
+    bool followed = false;
+    for (uint32_t page = (uint32_t)min_u64(s->used, d->scan_page + d->io.n / PAGE_BYTES); page-- > d->scan_page;) {
+        const uint8_t *p = d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES;
+        if (raft__page_check(p, PAGE_PAYLOAD, s->no, page, &tag))
+            followed = true;
+        else if (followed && memcmp(p, zeros, PAGE_BYTES) != 0)
+            raft__damage_note(d->log, s, page, QE_CORRUPT, true);
+    }
+}
+
 void raft__store_scan(struct store_dir *d, int64_t result)
 {
     struct log *log = d->log;
@@ -226,6 +241,7 @@ void raft__store_scan(struct store_dir *d, int64_t result)
     log->stores.scan_budget -= min_u64(log->stores.scan_budget, d->io.n);
     if (result == (int64_t)d->io.n) {
         s->used = take_pages(d, s, d->scan_page + d->io.n / PAGE_BYTES);
+        count_damage(d, s);
         if (s->used < s->pages) return;
         set_scanned(s);
         raft__seg_touch(log, s);

@@ -1,4 +1,5 @@
 /* node_data.c - connects the node to raft/data. */
+#include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 #include "raft/node/node_priv.h"
 
@@ -97,3 +98,8 @@ uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, 
 bool node_installing(const struct node *n) { return data_installing(n->data); }
 
 struct log *node_log(struct node *n) { return n->log; }
+
+void node_note_file(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint64_t file)
+{
+    log_note_file(n->log, index, off, len, file);
+}

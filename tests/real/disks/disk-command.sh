@@ -26,7 +26,9 @@ refute is a ok
 for _ in 1 2; do expect 0 "/a: in use" manage add a; done
 test -O a
 expect 0 '"checksum_errors": 0' manage list --json
-head -c 240M /dev/urandom | tee "$M/file" | cksum >sum
+head -c 240M /dev/urandom >original
+cksum <original >sum
+dd if=original of="$M/file" bs=1M status=none
 until_ok 60 holds a 100
 expect 1 "would not fit. Nothing was changed" manage remove a
 

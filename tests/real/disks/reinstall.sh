@@ -6,7 +6,9 @@
 store=$D/store2.1
 holds() { [ "$(du -sm "$store" | cut -f1)" -ge "$1" ]; }
 make_cluster node,size=250M,store=500M node,size=250M,store=500M witness,size=300M
-head -c 200M /dev/urandom | tee "$M/file" | cksum >sum
+head -c 200M /dev/urandom >original
+cksum <original >sum
+dd if=original of="$M/file" bs=1M status=none
 until_ok 60 holds 150
 
 say "another cluster does not take the store"

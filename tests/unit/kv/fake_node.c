@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "raft/log/grouping.h"
 #include "raft/links.h"
 
 struct fake_cluster *fake_cluster;
@@ -314,6 +315,7 @@ void node_payloads(struct node *n, struct log_read *reads, size_t count)
     for (size_t i = 0; i < count; i++) node_payload(n, &reads[i]);
 }
 
+void node_note_file(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint64_t file) {}
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
 bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_full; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }

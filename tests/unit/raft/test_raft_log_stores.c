@@ -1,5 +1,7 @@
 /* test_raft_log_stores.c - a log with stores that fail, disappear, return, fill up and retire. */
 #define RIG_INDEX_MAX 1200u
+#include "raft/log/grouping.h"
+#include "raft/log/store_change.h"
 #include "sim/store.h"
 #include "log_rig.h"
 
@@ -891,6 +893,74 @@ static void test_a_lost_store_can_be_given_up(void **state)
     tear_down(&f);
 }
 
+/* ---- changes while the log runs ---- */
+
+static void add_place(struct fixture *f, unsigned place)
+{
+    log_store_add(f->r->log, (struct log_store_dir){paths[place], &f->place[place].door});
+    run_s(f, 3);
+    assert_state(f, place, OK);
+}
+
+static void test_stores_are_exchanged_without_a_restart(void **state)
+{
+    struct fixture f;
+    set_up(&f, 23, "");
+    fill(&f, 40);
+    add_place(&f, 0);
+    for (unsigned i = 0; i < LOG_STORES_MAX + 2; i++) {
+        unsigned old = i % 2;
+        assert_true(sim_disk_used(f.disk[old]) > 10 * ENTRY_BYTES);
+        add_place(&f, !old);
+        log_store_remove(f.r->log, paths[old]);
+        assert_state(&f, old, OK);
+        log_store_retire(f.r->log, paths[old], true);
+        run_s(&f, 4);
+        assert_state(&f, old, RETIRED);
+        log_store_remove(f.r->log, paths[old]);
+        assert_null(disk_at(&f, old).path);
+        assert_whole(&f);
+    }
+    restart(&f, "a");
+    run_s(&f, 3);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_store_that_vanishes_while_it_retires_is_awaited(void **state)
+{
+    struct fixture f;
+    set_up(&f, 24, "ab");
+    fill(&f, 60);
+    log_store_retire(f.r->log, paths[0], true);
+    f.place[0].mounted = NULL;
+    run_s(&f, 3);
+    assert_state(&f, 0, MISSING);
+    assert_true(log_awaits_store(f.r->log));
+    tear_down(&f);
+}
+
+static void test_files_are_grouped_on_their_way_to_a_store(void **state)
+{
+    struct fixture f;
+    unsigned reversed = 0;
+    set_up(&f, 25, "a");
+    for (uint64_t i = 1; i <= 100; i++) log_note_file(f.r->log, i, 0, ENTRY_BYTES, 1 + i % 2);
+    fill(&f, 100);
+    for (uint64_t i = 1; i < 80; i += 2) {
+        struct places *places = &f.r->log->places;
+        struct place_at odd, even;
+        assert_true(raft__place_seek(places, i, 0, &odd) && raft__place_seek(places, i + 1, 0, &even));
+        const struct piece *a = raft__place_get(places, &odd), *b = raft__place_get(places, &even);
+        reversed += a->seg == b->seg && a->pos > b->pos;
+    }
+    assert_in_range(reversed, 10, 40);
+    assert_whole(&f);
+    restart(&f, "a");
+    assert_whole(&f);
+    tear_down(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -923,6 +993,9 @@ int main(void)
         cmocka_unit_test(test_a_foreign_store_is_left_alone),
         cmocka_unit_test(test_the_list_and_a_marker_can_be_lost),
         cmocka_unit_test(test_stores_outlive_their_data_directory),
+        cmocka_unit_test(test_stores_are_exchanged_without_a_restart),
+        cmocka_unit_test(test_a_store_that_vanishes_while_it_retires_is_awaited),
+        cmocka_unit_test(test_files_are_grouped_on_their_way_to_a_store),
         cmocka_unit_test(test_stores_retire_down_to_none),
         cmocka_unit_test(test_retiring_waits_for_room),
         cmocka_unit_test(test_a_lost_store_can_be_given_up),
