@@ -303,6 +303,7 @@ static int verify_inputs(struct backup_job *job, const struct backup_input *inpu
         if (lseek(fd, start, SEEK_SET) < 0) return backup_fail(job, -EIO, "cannot rewind the archive: %m");
     }
     job->progress = (struct backup_progress){.total_bytes = job->progress.bytes};
+    job->damaged = 0;
     return 0;
 }
 

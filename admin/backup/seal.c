@@ -7,6 +7,7 @@
 
 #define NAME              "quorumfs-backup"
 #define PREFIX            "512 comment=" NAME " "
+#define OMITTED           NAME "-omitted "
 #define VERSION           "1"
 #define VERSION_INCREMENT "2" /* Earlier releases would take an increment for a whole tree, so they must refuse it. */
 
@@ -66,4 +67,18 @@ int backup__seal_first(struct slice start, struct backup__seal *out)
 bool backup__seal_related(const char record[TAR_BLOCK], const uint8_t *block)
 {
     return memcmp(record, block, IDENTIFYING_BYTES) == 0;
+}
+
+void backup__seal_put_omitted(const struct backup__seal *seal, uint64_t files, char block[TAR_BLOCK])
+{
+    memset(block, 0, TAR_BLOCK);
+    snprintf(block, TAR_BLOCK, OMITTED "id=%016" PRIx64 " files=%" PRIu64 "\n", seal->id, files);
+}
+
+uint64_t backup__seal_get_omitted(const struct backup__seal *seal, const uint8_t block[TAR_BLOCK])
+{
+    uint64_t id, files;
+    if (memcmp(block, OMITTED, strlen(OMITTED)) != 0 || block[TAR_BLOCK - 1]) return 0;
+    int fields = sscanf((const char *)block, OMITTED "id=%16" SCNx64 " files=%19" SCNu64, &id, &files);
+    return fields == 2 && id == seal->id ? files : 0;
 }

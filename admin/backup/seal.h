@@ -33,4 +33,8 @@ int backup__seal_first(struct slice start, struct backup__seal *out);
 /* Whether a block begins like `record` and so belongs to a seal of the same archive. */
 bool backup__seal_related(const char record[TAR_BLOCK], const uint8_t *block);
 
+/* The block that says how many damaged files a backup has left out. The second function returns 0 for other blocks. */
+void backup__seal_put_omitted(const struct backup__seal *seal, uint64_t files, char block[TAR_BLOCK]);
+uint64_t backup__seal_get_omitted(const struct backup__seal *seal, const uint8_t block[TAR_BLOCK]);
+
 #endif

@@ -156,6 +156,8 @@ struct slice backup__source_next(struct backup__source *s)
     size_t length = TAR_BLOCK;
     while (length < s->unread.n && !record_at(s, length)) length += TAR_BLOCK;
     struct slice bytes = slice_of(s->unread.p, s->job->err ? 0 : min_u64(length, s->unread.n));
+    for (size_t at = 0; s->seal.index && at + TAR_BLOCK <= bytes.n; at += TAR_BLOCK)
+        s->job->damaged += backup__seal_get_omitted(&s->seal, bytes.p + at);
     backup__seal_add(&s->seal, bytes);
     s->unread = slice_sub(s->unread, bytes.n, s->unread.n - bytes.n);
     return bytes;

@@ -42,6 +42,13 @@ static void emit_seal(struct backup__writer *w, bool last)
     w->sealed_at = w->seal.offset;
 }
 
+static void emit_omitted(struct backup__writer *w)
+{
+    char block[TAR_BLOCK];
+    backup__seal_put_omitted(&w->seal, w->job->damaged, block);
+    emit(w, slice_of(block, sizeof block));
+}
+
 static la_ssize_t on_output(struct archive *encoder, void *writer, const void *bytes, size_t size)
 {
     struct backup__writer *w = writer;
@@ -152,6 +159,7 @@ void backup__writer_close(struct backup__writer *w)
     /* tar closes a pipe at the end marker, so the marker and the last seal must enter it in one atomic write. */
     backup__sink_flush(w->sink);
     require(w, libarchive.write_close(w->encoder) == ARCHIVE_OK);
+    if (w->job->damaged) emit_omitted(w);
     emit_seal(w, true);
     w->encoder = NULL;
     libarchive.write_free(w->text);

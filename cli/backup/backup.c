@@ -171,17 +171,21 @@ static int report_failure(const struct command *c)
                           : code;
 }
 
+static int report_omitted(const struct backup_job *job)
+{
+    return fail(EXIT_PARTIAL, "the backup lacks %llu damaged file%s; %s", (unsigned long long)job->damaged,
+                job->damaged == 1 ? "" : "s",
+                job->skip_damaged ? "keep your older backups, and see `quorumfs scrub --list-damaged`"
+                                  : "it was made with --skip-damaged, and is otherwise intact");
+}
+
 static void exit_now(void *code) { _exit(*(int *)code); }
 
 static int finish_job(struct command *c)
 {
     backup_meter_stop(&c->meter);
     int code = c->job.err ? report_failure(c) : EXIT_OK;
-    if (!code && c->job.damaged)
-        code = fail(
-            EXIT_PARTIAL,
-            "the backup lacks %llu damaged file%s; keep your older backups, and see `quorumfs scrub --list-damaged`",
-            (unsigned long long)c->job.damaged, c->job.damaged == 1 ? "" : "s");
+    if (!code && c->job.damaged) code = report_omitted(&c->job);
     if (c->job.stuck) {
         kv_client_close(c->job.kv, clock_now(io_clock(c->job.loop)) + NS_PER_S, exit_now, &code);
         for (;;) io_loop_run(c->job.loop);

@@ -27,7 +27,12 @@ say "a backup fails, and names the option that saves the rest"
 expect 1 "backup --skip-damaged" q backup -q all.tar
 expect 7 "lacks 70 damaged files" q backup -q --skip-damaged rest.tar
 [ "$(grep -cE 'left out.*: ([0-9]+-bad|link)$' <<<"$said")" = 70 ] || die "not all are listed: $said"
-q backup -q --verify rest.tar
+expect 7 "lacks 70 damaged files" q backup -q --verify rest.tar
+expect 7 "lacks 70 damaged files" q restore -q --to piped - < <(cat rest.tar)
+cmp good "$M/piped/70-good"
+cp rest.tar "$M/piped"
+q backup -q --path piped outer.tar
+q backup -q --verify outer.tar
 mkdir rest
 tar -xf rest.tar -C rest
 for i in $(seq 70); do cmp good "rest/$i-good"; done
@@ -47,7 +52,7 @@ say "an increment can remove the files that its base has left out"
 (cd "$M" && rm "${names[@]}")
 q snapshot create second >/dev/null
 q backup -q --skip-damaged --snapshot second --since first increment.tar
-q restore -q --to restored base.tar increment.tar
+expect 7 "lacks 71 damaged files" q restore -q --to restored base.tar increment.tar
 cmp good "$M/restored/70-good"
 
 say "the advice ends the damage"
