@@ -40,12 +40,12 @@ static uint64_t take_lost(const struct plan *p, const struct plan_band *b, uint6
     return bytes;
 }
 
-/* Without bands, data is lost if every complete member reports it. */
+/* Without bands, data is lost if a complete member reports it, because that one has asked all others. */
 static uint64_t lost_everywhere(const struct plan *p)
 {
-    uint64_t bytes = p->budget.complete && !p->in->nbands ? p->in->open_bytes : 0;
-    plan_for_each(m, p->budget.complete) bytes = min_u64(bytes, p->in->members[m].lost_bytes);
-    return bytes;
+    uint64_t bytes = 0;
+    plan_for_each(m, p->budget.complete) bytes = max_u64(bytes, p->in->members[m].lost_bytes);
+    return p->in->nbands ? 0 : min_u64(bytes, p->in->open_bytes);
 }
 
 static void count_band(const struct plan *p, const struct plan_band *b, uint64_t lost, struct census *out)

@@ -53,7 +53,9 @@ static uint64_t count_lost(struct node_data *nd)
 {
     if (nd->report->lost_bytes) data__holding_recount(nd);
     uint64_t in_bands = data__holding_lost(nd);
-    return in_bands ? in_bands : min_u64(nd->refill.last.lost_bytes, nd->refill.missing);
+    uint64_t absent = min_u64(nd->refill.last.lost_bytes, nd->refill.missing);
+    if (!data_has_bands(nd)) return max_u64(absent, data__scrub_lost(nd));
+    return in_bands ? in_bands : absent;
 }
 
 void data_update_report(struct node_data *nd, bool lags)

@@ -401,6 +401,16 @@ void data__scrub_review(struct node_data *nd)
     save(nd);
 }
 
+uint64_t data__scrub_lost(struct node_data *nd)
+{
+    enum { COUNTED_MAX = 4096 };
+    const struct ranges *lost = &nd->scrub.repair.lost;
+    uint64_t bytes = 0;
+    for (size_t i = lost->n - min_u64(lost->n, COUNTED_MAX); i < lost->n; i++)
+        if (is_live(nd, lost->v[i])) bytes += lost->v[i].n;
+    return bytes;
+}
+
 void data__scrub_status(const struct node_data *nd, struct node_status *out)
 {
     const struct scrub *s = &nd->scrub;

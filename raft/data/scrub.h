@@ -47,6 +47,7 @@ struct scrub {
 };
 
 void data__scrub_init(struct node_data *nd);
+uint64_t data__scrub_lost(struct node_data *nd); /* a lower bound of the live bytes that have no intact copy */
 void data__scrub_free(struct node_data *nd);
 void data__scrub_status(const struct node_data *nd, struct node_status *out);
 /* Stops reporting the damage of the last pass once all the lost data has been deleted. */

@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "kv/server/server.h"
+#include "kv/space/place.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
@@ -183,6 +185,14 @@ static bool reports_loss(struct sim_server *s)
     return found;
 }
 
+static uint64_t bytes_without_copy(struct sim_cluster *c)
+{
+    struct kv_copies_status copies;
+    sim_sleep(c, 3000);
+    kv__place_status(after_leader(c, 0)->kv->place, &copies);
+    return copies.bytes_by_copies[0];
+}
+
 static void test_loss_is_reported_until_the_file_is_deleted(void **state)
 {
     for (unsigned i = 0; i < 3; i++) {
@@ -192,8 +202,9 @@ static void test_loss_is_reported_until_the_file_is_deleted(void **state)
     struct sim_server *s = after_leader(*state, 1);
     assert_int_equal(scrub(s).unrepaired, 1);
     assert_true(reports_loss(s));
+    assert_in_range(bytes_without_copy(*state), DISK_BLOCK, 7 * DISK_BLOCK);
     assert_int_equal(scene_ask(*state, &(struct kv_op){.code = KV_DELETE, .name = slice_str("a")}), 0);
-    sim_sleep(*state, 500);
+    assert_int_equal(bytes_without_copy(*state), 0);
     assert_int_equal(scrub(s).unrepaired, 0);
 }
 
