@@ -101,6 +101,7 @@ mr_sources = files(
   'task/sample.c',
   'task/skip.c',
   'task/stream.c',
+  'task/survey.c',
   'task/task.c',
   'task/taskmsg.c',
   'util.c',

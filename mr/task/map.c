@@ -17,6 +17,7 @@
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
 #include "mr/task/stream.h"
+#include "mr/task/survey.h"
 #include "mr/util.h"
 
 #define SKIP_ADVICE "; --skip-bad N leaves such records out"
@@ -241,6 +242,23 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     return app->map(&x->pub, r);
 }
 
+/* A record must fail twice, so that a failure by chance costs no record. */
+static int map_surveyed(const struct mr_app *app, struct context *x, struct mr_record *r)
+{
+    struct survey *survey = x->c->skip->survey;
+    uint64_t pairs = mr__collect_pairs(x->arg);
+    size_t error_at = x->why->n;
+    int result = map_columns(app, x, r);
+    if ((result == 0 && !x->failed) || x->pub.user || !mr__survey_may_continue(survey)) return result;
+    x->failed = false;
+    x->why->n = error_at;
+    if (mr__context_result(x, map_columns(app, x, r), "map") == 0) return 1;
+    mr__survey_bad_record(survey, slice_after(buf_slice(x->why), error_at), mr__collect_pairs(x->arg) != pairs);
+    x->failed = false;
+    x->why->n = error_at;
+    return 0;
+}
+
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
                       const struct format_record *record)
 {
@@ -253,7 +271,7 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     size_t error_at = x->why->n;
-    int result = map_columns(app, x, r);
+    int result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
     if (x->failed && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
         x->failed = false;
         result = 0;
@@ -357,14 +375,17 @@ struct command_output {
     struct collect *out;
     bool may_be_header; /* the next line is the first, and the parts get their own header */
     struct buf unsummable; /* describes the first value that sum cannot read */
+    struct survey *survey;
 };
 
 static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
 {
-    if (is_plain_number(value) || is_summable(key, value = has_value ? summand(key, value) : value))
+    if (is_plain_number(value) || is_summable(key, value = has_value ? summand(key, value) : value)) {
+        if (o->survey) mr__survey_good_pair(o->survey, key, value);
         mr__collect_pair(o->out, key, value);
-    else if (o->unsummable.n == 0)
+    } else if (o->unsummable.n == 0 && !(o->survey && mr__survey_bad_pair(o->survey, key, value))) {
         mr__decimal_complain(&o->unsummable, key, value);
+    }
 }
 
 /* Such a value counts as a failure of the command, so that --skip-bad searches for its record. */
@@ -444,7 +465,8 @@ static int make_feed(struct feed *feed, struct skip *skip, struct slice *chunk, 
         if (admit(skip, off, chunk->n)) rc = put_record(feed, &record, why);
     } else {
         while (rc == 0 && !mr__skip_is_full(skip) && mr__format_record(f, &rest, &record))
-            if (admit(skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n))
+            if (admit(skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n) &&
+                (!skip || !skip->survey || mr__survey_admits(skip->survey, record.raw)))
                 rc = put_record(feed, &record, why);
     }
     *chunk = buf_slice(&feed->records);
@@ -469,6 +491,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     struct slice chunk;
     uint64_t off;
 
+    output.survey = c->skip ? c->skip->survey : NULL;
     mr__environment(c, &env);
     bool verbatim = c->format->order.map_only && c->format->pipe == MR_PIPE_LINES && c->format->output != MR_OUT_PAIRS;
     struct stream_options o = {.command = p->command,

@@ -16,6 +16,7 @@
 #include <sys/mman.h>
 
 #include "mr/task/guard.h"
+#include "mr/task/survey.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 
@@ -45,10 +46,12 @@ bool mr__skipped(const struct skip *s, uint64_t off)
 #define CHECKED_FINDS  16u
 #define CHECKED_ERRORS 16u
 
+enum run_kind { TRIAL, WHOLE, SURVEY };
+
 struct attempt {
     const struct skip_options *o;
     const struct task_result *task;
-    bool keep;
+    enum run_kind kind;
 };
 
 /* In the child. What it found out goes before the result. */
@@ -57,7 +60,7 @@ static int in_child(void *arg, struct buf *answer)
     struct attempt *a = arg;
     struct task_result r = {.phase = a->task->phase, .no = a->task->no, .attempt = a->task->attempt};
     a->o->skip->records = 0;
-    int rc = a->o->run(a->o->arg, &r, a->keep);
+    int rc = a->kind == SURVEY ? mr__survey_run(a->o, &r) : a->o->run(a->o->arg, &r, a->kind == WHOLE);
     put_u64(answer, a->o->skip->records);
     put_u64(answer, a->o->skip->last.off);
     put_u64(answer, a->o->skip->last.len);
@@ -67,9 +70,9 @@ static int in_child(void *arg, struct buf *answer)
 }
 
 /* One run; *crashed: it ended otherwise than by returning. */
-static int run_once(const struct skip_options *o, struct task_result *r, bool keep, bool *crashed)
+static int run_once(const struct skip_options *o, struct task_result *r, enum run_kind kind, bool *crashed)
 {
-    struct attempt a = {o, r, keep};
+    struct attempt a = {o, r, kind};
     struct buf answer = {0};
     struct task_result got;
 
@@ -116,7 +119,7 @@ static int fails_on(struct search *s, uint64_t first, uint64_t limit)
     bool crashed;
     s->skip->first = first;
     s->skip->limit = limit;
-    int rc = run_once(s->o, s->r, false, &crashed);
+    int rc = run_once(s->o, s->r, TRIAL, &crashed);
     s->skip->first = 0;
     s->skip->limit = UINT64_MAX;
     return is_programs(rc, crashed) ? 1 : rc;
@@ -232,6 +235,11 @@ static void list_record(struct buf *lines, const char *path, struct skip_range b
     if (lines->n > LIST_BYTES) buf_printf(lines, "%s\t\t\tfurther records of this task are not listed\n", path);
 }
 
+void mr__skip_list(const struct skip_options *o, struct skip_range bad, struct slice why, struct buf *lines)
+{
+    list_record(lines, path_of(o, bad), bad, why);
+}
+
 /* Prefixes the error of the record that is one too many. */
 static void explain_excess(struct buf *why, uint32_t max, const char *path, struct skip_range bad)
 {
@@ -262,7 +270,7 @@ static void add(struct search *s)
     skip->v = xrealloc(skip->v, (skip->n + 1) * sizeof *skip->v);
     memmove(skip->v + at + 1, skip->v + at, (skip->n++ - at) * sizeof *skip->v);
     skip->v[at] = s->bad;
-    list_record(&s->lines, path_of(s->o, s->bad), s->bad, buf_slice(&s->r->why));
+    mr__skip_list(s->o, s->bad, buf_slice(&s->r->why), &s->lines);
 }
 
 /* Notes the error of the last find. The numbers in an application's message describe the record and are ignored. */
@@ -341,7 +349,7 @@ static int search(struct search *s)
     int rc = 0, found = TRY_AGAIN;
     while (found == TRY_AGAIN) {
         bool crashed;
-        rc = run_once(s->o, s->r, true, &crashed);
+        rc = run_once(s->o, s->r, WHOLE, &crashed);
         if (!is_programs(rc, crashed)) break;
         if (!s->o->command && !s->skip->one_by_one) {
             s->skip->one_by_one = true;
@@ -361,12 +369,24 @@ static int search(struct search *s)
     return found < 0 ? found : rc;
 }
 
+/* What end() emits may come from any record. */
+static bool suits_survey(const struct skip_options *o)
+{
+    if (o->format->stateful || o->format->input == MR_IN_FILES) return false;
+    return o->command ? o->format->sums : o->shared_object && !o->shared_object->end;
+}
+
 int mr__skip_run(const struct skip_options *o, struct task_result *r)
 {
     struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = o->format->input == MR_IN_FILES};
     size_t size = sizeof *o->skip->mark;
 
     o->skip->limit = UINT64_MAX;
+    if (suits_survey(o)) {
+        bool crashed;
+        int result = run_once(o, r, SURVEY, &crashed);
+        if (!is_programs(result, crashed)) return result;
+    }
     o->skip->mark = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (o->skip->mark == MAP_FAILED) return -errno;
     int rc = search(&s);

@@ -2,7 +2,7 @@
  *
  * An application marks in memory shared with its parent which record it is at; a command, which reads ahead as it
  * likes, is found out by running it on parts of the split. A built-in mapper that refuses a record before it emits
- * anything needs no search: it lists the record and continues. */
+ * anything needs no search: it lists the record and continues. Other mappers first get a survey (survey.h). */
 #ifndef QFS_MR_SKIP_H
 #define QFS_MR_SKIP_H
 
@@ -25,6 +25,7 @@ struct skip {
     bool one_by_one;                   /* an application gets single records, also where it would take many */
     bool trial;                        /* the output and the warnings of this run are not kept */
     bool in_place;                     /* there is no search, and the mapper calls mr__skip_in_place() */
+    struct survey *survey;             /* NULL outside a survey */
     /* What the map side tells: */
     uint32_t file;                     /* the file being read */
     uint64_t records;                  /* were passed or handed out */
@@ -45,6 +46,7 @@ struct task_result;
 struct skip_options {
     struct skip *skip;
     bool command;
+    const struct mr_app *shared_object; /* NULL for other mappers */
     bool stateless;                    /* whether the program fails on a record does not depend on other records */
     uint32_t max;
     const struct task *task;
@@ -54,6 +56,8 @@ struct skip_options {
     void *arg;
 };
 int mr__skip_run(const struct skip_options *o, struct task_result *r);
+/* Appends the record's line of _skipped. */
+void mr__skip_list(const struct skip_options *o, struct skip_range bad, struct slice why, struct buf *lines);
 /* Lists the current record, whose error starts at `error_at` of `why`, and removes that error. If --skip-bad allows no
  * more, it returns false and says so in `why`. */
 struct program_context;

@@ -5,7 +5,7 @@ import re
 import unittest
 from pathlib import Path
 
-from mr_case import CAT, JobCase, counters, parts, script, write
+from mr_case import CAT, JobCase, counters, parts, script, tool, write
 
 SUM = ("--map=identity", "--reduce=sum")
 WORKER = "--workers=1"
@@ -105,6 +105,79 @@ class BadCells(JobCase):
                          ["x,n/a\n", "x\n", "x,1,2\n", "y,?"])
         self.assertEqual(counters()["skipped_records"], 4)
         self.refused("bad records were left out", *job, "--skip-bad=3")
+
+
+APPLICATION = r"""
+#include "mr.h"
+#include <stdio.h>
+#include <string.h>
+static int begin(struct mr_ctx *c)
+{
+    FILE *runs = fopen("runs", "a");
+    fputs("run\n", runs);
+    return fclose(runs);
+}
+static int map(struct mr_ctx *c, const struct mr_record *r)
+{
+    struct mr_bytes key = {r->text.p, 1}, value = {r->text.p + 2, r->text.n - 2};
+    int bad = value.p[0] == 'n';
+    BODY;
+    c->emit(c, key, value);
+    return 0;
+}
+const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_LINE, .begin = begin, .map = map};
+"""
+
+
+class BadCellsOfPrograms(JobCase):
+    """The output and the counters must be those of a job whose input lacks the bad rows."""
+
+    ROWS = [f"{'abc'[n % 3]}\t{'n/a' if n in (0, 7, 8, 20, 39) else n}\n" for n in range(40)]
+
+    def check(self, mapper, runs=None, rows=ROWS):
+        job = "--map", mapper, "--reduce=sum"
+        write("in", "".join(row for row in rows if "\tn/a" not in row))
+        expected = self.job(*job), counters().get("a:rows")
+        write("in", "".join(rows))
+        write("runs", "")
+        write("once", "")
+        bad = [(len("".join(rows[:n])), len(row)) for n, row in enumerate(rows) if "\tn/a" in row]
+        self.assertEqual((self.job(*job, f"--skip-bad={len(bad)}"), counters().get("a:rows")), expected, mapper)
+        listed = [line.split("\t") for line in Path("out/_skipped").read_text().splitlines()]
+        self.assertEqual([(int(at), int(size)) for _, at, size, _ in listed], bad, mapper)
+        self.assertEqual(counters()["skipped_records"], len(bad))
+        if runs:
+            self.assertLessEqual(Path("runs").read_text().count("run"), runs, mapper)
+        Path("once").unlink(missing_ok=True)
+
+    def application(self, body):
+        write("app.c", APPLICATION.replace("BODY", body))
+        tool("cc", "-shared", "-fPIC", "-I", os.environ["TOP"] + "/mr", "-o", "app.so", "app.c")
+        return "./app.so"
+
+    def test_commands_need_no_search(self):
+        for command, runs in (("cat", 3), ("sort", 4), ("grep -v 1", 3), (r"""awk '1; { print "rows\t1" }' """, 3),
+                              ("""awk '1; { print "reporter:counter:a,rows,1" >"/dev/stderr" }' """, 4)):
+            self.check("echo run >>runs; " + command, runs)
+        self.refused("4 bad records were left out", "--map=cat", "--reduce=sum", "--skip-bad=4")
+
+    def test_command_that_carries_a_key_over(self):
+        self.check(r"""awk '$1 != "-" { key = $1 } { print key "\t" $2 }' """, rows=["a\t1\n", "b\tn/a\n", "-\t2\n"])
+
+    def test_marker_in_a_good_record(self):
+        for good in "n/a\t5\n", "# n/a\n":
+            self.check("sed /#/d", rows=["#\n", good, "a\t1\n", "b\tn/a\n"])
+
+    def test_shared_objects_need_no_search(self):
+        for body, runs in (("", 1), ("c->emit_number(c, key, 1)", 2), ('c->count(c, "a:rows", 1)', 2),
+                           ("if (bad) return 1", 1)):
+            self.check(self.application(body), runs)
+        self.refused("4 bad records were left out", "--map=./app.so", "--reduce=sum", "--skip-bad=4")
+
+    def test_shared_objects_with_state_or_a_failure_by_chance(self):
+        for body in ("static int broken; if (broken |= bad) return 1", "if (bad) c->user = c; if (c->user) return 1",
+                     'if (!bad && remove("once") == 0) return 1'):
+            self.check(self.application(body))
 
 
 class Directories(JobCase):
