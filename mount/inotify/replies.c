@@ -58,9 +58,18 @@ static void reply_inode(const struct replay *r, uint64_t unique, uint32_t opcode
 }
 
 /* The lowest bit of the id marks a directory, so a stand-in needs no state. */
-static uint64_t new_stand_in(struct replay *r, uint32_t type)
+static uint64_t stand_in_id(uint64_t number, uint32_t type)
 {
-    return (uint64_t)ALIAS_STAND_IN << ALIAS_SHIFT | mount__inode_of(++r->stand_ins << 1 | S_ISDIR(type));
+    return (uint64_t)ALIAS_STAND_IN << ALIAS_SHIFT | mount__inode_of(number << 1 | S_ISDIR(type));
+}
+
+/* The steps that create, modify and close a file share one stand-in, so that the kernel can keep its entry. */
+static uint64_t choose_stand_in(struct replay *r, uint32_t type)
+{
+    const struct replay_step *step = r->step;
+    if (!step || S_ISDIR(type) || step->action == REPLAY_DELETE || step->action == REPLAY_MOVE)
+        return stand_in_id(++r->stand_ins, type);
+    return stand_in_id(hash64(r->hidden_id ^ step->target.dir, step->target.name.p, step->target.name.n), type);
 }
 
 static void reply_stand_in(const struct replay *r, const struct fuse_in_header *request, uint64_t id)
@@ -249,7 +258,7 @@ static void look_up_target(struct replay *r, const struct fuse_in_header *reques
     r->resolved[target == &r->step->destination] = true;
     r->fetch.recorded = mount__dentry_get(dentries, key);
     if (!target->ino) return reply_status(r, request->unique, ENOENT);
-    if (target->ino == PLAN_STAND_IN) r->last_stand_in = new_stand_in(r, target->type);
+    if (target->ino == PLAN_STAND_IN) r->last_stand_in = choose_stand_in(r, target->type);
     fetch(r, request, target->ino == PLAN_STAND_IN ? r->last_stand_in : target->ino, target->type);
 }
 
@@ -304,7 +313,7 @@ static void rebind(struct replay *r, const struct replay_target *target, uint64_
 
 static void create_name(struct replay *r, const struct fuse_in_header *request)
 {
-    uint64_t id = new_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG);
+    uint64_t id = choose_stand_in(r, request->opcode == FUSE_MKDIR ? S_IFDIR : S_IFREG);
     gate__open(r->gate, true);
     if (r->step) rebind(r, &r->step->target, id);
     reply_stand_in(r, request, id);
@@ -558,7 +567,7 @@ void replay__init(struct replay *r, struct mount *m, void (*ready)(void *arg), v
     r->gate = gate__new(m, (struct gate_hooks){r, on_decided, reject_lookup});
     list_init(&r->unapplied.waiters);
     r->stand_ins = clock_now(m->clock);
-    r->hidden_id = new_stand_in(r, S_IFDIR);
+    r->hidden_id = choose_stand_in(r, S_IFDIR);
     snprintf(r->hidden_name, sizeof r->hidden_name, ".quorumfs-replay-%016llx",
              (unsigned long long)hash_mix(r->stand_ins));
     note_dead_helpers(r);
