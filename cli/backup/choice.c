@@ -17,7 +17,8 @@ int choice_not_found(const struct resolver *r, const struct choice *choice)
         return fail(EXIT_ABSENT, "the snapshot '%s' does not have %s; see `quorumfs undelete --list PATH`",
                     choice->from, choice->path);
     if (r->catalog->count == 0)
-        return fail(EXIT_ABSENT, "the cluster has no snapshots; `quorumfs snapshot schedule` takes them regularly");
+        return fail(EXIT_ABSENT,
+                    "the cluster has no snapshots; `quorumfs snapshot schedule --hourly 24` takes them regularly");
     return fail(EXIT_ABSENT, "no snapshot has %s; check the path with `ls .snapshots/*` at the root of a mount",
                 choice->path);
 }

@@ -30,6 +30,16 @@ static void prepare_tls(struct coord *c)
         mr__say("warning: the output is not on a quorumfs mount; set QUORUMFS_CLUSTER to reject revoked certificates");
 }
 
+static void invite_workers(struct run *r, const char *listen)
+{
+    char *address = mr__address_public(listen);
+    struct buf word = {0};
+    text_shell_quote(&word, address);
+    mr__progress_note(&r->progress, "waiting for workers: quorumfs mr worker --coordinator %.*s", (int)word.n, word.p);
+    buf_free(&word);
+    free(address);
+}
+
 static void announce(struct coord *c, const char *listen)
 {
     struct run *r = c->run;
@@ -43,8 +53,7 @@ static void announce(struct coord *c, const char *listen)
                           "warning: this job uses TCP without TLS, so anyone who can reach %s can join it and read or "
                           "change its data; use --identity FILE",
                           listen);
-    if (r->o->workers < 0 && !r->launch)
-        mr__progress_note(&r->progress, "waiting for workers: quorumfs mr worker --coordinator %s", listen);
+    if (r->o->workers < 0 && !r->launch) invite_workers(r, listen);
 }
 
 /* Returns the address, which the caller frees, or NULL and the run's `why`. */

@@ -77,6 +77,12 @@ char *mr__address_local(const char *listen)
     return str_printf("%s", listen);
 }
 
+char *mr__address_public(const char *listen)
+{
+    if (address_is_wildcard(listen)) return str_printf("%s%s", mr__machine_name(), port_of(listen));
+    return str_printf("%s", listen);
+}
+
 static void put_interfaces(struct buf *line, const char *port, int family)
 {
     struct addresses own = interface_addresses(family);

@@ -17,6 +17,9 @@ struct addresses {
 /* Returns the address at which this machine reaches its own listener. The caller frees it. */
 char *mr__address_local(const char *listen);
 
+/* The same for other machines. */
+char *mr__address_public(const char *listen);
+
 /* Appends the line for a coordinator that listens on `listen`. Unless `advertised`, it offers other machines nothing.
  */
 void mr__address_line(struct buf *line, const char *listen, bool advertised, const char *host);

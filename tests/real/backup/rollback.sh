@@ -12,6 +12,19 @@ snap() { q snapshot create "$1" >/dev/null; }
 quorumfs() { q "$@"; }
 advised() { sed -n "s/^  to $1 it: //p" <<<"$said" | grep .; }
 
+say "advice on missing snapshots"
+echo first >"$M/first"
+expect 4 "quorumfs snapshot schedule" q undelete /first
+eval "$(cut -d'`' -f2 <<<"$said")"
+until_ok 60 compgen -G "$S/hourly-*"
+q snapshot schedule --off
+rm "$M/first"
+expect 4 'ls .snapshots/\*' q undelete /frist
+expect 0 first ls "$S"/*
+expect 1 "quorumfs snapshot list" q undelete --from typo /first
+q undelete --from "$(q snapshot list | grep -om1 'hourly-[^ ]*')" /first
+grep -qx first "$M/first"
+
 say "a lock in the tree stops a rollback, even on a file that has not changed"
 mkdir "$M/db"
 echo good | tee "$M"/db/{LOCK,data} >"$M/db-other"
@@ -95,6 +108,36 @@ q undelete --to /t/copy /t/file
 q undelete --replace /t/file
 [ "$(cat "$M"/t/{copy,file} | xargs)" = "old old" ] || die "the old version is not back"
 
+say "advice on a directory that lacks nothing"
+expect 1 "lacks nothing.*--from or --to" q undelete --from db /db
+expect 1 "needs a path in an existing directory" q undelete --from db --to /new/db /db
+mkdir "$M/new"
+q undelete --from db --to /new/db /db
+diff -r "$S/db/db" "$M/new/db"
+
+say "advice on protected files and on many locks"
+chattr +i "$M/db/data"
+expect 1 "chattr -ia" q undelete --replace --from db /db
+chattr -ia "$M/db/data"
+(
+    for n in {1..12}; do
+        exec {fd}>"$M/db/lock$n"
+        flock "$fd"
+    done
+    expect 1 "quorumfs locks. lists 2 more" q undelete --replace --from db /db
+    [ "$(q locks | grep -c db/lock)" = 12 ] || die "not all locks are listed"
+)
+until_ok 30 q undelete --replace --from db /db
+diff -r "$S/db/db" "$M/db"
+
+say "repeating an undelete completes it"
+q volume create /small --files 4
+expect 1 "repeat the command to complete it" q undelete --from "the good" --to /small/v /t/v
+grep -q "quorumfs volume set" <<<"$said"
+q volume set /small --files 0
+q undelete --from "the good" --to /small/v /t/v
+diff -r "$S/the good/t/v" "$M/small/v"
+
 say "advice on volumes"
 q volume create /p/v
 echo kept >"$M/p/v/f"
@@ -107,7 +150,9 @@ q volume delete /moved
 expect 0 "remove the directory and use --replace --from 'volume'" q undelete /moved
 snap plain
 rm -r "$M/moved"
-q undelete --replace --from volume /moved
+expect 0 "without limits; see .quorumfs volume set" q undelete --replace --from volume /moved
+q volume set /moved --files 1
+expect 1 "quota exceeded" touch "$M/moved/"{g,h}
 expect 0 /moved q volume list
 grep -qx kept "$M/moved/f"
 

@@ -214,5 +214,7 @@ echo only >"$M/scratch/f"
 expect 1 "'/scratch/f' is in a volume that snapshots leave out" q undelete --replace --dry-run /scratch/f
 expect 1 "'/scratch/f' is in a volume that snapshots leave out" q undelete --replace /scratch/f
 grep -qx only "$M/scratch/f"
+q undelete --to /scratch/g /scratch/f
+grep -qx old "$M/scratch/g"
 cd /
 down >/dev/null

@@ -55,6 +55,24 @@ on 2 "'$QFS' mr worker out --workdir $WORK/work"
 finish 18
 refute test -e "$(echo .out.mr-*)/now/key"
 
+say "the printed worker command works on another host, and the advised identity keeps strangers out"
+invitation() { sed -n "s|.*waiting for workers: quorumfs|timeout 60 '$QFS'|p" "$D/log/job" | grep .; }
+invite() {
+    : >"$D/log/job"
+    run=${run/mr run/mr coordinator} start "--map cat --reducers 0 $*"
+    until_ok 60 invitation
+}
+invite "--listen '*:7070'"
+logged job "use --identity FILE"
+on 2 "$(invitation)"
+finish 18
+q cert init --ca ca >/dev/null
+issue user read-write
+invite "--listen 0.0.0.0:7070 --identity user.pem"
+expect 1 "certificate is required" on 2 "$(invitation)"
+on 2 "$(invitation) --identity user.pem"
+finish 18
+
 say "a host with another version of a named file is refused"
 for n in 1 2; do on $n "echo 'cat \$1 >/dev/null; cat' >private/map.sh; truncate -s 17M private/table"; done
 named="$both --reducers 0 --map 'echo >>$WORK/log; cat log >/dev/null; $held; sh private/map.sh private/table"
@@ -69,6 +87,16 @@ finish 18
 on 2 "rm private/map.sh"
 expect 1 "host host2 was refused: the job names the file private/map.sh" \
     on 1 "$run --hosts host2:1 --reducers 0 --map 'sh private/map.sh'"
+grep -q "pass it with --file" <<<"$said"
+start "--hosts host2:1 --reducers 0 --file private/map.sh --map 'sh map.sh /dev/null'"
+finish 18
+
+say "--file also helps a host that lacks the job's directory"
+elsewhere="mkdir -p private/here; cd private/here; ${run/--input in --output out/--input $WORK/in --output $WORK/far} \
+    --hosts host2:1 --reducers 0 --map 'sh map.sh /dev/null'"
+expect 1 "cannot enter the directory .*use --file" on 1 "$elsewhere"
+on 1 "$elsewhere --file ../map.sh"
+cat in/* | cmp - <(cat far/part-*)
 
 say "--skip-bad leaves out no record that another host can map"
 cat >fragile <<END

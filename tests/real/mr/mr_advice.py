@@ -59,6 +59,20 @@ ROWS = [
     ("a\n", "--map cat --reduce grep --set pattern=a", "use --app grep", "--app grep --set pattern=a", "in:0:a\n"),
     ("b\na\n", "--app grep --set pattern=. --sort-key 1r", "--then --app sort",
      "--app grep --set pattern=. --then --app sort --sort-key 1r", "in:2:a\nin:0:b\n"),
+    (PAIRS, "--map cat -numReduceTasks 0", "use --reducers", COPY, PAIRS),
+    (PAIRS, "--map cat -reducer cat", "use --reduce", "--map cat --reduce cat", SORTED),
+    (PAIRS, SUM + " -combiner sum", "use --combine", SUM + " --combine sum", SORTED),
+    (PAIRS, SUM + " -partitioner P", "use --partition field:N", SUM + " --partition field:1", SORTED),
+    (PAIRS, COPY + " -cmdenv A=b", "use --set", "--map 'echo $A' --reducers 0 --set A=b", "b\n"),
+    (PAIRS, COPY + " -file in", "use --file", "--map 'cat in' --reducers 0 --file in", PAIRS),
+    (PAIRS, COPY + " --task-records 1 --split-size 1M", "omit one", COPY + " --task-records 1", PAIRS),
+    (PAIRS, "--app grep", "requires --set pattern=", "+--set pattern=b", "in:0:b\t1\n"),
+    (PAIRS, COPY + " --record-lines 3", "and --record-lines", "+--record-lines 2", PAIRS),
+    (SORTED, "--map cat --reduce cat --sort-key 2,2n", "--key-fields", "+--key-fields 2 --reduce 'cut -f1,2'", PAIRS),
+    ("k\tk\n" + SORTED, "--app sort --header --sort-key k", "use a field number",
+     "--app sort --header --sort-key 2,2", PAIRS),
+    (b"caf\xe9\n", COPY + " --encoding western", "iconv --list", "+--encoding ISO-8859-1", "café\n"),
+    (b"caf\xe9\n", COPY + " --encoding ASCII", "the file and --encoding", "+--encoding latin1", "café\n"),
     (PAIRS, COPY + " --then --app sort --pipefail", "each job that does",
      COPY + " --pipefail --then --app sort", SORTED),
 ]
@@ -106,6 +120,28 @@ class Advice(JobCase):
         self.assertIn("add --force", self.mr(*job, "--replace", status=1))
         self.mr(*job, "--replace", "--force")
         self.assertEqual(parts().decode(), PAIRS)
+
+    def test_archive(self):
+        write("member", PAIRS)
+        tool("python3", "-m", "zipfile", "-c", "in", "member")
+        unzip = "cat >z; python3 -m zipfile -e z x; cat x/member"
+        self.follow(COPY, "a command with --input-format files", f"+--input-format files --map '{unzip}'", PAIRS)
+
+    def test_unusable_workdir(self):
+        write("in", PAIRS)
+        self.follow(COPY + " --workdir in", "choose another with --workdir", "+--workdir .", PAIRS)
+
+    def test_changed_program_in_a_chain(self):
+        write("in", PAIRS)
+        script("first", "cat")
+        job = "--map=./first", "--reducers=0", "--then", "--map=test -e go && cat", "--reducers=0"
+        self.job(*job, status=1)
+        script("first", "sort")
+        write("go", "")
+        self.assertIn("start the chain again, or add --force", self.mr("run", "--resume=out", "--local", status=1))
+        self.mr("run", "--resume=out", "--local", "--force")
+        self.assertEqual(parts().decode(), PAIRS)
+        self.assertEqual(self.job(*job).decode(), SORTED)
 
     def run_printed(self, label):
         return tool("sh", "-c", re.search(label + r":\s+(.*)", self.said)[1]).decode()

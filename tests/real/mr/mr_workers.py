@@ -98,6 +98,74 @@ class Environment(WorkerCase):
         self.assertIn("keeps its own environment", said)
 
 
+class Advice(WorkerCase):
+    """Each test provokes a message, does what it says, and checks the output."""
+
+    ALL = {f"line{n}" for n in range(4)}
+
+    def await_text(self, process, text):
+        return next(line for line in process.stdout if text in line)
+
+    def run_printed_worker(self, job):
+        command = self.await_text(job, "waiting for workers: ").split(": quorumfs ")[1]
+        tool("timeout", "60", "sh", "-c", '"$0" ' + command, QFS)
+        self.finish(job)
+
+    def test_the_printed_worker_command(self):
+        for listen in TCP, self.unix + " it's":
+            with self.subTest(listen):
+                self.run_printed_worker(self.start_job("--listen", listen, *CAT, verb="coordinator"))
+                self.assertEqual(lines(), self.ALL)
+
+    def test_set_passes_a_variable(self):
+        options = "--workers=1", "--listen", TCP, "--map", meeting(2) + "echo $UNIT", "--reducers=0"
+        job = self.start_job(*options, UNIT="metres")
+        self.assertIn("or --set", self.mr("worker", "--wait", TCP, status=1))
+        job.terminate()
+        job.wait()
+        job = self.start_job(*options, "--set=UNIT=metres", UNIT="metres")
+        self.mr("worker", "--wait", TCP)
+        self.finish(job)
+        self.assertEqual(lines(), {"metres"})
+
+    def test_standby(self):
+        job = self.start_job("--listen", TCP, *CAT, verb="coordinator")
+        self.await_text(job, "waiting for workers")
+        self.assertIn("use --standby", self.mr("run", "--resume=out", status=1))
+        standby = self.start("run", "--resume=out", "--standby")
+        job.kill()
+        self.finish(standby)
+        self.assertEqual(lines(), self.ALL)
+
+    def test_resume_without_a_coordinator(self):
+        job = self.start_job("--listen", TCP, *CAT, verb="coordinator")
+        self.await_text(job, "waiting for workers")
+        job.kill()
+        job.wait()
+        self.assertIn("mr run --resume", self.mr("worker", "out", status=1))
+        self.mr("run", "--resume", "out")
+        self.assertEqual(lines(), self.ALL)
+
+    def test_resume_after_a_lost_worker(self):
+        self.job("--map=if mkdir once; then kill -9 $(ps -o ppid= $PPID); sleep 60; fi; cat", "--reducers=0",
+                 how="--workers=1", status=1)
+        self.assertIn("--resume starts it again", self.said)
+        self.mr("run", "--resume=out")
+        self.assertEqual(lines(), self.ALL)
+
+    def test_resume_with_a_working_launcher(self):
+        self.job(*CAT, "--listen", TCP, how="--launcher=false", status=1)
+        self.assertIn("resume it with --hosts or", self.said)
+        self.mr("run", "--resume=out", "--listen", TCP, "--launcher=env")
+        self.assertEqual(lines(), self.ALL)
+
+    def test_more_ports(self):
+        options = "--listen", TCP, "--hosts=localhost:1", *CAT
+        self.assertIn("needs a free port", self.finish(self.start_job(*options, "--ports=7070-7070"), status=1))
+        self.finish(self.start_job(*options, "--ports=7070-7071"))
+        self.assertEqual(lines(), self.ALL)
+
+
 class Joining(WorkerCase):
     def test_workers_stay_for_a_chain(self):
         stage = "--map", meeting(3) + "cat", "--reducers=0"

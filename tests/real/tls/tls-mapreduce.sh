@@ -48,6 +48,16 @@ touch go
 wait $boss
 cut -f1 "$M"/output/part-* | sort -n | cmp - input
 
+say "for an output outside the mount, the advised QUORUMFS_CLUSTER makes revocations count"
+outside=(--identity boss.pem --listen "$(addr 5)" --input input --output outside --replace --map cat --reducers 0)
+expect 0 "set QUORUMFS_CLUSTER" q mr run --workers 1 "${outside[@]}"
+QUORUMFS_CLUSTER=$C "$QFS" mr coordinator "${outside[@]}" 2>"$D/log/outside" &
+logged outside "waiting for workers"
+expect 1 "has been revoked" timeout 20 "$QFS" mr worker "$(addr 5)" --identity former.pem
+q mr worker "$(addr 5)" --identity worker.pem
+wait $!
+cat outside/part-* | cmp - input
+
 say "a job outside a mount needs QUORUMFS_CLUSTER"
 job() { q mr run --listen "$(addr 5)" --workers 1 --input input --app wc --output "$@"; }
 expect 0 "set QUORUMFS_CLUSTER" job unknown
