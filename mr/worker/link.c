@@ -298,7 +298,7 @@ static void complain(struct worker *w)
     if (w->complained) return;
     w->complained = true;
     mr__say("cannot reach the coordinator at %s: %s; if it is running, open that port in its firewall, and fix the "
-            "job's ports with --ports",
+            "job's ports with --ports; if it has died, use mr run --resume",
             w->coordinator, err_text(w->last_error ? w->last_error : -ETIMEDOUT));
 }
 

@@ -139,10 +139,10 @@ class Advice(WorkerCase):
 
     def test_resume_without_a_coordinator(self):
         job = self.start_job("--listen", TCP, *CAT, verb="coordinator")
-        self.await_text(job, "waiting for workers")
+        self.until(lambda: glob.glob(".out.mr-*/now/address"))
         job.kill()
         job.wait()
-        self.assertIn("mr run --resume", self.mr("worker", "out", status=1))
+        self.await_text(self.start("worker", "out"), "mr run --resume")
         self.mr("run", "--resume", "out")
         self.assertEqual(lines(), self.ALL)
 
