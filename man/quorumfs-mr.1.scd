@@ -271,6 +271,9 @@ more fields than the header is bad, and one with fewer causes a warning with its
 
 ## The search for bad records
 
+Values that sum cannot read, and records that a shared object without state refuses, are usually found
+in one pass. Other bad records need a search. *--stateful* makes commands and shared objects always use it.
+
 The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
 earlier records to accept later ones, so a task's first 16 finds, each new kind of error and a sample of
 the rest are checked from the start of the split. If a check fails, or with *--stateful*, all are checked,
