@@ -52,10 +52,22 @@ static void print_deletion(void *unused, const struct kv_at_risk *record)
     buf_free(&quoted);
 }
 
+static void find_unlinked(void *found, const struct kv_at_risk *record)
+{
+    char name[sizeof "(inode 18446744073709551615)"];
+    snprintf(name, sizeof name, "(inode %llu)", (unsigned long long)record->id);
+    *(bool *)found |= !record->is_snapshot && slice_eq(record->name, slice_str(name));
+}
+
 void scrub_damage_print(const struct at_risk *list)
 {
+    bool unlinked = false;
+    at_risk_each(list, find_unlinked, &unlinked);
     printf("\nNo member can read some data of:\n");
     at_risk_print(stdout, list);
+    if (unlinked)
+        printf("\nAn inode without a name is a deleted file. It is freed when all programs have closed it, and every\n"
+               "disconnected mount has returned or expired.\n");
     printf("\nIf a disk is absent, mount it. If an old disk or data directory still exists, copy the data back with\n"
            "`quorumfs recover --copy-to`. Otherwise delete these files or replace them from a backup, and then run:\n");
     at_risk_each(list, print_deletion, NULL);

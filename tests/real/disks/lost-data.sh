@@ -49,7 +49,10 @@ mapfile -t names < <(sed -n 's/^  \(.*\) (.*)$/\1/p' <<<"$advice")
 expect 1 "" q status --check
 
 say "an increment can remove the files that its base has left out"
+exec {held}<"$M/2-bad"
 (cd "$M" && rm "${names[@]}")
+expect 1 "freed when all programs have closed it" q scrub --list-damaged
+exec {held}<&-
 q snapshot create second >/dev/null
 q backup -q --skip-damaged --snapshot second --since first increment.tar
 expect 7 "lacks 71 damaged files" q restore -q --to restored base.tar increment.tar
