@@ -753,7 +753,7 @@ replays it.
 	The cluster did not answer in time.
 
 *7*
-	*backup --skip-damaged* wrote an archive that lacks some files.
+	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
 
 # EXAMPLE
 
