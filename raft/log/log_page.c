@@ -115,16 +115,16 @@ int raft__seg_head_get(const uint8_t *page, enum page_kind kind, uint64_t number
 
 /* ---- batches ---- */
 
-static uint8_t *batch_pages(const struct batch *b) { return b->mem.p + (b->lead ? PAGE_BYTES : 0); }
+static uint8_t *batch_pages(const struct batch *b) { return b->mem.p + (size_t)b->lead * PAGE_BYTES; }
 
 static void batch_room(struct batch *b, uint64_t bytes)
 {
-    uint32_t n = raft__stream_pages(bytes) + (b->lead ? 1 : 0);
+    uint32_t n = raft__stream_pages(bytes) + b->lead;
     raft__pages_reserve(&b->mem, n);
     b->mem.n = n;
 }
 
-void raft__batch_begin(struct batch *b, bool lead)
+void raft__batch_begin(struct batch *b, uint32_t lead)
 {
     b->mem.n = 0;
     b->lead = lead;
@@ -225,4 +225,30 @@ int raft__record_get(const uint8_t *batch, const struct batch_head *h, uint32_t 
         return QE_CORRUPT;
     *pos = *data_pos + r->len;
     return 0;
+}
+
+/* ---- outlines ---- */
+
+void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h)
+{
+    check(b->lead > 0 && h->records <= OUTLINE_ROWS);
+    struct batch outline = {.mem.p = batch_pages(b) - PAGE_BYTES, .bytes = BATCH_HEAD};
+    for (uint32_t i = 0, pos = BATCH_HEAD, at; i < h->records; i++, outline.bytes += OUTLINE_ROW) {
+        uint8_t *row = outline.mem.p + 8 + outline.bytes;
+        struct record r;
+        check(raft__record_get(batch_pages(b), h, &pos, &r, &at) == 0);
+        store_u64(row, r.index);
+        store_u32(row + 8, r.off);
+        store_u32(row + 12, r.len);
+    }
+    raft__batch_seal(&outline, PAGE_PAYLOAD, number, first - 1, &(struct batch_head){.seq = h->seq, .prev_seg = number});
+}
+
+bool raft__outline_get(const uint8_t *page, uint32_t row, struct record *r)
+{
+    check(row < OUTLINE_ROWS);
+    const uint8_t *d = page + 8 + BATCH_HEAD + (size_t)row * OUTLINE_ROW;
+    *r = (struct record){.kind = KIND_PIECE, .index = load_u64(d), .off = load_u32(d + 8), .len = load_u32(d + 12)};
+    r->total = r->off + r->len;
+    return r->index < NUMBER_MAX && (uint64_t)r->off + r->len <= LOG_ENTRY_MAX;
 }

@@ -8,6 +8,7 @@
  * If that happens in a store, the items are written again from memory, to another segment. */
 #include "raft/log/log_priv.h"
 
+#define OUTLINED_BYTES (256u * KIB) /* An outline would cost a smaller batch too much space. */
 #define SYNC_BYTES (4u * MIB)
 #define STORE_SYNC_BYTES (32u * MIB) /* A sync takes a hard disk as long as writing 5 MiB. */
 
@@ -131,14 +132,26 @@ static void item_place(struct log *log, struct pay_item *it, uint32_t seg, uint3
     it->at += len;
 }
 
+static bool deserves_outline(const struct log *log)
+{
+    uint64_t bytes = 0, rows = 0;
+    if (!log->pay.in_store || room(log) < OUTLINED_BYTES) return false;
+    list_for_each(l, &log->pay.queue) {
+        const struct pay_item *it = container_of(l, struct pay_item, link);
+        bytes += it->data->n - it->at;
+        if (++rows == OUTLINE_ROWS) break;
+    }
+    return bytes >= OUTLINED_BYTES;
+}
+
 /* Gathers items; returns the bytes of records. */
-static uint64_t build(struct log *log, uint32_t first)
+static uint64_t build(struct log *log, uint32_t first, bool outlined)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
-    uint64_t left = room(log), used = 0;
-    raft__batch_begin(&p->batch, p->page == 0);
-    while (!list_empty(&p->queue) && used < READ_BYTES_MAX) {
+    uint64_t left = room(log) - (outlined ? PAGE_DATA : 0), used = 0;
+    raft__batch_begin(&p->batch, first - p->page);
+    while (!list_empty(&p->queue) && used < READ_BYTES_MAX && (!outlined || p->batch.records < OUTLINE_ROWS)) {
         struct pay_item *it = container_of(p->queue.next, struct pay_item, link);
         uint32_t rest = it->data->n - it->at;
         if (left - used < RECORD_HEAD + min_u64(rest, PAGE_DATA)) break;
@@ -182,19 +195,20 @@ static void written(struct disk_io *io, int64_t result)
     raft__log_wake(log);
 }
 
-static void write_items(struct log *log, uint32_t first)
+static void write_items(struct log *log, uint32_t first, bool outlined)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
     struct batch_head h = {.seq = ++p->seq, .prev_seg = s->no};
     raft__batch_seal(&p->batch, PAGE_PAYLOAD, s->no, first, &h);
-    if (p->batch.lead) {
+    if (outlined) raft__outline_put(&p->batch, s->no, first, &h);
+    if (p->page == 0) {
         struct seg_head sh = {.cluster = log->meta.cluster, .node = log->meta.node, .number = s->no, .kind = PAGE_PAYLOAD,
                               .pages = s->pages, .first_seq = h.seq, .prev_seg = s->no};
         raft__seg_head_put(p->batch.mem.p, &sh);
     }
     p->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_BULK, .p = p->batch.mem.p,
-                             .off = (uint64_t)(p->batch.lead ? 0 : first) * PAGE_BYTES, .n = p->batch.mem.n * PAGE_BYTES,
+                             .off = (uint64_t)p->page * PAGE_BYTES, .n = p->batch.mem.n * PAGE_BYTES,
                              .done = written, .arg = log};
     raft__seg_name(p->io.name, PAGE_PAYLOAD, s->no);
     p->page = first + h.npages;
@@ -321,9 +335,10 @@ void raft__pay_turn(struct log *log)
     }
     if (!queued) p->want_sync = false;
     if (!queued || (!p->want_sync && p->queued < READ_BYTES_MAX)) return;       /* a batch begins a page: wait for more */
-    uint32_t first = p->page ? p->page : 1;
-    if (p->seg != SEG_NONE && build(log, first)) {
-        write_items(log, first);
+    bool outlined = deserves_outline(log);
+    uint32_t first = (p->page ? p->page : 1) + outlined;
+    if (p->seg != SEG_NONE && build(log, first, outlined)) {
+        write_items(log, first, outlined);
         return;
     }
     if (p->seg != SEG_NONE && p->unsynced) {        /* the old segment is closed durable */

@@ -73,14 +73,14 @@ struct record {
     uint32_t len, off, total;           /* bytes here, where they begin in the entry, bytes of the whole entry */
 };
 
-/* A batch being built: pages that are written at once, from page `first` of segment `number`; with `lead` there is a page
- * before them (the segment's header) in the same write. */
+/* A batch being built: pages that are written at once, from page `first` of segment `number`; `lead` pages precede them
+ * in the same write (the segment's header, an outline). */
 struct batch {
     struct pages mem;
-    bool lead;
+    uint32_t lead;
     uint32_t bytes, records;            /* of the stream so far, its head included */
 };
-void raft__batch_begin(struct batch *b, bool lead);
+void raft__batch_begin(struct batch *b, uint32_t lead);
 /* Returns the stream position (from the batch's first page) of the record's bytes. */
 uint32_t raft__batch_add(struct batch *b, const struct record *r, const void *bytes);
 struct batch_head {
@@ -90,6 +90,14 @@ struct batch_head {
 };
 /* Closes it; h->npages, bytes and records are filled in. */
 void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uint32_t first, struct batch_head *h);
+
+/* An outline is a batch of one page without records. It repeats the record headers of the PAYLOAD batch after it. */
+#define OUTLINE_ROW  16u
+#define OUTLINE_ROWS ((PAGE_DATA - BATCH_HEAD) / OUTLINE_ROW)
+/* Writes the outline of a sealed batch into the last of its leading pages. */
+void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h);
+/* Returns false if the row is invalid. */
+bool raft__outline_get(const uint8_t *page, uint32_t row, struct record *r);
 
 /* The batch at page `at` of a segment of npages pages in memory: 0 or QE_CORRUPT. */
 int raft__batch_get(const uint8_t *seg, uint32_t npages, enum page_kind kind, uint64_t number, uint32_t at,
@@ -112,6 +120,7 @@ struct batch_walk {
     uint64_t number;
     uint32_t page, pos, records, rest_pos;
     bool whole;
+    bool outlined;                      /* The first page is an outline, and `head` covers it and its batch. */
     struct record rest;
 };
 /* Takes the arguments of raft__batch_head_at(). Returns false if no batch begins at the page. */

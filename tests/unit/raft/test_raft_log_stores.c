@@ -629,6 +629,48 @@ static void test_a_scan_passes_bad_sectors(void **state)
     tear_down(&f);
 }
 
+/* Returns the first page of a batch of over 256 KiB on the first store, and the name of its file. */
+static uint32_t find_large_batch(struct fixture *f, char name[DISK_NAME_MAX])
+{
+    uint8_t bytes[PAGE_BYTES];
+    struct batch_head h;
+    for (uint32_t i = 0; i < f->r->log->nseg; i++) {
+        const struct seg *s = f->r->log->seg[i];
+        for (uint32_t page = 1; s && s->store && page < s->used; page++) {
+            raft__seg_name(name, PAGE_PAYLOAD, s->no);
+            assert_int_equal(disk_load(sim_disk_door(f->disk[0]), name, (uint64_t)page * PAGE_BYTES, bytes, PAGE_BYTES),
+                             PAGE_BYTES);
+            if (raft__batch_head_at(bytes, s->pages, PAGE_PAYLOAD, s->no, page, &h) == 0 && h.npages > 70) return page;
+        }
+    }
+    fail_msg("there is no large batch");
+    return 0;
+}
+
+/* The damage hits an outline, the header of its batch, and then the headers of records. */
+static void test_a_scan_passes_damaged_headers(void **state)
+{
+    for (uint32_t page = 0; page < 6; page++) {
+        struct fixture f;
+        char name[DISK_NAME_MAX];
+        set_up(&f, 44, "");
+        f.r->cfg.segment_bytes = MIB;
+        sim_disk_capacity(f.disk[0], 64 * MIB);
+        restart(&f, "");
+        fill(&f, 500);
+        restart(&f, "a");
+        run_s(&f, 3);
+        uint32_t first = find_large_batch(&f, name);
+        assert_true(sim_disk_flip(f.disk[0], name, (uint64_t)(first - 1 + page) * PAGE_BYTES + 100, 1));
+        f.r->strict = false;
+        restart(&f, "a");
+        run_s(&f, 2);
+        assert_int_equal(absent(&f, false) > 0, page > 0);
+        assert_in_range(absent_bytes(&f), 0, PAGE_DATA);
+        tear_down(&f);
+    }
+}
+
 static void test_only_a_prompt_read_gives_up_on_a_slow_disk(void **state)
 {
     struct fixture f;
@@ -985,6 +1027,7 @@ int main(void)
         cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
         cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
         cmocka_unit_test(test_a_scan_passes_bad_sectors),
+        cmocka_unit_test(test_a_scan_passes_damaged_headers),
         cmocka_unit_test(test_only_a_prompt_read_gives_up_on_a_slow_disk),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
         cmocka_unit_test(test_a_node_without_its_stores_leaves_space_on_the_data_disk),
