@@ -180,9 +180,9 @@ void health_member_problems(json_t *problems, const struct cluster_facts *f, con
     free(lack);
     if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
     disks_problems(problems, n);
-    if (is_low_on_space(n)) add(problems, n, "is low on disk space");
-    if (status_nonzero(n->status.memory_low))
-        add(problems, n, "is low on memory; its log names the limit");
+    if (status_nonzero(n->status.memory_low)) add(problems, n, "is low on memory; its log names the limit");
+    if (is_low_on_space(n))
+        add(problems, n, "is low on disk space");
     else if (lacks_log_space(f, n))
         add(problems, n, "has too little disk space to take new writes");
     if (has_stalled(f, n)) add(problems, n, "has stopped fetching the file data that it was assigned; see its log");
