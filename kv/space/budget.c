@@ -2,7 +2,7 @@
 #include "kv/space/budget.h"
 
 enum {
-    AUTO_VOTERS = 3,
+    DEGRADED_FILL_PERCENT = 75,
     BANDS_PER_DISK = 50,
     BANDS_PER_WITNESS = 8,
     BAND_BYTES_MIN = 4096,
@@ -59,6 +59,22 @@ static bool drains_to_one(const struct budget *b)
     return false;
 }
 
+/* Returns whether `auto` keeps everything on each of at least three members, as in a cluster that has no bands yet. */
+static bool keeps_full_copies(const struct budget *b)
+{
+    return b->settings.recorded && b->k >= BUDGET_AUTO_VOTERS && b->k >= plan_count(b->eligible);
+}
+
+/* A member that has lost a disk needs bands to act as a witness. They begin before its remaining disks are full. */
+static bool outgrows_degraded(const struct budget *b)
+{
+    plan_for_each(m, b->degraded)
+    {
+        if (b->open_bytes > b->members[m].capacity / 100 * DEGRADED_FILL_PERCENT) return keeps_full_copies(b);
+    }
+    return false;
+}
+
 static void choose_copies(struct budget *b)
 {
     unsigned voters = 0;
@@ -66,7 +82,8 @@ static void choose_copies(struct budget *b)
     unsigned storage = plan_count(b->all & ~b->witnesses), eligible = plan_count(b->eligible);
     b->min = (unsigned)min_u64(b->settings.min, storage);
     b->k = (unsigned)max_u64(kv_copies_effective(&b->settings, voters, eligible), b->min);
-    b->placing = storage && (b->has_bands || b->witnesses || b->k < eligible || drains_to_one(b));
+    b->placing =
+        storage && (b->has_bands || b->witnesses || b->k < eligible || drains_to_one(b) || outgrows_degraded(b));
 }
 
 static void choose_sizes(struct budget *b)
@@ -94,9 +111,10 @@ void budget_derive(struct budget *b)
 
 uint32_t budget_auto_copies(const struct budget *b)
 {
-    const struct kv_copies settings = {.copies = KV_COPIES_AUTO, .min = 1, .recorded = b->settings.recorded};
+    const struct kv_copies settings = {.copies = KV_COPIES_AUTO, .min = 1};
     unsigned voters = plan_count(b->voters), storage = plan_count(b->all & ~b->witnesses);
-    if (b->settings.copies != KV_COPIES_AUTO || voters < AUTO_VOTERS || !storage) return b->settings.recorded;
+    if (b->settings.recorded || b->settings.copies != KV_COPIES_AUTO || voters < BUDGET_AUTO_VOTERS)
+        return b->settings.recorded;
     return kv_copies_effective(&settings, voters, storage);
 }
 
@@ -107,9 +125,12 @@ plan_set budget_find(const struct budget *b, uint64_t id)
     return 0;
 }
 
+/* No data merely passes through a member that keeps everything, so it loses no space when bands begin. Beside a
+ * witness, two such members do keep the reserve, or a small third one would lower the space. */
 uint64_t budget_usable(const struct budget *b, unsigned member)
 {
-    return plan_minus(b->members[member].capacity, b->reserve);
+    bool keeps_everything = keeps_full_copies(b) && b->eligible & ~b->degraded & plan_one(member);
+    return plan_minus(b->members[member].capacity, keeps_everything ? 0 : b->reserve);
 }
 
 uint64_t budget_room(const struct budget *b, unsigned member)

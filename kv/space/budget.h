@@ -9,6 +9,7 @@
 #include "kv/space/plan_set.h"
 
 #define BUDGET_BAND_BYTES_MAX (UINT64_C(1) << 30)
+#define BUDGET_AUTO_VOTERS    3u /* With so many voters, `auto` records its number. */
 
 static inline uint64_t plan_minus(uint64_t a, uint64_t b) { return a - min_u64(a, b); }
 
@@ -51,8 +52,8 @@ struct budget {
 };
 
 void budget_derive(struct budget *b);
-/* Returns what settings.recorded should be. With three voters or more, it is the number that `auto` has in effect, so
- * that no further member raises it. */
+/* Returns what settings.recorded should be. It is the number that `auto` has in effect when the cluster first has
+ * three voters, and no later change of the members alters it. */
 uint32_t budget_auto_copies(const struct budget *b);
 /* Returns the set that has only this member, which is empty if there is no such member. */
 plan_set budget_find(const struct budget *b, uint64_t id);

@@ -316,10 +316,12 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     return holders;
 }
 
-/* Returns the holders that have lost the band with a disk and cannot take it again, if others have all of it. */
+/* Returns the holders that have lost the band with a disk and cannot take it again, if others have all of it. An
+ * unproven band is left to shed() if a further member keeps it, because settling would end that copy. */
 static plan_set released_holders(const struct plan *p, const struct plan_band *b)
 {
-    bool is_safe = b->proven && plan_count(ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
+    if (!b->proven && b->holders != p->budget.all) return 0;
+    bool is_safe = plan_count(ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
     return is_safe ? overfull_holders(p, b) & p->budget.degraded : 0;
 }
 

@@ -127,7 +127,7 @@ static void auto_stops_growing_at_three_voters(void **state)
         {{.copies = 3, .disks = {1, 1, 1, 1, 1, 1}}, 3},
         {{.disks = {1, 1, 1, 1, 1, 1}}, 4}, /* as release 0.4.0 has left it */
         {{.copies = 3, .disks = {1, 1}}, 3},
-        {{.copies = 3, .disks = {1, 1, 1}, .witnesses = C}, 2},
+        {{.copies = 3, .disks = {1, 1, 1}, .witnesses = C}, 3},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct forecast_input in = input_of(&rows[i].layout, (struct faults){0});
