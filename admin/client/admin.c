@@ -270,7 +270,8 @@ static int check_addition(struct admin *j, uint64_t id, const char *addr)
     int code = check_candidate(j, id, addr);
     if (code || j->replacing) return code;
     preview_candidate(j, id, addr, &change);
-    return preview_check_join(j, &change);
+    code = preview_keep_space(j, &change);
+    return code ? code : preview_check_join(j, &change);
 }
 
 static int enlist(struct admin *j, uint64_t id, const char *addr)
@@ -339,7 +340,9 @@ static int check_replacement(struct admin *j, uint64_t old, uint64_t id, const c
     int code = is_member(j, id) ? EXIT_OK : check_candidate(j, id, addr);
     if (code) return code;
     preview_candidate(j, id, addr, &change);
-    return drain_check_change(j, &change);
+    code = drain_check_change(j, &change);
+    if (!code && change.join.witness && !j->dry_run) drain_announce(j, &change);
+    return code;
 }
 
 int admin_replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)

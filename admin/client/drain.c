@@ -192,14 +192,12 @@ static int await_move(struct admin *j, struct view *v, const struct forecast_cha
     return EXIT_OK;
 }
 
-static void announce_fewer_copies(const struct admin *j, const struct view *v, const struct forecast_change *change)
+void drain_announce(const struct admin *j, const struct forecast_change *change)
 {
-    unsigned after = preview_forecast(&j->f, change).copies;
-    if (j->replacing || j->announced || after >= v->status.effective ||
-        (v->step != DRAIN_DONE && v->step != DRAIN_MOVE))
-        return;
-    fail(EXIT_OK, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %" PRIu32,
-         change->leave, counted(after, "copy", "copies").text, v->status.effective);
+    unsigned before = preview_forecast(&j->f, NULL).copies, after = preview_forecast(&j->f, change).copies;
+    if (!after || after >= before) return;
+    fail(EXIT_OK, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %u", change->leave,
+         counted(after, "copy", "copies").text, before);
 }
 
 int drain_run(struct admin *j, uint64_t id, bool succeeded)
@@ -212,7 +210,8 @@ int drain_run(struct admin *j, uint64_t id, bool succeeded)
     settings.min = 1;
     if (succeeded || j->force) change.settings = &settings;
     int code = look_steadily(j, &change, &v);
-    if (!code) announce_fewer_copies(j, &v, &change);
+    bool proceeds = !code && (j->force || v.step == DRAIN_DONE || v.step == DRAIN_MOVE);
+    if (proceeds && !j->replacing && !j->announced) drain_announce(j, &change);
     if (!code && v.step == DRAIN_MOVE && !only_waits(&v) && v.member.state != KV_MEMBER_DRAINING) {
         code = set_draining(j, id, true);
         j->started_drain = !code;

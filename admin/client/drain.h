@@ -24,5 +24,7 @@ int drain_cancel(struct admin *j, uint64_t id);
 void drain_await_repair(struct admin *j);
 /* Lists on stderr the files whose only copy is on the member, if there are any. */
 void drain_list_last_copies(const struct cluster_facts *f, uint64_t id);
+/* Warns if the change, which removes a member, lowers the number of copies. */
+void drain_announce(const struct admin *j, const struct forecast_change *change);
 
 #endif

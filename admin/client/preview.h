@@ -23,5 +23,8 @@ void preview_suggest_copies(FILE *to, const struct cluster_facts *f);
 /* Returns NULL if every file stays readable and writes continue after the change. Otherwise it returns the reason,
  * which the caller frees. It needs no leader. */
 char *preview_objection(const struct cluster_facts *f, const struct forecast_change *change);
+/* A new member restores a copy that a removal has cost. If that would lower the space, this makes `auto` keep the
+ * present number instead, warns of it, and refreshes the facts. */
+int preview_keep_space(struct admin *j, const struct forecast_change *change);
 
 #endif

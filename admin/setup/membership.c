@@ -121,6 +121,8 @@ static int preview_entry(const struct machine *m, struct admin *a, uint64_t repl
     struct forecast_change change = {.leave = replaces,
                                      .promote = {votes ? m->node.id : 0, other ? other->member.id : 0}};
     preview_candidate(a, m->node.id, m->node.addr, &change);
+    int code = replaces ? EXIT_OK : preview_keep_space(a, &change);
+    if (code) return code;
     if (change.join.disk_bytes) preview_print(a, &change);
     a->replacing = replaces != 0;
     return old ? drain_check_change(a, &change) : EXIT_OK;

@@ -58,30 +58,14 @@ static bool is_in_the_way(struct admin *a, const struct machine *m, uint64_t id)
            (members == RAFT_PEERS_MAX || strcmp(old->member.addr, m->node.addr) == 0);
 }
 
-static uint32_t auto_copies(const struct admin *a)
-{
-    struct kv_copies_status status;
-    copies_of_cluster(&a->f, &status);
-    return status.settings.recorded;
-}
-
-static void restore_auto_copies(struct admin *a, uint32_t copies)
-{
-    const struct kv_copies automatic = {.copies = KV_COPIES_AUTO};
-    if (!auto_copies(a) || auto_copies(a) >= copies) return;
-    int err = copies_call(&a->cluster, kv_op_copies_set(&automatic, KV_COPIES_SET_COPIES), ENROLL_TIMEOUT_MS);
-    if (err)
-        fail(EXIT_OK, "warning: cannot restore the number of copies: %s; run `quorumfs copies auto`", err_text(err));
-}
-
-int replace_make_way(const struct machine *m, const struct token_grant *grant, uint32_t *copies)
+int replace_make_way(const struct machine *m, const struct token_grant *grant)
 {
     struct admin a;
     if (!grant->replaces) return EXIT_OK;
     int code = reach(m, &a);
     a.replacing = true;
     if (!code && is_in_the_way(&a, m, grant->replaces)) {
-        *copies = auto_copies(&a);
+        if (m->witness) drain_announce(&a, &(struct forecast_change){.leave = grant->replaces});
         code = admin_remove(&a, grant->replaces);
     }
     admin_close(&a);
@@ -99,7 +83,7 @@ static int take_over(struct admin *a, const struct machine *m, const struct toke
     return own->votes || grant->replaces_learner ? EXIT_OK : admin_promote(a, m->node.id);
 }
 
-int replace_finish(const struct machine *m, const struct token_grant *grant, uint32_t copies)
+int replace_finish(const struct machine *m, const struct token_grant *grant)
 {
     struct admin a;
     struct kv_machine_info old;
@@ -111,7 +95,6 @@ int replace_finish(const struct machine *m, const struct token_grant *grant, uin
     if (!code) code = take_over(&a, m, grant);
     bool revoke = !code && !old.machine.revoked_ms;
     if (revoke) code = revocation_of_machine(&a.cluster, &old.machine, ENROLL_TIMEOUT_MS, NULL);
-    if (!code) restore_auto_copies(&a, copies);
     if (!code) drain_await_repair(&a);
     if (!code) printf("node %" PRIu64 ": replaced, and its machine %s is revoked\n", grant->replaces, old.machine.name);
     admin_close(&a);

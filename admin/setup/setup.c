@@ -174,13 +174,12 @@ static int run_node(struct setup *s)
 {
     struct machine *m = &s->machine;
     struct token_grant *grant = &s->request.token.grant;
-    uint32_t copies = 0;
     int code = m->stage == STAGE_ENROLLED ? replace_inherit(m, grant) : EXIT_OK;
     if (!code && m->stage == STAGE_ENROLLED && !m->founder) code = reuse_stores(m, grant);
     if (!code && s->restart) membership_warn_of_restart(m);
     if (!code) code = host_of(m)->start_node(m, s->restart);
     if (!code) code = replace_recall(m, grant);
-    if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, grant, &copies);
+    if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, grant);
     if (!code && m->stage == STAGE_ENROLLED) {
         code = m->founder ? form_cluster(m) : membership_enter(m, grant->replaces);
         if (!code) code = machine_save(m, STAGE_MEMBER);
@@ -194,7 +193,7 @@ static int run_node(struct setup *s)
     if (!code && s->guessed) network_name_choice(m);
     fflush(stdout);
     if (code || m->founder) return code;
-    return grant->replaces ? replace_finish(m, grant, copies) : membership_promote(m);
+    return grant->replaces ? replace_finish(m, grant) : membership_promote(m);
 }
 
 static void print_mode(const struct machine *m)
