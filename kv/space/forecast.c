@@ -166,6 +166,7 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
     }
     if (change->settings) b->settings = *change->settings;
     budget_derive(b);
+    b->settings.recorded = budget_auto_copies(b); /* as the leader is going to do */
 }
 
 /* Gives each member the part of the data that rebalancing aims at. */
