@@ -10,7 +10,9 @@
 
 #define OUTLINED_BYTES (256u * KIB) /* An outline would cost a smaller batch too much space. */
 #define SYNC_BYTES (4u * MIB)
-#define STORE_SYNC_BYTES (32u * MIB) /* A sync takes a hard disk as long as writing 5 MiB. */
+#define STORE_SYNC_BYTES (28u * MIB) /* A sync takes a hard disk as long as writing 5 MiB. */
+#define STREAM_BYTES (1u * MIB)
+#define STREAM_GAP_NS (80 * NS_PER_MS)
 
 void raft__pay_free(struct log *log, struct pay_item *it)
 {
@@ -190,6 +192,7 @@ static void written(struct disk_io *io, int64_t result)
     p->busy = false;
     p->unsynced += io->n;
     p->uncovered += io->n;
+    log->stores.sync_at = clock_now(log->clock) + STREAM_GAP_NS;
     log->bytes_written += io->n;
     move_all(&p->writing, &p->written);
     raft__log_wake(log);
@@ -317,6 +320,14 @@ static bool is_misplaced(const struct log *log)
     return s->lost || raft__store_choose(log, NULL);
 }
 
+/* While fetched data streams into a store, the sync waits for more of it. */
+static bool shares_sync(const struct log *log)
+{
+    const struct pay *p = &log->pay;
+    return p->in_store && !log->gc.out && p->unsynced >= STREAM_BYTES && p->unsynced < STORE_SYNC_BYTES &&
+           clock_now(log->clock) < log->stores.sync_at;
+}
+
 void raft__pay_turn(struct log *log)
 {
     struct pay *p = &log->pay;
@@ -330,7 +341,8 @@ void raft__pay_turn(struct log *log)
     }
     bool queued = !list_empty(&p->queue);
     if (p->unsynced && p->want_sync && (!queued || p->unsynced >= (p->in_store ? STORE_SYNC_BYTES : SYNC_BYTES))) {
-        sync_now(log);
+        if (shares_sync(log)) clock_arm(log->clock, &log->stores.sync, log->stores.sync_at);
+        else sync_now(log);
         return;
     }
     if (!queued) p->want_sync = false;

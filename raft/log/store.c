@@ -129,6 +129,8 @@ static void soon_fired(struct timer *t)
     raft__store_list_turn(log);
 }
 
+static void sync_fired(struct timer *t) { raft__log_wake(t->arg); }
+
 static void tick_fired(struct timer *t)
 {
     struct log *log = t->arg;
@@ -183,6 +185,7 @@ void raft__stores_init(struct log *log)
     prng_seed(&all->rng, config->seed);
     all->tick = (struct timer){.fire = tick_fired, .arg = log};
     all->soon = (struct timer){.fire = soon_fired, .arg = log};
+    all->sync = (struct timer){.fire = sync_fired, .arg = log};
     all->dirs = xcalloc(LOG_STORES_MAX, sizeof *all->dirs);
     for (uint32_t i = 0; i < config->n; i++) raft__store_dir_init(&all->dirs[i], log, config->dirs[i]);
 }
@@ -226,6 +229,7 @@ void raft__stores_free(struct log *log)
     struct stores *all = &log->stores;
     clock_disarm(log->clock, &all->tick);
     clock_disarm(log->clock, &all->soon);
+    clock_disarm(log->clock, &all->sync);
     for (struct store_dir *d = all->dirs; d < all->dirs + log->cfg.stores.n; d++) raft__store_dir_free(d);
     for (uint32_t i = 0; i < all->nknown; i++) free(all->known[i]);
     raft__pages_free(&all->list.mem);

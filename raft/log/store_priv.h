@@ -141,7 +141,8 @@ struct stores {
     struct prng rng;
     struct list refused;            /* disk_io.link of operations that fail at the next turn */
     struct list outgoing, draining; /* seg.move of those that leave the data directory; that leave a store */
-    struct timer tick, soon;
+    struct timer tick, soon, sync;
+    uint64_t sync_at; /* see shares_sync() in log_pay.c */
     struct log_disk *report;
 };
 
