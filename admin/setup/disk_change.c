@@ -4,7 +4,8 @@
  * settings list a store before the node writes to it, and until the node has let go of it. */
 #include "admin/setup/disk_change.h"
 
-#include <sys/stat.h>
+#include <fcntl.h>
+#include <sys/file.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -17,12 +18,14 @@
 #include "admin/setup/host.h"
 #include "admin/setup/reuse.h"
 #include "admin/setup/stores.h"
+#include "raft/log/store_change.h"
 
-#define ASK_MS       15000
-#define POLL_MS      250
-#define REPORT_POLLS 20u
-#define SETTLE_POLLS 40u  /* for the node to notice a change */
-#define STALL_POLLS  480u /* without progress */
+#define ASK_MS         15000
+#define POLL_MS        250
+#define REPORT_POLLS   20u
+#define SETTLE_POLLS   40u  /* for the node to notice a change */
+#define REPORTED_POLLS 8u   /* for the leader to learn of it */
+#define STALL_POLLS    480u /* without progress */
 #define BY_HAND                                                                                                        \
     "For a node that was set up by hand, edit its --store options, make its user the owner of a new disk, and create " \
     "the file DIR/" LOG_STORE_NEW " to use that disk or DIR/" LOG_STORE_RETIRE " to empty one"
@@ -76,9 +79,25 @@ static bool is(const struct status_disk *d, enum log_disk_state state)
 
 static bool works(const struct status_disk *d) { return d && !d->faulty && !is(d, LOG_DISK_RETIRED); }
 
-static bool lacks_nothing(const struct change *c)
+static bool is_complete(const struct change *c) { return status_is(c->own.status.file_data, "complete"); }
+
+/* A node is complete once it has disclaimed the copies that it lost, so the forecast has to tell when they are back. */
+static uint64_t lacking_bytes(struct change *c)
 {
-    return status_is(c->own.status.file_data, "complete");
+    uint64_t bytes = 0;
+    admin_refresh(&c->admin);
+    if (c->admin.f.leader >= 0) {
+        const struct forecast now = preview_forecast(&c->admin.f, NULL);
+        for (unsigned copies = 0; copies < now.copies; copies++) bytes += now.bytes_by_copies[copies];
+    }
+    return max_u64(bytes, status_or(c->own.status.missing_bytes, 0));
+}
+
+static bool lacks_nothing(struct change *c) { return is_complete(c) && !lacking_bytes(c) && c->admin.f.leader >= 0; }
+
+static bool abandons_damage(const struct change *c, const struct status_disk *d)
+{
+    return c->request->force && d->note && strcmp(d->note, STORE_ONLY_DAMAGE) == 0;
 }
 
 struct progress {
@@ -209,6 +228,7 @@ static int empty(struct change *c)
     int code = EXIT_OK;
     for (const struct status_disk *d; !code && (d = find(c, c->removed)) && (works(d) || d->used);) {
         report(&p, c->removed, d->used, "left to move");
+        if (abandons_damage(c, d)) break;
         if (d->faulty && (p.stalled > SETTLE_POLLS || lacks_nothing(c))) break;
         if (p.stalled > (d->note ? SETTLE_POLLS : STALL_POLLS))
             return fail(EXIT_FAILED,
@@ -225,7 +245,7 @@ static int release(struct change *c)
     const struct status_disk *d = find(c, c->removed);
     int code = d && d->faulty ? check_expendable(c) : EXIT_OK;
     for (unsigned polls = 0; !code && (d = find(c, c->removed)); polls++) {
-        if (works(d) || polls > STALL_POLLS)
+        if ((works(d) && !abandons_damage(c, d)) || polls > STALL_POLLS)
             return fail(EXIT_FAILED, "the node still uses %s; repeat the command", c->removed);
         code = tell(c, STORE_REQUEST_REMOVE, c->removed);
     }
@@ -245,12 +265,13 @@ static int await_data(struct change *c)
 {
     struct progress p = {0};
     int code = EXIT_OK;
-    for (; !code && !lacks_nothing(c); code = poll_node(c)) {
-        report(&p, c->added, status_or(c->own.status.missing_bytes, 0), "left to fetch");
+    for (; !code; code = poll_node(c)) {
+        report(&p, c->added, lacking_bytes(c), "left to fetch");
+        if (!p.bytes && p.stalled >= REPORTED_POLLS && is_complete(c) && c->admin.f.leader >= 0) break;
         if (p.stalled > (c->request->force ? SETTLE_POLLS : STALL_POLLS))
             return fail(c->request->force ? EXIT_OK : EXIT_FAILED,
-                        "%s is in use, but the node still lacks %s; `quorumfs status` shows why", c->added,
-                        sized(p.bytes).text);
+                        "%s is in use, but some data has not regained its copies; `quorumfs status` shows why",
+                        c->added);
     }
     return code;
 }
@@ -294,16 +315,24 @@ static int resolve(const struct change *c, const char *given, char out[PATH_MAX]
     return code;
 }
 
+static bool is_locked(const char *path)
+{
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool locked = dir >= 0 && flock(dir, LOCK_SH | LOCK_NB) != 0;
+    if (dir >= 0) close(dir);
+    return locked;
+}
+
 /* A removed disk keeps its marker, by which a repeated command differs from a mistyped one. */
 static int check_removed(struct change *c)
 {
     const struct status_disk *d = find(c, c->removed);
     if (d && d->faulty && c->request->dry_run) return check_expendable(c);
     if (d || stores_find(&c->m.stores, c->removed) >= 0) return EXIT_OK;
-    bool repeated = c->added[0] ? find(c, c->added) != NULL : data_is_store(c->removed);
+    bool repeated = c->added[0] ? find(c, c->added) && access(c->removed, F_OK) == 0 : data_is_store(c->removed);
     bool holds_own = data_is_within(c->m.data, c->removed);
     for (unsigned i = 0; i < c->m.stores.n; i++) holds_own |= data_is_within(c->m.stores.path[i], c->removed);
-    if (repeated && !holds_own) return EXIT_OK;
+    if (repeated && !holds_own && !is_locked(c->removed)) return EXIT_OK;
     return fail(EXIT_FAILED, "%s is not a store of this machine; `quorumfs disk list` shows the stores", c->removed);
 }
 

@@ -46,7 +46,9 @@ void log_store_remove(struct log *log, const char *path)
 {
     struct store_dir *d = raft__store_dir_at(log, path);
     struct store *absent = raft__store_absent_from(log, path);
-    if (raft__ckpt_listing(log) || !list_empty(&log->stores.refused) || (d && d->problem < LOG_DISK_RETIRED)) return;
+    if (raft__ckpt_listing(log) || !list_empty(&log->stores.refused) ||
+        (d && d->problem < LOG_DISK_RETIRED && !d->has_retire))
+        return;
     if (absent) raft__store_forget(log, absent);
     if (d) {
         raft__store_dir_detach(d);

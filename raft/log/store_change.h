@@ -5,6 +5,7 @@
 #include "raft/log/disks.h"
 
 #define LOG_STORE_MARKER_BYTES (2u * DISK_BLOCK)
+#define STORE_ONLY_DAMAGE      "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`"
 
 /* Returns the position in log_stores_config.dirs for a further directory, -EEXIST or -ENOSPC. The log no longer uses
  * the door that was at this position. */
@@ -12,7 +13,8 @@ int log_store_position(const struct log *log, const char *path);
 void log_store_add(struct log *log, struct log_store_dir dir);
 /* Starts or cancels moving the data off the store that is at `path` now. This lasts until the log is closed. */
 void log_store_retire(struct log *log, const char *path, bool retire);
-/* Stops using a retired or faulty directory, and gives up its store. Repeat it until log_disks() omits the path. */
+/* Stops using a retiring, retired or faulty directory, and gives up its store. Repeat it until log_disks() omits the
+ * path. */
 void log_store_remove(struct log *log, const char *path);
 
 /* Returns true while the log is reading a store of an earlier data directory, whose data then need not be fetched. */

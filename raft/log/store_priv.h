@@ -16,6 +16,7 @@
 
 #include "raft/log/disks.h"
 #include "raft/log/pages.h"
+#include "raft/log/store_change.h"
 
 #define STORES_KNOWN_MAX   (2 * LOG_STORES_MAX)
 #define STORE_NUMBER_SHIFT 46u /* a segment's number has that of its store above NUMBER_MAX */
@@ -23,7 +24,6 @@
 #define STORE_MARKER_PAGES 2u
 #define STORE_NOTE_MAX     1000u
 #define STORE_RETIRED      "it holds no data any more; run `quorumfs disk remove` for it, and then unmount it"
-#define STORE_ONLY_DAMAGE  "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`"
 #define STORE_NOT_GIVEN                                                                                                \
     "no --store option names it; use it with `quorumfs disk add`, or give it up with `quorumfs disk remove`"
 

@@ -72,3 +72,10 @@ for file in medium/pay-*; do printf damage | dd of="$file" bs=1 seek=20000 conv=
 restart
 expect 1 "Input/output error" dd if="$M/file" of=/dev/null bs=1M
 expect 0 " 0 +0 +[1-9][0-9]* +$WORK/medium$" manage list
+
+say "a disk on which only damage is left is given up by force"
+filesystem last 400M
+for file in medium/pay-*; do printf damage | dd of="$file" bs=1 seek=90000 conv=notrunc status=none; done
+expect 1 "only data that cannot be read is left" manage replace medium last
+expect 0 "not in use" manage remove medium --force
+holds last 100

@@ -12,6 +12,7 @@ dd if=original of="$M/file" bs=1M status=none
 until_ok 60 holds 150
 
 say "another cluster does not take the store"
+expect 1 "is not a store of this machine" q disk remove "$store" --dir m1
 halt m2
 cp "$store/store" marker
 q init --dir other --address "$(addr 5)" --no-mount >/dev/null
@@ -42,8 +43,9 @@ mount -o loop,noinit_itable,no_prefetch_block_bitmaps "$D/image" "$store" || ski
 advice() { { q status -C "$C" || true; } | grep -oP 'run: quorumfs \Kdisk .*'; }
 until_ok 30 advice
 expect 0 "in use" eval "q $(advice) --dir again"
+(($(du -scm "$store" again/n4 | tail -1 | cut -f1) >= 200)) || die "the command returned before the data was back"
+holds 130
 healthy
-until_ok 60 holds 100
 
 say "the idle disk gets no requests"
 requests() { awk '{ print $1 + $5 }' "/sys/dev/block/$(mountpoint -d "$store")/stat"; }
