@@ -752,6 +752,10 @@ replays it.
 *3*
 	The cluster did not answer in time.
 
+*4*
+	*undelete* found no snapshot with the path, or *cert renew* found no node
+	that holds the CA.
+
 *7*
 	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
 
