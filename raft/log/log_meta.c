@@ -152,6 +152,7 @@ static void meta_written(struct disk_io *io, int64_t result)
         return;
     }
     m->busy = false;
+    if (!m->exists && log->cfg.stores.n) raft__stores_wake(log);
     m->exists = true;
     m->seq = m->writing_seq;
     if (m->stores_writing && !m->stores_saved) raft__stores_wake(log);

@@ -83,6 +83,7 @@ void raft__store_list_load(struct log *log)
     struct reader r;
     struct store store;
     if (!log->meta.stores) return;
+    list->allocated = true;
     raft__pages_reserve(&list->mem, COPY_BYTES / PAGE_BYTES);
     if (!read_list(log->disk, list->mem.p, &r)) {
         trace_warn(log->trace, "log: the list of stores cannot be read; the stores that are present will be scanned");
@@ -146,12 +147,13 @@ static void step_done(struct disk_io *io, int64_t result)
         list->busy = false;
     } else if (result != (int64_t)io->n) {
         raft__log_fail(log, result < 0 ? (int)result : -EIO, "writing the list of stores");
-    } else if (io->op == DISK_ALLOC || io->off == 0) {
+    } else if (list->writing != list->saved && (io->op == DISK_ALLOC || io->off == 0)) {
         io->off = io->op == DISK_ALLOC ? 0 : COPY_BYTES;
         io->op = DISK_WRITE;
         io->n = COPY_BYTES;
         raft__submit(log, io);
     } else {
+        list->allocated = true;
         list->saved = list->writing;
         list->busy = list->warned = false;
         raft__space_check(log);
@@ -160,11 +162,14 @@ static void step_done(struct disk_io *io, int64_t result)
     }
 }
 
+/* No store takes data until it is listed, so the file is allocated before the log can fill the data disk. */
 void raft__store_list_turn(struct log *log)
 {
     struct store_list *list = &log->stores.list;
-    if (list->busy || list->saved == list->version) return;
-    if (!log->meta.stores_saved) { /* Older releases must refuse the directory before any data leaves it. */
+    bool dirty = list->saved != list->version;
+    bool reserves = !list->allocated && log->cfg.stores.n && log->meta.exists;
+    if (list->busy || !(dirty || reserves)) return;
+    if (dirty && !log->meta.stores_saved) { /* Older releases must refuse the directory before any data leaves it. */
         log->meta.want |= !log->meta.stores;
         log->meta.stores = true;
         raft__log_wake(log);

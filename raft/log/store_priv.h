@@ -123,6 +123,7 @@ struct store_list {
     uint64_t cluster;
     uint64_t version, writing, saved; /* it is dirty while version > saved */
     bool busy, warned;
+    bool allocated; /* The file has its space. */
     struct pages mem;
     struct disk_io io;
 };
