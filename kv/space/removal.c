@@ -116,13 +116,13 @@ static struct removal judge_bands(const struct evidence *e)
     return verdict(max_u64(held, lacking), obstacle);
 }
 
-/* Every member keeps everything, and one that is down catches up by itself. If a single copy is to remain, the drain
+/* Every member keeps everything, but one that is down may lack any of it. If a single copy is to remain, the drain
  * puts the data into bands, which has it verified. */
 static struct removal judge_full_copies(const struct evidence *e, const struct safety_member *seen)
 {
     if (e->after.copies == 1 && !seen->fenced && !e->is_estimated)
         return verdict(census_total(&e->in.census), obstacle_to(e, 1));
-    unsigned copies = (unsigned)min_u64(e->after.copies, max_u64(e->takers, 2));
+    unsigned copies = e->after.copies;
     /* A member that has just started does not count as a copy yet, but probably is one. */
     if (seen->status && status_is(seen->status->file_data, "checking") && !seen->fenced &&
         plan_count(e->others & e->in.census.budget.complete) < copies)
