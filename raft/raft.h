@@ -77,7 +77,7 @@ struct node_sm {
     bool (*band_from)(void *arg, uint64_t index, struct band *out);
     bool (*restore_band_from)(void *arg, uint64_t index, struct band *out);
     /* Leader: a member has sent claims (band_claim_next()), which are to be proposed. */
-    void (*claims)(void *arg, uint64_t member, struct slice claims);
+    void (*claims)(void *arg, uint64_t member, struct slice claims, bool stalled);   /* stalled: nothing commits, so propose nothing */
 };
 
 /* What checkers see of a node, as it happens; they must not call back into it. Production has none. */

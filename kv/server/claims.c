@@ -14,7 +14,7 @@ static bool rests_on_lost_disk(const struct kv_server *s, const struct raft_stat
     return false;
 }
 
-void kv__claims_propose(void *server, uint64_t member, struct slice claims)
+void kv__claims_propose(void *server, uint64_t member, struct slice claims, bool stalled)
 {
     struct kv_server *s = server;
     struct band_claim claim;
@@ -22,8 +22,10 @@ void kv__claims_propose(void *server, uint64_t member, struct slice claims)
     struct node_status status;
     node_status(s->node, &status);
     for (struct reader r = reader_of(claims); news.n < KV_PAGE_MAX && band_claim_next(&r, &claim);) {
-        if (!claim.generation) kv__place_offered(s->place, member, claim.last);
+        if (!claim.generation) kv__place_claimed(s->place, member, &claim);
         if (!kv__band_claim_has_effect(s->store, member, &claim)) continue;
+        kv__place_claimed(s->place, member, &claim);
+        if (stalled) continue;
         if (claim.holding == BAND_LACKING || !rests_on_lost_disk(s, &status.raft, claim.last))
             band_claim_encode(&claim, &news);
     }

@@ -5,6 +5,6 @@
 #include "kv/kv.h"
 
 /* This is node_sm.claims, with the server as its argument. */
-void kv__claims_propose(void *server, uint64_t member, struct slice claims);
+void kv__claims_propose(void *server, uint64_t member, struct slice claims, bool stalled);
 
 #endif

@@ -223,6 +223,7 @@ void kv__place_tick(struct kv__place *pl)
 
 void kv__place_applied(struct kv__place *pl)
 {
+    place_view_forget_retractions(&pl->view);
     if (!pl->leading || pl->env.store->level < LEVEL_0_4) return;
     bool is_cut_due = pl->balance.placing && kv__bands_open_bytes(pl->env.store) >= pl->cut_bytes;
     if (is_cut_due || pl->expects_change || pl->members_index != node_members_index(node_of(pl))) wake(pl);
@@ -249,9 +250,9 @@ void kv__place_band_changed(struct kv__place *pl, uint64_t last)
     wake(pl);
 }
 
-void kv__place_offered(struct kv__place *pl, uint64_t member, uint64_t last)
+void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim)
 {
-    place_view_offered(&pl->view, member, last);
+    place_view_claimed(&pl->view, member, claim);
 }
 
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes)

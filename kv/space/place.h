@@ -31,7 +31,8 @@ void kv__place_applied(struct kv__place *pl);
 void kv__place_role(struct kv__place *pl, bool leading, bool has_leader);
 void kv__place_reset(struct kv__place *pl); /* The role has changed, or the state was replaced. */
 void kv__place_band_changed(struct kv__place *pl, uint64_t last);
-void kv__place_offered(struct kv__place *pl, uint64_t member, uint64_t last); /* see raft/data/surplus.h */
+/* Notes an offer (raft/data/surplus.h) or a claim that is not committed yet. */
+void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim);
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
 /* An operation that the leader proposed by itself was applied or lost. */
 void kv__place_finished(struct kv__place *pl, enum kv_code code);

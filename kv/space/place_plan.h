@@ -19,10 +19,11 @@
 struct plan_band {
     uint64_t first, last, bytes;
     plan_set holders, confirmed, keepers;
-    plan_set copies;  /* see band_copies() */
-    plan_set excused; /* those of them that lack ranges of which they found no copy */
-    plan_set offered; /* members with an uncounted copy, which may be partial */
-    bool proven;      /* Some generation has settled. Until then, every member keeps the band. */
+    plan_set copies;     /* see band_copies() */
+    plan_set excused;    /* those of them that lack ranges of which they found no copy */
+    plan_set offered;    /* members with an uncounted copy, which may be partial */
+    plan_set retracting; /* members whose retraction is not committed yet */
+    bool proven;         /* Some generation has settled. Until then, every member keeps the band. */
     bool settled;
     bool departed; /* It has a holder that is no longer a member. */
     bool stale;    /* for the caller */

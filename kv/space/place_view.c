@@ -140,11 +140,22 @@ static struct plan_band *find_band(const struct place_view *v, uint64_t last)
     return v->bands ? bsearch(&last, v->bands, v->input.nbands, sizeof *v->bands, compare_last) : NULL;
 }
 
-void place_view_offered(struct place_view *v, uint64_t member, uint64_t last)
+void place_view_claimed(struct place_view *v, uint64_t member, const struct band_claim *claim)
 {
-    struct plan_band *b = find_band(v, last);
+    struct plan_band *b = find_band(v, claim->last);
     int m = place_view_find(v, member);
-    if (b && m >= 0) b->offered |= plan_one((unsigned)m);
+    if (!b || m < 0) return;
+    if (!claim->generation)
+        b->offered |= plan_one((unsigned)m);
+    else if (claim->holding == BAND_LACKING)
+        b->retracting |= plan_one((unsigned)m);
+    v->has_retractions |= b->retracting != 0;
+}
+
+void place_view_forget_retractions(struct place_view *v)
+{
+    for (size_t i = 0; v->has_retractions && i < v->input.nbands; i++) v->bands[i].retracting = 0;
+    v->has_retractions = false;
 }
 
 void place_view_band_changed(struct place_view *v, uint64_t last)

@@ -23,6 +23,7 @@ struct place_view {
     struct place_member members[RAFT_PEERS_MAX]; /* in the order of input.members */
     bool only_witnesses;                         /* Every member asks to be a witness. */
     bool awaits_reports;                         /* The space of some member is not known yet. */
+    bool has_retractions;                        /* Some band has `retracting` members. */
     struct plan_band *bands;
     size_t capacity;
     uint64_t moved_bytes; /* confirmed by new holders; the caller resets it */
@@ -34,7 +35,9 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env);
 void place_view_update(struct place_view *v, const struct kv__place_env *env);
 void place_view_tick(struct place_view *v);
 void place_view_band_changed(struct place_view *v, uint64_t last);
-void place_view_offered(struct place_view *v, uint64_t member, uint64_t last);
+void place_view_claimed(struct place_view *v, uint64_t member, const struct band_claim *claim);
+/* Call this when an entry has been applied. The members repeat the retractions that still apply. */
+void place_view_forget_retractions(struct place_view *v);
 void place_view_forget_bands(struct place_view *v);
 /* Returns the member's position, or -1. */
 int place_view_find(const struct place_view *v, uint64_t id);

@@ -65,6 +65,7 @@ void data_update_report(struct node_data *nd, bool lags)
     if (nd->postponed.backoff_ns) has_data &= !nd->postponed.ranges.n && repair_idle(nd->queue, REPAIR_COMPACTION);
     report->lost_bytes = count_lost(nd);
     data__scrub_review(nd);
+    data__holding_doubt(nd);
     report->disowns = data__holding_disowns(nd, lags);
     report->complete = has_data && !data_installing(nd) && !lags && !report->disowns && !raft_forsaken(nd->core);
 }

@@ -347,12 +347,16 @@ static bool may_confirm(struct node_data *nd, const struct duty *d)
     return h->recovered && !nd->report->disowns && log_commit_recorded(nd->log, &h->commit, d->generation);
 }
 
+static bool commits_stall(const struct node_data *nd)
+{
+    return data__view(nd).commit < log_last(nd->log) && now(nd) > data__view(nd).committed_at + STALLED_NS;
+}
+
 void data_claims_received(struct node_data *nd, uint64_t member, struct slice claims)
 {
-    bool stalled = data__view(nd).commit < log_last(nd->log) &&
-                   now(nd) > data__view(nd).committed_at + STALLED_NS; /* Repetitions would pile up. */
-    if (!data__view(nd).stopped && data__view(nd).leads && !stalled && nd->sm->claims)
-        nd->sm->claims(nd->sm->arg, member, claims);
+    bool stalled = commits_stall(nd); /* Repetitions would pile up. */
+    if (!data__view(nd).stopped && data__view(nd).leads && nd->sm->claims)
+        nd->sm->claims(nd->sm->arg, member, claims, stalled);
 }
 
 bool data__holding_disowns(struct node_data *nd, bool lags)
@@ -370,6 +374,12 @@ void data_claims_void(struct node_data *nd, uint64_t member)
             band_claim_encode(&(struct band_claim){b.last, b.generation, BAND_LACKING}, &claims);
     if (claims.n) data_claims_received(nd, member, buf_slice(&claims));
     buf_free(&claims);
+}
+
+void data__holding_doubt(struct node_data *nd)
+{
+    if (commits_stall(nd) && !data__refill_reached_goal(nd) && log_awaits_store(nd->log))
+        data_claims_void(nd, nd->cfg->id);
 }
 
 void data__send_claims(struct node_data *nd, struct slice claims)

@@ -91,5 +91,7 @@ void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, 
 void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result);
 void data__send_claims(struct node_data *nd, struct slice claims); /* to the leader */
 bool data__holding_disowns(struct node_data *nd, bool lags);
+/* A leader that started without a store cannot check its bands until it commits, so it does not count its copies. */
+void data__holding_doubt(struct node_data *nd);
 
 #endif
