@@ -296,11 +296,13 @@ static enum drain_step step_for(const struct kv_copies_status *s, const struct c
     struct buf lines = {0}, encoded = {0};
     struct cluster_facts f;
     char *line = copies_line(s);
+    if (s->nmembers == 4) buf_printf(&lines, "member.4 voter sound d:1\npeer.4 probe 0 silent\n"); /* It is down. */
     buf_printf(&lines, "%s\n%s", line, census ? "census " : "");
     if (census) census_encode(census, &encoded);
     for (size_t i = 0; i < encoded.n; i++) buf_printf(&lines, "%02x", encoded.p[i]);
-    facts_collect(&(struct facts_source){.status = voter_status, .arg = (const char *[]){(char *)lines.p, "", own}},
-                  &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
+    facts_collect(
+        &(struct facts_source){.status = voter_status, .arg = (const char *[]){(char *)lines.p, "", own, NULL}},
+        &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
     const struct safety_view view = copies_view(&f);
     const struct forecast_change change = {.leave = 3, .join.id = succeeded ? REMOVAL_ANY_SUCCESSOR : 0};
     enum drain_step step = removal_judge(&view, &change).step;
@@ -330,6 +332,22 @@ static void test_what_a_removal_needs(void **state)
     s.placing = false;
     assert_int_equal(step_for(&s, NULL, "", false), DRAIN_TOO_FEW);
     assert_int_equal(step_for(&s, NULL, "", true), DRAIN_MOVE);
+}
+
+static void test_a_member_that_is_down_is_no_full_copy(void **state)
+{
+    enum { FIRST_THREE = 7 };
+    struct kv_copies_status s = two_copies();
+    s.placing = false;
+    s.settings.copies = KV_COPIES_ALL;
+    struct census c = {.budget = {.settings = s.settings, .nmembers = 3}, .fresh[FIRST_THREE] = MIB};
+    for (unsigned m = 0; m < 4; m++)
+        c.budget.members[m] =
+            (struct plan_member){.id = m + 1, .voter = true, .reachable = m < 3, .present = m < 3, .capacity = 9 * MIB};
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_DONE);
+    s.nmembers = c.budget.nmembers = 4;
+    s.members[3].id = 4;
+    assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
 }
 
 static void test_a_removal_waits_for_confirmed_copies(void **state)
@@ -374,6 +392,7 @@ int main(void)
         cmocka_unit_test(test_only_a_missing_copy_degrades_the_cluster),
         cmocka_unit_test(test_copies_and_disks_are_served),
         cmocka_unit_test(test_what_a_removal_needs),
+        cmocka_unit_test(test_a_member_that_is_down_is_no_full_copy),
         cmocka_unit_test(test_a_removal_waits_for_confirmed_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
