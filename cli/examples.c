@@ -35,6 +35,7 @@ static const char *const examples[] = {
     "member promote 4",
     "member remove 3",
     "member replace 3 4=host4:7100",
+    "member ok-to-stop host2 --wait 10m",
     "mount -o writeback host1:7100,host2:7100,host3:7100 /mnt/shared",
     "mr run --app wc --input books --output counts",
     "mr cancel counts",

@@ -311,8 +311,9 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 The changes apply to the running node of a machine that *init* or *join* has set up. They print the space before
 and after, report their progress on standard error, and can be interrupted and repeated.
 
-*disk list*
+*disk list* [*--timeout* _TIME_]
 	Show the disks of all members, with their read, write and checksum errors since each node started.
+	Wait up to _TIME_ for the reply of each member.
 
 *disk add* _DIR_
 	Keep file data on the disk that is mounted at _DIR_, and make the node's user its owner. It must be empty,

@@ -30,6 +30,9 @@ USAGE_ERRORS = {
     "stats m": "stray, --learner",
     "volume create v -C {c}": "stray, --json, --size=big, --files=-1",
     "copies 2 -C {c}": "stray, --min=0, --repair-after=soon",
+    "disk list -C {c}": "stray, --force, --dry-run, --timeout=soon",
+    "disk add s --dir d": "stray, --force, -C {c}",
+    "disk replace s t --dir d": "stray, --timeout=1s",
     "volume list -C {c}": "--size=1G",
     "volume-plugin /d": "stray, --socket=, --size=1G",
     "scrub -C {c}": "stray, --learner, --rate=fast, --node=0, --timeout=soon",
@@ -95,7 +98,7 @@ def run(line, cwd=None):
 def commands_and_subcommands():
     found = re.findall(r"^  ([a-z][a-z-]*) ", run("--help").stdout, re.M)
     for command in found:
-        pattern = r"^  ([a-z]+) \[?[-A-Z]" if command == "kv" else rf"^(?:usage:)? +quorumfs {command} ([a-z]+)\b"
+        pattern = r"^  ([a-z]+) \[?[-A-Z]" if command == "kv" else rf"^(?:usage:)? +quorumfs {command} ([a-z][a-z-]*)\b"
         found += sorted({f"{command} {verb}" for verb in re.findall(pattern, run(f"{command} -h").stdout, re.M)})
     return found
 
