@@ -6,7 +6,11 @@ up
 mkdir "$WORK/m2"
 q mount -o writeback --pidfile "$WORK/m2.pid" --log "$WORK/m2.log" "$D" "$WORK/m2"
 head -c 1024000 /dev/urandom > log
-dd if=log of="$WORK/m2/log" bs=100 conv=fsync status=none
+# Write-back merges a write that continues the previous one, so the file is written backwards.
+python3 -c 'import os, sys
+data, fd = open("log", "rb").read(), os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT, 0o644)
+for at in reversed(range(0, len(data), 100)): os.pwrite(fd, data[at:at + 100], at)
+os.fsync(fd)' "$WORK/m2/log"
 umount "$WORK/m2"
 [ "$(du -k "$M/log" | cut -f1)" = 1000 ] || die "du reports $(du -k "$M/log")"
 attributes() { stat -c '%i %s %b %a %x %y %z' "$M/log"; }

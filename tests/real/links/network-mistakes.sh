@@ -56,10 +56,11 @@ mkdir "a mount/below"
 expect 0 "^value$" env -C "a mount/below" "$QFS" kv get key
 umount "a mount"
 
-say "member remove warns only when no failure can be survived"
+say "member remove announces fewer copies, and says when no failure can be survived"
 echo "127.0.0.1 name4" >>/etc/hosts
 node 4 --join "$C"
 q member add "4=$(addr 4)" -C "$C"
 expect 0 removed q member remove 4 -C "$C"
-refute grep warning <<<"$said"
+grep "keeps 3 copies of the data instead of 4" <<<"$said"
+refute grep "will not survive" <<<"$said"
 expect 0 "will not survive a failure" q member remove 3 -C "$C"
