@@ -15,8 +15,8 @@ static inline struct kv_op kv_op_at_risk(const struct band_members *remaining, s
     return (struct kv_op){.code = KV_AT_RISK, .name = position, .data = ids};
 }
 
-/* Since 0.5.0, DATA may instead be ascending ranges of the log (u64 index, u32 offset, u32 length) and a final zero byte.
- * The reply then lists what refers to them, with a record of 0 bytes for each further name of a file. */
+/* Since 0.5.0, DATA may instead be ascending ranges of the log (u64 index, u32 offset, u32 length) and a final zero
+ * byte. The reply then lists what refers to them, with a record of 0 bytes for each further name of a file. */
 #define KV_RANGE_BYTES 16u
 
 /* Files come first. Consecutive records may name the same file, and any two the same snapshot. */

@@ -118,6 +118,7 @@ static plan_set move_position(plan_set set, unsigned from, unsigned to)
 static void remove_member(struct forecast_input *in, unsigned m)
 {
     struct budget *b = &in->census.budget;
+    check(b->nmembers > 0 && m < b->nmembers);
     unsigned last = --b->nmembers;
     b->members[m] = b->members[last];
     b->assigned[m] = b->assigned[last];

@@ -282,6 +282,7 @@ static void start_waiting(struct timer *timer)
             struct part *p = container_of(lane->waiting.next, struct part, link);
             if (!may_start(q, p)) break;
             list_push_back(&lane->started, list_pop_front(&lane->waiting));
+            check(lane->waiting.next != &p->link);
             lane->active++;
             lane->active_bytes += range_of(p).n;
             start(p);

@@ -116,8 +116,9 @@ struct laws {
     unsigned false_claims;                          /* in consecutive surveys */
 };
 
-#define laws_each_machine(m, w) for (struct laws_machine *m = (w)->machines; m < (w)->machines + SIM_SERVERS_MAX; m++)
-#define laws_each_file(f, w)    for (struct laws_file *f = (w)->files; f < (w)->files + (w)->nfiles; f++)
+#define laws_each_machine(m, w)                                                                                        \
+    for (struct laws_machine * (m) = (w)->machines; (m) < (w)->machines + SIM_SERVERS_MAX; (m)++)
+#define laws_each_file(f, w) for (struct laws_file * (f) = (w)->files; (f) < (w)->files + (w)->nfiles; (f)++)
 
 static inline uint64_t laws_now(const struct laws *w) { return sim_ms(w->cluster); }
 static inline unsigned laws_id(const struct laws_machine *m) { return m->server->at + 1; }
