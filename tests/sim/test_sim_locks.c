@@ -181,6 +181,7 @@ static void test_a_late_change_of_a_crashed_mount_is_refused(void **state)
     struct kv_call unsent = {.op = {.code = KV_PUT, .name = slice_str("late")}, .done = on_reply, .arg = &put};
     kv_call(a->client, &unsent);
     assert_int_not_equal(unsent.seq, 0);
+    sim_reset(rig.cluster->net, a->process, a->process); /* The original could arrive before the barrier. */
     rig_restart(&rig, A);
     rig_cut_off(&rig, A, false);
     assert_int_equal(status_within(request(A, 2, 8, EXCLUSIVE), 5000), 0);
