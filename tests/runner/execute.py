@@ -14,6 +14,7 @@ from . import TOP, processes
 EXIT_SKIPPED = 77
 LOG_LINES_SHOWN = 60
 FROZEN_LIMIT = 120              # seconds
+EXIT_GRACE = 5                  # seconds; after an unmount, a mount process tries for two to close its session
 DURATIONS = os.path.join(TOP, "tests", "runner", "durations.txt")
 
 
@@ -108,7 +109,7 @@ def run_one(test, results):
     results.seconds[test.name] = time.monotonic() - start
     if thawer.thawed:
         outcome = f"processes were frozen for more than {FROZEN_LIMIT} s: {thawer.thawed}"
-    left = processes.reap(test.cwd) if test.scratch else []
+    left = processes.reap(test.cwd, EXIT_GRACE) if test.scratch else []
     with open(test.log, errors="replace") as log:
         output = log.read()
     if outcome == 0 and left:

@@ -4,6 +4,7 @@ import os
 import re
 import signal
 import subprocess
+import time
 
 
 def proc_files(name):
@@ -29,21 +30,27 @@ def frozen(work):
             if pid in stopped and mentions(work).search(arguments.decode(errors="replace"))}
 
 
-def reap(work):
-    """Kills the processes whose arguments name the directory, unmounts its mounts, and returns the command lines."""
-    inside = mentions(work)
-    left = []
-    for pid, arguments in proc_files("cmdline"):
-        command = arguments.replace(b"\0", b" ").decode(errors="replace")
-        if inside.search(command) and pid != os.getpid():
-            left.append(command.strip()[:120])
-            kill(pid)
+def running(work):
+    """Maps the processes whose arguments name the directory to their command lines."""
+    commands = {pid: text.replace(b"\0", b" ").decode(errors="replace") for pid, text in proc_files("cmdline")}
+    return {pid: text.strip() for pid, text in commands.items() if mentions(work).search(text) and pid != os.getpid()}
+
+
+def reap(work, grace=0):
+    """Kills the directory's processes that outlast the grace period, and returns their command lines.
+
+    It also unmounts the mounts in the directory."""
+    inside, deadline = mentions(work), time.monotonic() + grace
+    while (left := running(work)) and time.monotonic() < deadline:
+        time.sleep(0.1)
+    for pid in left:
+        kill(pid)
     with open("/proc/mounts", errors="replace") as f:
         points = [line.split()[1] for line in f]
     unmount = ["umount", "-l"] if os.geteuid() == 0 else ["fusermount3", "-uz"]
     for point in filter(inside.match, reversed(points)):
         subprocess.run([*unmount, point], stderr=subprocess.DEVNULL)
-    return left
+    return list(left.values())
 
 
 def descendants(parent):

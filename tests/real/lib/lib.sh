@@ -47,6 +47,8 @@ cleanup() {
     set +e
     cd /
     unmount_all '^fuse'         # a tmpfs stays until the end, because it may hold pid files and logs
+    # A write-back mount does not exit without the nodes while it has changes to commit.
+    for _ in $(seq 40); do pgrep -f "mount.*writeback.*$WORK/|mount.*$WORK/.*writeback" >/dev/null || break; sleep 0.05; done
     for p in "$D"/n*/lock "$WORK"/*/n*/lock "$WORK"/*.pid "$D"/*.pid; do
         [ -s "$p" ] && kill -CONT "$(cat "$p")" 2>/dev/null && kill_for_good "$(cat "$p")" 2>/dev/null
     done
