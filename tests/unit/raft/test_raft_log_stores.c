@@ -663,7 +663,8 @@ static void test_a_scan_passes_damaged_headers(void **state)
         uint32_t first = find_large_batch(&f, name);
         assert_true(sim_disk_flip(f.disk[0], name, (uint64_t)(first - 1 + page) * PAGE_BYTES + 100, 1));
         f.r->strict = false;
-        restart(&f, "a");
+        stop(&f, false); /* A power cut could restore the segments that the data came from. */
+        start(&f, "a");
         run_s(&f, 2);
         assert_int_equal(absent(&f, false) > 0, page > 0);
         assert_in_range(absent_bytes(&f), 0, PAGE_DATA);
