@@ -278,7 +278,8 @@ static bool copies_fit(const struct budget_balance *b, uint64_t bytes)
 bool budget_fits(const struct budget_balance *b, uint64_t bytes)
 {
     uint64_t needed = pending_bytes(b) + bytes;
-    return copies_fit(b, needed) && (!b->promised.reserved || needed <= budget_unreserved(b));
+    if (!copies_fit(b, needed)) return false;
+    return !b->promised.reserved || needed + b->unreported / OVERHEAD_DIVISOR <= budget_unreserved(b);
 }
 
 /* Write-back credit is granted only from unreserved space, so it does not count against these writes. */

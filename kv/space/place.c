@@ -13,6 +13,7 @@
 #define PAUSE_PER_BAND_NS 4000u            /* and this much more for each band */
 #define MAJORITY_WAIT_NS  (40 * NS_PER_S)  /* for the logs that a commit needs, since data last settled */
 #define MINORITY_WAIT_NS  (10 * NS_PER_S)  /* for the other logs, which can catch up later */
+#define OWN_WAIT_NS       (2 * NS_PER_S)   /* for the leader's log, if another member could lead */
 #define PRESSED_NS        (250 * NS_PER_MS)
 #define HOLD_NS           (100 * NS_PER_MS)
 #define WARN_NS           (60 * NS_PER_S)
@@ -43,6 +44,7 @@ struct kv__place {
     uint64_t paced[RAFT_PEERS_MAX];
     uint32_t npaced;
 
+    uint64_t recent_bytes; /* of new data; each tick halves it */
     struct shortage majority, minority;
     uint64_t pressed_until;
     uint32_t idle_ticks, moving_ticks;
@@ -203,6 +205,14 @@ static void pass_on_target(struct kv__place *pl)
     node_set_copies(node_of(pl), b.k, b.min);
 }
 
+/* A leader that lacks data or a disk gains no space by waiting for bands to settle. */
+static bool should_hand_over(const struct kv__place *pl)
+{
+    const struct node_report *own = node_own_report(node_of(pl));
+    if (!pl->majority.since) return false;
+    return !own->complete || own->degraded || pl->majority.seen - pl->majority.since >= OWN_WAIT_NS;
+}
+
 void kv__place_tick(struct kv__place *pl)
 {
     if (!is_enabled(pl)) return;
@@ -210,8 +220,8 @@ void kv__place_tick(struct kv__place *pl)
     place_view_members(&pl->view, &pl->env);
     pass_on_target(pl);
     if (pl->view.only_witnesses) warn_only_witnesses(pl);
-    /* A leader that needs its space for data that it lacks gains none by waiting for bands to settle. */
-    if (pl->majority.since && !node_own_report(node_of(pl))->complete) node_hand_over(node_of(pl));
+    if (should_hand_over(pl)) node_hand_over(node_of(pl));
+    pl->recent_bytes /= 2;
     pl->idle_ticks += pl->idle_ticks < IDLE_TICKS;
     pl->expects_change = false;
     if (++pl->moving_ticks == RATE_TICKS) {
@@ -258,6 +268,7 @@ void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 {
     pl->added_bytes += bytes;
+    pl->recent_bytes += bytes;
     pl->idle_ticks = 0;
 }
 
@@ -312,6 +323,7 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     if (!pl->surveyed) survey(pl, &plan);
     struct budget_balance b = pl->balance;
     b.available = plan_minus(b.available, pl->added_bytes);
+    b.unreported = b.placing ? 2 * pl->recent_bytes : 0; /* A report can be older than the last tick. */
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (pl->is_provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
     b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */

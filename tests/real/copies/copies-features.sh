@@ -110,6 +110,9 @@ rm "$M/filler" "$M/reserved"
 has_space() { (($(available) > offered * 8 / 10)); }
 until_ok 90 has_space
 put_files after 2
+put_files churn 4 # The newest entries stay readable in every log.
+placed 1
+rm -r "$M/churn"
 
 say "a forced removal names exactly what it damages"
 placed 1

@@ -61,6 +61,8 @@ until_ok 60 store_has 10000
 q transfer -C "$C" 4 >/dev/null
 umount --lazy "$WORK/store"
 until_ok 30 shows "of file data has fewer than 2 copies"
+until_ok 30 shows "^stuck: " # The node no longer waits for the data that it has lost.
+sleep 2
 put_values 13 16
 has_values 60s || die "data was lost with the store"
 for n in 4 5 6; do end $n; done

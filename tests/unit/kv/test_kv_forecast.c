@@ -114,6 +114,15 @@ static void admits_what_df_offers(void **state)
     }
 }
 
+static void the_overhead_of_new_data_spares_reservations(void **state)
+{
+    struct budget_balance b = {.bounded = true, .placing = true, .available = 208 * KIB, .unreported = 240 * KIB};
+    assert_true(budget_fits(&b, 104 * KIB));
+    b.promised.reserved = 120 * KIB;
+    assert_true(budget_fits(&b, 58 * KIB));
+    assert_false(budget_fits(&b, 59 * KIB));
+}
+
 static void auto_stops_growing_at_three_voters(void **state)
 {
     static const struct {
@@ -226,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(budgets_the_members),
         cmocka_unit_test(admits_what_df_offers),
+        cmocka_unit_test(the_overhead_of_new_data_spares_reservations),
         cmocka_unit_test(auto_stops_growing_at_three_voters),
         cmocka_unit_test(foresees_faults),
         cmocka_unit_test(foresees_the_space),
