@@ -83,6 +83,24 @@ static const struct {
     {"member", "dir cluster timeout learner json revoke force cancel"},
     {"address", "peer dir"},
     {"recover", "from-survivor address yes survivor rejoin copy-to"},
+    /* 0.5.0 */
+    {"init", "address mount writeback dir data store remove-store http mount-options no-mount"},
+    {"join", "address mount writeback dir witness data store remove-store http mount-options no-mount"},
+    {"leave", "dir force dry-run"},
+    {"member", "dir cluster timeout learner json revoke force cancel dry-run wait"},
+    {"copies", "min repair-after cluster dir timeout json dry-run"},
+    {"disk", "cluster dir dry-run force json timeout"},
+    {"notify", "cluster config dir state test timeout"},
+    {"node", "id data listen cluster no-defrag scrub-interval scrub-rate heartbeat election no-lease-reads checkpoint "
+             "eager trail join http segment trace new ca validate store witness advertise config get member-file"},
+    {"scrub", "cluster node rate timeout json dir list-damaged"},
+    {"backup", "cluster dir path timeout stall-timeout verify quiet snapshot since skip-damaged"},
+    {"undelete", "cluster list from to timeout dir replace dry-run force"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail"},
 };
 
 const char *options_released(const char *command, unsigned nth)
