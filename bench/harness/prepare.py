@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .system import TOP, Failure, run
 
-BASELINE_COMMIT = "6c17219"     # release 0.3.0
+BASELINE_COMMIT = "e831fb0c"    # release 0.4.0
 RELEASE = ("-Dbuildtype=release", "-Dtests=false")
 CLONE_NEWNET = 0x40000000
 
