@@ -62,8 +62,9 @@ expansion. Lines may end with CRLF, and the file may start with a UTF-8 byte ord
 	Further options for *quorumfs node*, separated by spaces.
 
 *NOTIFY*
-	A shell command, in single quotes, that quorumfs-notify.timer runs as root when the cluster's health
-	changes. See *notify* in *quorumfs*(1). A change needs no restart. For example:
+	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health
+	changes. It is expanded only then, whichever quotes it has. See *notify* in *quorumfs*(1).
+	A change needs no restart. For example:
 
 	NOTIFY='mail -s "quorumfs is $QUORUMFS\_HEALTH" root'
 

@@ -71,7 +71,8 @@ static bool expand(const struct node_conf *conf, const char *word, struct buf *o
     return true;
 }
 
-/* A line is a shell assignment, so a value such as "$(hostname):7100" is valid. Only root can write the file. */
+/* Releases up to 0.4.0 document each line as a shell assignment, so a value such as "$(hostname):7100" must keep
+ * working. Only root can write the service's file. */
 static bool expand_with_shell(const struct node_conf *conf, const char *word, struct buf *out)
 {
     struct buf script = {0};
@@ -88,10 +89,13 @@ static bool expand_with_shell(const struct node_conf *conf, const char *word, st
     return shell && pclose(shell) == 0;
 }
 
+/* NOTIFY is expanded only when it runs. Its variables do not exist earlier, and its commands must not run at boot. */
 static bool assign(struct node_conf *conf, enum node_setting setting, const char *word)
 {
     struct buf value = {0};
-    if (!expand(conf, word, &value) && !expand_with_shell(conf, word, &value)) {
+    if (setting == CONF_NOTIFY) {
+        put_bytes(&value, is_quote(*word) ? slice_of(word + 1, strlen(word) - 2) : slice_str(word));
+    } else if (!expand(conf, word, &value) && !expand_with_shell(conf, word, &value)) {
         buf_free(&value);
         return false;
     }

@@ -32,6 +32,23 @@ static void values_are_those_of_the_shell(void **state)
     }
 }
 
+static void the_notify_command_stays_text(void **state)
+{
+    static const char *const cases[][2] = {
+        {"NOTIFY=\"logger $QUORUMFS_HEALTH\"", "logger $QUORUMFS_HEALTH"},
+        {"NOTIFY=\"logger $(date)\"", "logger $(date)"},
+        {"NOTIFY='logger \"$ID\"'", "logger \"$ID\""},
+        {"NOTIFY=~/page", "~/page"},
+        {"NOTIFY=''", ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct node_conf conf = node_conf_parse(slice_str(cases[i][0]));
+        assert_null(conf.fault);
+        assert_string_equal(node_conf_get(&conf, CONF_NOTIFY), cases[i][1]);
+        node_conf_free(&conf);
+    }
+}
+
 static void assert_refused(struct slice text, const char *reason)
 {
     struct buf words = {0};
@@ -78,6 +95,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_those_of_the_shell),
+        cmocka_unit_test(the_notify_command_stays_text),
         cmocka_unit_test(mistakes_start_no_node),
         cmocka_unit_test(settings_become_arguments),
     };
