@@ -4,6 +4,7 @@
  * the kernel's offer from the raw request, captures libfuse's reply, and adds the missing flags before the kernel sees
  * it. With a libfuse that knows a flag, the capability is requested normally and the patch changes nothing. */
 #include "mount/ops/ops.h"
+#include "mount/session/request_pages.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -81,14 +82,12 @@ static int capture_reply(struct mount *m, struct slice request, struct init_repl
     return err ? err : reply->header.error;
 }
 
-/* The kernel splits a call whose buffer spans more than max_pages. An unaligned buffer spans one page more than its
- * size fills, which libfuse does not allow for. */
 static int send_reply(struct mount *m, struct init_reply *reply)
 {
     uint64_t flags = m->kernel.offered & (patched_flags | FUSE_INIT_EXT);
     reply->init.flags |= (uint32_t)flags;
     reply->init.flags2 |= (uint32_t)(flags >> 32);
-    reply->init.max_pages = (uint16_t)(MOUNT_IO_MAX / (unsigned)getpagesize() + 1);
+    reply->init.max_pages = mount__request_pages(MOUNT_IO_MAX, (unsigned)getpagesize());
     if (write(mount_fd(m), reply, reply->header.len) < 0) return -errno;
     mount__place_readahead(m->point, READAHEAD_KIB);
     return 0;
