@@ -68,7 +68,9 @@ intact 1
 
 say "one more machine"
 boot 4
-on 4 "dpkg -i new.deb >/dev/null; quorumfs join $(on 1 "quorumfs token create")"
+on 4 "dpkg -i new.deb >/dev/null"
+expect 0 "quorumfs copies auto. would raise the copies from 2 to 3" on 4 "quorumfs join $(on 1 "quorumfs token create")"
+on 4 "quorumfs copies auto"
 eventually on 4 "quorumfs copies --json | grep '\"copies\": 3' && quorumfs status --check"
 power_off 1
 intact 4
