@@ -8,7 +8,9 @@
 
 #include <sys/stat.h>
 
-#define INO_SIZE sizeof(uint64_t)
+#define INO_SIZE   sizeof(uint64_t)
+#define PRUNES_MAX 10U
+#define RETRY_NS   (100 * NS_PER_MS)
 
 /* A key of dentries.by_inode: the inode number followed by a key of dentries.by_name. */
 struct inode_key {
@@ -106,21 +108,53 @@ bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice)
     return true;
 }
 
+static bool is_being_resolved(const struct mount *m, struct slice dentry)
+{
+    list_for_each(l, &m->resolving)
+    {
+        if (slice_eq(buf_slice(&container_of(l, struct request, resolving)->dentry[0]), dentry)) return true;
+    }
+    return false;
+}
+
+static void evict_next(struct mount *m, const struct notice *previous);
+
+/* The kernel drops a name whichever file has it by then, so a new file could appear as deleted. Pruning goes by inode
+ * and therefore comes first. It spares the names in use, which the next round of owed.c evicts again. Returns whether a
+ * notification is in flight. */
+static bool evict(struct mount *m, uint64_t ino)
+{
+    struct inode_key storage;
+    struct slice dentry = find_name(&m->nodes.dentries, ino, &storage);
+    struct node *n = mount__node_find(m, ino);
+    if (dentry.n == 0) return false;
+    bool prunes = n && n->prunes < PRUNES_MAX && mount__notify_can_prune(m);
+    if (!prunes && !is_being_resolved(m, dentry)) {
+        put_u64(&m->nodes.dentries.evicting, ino); /* for its other names */
+        return mount__dentry_drop(m, ino, &(struct notice){.done = evict_next});
+    }
+    mount__owed_soon(m, RETRY_NS);
+    if (!prunes) return false;
+    n->prunes++;
+    mount__notify(m, &(struct notice){.ino = ino, .prune = true, .done = evict_next});
+    return true;
+}
+
 /* One notification is in flight at a time, which leaves the other notifier threads free for pages. */
 static void evict_next(struct mount *m, const struct notice *previous)
 {
     struct dentries *d = &m->nodes.dentries;
-    for (; d->evicting.n; d->evicting.n -= INO_SIZE) {
-        uint64_t ino = load_u64(d->evicting.p + d->evicting.n - INO_SIZE);
-        if (mount__dentry_drop(m, ino, &(struct notice){.done = evict_next})) return;
+    d->notifying = false;
+    while (d->evicting.n && !d->notifying) {
+        d->evicting.n -= INO_SIZE;
+        d->notifying = evict(m, load_u64(d->evicting.p + d->evicting.n));
     }
 }
 
 void mount__dentry_evict(struct mount *m, uint64_t ino)
 {
-    struct buf *evicting = &m->nodes.dentries.evicting;
-    put_u64(evicting, ino);
-    if (evicting->n == INO_SIZE) evict_next(m, NULL);
+    put_u64(&m->nodes.dentries.evicting, ino);
+    if (!m->nodes.dentries.notifying) evict_next(m, NULL);
 }
 
 void mount__dentries_init(struct dentries *d) { *d = (struct dentries){.by_name = omap_new(), .by_inode = omap_new()}; }

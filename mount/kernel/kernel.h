@@ -34,6 +34,7 @@ struct node {
     int64_t checked_ctime; /* in the last GETATTR reply */
     bool acl_read;         /* the kernel has been given an ACL or a capability */
     bool executed;         /* one of the `opens` is for execve(2); only with -o inotify */
+    uint8_t prunes;        /* attempts to drop its unused names (dentry.c) */
     struct pages pages;    /* of a regular file */
     struct overwritten overwritten;
     unsigned overwrites;        /* changes in flight that bypass the pages (mapped.c) */
@@ -44,7 +45,8 @@ struct node {
 struct dentries {
     struct omap *by_name;  /* parent, name -> inode */
     struct omap *by_inode; /* inode, parent, name */
-    struct buf evicting;   /* stack of u64 inodes; not empty while a notification is in flight */
+    struct buf evicting;   /* stack of u64 inodes */
+    bool notifying;        /* an eviction is in flight */
 };
 
 struct nodes {
@@ -69,6 +71,7 @@ struct notice {
     uint64_t ino;
     uint64_t id;                /* the kernel's number for ino; set by mount__notify() */
     char name[FS_NAME_MAX + 1]; /* if not empty: drop this entry of the directory ino */
+    bool prune;                 /* drop the entries of ino that nothing uses */
     bool drop;                  /* drop the pages of off and len; len 0 means all */
     uint64_t off, len;
     uint64_t size, shrinks; /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
@@ -168,5 +171,6 @@ void mount__notify_free(struct mount *m);
 void mount__notify(struct mount *m, const struct notice *notice); /* copies it; done() runs later, on the loop */
 void mount__notify_abandon(struct request *r);                    /* replies EINTR; the notice continues */
 void mount__notify_collect(struct mount *m);
+bool mount__notify_can_prune(const struct mount *m);
 
 #endif

@@ -13,8 +13,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+enum { NOTIFY_PRUNE = 9, PRUNE_PROTOCOL_MINOR = 45 }; /* Linux 6.18 */
+
 /* ENOENT is a success: the kernel has nothing cached for an inode or name that it does not know. */
-static int send_message(int device, enum fuse_notify_code code, struct iovec body, struct iovec payload)
+static int send_message(int device, int code, struct iovec body, struct iovec payload)
 {
     struct fuse_out_header header = {.len = (uint32_t)(sizeof header + body.iov_len + payload.iov_len), .error = code};
     const struct iovec iov[] = {{&header, sizeof header}, body, payload};
@@ -26,6 +28,22 @@ static int drop_name(int device, struct notice *n)
     struct fuse_notify_inval_entry_out body = {.parent = n->id, .namelen = (uint32_t)strlen(n->name)};
     return send_message(device, FUSE_NOTIFY_INVAL_ENTRY, (struct iovec){&body, sizeof body},
                         (struct iovec){n->name, body.namelen + 1});
+}
+
+bool mount__notify_can_prune(const struct mount *m)
+{
+    uint32_t minor;
+    const uint8_t *offer = (const uint8_t *)m->ledger.head->init + sizeof(struct fuse_in_header);
+    memcpy(&minor, offer + offsetof(struct fuse_init_in, minor), sizeof minor);
+    return minor >= PRUNE_PROTOCOL_MINOR;
+}
+
+static int prune(int device, struct notice *n)
+{
+    struct {
+        uint32_t count, reserved[3];
+    } body = {.count = 1};
+    return send_message(device, NOTIFY_PRUNE, (struct iovec){&body, sizeof body}, (struct iovec){&n->id, sizeof n->id});
 }
 
 static int drop_pages(int device, const struct notice *n)
@@ -48,6 +66,7 @@ static void deliver(int device, struct notice *n)
 {
     if (n->run) n->status = n->run(n->arg);
     if (n->name[0]) n->status = drop_name(device, n);
+    if (n->prune) n->status = prune(device, n);
     if (n->drop) n->status = drop_pages(device, n);
     if (n->size) raise_size(device, n);
     if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);

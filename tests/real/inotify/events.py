@@ -6,6 +6,7 @@ import errno
 import json
 import mmap
 import os
+import re
 import select
 import shutil
 import signal
@@ -14,12 +15,14 @@ import subprocess
 import threading
 import time
 import unittest
+from pathlib import Path
 
 from served import CLUSTER, OTHER, QFS, WORK, WRITEBACK, Served, frozen_nodes, is_running, wait_until
 
 NAMES = {0x2: "MODIFY", 0x4: "ATTRIB", 0x8: "CLOSE_WRITE", 0x40: "MOVED_FROM", 0x80: "MOVED_TO", 0x100: "CREATE",
          0x200: "DELETE", 0x400: "DELETE_SELF", 0x800: "MOVE_SELF"}
 IN_ISDIR = 0x40000000
+CAN_PRUNE = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 18)
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -213,17 +216,28 @@ class FoundFirst(Watched):
     """A local program looks a name up before its change is replayed."""
 
     def test_unused_names_get_exact_events(self):
-        self.prepare("mkdir sub && for i in $(seq 0 9); do mkdir d$i; touch f$i; done")
-        w, expected = self.watch(".", "sub"), []
+        """A program that the scheduler stops inside stat() is using the name. Such a round must count as weakened."""
+        for turn in range(10):
+            weakened = self.stat("inotify_weakened")
+            events, expected = self.rename_and_examine(f"t{turn}")
+            if events == expected:
+                return
+            self.assertGreater(self.stat("inotify_weakened"), weakened)
+        self.assertEqual(events, expected)
+
+    def rename_and_examine(self, top):
+        self.prepare(f"mkdir -p {top}/sub && for i in $(seq 0 9); do mkdir {top}/d$i; touch {top}/f$i; done")
+        w, expected = self.watch(top, f"{top}/sub"), []
         for i in range(10):
-            for old, new in (f"d{i}/", f"sub/d{i}/"), (f"f{i}", f"g{i}"):
+            for old, new in (f"{top}/d{i}/", f"{top}/sub/d{i}/"), (f"{top}/f{i}", f"{top}/g{i}"):
                 os.rename(self.other / old, self.other / new)
                 os.stat(self.top / new)
                 expected += [f"MOVED_FROM {old}", f"MOVED_TO {new}"]
-            (self.other / f"d{i}").mkdir()
-            os.stat(self.top / f"d{i}")
-            expected += [f"CREATE d{i}/"]
-        self.expect(w, "mkdir end", *expected, "CREATE end/")
+            (self.other / f"{top}/d{i}").mkdir()
+            os.stat(self.top / f"{top}/d{i}")
+            expected += [f"CREATE {top}/d{i}/"]
+        self.remote(f"mkdir {top}/end")
+        return w.until(f"CREATE {top}/end/")[:-1], expected
 
     def check_postponed(self, make, use):
         """`use` is a context that holds the new name and checks it. A round counts if it has preceded the replay."""
@@ -432,6 +446,33 @@ class Transparency(Watched):
                 w.until("MODIFY f")
             view.flush()
         self.assertEqual((self.other / "f").read_bytes()[:4096 * pages:4096], b"\1" * pages)
+
+    @unittest.skipUnless(CAN_PRUNE, "this kernel can drop an entry only by its name")
+    def test_the_eviction_of_a_removed_file_spares_its_successor(self):
+        """strace holds the notification back until the name belongs to a new file."""
+        def remove_cached(name):
+            self.remote(f"touch {name} && sync .")
+            os.stat(self.top / name)
+            self.remote(f"rm {name} && sync .")
+            subprocess.check_call("touch own && sync . && rm own", shell=True, cwd=self.top)  # This starts a round.
+
+        def notifiers():
+            return set(os.listdir(f"/proc/{self.pid()}/task")) - others
+
+        self.remount("rw")
+        others, trace = set(os.listdir(f"/proc/{self.pid()}/task")), WORK / "evictions"
+        remove_cached("first")
+        thread = min(wait_until(notifiers))
+        trace.touch()
+        tracer = self.start("strace", "-o", trace, "-e", "inject=writev:delay_enter=600s", "-p", thread)
+        wait_until(trace.read_text)
+        remove_cached("f")
+        wait_until(lambda: "writev" in trace.read_text())
+        fd = self.open("f", os.O_CREAT | os.O_EXCL | os.O_WRONLY)
+        tracer.kill()
+        tracer.wait()
+        wait_until(lambda: "State:\tS" in Path(f"/proc/{thread}/status").read_text())
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "f"))
 
     def test_a_lock_file_that_two_mounts_take_in_turn_keeps_its_name(self):
         def take_turns(top):
