@@ -1,20 +1,22 @@
 /* creations.c - see creations.h. */
 #include "mount/inotify/creations.h"
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "mount/inotify/users.h"
 #include "mount/state.h"
 
 #define POLL_NS      NS_PER_MS
-#define POLLS_MAX    50U /* A thread that runs for so long has probably left its system call. */
+#define POLLS_MAX    50U   /* A thread that runs for so long has probably left its system call. */
+#define STALLS_MAX   5000U /* polls that do not count, because the thread has not run */
 #define CREATORS_MAX 64U
 
 /* A thread whose last reply has denied or created a name. */
 struct creator {
     pid_t thread;
     uint64_t name_hash;
-    bool slept; /* at the previous poll, so its next request would have been read by now */
+    uint64_t run_time; /* at the previous poll */
 };
 
 struct creations {
@@ -22,7 +24,7 @@ struct creations {
     void (*ready)(void *arg);
     void *arg;
     struct creator creators[CREATORS_MAX];
-    unsigned next, polls;
+    unsigned next, polls, stalls;
     struct buf name; /* as a key of dentry.c */
     pid_t helper;    /* 0 unless creations are suspended */
     struct list waiters;
@@ -43,20 +45,37 @@ static bool has_request(const struct creations *c)
     return false;
 }
 
+static void count_poll(struct creations *c, bool stalled) { c->polls += !stalled || ++c->stalls > STALLS_MAX; }
+
+/* A sleeping thread may have queued its CREATE, so the device is examined after the thread. */
+static bool has_finished(const struct creations *c, enum thread_state state)
+{
+    struct pollfd device = {.fd = mount_fd(c->m), .events = POLLIN};
+    return state == THREAD_IDLE && poll(&device, 1, 0) == 0;
+}
+
+static bool has_run(struct creator *t)
+{
+    uint64_t before = t->run_time;
+    t->run_time = users__run_time(t->thread);
+    return !before || before != t->run_time;
+}
+
 static bool has_creator(struct creations *c)
 {
     uint64_t hash = hash_of(&c->name);
-    bool found = false;
+    bool found = false, stalled = false;
     for (struct creator *t = c->creators; t < c->creators + CREATORS_MAX; t++) {
         if (!t->thread || t->name_hash != hash) continue;
-        if (t->slept || c->polls >= POLLS_MAX) {
+        enum thread_state state = users__state(t->thread);
+        if (c->polls >= POLLS_MAX || has_finished(c, state)) {
             t->thread = 0;
             continue;
         }
-        t->slept = users__state(t->thread) != THREAD_RUNNABLE;
+        stalled |= state == THREAD_RUNNABLE && !has_run(t);
         found = true;
     }
-    c->polls += found;
+    if (found) count_poll(c, stalled);
     return found;
 }
 
@@ -71,14 +90,14 @@ bool creations__suspend(struct creations *c, const struct replay_target *target,
         return false;
     }
     c->helper = helper;
-    c->polls = 0;
+    c->polls = c->stalls = 0;
     return true;
 }
 
 void creations__resume(struct creations *c)
 {
     c->helper = 0;
-    c->polls = 0;
+    c->polls = c->stalls = 0;
     clock_disarm(c->m->clock, &c->timer);
     for (struct list *l; (l = list_pop_front(&c->waiters));) mount__send(container_of(l, struct request, parked));
 }
@@ -104,7 +123,9 @@ static void on_timer(struct timer *timer)
 {
     struct creations *c = timer->arg;
     if (!c->helper) return c->ready(c->arg);
-    if (users__state(c->helper) == THREAD_BLOCKED || ++c->polls >= POLLS_MAX) return creations__resume(c);
+    enum thread_state state = users__state(c->helper);
+    count_poll(c, state == THREAD_RUNNABLE);
+    if (state == THREAD_BLOCKED || c->polls >= POLLS_MAX) return creations__resume(c);
     poll_later(c);
 }
 
