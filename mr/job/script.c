@@ -1,6 +1,7 @@
 /* script.c - see script.h. */
 #include "mr/job/script.h"
 
+#include <regex.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -197,4 +198,16 @@ static void warn_crlf(void *warnings, const char *word, const char *path)
 void mr__script_warn(const char *command, const char *cwd, struct buf *warnings)
 {
     mr__script_files(command, cwd, warn_crlf, warnings);
+}
+
+#define CUT_OPTION      "-s|-[bcf] *[0-9,-]+|-d *([,:]|'[^']')|--output-delimiter='\t'"
+#define STATELESS_STAGE " *(cat|sort|cut( +(" CUT_OPTION "))+) *"
+
+bool mr__script_is_stateless(const char *command)
+{
+    regex_t pipeline;
+    if (regcomp(&pipeline, "^(" STATELESS_STAGE "[|])*" STATELESS_STAGE "$", REG_EXTENDED | REG_NOSUB)) return false;
+    bool matches = regexec(&pipeline, command, 0, NULL, 0) == 0;
+    regfree(&pipeline);
+    return matches;
 }

@@ -17,4 +17,7 @@ void mr__script_files(const char *command, const char *cwd, script_file_fn *each
 /* Adds a warning (warning.h) for each shell script of the command that has CRLF line ends. */
 void mr__script_warn(const char *command, const char *cwd, struct buf *warnings);
 
+/* Returns true for a pipeline of cut, cat and sort in which no line can change what another line becomes. */
+bool mr__script_is_stateless(const char *command);
+
 #endif

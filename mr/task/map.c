@@ -246,14 +246,13 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
 static int map_surveyed(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
     struct survey *survey = x->c->skip->survey;
-    uint64_t pairs = mr__collect_pairs(x->arg);
     size_t error_at = x->why->n;
     int result = map_columns(app, x, r);
     if ((result == 0 && !x->failed) || x->pub.user || !mr__survey_may_continue(survey)) return result;
     x->failed = false;
     x->why->n = error_at;
     if (mr__context_result(x, map_columns(app, x, r), "map") == 0) return 1;
-    mr__survey_bad_record(survey, slice_after(buf_slice(x->why), error_at), mr__collect_pairs(x->arg) != pairs);
+    mr__survey_bad_record(survey, slice_after(buf_slice(x->why), error_at));
     x->failed = false;
     x->why->n = error_at;
     return 0;
@@ -381,7 +380,7 @@ struct command_output {
 static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
 {
     if (is_plain_number(value) || is_summable(key, value = has_value ? summand(key, value) : value)) {
-        if (o->survey) mr__survey_good_pair(o->survey, key, value);
+        if (o->survey) mr__survey_good_pair(o->survey);
         mr__collect_pair(o->out, key, value);
     } else if (o->unsummable.n == 0 && !(o->survey && mr__survey_bad_pair(o->survey, key, value))) {
         mr__decimal_complain(&o->unsummable, key, value);

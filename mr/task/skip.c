@@ -41,10 +41,11 @@ bool mr__skipped(const struct skip *s, uint64_t off)
 }
 
 #define LIST_BYTES     MIB /* of a task's records that are listed */
-#define HEAD_BYTES     28u /* that in_child() puts before the result */
+#define HEAD_BYTES     28u /* that in_child() puts first */
 
 #define CHECKED_FINDS  16u
 #define CHECKED_ERRORS 16u
+#define HINTED_RECORDS 1024u /* the least that a command gets if its output shows where it fails */
 
 enum run_kind { TRIAL, WHOLE, SURVEY };
 
@@ -59,14 +60,28 @@ static int in_child(void *arg, struct buf *answer)
 {
     struct attempt *a = arg;
     struct task_result r = {.phase = a->task->phase, .no = a->task->no, .attempt = a->task->attempt};
+    struct buf omit = {0};
     a->o->skip->records = 0;
-    int rc = a->kind == SURVEY ? mr__survey_run(a->o, &r) : a->o->run(a->o->arg, &r, a->kind == WHOLE);
+    int rc = a->kind == SURVEY ? mr__survey_run(a->o, &r, &omit) : a->o->run(a->o->arg, &r, a->kind == WHOLE);
     put_u64(answer, a->o->skip->records);
     put_u64(answer, a->o->skip->last.off);
     put_u64(answer, a->o->skip->last.len);
     put_u32(answer, a->o->skip->last.file);
+    put_slice32(answer, buf_slice(&omit));
+    buf_free(&omit);
     mr__result_encode(answer, &r);
     return rc;
+}
+
+static int decode_answer(struct slice answer, struct skip *skip, struct task_result *r)
+{
+    struct reader in = reader_of(slice_after(answer, HEAD_BYTES));
+    struct slice omit = get_slice32(&in);
+    if (omit.n) {
+        skip->v = memcpy(xrealloc(skip->v, omit.n), omit.p, omit.n);
+        skip->n = omit.n / sizeof *skip->v;
+    }
+    return mr__result_decode(get_bytes(&in, reader_left(&in)), r);
 }
 
 /* One run; *crashed: it ended otherwise than by returning. */
@@ -82,7 +97,7 @@ static int run_once(const struct skip_options *o, struct task_result *r, enum ru
     buf_clear(&r->why);
     if (*crashed || answer.n < HEAD_BYTES) {
         put_bytes(&r->why, buf_slice(&answer));
-    } else if (mr__result_decode(slice_after(buf_slice(&answer), HEAD_BYTES), &got) == 0) {
+    } else if (decode_answer(buf_slice(&answer), o->skip, &got) == 0) {
         o->skip->records = load_u64(answer.p);
         o->skip->last = (struct skip_range){load_u64(answer.p + 8), load_u64(answer.p + 16), load_u32(answer.p + 24)};
         put_bytes(&r->why, buf_slice(&got.why));
@@ -110,6 +125,7 @@ struct search {
     bool guessed;          /* the records before some finds have not yet worked in a run from the start */
     struct skip_range bad; /* the last find */
     uint64_t passed, gap;  /* for a command: the good records before it, in all and since the previous one */
+    unsigned hints;        /* finds in a row before which the command had printed one pair for each good record */
     uint32_t errors[CHECKED_ERRORS], errors_n; /* checksums of the distinct errors so far */
 };
 
@@ -141,6 +157,18 @@ static int narrow(struct search *s, struct bounds *b, uint64_t first, uint64_t l
 
 static uint64_t middle(struct bounds b) { return b.good + (b.fails - b.good) / 2; }
 
+static uint64_t printed(const struct search *s) { return s->r->counters.built_in[MR_MAP_PAIRS]; }
+
+/* The run that has just failed has ended with the bad record. */
+static int take_last(struct search *s, uint64_t good)
+{
+    s->bad = s->skip->last;
+    s->gap = good;
+    s->passed += good;
+    s->hints = printed(s) == good ? s->hints + 1 : 0;
+    return 1;
+}
+
 /* The last record of the shortest beginning that fails is the bad one. Halves that run alone give a cheap guess. The
  * result is tried once more, so that a failure by chance costs no record. 1: found, 0: there is none. */
 static int find_by_halving(struct search *s, struct bounds b)
@@ -155,10 +183,21 @@ static int find_by_halving(struct search *s, struct bounds b)
     while (rc == 0 && b.fails - b.good > 1) rc = narrow(s, &b, 0, middle(b));
     if (rc == 0) rc = fails_on(s, 0, b.fails);
     if (rc != 1) return rc;
-    s->bad = s->skip->last;
-    s->gap = b.good;
-    s->passed += b.good;
-    return 1;
+    return take_last(s, b.good);
+}
+
+static bool trusts_hints(const struct search *s) { return s->hints >= CHECKED_FINDS; }
+
+/* The run that has just failed shows the record by the number of its pairs. Two more runs check that. */
+static int find_by_hint(struct search *s, struct bounds b)
+{
+    uint64_t good = printed(s);
+    if (!trusts_hints(s) || good < b.good || good >= b.fails) return find_by_halving(s, b);
+    int rc = fails_on(s, 0, good);
+    if (rc == 0 && (rc = fails_on(s, 0, good + 1)) == 1) return take_last(s, good);
+    if (rc >= 0) rc = find_by_halving(s, b);
+    s->hints = 0;
+    return rc;
 }
 
 /* The record at which the application was when it failed. */
@@ -200,9 +239,9 @@ static int find_next(struct search *s)
     int rc = pass_bad(s);
     if (rc < 0) return rc;
     if (!s->o->command) return (rc = fails_on(s, 0, UINT64_MAX)) == 1 ? take_marked(s) : rc;
-    for (uint64_t good = 0, limit = s->gap + 1;; good = limit, limit *= 2) {
+    for (uint64_t good = 0, limit = s->gap + (trusts_hints(s) ? HINTED_RECORDS : 1);; good = limit, limit *= 2) {
         rc = fails_on(s, 0, limit);
-        if (rc == 1) return find_by_halving(s, (struct bounds){good, s->skip->records});
+        if (rc == 1) return find_by_hint(s, (struct bounds){good, s->skip->records});
         if (rc < 0 || s->skip->records < limit) return rc;
     }
 }
@@ -376,6 +415,23 @@ static bool suits_survey(const struct skip_options *o)
     return o->command ? o->format->sums : o->shared_object && !o->shared_object->end;
 }
 
+/* The second run gets a new process, in which the program has never seen a bad record. */
+static int run_surveyed(const struct skip_options *o, struct task_result *r, bool *crashed)
+{
+    struct buf lines = {0};
+    int rc = run_once(o, r, SURVEY, crashed);
+    if (rc == 0 && o->skip->n) {
+        put_bytes(&lines, buf_slice(&r->counters.skipped));
+        rc = run_once(o, r, WHOLE, crashed);
+        if (rc == 0) r->counters.built_in[MR_SKIPPED] = o->skip->n;
+        if (rc == 0) put_bytes(&r->counters.skipped, buf_slice(&lines));
+    }
+    buf_free(&lines);
+    free(o->skip->v);
+    *o->skip = (struct skip){.limit = UINT64_MAX};
+    return rc;
+}
+
 int mr__skip_run(const struct skip_options *o, struct task_result *r)
 {
     struct search s = {.o = o, .r = r, .skip = o->skip, .from_start = o->format->input == MR_IN_FILES};
@@ -384,7 +440,7 @@ int mr__skip_run(const struct skip_options *o, struct task_result *r)
     o->skip->limit = UINT64_MAX;
     if (suits_survey(o)) {
         bool crashed;
-        int result = run_once(o, r, SURVEY, &crashed);
+        int result = run_surveyed(o, r, &crashed);
         if (!is_programs(result, crashed)) return result;
     }
     o->skip->mark = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

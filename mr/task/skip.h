@@ -45,7 +45,7 @@ struct task_result;
  * through without at most `max` records, which are told in r->counters. r->why says what went wrong. */
 struct skip_options {
     struct skip *skip;
-    bool command;
+    const char *command;                /* NULL for an application */
     const struct mr_app *shared_object; /* NULL for other mappers */
     bool stateless;                    /* whether the program fails on a record does not depend on other records */
     uint32_t max;

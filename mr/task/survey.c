@@ -3,6 +3,7 @@
 
 #include <link.h>
 
+#include "mr/job/script.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 
@@ -15,7 +16,6 @@ enum choice {
     ALL,
     BY_POSITION, /* those at the positions of the bad pairs, if all records give the same number of pairs */
     BY_MARKER,   /* those that contain a bad value */
-    SUCCESSORS,  /* the good ones that follow a bad one */
 };
 
 struct bad_pair {
@@ -25,33 +25,30 @@ struct bad_pair {
 
 /* What a command has printed in one run. A digest is a sum of hashes, so it ignores the order. */
 struct printed {
-    uint64_t pairs, bad_pairs, bad_digest, successor_digest;
+    uint64_t pairs, bad_pairs, bad_digest;
     uint64_t bad_groups, group_end; /* A group has `width` pairs. */
-    bool after_bad;
 };
 
 struct survey {
     const struct skip_options *o;
     struct buf records, lines; /* a struct skip_range and a line of _skipped for each bad record */
-    bool needs_rerun;
+    bool inherited;            /* a bad value is missing from its record, so it may come from an earlier one */
     uint64_t static_digest;
     enum choice choice;
     struct printed first, current;
     struct buf bad_pairs, values; /* of the first run */
     uint64_t width;               /* pairs for each record */
     size_t next_pair;
-    bool follows_bad;
     struct slice markers[MARKERS_MAX];
     size_t markers_n;
 };
 
 static size_t found(const struct survey *s) { return s->records.n / sizeof(struct skip_range); }
 
-void mr__survey_bad_record(struct survey *s, struct slice why, bool emitted)
+void mr__survey_bad_record(struct survey *s, struct slice why)
 {
     buf_append(&s->records, &s->o->skip->last, sizeof(struct skip_range));
     mr__skip_list(s->o, s->o->skip->last, why, &s->lines);
-    s->needs_rerun |= emitted;
 }
 
 /* ---- shared objects ---- */
@@ -103,12 +100,7 @@ static uint64_t hash_pair(struct slice key, struct slice value)
     return hash64(hash64(0, key.p, key.n), value.p, value.n);
 }
 
-void mr__survey_good_pair(struct survey *s, struct slice key, struct slice value)
-{
-    if (s->current.after_bad || s->choice == SUCCESSORS) s->current.successor_digest += hash_pair(key, value);
-    s->current.after_bad = false;
-    s->current.pairs++;
-}
+void mr__survey_good_pair(struct survey *s) { s->current.pairs++; }
 
 bool mr__survey_bad_pair(struct survey *s, struct slice key, struct slice value)
 {
@@ -116,7 +108,6 @@ bool mr__survey_bad_pair(struct survey *s, struct slice key, struct slice value)
     const struct bad_pair pair = {p->pairs++, s->values.n, min_u64(value.n, KIB)};
     if (++p->bad_pairs > (uint64_t)s->o->max * BAD_PAIRS_PER_RECORD) return false;
     p->bad_digest += hash_pair(key, value);
-    p->after_bad = true;
     if (s->choice == ALL) {
         buf_append(&s->bad_pairs, &pair, sizeof pair);
         put_bytes(&s->values, slice_of(value.p, pair.value_size));
@@ -173,19 +164,30 @@ static void list_value(struct survey *s, struct slice value)
 {
     struct buf why = {0};
     buf_printf(&why, "the mapper's output has a value that cannot be summed: '%s'", text_show(value).text);
-    mr__survey_bad_record(s, buf_slice(&why), s->choice == BY_MARKER || s->width > 1);
+    mr__survey_bad_record(s, buf_slice(&why));
     buf_free(&why);
+}
+
+/* An empty field shows as two adjacent separators, or as one at either end. */
+static bool has_value(struct slice record, struct slice value)
+{
+    bool after_separator = true;
+    if (value.n) return record.n && memmem(record.p, record.n, value.p, value.n);
+    for (size_t i = 0; i < record.n && record.p[i] != '\r' && record.p[i] != '\n'; i++) {
+        bool separates = record.p[i] && strchr("\t,;|:", record.p[i]);
+        if (separates && after_separator) return true;
+        after_separator = separates;
+    }
+    return after_separator;
 }
 
 bool mr__survey_admits(struct survey *s, struct slice record)
 {
     struct slice value = {0};
     if (s->choice == ALL) return true;
-    bool follows_bad = s->follows_bad;
     bool is_bad = s->choice == BY_MARKER ? has_marker(s, record, &value) : is_at_bad_position(s, &value);
-    s->follows_bad = is_bad;
-    if (s->choice == SUCCESSORS) return follows_bad && !is_bad;
     if (!is_bad || found(s) > s->o->max) return false;
+    s->inherited |= !has_value(record, value);
     list_value(s, value);
     return true;
 }
@@ -196,7 +198,6 @@ static bool runs_on(struct survey *s, enum choice choice)
     s->choice = choice;
     s->current = (struct printed){0};
     s->next_pair = 0;
-    s->follows_bad = false;
     s->o->skip->records = 0;
     int rc = s->o->run(s->o->arg, &unused, false);
     mr__result_free(&unused);
@@ -208,16 +209,11 @@ static bool guess(struct survey *s, enum choice choice, uint64_t width)
 {
     buf_clear(&s->records);
     buf_clear(&s->lines);
-    s->needs_rerun = false;
+    s->inherited = false;
     s->width = width;
-    return runs_on(s, choice) && found(s) <= s->o->max && s->current.bad_digest == s->first.bad_digest &&
-           s->current.bad_groups == found(s) && s->current.pairs == found(s) * width;
-}
-
-/* A command that carries something over from a bad record, such as a key or a total, shows it in the next pair. */
-static bool successors_are_unaffected(struct survey *s)
-{
-    return runs_on(s, SUCCESSORS) && !s->current.bad_pairs && s->current.successor_digest == s->first.successor_digest;
+    return runs_on(s, choice) && !s->inherited && found(s) <= s->o->max &&
+           s->current.bad_digest == s->first.bad_digest && s->current.bad_groups == found(s) &&
+           s->current.pairs == found(s) * width;
 }
 
 static bool trace_bad_pairs(struct survey *s)
@@ -225,39 +221,34 @@ static bool trace_bad_pairs(struct survey *s)
     uint64_t records = s->o->skip->records;
     s->first = s->current;
     if (records == 0 || s->first.bad_pairs == s->first.pairs) return false;
-    if (s->first.pairs % records || !guess(s, BY_POSITION, s->first.pairs / records))
-        return choose_markers(s) && guess(s, BY_MARKER, 1);
-    s->needs_rerun = s->needs_rerun || !successors_are_unaffected(s);
-    return true;
+    if (s->first.pairs % records == 0 && guess(s, BY_POSITION, s->first.pairs / records)) return true;
+    return choose_markers(s) && guess(s, BY_MARKER, 1);
 }
 
 /* ---- the task ---- */
 
-static int run_without_bad_records(struct survey *s, struct task_result *r)
+/* Returns true if the bad records have left no trace in the output. */
+static bool is_output_clean(const struct survey *s)
 {
-    *s->o->skip = (struct skip){.v = (struct skip_range *)s->records.p, .n = found(s), .limit = UINT64_MAX};
-    mr__counters_free(&r->counters);
-    r->counters = (struct counters){0};
-    return s->o->run(s->o->arg, r, true);
+    const struct skip_options *o = s->o;
+    return o->command && s->width == 1 && o->format->pipe == MR_PIPE_LINES && mr__script_is_stateless(o->command);
 }
 
-/* The program's own counters may include the bad records, so they need another run too. */
 static int conclude(struct survey *s, struct task_result *r)
 {
     if (!(s->o->command ? trace_bad_pairs(s) : is_stateless(s))) return -ECANCELED;
-    int rc = s->needs_rerun || r->counters.user_n ? run_without_bad_records(s, r) : 0;
-    if (rc < 0) return rc;
     r->counters.built_in[MR_SKIPPED] = found(s);
     put_bytes(&r->counters.skipped, buf_slice(&s->lines));
     return 0;
 }
 
-int mr__survey_run(const struct skip_options *o, struct task_result *r)
+int mr__survey_run(const struct skip_options *o, struct task_result *r, struct buf *omit)
 {
     struct survey s = {.o = o, .static_digest = o->command ? 0 : static_digest(o->shared_object)};
     o->skip->survey = &s;
     int rc = o->run(o->arg, r, true);
     if (rc == 0 && (found(&s) || s.current.bad_pairs)) rc = conclude(&s, r);
+    if (rc == 0 && found(&s) && !is_output_clean(&s)) put_bytes(omit, buf_slice(&s.records));
     *o->skip = (struct skip){0};
     buf_free(&s.records);
     buf_free(&s.lines);

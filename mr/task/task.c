@@ -210,7 +210,7 @@ static int run_map(struct running *r)
 {
     struct skipping s = {.r = r};
     struct skip_options o = {.skip = &s.skip,
-                             .command = r->programs->map.command != NULL,
+                             .command = r->programs->map.command,
                              .shared_object = mr__program_is_built_in(r->job->map) ? NULL : r->programs->map.app,
                              .stateless = mr__program_is_built_in(r->job->map),
                              .max = r->job->format.skip_bad,

@@ -4,6 +4,7 @@ import os
 import re
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from mr_case import CAT, JobCase, counters, parts, script, tool, write
 
@@ -110,6 +111,7 @@ class BadCells(JobCase):
 APPLICATION = r"""
 #include "mr.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 static int begin(struct mr_ctx *c)
 {
@@ -164,13 +166,39 @@ class BadCellsOfPrograms(JobCase):
     def test_command_that_carries_a_key_over(self):
         self.check(r"""awk '$1 != "-" { key = $1 } { print key "\t" $2 }' """, rows=["a\t1\n", "b\tn/a\n", "-\t2\n"])
 
+    def test_bad_record_that_affects_a_later_one(self):
+        self.check(r"""awk '{ print $1 (seen[$1]++ ? "-again" : "") "\t" $2 }' """,
+                   rows=["a\tn/a\n", "b\t1\n", "a\t2\n"])
+
+    def test_good_record_that_inherits_a_bad_value(self):
+        write("in", "a\t1\nb\tn/a\nc\tsame\nd\t2\n")
+        mapper = r"""awk '$2 != "same" { value = $2 } { print $1 "\t" value }' """
+        self.assertEqual(self.job("--map", mapper, "--reduce=sum", "--skip-bad=9"), b"a\t1\nc\t1\nd\t2\n")
+
+    def test_shared_object_with_state_in_a_library(self):
+        self.check(self.application("int n = rand() % 100; if (bad) return 1; c->emit_number(c, key, n)"))
+
+    def test_standard_filters_read_the_input_once(self):
+        script("bin/cut", 'tee -a seen | /usr/bin/cut "$@"')
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{os.getcwd()}/bin:{os.environ['PATH']}"))
+        for command, passes in ("cut -f1,2", 1), ("cut -f 1-2 | sort", 1), ("cut -f1,2 | sort -s", 2):
+            write("seen", "")
+            self.check(command)
+            self.assertEqual(Path("seen").read_text().count(self.ROWS[3]), 1 + passes, command)
+
+    def test_command_that_exits(self):
+        """Its output shows where it has failed, unless it drops rows."""
+        rows = [f"a\t{'n/a' if n % 64 == 63 else n}\n" for n in range(64 * 60)]
+        self.check("echo run >>runs; awk '/n.a/ { exit 1 } 1'", 400, rows)
+        self.check("awk '/n.a/ { exit 1 } $2 != 1200'", rows=rows[:1400])
+
     def test_marker_in_a_good_record(self):
         for good in "n/a\t5\n", "# n/a\n":
             self.check("sed /#/d", rows=["#\n", good, "a\t1\n", "b\tn/a\n"])
 
     def test_shared_objects_need_no_search(self):
-        for body, runs in (("", 1), ("c->emit_number(c, key, 1)", 2), ('c->count(c, "a:rows", 1)', 2),
-                           ("if (bad) return 1", 1)):
+        for body, runs in (("", 2), ("c->emit_number(c, key, 1)", 2), ('c->count(c, "a:rows", 1)', 2),
+                           ("if (bad) return 1", 2)):
             self.check(self.application(body), runs)
         self.refused("4 bad records were left out", "--map=./app.so", "--reduce=sum", "--skip-bad=4")
 
