@@ -11,6 +11,7 @@ const char *sim_feature_name(enum sim_feature feature)
         [SIM_SCRUBS] = "scrubs",         [SIM_DRAINS] = "drains",       [SIM_FEED] = "change feed",
         [SIM_PINS] = "backup pins",      [SIM_LOCKS] = "file locks",    [SIM_FLAGS] = "inode flags",
         [SIM_UNNAMED] = "unnamed files", [SIM_LEVELS] = "mixed levels", [SIM_TOKENS] = "tokens",
+        [SIM_DISPLACE] = "rollbacks",
     };
     return names[feature];
 }
@@ -21,8 +22,9 @@ void sim_features_draw(uint64_t seed, struct sim_features *out)
     *out = (struct sim_features){0};
     if (seed < SIM_FEATURE_SEEDS) return;
     prng_seed(&rng, hash_mix(seed + 2));
-    for (unsigned f = 0; f < SIM_FEATURES; f++) out->on[f] = prng_chance(&rng, f == SIM_DRAINS ? 40 : 60);
+    for (unsigned f = 0; f < SIM_DISPLACE; f++) out->on[f] = prng_chance(&rng, f == SIM_DRAINS ? 40 : 60);
     out->first_level = (enum format_level)prng_between(&rng, LEVEL_0_1, LEVEL_NEWEST - 1);
+    out->on[SIM_DISPLACE] = seed >= SIM_DISPLACE_SEEDS && prng_chance(&rng, 60);
 }
 
 void sim_features_describe(const struct sim_features *features, struct sim_options *options)

@@ -6,19 +6,21 @@
 
 #include "sim/cluster.h"
 
-#define SIM_FEATURE_SEEDS 100000U
+#define SIM_FEATURE_SEEDS  100000U
+#define SIM_DISPLACE_SEEDS 200000U /* the first seed that can have SIM_DISPLACE */
 
 /* The comments say what a run counts as evidence that the feature has had an effect. */
 enum sim_feature {
-    SIM_SCRUBS,  /* completed passes */
-    SIM_DRAINS,  /* draining members that have given up all their bands */
-    SIM_FEED,    /* polls that returned changes */
-    SIM_PINS,    /* reads of pinned bytes */
-    SIM_LOCKS,   /* requests that met a conflicting lock */
-    SIM_FLAGS,   /* inodes that became immutable or append-only */
-    SIM_UNNAMED, /* unnamed files that were linked */
-    SIM_LEVELS,  /* upgrades of a member while another one ran at the old level */
-    SIM_TOKENS,  /* machines that joined and were revoked */
+    SIM_SCRUBS,   /* completed passes */
+    SIM_DRAINS,   /* draining members that have given up all their bands */
+    SIM_FEED,     /* polls that returned changes */
+    SIM_PINS,     /* reads of pinned bytes */
+    SIM_LOCKS,    /* requests that met a conflicting lock */
+    SIM_FLAGS,    /* inodes that became immutable or append-only */
+    SIM_UNNAMED,  /* unnamed files that were linked */
+    SIM_LEVELS,   /* upgrades of a member while another one ran at the old level */
+    SIM_TOKENS,   /* machines that joined and were revoked */
+    SIM_DISPLACE, /* files that were replaced or removed at a known version */
     SIM_FEATURES,
 };
 

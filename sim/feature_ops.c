@@ -5,7 +5,8 @@
 
 #include "kv/lock/table.h"
 
-#define LOCKED_FILES 3U /* The store does not require that they exist. */
+#define LOCKED_FILES 3U   /* The store does not require that they exist. */
+#define SAVED_NAME   "n0" /* The ordinary workload uses it too. */
 #define READ_MAX     (64U * KIB)
 
 /* ---- requests ---- */
@@ -74,6 +75,19 @@ static struct kv_op unnamed_op(struct sim_feature_user *u, const struct sim_feat
     return (struct kv_op){.code = KV_WRITE, .ino = u->unnamed, .data = buf_slice(args->data)};
 }
 
+static struct kv_op displace_op(struct sim_feature_user *u, const struct sim_feature_args *args)
+{
+    struct slice name = slice_str(SAVED_NAME);
+    if (!u->saved.ino) return (struct kv_op){.code = KV_CREATE, .ino = args->dir, .name = name, .mode = S_IFREG | 0644};
+    struct kv_op op = {.code = KV_DISPLACE, .ino = u->saved.dir, .name = name, .name2 = args->name};
+    op.off = u->saved.ino;
+    op.off2 = u->saved.version;
+    op.ino2 = prng_chance(&u->rng, 70) ? args->file : 0;
+    op.flags = prng_chance(&u->rng, 20) ? KV_DESPITE_LOCKS : 0;
+    u->saved.ino = 0;
+    return op;
+}
+
 bool sim_feature_op(struct sim_feature_user *u, const struct sim_feature_args *args, struct kv_op *op)
 {
     static const struct {
@@ -82,8 +96,9 @@ bool sim_feature_op(struct sim_feature_user *u, const struct sim_feature_args *a
         uint32_t per_mille;
         struct kv_op (*make)(struct sim_feature_user *u, const struct sim_feature_args *args);
     } kinds[] = {
-        {SIM_DRAINS, false, 5, drain_op}, {SIM_FEED, true, 40, feed_op},    {SIM_PINS, false, 50, pin_op},
-        {SIM_LOCKS, true, 100, lock_op},  {SIM_FLAGS, false, 20, flags_op}, {SIM_UNNAMED, true, 60, unnamed_op},
+        {SIM_DRAINS, false, 5, drain_op},        {SIM_FEED, true, 40, feed_op},    {SIM_PINS, false, 50, pin_op},
+        {SIM_LOCKS, true, 100, lock_op},         {SIM_FLAGS, false, 20, flags_op}, {SIM_UNNAMED, true, 60, unnamed_op},
+        {SIM_DISPLACE, false, 100, displace_op},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (!u->features->on[kinds[i].feature] || (kinds[i].needs_mount && !u->mount)) continue;
@@ -127,6 +142,15 @@ static bool met_conflict(struct slice data)
     return result.outcome == LOCK_CONFLICT || result.outcome == LOCK_QUEUED;
 }
 
+static void save_version(struct sim_feature_user *u, const struct sim_record *r, const struct fs_attr *attr)
+{
+    struct kv_op op;
+    if (kv_op_decode(buf_slice(&r->op), &op) || !slice_eq(op.name, slice_str(SAVED_NAME))) return;
+    u->saved.dir = op.ino;
+    u->saved.ino = attr->ino;
+    u->saved.version = attr->version;
+}
+
 void sim_feature_reply(struct sim_feature_user *u, const struct sim_record *r, const struct kv_reply *reply)
 {
     uint64_t *counts = u->features->counts;
@@ -163,6 +187,12 @@ void sim_feature_reply(struct sim_feature_user *u, const struct sim_record *r, c
         if (!(reply->attr.flags & FS_FLAGS_PROTECTING)) break;
         u->protected = reply->attr.ino;
         counts[SIM_FLAGS]++;
+        break;
+    case KV_CREATE:
+        save_version(u, r, &reply->attr);
+        break;
+    case KV_DISPLACE:
+        counts[SIM_DISPLACE]++;
         break;
     case KV_TMPFILE:
         u->unnamed = reply->attr.ino;

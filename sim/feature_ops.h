@@ -19,6 +19,9 @@ struct sim_feature_user {
     uint64_t unnamed;           /* a file from KV_TMPFILE, or 0 */
     uint64_t protected;         /* an inode with FS_FLAGS_PROTECTING, or 0 */
     uint64_t lock_requests;
+    struct {
+        uint64_t dir, ino, version; /* ino is 0 if there is none */
+    } saved;                        /* the file that the next KV_DISPLACE expects */
 };
 
 /* What an operation may refer to. */

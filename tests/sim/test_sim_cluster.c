@@ -353,10 +353,11 @@ static const char *missing_feature(void)
     return NULL;
 }
 
-/* It stops once every feature has had an effect, which usually takes the first two seeds. */
+/* It stops once every feature has had an effect, which usually takes the first three seeds. */
 static void test_features(void **state)
 {
-    static const unsigned offsets[] = {21, 31, 7, 4, 3, 27};
+    static const unsigned later = SIM_DISPLACE_SEEDS - SIM_FEATURE_SEEDS;
+    const unsigned offsets[] = {21, 31, later + 5, 7, 4, 3, 27, later + 4};
     sums = (struct sim_sums){0};
     for (size_t i = 0; i < sizeof offsets / sizeof *offsets && missing_feature(); i++) {
         sim_seeds(SIM_FEATURE_SEEDS + offsets[i], 1, swarm);
