@@ -281,7 +281,9 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
     const struct fs_snapshot *before = earlier ? catalog_by_id(&c->catalog, earlier) : c->job.since;
     struct fs_attr attr;
     if (earlier && before)
-        fail(0, "note: an earlier rollback did not finish; the state before it is in the snapshot '%.*s'",
+        fail(0,
+             "note: an earlier rollback did not finish; the state before it is in the snapshot '%.*s', which lacks "
+             "what programs have written since",
              (int)before->name.n, (const char *)before->name.p);
     if (!before)
         fail(0, "note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
@@ -289,7 +291,7 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
         c->choices[i].was_absent = backup_find(&c->job, before, c->choices[i].target, &attr, NULL) == -ENOENT;
     int code = replace_each(c, earlier ? earlier : c->job.since->id);
     fflush(stdout);
-    if (code) advice_complete(&advice);
+    if (code && c->job.err != -ESTALE) advice_complete(&advice); /* ESTALE: the snapshot has been deleted. */
     if (before && before != c->choices[0].snapshot && (code || earlier || c->changes)) advice_undo(&advice, before);
     return code;
 }

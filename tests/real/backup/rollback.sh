@@ -169,5 +169,108 @@ q volume delete /r/v
 find "$M/r" -mindepth 1 -delete
 q restore -q --to /r full.tar more.tar
 diff -r "$S/plain/t" "$M/r"
+q snapshot create last >/dev/null
+q backup -q --path /t --snapshot last --since plain last.tar
+expect 1 "an increment is missing" q restore -q --to /r2 full.tar last.tar
+expect 1 "give the path from the root" q restore -q --to /t/../r2 full.tar
+q restore -q --to /r2 full.tar more.tar last.tar
+diff -r "$S/last/t" "$M/r2"
+
+head -c 15000 full.tar >cut.tar
+expect 1 "use another copy" q restore -q --to /r3 cut.tar
+expect 2 "redirect it or name a file" script -qec "'$QFS' restore --to /r4 -" /dev/null
+q restore -q --to /r4 - <full.tar
+diff -r "$S/the good/t" "$M/r4"
+
+say "a volume cannot be restored as the root"
+q backup -q --path /t/v volume.tar
+q up --dir empty --nodes 1 --no-mount >/dev/null
+expect 0 "name a directory with --to" q restore -q -C "$WORK/empty" volume.tar
+q restore -q -C "$WORK/empty" --to /again volume.tar
+expect 0 /again q volume list -C "$WORK/empty"
+expect 0 '^old$' q kv -C "$WORK/empty" get again/1
+q down --dir empty >/dev/null
+
+say "advice on the arguments"
+ln -s "$M/db" "$M/link"
+echo bad >"$M/db/data"
+expect 2 "needs --replace" q undelete --force /db
+expect 2 "needs --replace" q undelete --dry-run /db
+expect 2 "name only one" q undelete --replace /db /db/data
+expect 1 "give the path in a mount" q undelete --replace /link/data
+q undelete --replace --force "$M/link/data"
+grep -qx good "$M/db/data"
+
+say "--list leads to the snapshots that were not compared"
+mkdir "$M/many"
+touch "$M/many/"{1..6}
+for n in {1..5}; do
+    snap "many$n"
+    rm "$M/many/$n"
+done
+expect 0 "not all older snapshots .* see --list" q undelete /many
+q undelete --from "$(q undelete --list /many | awk 'END { print $NF }')" /many
+ls "$M/many/"{1..6}
+
+# during COMMAND... runs the command while a rollback, which has saved the present state, waits for its full stdout.
+during() {
+    local before pid
+    before=$(ls "$S")
+    exec 9<>pipe
+    dd if=/dev/zero of=pipe oflag=nonblock 2>/dev/null || true
+    "$QFS" undelete --replace --from db /db >&9 &
+    pid=$!
+    until_ok 60 has_new_snapshot "$before"
+    "$@"
+    head -c 8192 <&9 >/dev/null
+    wait $pid
+}
+has_new_snapshot() { [ "$(ls "$S")" != "$1" ]; }
+spoil() { echo "$1" | dd of="$M/db/data" conv=fsync status=none; }
+mkfifo pipe
+
+say "a lock or a write during a rollback stops it"
+spoil bad
+exec 8<"$M/db/data"
+expect 1 "just locked it.*quorumfs locks.*add --force" during flock 8
+q locks | grep db/data
+grep -qx bad "$M/db/data"
+eval "$(advised complete) --force"
+grep -qx good "$M/db/data"
+exec 8<&-
+spoil bad
+expect 1 "stop the programs that write there" during spoil later
+grep -qx later "$M/db/data"
+eval "$(advised complete)"
+grep -qx good "$M/db/data"
+
+say "a rollback loses its snapshot"
+spoil bad
+expect 1 "choose one from .quorumfs snapshot list" during q snapshot delete db
+refute advised complete
+q undelete --replace --from "$(q snapshot list | grep -ow last)" /db
+grep -qx good "$M/db/data"
+
+say "a rollback that cannot record its progress can be undone"
+spoil bad
+chattr +a "$M"
+expect 0 "keep the undo command of this run" q undelete --replace /db
+chattr -a "$M"
+eval "$(advised undo)"
+grep -qx bad "$M/db/data"
+
+say "a volume without snapshots comes back from a backup, and takes a job's output in a directory"
+q volume create --no-snapshots /scratch
+echo kept >"$M/scratch/f"
+q backup -q --path /scratch scratch.tar
+snap without
+rm "$M/scratch/f"
+expect 1 "restore it from a backup" q undelete --replace /scratch
+q restore -q --to /scratch scratch.tar
+grep -qx kept "$M/scratch/f"
+job=(mr run --local --input "$M/first" --map cat --reducers 0 --replace)
+expect 1 "as in --output" q "${job[@]}" --output "$M/scratch"
+q "${job[@]}" --output "${said##*--output }"
+cmp "$M/first" "$M"/scratch/result/part-*
 cd /
 down >/dev/null
