@@ -156,6 +156,11 @@ for prefix in "" "mv private/q/tls/mount.pem private;"; do
     refute grep -i warning <<<"$said"
 done
 
+say "the advised identity replaces a key that the workers cannot read"
+keyless="cd private/q/mnt; $run --app wc --launcher 'rm -f .out.mr-*/now/key; env'"
+expect 1 "cannot read the job's key.*use --identity" on 1 "$keyless"
+expect 0 "1 part" on 1 "$keyless --identity $WORK/private/mount.pem"
+
 say "a worker that finds this machine's identity joins jobs with and without TLS"
 by_hand() {
     on 1 "$1 cd private/q/mnt; ${run/mr run/mr coordinator} --app wc --listen 10.78.0.1:7209" >"$D/log/job" 2>&1 &

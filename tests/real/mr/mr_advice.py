@@ -6,12 +6,14 @@ import re
 import shlex
 import subprocess
 import unittest
+from pathlib import Path
 
 from mr_case import CAT, QFS, JobCase, parts, script, tool, write
 
 SUM = "--map identity --reduce sum"
 CSV = SUM + " --input-format csv"
 COPY = "--map cat --reducers 0"
+BOTH = "--map cat --reduce cat"
 PAIRS = "b\t1\na\t2\n"
 SORTED = "a\t2\nb\t1\n"
 
@@ -75,6 +77,47 @@ ROWS = [
     (b"caf\xe9\n", COPY + " --encoding ASCII", "the file and --encoding", "+--encoding latin1", "café\n"),
     (PAIRS, COPY + " --then --app sort --pipefail", "each job that does",
      COPY + " --pipefail --then --app sort", SORTED),
+    (PAIRS, COPY + " -input in", "use --input", COPY, PAIRS),
+    (PAIRS, COPY + " -output out", "use --output", COPY, PAIRS),
+    (PAIRS, COPY + " -D a=b", "use --set", "--map 'echo $a' --reducers 0 --set a=b", "b\n"),
+    (PAIRS, COPY + " -jobconf a.b=c", "use --set", "--map 'echo $a_b' --reducers 0 --set a.b=c", "c\n"),
+    ("a,1\n", SUM + " -inputformat C", "use --input-format", CSV, "a\t1\n"),
+    ("a\t1\n", SUM + " -outputformat S", "use --output-format", SUM + " --output-format pairs", "\1\0\0\0\1\0\0\0a1"),
+    (PAIRS, COPY + " -files in", "--file for each", "--map 'cat in' --reducers 0 --file in", PAIRS),
+    (PAIRS, BOTH + " --set mapreduce.job.reduces=0", "use --reducers", COPY, PAIRS),
+    ("a\t2\na\t1\n", BOTH + " --set stream.num.map.output.key.fields=2", "use --key-fields",
+     "--map cat --reduce 'cut -f1,2' --key-fields 2", "a\t1\na\t2\n"),
+    ("a.2\nb.1\n", BOTH + " --set stream.map.output.field.separator=.", "use --field-separator with --sort-key",
+     "--map cat --reduce 'cut -f1' --field-separator . --sort-key 2,2", "b.1\na.2\n"),
+    ("a.2\nb.1\n", BOTH + " --set map.output.key.field.separator=. --sort-key 2,2", "use --field-separator",
+     "--map cat --reduce 'cut -f1' --field-separator . --sort-key 2,2", "b.1\na.2\n"),
+    ("a\t1\na\t2\na\t3\n", BOTH + " --set mapred.text.key.partitioner.options=-k1,1", "use --partition field:N",
+     "--map cat --reduce 'cut -f1 | uniq' --key-fields 2 --partition field:1 --reducers 5", "a\n"),
+    (SORTED, BOTH + " --set mapred.text.key.comparator.options=-k1,1r", "use --sort-key",
+     BOTH + " --sort-key 1,1r", PAIRS),
+    (PAIRS, "--reducers 0", "needs --map PROGRAM", "+--map cat", PAIRS),
+    (PAIRS, COPY + " --workers 1", "without --workers", COPY, PAIRS),
+    (PAIRS, COPY + " --launcher env", "without --hosts and --launcher", COPY, PAIRS),
+    (PAIRS, COPY + " --memory 1K", "--memory must be at least", "+--memory 8M", PAIRS),
+    (PAIRS, COPY + " --set A", "needs NAME=VALUE", COPY + " --set A=b", PAIRS),
+    (SORTED, "--app sort --set reverse=maybe", "requires 1 or 0", "--app sort --set reverse=1", PAIRS),
+    (SORTED, "--app sort --set key=0", "requires a number from 1", "--app sort --set key=2", PAIRS),
+    (PAIRS, COPY + " --sort-key 1,1", "need a reducer", BOTH + " --sort-key 1,1", SORTED),
+    ("a,1\n", SUM + " --csv-escape /", "only to --input-format csv", "+--input-format csv", "a\t1\n"),
+    (PAIRS, "--app sort --then --app sort --input in", "takes no --input", "--app sort --then --app sort", SORTED),
+    ("k\tv\n" + SORTED, "--map identity --reduce cat --header --sort-key v", "--key-fields",
+     "+--key-fields 2 --reduce 'cut -f1,2'", PAIRS),
+    ("k\tv\n" + SORTED, SUM + " --header --sort-key v:n", "--then --app sort",
+     SUM + " --header --then --app sort --sort-key 2,2n", PAIRS),
+    ('k,v\n"a,b",1\n', SUM + " --header --field-separator , --columns k,v", "use --input-format csv to keep",
+     "+--input-format csv", "a,b\t1\n"),
+    ('"a";"1"\n', CSV, "check --field-separator", "+--field-separator ';'", "a\t1\n"),
+    ("d\n1\n", r"--app grep --set 'pattern=\d'", "write [0-9]", "--app grep --set pattern=[0-9]", "in:2:1\n"),
+    ("a\nb\n", "--app grep --set 'pattern=a\nb'", "with |", "--app grep --set 'pattern=a|b'", "in:0:a\nin:2:b\n"),
+    ("a" * 3000000 + "\n", "--map 'wc -c' --reducers 0 --split-size 1", "a larger --split-size", "+--split-size 4M",
+     "3000001\n"),
+    (PAIRS, "--map 'sleep $S; cat' --reducers 0 --set S=600 --task-timeout 1s", "(--task-timeout)",
+     "--map 'sleep 1.2; cat' --reducers 0 --task-timeout 10m", PAIRS),
 ]
 
 
@@ -142,6 +185,99 @@ class Advice(JobCase):
         self.mr("run", "--resume=out", "--local", "--force")
         self.assertEqual(parts().decode(), PAIRS)
         self.assertEqual(self.job(*job).decode(), SORTED)
+
+    def test_hadoop_archives_and_compression(self):
+        write("in", PAIRS)
+        write("lib/table", SORTED)
+        self.follow(COPY + " -archives lib.tgz", "its directory to --file",
+                    "--map 'cat lib/table' --reducers 0 --file lib", SORTED)
+        self.job(*CAT, "--set=mapred.output.compress=true", warning="use --compress")
+        self.assertEqual(gzip.decompress(self.job(*CAT, "--compress=gzip")).decode(), PAIRS)
+
+    def test_script_that_cannot_start(self):
+        write("in", PAIRS)
+        write("m", "#!/bin/sh\r\ncat\r\n")
+        self.refused(r"chmod \+x", "--map=./m", "--reducers=0")
+        tool("chmod", "+x", "m")
+        self.refused("dos2unix", "--map=./m", "--reducers=0")
+        tool("sed", "-i", r"s/\r$//", "m")
+        self.follow("--map m --reducers 0", "write ./m", "+--map ./m", PAIRS)
+
+    def test_input_that_needs_conversion(self):
+        write("in", PAIRS.encode("utf-16"))
+        self.refused("with iconv", *CAT, "--task-records=1")
+        write("in", tool("iconv", "-f", "UTF-16", "-t", "UTF-8", "in"))
+        self.assertEqual(self.job(*CAT, "--task-records=1").decode(), PAIRS)
+
+    def test_csv_file_that_is_read_as_lines(self):
+        write("in/a.csv", 'k,v\n"b\nc",1\na,2\n')
+        self.follow("--app sort --split-size 8", "use --input-format csv", "+--input-format csv --header",
+                    '"b\nc",1\na,2\n')
+
+    def test_shipped_directory(self):
+        write("in", PAIRS)
+        write("lib/table", SORTED)
+        self.follow(COPY + " --file .", "name the files and directories in it",
+                    "--map 'cat lib/table' --reducers 0 --file lib", SORTED)
+        job = "run", "--local", "--input=in", "--file=lib", *CAT
+        self.assertIn("an --output outside it", self.mr(*job, "--output=lib/new", status=1))
+        self.mr(*job, "--output=new")
+        self.assertEqual(parts("new").decode(), PAIRS)
+
+    def test_incomplete_commands(self):
+        write("in", PAIRS)
+        job = "run", "--local", *CAT
+        self.assertIn("needs --input", self.mr(*job, status=2))
+        self.assertIn("needs --output", self.mr(*job, "--input=in", status=2))
+        job += "--input=in", "--output=out", "--force"
+        self.assertIn("only with --replace", self.mr(*job, status=2))
+        self.mr(*job, "--replace")
+        self.assertEqual(parts().decode(), PAIRS)
+        self.assertIn("needs --only map:N", self.mr("task", "--input=in", *CAT, status=2))
+        self.assertIn(PAIRS, self.mr("task", "--input=in", *CAT, "--only=map:0"))
+
+    def test_naming_a_job(self):
+        write("in", PAIRS)
+        self.job("--map=test -e go && cat", "--reducers=0", status=1)
+        self.assertIn("or --all", self.mr("status", status=2))
+        self.assertIn("give its output, its directory", self.mr("status", "typo", status=1))
+        directory = next(Path().glob(".out.mr-*")).name
+        for name in "--all", "out", directory, directory.split("mr-")[1]:
+            self.assertIn(directory.split("mr-")[1], self.mr("status", name))
+        write("go", "")
+        self.assertIn("requires --resume JOB", self.mr("run", "--standby", status=2))
+        self.mr("run", "--standby", "--resume=out", "--local")
+        self.assertEqual(parts().decode(), PAIRS)
+
+    def with_fault(self, *fault):
+        """Runs a job while strace injects a fault, and returns its messages."""
+        job = QFS, "mr", "run", "--local", "--input=in", "--output=out", "--replace", *CAT
+        done = subprocess.run(["strace", "-f", "-o", "trace", *fault, *job], capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        return done.stderr
+
+    def test_filesystem_that_cannot_exchange(self):
+        write("in", PAIRS)
+        self.job("--app=sort")
+        fault = "-e", "inject=renameat2:error=EINVAL"
+        self.assertIn("remove the output first, without --replace", self.with_fault(*fault))
+        self.assertEqual(parts().decode(), SORTED)
+        tool("rm", "-r", "out")
+        tool("strace", "-f", "-o", "trace", *fault, QFS, "mr", "run", "--local", "--input=in", "--output=out", *CAT)
+        self.assertEqual(parts().decode(), PAIRS)
+
+    def test_output_that_is_not_durable(self):
+        write("in", PAIRS)
+        self.assertIn("--resume confirms", self.with_fault("-P", os.getcwd(), "-e", "inject=fsync:error=EIO"))
+        tool("strace", "-f", "-o", "trace", "-P", os.getcwd(), QFS, "mr", "run", "--local", "--resume=out")
+        self.assertRegex(Path("trace").read_text(), r"fsync.*= 0")
+        self.assertEqual(parts().decode(), PAIRS)
+
+    def test_job_that_never_began(self):
+        write("in", PAIRS)
+        self.with_fault("-e", "inject=/^rename:signal=KILL")
+        self.assertIn("never began; start it again", self.mr("run", "--resume", *Path().glob(".out.mr-*"), status=1))
+        self.assertEqual(self.job(*CAT).decode(), PAIRS)
 
     def run_printed(self, label):
         return tool("sh", "-c", re.search(label + r":\s+(.*)", self.said)[1]).decode()

@@ -111,6 +111,8 @@ class Replace(JobCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("keep its group 4321", done.stderr)
         self.assertEqual(sorted(os.listdir()), ["in", "out"])
+        subprocess.run(["setpriv", "--groups=4321", *done.args[1:]], check=True)
+        self.assertEqual((os.stat("out").st_gid, Path("out/_SUCCESS").exists()), (4321, True))
 
 
 class Input(JobCase):

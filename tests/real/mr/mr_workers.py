@@ -159,6 +159,48 @@ class Advice(WorkerCase):
         self.mr("run", "--resume=out", "--listen", TCP, "--launcher=env")
         self.assertEqual(lines(), self.ALL)
 
+    def identity(self):
+        tool(QFS, "cert", "init", "--ca=ca")
+        tool(QFS, "cert", "issue", "--ca=ca", "--name=user", "--role=read-write", "--out=user.pem")
+        return "--identity=" + os.path.abspath("user.pem")
+
+    def test_identity_replaces_a_key_that_cannot_be_stored(self):
+        job = ["strace", "-o", "trace", "-e", "inject=memfd_create:error=EPERM", QFS, "mr", "run", "--input=in",
+               "--output=out", "--listen", TCP, "--hosts=localhost:1", *CAT]
+        self.assertRegex(subprocess.run(job, capture_output=True, text=True).stderr, "store the job's key.*--identity")
+        tool(*job, self.identity())
+        self.assertEqual(lines(), self.ALL)
+
+    def test_installing_an_identity(self):
+        options = "--listen", TCP, "--launcher=./launch", self.identity(), *CAT
+        script("launch", 'test -e saved || mv user.pem saved; exec "$@"')
+        said = self.finish(self.start_job(*options), status=1)
+        tool("cp", "saved", said.split("install one as ")[1].split()[0])
+        self.finish(self.start_job(*options))
+        self.assertEqual(lines(), self.ALL)
+
+    def test_hosts_of_a_named_cluster(self):
+        options = "--listen", TCP, "--hosts=cluster", *CAT
+        self.assertIn("or QUORUMFS_CLUSTER", self.finish(self.start_job(*options), status=1))
+        tool(QFS, "up", "--dir=c", "--nodes=1", "--no-mount")
+        self.addCleanup(tool, QFS, "down", "--dir=c")
+        self.finish(self.start_job(*options, QUORUMFS_CLUSTER=os.path.abspath("c")))
+        self.assertEqual(lines(), self.ALL)
+
+    def test_listen(self):
+        self.assertIn("or --listen", self.finish(self.start_job(*CAT, "--ports=7070-7079"), status=2))
+        self.assertIn("requires --listen", self.finish(self.start_job(*CAT, verb="coordinator"), status=2))
+        self.assertIn("use mr worker", self.mr("launched", TCP, status=2))
+        self.run_printed_worker(self.start_job(*CAT, "--ports=7070-7079", "--listen", TCP, verb="coordinator"))
+        self.assertEqual(lines(), self.ALL)
+
+    def test_json_shows_the_errors(self):
+        options = "--listen", TCP, "--launcher=env", "--reducers=0", "--map=mkdir once 2>&- && exit 42; cat"
+        self.assertIn("--json shows the errors", self.finish(self.start_job(*options)))
+        os.rmdir("once")
+        self.assertRegex(self.finish(self.start_job(*options, "--json")), r"exit\D*42")
+        self.assertEqual(lines(), self.ALL)
+
     def test_more_ports(self):
         options = "--listen", TCP, "--hosts=localhost:1", *CAT
         self.assertIn("needs a free port", self.finish(self.start_job(*options, "--ports=7070-7070"), status=1))
