@@ -17,8 +17,10 @@ static inline uint32_t some_len(struct rig *r)
 static inline void append_some(struct rig *r)
 {
     uint64_t n = prng_between(&r->rng, 1, 12);
-    while (n-- && r->last + 200 < RIG_INDEX_MAX)
-        rig_append_version(r, r->term, some_len(r), (uint8_t)prng_between(&r->rng, RAFT_NOOP, RAFT_CONFIG));
+    while (n-- && r->last + 200 < RIG_INDEX_MAX) {
+        uint8_t kind = (uint8_t)prng_between(&r->rng, RAFT_NOOP, RAFT_CONFIG);
+        rig_append_version(r, r->term, some_len(r), kind);
+    }
 }
 
 static inline void truncate_from(struct rig *r, uint64_t from)
