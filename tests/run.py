@@ -27,8 +27,8 @@ def make_parser():
     tiers.add_argument("--quick", dest="tier", action="store_const", const="quick", default="basic",
                        help="run the fast unit tests and a few real cases, without sanitizers")
     tiers.add_argument("--full", dest="tier", action="store_const", const="full",
-                       help="run lint, sanitizers, mutants and the real cases; this needs root, and installs about "
-                            "1.3 GB of packages, among them servers, which are left disabled")
+                       help="run lint, sanitizers, mutants and the real cases; this needs root, and installs up to "
+                            "2.5 GB of packages, among them servers, which are left disabled")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
