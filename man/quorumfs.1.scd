@@ -536,6 +536,7 @@ subcommands but *list* need the role admin.
 
 *--skip-damaged*
 	Leave out the files that have lost data, list them on stderr, and exit with 7 if there are any. All data is read twice.
+	With *--snapshot*, their ctime is updated, so that the next increment tries them again. *restore* keeps their older versions.
 
 *--stall-timeout* _TIME_
 	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.

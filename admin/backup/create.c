@@ -138,10 +138,49 @@ static bool is_damaged(const struct creation *c, const struct backup__member *me
     return omap_get(c->damaged, inode_of(member), &(struct slice){0});
 }
 
+static void check_members(struct creation *c)
+{
+    struct backup__member *members = (struct backup__member *)c->members.p;
+    size_t count = c->members.n / sizeof *members;
+    find_damaged(c, members, count);
+    for (size_t i = 0; i < count; i++) backup__member_free(&members[i]);
+    buf_clear(&c->members);
+}
+
+/* The list at the start of an increment depends on which files are damaged. */
+static void check_increment(struct creation *c)
+{
+    struct backup__scan scan;
+    backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
+    for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {
+        if (scan.pages != page) check_members(c);
+        take_member(c, &scan.member);
+    }
+    check_members(c);
+    backup__scan_close(&scan);
+    omap_free(c->links);
+    c->links = omap_new();
+    if (omap_count(c->damaged) && !c->job->err)
+        backup__increment_keep(&c->increment, c->job, c->trees, &c->dir, c->damaged);
+}
+
+/* An increment does not know what its base has left out. A new ctime makes it try the file again. */
+static void mark_for_next_increment(struct creation *c, struct backup__member *member)
+{
+    struct kv_reply reply;
+    struct kv_op touch = {.code = KV_SETATTR, .ino = member->attr.ino, .flags = FS_SET_CTIME};
+    int err = backup__call(c->job, &touch, &reply);
+    if (err && err != -ENOENT && err != -ESTALE)
+        backup__warn(c->job,
+                     "cannot mark " PATH_FORMAT " for the next increment: %s; make a full backup if its data returns",
+                     backup__text(&member->path), err_text(err));
+}
+
 static void leave_out(struct creation *c, struct backup__member *member)
 {
     c->job->damaged++;
     if (!c->job->err) backup__warn(c->job, "left out, because it has lost data: %s", backup__text(&member->path));
+    if (!c->job->err && c->job->snapshot && !member->hard_link) mark_for_next_increment(c, member);
 }
 
 /* ---- writing ---- */
@@ -166,7 +205,7 @@ static void write_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
     size_t count = c->members.n / sizeof *members;
-    if (c->job->skip_damaged) find_damaged(c, members, count);
+    if (c->job->skip_damaged && !c->job->since) find_damaged(c, members, count);
     for (size_t i = 0; i < count; i++)
         if (!is_damaged(c, &members[i])) backup__fetch_add(&c->fetch, buf_slice(&members[i].ranges));
     for (size_t i = 0; i < count; i++) {
@@ -198,6 +237,7 @@ static void write_tree(struct creation *c, int fd, bool compress)
     struct backup__scan scan;
     c->job->progress.total_bytes = estimate_size(c);
     c->writer = backup__writer_open(c->job, fd, compress);
+    if (c->job->since && c->job->skip_damaged) check_increment(c);
     if (c->job->since) write_removals(c);
     backup__scan_open(&scan, c->job, c->trees[1], &c->dir);
     for (uint64_t page = 1; backup__scan_next(&scan); page = scan.pages) {

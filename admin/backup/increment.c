@@ -24,14 +24,19 @@ static void add_with_parents(struct backup__increment *plan, struct slice path)
     for (; path.n && !backup__increment_has(plan, path); kv_path_last(&path)) add_number(plan->paths, hash_path(path));
 }
 
+static void put_entry(struct buf *list, uint8_t kind, struct slice path)
+{
+    put_u8(list, kind);
+    put_bytes(list, path);
+    put_u8(list, 0);
+}
+
 /* Archives have no sockets, so there is none to remove. */
 static void add_removal(struct backup__increment *plan, const struct backup__member *member)
 {
     struct slice parent = buf_slice(&member->path);
     if (S_ISSOCK(member->attr.mode)) return;
-    put_u8(&plan->removed, S_ISDIR(member->attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE);
-    put_bytes(&plan->removed, parent);
-    put_u8(&plan->removed, 0);
+    put_entry(&plan->removed, S_ISDIR(member->attr.mode) ? REMOVED_DIRECTORY : REMOVED_FILE, parent);
     kv_path_last(&parent);
     add_with_parents(plan, parent);
 }
@@ -88,6 +93,46 @@ int backup__increment_plan(struct backup__increment *plan, struct backup_job *jo
     }
     reverse_entries(&plan->removed);
     return job->err;
+}
+
+/* ---- the older versions of damaged files ---- */
+
+struct keeping {
+    const struct omap *damaged;
+    struct omap *paths; /* from the number of a damaged inode to a path of it in the older tree */
+    struct buf list;
+};
+
+static void note_older_path(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct keeping *k = ctx;
+    if (older && has_number(k->damaged, older->attr.ino) && older->path.n <= OMAP_VALUE_MAX)
+        omap_put(k->paths, slice_of(&older->attr.ino, sizeof older->attr.ino), buf_slice(&older->path));
+}
+
+/* The older version is the same inode, or else the file that had the same path. */
+static void list_kept(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct keeping *k = ctx;
+    struct slice from;
+    if (!newer || !has_number(k->damaged, newer->attr.ino)) return;
+    if (!omap_get(k->paths, slice_of(&newer->attr.ino, sizeof newer->attr.ino), &from)) {
+        if (!older || !S_ISREG(older->attr.mode)) return;
+        from = buf_slice(&older->path);
+    }
+    put_entry(&k->list, KEPT_FROM, from);
+    put_entry(&k->list, KEPT_AS, buf_slice(&newer->path));
+}
+
+void backup__increment_keep(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+                            struct buf *dir, const struct omap *damaged)
+{
+    struct keeping k = {.damaged = damaged, .paths = omap_new()};
+    if (backup__scan_both(job, trees, dir, note_older_path, &k) == 0) backup__scan_both(job, trees, dir, list_kept, &k);
+    put_bytes(&k.list, buf_slice(&plan->removed));
+    buf_free(&plan->removed);
+    plan->removed = k.list;
+    omap_free(k.paths);
 }
 
 void backup__increment_free(struct backup__increment *plan)

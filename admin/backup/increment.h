@@ -10,6 +10,8 @@
 #define INCREMENT_LIST_NAME ".quorumfs-removed"
 /* An entry of the list is one of these bytes, a path and a zero byte. Entries precede their directories. */
 enum { REMOVED_FILE = 'f', REMOVED_DIRECTORY = 'd' };
+/* Pairs of these entries come first. They name the older version of a damaged file, and the path that it takes. */
+enum { KEPT_FROM = 'k', KEPT_AS = 'a' };
 
 struct backup__increment {
     struct buf removed;  /* the list */
@@ -23,6 +25,9 @@ struct backup__increment {
 /* Compares the older and the newer tree. Returns job->err. */
 int backup__increment_plan(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
                            struct buf *dir);
+/* Adds the older versions of the files whose inode numbers are in `damaged` to the list. */
+void backup__increment_keep(struct backup__increment *plan, struct backup_job *job, const struct backup__tree trees[2],
+                            struct buf *dir, const struct omap *damaged);
 bool backup__increment_has(const struct backup__increment *plan, struct slice path);
 void backup__increment_free(struct backup__increment *plan);
 

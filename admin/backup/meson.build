@@ -8,6 +8,7 @@ backup_sources = files(
   'gzip.c',
   'increment.c',
   'job.c',
+  'kept.c',
   'libarchive.c',
   'member.c',
   'pax.c',

@@ -3,6 +3,7 @@
  * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
  * therefore cannot leave its target, and it replaces only a file that an earlier member has created. */
 #include "admin/backup/increment.h"
+#include "admin/backup/kept.h"
 #include "admin/backup/pipeline.h"
 #include "admin/backup/reader.h"
 #include "admin/backup/volumes.h"
@@ -29,6 +30,7 @@ struct restore {
     struct buf stack;  /* the struct directory from the target down to the current one */
     struct buf path;   /* of the current directory */
     struct buf data;   /* of the next write */
+    struct buf kept;   /* the struct backup__kept of the current increment */
     struct omap *seen; /* the hashes of the paths in an ordinary archive, which may repeat them */
 };
 
@@ -197,14 +199,62 @@ static void remove_listed(struct restore *r, const char *entry, struct buf *path
     backup__inode_change(current(r)->inode, &op);
 }
 
+static const char *next_entry(const char *entry) { return entry + strlen(entry) + 1; }
+
+/* Holds the files that the list keeps, and returns its first other entry. */
+static const char *hold_kept(struct restore *r, const char *entry, const char *end)
+{
+    struct omap *removed = omap_new(); /* the hashes of directories */
+    for (const char *at = entry; entry[0] == KEPT_FROM && at < end; at = next_entry(at)) {
+        if (at[0] != REMOVED_DIRECTORY) continue;
+        uint64_t hash = hash64(0, at + 1, strlen(at + 1));
+        omap_put(removed, slice_of(&hash, sizeof hash), slice_str(""));
+    }
+    for (const char *as; !r->job->err && entry < end && entry[0] == KEPT_FROM && (as = next_entry(entry)) < end;
+         entry = next_entry(as)) {
+        struct backup__kept file = {0};
+        if (as[0] == KEPT_AS && kv_path_normalize(entry + 1, &file.older) && file.older.n &&
+            kv_path_normalize(as + 1, &file.newer) && file.newer.n) {
+            uint64_t hash = hash64(0, file.older.p, backup__kept_directory(&file).n);
+            if (omap_get(removed, slice_of(&hash, sizeof hash), &(struct slice){0}))
+                backup__kept_decline(&file, r->job);
+            else
+                backup__kept_hold(&file, r->job, r->target);
+        } else {
+            backup__source_damaged(r->reader.source, "its list of kept files is invalid");
+        }
+        buf_append(&r->kept, &file, sizeof file);
+    }
+    omap_free(removed);
+    return entry;
+}
+
+/* The directories are entered so that they keep their times. */
+static void place_kept(struct restore *r)
+{
+    for (size_t at = 0; at < r->kept.n; at += sizeof(struct backup__kept)) {
+        struct backup__kept *file = (struct backup__kept *)(r->kept.p + at);
+        struct slice parent = buf_slice(&file->newer);
+        if (file->ino) kv_path_last(&parent);
+        if (file->ino && !enter(r, parent) && !backup__pipeline_drain(&r->pipeline))
+            backup__kept_place(file, r->job, r->target);
+        if (file->ino && !enter(r, backup__kept_directory(file)))
+            backup__inode_change(current(r)->inode,
+                                 &(struct kv_op){.code = KV_UNLINK, .name = slice_str(file->temporary)});
+        buf_free(&file->older);
+        buf_free(&file->newer);
+    }
+    buf_free(&r->kept);
+}
+
 static void apply_removals(struct restore *r)
 {
     struct buf list = {0}, path = {0};
     struct slice bytes;
     uint64_t off;
     while (backup__reader_data(&r->reader, &bytes, &off)) put_bytes(&list, bytes);
-    const char *start = backup__text(&list);
-    for (const char *entry = start; entry < start + list.n && !r->job->err; entry += strlen(entry) + 1)
+    const char *start = backup__text(&list), *end = start + list.n;
+    for (const char *entry = hold_kept(r, start, end); entry < end && !r->job->err; entry = next_entry(entry))
         remove_listed(r, entry, &path);
     backup__pipeline_drain(&r->pipeline);
     buf_free(&list);
@@ -262,6 +312,7 @@ static void extract(struct restore *r)
                    clock_wall(io_clock(r->job->loop)));
     if (r->job->base_id && backup__reader_next(&r->reader)) apply_removals(r);
     while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
+    place_kept(r);
     while (r->stack.n) close_directory(r);
     backup__pipeline_drain(&r->pipeline);
 }
