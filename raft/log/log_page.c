@@ -227,6 +227,20 @@ int raft__record_get(const uint8_t *batch, const struct batch_head *h, uint32_t 
     return 0;
 }
 
+bool raft__record_pass(const uint8_t *batch, const struct batch_head *h, uint32_t *pos)
+{
+    uint8_t head[RECORD_HEAD];
+    struct record r;
+    uint32_t at;
+    if (h->bytes - *pos < RECORD_HEAD) return false;
+    if (raft__record_get(batch, h, pos, &r, &at) == 0) return true;
+    raft__stream_get(batch, *pos, head, RECORD_HEAD);
+    uint64_t len = load_u32(head + 24);
+    if (!len || len + load_u32(head + 28) != load_u32(head + 32) || len > h->bytes - *pos - RECORD_HEAD) return false;
+    *pos += RECORD_HEAD + (uint32_t)len;
+    return true;
+}
+
 /* ---- outlines ---- */
 
 void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h)

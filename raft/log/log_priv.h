@@ -110,6 +110,10 @@ uint64_t raft__batch_prev_seg(const uint8_t *page);
 /* The next record of a batch's stream (`pos` from the batch's first page; begins at BATCH_HEAD): 0 or QE_CORRUPT. */
 int raft__record_get(const uint8_t *batch, const struct batch_head *h, uint32_t *pos, struct record *r, uint32_t *data_pos);
 
+/* Advances `pos` past a record whose header may be damaged. Returns false unless the header's checksum, or else the end
+ * that it also records, confirms its length. */
+bool raft__record_pass(const uint8_t *batch, const struct batch_head *h, uint32_t *pos);
+
 /* ---- log_walk.c ---- */
 
 struct batch_walk {
@@ -120,6 +124,8 @@ struct batch_walk {
     uint64_t number;
     uint32_t page, pos, records, rest_pos;
     bool whole;
+    bool bad_start;                     /* The first page is damaged, so `head` describes only the layout. */
+    bool chained;                       /* The lengths in damaged pages have been confirmed. */
     bool outlined;                      /* The first page is an outline, and `head` covers it and its batch. */
     struct record rest;
 };

@@ -120,9 +120,63 @@ static void test_segment_head(void **state)
     raft__pages_free(&pg);
 }
 
+enum { WALKED = 8, WALKED_BYTES = 5000, IMITATED = 99 };
+
+/* The data of each record ends with the imitation of a record. Clearing one bit of the length leads to it. */
+static void build_with_imitations(struct batch *b)
+{
+    enum { TAIL = 512, LEN = TAIL - RECORD_HEAD };
+    uint8_t data[WALKED_BYTES] = {0};
+    raft__batch_begin(b, 0);
+    raft__batch_add(b, &(struct record){.kind = KIND_PIECE, .index = IMITATED, .len = LEN, .total = LEN}, data);
+    raft__stream_get(b->mem.p, BATCH_HEAD, data + sizeof data - TAIL, TAIL);
+    raft__batch_begin(b, 0);
+    for (uint64_t i = 0; i < WALKED; i++)
+        raft__batch_add(b, &(struct record){.kind = KIND_PIECE, .index = i, .len = sizeof data, .total = sizeof data}, data);
+    raft__batch_seal(b, PAGE_PAYLOAD, 7, 1, &(struct batch_head){.seq = 3});
+}
+
+static uint32_t header_of(uint64_t record) { return BATCH_HEAD + (uint32_t)record * (RECORD_HEAD + WALKED_BYTES); }
+
+/* Returns how many records after `damaged` are found whole. Every part must be genuine. */
+static uint32_t found_after(const struct batch *b, uint32_t damaged)
+{
+    struct batch_walk walk;
+    struct record r;
+    uint32_t at, found = 0;
+    if (!raft__walk_begin(&walk, b->mem.p, 1 + b->mem.n, PAGE_PAYLOAD, 7, 1)) return 0;
+    while (raft__walk_next(&walk, &r, &at)) {
+        assert_int_not_equal(r.index, damaged);
+        assert_int_equal(at, header_of(r.index) + RECORD_HEAD + r.off);
+        found += r.index > damaged && r.len == WALKED_BYTES;
+    }
+    return found;
+}
+
+static void test_a_walk_passes_damage_but_takes_no_imitation(void **state)
+{
+    enum { LENGTHS_AT = 24, LENGTHS_END = 36 };
+    struct batch b = {0};
+    for (uint32_t record = 0; record < 3; record++) {
+        build_with_imitations(&b);
+        uint8_t *page = b.mem.p + (size_t)(header_of(record) / PAGE_DATA) * PAGE_BYTES;
+        uint8_t *header = page + 8 + header_of(record) % PAGE_DATA;
+        for (uint32_t bit = 0; bit < 8 * 2 * RECORD_HEAD; bit++) {
+            bool hits_length = bit / 8 >= LENGTHS_AT && bit / 8 < LENGTHS_END;
+            header[bit / 8] ^= (uint8_t)(1u << bit % 8);
+            assert_int_equal(found_after(&b, record), hits_length ? 0 : WALKED - 1 - record);
+            header[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        }
+        memset(page, 0, PAGE_BYTES);
+        assert_int_equal(found_after(&b, record), 0);
+    }
+    raft__pages_free(&b.mem);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_round_trip), cmocka_unit_test(test_every_byte_counts),
-                                       cmocka_unit_test(test_nonsense), cmocka_unit_test(test_segment_head)};
+                                       cmocka_unit_test(test_nonsense), cmocka_unit_test(test_segment_head),
+                                       cmocka_unit_test(test_a_walk_passes_damage_but_takes_no_imitation)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
