@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "admin/client/identity.h"
+#include "admin/client/machine.h"
 #include "admin/monitor/monitor.h"
 #include "daemon/member_file.h"
 #include "daemon/memory_watch.h"
@@ -12,6 +13,7 @@
 #include "admin/client/renewal.h"
 #include "io/authority.h"
 #include "kv/enroll.h"
+#include "kv/status.h"
 #include "raft/log/store_change.h"
 #include "admin/client/address.h"
 
@@ -200,6 +202,23 @@ static void open_and_serve(struct process *p, struct buf *why)
     kv_server_free(p->server);
 }
 
+/* The --dir that `init` or `join` was given, or "". Advice about this node's disks needs it. */
+static char machine_dir[PATH_MAX];
+
+static void find_machine_dir(const char *ca)
+{
+    const char *slash = ca ? strrchr(ca, '/') : NULL;
+    if (!slash || ca[0] != '/' || strchr(ca, '\n')) return;
+    snprintf(machine_dir, sizeof machine_dir, "%.*s", (int)(slash - ca), ca);
+    if (strcmp(machine_dir, MACHINE_SYSTEM_DIR) == 0 || !machine_exists(machine_dir)) machine_dir[0] = '\0';
+}
+
+static void process_status(struct buf *out)
+{
+    memory_watch_status(out);
+    if (machine_dir[0]) STATUS_PRINT(out, machine_dir, "%s", machine_dir);
+}
+
 int node_process_run(const struct node_args *args)
 {
     struct buf why = {0};
@@ -213,7 +232,8 @@ int node_process_run(const struct node_args *args)
     p.config.node.seed = io_random();
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
-    p.config.process_status = memory_watch_status;
+    p.config.process_status = process_status;
+    find_machine_dir(args->ca);
     memory_watch_start(&p.trace);
     bound_clients(&p);
     open_and_serve(&p, &why);

@@ -4,6 +4,7 @@
 #include "base/format.h"
 #include "admin/client/words.h"
 #include "admin/monitor/report.h"
+#include "util/text.h"
 
 #define LIST_ROW "%-4s %-5s %-8s %7s %7s %7s %5s %5s %8s  %s\n"
 #define ROW      "  %-9s %-9s %8s %8s %8s  %s\n"
@@ -11,6 +12,23 @@
 void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx)
 {
     for (size_t i = 0; !n->stranger && i < n->status.disks.n; i++) visit(ctx, n, &n->status.disks.v[i]);
+}
+
+/* A command is either in backquotes, or ends the note. */
+struct disk_note disks_note(const struct node_facts *n, const struct status_disk *disk)
+{
+    struct disk_note note;
+    struct buf text = {0};
+    const char *rest = disk->note;
+    for (const char *command; n->status.machine_dir && (command = strstr(rest, "quorumfs disk "));) {
+        const char *end = command + strcspn(command, command > rest && command[-1] == '`' ? "`" : "");
+        buf_printf(&text, "%.*s --dir ", (int)(end - rest), rest);
+        text_shell_quote(&text, n->status.machine_dir);
+        rest = end;
+    }
+    snprintf(note.text, sizeof note.text, "%.*s%s", (int)text.n, text.n ? (const char *)text.p : "", rest);
+    buf_free(&text);
+    return note;
 }
 
 struct table {
@@ -28,7 +46,7 @@ static void print_row(void *arg, const struct node_facts *n, const struct status
     snprintf(node, sizeof node, "node %" PRIu64, n->member.id);
     fprintf(table->to, ROW, node, disk->state, size_text(disk->size, size), size_text(disk->free, available),
             size_text(disk->used, used), disk->path);
-    if (disk->note) fprintf(table->to, "    %s\n", disk->note);
+    if (disk->note) fprintf(table->to, "    %s\n", disks_note(n, disk).text);
 }
 
 void disks_print(FILE *to, const struct cluster_facts *f)
@@ -45,7 +63,7 @@ static void print_with_errors(void *to, const struct node_facts *n, const struct
     fprintf(to, LIST_ROW, node, disk->number ? "store" : "data", disk->state, size_text(disk->size, size),
             size_text(disk->free, available), size_text(disk->used, used), shown_number(disk->read_errors).text,
             shown_number(disk->write_errors).text, shown_number(disk->checksum_errors).text, disk->path);
-    if (disk->note) fprintf(to, "     %s\n", disk->note);
+    if (disk->note) fprintf(to, "     %s\n", disks_note(n, disk).text);
 }
 
 void disks_print_list(FILE *to, const struct cluster_facts *f)
@@ -66,7 +84,7 @@ static void add_json(void *list, const struct node_facts *n, const struct status
                                           "state", disk->state, "store", disk->number != 0, "faulty", disk->faulty,
                                           "size_bytes", (json_int_t)disk->size, "free_bytes", (json_int_t)disk->free,
                                           "used_bytes", (json_int_t)disk->used, "note",
-                                          disk->note ? report_string(disk->note) : NULL, "read_errors",
+                                          disk->note ? report_string(disks_note(n, disk).text) : NULL, "read_errors",
                                           count_json(disk->read_errors), "write_errors", count_json(disk->write_errors),
                                           "checksum_errors", count_json(disk->checksum_errors)));
 }

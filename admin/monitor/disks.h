@@ -2,6 +2,7 @@
 #ifndef QFS_MONITOR_DISKS_H
 #define QFS_MONITOR_DISKS_H
 
+#include <limits.h>
 #include <jansson.h>
 
 #include "admin/client/cluster.h"
@@ -18,5 +19,11 @@ void disks_print_list(FILE *to, const struct cluster_facts *f);
 json_t *disks_json(const struct node_facts *n);
 /* Appends a sentence to `problems` for each faulty disk. */
 void disks_problems(json_t *problems, const struct node_facts *n);
+
+struct disk_note {
+    char text[3 * PATH_MAX];
+};
+/* Returns the note of a disk that has one. The commands in it get the --dir of the node's machine, if they need it. */
+struct disk_note disks_note(const struct node_facts *n, const struct status_disk *disk);
 
 #endif

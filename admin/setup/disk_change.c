@@ -151,8 +151,8 @@ static int check_space(struct change *c)
     if (!empties || !old->used || !after.excess_bytes || !after.displaced_bytes || c->request->force) return EXIT_OK;
     return fail(EXIT_FAILED,
                 "without %s, %s of file data would not fit. Nothing was changed; delete files, or name a larger disk "
-                "with `quorumfs disk replace OLD NEW`",
-                c->removed, sized(after.excess_bytes).text);
+                "with `quorumfs disk replace OLD NEW%s`",
+                c->removed, sized(after.excess_bytes).text, machine_option(&c->m).text);
 }
 
 static int check_expendable(struct change *c)
@@ -179,8 +179,8 @@ static int check_added(struct change *c)
     if (is_in_place(c) && d && data_is_store(c->added))
         return fail(EXIT_FAILED,
                     "%s still holds a store. Mount an empty disk there and repeat the command, or name another "
-                    "directory as NEW. To use this disk again, run `quorumfs disk add`",
-                    c->added);
+                    "directory as NEW. To use this disk again, run `quorumfs disk add DIR%s`",
+                    c->added, machine_option(&c->m).text);
     stores_drop(&others.stores, c->added);
     return stores_check_new("disk", &others, c->added);
 }
@@ -197,7 +197,8 @@ static int await_use(struct change *c)
         if (is(d, LOG_DISK_SCANNING) && d->used)
             report(&p, c->added, d->used, "of earlier data is being scanned");
         else if (++polls > (is(d, LOG_DISK_SCANNING) ? STALL_POLLS : SETTLE_POLLS))
-            return fail(EXIT_FAILED, "the node does not use %s: %s", c->added, d && d->note ? d->note : "see its log");
+            return fail(EXIT_FAILED, "the node does not use %s: %s", c->added,
+                        d && d->note ? disks_note(&c->own, d).text : "see its log");
     }
     return code;
 }
@@ -233,8 +234,9 @@ static int empty(struct change *c)
         if (p.stalled > (d->note ? SETTLE_POLLS : STALL_POLLS))
             return fail(EXIT_FAILED,
                         "%s is still on %s: %s. The node keeps trying. Repeat the command to finish, or keep the disk "
-                        "with `quorumfs disk add`",
-                        sized(d->used).text, c->removed, d->note ? d->note : "see `quorumfs status`");
+                        "with `quorumfs disk add DIR%s`",
+                        sized(d->used).text, c->removed,
+                        d->note ? disks_note(&c->own, d).text : "see `quorumfs status`", machine_option(&c->m).text);
         code = is(d, LOG_DISK_OK) ? tell(c, STORE_REQUEST_EMPTY, c->removed) : poll_node(c);
     }
     return code;
@@ -291,8 +293,8 @@ static int carry_out(struct change *c)
 {
     int code = EXIT_OK;
     if (is_in_place(c) && works(find(c, c->added)))
-        fail(EXIT_OK, "note: the disk at %s works. To exchange it, give NEW, or run `quorumfs disk remove` first",
-             c->added);
+        fail(EXIT_OK, "note: the disk at %s works. To exchange it, give NEW, or run `quorumfs disk remove DIR%s` first",
+             c->added, machine_option(&c->m).text);
     else if (is_in_place(c))
         code = release(c);
     if (!code && c->added[0]) code = add(c);
@@ -333,7 +335,8 @@ static int check_removed(struct change *c)
     bool holds_own = data_is_within(c->m.data, c->removed);
     for (unsigned i = 0; i < c->m.stores.n; i++) holds_own |= data_is_within(c->m.stores.path[i], c->removed);
     if (repeated && !holds_own && !is_locked(c->removed)) return EXIT_OK;
-    return fail(EXIT_FAILED, "%s is not a store of this machine; `quorumfs disk list` shows the stores", c->removed);
+    return fail(EXIT_FAILED, "%s is not a store of this machine; `quorumfs disk list%s` shows the stores", c->removed,
+                machine_option(&c->m).text);
 }
 
 static int run(struct change *c)

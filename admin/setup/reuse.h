@@ -11,5 +11,7 @@
 int reuse_store(struct admin *a, const struct machine *m, const char *path, uint64_t replaces);
 /* Does that for all stores of a machine that joins. */
 int reuse_stores(const struct machine *m, struct token_grant *grant);
+/* Refuses the stores of another cluster or member without spending the token. */
+int reuse_check_stores(const struct machine *m, const struct token *token, const struct cluster *members);
 
 #endif

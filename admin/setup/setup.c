@@ -75,6 +75,7 @@ static int begin(struct setup *s)
                     tls.text);
     if (!code) code = host_of(m)->check_unused(m);
     if (!code) code = settings_choose(s);
+    if (!code && !m->founder && !m->has_left) code = reuse_check_stores(m, &s->request.token, &s->request.members);
     if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     return code ? code : machine_save(m, STAGE_STARTED);
 }

@@ -170,6 +170,18 @@ static int begin(struct join *j)
     return recorded ? 0 : propose_record(j);
 }
 
+/* A request without a name spends no token. Releases before 0.5.0 refuse it in the same way, but without the id. */
+static void refuse_with_cluster_id(struct join *j)
+{
+    struct node_status status;
+    uint8_t id[sizeof status.cluster_id];
+    node_status(j->server->node, &status);
+    store_u64(id, status.cluster_id);
+    j->reply.data = slice_of(id, sizeof id);
+    send_reply(j, -EINVAL);
+    j->reply.data = (struct slice){0};
+}
+
 /* ---- connections ---- */
 
 static void forget(struct join *j)
@@ -201,7 +213,9 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         return;
     }
     int err = begin(j);
-    if (err)
+    if (err == -EINVAL && !j->request.name[0])
+        refuse_with_cluster_id(j);
+    else if (err)
         send_reply(j, err);
     else
         await_record(&j->poll);

@@ -13,7 +13,7 @@ pid=$(cat "$D/n1/lock")
 say "mistakes are refused"
 expect 2 "needs a directory" manage add
 expect 1 "Mount its disk" manage add bare
-expect 1 "is not a store of this machine" manage remove bare
+expect 1 "is not a store of this machine.*disk list --dir $WORK/m1" manage remove bare
 expect 1 "not set up by .init. or .join." q disk add bare --dir .
 expect 1 "quorumfs disk add DIR" q join --store bare --dir m1
 refute test -e bare
@@ -57,7 +57,7 @@ until_ok 30 is "b c" missing
 say "the only copy is given up only by force"
 filesystem "b c" 400M
 advice=$(manage list | sed -n 's/.* run: quorumfs disk //p')
-expect 1 "may have the only copy" eval "manage $advice"
+expect 1 "may have the only copy" eval "q disk $advice"
 expect 1 "may have the only copy" manage remove "b c"
 expect 0 "not in use" manage remove "b c" --force
 refute is "b c" '[a-z]+'

@@ -17,14 +17,21 @@ halt m2
 cp "$store/store" marker
 q init --dir other --address "$(addr 5)" --no-mount >/dev/null
 expect 1 "another cluster" q disk add "$store" --dir other
+filesystem foreign 400M
+q disk add foreign --dir other >/dev/null
 halt other
 expect 1 "belongs to node 2" q disk add "$store" --dir m1
 cmp marker "$store/store"
 
+say "join refuses the store of a member or of another cluster, and the token stays valid"
+token=$(q token create -C "$C" --replace 2)
+expect 1 "belongs to node 1" q join "$token" --dir wrong --address "$(addr 2)" --store "$D/store1.1"
+expect 1 "another cluster" q join "$token" --dir wrong --address "$(addr 2)" --store foreign
+
 say "the machine joins again, and fetches only the difference"
 kept=$(du -sm "$store" | cut -f1)
 chown -R 65534 "$store"
-expect 0 "reusing the data of node 2" as_host host2 join "$(q token create -C "$C" --replace 2)" --dir again \
+expect 0 "reusing the data of node 2" as_host host2 join "$token" --dir again \
     --address "$(addr 2)" --store "$store"
 healthy
 test -O "$store/store"
@@ -42,7 +49,7 @@ mkfs.ext4 -q -O ^has_journal "$D/image"
 mount -o loop,noinit_itable,no_prefetch_block_bitmaps "$D/image" "$store" || skip "cannot mount a loop device"
 advice() { { q status -C "$C" || true; } | grep -oP 'run: quorumfs \Kdisk .*'; }
 until_ok 30 advice
-expect 0 "in use" eval "q $(advice) --dir again"
+expect 0 "in use" eval "q $(advice)"
 (($(du -scm "$store" again/n4 | tail -1 | cut -f1) >= 200)) || die "the command returned before the data was back"
 holds 130
 healthy
