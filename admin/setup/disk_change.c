@@ -134,6 +134,13 @@ static uint64_t space_at(const char *path)
     return 0;
 }
 
+static bool would_overflow(const struct change *c, const struct forecast_change *proposal)
+{
+    if (c->admin.f.leader < 0) return false;
+    const struct forecast after = preview_forecast(&c->admin.f, proposal);
+    return after.excess_bytes && after.displaced_bytes;
+}
+
 /* The node's capacity already excludes a disk that is faulty or retiring. */
 static int check_space(struct change *c)
 {
@@ -143,12 +150,17 @@ static int check_space(struct change *c)
     if (empties) proposal.disk.removed_bytes = old->used + old->free;
     if (!works(find(c, c->added))) proposal.disk.added_bytes = space_at(c->added);
     admin_refresh(&c->admin);
+    bool must_fit = empties && old->used && !c->request->force;
+    for (unsigned polls = 0; must_fit && polls < 2 * REPORTED_POLLS && would_overflow(c, &proposal); polls++) {
+        pause_ms(POLL_MS); /* The leader may not know yet of a disk that was just added. */
+        admin_refresh(&c->admin);
+    }
     if (c->admin.f.leader < 0 && !c->request->dry_run) return EXIT_OK; /* The cluster may be waiting for this disk. */
     int code = c->admin.f.leader < 0 ? admin_find_leader(&c->admin) : EXIT_OK;
     if (code) return code;
     if (c->request->dry_run || !c->request->json) preview_print(&c->admin, &proposal);
+    if (!must_fit || !would_overflow(c, &proposal)) return EXIT_OK;
     const struct forecast after = preview_forecast(&c->admin.f, &proposal);
-    if (!empties || !old->used || !after.excess_bytes || !after.displaced_bytes || c->request->force) return EXIT_OK;
     return fail(EXIT_FAILED,
                 "without %s, %s of file data would not fit. Nothing was changed; delete files, or name a larger disk "
                 "with `quorumfs disk replace OLD NEW%s`",
