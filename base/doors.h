@@ -138,7 +138,7 @@ static inline int disk_space(struct disk *d, uint64_t *total, uint64_t *avail)
     return d->ops->space(d, total, avail);
 }
 
-/* A store is a further disk, which may hang. Of struct disk_ops it has only submit and try_read. */
+/* A store is a further disk, which may hang. Of struct disk_ops it has only submit. */
 struct store_door {
     struct disk disk;
     /* Blocks until the operation ends, and returns its result without calling done(). If the disk hangs, it returns

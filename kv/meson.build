@@ -87,6 +87,7 @@ kv_sources = files(
   'store/exec.c',
   'store/feed.c',
   'store/feed_changes.c',
+  'store/file_data.c',
   'store/footprint.c',
   'store/forks.c',
   'store/history.c',

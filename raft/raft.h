@@ -7,6 +7,7 @@
 #include "raft/core/core.h"
 #include "raft/log/log.h"
 #include "raft/log/salvage.h"
+#include "raft/log/thin.h"
 #include "raft/log/verify.h"
 
 /* Frame types of raft/ (base/frame.h). */
@@ -78,6 +79,8 @@ struct node_sm {
     bool (*restore_band_from)(void *arg, uint64_t index, struct band *out);
     /* Leader: a member has sent claims (band_claim_next()), which are to be proposed. */
     void (*claims)(void *arg, uint64_t member, struct slice claims, bool stalled);   /* stalled: nothing commits, so propose nothing */
+    /* Finds the file data in a command. In a thin entry, apply() gets zeros in its place. NULL: no entry travels thin. */
+    thin_parts_fn *file_data;
 };
 
 /* What checkers see of a node, as it happens; they must not call back into it. Production has none. */
@@ -240,6 +243,8 @@ struct node_report {
     uint64_t degraded;                  /* 1 while one of its stores is missing or has failed */
     uint64_t fetched_bytes;             /* file data that it has fetched and stored since it started */
     uint64_t disowns;                   /* 1 if it has lost data, and does not know the current bands well enough to say which */
+    uint64_t omitted_index;             /* Up to this entry it may lack unsettled data, although it is complete. 0: it does not. */
+    uint64_t retracts;                  /* 1 while the bands may record a copy that it has lost */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

@@ -74,6 +74,13 @@ static struct ranges live_ranges(struct sim_cluster *c, uint64_t first, uint64_t
     return x.ranges;
 }
 
+struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index)
+{
+    struct band b;
+    bool kept = kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n;
+    return kept ? (struct ranges){0} : live_ranges(c, index, index);
+}
+
 /* Returns how many of the ranges in these entries a running server has, and how many there are. */
 static size_t count_stored(const struct sim_server *s, uint64_t first, uint64_t last, size_t *all)
 {

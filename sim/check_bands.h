@@ -6,6 +6,7 @@
 #ifndef QFS_SIM_CHECK_BANDS_H
 #define QFS_SIM_CHECK_BANDS_H
 
+#include "raft/data/ranges.h"
 #include "sim/cluster.h"
 
 /* The events that involved live data. */
@@ -21,6 +22,9 @@ struct sim_band_counts sim_bands_counts(const struct sim_cluster *c);
 void sim_check_claim(const struct sim_server *s, const struct band_claim *claim);
 /* A dropping server is no keeper and has not confirmed the band, and the keepers have the data durably. */
 void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last);
+
+/* Returns the live ranges of an applied entry, or none if its band has keepers. The caller frees `v`. */
+struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index);
 
 void sim_bands_destroyed(const struct sim_server *s); /* It has lost a disk. */
 /* Returns whether every band keeps a good copy if this server is damaged too. */

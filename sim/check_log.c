@@ -7,6 +7,7 @@
 #include "raft/node/node_priv.h"
 #include "sim/check_bands.h"
 #include "sim/check_copies.h"
+#include "sim/check_thin.h"
 #include "sim/story.h"
 
 #define TERMS_MAX 100000u
@@ -15,6 +16,7 @@
 struct version {
     struct version *next;
     uint64_t term, before, hash; /* before: the term of the entry before it */
+    struct blob *command;        /* as it was proposed, if it is large enough to travel thin */
 };
 
 struct slot {
@@ -30,6 +32,7 @@ struct seen {
     struct raft *core;
     struct sim_told told;
     uint64_t term, commit, vote, applied;
+    uint64_t thin_index; /* of its newest thin entry, until it has reported itself filled */
     enum raft_standing standing;
     struct raft_hard durable; /* outlives it */
 };
@@ -76,17 +79,36 @@ void sim_checks_appended_offline(struct sim_checks *k, const struct log_entry *e
     *version_of(slot(k, e->index), e->term) = (struct version){.term = e->term, .hash = hash_of(e)};
 }
 
+static struct slice proposed(struct sim_checks *k, uint64_t index, uint64_t term)
+{
+    const struct version *v = version_of(slot(k, index), term);
+    if (!v->command) sim_fail(k->cluster, "nobody has proposed the thin entry %llu of term %llu", ULL(index), ULL(term));
+    return blob_slice(v->command);
+}
+
+static void on_appended_thin(struct seen *s, const struct log_entry *e)
+{
+    struct sim_cluster *c = cluster_of(s);
+    sim_check_thin_append(c, e->index, proposed(c->checks, e->index, e->term));
+    if (slot(c->checks, e->index)->committed != e->term)
+        sim_fail(c, "server %u gets entry %llu thin before it is committed", id_of(s), ULL(e->index));
+    s->thin_index = e->index;
+    c->thin_entries++;
+}
+
 static void on_appended(void *arg, const struct log_entry *e)
 {
     struct seen *s = arg;
     struct sim_cluster *c = cluster_of(s);
     if (s->server->gate.shut) return;
+    if (e->kind == RAFT_THIN) return on_appended_thin(s, e);
     uint64_t hash = hash_of(e);
     uint64_t before = raft__term_at(&s->core->terms, e->index - 1);
     struct slot *at = slot(c->checks, e->index);
     struct version *v = version_of(at, e->term);
     if (v->term == 0) {
         *v = (struct version){.term = e->term, .before = before, .hash = hash};
+        if (e->data && e->data->n >= KIB) v->command = blob_ref(e->data);
         return;
     }
     if (v->hash != hash)
@@ -105,6 +127,7 @@ static void on_applying(void *arg, uint64_t index, uint64_t term, struct slice d
     struct sim_cluster *c = cluster_of(s);
     if (s->server->gate.shut) return;
     if (s->server->apply_ns) sim_work(c->world, s->server->at, s->server->apply_ns);
+    if (log_is_thin(s->server->node->log, index)) data = proposed(c->checks, index, term); /* The digests must agree. */
     struct sim_applied *a = &slot(c->checks, index)->applied;
     if (index <= s->applied)
         sim_fail(c, "server %u applies index %llu after %llu", id_of(s), ULL(index), ULL(s->applied));
@@ -115,8 +138,9 @@ static void on_applying(void *arg, uint64_t index, uint64_t term, struct slice d
         sim_fail(c, "server %u applies a command at index %llu, another server had none there", id_of(s), ULL(index));
     s->applied = index;
     if (a->data) return;
-    a->data = blob_new(data.n);
-    if (data.n) memcpy(a->data->p, data.p, data.n);
+    struct blob *command = version_of(slot(c->checks, index), term)->command;
+    a->data = command && slice_eq(blob_slice(command), data) ? blob_ref(command) : blob_new(data.n);
+    if (data.n && a->data != command) memcpy(a->data->p, data.p, data.n);
     a->term = term;
 }
 
@@ -229,6 +253,10 @@ static void on_stepped(void *arg, struct raft *r, const struct raft_event *ev)
     check_terms(s, r);
     bool unfenced = ev->kind != RAFT_EV_START && s->standing == RAFT_FENCED && r->hard.standing == RAFT_VOTER;
     if (unfenced) sim_check_copy(s->server, "votes again");
+    if (s->thin_index && !r->unfilled && r->role != RAFT_LEADER) {
+        sim_check_thin_filled(s->server, s->thin_index);
+        s->thin_index = 0;
+    }
     s->standing = r->hard.standing;
     sim_story_step(s->server, &s->told, r, ev);
     if (r->commit != s->commit) check_commit(k, s, r);
@@ -253,8 +281,10 @@ struct sim_checks *sim_checks_new(struct sim_cluster *c)
 static void slot_free(struct slot *at)
 {
     blob_unref(at->applied.data);
+    blob_unref(at->first.command);
     for (struct version *v = at->first.next, *next; v; v = next) {
         next = v->next;
+        blob_unref(v->command);
         free(v);
     }
 }
@@ -314,6 +344,9 @@ void sim_checks_recovered(struct sim_checks *k, const struct sim_server *s)
                      ULL(term), ULL(committed));
     }
     for (uint64_t i = terms->base + 1; i <= terms->last; i++) check_found(k, s, i);
+    sim_check_thin_recovered(s);
+    for (uint64_t i = terms->base + 1; i <= terms->last; i++)
+        if (log_is_thin(s->node->log, i)) k->seen[s->at].thin_index = i;
 }
 
 void sim_checks_ended(struct sim_checks *k, struct sim_server *s)

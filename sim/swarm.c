@@ -300,6 +300,7 @@ static bool enough(void *arg) { return sim_load_asked(arg) >= OPERATIONS; }
 void sim_sums_add(struct sim_cluster *c, struct sim_load *load, const struct sim_nemesis *m, struct sim_sums *sums)
 {
     sums->runs++;
+    sums->thin_entries += c->thin_entries;
     sums->operations += sim_load_asked(load);
     sums->entries += sim_applied_last(c->checks);
     sums->terms += sim_leaders_seen(c->checks);

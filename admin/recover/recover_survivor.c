@@ -211,7 +211,11 @@ static int apply_cached(struct survivor *s, uint64_t index)
 {
     struct log_entry e;
     if (!log_cached(s->log, index, &e)) return -EAGAIN;
-    return e.kind == RAFT_COMMAND && e.data ? kv_offline_apply(s->state, index, blob_slice(e.data)) : 0;
+    if (!e.data || (e.kind != RAFT_COMMAND && e.kind != RAFT_THIN)) return 0;
+    struct blob *command = e.kind == RAFT_THIN ? thin_expand(blob_slice(e.data)) : blob_ref(e.data);
+    int err = command ? kv_offline_apply(s->state, index, blob_slice(command)) : QE_CORRUPT;
+    blob_unref(command);
+    return err;
 }
 
 static void fetched(struct log_fetch *fetch, int err)

@@ -15,6 +15,7 @@
 #include "kv/server/machines.h"
 #include "kv/server/space.h"
 #include "kv/space/place.h"
+#include "kv/store/file_data.h"
 #include "raft/log/grouping.h"
 
 #include <stdio.h>
@@ -260,6 +261,7 @@ static int start(struct kv_server *s, struct buf *why)
         .band_from = sm_band_from,
         .restore_band_from = sm_restore_band_from,
         .claims = kv__claims_propose,
+        .file_data = kv__batch_file_data,
     };
     int err = node_new(s->disk, s->net, s->clock, &s->config.node, &sm, &s->node, why);
     if (err) {

@@ -20,15 +20,16 @@ struct plan_member {
     bool voter, witness, out, draining;
     bool leaving; /* Its removal has begun, which implies `draining`. */
     bool reachable;
-    bool present;         /* It was reachable in the last few seconds, so its space still counts. */
-    bool complete;        /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
-    bool degraded;        /* One of its data disks is missing or has failed. */
-    bool stalled;         /* It has stopped fetching the bands that it was assigned. */
-    uint64_t capacity;    /* the live bytes that it could store in all */
-    uint64_t disk_bytes;  /* the size of its disks; 0 until it has reported */
-    uint64_t free_bytes;  /* what its log can take now */
-    uint64_t lost_bytes;  /* live data that it should have, and of which it found no copy */
-    uint64_t drain_index; /* The cluster may rely on it for unsettled data up to this index. */
+    bool present;           /* It was reachable in the last few seconds, so its space still counts. */
+    bool complete;          /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
+    bool degraded;          /* One of its data disks is missing or has failed. */
+    bool stalled;           /* It has stopped fetching the bands that it was assigned. */
+    uint64_t capacity;      /* the live bytes that it could store in all */
+    uint64_t disk_bytes;    /* the size of its disks; 0 until it has reported */
+    uint64_t free_bytes;    /* what its log can take now */
+    uint64_t lost_bytes;    /* live data that it should have, and of which it found no copy */
+    uint64_t drain_index;   /* The cluster may rely on it for unsettled data up to this index. */
+    uint64_t omitted_index; /* It may lack unsettled data up to this index, because it got thin entries. */
 };
 
 struct budget {

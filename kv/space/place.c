@@ -137,6 +137,15 @@ static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64
     return kv__bands_cut(store, first, max_bytes, bytes);
 }
 
+/* A witness waits for the data of its thin entries to settle, and a trickle of small writes must not prevent that. */
+static bool is_idle(const struct kv__place *pl)
+{
+    const struct plan_input *in = &pl->view.input;
+    for (unsigned m = 0; m < in->nmembers; m++)
+        if (plan_omits(&in->members[m], in->open_first) && pl->view.members[m].omitted_ticks >= IDLE_TICKS) return true;
+    return pl->idle_ticks >= IDLE_TICKS;
+}
+
 static void run_round(struct timer *timer)
 {
     struct kv__place *pl = timer->arg;
@@ -150,7 +159,7 @@ static void run_round(struct timer *timer)
     pl->members_index = node_members_index(node_of(pl));
     in->cut = pl->env.config->manual_bands ? NULL : find_cut;
     in->arg = pl->env.store;
-    in->open_idle = pl->idle_ticks >= IDLE_TICKS;
+    in->open_idle = is_idle(pl);
     in->pressed = pl->round_at < pl->pressed_until;
     mark_members(pl, &plan);
     record_auto_copies(pl, &plan.budget);

@@ -10,6 +10,7 @@ static plan_set held_by(const struct plan *p, const struct plan_band *b)
     plan_for_each(m, p->budget.all)
     {
         const struct plan_member *member = &p->in->members[m];
+        if (member->witness && plan_omits(member, b->first)) continue;
         if (member->draining ? !member->witness && b->first <= member->drain_index : member->reachable)
             members |= plan_one(m);
     }

@@ -77,10 +77,19 @@ void plan_describe(const struct plan *p, struct kv_copies_status *out);
 /* Counts the copies. The caller fills in the promised space. */
 void plan_census(const struct plan *p, struct census *out);
 
+/* Returns whether the member may lack unsettled data from this entry on, although it is complete. */
+static inline bool plan_omits(const struct plan_member *member, uint64_t first)
+{
+    return member->omitted_index && first <= member->omitted_index;
+}
+
 /* Returns the members that are known to have all of the band. */
 static inline plan_set plan_copies(const struct plan *p, const struct plan_band *b)
 {
-    return b->proven ? b->copies : b->copies | p->budget.complete;
+    plan_set copies = b->copies;
+    if (b->proven) return copies;
+    plan_for_each(m, p->budget.complete) copies |= plan_omits(&p->in->members[m], b->first) ? 0 : plan_one(m);
+    return copies;
 }
 
 #endif

@@ -44,6 +44,7 @@ static void take_report(struct place_member *member, const struct kv__place_env 
     member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
     if (!member->reachable) return;
     if (report->fetched_bytes != member->report.fetched_bytes) member->waiting_ticks = member->shunned_ticks = 0;
+    if (report->omitted_index != member->report.omitted_index) member->omitted_ticks = 0;
     member->report = *report;
     member->has_reported = true;
     member->silent_ticks = 0;
@@ -72,7 +73,8 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
                                 .free_bytes = report->free_bytes,
                                 .lost_bytes = report->lost_bytes,
-                                .drain_index = member->drain_index};
+                                .drain_index = member->drain_index,
+                                .omitted_index = member->reachable ? report->omitted_index : 0};
 }
 
 /* The data needs a holder, so the members that were storage members remain so. */
@@ -114,6 +116,7 @@ void place_view_tick(struct place_view *v)
 {
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
+        m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
         watch_progress(m);
     }
 }

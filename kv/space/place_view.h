@@ -15,6 +15,7 @@ struct place_member {
     bool fetching;          /* see plan.fetching; the caller sets it */
     uint32_t waiting_ticks; /* for which it has been fetching without progress */
     uint32_t shunned_ticks; /* for which it still counts as stalled */
+    uint32_t omitted_ticks; /* since its last thin entry */
     uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
 };
 

@@ -88,10 +88,10 @@ static bool repair_advances(const struct evidence *e)
     return (e->status->moving_bytes && !stuck) || awaits_report(e);
 }
 
-/* A storage member with working disks has kept, or could take, the copies that the others have no place for. */
+/* A member with working disks may have kept, or could take, the copies that the others have no place for. */
 static bool is_needed_for_repair(const struct evidence *e)
 {
-    return e->status->stuck && !e->member->witness && !(e->in.census.budget.degraded & e->leaver);
+    return e->status->stuck && !(e->in.census.budget.degraded & e->leaver);
 }
 
 static uint64_t under_repair(const struct evidence *e)

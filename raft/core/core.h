@@ -23,7 +23,7 @@
 #define RAFT_ROOM_MAX (1ull << 30)  /* the most free space that releases up to 0.3.0 report; see room.c */
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
-enum raft_kind { RAFT_NOOP = 1, RAFT_COMMAND = 2, RAFT_CONFIG = 3 };
+enum raft_kind { RAFT_NOOP = 1, RAFT_COMMAND = 2, RAFT_CONFIG = 3, RAFT_THIN = 4 /* see raft/log/thin.h */ };
 
 /* May this node vote? An empty data directory is UNFORMED: the node neither votes nor campaigns. It becomes a VOTER if
  * every other member says that it is empty, too (a new cluster; needs all of them up once), and FENCED if one is not
@@ -108,6 +108,7 @@ struct raft_msg {
     bool lease;                     /* APPEND: the leader serves reads under its lease */
     bool deserted;                  /* APPEND_RESP: a voter that hears no leader has asked the sender for its vote lately */
     bool unfilled;                  /* APPEND_RESP: the sender may lack file data of the entries that it acknowledges */
+    bool thin;                      /* APPEND: the driver is to leave out the file data. This is not on the wire. */
     uint64_t from, to, term;
     uint64_t index, log_term;
     uint64_t commit;                /* APPEND; APPEND_RESP: room, see there */
@@ -213,6 +214,8 @@ struct raft_config {
     bool lease_reads;               /* false: every read by a ReadIndex round */
     uint32_t append_bytes_max;      /* payload of one APPEND (one entry is always sent, however large) */
     uint64_t window_bytes;          /* unacknowledged payload towards one follower */
+    uint32_t thin_bytes;            /* the smallest entry that travels thin (thinning.c); 0: none does */
+    uint64_t backlog_bytes;         /* A follower that lacks less than this catches up with full entries. */
     uint64_t seed;
     /* How many entries from `first` to at most `last` have together at most bytes_max bytes (at least 1); *bytes is
      * their sum. Asked only for entries of the log. */
@@ -243,6 +246,13 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_recove
 void raft_free(struct raft *r);
 void raft_step(struct raft *r, const struct raft_event *event, struct raft_update *update);
 
+/* What the driver knows about a member. It affects only which entries travel thin. */
+struct raft_traits {
+    bool takes_thin, witness;
+    bool impaired;                  /* Its link is slow or loses packets. */
+};
+void raft_set_traits(struct raft *r, uint64_t id, struct raft_traits traits);
+
 /* What `status` shows; valid between steps. */
 struct raft_peer_status {
     uint64_t id, match, next;
@@ -250,6 +260,7 @@ struct raft_peer_status {
     bool recent;                    /* heard from within the election timeout */
     enum raft_seat seat, seat_next; /* by C_old, by C_new */
     bool fenced;
+    bool thin;                      /* It currently gets large entries without their file data. */
 };
 struct raft_status {
     uint64_t id, term, vote, leader, commit, applied, persisted, first, last;

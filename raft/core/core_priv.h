@@ -48,6 +48,24 @@ enum raft__state { RAFT__PROBE, RAFT__REPLICATE, RAFT__SNAPSHOT };
 
 struct raft__inflight {
     uint64_t last, bytes;
+    uint64_t sent_at, queued_bytes; /* Those include its own. */
+    bool thin;
+};
+
+/* What thinning.c knows about one member, and about the witnesses together. */
+struct raft__thinning {
+    struct raft_traits traits;
+    bool catches_up;
+    uint64_t goal, goal_at; /* a commit index that it has yet to store, or 0; and when that was sampled */
+    uint64_t took_ns;       /* to reach the previous goal */
+    uint64_t received;      /* the last entry that it has in memory */
+    uint64_t flight_bytes;  /* what it can store in the time that data may be in flight */
+};
+struct raft__sparing {
+    bool active;
+    uint64_t resumes_at;
+    uint64_t commit, moved_at; /* when the commit index last rose, or had no reason to */
+    uint64_t busy_at;          /* when parts of an uncommitted entry last reached a storage voter */
 };
 
 struct raft_peer {
@@ -76,6 +94,7 @@ struct raft_peer {
     uint64_t snapshot_retry_at;
     bool probe_sent; /* PROBE: wait for the answer or the next heartbeat */
     bool beat;       /* owes it an APPEND in this step */
+    struct raft__thinning thinning;
     struct raft__inflight inflight[RAFT__INFLIGHT_MAX];
     uint32_t inflight_at, ninflight;
     uint64_t inflight_bytes;
@@ -142,6 +161,7 @@ struct raft {
     bool stamped;        /* `round` belongs to this step */
     uint64_t commit_due; /* 0: none; when followers are told the commit index without new entries */
     bool pump_more;
+    struct raft__sparing sparing;
     uint64_t transferee, transfer_at;
     uint64_t stuck_at, stuck_commit; /* since when, and at what, the commit index has stood still */
     uint32_t resigned;               /* how often because of that, since all was well */
@@ -175,7 +195,7 @@ uint64_t raft__quorum(const struct raft *r, uint64_t (*value)(const struct raft 
 /* The same of so many (n - n/2 of n) that every majority has one of them. */
 uint64_t raft__crossing(const struct raft *r, uint64_t (*value)(const struct raft *r, const struct raft_peer *p));
 void raft__progress_reset(struct raft *r, struct raft_peer *p, uint64_t next); /* to PROBE */
-void raft__progress_sent(struct raft_peer *p, uint64_t last, uint64_t bytes);
+void raft__progress_sent(struct raft_peer *p, struct raft__inflight sent);
 bool raft__progress_full(const struct raft *r, const struct raft_peer *p);
 void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raft_msg *m);
 void raft__progress_reject(struct raft *r, struct raft_peer *p, const struct raft_msg *m);
@@ -228,6 +248,17 @@ void raft__pump(struct raft *r);
 uint64_t raft__stamp(struct raft *r);                        /* this step's round */
 void raft__leader_peer(struct raft *r, struct raft_peer *p); /* p->down has changed */
 uint64_t raft__leader_deadline(const struct raft *r);
+
+/* thinning.c */
+void raft__thinning_lead(struct raft *r);
+void raft__thinning_advance(struct raft *r); /* before entries are sent */
+void raft__thinning_busy(struct raft *r, const struct raft_peer *p);
+void raft__thinning_suspend(struct raft *r); /* A membership change needs the witnesses to be filled. */
+void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f);
+bool raft__gets_thin(const struct raft *r, const struct raft_peer *p);
+uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p);  /* the last entry that p gets thin, or 0 */
+bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p);   /* Its large entries are held back. */
+uint64_t raft__window(const struct raft *r, const struct raft_peer *p);      /* the bytes that may be in flight to p */
 
 /* read.c */
 void raft__on_read(struct raft *r, uint64_t id);

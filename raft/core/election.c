@@ -20,10 +20,13 @@
  * back without its disk (should this node not hear of that, no harm is done: standing.c). */
 #include "raft/core/core_priv.h"
 
+/* A witness has no file data and often a slow link, so it lets the storage members campaign first. */
+static uint64_t deference_ns(const struct raft *r) { return r->peers[r->self].thinning.traits.witness ? r->config.election_ns : 0; }
+
 void raft__arm_election(struct raft *r)
 {
     uint64_t at = r->now + r->config.election_ns + prng_below(&r->prng, r->config.election_ns);
-    r->election_at = max_u64(at, r->bound_until);
+    r->election_at = max_u64(at + deference_ns(r), r->bound_until);
 }
 
 /* How long leaders bind this node: the one heard last, and those heard before a restart. */
@@ -283,7 +286,7 @@ void raft__election_peer(struct raft *r, struct raft_peer *p)
     if (p->down) {
         p->pre_granted = p->granted = false;
         uint64_t soon = max_u64(r->now, sticky_until(r)) + prng_below(&r->prng, r->config.election_ns / 16 + 1);
-        if (leads) r->election_at = min_u64(r->election_at, soon);
+        if (leads) r->election_at = min_u64(r->election_at, soon + deference_ns(r) / 2);
     } else {
         if (leads) raft__arm_election(r);
         if (asking(r)) ask(r, p);

@@ -51,7 +51,8 @@ static const char *append_nonsense(const struct raft_msg *m)
     for (uint32_t i = 0; i < m->n; i++) {
         const struct raft_entry_meta *e = &m->entries[i];
         if (e->term < term || e->term == 0 || e->term > m->term) return "terms out of order";
-        if (e->kind < RAFT_NOOP || e->kind > RAFT_CONFIG) return "an entry of unknown kind";
+        if (e->kind < RAFT_NOOP || e->kind > RAFT_THIN) return "an entry of unknown kind";
+        if (e->kind == RAFT_THIN && m->index + 1 + i > m->commit) return "a thin entry that is not committed";
         term = e->term;
     }
     return NULL;
@@ -95,6 +96,7 @@ static void take_entries(struct raft *r, const struct raft_msg *m, uint32_t skip
         raft__members_truncate(r, first);
     }
     for (uint32_t i = skip; i < m->n; i++) raft__terms_append(&r->terms, m->entries[i].term);
+    for (uint32_t i = skip; i < m->n; i++) r->unfilled |= m->entries[i].kind == RAFT_THIN;
     for (uint32_t i = 0; i < m->nmembers; i++)
         if (m->members[i].index >= first && m->members[i].index > r->members.index)
             raft__members_take(r, &m->members[i]);

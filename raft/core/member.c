@@ -308,6 +308,7 @@ void raft__on_members(struct raft *r, const struct raft_event *ev)
         next = *ev->members;
         if (!voters && !join(&r->members, ev->members, &next)) v = RAFT_CHANGE_NONSENSE;
     }
+    if (v == RAFT_CHANGE_UNFILLED) raft__thinning_suspend(r);
     r->up->verdict = v;
     r->up->verdict_id = v == RAFT_CHANGE_TAKEN ? 0 : who;
     if (v == RAFT_CHANGE_TAKEN) append_config(r, &next);

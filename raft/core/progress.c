@@ -50,24 +50,25 @@ void raft__progress_reset(struct raft *r, struct raft_peer *p, uint64_t next)
     clear_inflight(p);
 }
 
-void raft__progress_sent(struct raft_peer *p, uint64_t last, uint64_t bytes)
+void raft__progress_sent(struct raft_peer *p, struct raft__inflight sent)
 {
     uint32_t at = (p->inflight_at + p->ninflight) % RAFT__INFLIGHT_MAX;
-    check(p->ninflight < RAFT__INFLIGHT_MAX && last >= p->next);
-    p->inflight[at] = (struct raft__inflight){last, bytes};
+    check(p->ninflight < RAFT__INFLIGHT_MAX && sent.last >= p->next);
+    sent.queued_bytes = p->inflight_bytes += sent.bytes;
+    p->inflight[at] = sent;
     p->ninflight++;
-    p->inflight_bytes += bytes;
-    p->next = last + 1;
+    p->next = sent.last + 1;
 }
 
 bool raft__progress_full(const struct raft *r, const struct raft_peer *p)
 {
-    return p->ninflight == RAFT__INFLIGHT_MAX || p->inflight_bytes >= r->config.window_bytes;
+    return p->ninflight == RAFT__INFLIGHT_MAX || p->inflight_bytes >= raft__window(r, p);
 }
 
-static void release_inflight(struct raft_peer *p)
+static void release_inflight(const struct raft *r, struct raft_peer *p)
 {
     while (p->ninflight && p->inflight[p->inflight_at].last <= p->match) {
+        raft__thinning_delivered(r, p, &p->inflight[p->inflight_at]);
         p->inflight_bytes -= p->inflight[p->inflight_at].bytes;
         p->inflight_at = (p->inflight_at + 1) % RAFT__INFLIGHT_MAX;
         p->ninflight--;
@@ -82,6 +83,7 @@ void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raf
         return;
     }
     if (m->unfilled || m->index >= p->match) p->unfilled = m->unfilled; /* a late reply may precede a snapshot */
+    if (r->config.thin_bytes) p->thinning.received = m->last;
     if (m->index > p->match) p->match_round = m->round;
     p->match = max_u64(p->match, m->index);
     p->next = max_u64(p->next, p->match + 1);
@@ -90,7 +92,7 @@ void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raf
         raft__progress_reset(r, p, m->last + 1);
         p->state = RAFT__REPLICATE;
         break;
-    case RAFT__REPLICATE: release_inflight(p); break;
+    case RAFT__REPLICATE: release_inflight(r, p); break;
     case RAFT__SNAPSHOT:
         if (p->match < r->terms.base) break;
         raft__progress_reset(r, p, p->match + 1);

@@ -19,6 +19,7 @@
 
 #define STUCK_TIMEOUTS  2
 #define STUCK_DOUBLINGS 6
+#define THIN_DIVISOR    4 /* Only the driver knows the size of a thin entry, so the window counts this part of the full one. */
 
 uint64_t raft__stamp(struct raft *r)
 {
@@ -66,6 +67,7 @@ void raft__lead(struct raft *r)
         raft__progress_reset(r, p, r->terms.last + 1);
         p->beat = true;
     }
+    raft__thinning_lead(r);
     r->term_start = raft__append_noop(r);
     trace_info(r->config.trace, "raft %" PRIu64 ": leader of term %" PRIu64 " from index %" PRIu64, r->config.id,
                r->hard.term, r->term_start);
@@ -193,9 +195,9 @@ void raft__leader_peer(struct raft *r, struct raft_peer *p)
 }
 
 /* As config.span, also over the entries of this step, which the log does not have yet. */
-static uint32_t span(const struct raft *r, uint64_t first, uint64_t last, uint64_t *bytes)
+static uint32_t span(const struct raft *r, uint64_t first, uint64_t last, uint64_t max, uint64_t *bytes)
 {
-    uint64_t max = r->config.append_bytes_max, stored = min_u64(last, r->stored_last);
+    uint64_t stored = min_u64(last, r->stored_last);
     uint32_t n = 0;
     *bytes = 0;
     last = min_u64(last, first + RAFT__ENTRIES_MAX - 1);
@@ -220,6 +222,7 @@ static void send_append(struct raft *r, struct raft_peer *p, uint64_t prev, uint
     m->index = prev;
     m->log_term = raft__term_at(&r->terms, prev);
     m->n = n;
+    m->thin = n && prev + n <= raft__thin_until(r, p);
     m->commit = r->commit;
     m->last = r->terms.last;
     m->lease = r->config.lease_reads;
@@ -231,10 +234,23 @@ static void send_append(struct raft *r, struct raft_peer *p, uint64_t prev, uint
     p->beat = false;
 }
 
+/* Chooses the entries of p's next APPEND. They are all thin or all full, and there may be none. */
+static struct raft__inflight next_entries(const struct raft *r, const struct raft_peer *p)
+{
+    struct raft__inflight f = {.last = p->next - 1, .sent_at = r->now, .thin = p->next <= raft__thin_until(r, p)};
+    if (p->next > r->terms.last) return f;
+    bool only_small = !f.thin && raft__awaits_commit(r, p);
+    uint64_t max = only_small ? r->config.thin_bytes - 1 : r->config.append_bytes_max;
+    uint32_t n = span(r, p->next, f.thin ? raft__thin_until(r, p) : r->terms.last, max, &f.bytes);
+    if (only_small && f.bytes > max) return f;
+    if (f.thin && f.bytes >= (uint64_t)n * r->config.thin_bytes) f.bytes /= THIN_DIVISOR;
+    f.last += n;
+    return f;
+}
+
 /* Sends p its next entries if it may have some now. False: nothing was sent. */
 static bool send_entries(struct raft *r, struct raft_peer *p)
 {
-    uint64_t bytes;
     if (p->down || p->state == RAFT__SNAPSHOT) return false;
     if (p->next <= r->terms.base) {
         raft__snapshot_need(r, p);
@@ -242,12 +258,13 @@ static bool send_entries(struct raft *r, struct raft_peer *p)
     }
     if (p->state == RAFT__PROBE && p->probe_sent) return false;
     if (p->state == RAFT__REPLICATE && (p->next > r->terms.last || raft__progress_full(r, p))) return false;
-    uint32_t n = p->next > r->terms.last ? 0 : span(r, p->next, r->terms.last, &bytes);
-    send_append(r, p, p->next - 1, n);
+    struct raft__inflight entries = next_entries(r, p);
+    if (p->state == RAFT__REPLICATE && entries.last < p->next) return false;
+    send_append(r, p, p->next - 1, (uint32_t)(entries.last + 1 - p->next));
     if (p->state == RAFT__PROBE)
         p->probe_sent = true;
     else
-        raft__progress_sent(p, p->next + n - 1, bytes);
+        raft__progress_sent(p, entries);
     return true;
 }
 
@@ -270,6 +287,7 @@ static bool beat_due(const struct raft *r, const struct raft_peer *p)
 void raft__pump(struct raft *r)
 {
     bool more = true;
+    raft__thinning_advance(r);
     for (uint32_t i = 0; i < r->npeers; i++) {
         struct raft_peer *p = &r->peers[i];
         if (!raft__is_self(r, p) && r->now - p->sent_at >= r->config.heartbeat_ns) p->probe_sent = false;

@@ -58,6 +58,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
             .seat = at < 0 ? RAFT_NO_SEAT : (enum raft_seat)r->members.seat[at],
             .seat_next = at < 0 ? RAFT_NO_SEAT : (enum raft_seat)r->members.next[at],
             .fenced = self ? !raft__may_vote(r) : p->fenced,
+            .thin = leads && raft__gets_thin(r, p),
         };
     }
 }

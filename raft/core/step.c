@@ -187,6 +187,7 @@ static void on_peer(struct raft *r, uint64_t id, bool down)
 static void on_peer_busy(struct raft *r, uint64_t id)
 {
     struct raft_peer *p = raft__peer(r, id);
+    if (p && r->role == RAFT_LEADER) raft__thinning_busy(r, p);
     if (p && r->role == RAFT_LEADER) p->heard_at = r->now;
     else if (r->role == RAFT_FOLLOWER && r->leader == id) raft__heard_part(r);
 }

@@ -39,6 +39,7 @@ void data_free(struct node_data *nd)
     data__payload_free(nd);
     data__postponed_free(nd);
     data__refill_free(nd);
+    data__omitted_free(nd);
     data__holding_free(nd);
     data_state_replaced(nd);
     data__surplus_free(nd);
@@ -67,6 +68,7 @@ void data_update_report(struct node_data *nd, bool lags)
     data__scrub_review(nd);
     data__holding_doubt(nd);
     report->disowns = data__holding_disowns(nd, lags);
+    report->retracts = data__holding_retracts(nd);
     report->complete = has_data && !data_installing(nd) && !lags && !report->disowns && !raft_forsaken(nd->core);
 }
 

@@ -62,6 +62,7 @@ struct repair_queue *data_repairs(struct node_data *nd);
 
 /* Looks for missing data after an installation or a change of disks. `missing` is an estimate. */
 void data_refill(struct node_data *nd, uint64_t missing);
+void data_appended_thin(struct node_data *nd, uint64_t index);
 void data_members_changed(struct node_data *nd); /* A member has connected, joined or left. */
 void data_peer_down(struct node_data *nd, uint64_t id);
 void data_state_replaced(struct node_data *nd); /* The log's reference counts start again from zero. */

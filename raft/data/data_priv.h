@@ -8,6 +8,7 @@
 #include "raft/data/fetch.h"
 #include "raft/data/holding.h"
 #include "raft/data/linger.h"
+#include "raft/data/omitted.h"
 #include "raft/data/payload.h"
 #include "raft/data/postponed.h"
 #include "raft/data/refill.h"
@@ -30,6 +31,7 @@ struct node_data {
     struct payload_reads reads;
     struct postponed postponed;
     struct refill refill;
+    struct omitted omitted;
     struct holding holding;
     struct surplus surplus;
     struct linger linger;

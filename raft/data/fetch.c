@@ -47,6 +47,7 @@ static bool ask(struct fetch *f, uint32_t slot)
     struct slice v = slice_of(payload, f->settled ? sizeof payload : 24);
     if (conn_send(peer.out, RAFT_FRAME_FETCH, &v, 1)) return false;
     f->at_peer = peer.id;
+    f->received = peer.out->moved;
     f->deadline = clock_now(nd->clock) + TIMEOUT_NS + asked_of(nd, peer.id) * NS_PER_BYTE;
     expire_at(nd, f->deadline);
     return true;
@@ -201,6 +202,15 @@ void data_peer_down(struct node_data *nd, uint64_t id)
     }
 }
 
+/* Repeating a request to the last source would only add to the queue of a slow link. */
+static void extend_while_receiving(struct fetch *f)
+{
+    const struct conn *c = data__peer(f->data, f->at_peer).out;
+    if (!c || c->moved == f->received || best_slot(f) < DATA_PEERS) return;
+    f->received = c->moved;
+    f->deadline = clock_now(f->data->clock) + TIMEOUT_NS;
+}
+
 static void expire(struct timer *timer)
 {
     struct node_data *nd = timer->arg;
@@ -209,6 +219,7 @@ static void expire(struct timer *timer)
     list_for_each_safe(l, next, &nd->fetcher.fetches)
     {
         struct fetch *f = container_of(l, struct fetch, link);
+        if (f->deadline <= clock_now(nd->clock)) extend_while_receiving(f);
         if (f->deadline > clock_now(nd->clock)) {
             expire_at(nd, f->deadline);
             continue;

@@ -22,7 +22,8 @@ struct fetch {
     struct node_data *data;
     struct repair_fetch *repair;
     uint64_t id, at_peer, deadline;
-    uint32_t tried; /* one bit for each slot of a peer */
+    uint64_t received; /* conn.moved when the deadline was set */
+    uint32_t tried;    /* one bit for each slot of a peer */
     uint64_t denied[DATA_PEERS];
     uint32_t ndenied;
     uint64_t members[RAFT_PEERS_MAX]; /* according to repair_request.leader */

@@ -366,6 +366,15 @@ bool data__holding_disowns(struct node_data *nd, bool lags)
     return (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
 }
 
+bool data__holding_retracts(const struct node_data *nd)
+{
+    list_for_each(l, &nd->holding.claims)
+    {
+        if (finding_of(container_of(l, struct duty, claim_link)) == BAND_LACKING) return true;
+    }
+    return nd->holding.losses_pending;
+}
+
 void data_claims_void(struct node_data *nd, uint64_t member)
 {
     struct buf claims = {0};

@@ -91,6 +91,8 @@ void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, 
 void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial, enum pass_result result);
 void data__send_claims(struct node_data *nd, struct slice claims); /* to the leader */
 bool data__holding_disowns(struct node_data *nd, bool lags);
+/* Returns whether the node has lost data whose retraction is not committed yet. */
+bool data__holding_retracts(const struct node_data *nd);
 /* A leader that started without a store cannot check its bands until it commits, so it does not count its copies. */
 void data__holding_doubt(struct node_data *nd);
 

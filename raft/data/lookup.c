@@ -41,7 +41,10 @@ static bool has_role(const struct node_data *nd, uint64_t index, uint64_t *until
 
 bool data__owes(const struct node_data *nd, uint64_t index, uint64_t *until)
 {
-    return has_role(nd, index, until, band_owed_by);
+    const struct omitted *o = &nd->omitted;
+    bool owes = has_role(nd, index, until, band_owed_by);
+    if (o->last && index <= o->last) *until = min_u64(*until, index < o->first ? o->first - 1 : o->last);
+    return owes && !data__omits(nd, index);
 }
 
 bool data__keeps(const struct node_data *nd, uint64_t index, uint64_t *until)

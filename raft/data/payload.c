@@ -71,6 +71,7 @@ static void on_result(void *arg, const struct repair_result *result)
 static bool is_kept_here(const struct node_data *nd, uint64_t index, bool corrupt)
 {
     struct band b;
+    if (!corrupt && data__omits(nd, index)) return false;
     return !data__band_at(nd, index, &b) || (corrupt && band_involves(&b, nd->cfg->id)) ||
            band_owed_by(&b, nd->cfg->id);
 }

@@ -27,7 +27,7 @@ static void step_at(struct node_data *nd, uint64_t at) { clock_arm(nd->clock, &n
 static void set_filled(struct node_data *nd, bool filled)
 {
     nd->refill.filled = filled;
-    nd->host.set_filled(nd->host.arg, filled);
+    nd->host.set_filled(nd->host.arg, filled && !nd->omitted.last);
 }
 
 static void set_missing(struct node_data *nd, uint64_t bytes)
@@ -86,7 +86,8 @@ static void enter(struct node_data *nd, enum refill_phase phase)
     struct refill *r = &nd->refill;
     r->phase = phase;
     r->phase_at = now(nd);
-    r->cursor = r->counted = r->band.last = 0;
+    r->cursor = r->from;
+    r->counted = r->band.last = 0;
     r->queue.n = r->queue_at = r->lost.n = 0;
     repair_cancel(nd->queue, REPAIR_REFILL);
 }
@@ -459,6 +460,7 @@ void data__refill_init(struct node_data *nd)
 void data_refill(struct node_data *nd, uint64_t missing)
 {
     struct refill *r = &nd->refill;
+    r->from = 0;
     enter(nd, REFILL_PAUSE);
     r->goal = max_u64(log_last(nd->log), raft_known_commit(nd->core));
     r->count_at = r->fetch_at = r->backoff_ns = r->waiting_since = 0;
@@ -473,8 +475,24 @@ void data_refill(struct node_data *nd, uint64_t missing)
     set_filled(nd, false);
 }
 
+bool data__refill_resume(struct node_data *nd, uint64_t first)
+{
+    struct refill *r = &nd->refill;
+    enum refill_phase *phase = r->band.last ? &r->band.resumes : &r->phase;
+    if (*phase == REFILL_COUNT || *phase == REFILL_FETCH) return false;
+    if (*phase == REFILL_DONE) r->begun_at = now(nd);
+    r->from = *phase == REFILL_DONE ? first : min_u64(r->from, first);
+    *phase = REFILL_PAUSE;
+    r->count_at = r->fetch_at = r->backoff_ns = 0;
+    r->filled = false;
+    nd->report->complete = 0;
+    step_at(nd, 0);
+    return true;
+}
+
 void data_start(struct node_data *nd)
 {
+    data__omitted_start(nd);
     nd->refill.replaying = true;
     data_refill(nd, 0);
 }
@@ -538,7 +556,7 @@ void data__refill_status(const struct node_data *nd, struct node_status *out)
 {
     const struct refill *r = &nd->refill;
     uint64_t elapsed_ms = (now(nd) - r->phase_at) / NS_PER_MS;
-    out->filled = r->filled;
+    out->filled = r->filled && (nd->cfg->witness || !nd->omitted.last);
     out->missing_bytes = r->missing;
     out->incoming_bytes = data__holding_incoming(nd);
     if (r->phase == REFILL_FETCH && r->pass_bytes && elapsed_ms)

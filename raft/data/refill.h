@@ -9,8 +9,8 @@
  *                         |   +--> FETCH --> PAUSE
  *                         +--------------------+
  *
- * Later entries carry their own data and never revive a dead range, so the set of missing bytes only shrinks between
- * two snapshots, and one walk is enough to prove it empty.
+ * Later entries never revive a dead range, so one walk is enough to prove that nothing is missing. Only thin entries
+ * add missing data, and omitted.h starts another walk for them.
  *
  * The node is *filled* once nothing is missing, or once a whole FETCH pass has left only ranges that are deleted or
  * that every member has denied. The core knows this flag (RAFT_EV_FILLED): until it is set, a fenced node stays fenced
@@ -42,6 +42,7 @@ struct refill {
     uint64_t missing; /* bytes, as last counted, less those stored since */
     uint64_t goal;    /* until this entry is applied, deleted data may look live */
     bool replaying;   /* That is so because the node has just started, and it fetches nothing yet. */
+    uint64_t from;    /* Earlier entries are known to lack nothing. */
     uint64_t cursor;  /* the next entry of the walk; UINT64_MAX after the last */
     uint64_t counted;
     uint64_t phase_at, count_at, fetch_at, backoff_ns;
@@ -73,6 +74,8 @@ struct node_data;
 
 void data__refill_init(struct node_data *nd);
 void data__refill_free(struct node_data *nd);
+/* Looks for missing data again, from this entry on. Returns false, and does nothing, while a walk is in progress. */
+bool data__refill_resume(struct node_data *nd, uint64_t first);
 void data__refill_poll(struct node_data *nd); /* A band may have become due. */
 void data__refill_note_band_entry(struct node_data *nd);
 bool data__refill_reached_goal(const struct node_data *nd);

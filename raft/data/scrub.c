@@ -196,15 +196,15 @@ static void record_progress(struct node_data *nd)
     warn_if_too_slow(nd);
 }
 
-/* Data that has yet to arrive in a move is no damage. */
+/* Data that has yet to arrive in a move, or that a thin entry has left out, is no damage. */
 static void omit_unfetched(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
     uint64_t until;
     uint32_t kept = 0;
-    if (!s->nbatch || data__owes(nd, s->batch[0].index, &until)) return;
+    if (!s->nbatch || (data__owes(nd, s->batch[0].index, &until) && until >= s->batch[s->nbatch - 1].index)) return;
     for (const struct log_range *r = s->batch; r < s->batch + s->nbatch; r++)
-        if (r->index > data__view(nd).checkpoint || log_has(nd->log, r->index, r->off, r->n)) s->batch[kept++] = *r;
+        if (log_has(nd->log, r->index, r->off, r->n) || data__owes(nd, r->index, &until)) s->batch[kept++] = *r;
     s->nbatch = kept;
 }
 

@@ -34,7 +34,7 @@ bool data_can_spare(struct node_data *nd, const struct band *b, bool short_of_sp
     for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
         const struct node_report *report = nd->host.report(nd->host.arg, *id);
         if (report && data__peer(nd, *id).is_member)
-            copies += short_of_space ? !report->disowns : report->complete != 0;
+            copies += short_of_space ? !report->disowns && !report->retracts : report->complete != 0;
     }
     return copies >= needed;
 }

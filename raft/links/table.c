@@ -283,9 +283,14 @@ static bool receives_badly(const struct links *t, uint64_t id)
     return any && links_is_impaired(t, id);
 }
 
+bool links_relay_paused(const struct links *t, uint64_t member, uint64_t now)
+{
+    return is_penalized(t, member, LINKS_RELAY, now);
+}
+
 bool links_may_relay(const struct links *t, uint64_t from, uint64_t to, uint64_t now)
 {
-    if (is_penalized(t, to, LINKS_RELAY, now)) return false;
+    if (links_relay_paused(t, to, now)) return false;
     if (links_is_impaired(t, from)) return links_state(t, from, to) != LINK_DOWN; /* It has no better route. */
     return !link_is_bad(links_state(t, from, to)) && !receives_badly(t, to);
 }

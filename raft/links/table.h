@@ -67,6 +67,7 @@ bool links_disk_stays_slow(const struct links *t, uint64_t now);
 
 /* Whether a relay route may go from one member to another. */
 bool links_may_relay(const struct links *t, uint64_t from, uint64_t to, uint64_t now);
+bool links_relay_paused(const struct links *t, uint64_t member, uint64_t now); /* It has just stalled a route. */
 /* Whether this node should fetch from the member only what no other one has. */
 bool links_avoids_source(const struct links *t, uint64_t member, uint64_t now);
 

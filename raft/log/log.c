@@ -183,6 +183,12 @@ uint64_t log_first(const struct log *log) { return log->first; }
 uint64_t log_last(const struct log *log) { return log->last; }
 uint64_t log_durable(const struct log *log) { return log->w.durable; }
 
+uint64_t log_term_of(const struct log *log, uint64_t index)
+{
+    uint64_t term;
+    return raft__log_term_at(log, index, &term) ? term : 0;
+}
+
 uint32_t log_span(void *arg, uint64_t first, uint64_t last, uint64_t bytes_max, uint64_t *bytes)
 {
     const struct log *log = arg;

@@ -99,6 +99,7 @@ void log_raise_level(struct log *log, enum format_level level);
 enum format_level log_level(const struct log *log);
 uint64_t log_first(const struct log *log);                      /* first entry still whole */
 uint64_t log_last(const struct log *log);
+uint64_t log_term_of(const struct log *log, uint64_t index);    /* 0 if the log does not have the entry */
 uint64_t log_durable(const struct log *log);                    /* entries up to it are on disk */
 uint32_t log_span(void *log, uint64_t first, uint64_t last, uint64_t bytes_max, uint64_t *bytes);
 /* The entry if it is in memory; e->data is borrowed until the loop's next turn (take a reference to keep it). */

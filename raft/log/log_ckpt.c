@@ -308,7 +308,8 @@ static bool covered_step(struct log_ckpt *ck)
     return ck->rows == 0;
 }
 
-/* Writes some pieces of entries up to `last`; true: that was all. An install keeps all, its references are yet to come. */
+/* Writes some pieces of entries up to `last`; true: that was all. An install keeps all, its references are yet to come.
+ * The data that was fetched for later thin entries is listed too, because recovery does not scan its segments again. */
 static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t last)
 {
     struct log *log = ck->log;
@@ -318,13 +319,14 @@ static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t las
     for (uint32_t n = 0; n < STEP_ITEMS && more; n++, more = raft__place_next(m, &it)) {
         const struct piece *p = raft__place_get(m, &it);
         uint8_t row[PIECE_BYTES];
-        if (p->index > last) return true;
+        if (p->index > last && (ck->reset || p->index > raft__trusted(log))) return true;
         ck->at_index = p->index;
         ck->at_off = p->off + 1;
         if (p->seg == SEG_NONE || raft__seg_at(log, p->seg)->lost) continue;
+        if (p->off >= THIN_OFFSET || (p->index > last && !log_is_thin(log, p->index))) continue;
         if (asked != p->index) live = raft__place_live_of(m, p->index);
         asked = p->index;
-        if (live == 0 && !ck->install && log->gc.ready && !log->gc.sweeping) continue;
+        if (live == 0 && p->index <= last && !ck->install && log->gc.ready && !log->gc.sweeping) continue;
         raft__image_piece_put(row, p, raft__seg_at(log, p->seg)->no);
         put(ck, row, sizeof row);
     }

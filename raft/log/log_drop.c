@@ -31,7 +31,7 @@ bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
     for (unsigned i = 0; i < ENTRIES_MAX && raft__place_seek(&log->places, first, 0, &it); i++) {
         const struct piece *p = raft__place_get(&log->places, &it);
         if (!p || p->index > last) break;
-        if (p->seg != SEG_NONE && raft__place_live_of(&log->places, p->index)) return true;
+        if (p->seg != SEG_NONE && p->off < THIN_OFFSET && raft__place_live_of(&log->places, p->index)) return true;
         first = p->index + 1;
     }
     return false;

@@ -32,6 +32,8 @@ static bool trim_step(struct log *log)
     uint64_t to = min_u64(g->trim_to, log->first + STEP_ITEMS);
     for (uint64_t i = log->first; i < to; i++)
         if (raft__ent(log, i)->len && raft__place_live_of(&log->places, i) == 0) raft__place_drop(log, &log->places, i);
+    for (uint64_t i = log->first; i < to; i++)
+        if (log_is_thin(log, i)) raft__thin_drop_body(log, i);
     raft__log_trim(log, to);
     log->cfg.cb.trimmed(log->cfg.cb.arg, to);
     return log->first < g->trim_to;

@@ -15,7 +15,7 @@ struct located {
 static bool locate(const struct log *log, struct log_read *read, struct located *out)
 {
     if (read->n == 0 || read->n > GROUP_PAGES_MAX / 2 * PAGE_DATA) return false;
-    if (read->index >= log->first && read->index <= log->last && raft__ent(log, read->index)->data) return false;
+    if (raft__is_full(log, read->index) && raft__ent(log, read->index)->data) return false;
     const struct piece *piece = raft__place_find(&log->places, read->index, read->off);
     if (!piece || (uint64_t)read->off + read->n > (uint64_t)piece->off + piece->len) return false;
     uint32_t pos = piece->pos + (read->off - piece->off);

@@ -15,6 +15,7 @@
 #include "raft/log/damage.h"
 #include "raft/log/log.h"
 #include "raft/log/store_priv.h"
+#include "raft/log/thin.h"
 #include "raft/log/verify.h"
 
 #define LOG_FORMAT 1u
@@ -626,6 +627,14 @@ static inline uint64_t raft__trusted(const struct log *log)
 {
     return max_u64(max_u64(log->applied, log->committed), raft__ckpt_index(log));
 }
+/* Whether the log has the entry as it was proposed, so that its bytes are those of its addresses. */
+static inline bool raft__is_full(const struct log *log, uint64_t index)
+{
+    return index >= log->first && index <= log->last && raft__ent(log, index)->kind != RAFT_THIN;
+}
+/* Returns the address of the first byte of an entry's body. */
+static inline uint32_t raft__body_offset(uint8_t kind) { return kind == RAFT_THIN ? THIN_OFFSET : 0; }
+void raft__thin_drop_body(struct log *log, uint64_t index);
 uint64_t raft__sure_on_disk(const struct log *log);
 
 void raft__log_fail(struct log *log, int err, const char *what);

@@ -182,7 +182,7 @@ static bool in_window(const struct log *log, uint64_t index) { return index >= l
 /* From memory: 1 copied, 0 not in memory, QE_GONE. */
 static int from_memory(const struct log *log, uint64_t index, uint32_t off, uint32_t n, uint8_t *p)
 {
-    if (!in_window(log, index)) return 0;
+    if (!raft__is_full(log, index)) return 0;
     const struct ent *e = raft__ent(log, index);
     if ((uint64_t)off + n > e->len) return QE_GONE;
     if (!e->data) return 0;
@@ -195,7 +195,7 @@ bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n)
     if (n == 0) return true;
     if (raft__installing(log))          /* what the switch would keep: durable, and the cluster's */
         return raft__place_present_in(log, index > raft__trusted(log) ? &log->staged : &log->places, index, off, n);
-    if (in_window(log, index) && raft__ent(log, index)->data) return (uint64_t)off + n <= raft__ent(log, index)->len;
+    if (raft__is_full(log, index) && raft__ent(log, index)->data) return (uint64_t)off + n <= raft__ent(log, index)->len;
     return raft__place_present(log, index, off, n);
 }
 
@@ -214,7 +214,7 @@ uint32_t log_run(const struct log *log, const struct log_read *r, uint32_t off, 
 {
     const struct places *m = places_of(log, r);
     uint64_t index = r->index;
-    const struct ent *e = in_window(log, index) && !r->staged ? raft__ent(log, index) : NULL;
+    const struct ent *e = raft__is_full(log, index) && !r->staged ? raft__ent(log, index) : NULL;
     const struct piece *p = raft__place_find(m, index, off);
     *here = e && e->data ? off < e->len : p && raft__seg_present(raft__seg_at(log, p->seg));
     if (*here) return (uint32_t)min_u64(n, (e && e->data ? e->len : p->off + p->len) - off);
@@ -371,7 +371,8 @@ void log_fetch(struct log *log, struct log_fetch *f)
         x->index = i;
         check(raft__log_term_at(log, i, &x->term));
         x->data = e->data ? blob_ref(e->data) : blob_new(e->len);
-        if (!e->data && !raft__job_range(j, &log->places, i, 0, e->len, x->data->p)) j->err = QE_CORRUPT;
+        if (!e->data && !raft__job_range(j, &log->places, i, raft__body_offset(e->kind), e->len, x->data->p))
+            j->err = QE_CORRUPT;
     }
     raft__job_start(j);
 }

@@ -136,7 +136,7 @@ static int report(struct salvage *s, struct batch_walk *walk)
     int err = 0;
     while (!err && raft__walk_next(walk, &r, &at)) {
         bool committed = walk->kind == PAGE_LOG ? r.index <= proven_upto(s, r.term) : r.kind == KIND_PIECE;
-        if (!committed || r.len == 0) continue;
+        if (!committed || r.kind == RAFT_THIN || r.len == 0) continue;
         buf_reserve(&s->bytes, r.len);
         raft__stream_get(walk->batch, at, s->bytes.p, r.len);
         err = s->emit(s->ctx, r.index, r.off, slice_of(s->bytes.p, r.len));

@@ -175,7 +175,8 @@ static void rec_push(struct scan *sc, const struct record *r, uint32_t seg, uint
         sc->rec_cap = sc->rec_cap ? sc->rec_cap * 2 : 1024;
         sc->rec = xrealloc(sc->rec, sc->rec_cap * sizeof *sc->rec);
     }
-    sc->rec[sc->nrec++] = (struct piece){.index = r->index, .off = r->off, .len = r->len, .seg = seg, .pos = pos};
+    sc->rec[sc->nrec++] = (struct piece){.index = r->index, .off = raft__body_offset(r->kind) + r->off, .len = r->len,
+                                         .seg = seg, .pos = pos};
 }
 
 /* May the log go on with this record though batches before it are missing? */
@@ -197,7 +198,7 @@ static bool begin_entry(struct scan *sc, const struct record *r)
     struct log *log = sc->log;
     uint64_t term;
     part_drop(sc);
-    if (r->index == 0 || r->kind < RAFT_NOOP || r->kind > RAFT_CONFIG || r->index > log->last + 1) return false;
+    if (r->index == 0 || r->kind < RAFT_NOOP || r->kind > RAFT_THIN || r->index > log->last + 1) return false;
     if (r->index <= log->last) cut(sc, r->index);
     if (log->first <= log->last && (!raft__log_term_at(log, log->last, &term) || r->term < term)) return false;
     sc->part = *r;
@@ -212,6 +213,7 @@ static void end_entry(struct scan *sc)
 {
     struct log_entry e = {.index = sc->part.index, .term = sc->part.term, .kind = sc->part.kind, .data = sc->part_data};
     raft__log_put(sc->log, &e, sc->part.total);
+    if (e.kind == RAFT_THIN) sc->committed = max_u64(sc->committed, e.index);
     sc->part_data = NULL;       /* the log has it now */
     part_drop(sc);
 }
@@ -391,7 +393,8 @@ static void table_piece(void *arg, uint64_t seg, const struct piece *p)
     struct table *t = arg;
     table_sort(t);
     struct seg *s = find_or_expect(t, seg);
-    if (!s || p->len == 0 || p->index > t->sc->base) return;        /* freed since */
+    if (!s || p->len == 0) return;        /* freed since */
+    if (p->index > t->sc->base && !log_is_thin(t->sc->log, p->index)) return;
     if ((uint64_t)p->pos + p->len > (uint64_t)s->pages * PAGE_DATA || p->pos < PAGE_DATA) return;
     struct piece x = *p;
     x.seg = s->slot;
@@ -429,8 +432,8 @@ static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, struct 
     uint32_t at;
     struct record r;
     while (raft__walk_next(walk, &r, &at)) {
-        if (r.kind != KIND_PIECE || r.len == 0 || r.index > sc->base) continue;
-        if (r.index >= log->first && r.index <= log->last) continue;     /* the log has it, checked */
+        if (r.kind != KIND_PIECE || r.len == 0 || (r.index > sc->base && !log_is_thin(log, r.index))) continue;
+        if (raft__is_full(log, r.index)) continue;     /* the log has it, checked */
         struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
         raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
         raft__seg_note(s, r.index);

@@ -38,10 +38,10 @@ uint32_t log_list_used(struct log *log, struct log_position *at, uint64_t last, 
 {
     struct listing l = {.at = at, .out = out};
     for (uint32_t entries = 0; entries < STEP_ITEMS && seek_entry(log, at, last); entries++) {
-        if (at->index > raft__ckpt_index(log))
-            list_range(&l, 0, raft__ent(log, at->index)->len);
-        else
+        const struct ent *replayed = at->index > raft__ckpt_index(log) ? raft__ent(log, at->index) : NULL;
+        if (!replayed || replayed->kind == RAFT_THIN)
             log->cfg.cb.live_ranges(log->cfg.cb.arg, at->index, list_range, &l);
+        if (replayed) list_range(&l, raft__body_offset(replayed->kind), replayed->len);
         if (is_full(&l)) break;
         *at = (struct log_position){.index = at->index + 1};
     }

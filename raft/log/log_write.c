@@ -84,6 +84,7 @@ static void place_batch(struct log *log)
         const struct flight *f = &w->v[i];
         if (f->index == 0) continue;
         struct piece p = {.off = f->off, .len = f->len, .seg = w->seg, .pos = f->pos};
+        p.off += raft__body_offset(raft__ent(log, f->index)->kind);
         if (f->len) raft__place_put(log, &log->places, f->index, &p, 1, SEG_NONE);
         raft__seg_note(s, f->index);
         if (f->off + f->len < raft__ent(log, f->index)->len) continue;

@@ -171,9 +171,10 @@ struct seg *raft__store_scanning(const struct store_dir *d) { return raft__seg_a
 static bool is_wanted(const struct store_dir *d, const struct record *r)
 {
     const struct log *log = d->log;
-    if (r->kind != KIND_PIECE || r->len == 0 || r->index >= log->first) return false;
+    bool thin = log_is_thin(log, r->index); /* It may not have been applied yet. */
+    if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !thin)) return false;
     if (d->store->horizon && r->index >= d->store->horizon) return false;
-    if (log->gc.ready && raft__place_live_of(&log->places, r->index) == 0) return false;
+    if (log->gc.ready && !thin && raft__place_live_of(&log->places, r->index) == 0) return false;
     return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);
 }
 

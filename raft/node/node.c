@@ -50,6 +50,8 @@ static void note_name(struct node *n, const struct log_entry *e)
 void node__append(struct node *n, const struct log_entry *e)
 {
     log_append(n->log, e);
+    if (e->kind == RAFT_THIN && log_level(n->log) < LEVEL_0_5) log_raise_level(n->log, LEVEL_0_5);
+    if (e->kind == RAFT_THIN) data_appended_thin(n->data, e->index);
     note_name(n, e);
     if (n->cfg.watch) n->cfg.watch->appended(n->cfg.watch->arg, e);
 }
@@ -211,8 +213,9 @@ static int parse_entries(struct node *n, struct raft_msg *m, struct slice rest)
             n->metas[i].kind = RAFT_COMMAND;
             n->metas[i].len = (uint32_t)n->bodies[i].n;
         }
-        if (r.bad || n->metas[i].len > LOG_ENTRY_MAX || n->metas[i].kind < RAFT_NOOP || n->metas[i].kind > RAFT_CONFIG)
+        if (r.bad || n->metas[i].len > LOG_ENTRY_MAX || n->metas[i].kind < RAFT_NOOP || n->metas[i].kind > RAFT_THIN)
             return QE_FRAME;
+        if (n->metas[i].kind == RAFT_THIN && !thin_is_valid(n->bodies[i])) return QE_FRAME;
         if (n->metas[i].kind == RAFT_CONFIG && parse_config(n, m, i)) return QE_FRAME;
     }
     m->entries = n->metas;
@@ -253,12 +256,32 @@ static void apply_fetched(struct log_fetch *f, int err)
     node__wake(n);
 }
 
+static void apply_command(struct node *n, const struct log_entry *e, struct slice command)
+{
+    if (n->cfg.watch) n->cfg.watch->applying(n->cfg.watch->arg, e->index, e->term, command);
+    n->sm.apply(n->sm.arg, e->index, e->term, command);
+}
+
+static void apply_thin(struct node *n, const struct log_entry *e, struct slice body)
+{
+    enum { REPLAY_DIVISOR = 16 }; /* A restart only clears the omitted bytes, instead of reading them. */
+    struct blob *command = thin_expand(body);
+    if (!command) {
+        node__fatal(n, QE_CORRUPT, "a thin entry of the log is invalid; " LOG_EMPTY_IT);
+        return;
+    }
+    apply_command(n, e, blob_slice(command));
+    n->since_ckpt += command->n / REPLAY_DIVISOR;
+    blob_unref(command);
+}
+
 static void apply_one(struct node *n, const struct log_entry *e)
 {
     struct slice data = e->data ? blob_slice(e->data) : (struct slice){NULL, 0};
     if (e->kind == RAFT_COMMAND) {
-        if (n->cfg.watch) n->cfg.watch->applying(n->cfg.watch->arg, e->index, e->term, data);
-        n->sm.apply(n->sm.arg, e->index, e->term, data);
+        apply_command(n, e, data);
+    } else if (e->kind == RAFT_THIN) {
+        apply_thin(n, e, data);
     } else if (e->kind == RAFT_CONFIG) {
         node__members_applied(n, e->index, data);
     }
@@ -273,10 +296,15 @@ static void apply_one(struct node *n, const struct log_entry *e)
 
 /* What the others have committed may be on their disks only. A checkpoint of it waits for the log here, and the log on a tight
  * disk for that checkpoint: there nothing is applied before it is durable. If a witness's log stays blocked although a checkpoint covers
- * all of it, only the waiting entries can free space, by settling bands. */
+ * all of it, only the waiting entries can free space, by settling bands. A member that has lost a store applies only a few of
+ * them, because it can write no checkpoint until it has stored them all. */
 static uint64_t may_apply(const struct node *n)
 {
-    if (n->health.blocked_checks && n->ckpt_index >= log_durable(n->log) && n->cfg.witness) return n->commit;
+    enum { AHEAD_SEGMENTS = 4 };
+    uint64_t durable = log_durable(n->log), bytes;
+    uint64_t ahead = n->cfg.witness ? UINT64_MAX : AHEAD_SEGMENTS * (uint64_t)n->cfg.log.segment_bytes;
+    if (n->health.blocked_checks && n->ckpt_index >= durable && node__acts_as_witness(n) && durable < n->commit)
+        return durable + log_span(n->log, durable + 1, n->commit, ahead, &bytes);
     return log_tight(n->log) ? min_u64(n->commit, log_durable(n->log)) : n->commit;
 }
 
@@ -540,6 +568,8 @@ static struct raft *make_core(struct node *n, struct raft_recovered *from)
         .lease_reads = n->cfg.lease_reads,
         .append_bytes_max = 1 * MIB,
         .window_bytes = 8 * MIB,
+        .thin_bytes = node__thin_bytes(n),
+        .backlog_bytes = n->cfg.inflight_bytes / 16,
         .seed = prng_u64(&n->rng),
         .span = log_span,
         .span_arg = n->log,

@@ -95,7 +95,17 @@ static void report(struct peer *p)
 {
     if (!p->up || !has_table(p)) return;
     if (link_channel_remote(p->link.channel)) link_send_full_packet(p->out);
+    if (link_channel_remote(p->link.channel) && node__may_spare(p)) relay__dial(p); /* for when it has to stand in */
     link_channel_report(p->link.channel, p->member.addr);
+}
+
+void node__link_traits(struct peer *p)
+{
+    struct node *n = p->node;
+    raft_set_traits(n->core, p->member.id,
+                    (struct raft_traits){.takes_thin = n->sm.file_data && log_level(n->log) >= LEVEL_0_5,
+                                         .witness = p->report.witness,
+                                         .impaired = links_is_impaired(n->links, p->member.id)});
 }
 
 void node__links_tick(struct node *n)
@@ -112,6 +122,8 @@ void node__links_tick(struct node *n)
     }
     links_tick(n->links, &in);
     each_member(p, n) log_change(p);
+    each_member(p, n) node__link_traits(p);
+    raft_set_traits(n->core, n->cfg.id, (struct raft_traits){.witness = n->cfg.witness});
     for (struct peer *p = n->peers; p < n->peers + n->npeers; p++) report(p);
     on_timer(&n->links_timer);
 }

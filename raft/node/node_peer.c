@@ -494,9 +494,20 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
 
 /* ---- sending ---- */
 
+/* Replaces a large command by its thin form, whose blob is added to `bodies`. */
+static void make_thin(const struct node *n, struct log_entry *e, struct buf *bodies)
+{
+    bool large = e->kind == RAFT_COMMAND && e->data && e->data->n >= node__thin_bytes(n);
+    struct blob *body = large ? thin_encode(blob_slice(e->data), n->sm.file_data) : NULL;
+    if (!body) return;
+    e->kind = RAFT_THIN;
+    e->data = body;
+    buf_append(bodies, &body, sizeof body);
+}
+
 /* The message's header into n->out, its entries as slices behind it. Returns the number of slices, 0 if an entry is not
  * in memory. The metas live in n->out, too, so its space is reserved first. */
-static uint32_t gather(struct peer *p, const struct raft_msg *m)
+static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bodies)
 {
     struct node *n = p->node;
     buf_clear(&n->out);
@@ -517,7 +528,8 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m)
         uint32_t len = e.data ? e.data->n : 0;
         const struct relay_reference *held = len >= n->cfg.relay_bytes ? node__relay_reference(p, e.index) : NULL;
         size_t at = n->out.n;
-        if (held) len = held->head;
+        if (m->thin && !held) make_thin(n, &e, bodies);
+        if (len) len = held ? held->head : e.data->n;
         put_u64(&n->out, e.term);
         put_u8(&n->out, (uint8_t)(held ? e.kind | RELAY_REFERENCE : e.kind));
         put_u32(&n->out, held ? len + (uint32_t)sizeof held->id : len);
@@ -530,12 +542,14 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m)
 
 static bool transmit(struct peer *p, const struct raft_msg *m)
 {
-    uint32_t nv = gather(p, m);
-    if (!nv) return false;
-    if (conn_send(p->out, RAFT_FRAME_MSG, p->node->iov, nv))
+    struct buf bodies = {0};
+    uint32_t nv = gather(p, m, &bodies);
+    if (nv && conn_send(p->out, RAFT_FRAME_MSG, p->node->iov, nv))
         trace_debug(p->node->trace, "node %llu: message to %llu dropped, %zu bytes are queued",
                     (unsigned long long)p->node->cfg.id, (unsigned long long)p->member.id, conn_queued(p->out));
-    return true;
+    for (size_t i = 0; i < bodies.n / sizeof(struct blob *); i++) blob_unref(((struct blob **)bodies.p)[i]);
+    buf_free(&bodies);
+    return nv > 0;
 }
 
 static void pump_deferred(struct peer *p);

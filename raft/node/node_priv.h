@@ -199,6 +199,14 @@ struct node {
     bool damaged;
 };
 
+/* The smallest entry that travels thin: 32 KiB by default. */
+static inline uint32_t node__thin_bytes(const struct node *n) { return (uint32_t)max_u64(n->cfg.inflight_bytes / KIB, KIB); }
+/* Whether the peer is a witness in a cluster that uses thin entries. */
+static inline bool node__may_spare(const struct peer *p) { return p->report.witness && log_level(p->node->log) >= LEVEL_0_5; }
+
+/* Whether settling bands frees space in this node's log, because it holds none or has lost a store. */
+static inline bool node__acts_as_witness(const struct node *n) { return n->cfg.witness || n->report.degraded; }
+
 /* node.c */
 void node__core(struct node *n, const struct raft_event *ev, struct raft_update *up);  /* a step, not carried out */
 void node__restored(struct node *n, uint64_t index);

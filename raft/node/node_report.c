@@ -15,6 +15,7 @@ static const size_t fields[] = {
     offsetof(struct node_report, capacity),      offsetof(struct node_report, complete),
     offsetof(struct node_report, lost_bytes),    offsetof(struct node_report, degraded),
     offsetof(struct node_report, fetched_bytes), offsetof(struct node_report, disowns),
+    offsetof(struct node_report, omitted_index), offsetof(struct node_report, retracts),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 
@@ -42,6 +43,7 @@ void node__report_received(struct peer *p, struct slice payload)
         memcpy((uint8_t *)&p->report + fields[i], &value, sizeof value);
     }
     p->report_until = clock_now(p->node->clock) + REPORT_VALID_NS;
+    node__link_traits(p);
     if (p->report.disowns) data_claims_void(p->node->data, p->member.id);
 }
 

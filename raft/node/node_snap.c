@@ -201,6 +201,18 @@ static uint64_t bytes_before_newest(struct node *n)
     return total - min_u64(total, unconfirmed);
 }
 
+/* An entry with the term that the checkpoint's history gives for its index is committed. The node keeps the data of
+ * such entries, because the members that have continued without it may have them only thin. */
+static void recognize_committed(struct node *n)
+{
+    uint64_t last = min_u64(log_durable(n->log), n->in.index);
+    for (uint64_t index = log_sure(n->log) + 1; index <= last; index++) {
+        uint64_t term = history_term_at(&n->in.history, index);
+        if (!term || term != log_term_of(n->log, index)) return;
+        log_committed(n->log, index);
+    }
+}
+
 /* The switch discards the entries that are not known here to be committed. This node may have been one of the majority that
  * committed them, so their data is pulled first. A band that has settled no longer depends on that majority. */
 static void plan_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
@@ -351,6 +363,7 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
         in_failed(n);
         return;
     }
+    recognize_committed(n);
     in->defers = may_defer(n);
     in->older_bytes = bytes_before_newest(n);
     n->sm.restore_ranges(n->sm.arg, plan_range, n);

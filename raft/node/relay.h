@@ -54,6 +54,7 @@ struct relay_transfer {
     struct slice data; /* borrowed; the bytes are valid while a hop is pending */
     uint64_t started;
     uint64_t index; /* 0 until it is proposed */
+    bool alone;     /* The chain has one follower, so a race only watches whether pieces arrive. */
     unsigned nhops;
     struct relay_hop hops[RAFT_PEERS_MAX];
     struct {

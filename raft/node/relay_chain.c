@@ -50,8 +50,8 @@ static bool may_join(const struct peer *p, const struct raft_peer_status *status
 {
     const struct relay *r = &p->node->relay;
     if (!p->is_member || !p->in || !node__peer_relays(p)) return false;
-    if (!links_may_relay(p->node->links, p->node->cfg.id, p->member.id, now)) return false;
-    if (!status->recent || strcmp(status->state, "replicate") != 0) return false;
+    if (links_relay_paused(p->node->links, p->member.id, now)) return false;
+    if (status->thin || !status->recent || strcmp(status->state, "replicate") != 0) return false;
     return held_bytes(r, p) + bytes <= RELAY_HELD_BYTES && !too_distant(r, p, bytes, now);
 }
 
@@ -83,6 +83,20 @@ static void skip_bad_links(const struct node *n, struct chain *chain, uint64_t n
     chain->n = kept;
 }
 
+/* A chain of one saves no traffic, but it still lets small entries pass large ones. A cluster with a witness keeps that
+ * benefit, provided that commits depend on this follower anyway, however slow its link is. */
+static bool suffices_alone(struct node *n, const struct raft_status *status, const struct peer *follower)
+{
+    bool has_witness = false;
+    for (const struct raft_peer_status *s = status->peers; s < status->peers + status->npeers; s++) {
+        const struct peer *p = node__peer(n, s->id);
+        if (!p) continue;
+        if (p != follower && p->up && s->recent && !(s->thin && node__may_spare(p))) return false;
+        has_witness |= node__may_spare(p);
+    }
+    return has_witness && !conn_local(follower->in);
+}
+
 /* Has one follower per host, since relaying within a machine saves nothing. */
 static struct chain choose_chain(struct node *n, size_t bytes, const char *writer, const struct node_holders *holders)
 {
@@ -94,6 +108,8 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
     for (uint32_t i = 0; i < status.npeers && chain.n < RAFT_PEERS_MAX; i++) {
         struct peer *p = node__peer(n, status.peers[i].id);
         bool joins = p && !is_holder(holders, p) && may_join(p, &status.peers[i], bytes, now);
+        if (joins && suffices_alone(n, &status, p)) return (struct chain){{p}, 1};
+        joins = joins && links_may_relay(n->links, n->cfg.id, p->member.id, now);
         for (unsigned k = 0; joins && k < chain.n; k++) joins = !same_host(chain.peers[k]->in->peer, p->in->peer);
         if (!joins) continue;
         unsigned at = chain.n++;
@@ -102,6 +118,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
         chain.peers[at] = p;
     }
     skip_bad_links(n, &chain, now);
+    if (chain.n == 1) chain.n = 0;
     return chain;
 }
 
@@ -137,7 +154,7 @@ static void forget_finished(struct relay *r, uint64_t now)
 
 bool node_relays(struct node *n, size_t bytes)
 {
-    return bytes >= n->cfg.relay_bytes && choose_chain(n, bytes, "", &no_holders).n > 1;
+    return bytes >= n->cfg.relay_bytes && choose_chain(n, bytes, "", &no_holders).n > 0;
 }
 
 static void add_hop(struct relay_transfer *t, struct peer *p, struct relay_reference reference)
@@ -156,13 +173,12 @@ static int64_t start(struct node *n, struct slice data, uint32_t head, const cha
     forget_finished(r, now);
     if (r->next - r->first == RELAY_SLOTS) return QE_BUSY;
     struct chain chain = choose_chain(n, data.n, writer, holders);
-    if (chain.n < 2) chain.n = 0;
     if ((chain.n || !holders->n) && pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
     if ((!chain.n && !holders->n) || data.n < n->cfg.relay_bytes) return 0;
     if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
     uint64_t id = r->next++;
     struct relay_transfer *t = relay__at(r, id);
-    *t = (struct relay_transfer){.id = id, .data = data, .started = now};
+    *t = (struct relay_transfer){.id = id, .data = data, .started = now, .alone = chain.n == 1};
     for (unsigned i = 0; i < chain.n; i++) add_hop(t, chain.peers[i], (struct relay_reference){id, head});
     for (unsigned i = 0; i < holders->n; i++)
         add_hop(t, node__peer(n, holders->ids[i]), (struct relay_reference){holders->stage, head});

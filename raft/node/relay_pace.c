@@ -82,6 +82,7 @@ static void first_hop_done(struct node *n, const struct relay_transfer *t, uint6
 {
     struct relay *r = &n->relay;
     measure_link(r, t, took);
+    if (t->alone) return;
     if (t->race.fair) {
         calibrate(n, t, now);
         return;
@@ -105,6 +106,7 @@ void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, ui
 
 static uint64_t due_at(const struct node *n, const struct relay_transfer *t, unsigned hop)
 {
+    if (t->alone) return max_u64(t->race.check_at, hop_start(t, 0) + 2 * relay__patience(n));
     if (hop == 0 && t->race.started) {
         uint64_t second = t->hops[1].done_at, slack = relay__patience(n) / 50;
         return second ? t->race.started + SLOWER_BY * (second - t->race.started) + slack : t->race.check_at;
@@ -132,8 +134,9 @@ static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop
 /* Changes while pieces arrive at either follower of the race, and is 0 if none are in flight. */
 static uint64_t race_flow(const struct relay_transfer *t)
 {
-    uint64_t flow = 0;
-    for (unsigned i = 0; i < 2; i++) {
+    const struct peer *first = t->hops[0].peer;
+    uint64_t flow = t->alone && first->up ? conn_flow(first->out) : 0; /* The earliest pieces may have taken it. */
+    for (unsigned i = 0; i < (t->alone ? 1 : 2); i++) {
         struct conn *c = t->hops[i].state == HOP_PENDING ? relay__conn(t->hops[i].peer) : NULL;
         if (c) flow += conn_flow(c);
     }
@@ -143,11 +146,11 @@ static uint64_t race_flow(const struct relay_transfer *t)
 /* Starts or extends a race. Returns false if the first follower has lost it, or if nothing moves. */
 static bool race(struct node *n, struct relay_transfer *t, uint64_t now)
 {
-    if (t->hops[1].state != HOP_PENDING) {
+    if (!t->alone && t->hops[1].state != HOP_PENDING) {
         if (t->race.started && t->hops[1].done_at) calibrate(n, t, now);
         return false;
     }
-    if (!t->race.started) {
+    if (!t->alone && !t->race.started) {
         t->race.started = now;
         t->race.fair = n->relay.delay >= relay__patience(n) && now < hop_start(t, 0) + relay__patience(n) / 50;
         relay__send(n, t, 1);
@@ -155,7 +158,7 @@ static bool race(struct node *n, struct relay_transfer *t, uint64_t now)
         return false;
     }
     t->race.flow = race_flow(t);
-    t->race.check_at = now + RACE_CHECK_NS;
+    t->race.check_at = now + (t->alone ? 2 * relay__patience(n) : RACE_CHECK_NS);
     return true;
 }
 

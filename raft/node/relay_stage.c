@@ -161,7 +161,7 @@ static void route_through_followers(struct node *n, struct buf *route)
     for (unsigned i = 1; i + left_out < count; i++) {
         uint64_t to = ids[(self + i) % count];
         bool forwards = !links_is_impaired(n->links, to) && links_state(n->links, to, n->leader) != LINK_DOWN;
-        if (!forwards || !links_may_relay(n->links, from, to, now)) continue;
+        if (!forwards || node__may_spare(node__peer(n, to)) || !links_may_relay(n->links, from, to, now)) continue;
         put_u64(route, to);
         from = to;
     }
@@ -189,6 +189,7 @@ uint64_t node_stage(struct node *n, struct blob *data)
     /* A counter would start again after a restart, while other nodes still hold stages with those ids. */
     uint64_t id = (prng_u64(&n->rng) ^ (uint64_t)clock_wall(n->clock)) | RELAY_STAGE_BIT;
     bool follows = !n->dead && n->role == RAFT_FOLLOWER && n->leader && takes_stages(node__peer(n, n->leader));
+    if (n->cfg.witness && log_level(n->log) >= LEVEL_0_5) follows = false; /* It would have to store the data. */
     check(data->n > 0 && data->refs == 1);
     struct relay_stage *s = follows && st->sending_bytes + data->n <= SENDING_BYTES ? add(n, id, data->n) : NULL;
     if (!s) {

@@ -1,3 +1,5 @@
 # All that three consensus cores can come to, within bounds.
 test('explore', executable('test_explore', 'test_explore.c', 'search.c', 'node.c', 'pool.c', dependencies: raft_dep),
   suite: ['sim', 'slow'], timeout: 600)
+test('explore-thin', executable('test_thin_model', 'test_thin_model.c', dependencies: [base_dep, cmocka]),
+  suite: ['sim', 'slow'], timeout: 600)

@@ -259,7 +259,11 @@ static void step(struct raft_event *ev, const struct ex_msg *got)
 static void settle_peer(struct raft_peer *p)
 {
     struct raft__inflight in[RAFT__INFLIGHT_MAX] = {0};
-    for (uint32_t i = 0; i < p->ninflight; i++) in[i] = p->inflight[(p->inflight_at + i) % RAFT__INFLIGHT_MAX];
+    for (uint32_t i = 0; i < p->ninflight; i++) {
+        const struct raft__inflight *f = &p->inflight[(p->inflight_at + i) % RAFT__INFLIGHT_MAX];
+        in[i].last = f->last;
+        in[i].bytes = f->bytes;
+    }
     memcpy(p->inflight, in, sizeof in);
     p->inflight_at = 0;
     p->heard_at = p->sent_at = NOW;

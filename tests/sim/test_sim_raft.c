@@ -186,7 +186,8 @@ static void elect_not_after_sleep(uint64_t seed)
     for (unsigned i = 0; i < 10; i++) {
         sim_sleep(c, 100 + prng_below(&c->rng, 500));
         for (unsigned k = 0; k < c->opt.n; k++) sim_pause(c->world, k, true);
-        sim_sleep(c, 100 + prng_below(&c->rng, 5000));
+        uint64_t ms = 100 + prng_below(&c->rng, 5000);
+        sim_sleep(c, ms < 200 ? ms : ms + 500); /* A sleep that ends as a timeout expires looks like that timeout. */
         for (unsigned k = 0; k < c->opt.n; k++) sim_pause(c->world, k, false);
     }
     sim_sleep(c, 1000);

@@ -216,6 +216,7 @@ static void every_fault(uint64_t seed)
 static void keeps_what_it_acknowledged(uint64_t seed)
 {
     struct sim_options o = scene_short_log(seed, "keeps what it acknowledged", 3, 3);
+    o.node.level = LEVEL_0_4; /* Without a history of terms, the entry stays unconfirmed. */
     struct sim_cluster *c = start(&o);
     struct sim_server *s = follower(c, 1), *other = follower(c, 2);
     sim_server_end(c, other->at, SIM_KILLED);
@@ -248,6 +249,7 @@ static bool is_filled(void *arg) { return scene_has_installed(arg) && status_of(
 static void survives_an_unconfirmed_copy(uint64_t seed)
 {
     struct sim_options o = scene_short_log(seed, "survives an unconfirmed copy", 3, 3);
+    o.node.level = LEVEL_0_4; /* Without a history of terms, the entry stays unconfirmed. */
     struct sim_cluster *c = start(&o);
     struct sim_server *lost = leader(c), *lagging = follower(c, 1), *unsure = follower(c, 2);
     sim_server_end(c, lagging->at, SIM_KILLED);
@@ -317,6 +319,7 @@ static void incomplete_voter_serves(uint64_t seed)
     assert_false(status_of(s).filled);
     assert_int_equal(scene_ask_within(c, &(struct kv_op){.code = KV_GET, .name = slice_str("v38")}, PATIENCE_MS), 0);
     must_complete(s);
+    assert_in_range(sim_ms(c), 15000, 30000); /* The link needs 15 s. */
     sim_cluster_free(c);
 }
 

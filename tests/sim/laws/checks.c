@@ -207,9 +207,10 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 
 static unsigned count_healthy_storage(struct laws *w)
 {
+    enum { FAILING_SECTORS = 16 }; /* A store with so many counts as failed. */
     unsigned count = 0;
-    laws_each_machine(m, w) count +=
-        laws_serves(m) && !m->server->witness && !m->small && !m->half_broken && m != w->change.leaves;
+    laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
+                                     m->bad_sectors < FAILING_SECTORS && m != w->change.leaves;
     return count;
 }
 

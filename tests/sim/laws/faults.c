@@ -213,6 +213,7 @@ static bool damage_blocks(struct laws *w, struct laws_fault *fault, unsigned per
         if (laws_copy_on(f, m)->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || f->range.n < 3 * DISK_BLOCK)
             continue;
         if (!prng_chance(&w->rng, percent) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
+        m->bad_sectors += unreadable;
         any |= unreadable ? sim_disk_unreadable(b.disk, b.name, b.number)
                           : sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1);
     }

@@ -49,6 +49,7 @@ struct laws_file {
 
 struct laws_machine {
     struct sim_server *server;
+    unsigned bad_sectors;
     bool used, member, voter;
     bool small;               /* It may lack the space for a copy of everything. */
     unsigned off;             /* the number of reasons for which it is switched off */
@@ -112,6 +113,7 @@ struct laws {
     /* What the operator saw last. */
     struct cluster_facts facts;
     struct safety_view view;
+    unsigned last_target;
     uint64_t target_seen_until[RAFT_PEERS_MAX + 1]; /* by number of copies */
     unsigned false_claims;                          /* in consecutive surveys */
 };

@@ -336,6 +336,52 @@ static void a_follower_that_fails_and_returns_changes_nothing(void **state)
     }
 }
 
+/* ---- witnesses ---- */
+
+static struct client *small_writer(unsigned host)
+{
+    return start(host, (struct kv_op){KV_PUT, .name = slice_str("small"), .data = slice_of(value, 1)}, 1);
+}
+
+static void a_slow_witness_delays_no_failover(void **state)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        unsigned dies = i % 2, host = 1 - dies;
+        begin(3, 3);
+        slow_down(2);
+        struct client *bulk = writer(host, WIDTH / 2);
+        assert_in_range(speed(bulk, 20), 85, 110);
+        assert_int_equal(survives(), 1);
+        bulk->stopped = i >= 2;
+        sim_sleep(cluster, 200);
+        sim_server_end(cluster, dies, SIM_POWER_CUT);
+        const struct client *small = small_writer(host);
+        assert_in_range(outage_ms(small), 0, bulk->stopped ? 1500 : 6000); /* The data in flight takes 1.7 s. */
+        assert_in_range(outage_ms(small), 0, 1000);
+        end(state);
+    }
+}
+
+static void a_witness_stands_in_for_a_slow_follower(void **state)
+{
+    begin(3, 3);
+    const struct client *c = writer(0, WIDTH);
+    assert_in_range(speed(c, 4), 85, 110);
+    slow_down(1);
+    sim_sleep(cluster, 20000);
+    assert_in_range(speed(c, 20), 80, 110);
+}
+
+static void small_writes_pass_large_ones_beside_a_witness(void **state)
+{
+    begin(3, 3);
+    writer(0, WIDTH);
+    assert_in_range(outage_ms(small_writer(0)), 0, 300);
+    sim_server_end(cluster, 1, SIM_KILLED);
+    sim_sleep(cluster, 3000);
+    assert_in_range(outage_ms(small_writer(0)), 0, 300);
+}
+
 /* ---- mounts ---- */
 
 static void a_mount_hears_of_the_new_leader(void **state)
@@ -444,6 +490,9 @@ int main(int argc, char **argv)
         TEST(an_idle_cluster_finds_a_black_hole),
         TEST(the_member_that_reaches_all_leads),
         TEST(a_follower_that_fails_and_returns_changes_nothing),
+        TEST(a_slow_witness_delays_no_failover),
+        TEST(a_witness_stands_in_for_a_slow_follower),
+        TEST(small_writes_pass_large_ones_beside_a_witness),
         TEST(a_mount_hears_of_the_new_leader),
         TEST(a_mount_reaches_the_leader_through_a_follower),
         TEST(only_a_member_may_name_a_client),

@@ -162,7 +162,13 @@ void laws_survey(struct laws *w)
     for (const struct node_facts *n = w->facts.nodes; n < w->facts.nodes + w->facts.n; n++)
         if (n->answered) replies[count++] = &n->status;
     w->view = safety_view_of(replies, count);
-    if (laws_copies(w)) w->target_seen_until[laws_copies(w)->effective] = laws_now(w) + LAWS_NOTICE_MS;
+    if (!laws_copies(w)) return;
+    /* The previous target may have applied until now, however long ago the status last showed it. */
+    if (w->last_target)
+        w->target_seen_until[w->last_target] =
+            max_u64(w->target_seen_until[w->last_target], laws_now(w) + LAWS_NOTICE_MS / 4);
+    w->last_target = laws_copies(w)->effective;
+    w->target_seen_until[w->last_target] = laws_now(w) + LAWS_NOTICE_MS;
 }
 
 /* ---- time ---- */

@@ -1,0 +1,151 @@
+/* thinning.c - decides which followers get entries without their file data, and how much may be in flight to them.
+ *
+ * Safety needs one rule: only committed entries travel thin. A majority has their bytes by then, so a thin copy never
+ * counts towards a commit. The rest is policy:
+ *
+ *   - While the storage voters keep up and form a majority, a witness is *spared*. Its large entries wait for their
+ *     commit, unless commits stall for a heartbeat interval.
+ *   - A voter that lags by more than a second *catches up* thin.
+ *   - A witness or a lagging follower has at most a second's worth of data in flight.
+ *
+ * Learners and fenced members need the data before they count, so they get it at once. */
+#include "raft/core/core_priv.h"
+
+#define LAG_NS         (1 * NS_PER_S)
+#define FLIGHT_NS      (1 * NS_PER_S)
+#define TRANSIT_MAX_NS (2 * NS_PER_S)  /* for which an entry on its way to a storage voter excuses a stall */
+#define SUSPENSION_NS  (15 * NS_PER_S) /* enough for the omitted data to settle */
+
+void raft_set_traits(struct raft *r, uint64_t id, struct raft_traits traits)
+{
+    struct raft_peer *p = raft__peer(r, id);
+    if (p) p->thinning.traits = traits;
+}
+
+/* ---- lag ---- */
+
+static uint64_t stored_by(const struct raft *r, const struct raft_peer *p)
+{
+    return raft__is_self(r, p) ? r->persisted : p->match;
+}
+
+static void sample_lag(const struct raft *r, struct raft_peer *p)
+{
+    struct raft__thinning *t = &p->thinning;
+    if (stored_by(r, p) < t->goal) return;
+    t->took_ns = t->goal && stored_by(r, p) < r->commit ? r->now - t->goal_at : 0;
+    t->goal = stored_by(r, p) < r->commit ? r->commit : 0;
+    t->goal_at = r->now;
+}
+
+/* Returns how long the member takes to store what has been committed without it. */
+static uint64_t lag_ns(const struct raft *r, const struct raft_peer *p)
+{
+    return max_u64(p->thinning.took_ns, r->now - p->thinning.goal_at);
+}
+
+static bool takes_thin(const struct raft_peer *p) { return p->thinning.traits.takes_thin && p->votes[0] && !p->fenced; }
+
+static bool has_backlog(const struct raft *r, const struct raft_peer *p)
+{
+    uint64_t bytes, last = min_u64(min_u64(r->commit, r->stored_last), p->next + RAFT__ENTRIES_MAX);
+    if (p->down || p->next <= r->terms.base || p->next > last) return false;
+    return r->config.span(r->config.span_arg, p->next, last, r->config.backlog_bytes, &bytes) <= last - p->next;
+}
+
+static void review_backlog(const struct raft *r, struct raft_peer *p)
+{
+    bool lags = takes_thin(p) && p->next <= r->commit;
+    p->thinning.catches_up = lags && (p->thinning.catches_up || (lag_ns(r, p) > LAG_NS && has_backlog(r, p)));
+}
+
+/* ---- witnesses ---- */
+
+static uint64_t stores_data(const struct raft *r, const struct raft_peer *p) { return !p->thinning.traits.witness; }
+
+static bool keeps_up(const struct raft *r, const struct raft_peer *p)
+{
+    if (lag_ns(r, p) > r->config.heartbeat_ns) return false;
+    if (raft__is_self(r, p)) return true;
+    bool connected = !p->down && p->state == RAFT__REPLICATE && r->now < p->heard_at + r->config.election_ns;
+    return connected && !p->fenced && !p->thinning.traits.impaired;
+}
+
+static bool may_spare_witnesses(const struct raft *r)
+{
+    if (r->members.joint || r->now < r->sparing.resumes_at) return false;
+    for (const struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
+        if (raft__votes(p) && stores_data(r, p) && !keeps_up(r, p)) return false;
+    return raft__quorum(r, stores_data);
+}
+
+static bool is_spared(const struct raft *r, const struct raft_peer *p)
+{
+    return r->sparing.active && p->thinning.traits.witness && takes_thin(p);
+}
+
+static bool commits_stall(const struct raft *r)
+{
+    uint64_t since = max_u64(r->sparing.moved_at, min_u64(r->sparing.busy_at, r->sparing.moved_at + TRANSIT_MAX_NS));
+    return r->now > since + r->config.heartbeat_ns;
+}
+
+/* ---- events ---- */
+
+void raft__thinning_lead(struct raft *r)
+{
+    r->sparing = (struct raft__sparing){0};
+    for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
+        p->thinning = (struct raft__thinning){.traits = p->thinning.traits};
+}
+
+void raft__thinning_advance(struct raft *r)
+{
+    if (!r->config.thin_bytes) return;
+    if (r->commit > r->sparing.commit || r->commit >= r->stored_last) r->sparing.moved_at = r->now;
+    r->sparing.commit = r->commit;
+    for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++) {
+        sample_lag(r, p);
+        review_backlog(r, p);
+    }
+    r->sparing.active = may_spare_witnesses(r);
+}
+
+void raft__thinning_busy(struct raft *r, const struct raft_peer *p)
+{
+    if (raft__votes(p) && stores_data(r, p) && p->thinning.received <= r->commit) r->sparing.busy_at = r->now;
+}
+
+void raft__thinning_suspend(struct raft *r) { r->sparing.resumes_at = r->now + SUSPENSION_NS; }
+
+/* A message that met a short queue shows only that the link is at least that fast. */
+void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f)
+{
+    if (!p->thinning.traits.takes_thin || f->thin) return;
+    uint64_t took = max_u64(r->now - f->sent_at, 1), bytes = f->queued_bytes * FLIGHT_NS / took;
+    p->thinning.flight_bytes = took > FLIGHT_NS ? bytes : max_u64(p->thinning.flight_bytes, bytes);
+}
+
+/* ---- decisions ---- */
+
+bool raft__gets_thin(const struct raft *r, const struct raft_peer *p)
+{
+    return is_spared(r, p) || p->thinning.catches_up;
+}
+
+uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p)
+{
+    return raft__gets_thin(r, p) ? r->commit : 0;
+}
+
+bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p)
+{
+    return is_spared(r, p) && !commits_stall(r);
+}
+
+uint64_t raft__window(const struct raft *r, const struct raft_peer *p)
+{
+    bool timed = takes_thin(p) && (p->thinning.traits.witness || lag_ns(r, p) > LAG_NS);
+    if (!timed || p->next <= raft__thin_until(r, p)) return r->config.window_bytes;
+    return min_u64(r->config.window_bytes, max_u64(p->thinning.flight_bytes, r->config.append_bytes_max));
+}

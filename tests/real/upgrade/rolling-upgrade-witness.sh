@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# limit: 400
+# Two machines and a witness are upgraded from 0.4.0 while `verify` runs on an old and a current mount. The witness
+# stores large writes until the last upgrade, and is spared them afterwards.
+# shellcheck source=tests/real/lib/copies.sh
+. "$TOP/tests/real/lib/copies.sh"
+OLD=$("$TOP/tests/real/old/build.sh" 0.4.0)
+tuning=(--heartbeat 1s --election 2s) # A busy test machine must not make a member look late.
+QFS=$OLD make_cluster --by-hand node node witness
+mount_cluster "$WORK/m2"
+(until [ -e stop ]; do q verify --atomic-reads --processes 1 --time 4s "$M" "$WORK/m2"; done) &
+verifier=$!
+until_ok 30 compgen -G "$M/quorumfs-verify.*/*"
+
+upgrade() {
+    local pid
+    q member ok-to-stop -C "$C" "$1" --wait 90s
+    pid=$(pid_of "$1")
+    kill "$pid"
+    wait "$pid"
+    run_node "$@"
+    healthy
+}
+# put_text NAME writes 1 MiB that can be recognized on a disk.
+put_text() {
+    mkdir -p texts "$M/texts"
+    yes "the text of $1" | head -c $MIB >"texts/$1"
+    dd if="texts/$1" of="$M/texts/$1" bs=1M conv=fsync status=none
+}
+has_text() { grep -rqs "the text of $2" "$D/n$1"; }
+
+upgrade 3 --witness
+upgrade 1
+until_ok 30 q transfer -C "$C" 1
+put_text mixed
+until_ok 30 has_text 3 mixed
+upgrade 2
+has_switched() { [ "$(field "$1" format_level)" = 0.5.0 ]; }
+for n in 1 2 3; do until_ok 30 has_switched $n; done
+put_files during 4
+touch stop
+wait $verifier || die "verify failed during the upgrade"
+placed 2
+
+say "the witness is spared, unless a stalled disk makes it stand in"
+for attempt in 1 2 3; do
+    put_text "upgraded$attempt"
+    agree
+    has_text 3 "upgraded$attempt" || break
+done
+refute has_text 3 "upgraded$attempt"
+for n in 1 2; do has_text $n "upgraded$attempt" || die "node $n lacks the data"; done
+
+say "recover completes the witness's log from a storage machine"
+umount "$M" "$WORK/m2"
+end 2
+for dir in texts during; do intact $dir; done
+q kv -C "$C" --timeout 60s put newest value
+end 1
+end 3
+q recover --from-survivor "$D/n3" --from-survivor "$D/n2" --yes
+run_node 3
+C=$(addr 3)
+expect 0 '^value$' q kv -C "$C" --timeout 60s get newest
+q kv -C "$C" --timeout 60s get "texts/upgraded$attempt" | cmp - "texts/upgraded$attempt"
