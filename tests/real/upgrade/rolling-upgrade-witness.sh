@@ -58,7 +58,7 @@ for dir in texts during; do intact $dir; done
 q kv -C "$C" --timeout 60s put newest value
 end 1
 end 3
-q recover --from-survivor "$D/n3" --from-survivor "$D/n2" --yes
+q recover --from-survivor "$D/n3" --from-survivor "$D/n2" --address "$(addr 3)" --yes
 run_node 3
 C=$(addr 3)
 expect 0 '^value$' q kv -C "$C" --timeout 60s get newest
