@@ -114,6 +114,7 @@ static struct duty *duty_for(struct node_data *nd, const struct band *b)
     while ((part = duty_from(h, b->first)) != d) {
         for (size_t i = 0; i < part->corrupt.n; i++)
             data_ranges_push(&d->corrupt, part->corrupt.v[i].index, part->corrupt.v[i].off, part->corrupt.v[i].n);
+        d->overflowed |= part->overflowed;
         duty_end(h, part);
     }
     d->first = b->first;
@@ -175,7 +176,9 @@ static bool add_corrupt(struct duty *d, struct node_range range)
 void data__holding_corrupt(struct node_data *nd, struct node_range range)
 {
     struct duty *d = duty_at(nd, range.index);
-    if (!d || d->corrupt.n >= CORRUPT_RANGES || !add_corrupt(d, range)) return;
+    if (!d) return;
+    d->overflowed |= d->corrupt.n >= CORRUPT_RANGES;
+    if (d->overflowed || !add_corrupt(d, range)) return;
     if (d->state != DUTY_UNCHECKED) enter(nd, d, DUTY_LACKING);
 }
 
@@ -488,7 +491,10 @@ void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial,
     d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
     if (result == PASS_COMPLETE) {
         d->corrupt.n = 0;
-        enter(nd, d, DUTY_COMPLETE);
+        bool recheck = d->overflowed;
+        d->overflowed = false;
+        d->verifies |= recheck;
+        enter(nd, d, recheck ? DUTY_UNCHECKED : DUTY_COMPLETE);
     } else if (result == PASS_EXCUSED && d->state != DUTY_EXCUSED) {
         enter(nd, d, DUTY_EXCUSED);
         nd->report->lost_bytes += d->missing;

@@ -35,6 +35,7 @@ struct duty {
     uint32_t copies;
     bool owed; /* see band_owed_by() */
     bool verifies;
+    bool overflowed;       /* `corrupt` is incomplete, so the band is read before it is confirmed. */
     uint64_t missing;      /* bytes, including `corrupt` */
     struct ranges corrupt; /* stored here, but unreadable */
     uint64_t failed_at, backoff_ns, claim_at;

@@ -12,6 +12,7 @@
 #include "raft/core/core_priv.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
+#include "sim/remains.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 
@@ -184,6 +185,51 @@ static uint32_t alike(struct sim_cluster *c, const uint8_t *bytes)
         k = 1;
     }
     return rd[0].lost;
+}
+
+static void note_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    *(struct node_range *)ctx = (struct node_range){index, off, len};
+}
+
+static bool is_intact_on_disk(struct sim_server *s, struct node_range range)
+{
+    struct sim_remains remains;
+    uint8_t *bytes = xmalloc(range.n);
+    sim_remains_open(&remains, s);
+    int err = sim_remains_read(&remains, range, bytes);
+    sim_remains_close(&remains);
+    free(bytes);
+    return !err;
+}
+
+/* A node lists only so many corrupt ranges of a band. It repairs the others too before it confirms the band again. */
+static void more_ranges_than_listed(uint64_t seed)
+{
+    static uint8_t bytes[300000];
+    struct sim_options o = scene_options(seed, "more ranges than listed");
+    o.witness = 3;
+    o.node.log.segment_bytes = MIB;
+    o.node.log.cache_bytes = 8 * KIB;
+    struct sim_cluster *c = sim_cluster_new(&o);
+    struct sim_server *s = &c->servers[0];
+    struct node_range value = {0};
+    for (uint32_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)prng_u64(&c->rng);
+    sim_start_all(c);
+    scene_put(c, "value", bytes, sizeof bytes);
+    sim_sleep(c, 20000);
+    fs_all_ranges(&s->kv->store->fs, note_range, &value);
+    turn_bad(s, 0);
+    assert_false(is_intact_on_disk(s, value));
+    for (uint32_t i = 0; i < sizeof bytes / 50; i++)
+        data__holding_corrupt(s->node->data, (struct node_range){value.index, value.off + i * 50, 50});
+    sim_sleep(c, 30000);
+    static uint8_t read[sizeof bytes];
+    sim_server_end(c, 1, SIM_KILLED);
+    sim_server_end(c, 2, SIM_KILLED);
+    assert_int_equal(read_payload(&(struct wanted){.s = s}, value.index, value.off, value.n, read), 0);
+    assert_memory_equal(read, bytes, sizeof bytes);
+    sim_cluster_free(c);
 }
 
 static void change(struct sim_cluster *c, enum node_change_what what, const struct sim_server *s)
@@ -1235,6 +1281,7 @@ static void test_forked_checkpoint(void **state) { sim_seeds(1, 6, forked_checkp
 static void test_other_history(void **state) { sim_seeds(1, 6, other_history); }
 static void test_scattered(void **state) { sim_seeds(1, 12, scattered); }
 static void test_not_yet_known(void **state) { sim_seeds(1, 6, not_yet_known); }
+static void test_more_ranges_than_listed(void **state) { sim_seeds(1, 2, more_ranges_than_listed); }
 static void test_nowhere(void **state) { sim_seeds(1, 12, nowhere); }
 static void test_healed(void **state) { sim_seeds(1, 4, healed); }
 static void test_all_lost(void **state) { sim_seeds(1, 2, all_lost); }
@@ -1270,6 +1317,7 @@ int main(void)
         cmocka_unit_test(test_forked_checkpoint),
         cmocka_unit_test(test_scattered),
         cmocka_unit_test(test_not_yet_known),
+        cmocka_unit_test(test_more_ranges_than_listed),
         cmocka_unit_test(test_nowhere),
         cmocka_unit_test(test_healed),
         cmocka_unit_test(test_all_lost),
