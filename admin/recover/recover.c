@@ -74,7 +74,7 @@ static int complete_data(struct recovery *r, struct survivor *best)
 {
     struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
     for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
-        uint64_t last = kv_fork_includes(&best->fork, c->sure, c->sure_term) ? c->sure : best->sure;
+        uint64_t last = survivor_last_shared(c, &best->fork);
         if (c != best && c->rec.cluster_id) d.sources[d.nsources++] = (struct recover_source){.log = c->log, .last = last};
     }
     if (recover_data(&d, r->yes)) return EXIT_FAILED;

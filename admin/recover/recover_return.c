@@ -123,7 +123,9 @@ static int add_source(struct recover_data *d, const struct survivor *s)
         if (!kv_offline_fork(d->target->state, cluster, &fork))
             return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
                         d->target->dir);
-        if (!s->log || !kv_fork_includes(&fork, s->sure, s->sure_term)) source.last = fork.committed;
+        source.last = s->log ? survivor_last_shared(s, &fork) : fork.committed;
+    } else if (s->log) {
+        source.last = max_u64(s->sure, survivor_last_shared(s, &d->target->fork));
     }
     if (!s->log) printf("%s: all its segments are searched for file data\n", s->dir);
     d->sources[d->nsources++] = source;

@@ -175,6 +175,15 @@ void survivors_close(struct survivors *all)
     io_loop_free(all->loop);
 }
 
+uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *other)
+{
+    struct kv_fork by_term = *other;
+    by_term.committed = 0;
+    for (uint64_t index = min_u64(s->last, other->last); index > s->sure; index--)
+        if (kv_fork_includes(&by_term, index, term_at(&s->rec.raft, index))) return index;
+    return kv_fork_includes(other, s->sure, s->sure_term) ? s->sure : other->committed;
+}
+
 const char *survivor_address_of(const struct survivor *s, uint64_t id)
 {
     int at = raft_members_find(&s->members, id);

@@ -46,6 +46,8 @@ int survivor_check_writable(const struct survivor *s);
 static inline uint64_t survivor_id(const struct survivor *s) { return s->config.node_id; }
 /* Returns whether a node of some cluster could start on it. */
 static inline bool survivor_is_usable(const struct survivor *s) { return s->rec.cluster_id && !s->ckpt_err; }
+/* Returns its newest entry that the other log is known to have too, whether or not it is known to be committed. */
+uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *other);
 /* Returns the address that its configuration has for a member, or "". */
 const char *survivor_address_of(const struct survivor *s, uint64_t id);
 /* Prints the command that starts its node. `join` may be NULL. */

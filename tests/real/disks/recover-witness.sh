@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# The witness's log is recovered. Its newest entry is thin, and the machine that has the data does not know that the entry
+# is committed. Each form of `recover` brings that data back.
+# shellcheck source=tests/real/lib/copies.sh
+. "$TOP/tests/real/lib/copies.sh"
+tuning=(--heartbeat 1s --election 2s) # A busy test machine must not make a member look late.
+make_cluster --by-hand node node witness
+until_ok 30 q transfer -C "$C" 1
+follower=$(pid_of 2)
+has_newest() { grep -rqs "attempt $attempt" "$D/n$1"; }
+for attempt in $(seq 10); do
+    yes "attempt $attempt" | head -c 200000 >value
+    dd if=value of="$M/key$attempt" bs=1M conv=fsync status=none
+    kill -STOP "$follower"
+    q kv -C "$(addr 1)" --timeout 60s put later value
+    has_newest 3 || break
+    kill -CONT "$follower"
+    sleep 2
+done
+end 2
+umount "$M"
+end 1
+end 3
+refute has_newest 3
+cp -a "$D/n2" "$D/n3" .
+C=$(addr 3)
+
+recover_witness() {
+    rm -r "$D/n2" "$D/n3"
+    cp -a n2 n3 "$D"
+    expect 0 "is now cluster" q recover --from-survivor "$D/n3" "$@" --address "$C" --yes
+}
+has_value() { q kv -C "$C" --timeout 60s get "key$attempt" | cmp - value; }
+
+say "both directories are named"
+recover_witness --from-survivor "$D/n2"
+refute grep "none of these copies" <<<"$said"
+
+say "the data is copied afterwards"
+recover_witness
+grep -q "none of these copies" <<<"$said" || die "the loss is not reported: $said"
+run_node 3
+for key in first second; do q kv -C "$C" --timeout 60s put $key value; done
+end 3
+q recover --from-survivor "$D/n2" --copy-to "$D/n3" --yes
+run_node 3
+has_value
+end 3
+
+say "the other machine rejoins"
+recover_witness --survivor 2
+run_node 3
+q recover --from-survivor "$D/n2" --rejoin "$C" --yes
+run_node 2
+has_value
