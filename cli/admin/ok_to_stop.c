@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "admin/client/copies.h"
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
 #include "admin/client/preview.h"
@@ -43,6 +44,22 @@ static void print_verdict(const struct admin *j, const char *objection)
         puts("ok to stop: every file stays readable, and writes continue");
 }
 
+/* The leader needs seconds to estimate a new backlog, so this watches the other voters store the newest writes. */
+static char *find_objection(struct admin *j, const struct forecast_change *change)
+{
+    const uint64_t end = clock_now(io_clock(j->loop)) + FORECAST_BACKLOG_MAX_MS * NS_PER_MS;
+    const uint64_t newest = j->f.leader < 0 ? 0 : status_or(j->f.nodes[j->f.leader].status.commit, 0);
+    for (;;) {
+        struct safety_view view = copies_view(&j->f);
+        char *objection = preview_objection(&j->f, change);
+        if (objection || safety_others_have(&view, change, newest)) return objection;
+        if (clock_now(io_clock(j->loop)) >= end)
+            return str_printf("writes would pause, because another voter has yet to store the newest ones");
+        pause_ms(POLL_MS);
+        admin_refresh(j);
+    }
+}
+
 int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
 {
     const uint64_t end = clock_now(io_clock(j->loop)) + wait_ms * NS_PER_MS;
@@ -52,7 +69,7 @@ int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
         admin_refresh(j);
         if (j->f.leader >= 0) code = resolve(&j->f, names, count, change.stop);
         if (code) break;
-        char *objection = preview_objection(&j->f, &change);
+        char *objection = find_objection(j, &change);
         bool ok = !objection, is_final = ok || clock_now(io_clock(j->loop)) >= end;
         if (is_final)
             print_verdict(j, objection);

@@ -254,3 +254,21 @@ bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned 
     for (unsigned i = 0; i < count; i++) change.stop[i] = ids[i];
     return safety_forecast(v, &change).fault == FORECAST_OK;
 }
+
+static bool stops(const struct forecast_change *change, uint64_t id)
+{
+    for (unsigned i = 0; i < RAFT_PEERS_MAX; i++)
+        if (change->stop[i] == id) return true;
+    return false;
+}
+
+bool safety_others_have(const struct safety_view *v, const struct forecast_change *change, uint64_t index)
+{
+    unsigned voters = 0, have = 0;
+    for_each_member(m, v)
+    {
+        voters += m->votes;
+        have += m->votes && !stops(change, m->id) && m->status && status_or(m->status->persisted, 0) >= index;
+    }
+    return have > voters / 2;
+}

@@ -45,5 +45,7 @@ struct forecast safety_forecast(const struct safety_view *v, const struct foreca
 unsigned safety_survives(const struct safety_view *v);
 /* Returns true if that holds when these members stop. */
 bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count);
+/* Returns true if the voters that `change` does not stop and that have stored the entry form a majority. */
+bool safety_others_have(const struct safety_view *v, const struct forecast_change *change, uint64_t index);
 
 #endif
