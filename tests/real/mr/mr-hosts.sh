@@ -108,6 +108,25 @@ finish 12
 logged job "on host2 the mapper failed on records that another host could map"
 [ "$(cut -f2 out/_skipped | sort -u)" = 2 ] || die "good records were skipped: $(cat out/_skipped)"
 
+say "a job that only a broken host could finish is resumed after its repair"
+cat >fragile <<END
+who=\$(hostname); $(meeting 2)
+touch ran-\$who-\$MR_TASK
+if [ \$who = host1 ]; then
+    until [ \$(ls ran-host2-* | wc -l) -ge 5 ]; do sleep 0.1; done
+    [ \$(ls ran-host1-* | wc -l) -lt 4 ] || kill -9 \$(cat worker.pid)
+fi
+while read -r line; do [ -e private/map.sh ] || [ -e repaired ] || exit 1; echo "\$line"; done
+END
+start "--hosts host2:1 --listen 10.78.0.1:7210 --reducers 0 --skip-bad 100 --map 'sh fragile'"
+until_ok 60 has_workers 1
+on 1 "echo \$\$ >worker.pid; exec '$QFS' mr worker out --workdir $WORK/work" &
+refute wait $job
+logged job "repair that host and resume"
+touch repaired
+on 1 "timeout 100 '$QFS' mr run --resume out --hosts host2:1 --workdir $WORK/work"
+[ "$(cat out/part-* | wc -l)" = 18 ] || die "records are missing"
+
 say "with --attempts 1, a command whose worker dies does not start again"
 expect 1 "lets its command start only once" on 1 "$run --workers 1 --attempts 1 --reducers 0 \
     --map 'echo >>starts; kill -9 \$(ps -o ppid= \$PPID); exec sleep 654'"
@@ -172,6 +191,22 @@ by_hand "" ""
 refute grep -i warning - "$D/log/job" <<<"$said"
 on 1 "rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
 by_hand "export QUORUMFS_IDENTITY=;" "warning: the job does not use TLS"
+on 1 "rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
+
+say "a coordinator needs --listen, and a worker with --identity stays out of a job without TLS"
+coordinator="cd private/q/mnt; QUORUMFS_IDENTITY= ${run/mr run/mr coordinator} --app wc"
+worker="cd private/r/mnt; timeout 60 '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
+on 1 "cd private/q/mnt; QUORUMFS_IDENTITY= $run --workers 1 --reducers 0 --map 'sleep 654'" >"$D/log/job" 2>&1 &
+expect 1 "runs without --listen" on 2 "$worker"
+on 1 "'$QFS' mr cancel private/q/mnt/out"
+refute wait $!
+on 1 "$coordinator --listen 10.78.0.1:7209" >"$D/log/job" 2>&1 &
+job=$!
+on 2 "$worker --identity $WORK/private/r/tls/mount.pem" >"$D/log/strict" 2>&1 &
+until_ok 30 grep -q "runs without a TLS identity" "$D/log/strict"
+on 1 "test ! -e private/q/mnt/out"
+on 2 "$worker"
+wait $job || die "the job failed: $(cat "$D/log/job")"
 on 2 "'$QFS' down --dir $WORK/private/r" >/dev/null
 on 1 "'$QFS' down --dir $WORK/private/q" >/dev/null
 until_ok 30 no_job_processes

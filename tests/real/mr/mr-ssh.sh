@@ -81,4 +81,13 @@ logged broken "host host9: cannot start workers: .*(No route|timed out)"
 logged broken "host host4: .*is the filesystem mounted there"
 logged broken "host host5: .*another release \(quorumfs 0.0.9\)"
 [ "$(on 2 'cat mnt/counted/part-*')" = 12 ] || die "the job lost input"
+
+say "the hosts work once they have the mount and the release"
+on 5 "umount '$QFS'"
+for n in 4 5; do
+    issue "mount$n" read-write
+    on $n "'$QFS' mount -o identity=$WORK/mount$n.pem,wait=60s host1:7100 mnt"
+    on 1 "cd mnt; $run --hosts host$n:1 --input in --output by$n --map hostname --reducers 0"
+    [ "$(on 1 "sort -u mnt/by$n/part-*")" = "host$n" ] || die "host$n did not run the job"
+done
 until_ok 30 no_job_processes

@@ -4,11 +4,13 @@ import lzma
 import os
 import re
 import shlex
+import signal
 import subprocess
+import time
 import unittest
 from pathlib import Path
 
-from mr_case import CAT, QFS, JobCase, parts, script, tool, write
+from mr_case import CAT, QFS, JobCase, counters, parts, script, tool, write
 
 SUM = "--map identity --reduce sum"
 CSV = SUM + " --input-format csv"
@@ -118,6 +120,17 @@ ROWS = [
      "3000001\n"),
     (PAIRS, "--map 'sleep $S; cat' --reducers 0 --set S=600 --task-timeout 1s", "(--task-timeout)",
      "--map 'sleep 1.2; cat' --reducers 0 --task-timeout 10m", PAIRS),
+    (PAIRS, SUM + " --header --input-format files", "only to --input-format lines", SUM + " --header", "a\t2\n"),
+    (PAIRS, COPY + " --record-lines 2 --input-format csv", "only to --input-format lines", "+--input-format lines",
+     PAIRS),
+    (PAIRS, BOTH + " --columns 1,2", "only to the built-in mappers", "+--map identity", SORTED),
+    (PAIRS, SUM + " --columns 1,2 --input-format pairs", "only to --input-format lines", "+--input-format lines",
+     SORTED),
+    (PAIRS, SUM + " --output-header=h --output-format pairs", "only to --output-format lines",
+     "+--output-format lines", "h\n" + SORTED),
+    (b"\xe9\n", COPY + " --encoding latin1 --raw-input", "cannot be used with --raw-input",
+     COPY + " --encoding latin1", "é\n"),
+    (PAIRS, SUM + " --pipe pairs", "only to commands", SUM, SORTED),
 ]
 
 
@@ -278,6 +291,61 @@ class Advice(JobCase):
         self.with_fault("-e", "inject=/^rename:signal=KILL")
         self.assertIn("never began; start it again", self.mr("run", "--resume", *Path().glob(".out.mr-*"), status=1))
         self.assertEqual(self.job(*CAT).decode(), PAIRS)
+
+    def await_path(self, pattern):
+        for _ in range(1200):
+            for path in Path().glob(pattern):
+                return path
+            time.sleep(0.05)
+        self.fail(f"{pattern} does not appear")
+
+    def delayed_job(self, fault, *options):
+        """Starts a job whose system call waits until the returned tracer is killed."""
+        job = subprocess.Popen(["strace", "-D", "-f", "-o", "trace", "-e", f"inject={fault}:delay_enter=600s", QFS,
+                                "mr", "run", "--input=in", "--output=out", "--replace", *options],
+                               stderr=subprocess.PIPE, text=True)
+        self.addCleanup(job.kill)
+        trace = self.await_path("trace")
+        while fault.lstrip("/^") not in trace.read_text():
+            self.assertIsNone(job.poll())
+            time.sleep(0.05)
+        return job, int(re.search(r"TracerPid:\s*([1-9]\d*)", Path(f"/proc/{job.pid}/status").read_text())[1])
+
+    def test_cancelling_a_job_that_is_being_created(self):
+        write("in", PAIRS)
+        job, tracer = self.delayed_job("/^rename", "--workers=1", "--map=touch began; sleep 600", "--reducers=0")
+        directory = self.await_path(".out.mr-*")
+        self.assertIn("try again", self.mr("cancel", directory, status=1))
+        os.kill(tracer, signal.SIGKILL)
+        self.await_path("began")
+        self.mr("cancel", directory)
+        job.communicate(timeout=60)
+        self.assertFalse(Path("out").exists())
+
+    def test_stop_while_publishing(self):
+        write("in", PAIRS)
+        self.job("--app=sort")
+        job, tracer = self.delayed_job("renameat2", "--workers=1", *CAT)
+        job.terminate()
+        self.assertTrue(any("mr status shows whether" in line for line in job.stderr))
+        os.kill(tracer, signal.SIGKILL)
+        job.communicate(timeout=60)
+        published = '"state": "done"' in self.mr("status", "out", "--json")
+        self.assertEqual(parts().decode(), PAIRS if published else SORTED)
+
+    def test_too_many_counters(self):
+        write("in", "1\n2\n")
+        job = "--reducers=0", "--task-records=1", "--map=seq -f reporter:counter:g,n$(cat)%g,1 $N >&2"
+        self.job(*job, "--set=N=200", warning="use fewer names")
+        self.job(*job, "--set=N=20")
+        self.assertEqual(len(set(re.findall(r"n\d+", str(counters())))), 40)
+
+    def test_directory_with_too_many_entries(self):
+        write("in", PAIRS)
+        write("lib/table", SORTED)
+        for name in range(10001):
+            os.link("lib/table", f"lib/{name}")
+        self.follow(COPY + " --file lib", "read it from the mount", "--map 'cat lib/table' --reducers 0", SORTED)
 
     def run_printed(self, label):
         return tool("sh", "-c", re.search(label + r":\s+(.*)", self.said)[1]).decode()

@@ -42,6 +42,8 @@ refute grep -q secret names
 expect 1 'ermission denied' q backup all.tar -C "$C:/teams" --identity web.pem
 expect 0 "warning: '/copy' .*role admin" as writer restore web.tar --to /copy
 expect 0 '^value$' as writer kv get copy/key
+as admin restore web.tar --to /by-admin
+expect 0 '/by-admin$' as admin volume list
 expect 1 'ermission denied' as web snapshot create mine
 as admin snapshot create before
 as web status --json >status.json
