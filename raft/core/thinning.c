@@ -53,10 +53,17 @@ static bool has_backlog(const struct raft *r, const struct raft_peer *p)
     return r->config.span(r->config.span_arg, p->next, last, r->config.backlog_bytes, &bytes) <= last - p->next;
 }
 
+/* A new leader has measured no lag yet. A witness leads only because the storage voters are behind. */
+static bool is_late(const struct raft *r, const struct raft_peer *p)
+{
+    bool awaited = r->peers[r->self].thinning.traits.witness && p->match < r->term_start;
+    return awaited || p->thinning.traits.impaired || lag_ns(r, p) > LAG_NS;
+}
+
 static void review_backlog(const struct raft *r, struct raft_peer *p)
 {
     bool lags = takes_thin(p) && p->next <= r->commit;
-    p->thinning.catches_up = lags && (p->thinning.catches_up || (lag_ns(r, p) > LAG_NS && has_backlog(r, p)));
+    p->thinning.catches_up = lags && (p->thinning.catches_up || (is_late(r, p) && has_backlog(r, p)));
 }
 
 /* ---- witnesses ---- */
@@ -145,7 +152,7 @@ bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p)
 
 uint64_t raft__window(const struct raft *r, const struct raft_peer *p)
 {
-    bool timed = takes_thin(p) && (p->thinning.traits.witness || lag_ns(r, p) > LAG_NS);
+    bool timed = takes_thin(p) && (p->thinning.traits.witness || is_late(r, p));
     if (!timed || p->next <= raft__thin_until(r, p)) return r->config.window_bytes;
     return min_u64(r->config.window_bytes, max_u64(p->thinning.flight_bytes, r->config.append_bytes_max));
 }

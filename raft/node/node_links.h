@@ -30,8 +30,8 @@ void node__links_free(struct node *n);
 void node__links_tick(struct node *n);
 void node__link_init(struct peer *p);
 void node__link_free(struct peer *p);
-/* Called before anything else is sent on a new connection. */
 void node__link_traits(struct peer *p); /* passes them to the core */
+/* Called before anything else is sent on a new connection. */
 void node__link_connected(struct peer *p);
 
 /* ---- node_handover.c ---- */

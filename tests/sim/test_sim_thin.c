@@ -167,7 +167,9 @@ static void a_witness_stands_in_for_a_late_disk(uint64_t seed)
     put_values(1);
     sim_disk_hang(cluster->servers[seed % 2 ? A : B].disk, true);
     uint64_t began = sim_ms(cluster);
-    put_values(VALUES);
+    put_values(1);
+    assert_in_range(sim_ms(cluster) - began, 100, 350);
+    put_values(VALUES - 1);
     assert_in_range(sim_ms(cluster) - began, 100, 1500);
     assert_int_equal(values_on(C), VALUES);
     finish();

@@ -372,6 +372,19 @@ static void a_witness_stands_in_for_a_slow_follower(void **state)
     assert_in_range(speed(c, 20), 80, 110);
 }
 
+static void a_slow_follower_delays_no_failover(void **state)
+{
+    begin(3, 3);
+    slow_down(1);
+    struct client *bulk = writer(0, WIDTH);
+    sim_sleep(cluster, 20000);
+    assert_in_range(speed(bulk, 4), 80, 110);
+    bulk->stopped = true;
+    sim_sleep(cluster, 500);
+    sim_server_end(cluster, 0, SIM_POWER_CUT);
+    assert_in_range(outage_ms(small_writer(2)), 0, 3000);
+}
+
 static void small_writes_pass_large_ones_beside_a_witness(void **state)
 {
     begin(3, 3);
@@ -492,6 +505,7 @@ int main(int argc, char **argv)
         TEST(a_follower_that_fails_and_returns_changes_nothing),
         TEST(a_slow_witness_delays_no_failover),
         TEST(a_witness_stands_in_for_a_slow_follower),
+        TEST(a_slow_follower_delays_no_failover),
         TEST(small_writes_pass_large_ones_beside_a_witness),
         TEST(a_mount_hears_of_the_new_leader),
         TEST(a_mount_reaches_the_leader_through_a_follower),
