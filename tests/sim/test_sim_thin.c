@@ -175,6 +175,32 @@ static void a_witness_stands_in_for_a_late_disk(uint64_t seed)
     finish();
 }
 
+static void hang_at_large_entry(struct sim_event *event)
+{
+    struct log_entry e;
+    uint64_t last = log_last(node(A)->log);
+    if (last > node(A)->commit && log_cached(node(A)->log, last, &e) && e.data && e.data->n >= VALUE_BYTES)
+        sim_disk_hang(cluster->servers[B].disk, true);
+    else
+        sim_at(cluster->world, event, sim_now(cluster->world) + 10 * NS_PER_US);
+}
+
+/* B has stored all that is committed, so only the stalled commit shows that it is late. */
+static void a_witness_stands_in_when_commits_stall(uint64_t seed)
+{
+    static struct sim_event event;
+    begin(options(seed, true));
+    put_values(1);
+    sim_sleep(cluster, 50);
+    event = (struct sim_event){.run = hang_at_large_entry};
+    hang_at_large_entry(&event);
+    uint64_t began = sim_ms(cluster);
+    put_values(1);
+    assert_in_range(sim_ms(cluster) - began, 100, 350);
+    assert_int_equal(values_on(C), 1);
+    finish();
+}
+
 static void a_witness_counts_only_for_what_it_has(uint64_t seed)
 {
     begin(options(seed, true));
@@ -369,6 +395,7 @@ static void test_random_faults(void **state)
 #define SCENARIOS(X)                                                                                                   \
     X(a_witness_stores_no_data)                                                                                        \
     X(a_witness_stands_in_for_a_late_disk)                                                                             \
+    X(a_witness_stands_in_when_commits_stall)                                                                          \
     X(a_witness_counts_only_for_what_it_has)                                                                           \
     X(a_removal_waits_until_the_data_has_settled)                                                                      \
     X(nothing_is_thin_beside_an_old_member)                                                                            \
