@@ -192,7 +192,9 @@ static int admit_to_disks(struct applicant *a)
     a->orphans = kv__orphans_count(a->conn, 0);
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
-    bool may_expire = !kv__place_balance(s->place).keeps_snapshots, snapshots = may_expire && kv__snapshots_may_help(s);
+    struct budget_balance balance = kv__place_balance(s->place);
+    bool may_expire = !balance.keeps_snapshots;
+    bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
     bool reuses = (died >= useful || fs_unswept(fs)) && patient;
@@ -200,8 +202,8 @@ static int admit_to_disks(struct applicant *a)
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
     if (verdict) return verdict;
-    if (reuses || (may_expire && kv__snapshots_make_space(s, useful))) return KV__ADMIT_WAIT;
-    return -ENOSPC;
+    if (reuses || (snapshots && balance.provisional)) return KV__ADMIT_WAIT;
+    return may_expire && kv__snapshots_make_space(s, useful) ? KV__ADMIT_WAIT : -ENOSPC;
 }
 
 /* ---- copies from snapshots ---- */

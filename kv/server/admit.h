@@ -4,7 +4,7 @@
  *
  *   1. deleted files that mounts have not released yet (orphans.h). This also applies to a volume's quota.
  *   2. data that has died in the last few seconds, and that the logs have not reused yet.
- *   3. scheduled snapshots (snapshots.h).
+ *   3. scheduled snapshots (snapshots.h). After a start, that decision waits for the members' first reports.
  *
  * A waiting change holds up the later changes of its session, but in step 1 a mount must be able to send its RELEASE.
  * A lease holder therefore gets QE_LEASED and sends the change again, and other mounts' RELEASE may overtake. */

@@ -91,6 +91,7 @@ struct budget_balance {
     uint64_t available, size, segment_bytes;
 
     /* budget_balance() leaves these to the caller. */
+    bool provisional;    /* Some member has not reported yet, as for a few seconds after a start. */
     uint64_t log_free;   /* what the logs of a majority can take */
     uint64_t unreported; /* new data whose overhead the members may not have deducted from their capacity yet */
     struct budget_promises promised;

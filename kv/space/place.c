@@ -37,7 +37,7 @@ struct kv__place {
     bool expects_change;    /* of the settings or of a drain */
 
     /* From the last survey. */
-    bool surveyed, is_provisional;
+    bool surveyed;
     struct budget_balance balance;
     uint64_t added_bytes; /* since then */
     uint64_t cut_bytes, transit_bytes;
@@ -75,7 +75,7 @@ static void survey(struct kv__place *pl, struct plan *p)
     /* Members report their progress only since 0.5.0. */
     if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view.members[m].fetching = true;
     pl->surveyed = true;
-    pl->is_provisional = pl->view.awaits_reports;
+    pl->balance.provisional = pl->view.awaits_reports;
     pl->added_bytes = 0;
     pl->cut_bytes = p->budget.cut_bytes;
     pl->npaced = 0;
@@ -334,7 +334,7 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     b.available = plan_minus(b.available, pl->added_bytes);
     b.unreported = b.placing ? 2 * pl->recent_bytes : 0; /* A report can be older than the last tick. */
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
-    if (pl->is_provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
+    if (b.provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
     b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */
     b.keeps_snapshots |= pl->majority.since && clock_now(pl->env.clock) - pl->majority.since >= MAJORITY_WAIT_NS;
     return b;

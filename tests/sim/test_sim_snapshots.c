@@ -179,6 +179,22 @@ static void a_change_that_fails_anyway_deletes_nothing(void **state)
     rig_stop(&rig);
 }
 
+/* A leader that has just started does not know yet whether the shortage would pass. */
+static void a_write_after_a_start_waits_for_the_decision_about_snapshots(void **state)
+{
+    struct rig rig;
+    rig_start(&rig, false, 64ULL * MIB);
+    uint32_t id = retain(&rig, KV_SNAPSHOT_DAILY, FILE_WRITES);
+    assert_int_equal(rig_call(&rig.kv, kv_op_snapshot_hold(id)), 0);
+    uint64_t file = write_until_full(&rig);
+    assert_int_equal(rig_call(&rig.kv, kv_op_snapshot_unhold(id)), 0);
+    sim_end_all(rig.cluster, SIM_KILLED);
+    sim_start_all(rig.cluster);
+    for (unsigned i = 0; i < FILE_WRITES / 2; i++) assert_int_equal(append(&rig, file), 0);
+    assert_false(exists(&rig, id));
+    rig_stop(&rig);
+}
+
 static void nothing_is_deleted_while_a_backup_keeps_its_data(void **state)
 {
     struct rig rig;
@@ -284,6 +300,7 @@ int main(void)
         cmocka_unit_test(a_reservation_waits_for_it_too),
         cmocka_unit_test(only_a_snapshot_that_frees_a_useful_amount_is_deleted),
         cmocka_unit_test(a_change_that_fails_anyway_deletes_nothing),
+        cmocka_unit_test(a_write_after_a_start_waits_for_the_decision_about_snapshots),
         cmocka_unit_test(nothing_is_deleted_while_a_backup_keeps_its_data),
         cmocka_unit_test(a_held_snapshot_outlives_its_schedule),
         cmocka_unit_test(a_snapshot_names_a_silent_writer_until_it_is_back),
