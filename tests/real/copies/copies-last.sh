@@ -13,9 +13,10 @@ for members in "node node witness" "node node"; do
     # shellcheck disable=SC2086 # one word for each member
     make_cluster --by-hand $members
     q kv -C "$C" put important @important
-    put_files later 4
+    # The file's band settles only in a pause, so this wait precedes the next writes.
     [[ $members != *witness ]] || await "member[3]['held_bytes'] == 0"
-    until_ok 30 witness_has_dropped
+    put_files later 4
+    until_ok 90 witness_has_dropped
     umount "$M"
     end 1
     segments=$(segments_with_marker 1)

@@ -6,7 +6,8 @@
 
 say "open files delay neither the mount of up nor another one that was detached"
 up
-expect 0 '^mounts: 1$' q status -C "$D" # An idle mount counts from its start.
+is_listed() { q status -C "$D" | grep -x 'mounts: 1' >/dev/null; }
+until_ok 10 is_listed # An idle mount counts once its session is open, without waiting for a keep-alive.
 second_mount
 exec 3>"$M/first" 4>"$WORK/m2/second"
 echo one >&3
