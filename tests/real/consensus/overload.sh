@@ -65,8 +65,8 @@ succeeded 10000; until_ok 30 few_clients
 
 kv put big @"$WORK/big"
 say "five hundred that ask for 10 MiB each and never read"
-crowd unread 500 10; normal 2; settled
-[ "$(peak)" -gt 200000 ] || die "hardly anything was there to be read"
+has_unsent_answers() { [ "$(peak)" -gt 200000 ]; }      # The sockets take the first 1.5 GB.
+crowd unread 500 10; normal 2; until_ok 120 has_unsent_answers; settled
 normal 2b; below 900000 "500 that never read"; gone
 
 say "a thousand that each begin a call of 4 MiB and never finish it"
