@@ -120,6 +120,11 @@ void kv__pins_session_ends(struct kv__store *st, uint64_t session)
     if (at < st->pins.n) st->pins.v[at].session = 0;
 }
 
+void kv__pins_end_all(struct kv__store *st)
+{
+    for (unsigned i = 0; i < st->pins.n; i++) st->pins.v[i].session = 0;
+}
+
 /* Passes up to `entries` entries of the oldest ended pin to an older pin or to the log. */
 static void release_entries(struct kv__store *st, size_t entries)
 {

@@ -402,6 +402,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     bool first = entry.p[0] == 1; /* version */
     st->wall = first && wall <= st->wall ? st->wall + 1 : fs_time_after(st->wall, wall);
     st->fs.first_rules = first;
+    if (st->level < LEVEL_0_4 && entry.p[0] >= LEVEL_0_4) kv__pins_end_all(st);
     if (entry.p[0] > st->level) kv__store_set_level(st, entry.p[0]);
     st->cluster = max_u64(cluster, st->cluster);
     if (!st->born) be_born(st);
