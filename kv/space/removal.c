@@ -88,16 +88,11 @@ static bool repair_advances(const struct evidence *e)
     return (e->status->moving_bytes && !stuck) || awaits_report(e);
 }
 
-/* A member with working disks may have kept, or could take, the copies that the others have no place for. */
-static bool is_needed_for_repair(const struct evidence *e)
-{
-    return e->status->stuck && !(e->in.census.budget.degraded & e->leaver);
-}
-
+/* The leaving member may have kept the copies that a stuck repair has no place for, even if it has lost a disk. */
 static uint64_t under_repair(const struct evidence *e)
 {
     uint64_t bytes = 0;
-    if (!repair_advances(e) && !is_needed_for_repair(e)) return 0;
+    if (!repair_advances(e) && !e->status->stuck) return 0;
     for (plan_set set = 0; set <= e->in.census.budget.all; set++)
         if (plan_count(set & e->others) < e->after.copies) bytes += e->in.census.settled[set];
     return bytes;
