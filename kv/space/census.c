@@ -8,13 +8,14 @@ uint64_t census_total(const struct census *c)
     return total;
 }
 
+/* Without a storage member, k is 0 and nothing is dropped. */
 void census_count(const struct census *c, plan_set members, uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1])
 {
     memset(bytes_by_copies, 0, (RAFT_PEERS_MAX + 1) * sizeof *bytes_by_copies);
     for (plan_set set = 0; set <= c->budget.all; set++) {
         unsigned copies = plan_count(set & members);
         bytes_by_copies[copies] += c->settled[set];
-        bytes_by_copies[min_u64(copies, c->budget.k)] += c->fresh[set];
+        bytes_by_copies[c->budget.k ? min_u64(copies, c->budget.k) : copies] += c->fresh[set];
     }
 }
 

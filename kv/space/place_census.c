@@ -41,12 +41,12 @@ static uint64_t take_lost(const struct plan *p, const struct plan_band *b, uint6
     return bytes;
 }
 
-/* Without bands, data is lost if a complete member reports it, because that one has asked all others. */
+/* Data that gets no holders is lost if a complete member reports it, because that one has asked all others. */
 static uint64_t lost_everywhere(const struct plan *p)
 {
     uint64_t bytes = 0;
     plan_for_each(m, p->budget.complete) bytes = max_u64(bytes, p->in->members[m].lost_bytes);
-    return p->in->nbands ? 0 : min_u64(bytes, p->in->open_bytes);
+    return p->in->nbands && p->budget.k ? 0 : bytes;
 }
 
 static void count_band(const struct plan *p, const struct plan_band *b, uint64_t lost, struct census *out)
@@ -64,11 +64,15 @@ void plan_census(const struct plan *p, struct census *out)
 {
     const struct plan_input *in = p->in;
     const struct plan_band open = open_range(in);
-    uint64_t lost[RAFT_PEERS_MAX] = {0};
+    uint64_t lost[RAFT_PEERS_MAX] = {0}, unplaced_lost = lost_everywhere(p);
     *out = (struct census){.budget = p->budget};
     plan_for_each(m, p->budget.all) lost[m] = in->members[m].lost_bytes;
-    for (size_t i = 0; i < in->nbands; i++) count_band(p, &in->bands[i], take_lost(p, &in->bands[i], lost), out);
-    count_band(p, &open, lost_everywhere(p), out);
+    for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
+        uint64_t part = b->proven ? 0 : min_u64(unplaced_lost, b->bytes);
+        unplaced_lost -= part;
+        count_band(p, b, max_u64(part, take_lost(p, b, lost)), out);
+    }
+    count_band(p, &open, min_u64(unplaced_lost, open.bytes), out);
 }
 
 /* The newest writes are certain to be only on a majority. */

@@ -460,6 +460,22 @@ static void a_witness_keeps_the_newest_data_of_an_outage(void **state)
     assert_int_equal(status.short_bytes, 0);
 }
 
+/* After `recover`, a witness may be the only member. It has a band that never settled, and the open range. */
+static void a_lone_witness_counts_for_what_it_has(void **state)
+{
+    BEGIN(2, 1);
+    in.members[0].witness = true;
+    bands[in.nbands++] = (struct plan_band){.first = 1, .last = 3, .bytes = 3 * MIB, .departed = true};
+    in.open_first = 4;
+    in.open_bytes = 2 * MIB;
+    for (uint64_t lost = 0; lost <= 5 * MIB; lost += MIB) {
+        in.members[0].lost_bytes = lost;
+        decide();
+        assert_int_equal(status.bytes_by_copies[0], lost);
+        assert_int_equal(status.bytes_by_copies[1], 5 * MIB - lost);
+    }
+}
+
 static void the_minimum_stops_writes_when_the_witness_is_full(void **state)
 {
     begin_with_witness();
@@ -568,6 +584,7 @@ int main(void)
         cmocka_unit_test(a_member_that_lost_a_disk_does_not_stop_writes),
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
+        cmocka_unit_test(a_lone_witness_counts_for_what_it_has),
         cmocka_unit_test(the_minimum_stops_writes_when_the_witness_is_full),
         cmocka_unit_test(a_member_without_its_disk_holds_only_what_fits),
         cmocka_unit_test(a_stalled_move_goes_to_another_member_or_is_reported),
