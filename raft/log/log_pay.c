@@ -328,6 +328,18 @@ static bool shares_sync(const struct log *log)
            clock_now(log->clock) < log->stores.sync_at;
 }
 
+/* Between two checkpoints, compaction and the repair of damaged bytes may use the space of the next one, because they free
+ * segments. Data that is new here would keep that space, and without a checkpoint the log would fill up for good. */
+static bool may_borrow(const struct log *log)
+{
+    if (log->ckpt) return false;
+    list_for_each(l, &log->pay.queue) {
+        const struct pay_item *it = container_of(l, struct pay_item, link);
+        if (log_has(log, it->index, it->off, (uint32_t)it->data->n)) return true;
+    }
+    return log->gc.out;
+}
+
 void raft__pay_turn(struct log *log)
 {
     struct pay *p = &log->pay;
@@ -360,7 +372,7 @@ void raft__pay_turn(struct log *log)
     raft__seg_seal(log, p->seg);
     p->seg = SEG_NONE;
     if (roll_in_store(log)) return;
-    if (!raft__data_takes_payload(log) || (log->ckpt && raft__space_is_ckpts(log))) {   /* between two compaction may: it gives more than it takes */
+    if (!raft__data_takes_payload(log) || (raft__space_is_ckpts(log) && !may_borrow(log))) {
         rolled(log, -ENOSPC, SEG_NONE);
         return;
     }

@@ -88,6 +88,7 @@ static void test_failing_disks(void **state)
 static void test_earlier_failures(void **state)
 {
     sim_seeds_of("test_failing_disks", 28, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 56, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 58, 1, run_with_failing_disks);
     sim_seeds_of("test_laws", 97, 1, run);
     sim_seeds_of("test_laws", 154, 1, run);

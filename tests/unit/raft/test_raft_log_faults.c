@@ -346,6 +346,43 @@ static void test_checkpoint_without_space(void **state)
     rig_free(r);
 }
 
+static int store_range(struct rig *r, uint64_t index, struct ref ref)
+{
+    struct bytes_got got = {0};
+    struct log_store s = {.index = index, .off = ref.off, .data = blob_new(ref.len), .done = rig_store_done, .arg = &got};
+    content(index, r->terms[index], ref.off, ref.len, s.data->p);
+    ref_set(r, &r->sm, index, 0, ref);
+    log_store(r->log, &s);
+    blob_unref(s.data);
+    while (!got.done) assert_true(rig_step(r));
+    return got.err;
+}
+
+/* As with thin entries, the ranges lie beyond the bytes that the log has. */
+static void test_fetched_data_leaves_space_for_a_checkpoint(void **state)
+{
+    const struct ref absent = {.off = 1000, .len = 20000};
+    struct rig *r = rig_new(15);
+    r->cfg.spare_segments = 2;
+    assert_int_equal(rig_open(r), 0);
+    for (int i = 0; i < 40; i++) rig_append_version(r, r->term, 60, RAFT_COMMAND);
+    rig_settle(r);
+    rig_apply_to(r, 39);
+    checkpoint_now(r);
+    rig_settle(r);
+    rig_apply_to(r, 40);
+    sim_disk_capacity(r->disk, sim_disk_used(r->disk) + 3 * r->cfg.segment_bytes + PAGE_BYTES);
+    uint64_t index = 1;
+    while (index < r->last && store_range(r, index, absent) == 0) index++;
+    assert_in_range(index, 6, r->last - 1);
+    checkpoint_now(r);
+    assert_int_equal(r->ckpt_index, r->last);
+    assert_int_equal(raft__spares_ready(r->log), r->cfg.spare_segments);
+    assert_int_equal(store_range(r, index, absent), -ENOSPC);
+    assert_int_equal(store_range(r, 1, absent), 0); /* It replaces bytes, as the repair of damage does. */
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +396,7 @@ int main(void)
         cmocka_unit_test(test_disk_full),     cmocka_unit_test(test_no_space_at_all),   cmocka_unit_test(test_checkpoint_without_space),
         cmocka_unit_test(test_quota),         cmocka_unit_test(test_denied_with_many_spares),
         cmocka_unit_test(test_large_batches_leave_the_spares),
+        cmocka_unit_test(test_fetched_data_leaves_space_for_a_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
