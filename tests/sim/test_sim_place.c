@@ -694,8 +694,8 @@ static int read_pinned(uint64_t ino)
     return err;
 }
 
-/* Only the leader still knows the pin of level 0.3.0, and the band of the pinned data goes to a larger member. EIO would
- * make `backup --skip-damaged` omit the file. */
+/* Only the leader still knows the pin of level 0.3.0, and the band of the pinned data goes to a larger member. EIO
+ * would make `backup --skip-damaged` omit the file. */
 static void a_backup_from_before_the_switch_starts_again(uint64_t seed)
 {
     struct sim_options o = scene_options(seed, __func__);

@@ -369,7 +369,7 @@ static void test_a_removal_waits_for_confirmed_copies(void **state)
     c.budget.members[2].degraded = false;
     c.budget.members[1].capacity = 2 * MIB;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
-    c.budget.members[2].degraded = true; /* Its other disks may have the only intact copy of what node 1 has confirmed. */
+    c.budget.members[2].degraded = true; /* Its other disks may have the only intact copy. */
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
     c.budget.members[2].degraded = false;
     c.budget.members[1].capacity = 9 * MIB;
