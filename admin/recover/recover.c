@@ -73,10 +73,8 @@ static void show_lost_files(struct recover_data *d)
 static int complete_data(struct recovery *r, struct survivor *best)
 {
     struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
-    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
-        uint64_t last = survivor_last_shared(c, &best->fork);
-        if (c != best && c->rec.cluster_id) d.sources[d.nsources++] = (struct recover_source){.log = c->log, .last = last};
-    }
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
+        if (c != best && c->disk) recover_add_source(&d, c); /* One that fails has been shown as unusable. */
     if (recover_data(&d, r->yes)) return EXIT_FAILED;
     if (d.found)
         printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,

@@ -146,16 +146,23 @@ static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len
 
 /* ---- sources without a log ---- */
 
-static int take_record(void *transfer, uint64_t index, uint32_t off, struct slice bytes)
+static bool is_shared(const struct recover_source *source, const struct log_salvaged *part)
+{
+    return (part->committed && part->index <= source->last) ||
+           kv_fork_includes(&source->terms, part->index, part->term);
+}
+
+static int take_record(void *transfer, const struct log_salvaged *part)
 {
     struct transfer *t = transfer;
     struct node_range gap;
     uint8_t key[2 * ORDERED_MAX];
-    uint32_t end = off + (uint32_t)bytes.n;
-    while (index <= t->source->last && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
+    uint64_t index = part->index;
+    uint32_t off = part->off, end = off + (uint32_t)part->bytes.n;
+    while (is_shared(t->source, part) && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
         uint32_t from = (uint32_t)max_u64(off, gap.off), to = (uint32_t)min_u64(end, gap.off + gap.n);
         struct blob *data = blob_new(to - from);
-        memcpy(data->p, bytes.p + (from - off), data->n);
+        memcpy(data->p, part->bytes.p + (from - off), data->n);
         omap_del(t->r->missing, key_of(key, index, gap.off + gap.n));
         t->r->absent -= gap.n;
         add_missing(t->r, (struct node_range){index, gap.off, from - gap.off});
@@ -170,6 +177,23 @@ static void salvage_sources(struct transfer *t)
     const struct recover_data *r = t->r;
     for (t->source = r->sources; t->source < r->sources + r->nsources && r->absent && !has_failed(t); t->source++)
         if (!t->source->log) t->err = log_salvage(t->source->disk, take_record, t);
+}
+
+/* After a fork, the same address has different data in the two clusters. */
+int recover_add_source(struct recover_data *r, const struct survivor *s)
+{
+    struct kv_fork fork = r->target->fork;
+    uint64_t cluster = s->log ? s->rec.cluster_id : 0;
+    int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
+    if (!cluster) return err ? err : -ENOENT;
+    if (cluster != r->target->rec.cluster_id && !kv_offline_fork(r->target->state, cluster, &fork)) return -EXDEV;
+    if (s->log)
+        r->sources[r->nsources++] = (struct recover_source){.log = s->log, .last = survivor_last_shared(s, &fork)};
+    if (s->log && !s->rec.damaged) return 0; /* A damaged log ends at the damage. */
+    struct recover_source *search = &r->sources[r->nsources++];
+    *search = (struct recover_source){.disk = s->disk, .last = fork.committed, .terms = fork};
+    search->terms.committed = 0;
+    return 0;
 }
 
 void recover_data_free(struct recover_data *r)

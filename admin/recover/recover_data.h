@@ -7,9 +7,10 @@
 #include "admin/client/at_risk.h"
 
 struct recover_source {
-    struct log *log;   /* NULL if it has none that can be opened */
-    struct disk *disk; /* whose segments are then searched */
-    uint64_t last;     /* Its later entries may differ from the target's. */
+    struct log *log;      /* NULL if it has none that can be opened */
+    struct disk *disk;    /* whose segments are then searched */
+    uint64_t last;        /* Its later entries may differ from the target's. */
+    struct kv_fork terms; /* For a search: an entry that has the term given here is the target's, even without proof. */
 };
 
 struct recover_data {
@@ -21,6 +22,9 @@ struct recover_data {
     struct omap *missing;          /* the absent ranges */
 };
 
+/* Lets the target take data from the survivor. Returns 0, -ENOENT if that has none, -EXDEV if it is neither of the
+ * target's cluster nor of one that this was recovered from, or another error. */
+int recover_add_source(struct recover_data *r, const struct survivor *s);
 /* Looks for the data that the target should have and cannot read. With `copy`, it also stores it there, durably. It
  * returns an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);

@@ -108,29 +108,17 @@ int recover_rejoin(struct survivor *s, const struct cluster *cluster, const char
 
 /* ---- copying ---- */
 
-/* After a fork, the same address has different data in the two clusters. */
 static int add_source(struct recover_data *d, const struct survivor *s)
 {
-    struct kv_fork fork;
-    struct recover_source source = {.log = s->log, .disk = s->disk, .last = s->log ? s->sure : UINT64_MAX};
-    uint64_t cluster = s->log ? s->rec.cluster_id : 0;
-    int err = s->log ? 0 : log_salvage_cluster(s->disk, &cluster);
-    if (!cluster)
+    int err = recover_add_source(d, s);
+    if (err == -EXDEV)
+        return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
+                    d->target->dir);
+    if (err)
         return fail(EXIT_FAILED, "%s: %s", s->dir,
-                    err && err != -ENOENT ? err_text(err)
-                                          : "it is not a node's data directory or store, or it has no file data");
-    if (cluster != d->target->rec.cluster_id) {
-        if (!kv_offline_fork(d->target->state, cluster, &fork))
-            return fail(EXIT_FAILED, "%s is neither of the cluster of %s nor of one that it was recovered from", s->dir,
-                        d->target->dir);
-        source.last = s->log ? survivor_last_shared(s, &fork) : fork.committed;
-    } else if (s->log) {
-        source.last = max_u64(s->sure, survivor_last_shared(s, &d->target->fork));
-    }
+                    err != -ENOENT ? err_text(err)
+                                   : "it is not a node's data directory or store, or it has no file data");
     if (!s->log) printf("%s: all its segments are searched for file data\n", s->dir);
-    d->sources[d->nsources++] = source;
-    if (s->log && s->rec.damaged && cluster == d->target->rec.cluster_id) /* Its log ends at the damage. */
-        d->sources[d->nsources++] = (struct recover_source){.disk = s->disk, .last = UINT64_MAX};
     return EXIT_OK;
 }
 

@@ -53,6 +53,15 @@ static uint64_t term_at(const struct raft_recovered *raft, uint64_t index)
     return after ? raft->runs[after - 1].term : raft->snapshot_term;
 }
 
+/* The checkpoint's term counts too, because the log may have no entry of that term left. */
+static void list_terms(const struct raft_recovered *raft, struct kv_fork *out)
+{
+    uint32_t count = raft->last >= raft->first ? (uint32_t)min_u64(raft->nruns, KV_FORK_RUNS) : 0;
+    if (raft->snapshot_term && count < KV_FORK_RUNS && (!count || raft->snapshot_term < raft->runs[0].term))
+        out->runs[out->nruns++] = (struct raft_run){raft->snapshot_index, raft->snapshot_term};
+    for (uint32_t i = raft->nruns - count; i < raft->nruns; i++) out->runs[out->nruns++] = raft->runs[i];
+}
+
 /* The configuration names the former cluster even if an interrupted `recover` has replaced the id in `meta`. */
 static void describe(struct survivor *s)
 {
@@ -62,8 +71,7 @@ static void describe(struct survivor *s)
     s->sure = min_u64(log_sure(s->log), s->last);
     s->sure_term = term_at(raft, s->sure);
     s->fork = (struct kv_fork){.cluster = s->rec.cluster_id, .committed = s->sure, .last = s->last};
-    s->fork.nruns = raft->last >= raft->first ? (uint32_t)min_u64(raft->nruns, KV_FORK_RUNS) : 0;
-    for (uint32_t i = 0; i < s->fork.nruns; i++) s->fork.runs[i] = raft->runs[raft->nruns - s->fork.nruns + i];
+    list_terms(raft, &s->fork);
     s->ckpt_err = node_stored_members(s->log, &s->members, &s->fork.cluster);
 }
 

@@ -19,11 +19,12 @@ bool kv_at_risk_next(struct reader *in, struct kv_at_risk *out)
     return !in->bad;
 }
 
+/* One leader wrote all entries of a term, so those before the oldest run belong to it if they have its term. */
 bool kv_fork_includes(const struct kv_fork *fork, uint64_t index, uint64_t term)
 {
     if (index <= fork->committed) return true;
     uint32_t after = fork->nruns;
-    while (after && fork->runs[after - 1].first > index) after--;
+    while (after > 1 && fork->runs[after - 1].first > index) after--;
     return index <= fork->last && after && fork->runs[after - 1].term == term;
 }
 

@@ -22,6 +22,7 @@ struct salvage {
     struct pages mem;
     struct omap *proven; /* term to the u64 index up to which its entries are committed */
     struct buf successions, bytes;
+    uint64_t cluster; /* of the newest configuration */
     log_salvage_fn *emit;
     void *ctx;
 };
@@ -129,17 +130,26 @@ static void prove_ends_of_terms(struct salvage *s)
 
 /* ---- reporting ---- */
 
+static struct slice bytes_of(struct salvage *s, const struct batch_walk *walk, const struct record *r, uint32_t at)
+{
+    buf_reserve(&s->bytes, r->len);
+    raft__stream_get(walk->batch, at, s->bytes.p, r->len);
+    return slice_of(s->bytes.p, r->len);
+}
+
 static int report(struct salvage *s, struct batch_walk *walk)
 {
     uint32_t at;
     struct record r;
     int err = 0;
     while (!err && raft__walk_next(walk, &r, &at)) {
-        bool committed = walk->kind == PAGE_LOG ? r.index <= proven_upto(s, r.term) : r.kind == KIND_PIECE;
-        if (!committed || r.kind == RAFT_THIN || r.len == 0) continue;
-        buf_reserve(&s->bytes, r.len);
-        raft__stream_get(walk->batch, at, s->bytes.p, r.len);
-        err = s->emit(s->ctx, r.index, r.off, slice_of(s->bytes.p, r.len));
+        bool in_log = walk->kind == PAGE_LOG;
+        if ((in_log ? r.kind == RAFT_THIN : r.kind != KIND_PIECE) || r.len == 0) continue;
+        err = s->emit(s->ctx, &(struct log_salvaged){.index = r.index,
+                                                     .term = in_log ? r.term : 0,
+                                                     .committed = !in_log || r.index <= proven_upto(s, r.term),
+                                                     .off = r.off,
+                                                     .bytes = bytes_of(s, walk, &r, at)});
     }
     return err;
 }
@@ -158,6 +168,20 @@ int log_salvage(struct disk *disk, log_salvage_fn *emit, void *ctx)
     return err;
 }
 
+static int note_cluster(struct salvage *s, struct batch_walk *walk)
+{
+    uint32_t at;
+    struct record r;
+    struct raft_members members;
+    uint64_t cluster;
+    while (raft__walk_next(walk, &r, &at))
+        if (r.kind == RAFT_CONFIG && r.len && !r.off &&
+            !raft_members_decode(bytes_of(s, walk, &r, at), &cluster, &members))
+            s->cluster = cluster;
+    return 0;
+}
+
+/* A node may begin its first segment before it knows its cluster. */
 int log_salvage_cluster(struct disk *disk, uint64_t *cluster)
 {
     struct salvage s;
@@ -168,6 +192,10 @@ int log_salvage_cluster(struct disk *disk, uint64_t *cluster)
         const struct file *f = file_at(&s, i);
         err = load(&s, f, 1);
         if (!err && raft__seg_head_get(s.mem.p, f->kind, f->no, &head) == 0) *cluster = head.cluster;
+    }
+    if (!err && !*cluster) {
+        err = each_batch(&s, PAGE_LOG, note_cluster);
+        *cluster = s.cluster;
     }
     end(&s);
     return err ? err : *cluster ? 0 : -ENOENT;

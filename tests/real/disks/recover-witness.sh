@@ -23,6 +23,8 @@ end 1
 end 3
 refute has_newest 3
 cp -a "$D/n2" "$D/n3" .
+cp -a n2 unusable
+shred -n 0 -z -x unusable/meta
 C=$(addr 3)
 
 recover_witness() {
@@ -36,15 +38,25 @@ say "both directories are named"
 recover_witness --from-survivor "$D/n2"
 refute grep "none of these copies" <<<"$said"
 
-say "the data is copied afterwards"
-recover_witness
-grep -q "none of these copies" <<<"$said" || die "the loss is not reported: $said"
-run_node 3
-for key in first second; do q kv -C "$C" --timeout 60s put $key value; done
-end 3
-q recover --from-survivor "$D/n2" --copy-to "$D/n3" --yes
-run_node 3
+say "the data is copied afterwards, with or without the other machine's log"
+for source in "$D/n2" unusable; do
+    recover_witness
+    grep -q "none of these copies" <<<"$said" || die "the loss is not reported: $said"
+    run_node 3
+    for key in first second; do q kv -C "$C" --timeout 60s put $key value; done
+    end 3
+    q recover --from-survivor "$source" --copy-to "$D/n3" --yes
+    run_node 3
+    has_value
+    end 3
+done
+
+say "a directory without a usable log is named at once, and the witness counts as a copy"
+recover_witness --from-survivor unusable
+grep -q "was copied from the other survivors" <<<"$said" || die "nothing was copied: $said"
+run_node 3 --witness
 has_value
+await "bytes_by_copies[1] >= 200000"
 end 3
 
 say "the other machine rejoins"

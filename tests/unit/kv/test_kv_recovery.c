@@ -194,6 +194,9 @@ static void a_fork_voids_confirmations_and_tells_which_entries_are_shared(void *
     kv__result_free(&res);
     assert_true(kv_fork_includes(&fork, 2, 1) && kv_fork_includes(&fork, 14, 3) && kv_fork_includes(&fork, 20, 6));
     assert_false(kv_fork_includes(&fork, 15, 3) || kv_fork_includes(&fork, 12, 5) || kv_fork_includes(&fork, 21, 6));
+    fork.committed = 0; /* The oldest run may have begun before the first entry that the log still had. */
+    assert_true(kv_fork_includes(&fork, 4, 3));
+    assert_false(kv_fork_includes(&fork, 4, 2) || kv_fork_includes(&fork, 4, 6) || kv_fork_includes(&fork, 4, 0));
 }
 
 /* Returns the result of restoring an image that has only this row. */
