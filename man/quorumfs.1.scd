@@ -46,14 +46,15 @@ ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G 
 
 Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It
 sets *copies auto*, and prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
-and the Debian package. It never overwrites a cluster. It can be repeated after an interruption, or
-to correct *--address*, *--data* or *--http*.
+and the services that the Debian package or *meson install* provides. It never overwrites a cluster.
+It can be repeated after an interruption, or to correct *--address*, *--data* or *--http*.
 
 *--address* _HOST_[:_PORT_]
 	Where the other machines reach this one. The default is its IP address and port 7100.
 
 *--data* _DIR_
-	The node's data directory, which must be empty. The default is /var/lib/quorumfs.
+	The node's data directory, which must be empty. The default is /var/lib/quorumfs. With *--dir*,
+	it is inside that directory.
 
 *--store* _DIR_
 	Also keep file data in this empty directory, on another disk. Give the option once for each disk.
@@ -132,6 +133,9 @@ membership of the original alone.
 *--dry-run*
 	Print the space and the failures survived, before and after, and change nothing.
 	The exit code is 1 if the change would be refused.
+
+*--dir* _DIR_
+	The directory that was given to *init* or *join*.
 
 ## address
 
@@ -521,7 +525,7 @@ subcommands but *list* need the role admin.
 ## backup
 
 *backup* [_OPTIONS_] _FILE_
-	Write a consistent snapshot of the tree to a pax tar archive while the cluster stays in use. A _FILE_
+	Write the tree, as it is at one moment, to a pax tar archive while the cluster stays in use. A _FILE_
 	that ends in .zst is compressed, and - means standard output. An existing _FILE_ is replaced when the
 	new backup is complete.
 
