@@ -44,6 +44,7 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
     json_t *problems = json_array();
     if (n->is_member) health_member_problems(problems, f, n);
+    if (n->is_member && answered) slow_member_problems(problems, f, n);
     json_object_set_new(member, "problems", problems);
     if (!answered) return member;
     for (const struct status_field *field = status_fields; field->name; field++)

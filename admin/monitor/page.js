@@ -165,7 +165,7 @@ function setList(id, items) {
   byId(id).replaceChildren(...items.map(text => element("li", text)));
 }
 
-function drawHealth(health, problems, summary = "") {
+function drawHealth(health, problems, slow = [], summary = "") {
   if (byId("summary").textContent !== summary) byId("summary").textContent = summary;
   document.title = `quorumfs: ${health}`;
   if (byId("health").textContent !== health) {
@@ -173,6 +173,7 @@ function drawHealth(health, problems, summary = "") {
   }
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
   setList("problems", problems);
+  setList("slow", slow);
 }
 
 function copiesLines(c, clusterSurvives, snapshotBytes) {
@@ -221,7 +222,7 @@ function drawDisks(members) {
 function drawStatus(status) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
-  drawHealth(status.health, [...status.problems, ...status.slow], status.summary);
+  drawHealth(status.health, status.problems, status.slow, status.summary);
   byId("leader").textContent = leader ? leader.host ?? `node ${leader.id}` : "none";
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);

@@ -118,6 +118,11 @@ void slow_problems(json_t *problems, const struct cluster_facts *f)
     check_all(&(struct findings){.problems = problems}, f);
 }
 
+void slow_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n)
+{
+    if (is_impaired(n)) check_own_link(&(struct findings){.problems = problems}, f, n);
+}
+
 json_t *slow_notes(const struct cluster_facts *f)
 {
     json_t *notes = json_array();

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # limit: 500
-# Mounts keep working, and status names the link, while the leader's link is partly cut, slow, or drops large packets.
+# Mounts keep working while the leader's link is partly cut, slow, or drops large packets. `status`, the status page and the
+# metrics name the link.
 # shellcheck source=tests/real/lib/hosts.sh
 . "$TOP/tests/real/lib/hosts.sh"
+. "$TOP/tests/real/lib/page.sh"
 start_hosts
 add_host 4
 head -c 2000000 /dev/urandom >data
@@ -48,6 +50,10 @@ until_ok 120 reports "the link of node 2 is much slower"
 follows() { ! leads "$1"; }
 until_ok 60 follows 2
 touch stop
+until_ok 60 has_metric 10.77.0.2:7180 'link_impaired.node="2". 1'
+until_ok 60 has_metric 10.77.0.2:7180 'link_slow.node="2",peer="1". 1'
+until_ok 60 has_metric 10.77.0.1:7180 'link_slow.node="1",peer="3". 0'
+page_shows 10.77.0.1:7180 '#health' '^degraded$' '#problems' 'the link of node 2 is much slower' '#members .faulty' '^2\s'
 rate 2 100mbit
 wait $load
 healthy
