@@ -35,6 +35,7 @@ raft_sources = files(
   'links/backlog.c',
   'links/channel.c',
   'links/link.c',
+  'links/penalty.c',
   'links/probe.c',
   'links/table.c',
   'log/grouping.c',

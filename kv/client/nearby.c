@@ -9,8 +9,6 @@
 #define RETRY_NS (1 * NS_PER_S)
 #define HANG_NS  (1 * NS_PER_S)
 
-static const struct backoff_rule hang_rule = {RETRY_NS, 32 * NS_PER_S, 32 * NS_PER_S};
-
 #define for_each_source(s, c)                                                                                          \
     for (struct kv__source * (s) = (c)->nearby.sources; (s) && (s) < (c)->nearby.sources + RAFT_PEERS_MAX; (s)++)
 
@@ -50,10 +48,9 @@ static void fail(struct kv__source *s, uint64_t pause)
 void kv__nearby_give_up(struct kv__source *s)
 {
     struct kv_client *c = s->client;
-    backoff_fail(&s->hangs, &hang_rule, clock_now(c->clock));
     trace_info(c->trace, "client: node %llu at %s does not answer; using other nodes", (unsigned long long)s->member.id,
                s->member.addr);
-    fail(s, s->hangs.pause_ns);
+    fail(s, link_penalize(&s->penalties, LINKS_CONNECT, clock_now(c->clock)));
 }
 
 static void expect_progress(struct kv__source *s)
@@ -289,7 +286,7 @@ static void add_source(struct kv_client *c, const struct raft_member *member)
     slot->member = *member;
     slot->rank = prng_u64(&c->rng);
     slot->retry_at = 0;
-    slot->hangs = (struct backoff){0};
+    slot->penalties = (struct link_penalties){0};
 }
 
 void kv__nearby_members(struct kv_client *c, const struct kv__ack *ack)

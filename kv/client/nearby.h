@@ -8,8 +8,8 @@
 #ifndef QFS_KV_NEARBY_H
 #define QFS_KV_NEARBY_H
 
-#include "base/backoff.h"
 #include "kv/proto/wire.h"
+#include "raft/links/penalty.h"
 
 struct kv__ccall;
 
@@ -25,7 +25,7 @@ struct kv__source {
     struct timer deadline;
     uint64_t moved; /* conn->moved when the deadline was set */
     uint64_t retry_at;
-    struct backoff hangs;
+    struct link_penalties penalties;
     uint8_t advice; /* KV_ADVICE_ flags */
 };
 
@@ -41,14 +41,12 @@ struct kv__call_stage {
 };
 
 struct kv__staging {
-    struct kv__source *source; /* of the waiting calls */
+    struct kv__source *source; /* of the latest stage, and of all waiting calls */
     size_t waiting_bytes;
     struct timer timer; /* runs while calls wait */
     unsigned pings;     /* since the node was last heard */
     uint64_t replied_at;
     uint64_t round_trip; /* the fastest reply of this leader, or 0 */
-    struct backoff failures;
-    uint64_t declined_until;
     struct kv_stage_stats stats;
 };
 

@@ -10,12 +10,10 @@
 #define PING_NS      (250 * NS_PER_MS)
 #define PINGS_MAX    2u
 #define FRESH_NS     (5 * NS_PER_S) /* The nodes keep a stage for twice as long. */
-#define DECLINED_NS  (100 * NS_PER_MS)
 
-static void pause_staging(struct kv_client *c)
+static void pause_staging(struct kv_client *c, enum links_use reason)
 {
-    static const struct backoff_rule rule = {1 * NS_PER_S, 32 * NS_PER_S, 0};
-    backoff_fail(&c->nearby.staging.failures, &rule, clock_now(c->clock));
+    link_penalize(&c->nearby.staging.source->penalties, reason, clock_now(c->clock));
 }
 
 void kv__stage_drop(struct kv__ccall *q)
@@ -44,7 +42,7 @@ void kv__stage_source_lost(struct kv__source *source)
         struct kv__ccall *q = container_of(link, struct kv__ccall, link);
         if (q->stage.state == KV_STAGE_WAITING) fall_back(q);
     }
-    pause_staging(c);
+    pause_staging(c, LINKS_STAGE);
 }
 
 void kv__stage_leader_lost(struct kv_client *c)
@@ -53,7 +51,7 @@ void kv__stage_leader_lost(struct kv_client *c)
     list_for_each(link, &c->lane.queue)
     {
         struct kv__ccall *q = container_of(link, struct kv__ccall, link);
-        if (q->stage.state == KV_STAGE_USED) pause_staging(c); /* The leader may have lacked the stage. */
+        if (q->stage.state == KV_STAGE_USED) pause_staging(c, LINKS_STAGE); /* The leader may have lacked the stage. */
         fall_back(q);
     }
 }
@@ -100,8 +98,7 @@ void kv__stage_replied(struct kv__source *source, const struct kv__stage_resp *r
     expect_reply(c);
     if (resp->status) {
         fall_back(q);
-        if (resp->status == QE_GONE) pause_staging(c);
-        st->declined_until = st->replied_at + DECLINED_NS;
+        pause_staging(c, resp->status == QE_GONE ? LINKS_STAGE : LINKS_STAGE_BUSY);
     } else {
         kv__stage_drop(q);
         q->stage.state = KV_STAGE_READY;
@@ -129,11 +126,11 @@ static bool is_large(const struct kv_client *c, size_t bytes)
 
 static struct kv__source *local_source(struct kv_client *c)
 {
-    const struct kv__staging *st = &c->nearby.staging;
     uint64_t now = clock_now(c->clock);
-    if (backoff_active(&st->failures, now) || now < st->declined_until) return NULL;
     struct kv__source *source = kv__nearby_local(c);
-    return source && source->version >= kv_version_of(LEVEL_0_4) ? source : NULL;
+    if (!source || source->version < kv_version_of(LEVEL_0_4)) return NULL;
+    if (link_is_penalized(&source->penalties, LINKS_STAGE, now)) return NULL;
+    return link_is_penalized(&source->penalties, LINKS_STAGE_BUSY, now) ? NULL : source;
 }
 
 void kv__stage_start(struct kv_client *c, struct kv__ccall *q)

@@ -3,16 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/backoff.h"
-
 #define ROW_TICKS     4u /* for which a row is valid */
 #define STAYS_SLOW_NS (30 * NS_PER_S)
-
-static const struct backoff_rule penalties[LINKS_USES] = {
-    [LINKS_RELAY] = {250 * NS_PER_MS, 30 * NS_PER_S, 5 * NS_PER_S},
-    [LINKS_READ] = {60 * NS_PER_S, 60 * NS_PER_S, 0},
-    [LINKS_DISK] = {2 * NS_PER_S, 32 * NS_PER_S, 5 * NS_PER_S},
-};
 
 struct cell {
     uint64_t to, rate;
@@ -33,7 +25,7 @@ struct member {
     struct link_health link; /* from this node to it */
     struct row row;          /* zeroed when it expires */
     unsigned row_ticks;      /* until then */
-    struct backoff penalties[LINKS_USES];
+    struct link_penalties penalties;
 };
 
 struct links {
@@ -202,9 +194,7 @@ bool links_wants_loss_samples(const struct links *t, uint64_t peer)
 uint64_t links_penalize(struct links *t, uint64_t member, enum links_use use, uint64_t now)
 {
     struct member *m = find(t, member);
-    if (!m) return 0;
-    backoff_fail(&m->penalties[use], &penalties[use], now);
-    return m->penalties[use].pause_ns;
+    return m ? link_penalize(&m->penalties, use, now) : 0;
 }
 
 /* ---- verdicts ---- */
@@ -212,7 +202,7 @@ uint64_t links_penalize(struct links *t, uint64_t member, enum links_use use, ui
 static bool is_penalized(const struct links *t, uint64_t member, enum links_use use, uint64_t now)
 {
     const struct member *m = find(t, member);
-    return m && backoff_active(&m->penalties[use], now);
+    return m && link_is_penalized(&m->penalties, use, now);
 }
 
 enum link_state links_state(const struct links *t, uint64_t from, uint64_t to) { return cell_of(t, from, to).state; }
@@ -264,13 +254,13 @@ bool links_is_impaired(const struct links *t, uint64_t member)
 bool links_disk_is_slow(const struct links *t, uint64_t member, uint64_t now)
 {
     const struct member *m = find(t, member);
-    return m && (m->row.slow_disk || backoff_active(&m->penalties[LINKS_DISK], now));
+    return m && (m->row.slow_disk || link_is_penalized(&m->penalties, LINKS_DISK, now));
 }
 
 bool links_disk_stays_slow(const struct links *t, uint64_t now)
 {
-    const struct backoff *b = &t->members->penalties[LINKS_DISK];
-    return b->pause_ns > penalties[LINKS_DISK].first_ns && now < b->until + STAYS_SLOW_NS;
+    uint64_t end = link_repeated_penalty_end(&t->members->penalties, LINKS_DISK);
+    return end && now < end + STAYS_SLOW_NS;
 }
 
 /* ---- decisions ---- */

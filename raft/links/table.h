@@ -10,6 +10,7 @@
 
 #include "raft/core/core.h"
 #include "raft/links/link.h"
+#include "raft/links/penalty.h"
 
 struct links;
 
@@ -40,13 +41,6 @@ bool links_receive_row(struct links *t, uint64_t from, struct slice bytes);
 bool links_wants_probe(const struct links *t, uint64_t peer);
 void links_probed(struct links *t, uint64_t peer, uint64_t rate);
 bool links_wants_loss_samples(const struct links *t, uint64_t peer);
-
-enum links_use {
-    LINKS_RELAY,
-    LINKS_READ,
-    LINKS_DISK, /* only for this node; the others learn it from the row */
-    LINKS_USES,
-};
 
 /* Avoids a member for one purpose, for a time that doubles with each repeat. Returns that time. */
 uint64_t links_penalize(struct links *t, uint64_t member, enum links_use use, uint64_t now);

@@ -41,7 +41,7 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "io/authority.h io/library.h io/store.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
-          "mr/settings.h mr/text.h mr/tls.h raft/links.h "
+          "mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
           "raft/log/grouping.h raft/log/store_change.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
