@@ -37,7 +37,7 @@ COVERAGE = {
     "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv upgrade"),
     "kv/client": (None, "consensus links"),
     "kv/lock": (None, "locks"),
-    "kv/server": (None, "consensus labs sharing"),
+    "kv/server": (None, "consensus copies labs sharing"),
     "kv/space": (None, STORAGE),
     "kv/store": (None, "backup copies locks sharing volumes"),
     "man": (None, ""),
