@@ -141,14 +141,24 @@ static bool would_overflow(const struct change *c, const struct forecast_change 
     return after.excess_bytes && after.displaced_bytes;
 }
 
+static bool is_only_faulty(const struct change *c, const struct status_disk *d)
+{
+    size_t faulty = 0;
+    for (size_t i = 0; i < c->own.status.disks.n; i++) faulty += c->own.status.disks.v[i].faulty;
+    return d && d->faulty && faulty == 1;
+}
+
 /* The node's capacity already excludes a disk that is faulty or retiring. */
 static int check_space(struct change *c)
 {
     const struct status_disk *old = find(c, c->removed);
-    struct forecast_change proposal = {.disk.member = c->m.node.id};
+    struct forecast_change proposal = {.disk = {.member = c->m.node.id, .ends_fault = is_only_faulty(c, old)}};
     bool empties = is(old, LOG_DISK_OK) && !is_in_place(c);
     if (empties) proposal.disk.removed_bytes = old->used + old->free;
-    if (!works(find(c, c->added))) proposal.disk.added_bytes = space_at(c->added);
+    if (!works(find(c, c->added)))
+        proposal.disk.added_bytes = space_at(c->added);
+    else if (empties)
+        pause_ms(REPORTED_POLLS * POLL_MS); /* An interrupted command may have added it a moment ago. */
     admin_refresh(&c->admin);
     bool must_fit = empties && old->used && !c->request->force;
     for (unsigned polls = 0; must_fit && polls < 2 * REPORTED_POLLS && would_overflow(c, &proposal); polls++) {

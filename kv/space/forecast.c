@@ -164,6 +164,7 @@ static void change_members(struct forecast_input *in, const struct forecast_chan
     {
         b->members[m].capacity = resized(b->members[m].capacity, change);
         b->members[m].disk_bytes = resized(b->members[m].disk_bytes, change);
+        if (change->disk.ends_fault) b->members[m].degraded = false;
     }
     if (change->settings) b->settings = *change->settings;
     budget_derive(b);

@@ -33,6 +33,7 @@ struct forecast_change {
         uint64_t member;
         uint64_t removed_bytes, added_bytes; /* of its capacity */
         bool loses_data;                     /* The disk is not emptied first. Any of the member's data may be on it. */
+        bool ends_fault;                     /* The member's only faulty disk is given up. */
     } disk;
     const struct kv_copies *settings;
 };

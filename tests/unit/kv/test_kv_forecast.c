@@ -211,6 +211,16 @@ static void foresees_the_space(void **state)
     }
 }
 
+/* A degraded member does not limit the size, but the same member with a small new disk does. */
+static void foresees_a_smaller_replacement(void **state)
+{
+    static const struct layout lost_store = {2, {100, 10, 4}, C, {{A | B, 5}}};
+    const struct forecast_input in = input_of(&lost_store, (struct faults){.degraded = B});
+    const struct forecast_change change = {.disk = {.member = 2, .added_bytes = 30 * GIB, .ends_fault = true}};
+    assert_int_equal(gib(forecast_of(&in, NULL).size_bytes), 100);
+    assert_int_equal(gib(forecast_of(&in, &change).size_bytes), 40);
+}
+
 static void decodes_only_a_whole_census(void **state)
 {
     struct forecast_input in = input_of(&five, (struct faults){.down = B, .degraded = C});
@@ -239,6 +249,7 @@ int main(void)
         cmocka_unit_test(auto_stops_growing_at_three_voters),
         cmocka_unit_test(foresees_faults),
         cmocka_unit_test(foresees_the_space),
+        cmocka_unit_test(foresees_a_smaller_replacement),
         cmocka_unit_test(decodes_only_a_whole_census),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
