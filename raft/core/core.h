@@ -215,7 +215,7 @@ struct raft_config {
     uint32_t append_bytes_max;      /* payload of one APPEND (one entry is always sent, however large) */
     uint64_t window_bytes;          /* unacknowledged payload towards one follower */
     uint32_t thin_bytes;            /* the smallest entry that travels thin (thinning.c); 0: none does */
-    uint64_t backlog_bytes;         /* A follower that lacks less than this catches up with full entries. */
+    uint64_t backlog_bytes;         /* A late follower that lacks more than this always catches up thin. */
     uint64_t seed;
     /* How many entries from `first` to at most `last` have together at most bytes_max bytes (at least 1); *bytes is
      * their sum. Asked only for entries of the log. */
@@ -261,6 +261,8 @@ struct raft_peer_status {
     enum raft_seat seat, seat_next; /* by C_old, by C_new */
     bool fenced;
     bool thin;                      /* It currently gets large entries without their file data. */
+    bool late;                      /* It needs over a second to store what is committed, or has a bad link. */
+    uint64_t window;                /* the bytes that may be in flight to it */
 };
 struct raft_status {
     uint64_t id, term, vote, leader, commit, applied, persisted, first, last;

@@ -60,6 +60,7 @@ struct raft__thinning {
     uint64_t took_ns;       /* to reach the previous goal */
     uint64_t received;      /* the last entry that it has in memory */
     uint64_t flight_bytes;  /* what it can store in the time that data may be in flight */
+    uint64_t flight_at;     /* when that was measured */
 };
 struct raft__sparing {
     bool active;
@@ -255,6 +256,7 @@ void raft__thinning_advance(struct raft *r); /* before entries are sent */
 void raft__thinning_busy(struct raft *r, const struct raft_peer *p);
 void raft__thinning_suspend(struct raft *r); /* A membership change needs the witnesses to be filled. */
 void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f);
+bool raft__is_late(const struct raft *r, const struct raft_peer *p);
 bool raft__gets_thin(const struct raft *r, const struct raft_peer *p);
 uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p);  /* the last entry that p gets thin, or 0 */
 bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p);   /* Its large entries are held back. */

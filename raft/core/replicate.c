@@ -241,6 +241,7 @@ static struct raft__inflight next_entries(const struct raft *r, const struct raf
     if (p->next > r->terms.last) return f;
     bool only_small = !f.thin && raft__awaits_commit(r, p);
     uint64_t max = only_small ? r->config.thin_bytes - 1 : r->config.append_bytes_max;
+    if (!only_small && p->thinning.traits.takes_thin) max = min_u64(max, raft__window(r, p));
     uint32_t n = span(r, p->next, f.thin ? raft__thin_until(r, p) : r->terms.last, max, &f.bytes);
     if (only_small && f.bytes > max) return f;
     if (f.thin && f.bytes >= (uint64_t)n * r->config.thin_bytes) f.bytes /= THIN_DIVISOR;

@@ -6,13 +6,15 @@
  *   - While the storage voters keep up and form a majority, a witness is *spared*. Its large entries wait for their
  *     commit, unless commits stall for a heartbeat interval.
  *   - A voter that lags by more than a second *catches up* thin.
- *   - A witness or a lagging follower has at most a second's worth of data in flight.
+ *   - A voter has at most a second's worth of data in flight, so that a failover never waits for a long queue.
  *
  * Learners and fenced members need the data before they count, so they get it at once. */
 #include "raft/core/core_priv.h"
 
 #define LAG_NS         (1 * NS_PER_S)
 #define FLIGHT_NS      (1 * NS_PER_S)
+#define RATE_MEMORY_NS (2 * NS_PER_S)  /* A link can become slow while it is idle. */
+#define FLIGHT_GROWTH  4u              /* A rate limiter lets a short burst pass at full speed. */
 #define TRANSIT_MAX_NS (2 * NS_PER_S)  /* for which an entry on its way to a storage voter excuses a stall */
 #define SUSPENSION_NS  (15 * NS_PER_S) /* enough for the omitted data to settle */
 
@@ -20,6 +22,31 @@ void raft_set_traits(struct raft *r, uint64_t id, struct raft_traits traits)
 {
     struct raft_peer *p = raft__peer(r, id);
     if (p) p->thinning.traits = traits;
+}
+
+static bool takes_thin(const struct raft_peer *p) { return p->thinning.traits.takes_thin && p->votes[0] && !p->fenced; }
+
+/* ---- data in flight ---- */
+
+static uint64_t measured_flight(const struct raft *r, const struct raft_peer *p)
+{
+    return r->now < p->thinning.flight_at + RATE_MEMORY_NS ? p->thinning.flight_bytes : 0;
+}
+
+/* Returns the bytes that the follower is known to store within FLIGHT_NS, or enough to measure them. */
+static uint64_t flight_limit(const struct raft *r, const struct raft_peer *p)
+{
+    return max_u64(measured_flight(r, p), r->config.append_bytes_max / FLIGHT_GROWTH);
+}
+
+/* A message that met a short queue shows only that the link is at least that fast. */
+void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f)
+{
+    if (!p->thinning.traits.takes_thin || f->thin) return;
+    uint64_t took = max_u64(r->now - f->sent_at, FLIGHT_NS / FLIGHT_GROWTH), bytes = f->queued_bytes * FLIGHT_NS / took;
+    if (took <= FLIGHT_NS && bytes < measured_flight(r, p)) return;
+    p->thinning.flight_bytes = bytes;
+    p->thinning.flight_at = r->now;
 }
 
 /* ---- lag ---- */
@@ -44,17 +71,16 @@ static uint64_t lag_ns(const struct raft *r, const struct raft_peer *p)
     return max_u64(p->thinning.took_ns, r->now - p->thinning.goal_at);
 }
 
-static bool takes_thin(const struct raft_peer *p) { return p->thinning.traits.takes_thin && p->votes[0] && !p->fenced; }
-
 static bool has_backlog(const struct raft *r, const struct raft_peer *p)
 {
     uint64_t bytes, last = min_u64(min_u64(r->commit, r->stored_last), p->next + RAFT__ENTRIES_MAX);
     if (p->down || p->next <= r->terms.base || p->next > last) return false;
-    return r->config.span(r->config.span_arg, p->next, last, r->config.backlog_bytes, &bytes) <= last - p->next;
+    uint64_t limit = min_u64(r->config.backlog_bytes, flight_limit(r, p));
+    return r->config.span(r->config.span_arg, p->next, last, limit, &bytes) <= last - p->next;
 }
 
 /* A new leader has measured no lag yet. A witness leads only because the storage voters are behind. */
-static bool is_late(const struct raft *r, const struct raft_peer *p)
+bool raft__is_late(const struct raft *r, const struct raft_peer *p)
 {
     bool awaited = r->peers[r->self].thinning.traits.witness && p->match < r->term_start;
     return awaited || p->thinning.traits.impaired || lag_ns(r, p) > LAG_NS;
@@ -63,7 +89,7 @@ static bool is_late(const struct raft *r, const struct raft_peer *p)
 static void review_backlog(const struct raft *r, struct raft_peer *p)
 {
     bool lags = takes_thin(p) && p->next <= r->commit;
-    p->thinning.catches_up = lags && (p->thinning.catches_up || (is_late(r, p) && has_backlog(r, p)));
+    p->thinning.catches_up = lags && (p->thinning.catches_up || (raft__is_late(r, p) && has_backlog(r, p)));
 }
 
 /* ---- witnesses ---- */
@@ -125,14 +151,6 @@ void raft__thinning_busy(struct raft *r, const struct raft_peer *p)
 
 void raft__thinning_suspend(struct raft *r) { r->sparing.resumes_at = r->now + SUSPENSION_NS; }
 
-/* A message that met a short queue shows only that the link is at least that fast. */
-void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f)
-{
-    if (!p->thinning.traits.takes_thin || f->thin) return;
-    uint64_t took = max_u64(r->now - f->sent_at, 1), bytes = f->queued_bytes * FLIGHT_NS / took;
-    p->thinning.flight_bytes = took > FLIGHT_NS ? bytes : max_u64(p->thinning.flight_bytes, bytes);
-}
-
 /* ---- decisions ---- */
 
 bool raft__gets_thin(const struct raft *r, const struct raft_peer *p)
@@ -152,7 +170,6 @@ bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p)
 
 uint64_t raft__window(const struct raft *r, const struct raft_peer *p)
 {
-    bool timed = takes_thin(p) && (p->thinning.traits.witness || is_late(r, p));
-    if (!timed || p->next <= raft__thin_until(r, p)) return r->config.window_bytes;
-    return min_u64(r->config.window_bytes, max_u64(p->thinning.flight_bytes, r->config.append_bytes_max));
+    if (!takes_thin(p) || p->next <= raft__thin_until(r, p)) return r->config.window_bytes;
+    return min_u64(r->config.window_bytes, flight_limit(r, p));
 }

@@ -44,7 +44,7 @@ static bool can_relieve_witness(struct node *n, const struct raft_peer_status *p
 {
     const struct node_report *report = node_member_report(n, peer->id);
     bool can_lead = peer->seat == RAFT_VOTING && peer->recent && peer->match + HEIR_LAG_ENTRIES >= n->commit;
-    if (links_compare(n->links, n->cfg.id, peer->id)) return false;
+    if (peer->late || links_compare(n->links, n->cfg.id, peer->id)) return false;
     return can_lead && report && !report->witness && report->complete && report->free_bytes;
 }
 

@@ -11,6 +11,7 @@
 struct chain {
     struct peer *peers[RAFT_PEERS_MAX];
     unsigned n;
+    uint64_t window; /* Queued pieces cannot be recalled, so the followers' windows apply to them as to entries. */
 };
 
 /* Compares two addresses of the form HOST:PORT. All unix sockets have the host "unix". */
@@ -100,7 +101,7 @@ static bool suffices_alone(struct node *n, const struct raft_status *status, con
 /* Has one follower per host, since relaying within a machine saves nothing. */
 static struct chain choose_chain(struct node *n, size_t bytes, const char *writer, const struct node_holders *holders)
 {
-    struct chain chain = {0};
+    struct chain chain = {.window = WINDOW_BYTES};
     struct raft_status status;
     uint64_t now = clock_now(n->clock);
     if (n->dead || n->role != RAFT_LEADER || bytes < n->cfg.relay_bytes || bytes > LOG_ENTRY_MAX) return chain;
@@ -108,7 +109,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
     for (uint32_t i = 0; i < status.npeers && chain.n < RAFT_PEERS_MAX; i++) {
         struct peer *p = node__peer(n, status.peers[i].id);
         bool joins = p && !is_holder(holders, p) && may_join(p, &status.peers[i], bytes, now);
-        if (joins && suffices_alone(n, &status, p)) return (struct chain){{p}, 1};
+        if (joins && suffices_alone(n, &status, p)) return (struct chain){{p}, 1, status.peers[i].window};
         joins = joins && links_may_relay(n->links, n->cfg.id, p->member.id, now);
         for (unsigned k = 0; joins && k < chain.n; k++) joins = !same_host(chain.peers[k]->in->peer, p->in->peer);
         if (!joins) continue;
@@ -116,6 +117,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
         for (; at > 0 && rank(chain.peers[at - 1], writer, now) > rank(p, writer, now); at--)
             chain.peers[at] = chain.peers[at - 1];
         chain.peers[at] = p;
+        chain.window = min_u64(chain.window, status.peers[i].window);
     }
     skip_bad_links(n, &chain, now);
     if (chain.n == 1) chain.n = 0;
@@ -173,7 +175,7 @@ static int64_t start(struct node *n, struct slice data, uint32_t head, const cha
     forget_finished(r, now);
     if (r->next - r->first == RELAY_SLOTS) return QE_BUSY;
     struct chain chain = choose_chain(n, data.n, writer, holders);
-    if ((chain.n || !holders->n) && pending_bytes(r) >= WINDOW_BYTES) return QE_BUSY;
+    if ((chain.n || !holders->n) && pending_bytes(r) >= chain.window) return QE_BUSY;
     if ((!chain.n && !holders->n) || data.n < n->cfg.relay_bytes) return 0;
     if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
     uint64_t id = r->next++;

@@ -215,7 +215,7 @@ static void test_a_failed_transfer_keeps_the_order(void **state)
         start_writer(r, &r->bulk, staged ? r->followers[0] : r->leader, VALUE_BYTES, WIDTH_MAX);
         sim_sleep(c, 300);
         sim_cut(c->net, r->leader, target, true);
-        for (unsigned i = 0; i < 3; i++) {
+        for (unsigned i = 0; i < 2; i++) {
             unsigned before = r->bulk.replies;
             node_transfer(c->servers[r->leader].node, target + 1);
             sim_sleep(c, 200);

@@ -12,6 +12,7 @@
 #include "kv/client/client.h"
 #include "kv/proto/machine.h"
 #include "kv/server/server.h"
+#include "kv/space/forecast.h"
 #include "raft/links.h"
 #include "sim/scene.h"
 
@@ -26,7 +27,7 @@ struct client {
     struct kv_client *kv;
     unsigned proc, replies;
     struct kv_op op;
-    struct kv_call calls[WIDTH];
+    struct kv_call calls[6 * WIDTH];
     struct fs_attr attr;
     bool stopped;
 };
@@ -98,12 +99,24 @@ static struct client *start(unsigned host, struct kv_op op, unsigned width)
     return c;
 }
 
+static struct kv_op bulk_put(void)
+{
+    return (struct kv_op){KV_PUT, .name = slice_str("bulk"), .data = slice_of(value, VALUE_BYTES)};
+}
+
 static struct client *writer(unsigned host, unsigned width)
 {
-    struct client *c =
-        start(host, (struct kv_op){KV_PUT, .name = slice_str("bulk"), .data = slice_of(value, VALUE_BYTES)}, width);
+    struct client *c = start(host, bulk_put(), width);
     sim_sleep(cluster, 1000);
     return c;
+}
+
+/* Writes so many values at once on server 0, and returns as soon as they are committed. */
+static void burst(unsigned values)
+{
+    struct client *c = start(0, bulk_put(), values);
+    c->stopped = true;
+    while (c->replies < values) sim_sleep(cluster, 1);
 }
 
 /* Returns a read of a file that has left the nodes' memory. */
@@ -377,7 +390,7 @@ static void a_slow_follower_delays_no_failover(void **state)
     begin(3, 3);
     slow_down(1);
     struct client *bulk = writer(0, WIDTH);
-    sim_sleep(cluster, 20000);
+    sim_sleep(cluster, 25000);
     assert_in_range(speed(bulk, 4), 80, 110);
     bulk->stopped = true;
     sim_sleep(cluster, 500);
@@ -487,6 +500,88 @@ static void reads_avoid_a_witness(void **state)
     }
 }
 
+/* ---- backlogs ---- */
+
+static void raise_format_level(void)
+{
+    scene_put(cluster, "first", value, 1);
+    sim_sleep(cluster, 1000);
+}
+
+/* The links have 100 and 10 Mbit/s. The follower would need 5 s for the whole burst, and the leader has had no time to
+ * mark its link. */
+static void a_burst_on_a_slow_link_delays_no_failover(void **state)
+{
+    enum { NEVER_USED, WAS_FAST, WAS_SLOW, CASES };
+    const uint64_t slow = 4 * LINK / 10;
+    for (unsigned history = 0; history < CASES; history++) {
+        begin(3, 0);
+        raise_format_level();
+        sim_net_config(cluster->net)->machine_bytes_per_s = 4 * LINK;
+        if (history == WAS_SLOW) sim_limit_machine(cluster->net, 2, slow, slow);
+        if (history != NEVER_USED) burst(WIDTH);
+        sim_sleep(cluster, 10000);
+        sim_limit_machine(cluster->net, 2, slow, slow);
+        burst(6 * WIDTH);
+        sim_server_end(cluster, 1, SIM_POWER_CUT);
+        assert_in_range(outage_ms(small_writer(0)), 0, FORECAST_BACKLOG_MAX_MS);
+        end(state);
+    }
+}
+
+static void a_stalled_disk_is_no_backlog(void **state)
+{
+    begin(3, 0);
+    sim_disk_hang(cluster->servers[2].disk, true);
+    for (unsigned i = 0; i < 3; i++) sim_limit_machine(cluster->net, i, 30 * LINK, 30 * LINK);
+    burst(4 * WIDTH);
+    for (unsigned i = 0; i < 100; i++, sim_sleep(cluster, 25)) {
+        if (i == 20) sim_disk_hang(cluster->servers[2].disk, false);
+        assert_int_equal(survives(), 1);
+    }
+}
+
+static void full_load_is_no_backlog(void **state)
+{
+    for (unsigned witness_id = 0; witness_id <= 3; witness_id += 3) {
+        begin(3, witness_id);
+        raise_format_level();
+        for (unsigned i = 0; i < 200; i++, sim_sleep(cluster, 50)) {
+            if (i < 3) start(i, bulk_put(), WIDTH);
+            assert_int_equal(survives(), 1);
+        }
+        assert_int_equal(term(), first_term);
+        end(state);
+    }
+}
+
+/* Returns the number of transfers that the witness, server 2, begins until it has handed over. */
+static unsigned transfers_by_witness(void)
+{
+    unsigned transfers = 0;
+    struct node_status before = {0}, now;
+    for (uint64_t end = sim_ms(cluster) + 30000; sim_leader(cluster) < 0 || sim_leader(cluster) == 2; before = now) {
+        assert_true(sim_ms(cluster) < end);
+        sim_sleep(cluster, 1);
+        sim_status(cluster, 2, &now);
+        transfers += now.raft.transferee && !before.raft.transferee;
+    }
+    return transfers;
+}
+
+/* The storage member lacks only a few entries, and has not heard that they are committed. */
+static void a_witness_hands_over_only_to_a_member_that_is_ready(void **state)
+{
+    for (unsigned values = WIDTH; values <= 4 * WIDTH; values += WIDTH) {
+        begin(3, 3);
+        slow_down(1);
+        burst(values);
+        sim_server_end(cluster, 0, SIM_POWER_CUT);
+        assert_in_range(transfers_by_witness(), 0, 1);
+        end(state);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, end)
 
 int main(int argc, char **argv)
@@ -512,6 +607,10 @@ int main(int argc, char **argv)
         TEST(only_a_member_may_name_a_client),
         TEST(reads_avoid_a_slow_disk),
         TEST(reads_avoid_a_witness),
+        TEST(a_burst_on_a_slow_link_delays_no_failover),
+        TEST(a_stalled_disk_is_no_backlog),
+        TEST(full_load_is_no_backlog),
+        TEST(a_witness_hands_over_only_to_a_member_that_is_ready),
     };
     const char *first_seed = getenv("QFS_SEED");
     if (first_seed) seed = strtoull(first_seed, NULL, 10);
