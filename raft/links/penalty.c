@@ -6,7 +6,7 @@ static const struct backoff_rule rules[LINKS_USES] = {
     [LINKS_READ] = {60 * NS_PER_S, 60 * NS_PER_S, 0},
     [LINKS_DISK] = {2 * NS_PER_S, 32 * NS_PER_S, 5 * NS_PER_S},
     [LINKS_CONNECT] = {1 * NS_PER_S, 32 * NS_PER_S, 32 * NS_PER_S},
-    [LINKS_STAGE] = {1 * NS_PER_S, 32 * NS_PER_S, 0},
+    [LINKS_STAGE] = {1 * NS_PER_S, 32 * NS_PER_S, 5 * NS_PER_S},
     [LINKS_STAGE_BUSY] = {100 * NS_PER_MS, 100 * NS_PER_MS, 0},
 };
 

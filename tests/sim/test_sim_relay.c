@@ -586,6 +586,34 @@ static void test_a_lost_stage_is_noticed_beside_other_traffic(void **state)
     end(r);
 }
 
+/* Causes the fault once, and returns the milliseconds until a staged write succeeds again. */
+static uint64_t pause_after(struct run *r, enum stage_fault fault)
+{
+    struct sim_cluster *c = r->cluster;
+    uint64_t fallbacks = stage_stats(r).fallbacks, limit = sim_ms(c) + 20000;
+    if (fault == OWN_FROZEN) sim_pause(c->world, r->followers[1], true);
+    for (; stage_stats(r).fallbacks == fallbacks; sim_sleep(c, 1)) {
+        assert_true(sim_ms(c) < limit);
+        if (fault == LEADER_FORGETS && leader_has_part_of_own_stage(r)) relay__drop_stages(c->servers[r->leader].node);
+    }
+    if (fault == OWN_FROZEN) sim_pause(c->world, r->followers[1], false);
+    uint64_t began = sim_ms(c), staged = stage_stats(r).staged_bytes;
+    assert_true(speed(r, 800) > 0);
+    for (; stage_stats(r).staged_bytes == staged; sim_sleep(c, 1)) assert_true(sim_ms(c) < limit);
+    return sim_ms(c) - began;
+}
+
+static void test_repeated_faults_pause_staging_for_longer(void **state)
+{
+    static const enum stage_fault faults[] = {OWN_FROZEN, LEADER_FORGETS};
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        struct run *r = begin_staging(LEVEL_NEWEST, 1, 1);
+        sim_net_config(r->cluster->net)->machine_bytes_per_s = LINK / 4;
+        for (uint64_t ms = 1000; ms <= 4000; ms *= 2) assert_in_range(pause_after(r, faults[i]), ms, ms + 900);
+        end(r);
+    }
+}
+
 static void test_staging_resumes_after_a_restart(void **state)
 {
     struct run *r = begin_staging(LEVEL_NEWEST, 0, 2);
@@ -828,6 +856,7 @@ int main(void)
         cmocka_unit_test(test_staging_falls_back),
         cmocka_unit_test(test_a_lost_stage_is_noticed_beside_other_traffic),
         cmocka_unit_test(test_staging_resumes_after_a_restart),
+        cmocka_unit_test(test_repeated_faults_pause_staging_for_longer),
         cmocka_unit_test(test_stages_avoid_a_slow_follower),
         cmocka_unit_test(test_older_nodes_do_not_stage),
         cmocka_unit_test(test_only_its_owner_uses_a_stage),
