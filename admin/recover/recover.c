@@ -73,8 +73,11 @@ static void show_lost_files(struct recover_data *d)
 static int complete_data(struct recovery *r, struct survivor *best)
 {
     struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
-    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
-        if (c != best && c->disk) recover_add_source(&d, c); /* One that fails has been shown as unusable. */
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
+        int err = c != best && c->disk ? recover_add_source(&d, c) : 0;
+        if (err && err != -ENOENT)
+            printf("%s: its file data is not used: %s\n", c->dir, err == -EXDEV ? "it is of another cluster" : err_text(err));
+    }
     if (recover_data(&d, r->yes)) return EXIT_FAILED;
     if (d.found)
         printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,

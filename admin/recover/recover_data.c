@@ -159,7 +159,8 @@ static int take_record(void *transfer, const struct log_salvaged *part)
     uint8_t key[2 * ORDERED_MAX];
     uint64_t index = part->index;
     uint32_t off = part->off, end = off + (uint32_t)part->bytes.n;
-    while (is_shared(t->source, part) && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
+    const bool shared = is_shared(t->source, part);
+    while (shared && !has_failed(t) && find_missing(t->r, index, off, end, &gap)) {
         uint32_t from = (uint32_t)max_u64(off, gap.off), to = (uint32_t)min_u64(end, gap.off + gap.n);
         struct blob *data = blob_new(to - from);
         memcpy(data->p, part->bytes.p + (from - off), data->n);

@@ -59,6 +59,15 @@ has_value
 await "bytes_by_copies[1] >= 200000"
 end 3
 
+say "a directory that cannot serve as a source is named"
+run_node 4 --cluster "4=$(addr 4)" --new
+q kv -C "$(addr 4)" --timeout 60s put key value
+end 4
+mv "$D/n4" foreign
+shred -n 0 -z -x foreign/meta
+recover_witness --from-survivor foreign
+grep -q "foreign: its file data is not used: it is of another cluster" <<<"$said" || die "it is not named: $said"
+
 say "the other machine rejoins"
 recover_witness --survivor 2
 run_node 3
