@@ -28,9 +28,10 @@ static uint32_t have(const struct node *n, const struct node_digest *d)
 static void differs(struct node *n, const struct node_digest *theirs, const char *whose)
 {
     const struct node_digest *mine = own(n, theirs->index);
-    char text[400];
+    char text[512];
     snprintf(text, sizeof text,
-             "this replica differs: the state digest at index %llu is %016llx here and %016llx at %s; " LOG_EMPTY_IT,
+             "this replica differs: the state digest at index %llu is %016llx here and %016llx at %s. It is damaged or "
+             "holds a forked history (see TROUBLESHOOTING.md); " LOG_EMPTY_IT,
              (unsigned long long)theirs->index, (unsigned long long)(mine ? mine->value : 0),
              (unsigned long long)theirs->value, whose);
     node__fatal(n, QE_CORRUPT, text);
