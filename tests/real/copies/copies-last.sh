@@ -16,7 +16,7 @@ for members in "node node witness" "node node"; do
     # The file's band settles only in a pause, so this wait precedes the next writes.
     [[ $members != *witness ]] || await "member[3]['held_bytes'] == 0"
     put_files later 4
-    until_ok 90 witness_has_dropped
+    until_ok 30 witness_has_dropped
     umount "$M"
     end 1
     segments=$(segments_with_marker 1)
