@@ -58,6 +58,7 @@ struct raft__thinning {
     bool catches_up;
     uint64_t goal, goal_at; /* a commit index that it has yet to store, or 0; and when that was sampled */
     uint64_t took_ns;       /* to reach the previous goal */
+    uint64_t thin_last;     /* the last entry that may reach it thin, as any entry of an earlier term may */
     uint64_t received;      /* the last entry that it has in memory */
     uint64_t flight_bytes;  /* what it can store in the time that data may be in flight */
     uint64_t flight_at;     /* when that was measured */
@@ -256,6 +257,9 @@ void raft__thinning_advance(struct raft *r); /* before entries are sent */
 void raft__thinning_busy(struct raft *r, const struct raft_peer *p);
 void raft__thinning_suspend(struct raft *r); /* A membership change needs the witnesses to be filled. */
 void raft__thinning_delivered(const struct raft *r, struct raft_peer *p, const struct raft__inflight *f);
+void raft__thinning_sent(struct raft_peer *p, uint64_t last); /* of an APPEND with thin entries */
+/* Returns whether the follower may get thin entries that its acknowledgements do not reflect yet. */
+bool raft__thin_pending(const struct raft *r, const struct raft_peer *p);
 bool raft__is_late(const struct raft *r, const struct raft_peer *p);
 bool raft__gets_thin(const struct raft *r, const struct raft_peer *p);
 uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p);  /* the last entry that p gets thin, or 0 */

@@ -229,7 +229,7 @@ static enum raft_verdict judge_voters(struct raft *r, const struct raft_members 
 
 static bool is_unfilled(const struct raft *r, const struct raft_peer *p)
 {
-    return raft__is_self(r, p) ? r->unfilled : p->unfilled;
+    return raft__is_self(r, p) ? r->unfilled : p->unfilled || (caught_up(r, p) && raft__thin_pending(r, p));
 }
 
 /* The voters to be must hold the file data without those who leave. That takes a majority of complete copies. Giving up only

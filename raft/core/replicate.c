@@ -223,6 +223,7 @@ static void send_append(struct raft *r, struct raft_peer *p, uint64_t prev, uint
     m->log_term = raft__term_at(&r->terms, prev);
     m->n = n;
     m->thin = n && prev + n <= raft__thin_until(r, p);
+    if (m->thin) raft__thinning_sent(p, prev + n);
     m->commit = r->commit;
     m->last = r->terms.last;
     m->lease = r->config.lease_reads;

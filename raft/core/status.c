@@ -59,7 +59,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
             .seat_next = at < 0 ? RAFT_NO_SEAT : (enum raft_seat)r->members.next[at],
             .fenced = self ? !raft__may_vote(r) : p->fenced,
             .thin = leads && raft__gets_thin(r, p),
-            .late = leads && r->config.thin_bytes && raft__is_late(r, p),
+            .late = leads && raft__is_late(r, p),
             .window = raft__window(r, p),
         };
     }

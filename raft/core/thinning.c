@@ -8,7 +8,8 @@
  *   - A voter that lags by more than a second *catches up* thin.
  *   - A voter has at most a second's worth of data in flight, so that a failover never waits for a long queue.
  *
- * Learners and fenced members need the data before they count, so they get it at once. */
+ * Learners and fenced members need the data before they count, so they get it at once. So does every member while the
+ * voters change, because the change relies on the entries that the new voters store before they commit it. */
 #include "raft/core/core_priv.h"
 
 #define LAG_NS         (1 * NS_PER_S)
@@ -82,13 +83,14 @@ static bool has_backlog(const struct raft *r, const struct raft_peer *p)
 /* A new leader has measured no lag yet. A witness leads only because the storage voters are behind. */
 bool raft__is_late(const struct raft *r, const struct raft_peer *p)
 {
+    if (!r->config.thin_bytes) return false;
     bool awaited = r->peers[r->self].thinning.traits.witness && p->match < r->term_start;
     return awaited || p->thinning.traits.impaired || lag_ns(r, p) > LAG_NS;
 }
 
 static void review_backlog(const struct raft *r, struct raft_peer *p)
 {
-    bool lags = takes_thin(p) && p->next <= r->commit;
+    bool lags = takes_thin(p) && p->next <= r->commit && !r->members.joint;
     p->thinning.catches_up = lags && (p->thinning.catches_up || (raft__is_late(r, p) && has_backlog(r, p)));
 }
 
@@ -129,7 +131,12 @@ void raft__thinning_lead(struct raft *r)
 {
     r->sparing = (struct raft__sparing){0};
     for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
-        p->thinning = (struct raft__thinning){.traits = p->thinning.traits};
+        p->thinning = (struct raft__thinning){.traits = p->thinning.traits, .thin_last = r->terms.last};
+}
+
+void raft__thinning_sent(struct raft_peer *p, uint64_t last)
+{
+    p->thinning.thin_last = max_u64(p->thinning.thin_last, last);
 }
 
 void raft__thinning_advance(struct raft *r)
@@ -161,6 +168,11 @@ bool raft__gets_thin(const struct raft *r, const struct raft_peer *p)
 uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p)
 {
     return raft__gets_thin(r, p) ? r->commit : 0;
+}
+
+bool raft__thin_pending(const struct raft *r, const struct raft_peer *p)
+{
+    return r->config.thin_bytes && p->match < p->thinning.thin_last;
 }
 
 bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p)

@@ -221,7 +221,7 @@ static void a_removal_waits_until_the_data_has_settled(uint64_t seed)
     struct buf why = {0};
     begin(options(seed, true));
     put_values(1);
-    sim_sleep(cluster, 20);
+    if (seed % 2) sim_sleep(cluster, 20); /* Otherwise the witness has not acknowledged its thin entry yet. */
     assert_int_equal(node_change(node(A), &removal, &why), -EAGAIN);
     for (; node_change(node(A), &removal, &why) < 0; sim_sleep(cluster, 500)) {
         assert_true(nvalues < 20);
@@ -229,6 +229,32 @@ static void a_removal_waits_until_the_data_has_settled(uint64_t seed)
     }
     buf_free(&why);
     finish();
+}
+
+/* Returns when the removal is committed, which is when its machine may be switched off. */
+static void remove_member(unsigned server)
+{
+    const struct node_change removal = {.what = NODE_CHANGE_REMOVE, .id = server + 1};
+    struct buf why = {0};
+    int64_t index;
+    AWAIT((index = node_change(node(A), &removal, &why)) > 0);
+    AWAIT(node_change_done(node(A), index));
+    buf_free(&why);
+}
+
+/* B is close enough to count as a copy, although its backlog is still to be sent or is on its way. */
+static void a_removal_leaves_no_backlog_thin(uint64_t seed)
+{
+    struct sim_options o = options(seed, false);
+    o.node.inflight_bytes = 0;
+    begin(o);
+    sim_limit_machine(cluster->net, B, 400 * KIB, 400 * KIB);
+    put_values(2 * VALUES);
+    sim_sleep(cluster, prng_below(&cluster->rng, 2500));
+    assert_true(values_on(B) < 2 * VALUES && values_on(C) == 2 * VALUES);
+    remove_member(C);
+    assert_int_equal(values_on(B), 2 * VALUES);
+    sim_cluster_free(cluster);
 }
 
 static void nothing_is_thin_beside_an_old_member(uint64_t seed)
@@ -398,6 +424,7 @@ static void test_random_faults(void **state)
     X(a_witness_stands_in_when_commits_stall)                                                                          \
     X(a_witness_counts_only_for_what_it_has)                                                                           \
     X(a_removal_waits_until_the_data_has_settled)                                                                      \
+    X(a_removal_leaves_no_backlog_thin)                                                                                \
     X(nothing_is_thin_beside_an_old_member)                                                                            \
     X(a_thin_entry_proves_its_commit)                                                                                  \
     X(an_installation_keeps_the_last_copy)                                                                             \
