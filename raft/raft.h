@@ -310,6 +310,7 @@ struct node_status {
     uint64_t relayed_bytes;             /* that followers got from each other while this node led */
     uint64_t relay_exclusions;          /* how often a stalled or slow follower was taken out of the chain */
     bool filled;                        /* see raft/data/refill.h */
+    uint64_t omitted_index;             /* as in struct node_report */
     uint64_t missing_bytes;             /* file data that its state refers to and its disk lacks */
     uint64_t incoming_bytes;            /* of bands that are being moved here; not part of missing_bytes */
     uint64_t refill_seconds;            /* an estimate of the time to fetch them; 0: there is none */

@@ -16,6 +16,7 @@ struct admin {
     bool replacing;         /* a voter is about to be added, so a removal does not warn */
     bool force;             /* a member is removed even if its data cannot move */
     bool started_drain;     /* this command has started to move a member's data away */
+    uint64_t drain_since;   /* the commit index when drain_run() began, or 0 */
     bool abandons;          /* with `force`, it has given up on that data */
     bool announced;         /* the user has been told how many copies remain */
     bool dry_run;           /* a removal or a replacement is only checked, and its forecast is printed */

@@ -17,7 +17,7 @@ struct view {
     struct kv_member_copies member;
     enum drain_step step;
     enum kv_stuck obstacle; /* that the leader has met, or else that the forecast shows */
-    uint64_t bytes;
+    uint64_t bytes, lagging;
 };
 
 static struct forecast_change removal_of(uint64_t id, bool succeeded)
@@ -29,8 +29,8 @@ static struct forecast_change removal_of(uint64_t id, bool succeeded)
 static struct view look(struct admin *j, const struct forecast_change *change)
 {
     struct safety_view members = copies_view(&j->f);
-    struct removal r = removal_judge(&members, change);
-    struct view v = {.member.id = change->leave, .step = r.step, .bytes = r.bytes};
+    struct removal r = removal_judge(&members, change, j->drain_since);
+    struct view v = {.member.id = change->leave, .step = r.step, .bytes = r.bytes, .lagging = r.lagging};
     copies_of_cluster(&j->f, &v.status);
     if (kv_copies_member(&v.status, change->leave)) v.member = *kv_copies_member(&v.status, change->leave);
     if (j->force && v.step == DRAIN_BLOCKED && v.status.placing && v.member.held_bytes) v.step = DRAIN_MOVE;
@@ -45,13 +45,14 @@ static bool is_draining(struct admin *j, uint64_t id)
 
 static uint64_t now(const struct admin *j) { return clock_now(io_clock(j->loop)); }
 
-/* Until the members have reported to a new leader, it assumes that any of them may have the last copy. */
+/* Until the members have reported to a new leader, it assumes that any of them may have the last copy. A
+ * backlog usually ends within that time too. */
 static int look_steadily(struct admin *j, const struct forecast_change *change, struct view *v)
 {
     int code = EXIT_OK;
     for (uint64_t end = now(j) + REPORTS_NS; !code; code = admin_find_leader(j)) {
         *v = look(j, change);
-        if ((v->step != DRAIN_STRANDED && v->step != DRAIN_BLOCKED) || now(j) >= end) break;
+        if ((v->step != DRAIN_STRANDED && v->step != DRAIN_BLOCKED && !v->lagging) || now(j) >= end) break;
         pause_ms(POLL_MS);
     }
     return code;
@@ -161,6 +162,11 @@ static int time_out(const struct admin *j, const struct view *v)
                         "cannot remove node %" PRIu64 ": node %" PRIu64
                         " is still fetching its file data; repeat the command later",
                         v->member.id, n->member.id);
+    if (v->lagging)
+        return fail(EXIT_UNREACHABLE,
+                    "cannot remove node %" PRIu64 ": node %" PRIu64
+                    " has yet to store the newest writes; repeat the command later",
+                    v->member.id, v->lagging);
     return fail(EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", v->member.id, sized(v->bytes).text);
 }
 
@@ -205,6 +211,7 @@ int drain_run(struct admin *j, uint64_t id, bool succeeded)
     struct forecast_change change = {.leave = id};
     struct view v = look(j, &change);
     if (j->abandons) return EXIT_OK;
+    if (j->f.leader >= 0) j->drain_since = status_or(j->f.nodes[j->f.leader].status.commit, 0);
     /* A successor or --force overrides the minimum, but the data is still saved on the present members. */
     struct kv_copies settings = v.status.settings;
     settings.min = 1;

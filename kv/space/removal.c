@@ -22,12 +22,23 @@ static plan_set trusted_members(const struct safety_view *v, const struct foreca
     return trusted & b->reachable;
 }
 
+/* Returns the member's unsettled data that has fewer than `copies` copies on `others`. The census omits a member from
+ * a band of which it got one entry thin, but it may have all the other entries. */
+static uint64_t fresh_relied_on(const struct evidence *e, plan_set others, unsigned copies)
+{
+    const struct census *c = &e->in.census;
+    uint64_t bytes = 0;
+    for (plan_set set = 0; set <= c->budget.all; set++)
+        if ((set | c->budget.complete) & e->leaver && plan_count(set & others) < copies) bytes += c->fresh[set];
+    return bytes;
+}
+
 /* Returns the member's data that has fewer than `copies` other copies. */
 static uint64_t relied_on(const struct evidence *e, unsigned copies)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = fresh_relied_on(e, e->others, copies);
     for (plan_set set = 0; set <= e->in.census.budget.all; set++)
-        if (set & e->leaver && plan_count(set & e->others) < copies) bytes += census_bytes(&e->in.census, set);
+        if (set & e->leaver && plan_count(set & e->others) < copies) bytes += e->in.census.settled[set];
     return bytes;
 }
 
@@ -125,7 +136,30 @@ static struct removal judge_full_copies(const struct evidence *e, const struct s
     return verdict(relied_on(e, copies), obstacle_to(e, copies));
 }
 
-struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change)
+/* The member's own status shows its position and any omitted data as of the same moment. */
+static bool has_stored(const struct safety_member *m, uint64_t index)
+{
+    if (m->match < index) return false;
+    if (!m->status) return true;
+    return status_or(m->status->persisted, 0) >= index && !status_nonzero(m->status->omitted_index) &&
+           !safety_is_catching_up(m->status);
+}
+
+/* The census counts a member that is a few seconds behind as a copy of the unsettled data, or its figures would change
+ * with every write. A removal cannot be undone, so it waits until those copies exist. */
+static struct removal judge_backlogs(const struct evidence *e, const struct safety_view *v, uint64_t since)
+{
+    const struct budget *b = &e->in.census.budget;
+    plan_set lagging = 0;
+    for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
+        if (!has_stored(m, since)) lagging |= budget_find(b, m->id) & e->others;
+    struct removal r = verdict(lagging ? fresh_relied_on(e, e->others & ~lagging, e->after.copies) : 0, KV_STUCK_NOT);
+    if (lagging & ~b->witnesses) lagging &= (plan_set)~b->witnesses;
+    if (r.bytes) r.lagging = b->members[plan_first(lagging)].id;
+    return r;
+}
+
+struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change, uint64_t since)
 {
     const struct safety_member *seen = safety_member(v, change->leave);
     struct evidence e = {.status = v->leader ? v->leader->copies : NULL};
@@ -145,5 +179,6 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     e.others = trusted_members(v, &e.in) & ~e.leaver;
     e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);
     e.takers += change->join.id && !change->join.witness && !budget_find(b, change->join.id);
-    return e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen);
+    struct removal r = e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen);
+    return r.step == DRAIN_DONE && since ? judge_backlogs(&e, v, since) : r;
 }

@@ -19,12 +19,14 @@ struct removal {
     enum drain_step step;
     enum kv_stuck obstacle; /* of DRAIN_BLOCKED */
     uint64_t bytes;         /* for which the cluster still relies on the member */
+    uint64_t lagging;       /* the member whose backlog is the only reason for DRAIN_MOVE, or 0 */
 };
 
 /* The id in `join` of a successor of which nothing is known yet. */
 #define REMOVAL_ANY_SUCCESSOR UINT64_MAX
 
-/* Judges the removal of change->leave, whose place change->join may take. */
-struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change);
+/* Judges the removal of change->leave, whose place change->join may take. `since` is the commit index from when the
+ * removal began, or 0 for a preview. Later writes are only certain to remain on a majority, like any new write. */
+struct removal removal_judge(const struct safety_view *v, const struct forecast_change *change, uint64_t since);
 
 #endif

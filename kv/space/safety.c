@@ -20,8 +20,12 @@ static struct safety_member member_of(const struct status *leader, const struct 
 {
     struct safety_member m = {.id = row->id, .fenced = row->fenced};
     m.votes = status_is(row->seat, "voter") || status_is(row->seat, "leaving") || status_is(row->seat, "joining");
-    for (size_t i = 0; i < leader->peers.n; i++)
-        if (leader->peers.v[i].id == m.id) m.silent = leader->peers.v[i].silent;
+    for (size_t i = 0; i < leader->peers.n; i++) {
+        if (leader->peers.v[i].id != m.id) continue;
+        m.silent = leader->peers.v[i].silent;
+        m.match = leader->peers.v[i].match;
+    }
+    if (status_equals(leader->id, m.id)) m.match = status_or(leader->persisted, 0);
     return m;
 }
 

@@ -9,6 +9,7 @@
 
 struct safety_member {
     uint64_t id;
+    uint64_t match;              /* the last entry that the leader knows it to have stored */
     const struct status *status; /* NULL if it has not replied */
     bool votes, fenced, silent;  /* according to the leader */
 };

@@ -80,6 +80,7 @@ bool data_lacks_nothing(const struct node_data *nd)
 void data_status(const struct node_data *nd, struct node_status *out)
 {
     out->repairs = nd->repairs;
+    out->omitted_index = nd->omitted.last;
     data__refill_status(nd, out);
     data__scrub_status(nd, out);
 }

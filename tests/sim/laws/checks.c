@@ -18,6 +18,22 @@ static void say_health(struct laws *w)
     json_decref(problems);
 }
 
+void laws_say_budget(struct laws *w)
+{
+    struct forecast_input in;
+    const struct budget *b = &in.census.budget;
+    safety_input(&w->view, &in);
+    for (unsigned i = 0; i < b->nmembers; i++) {
+        const struct plan_member *m = &b->members[i];
+        sim_say(w->cluster,
+                "laws: budget of %" PRIu64 ": %" PRIu64 " KiB assigned, %" PRIu64 " usable of %" PRIu64 ", %" PRIu64
+                " free%s%s%s%s",
+                m->id, b->assigned[i] / KIB, budget_usable(b, i) / KIB, m->capacity / KIB, m->free_bytes / KIB,
+                m->reachable ? "" : ", unreachable", m->complete ? "" : ", incomplete", m->degraded ? ", degraded" : "",
+                m->stalled ? ", stalled" : "");
+    }
+}
+
 /* QFS_LAWS=24 checks only laws 2 and 4. */
 void laws_broken(struct laws *w, enum law law, const char *format, ...)
 {
@@ -29,6 +45,7 @@ void laws_broken(struct laws *w, enum law law, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     say_health(w);
+    laws_say_budget(w);
     sim_fail(w->cluster, "law %d: %s", law, text);
 }
 
@@ -74,13 +91,15 @@ static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t tim
 
 /* ---- law 1 ---- */
 
-/* A copy can begin on one store and end on another. */
-static bool has_one_end(struct laws *w, const struct laws_file *f)
+/* A copy can begin on one store and end on another, and compaction leaves out a damaged block. */
+static bool has_partial_copy(struct laws *w, struct laws_file *f)
 {
     struct laws_block b;
     laws_each_machine(m, w)
     {
-        if (laws_serves(m) && laws_locate(m, f, 0, &b) != laws_locate(m, f, f->range.n - 1, &b)) return true;
+        if (!laws_serves(m)) continue;
+        unsigned ends = laws_locate(m, f, 0, &b) + laws_locate(m, f, f->range.n - 1, &b);
+        if (ends == 1 || (ends == 2 && laws_copy_on(f, m)->state == COPY_ABSENT)) return true;
     }
     return false;
 }
@@ -93,8 +112,9 @@ static struct laws_file *find_unadmitted(struct laws *w, unsigned copies, uint64
     laws_each_file(f, w)
     {
         if (laws_now(w) < f->written_at + LAWS_NOTICE_MS || laws_excused_copies(w, f) > copies) continue;
-        bytes +=
-            laws_intact_copies(w, f) || !(was_damaged_before(w, f, UINT64_MAX) || has_one_end(w, f)) ? f->range.n : 1;
+        bytes += laws_intact_copies(w, f) || !(was_damaged_before(w, f, UINT64_MAX) || has_partial_copy(w, f))
+                     ? f->range.n
+                     : 1;
         if (bytes > admitted) return f;
     }
     return NULL;

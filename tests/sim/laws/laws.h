@@ -19,7 +19,8 @@
 #define LAWS_FILES_MAX   512u
 #define LAWS_FAULTS_MAX  32u
 #define LAWS_TICK_MS     250u
-#define LAWS_NOTICE_MS   8000u /* how long the cluster may take to notice a fault */
+#define LAWS_NOTICE_MS   8000u  /* how long the cluster may take to notice a fault */
+#define LAWS_PATIENCE_MS 60000u /* after which the operator cancels a removal */
 
 enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE };
 
@@ -87,6 +88,7 @@ struct laws_change {
     enum { CHANGE_NONE, CHANGE_ADD, CHANGE_PROMOTE, CHANGE_DRAIN, CHANGE_CANCEL } phase;
     struct laws_machine *joins, *leaves;
     uint64_t cancel_at;
+    uint64_t since; /* see removal_judge() */
     bool busy;
     struct kv_admin_call admin;
     struct kv_call call;
@@ -183,6 +185,7 @@ const char *laws_unused_fault(bool failing_disk);                       /* one t
 /* ---- operator.c ---- */
 
 void laws_operate(struct laws *w);
+void laws_begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves, uint64_t patience_ms);
 void laws_continue_change(struct laws *w);
 void laws_set_copies(struct laws *w);
 void laws_scrub(struct laws *w);
@@ -193,7 +196,7 @@ void laws_recover(struct laws *w);
 
 /* ---- stories.c ---- */
 
-#define LAWS_STORIES 8u
+#define LAWS_STORIES 10u
 void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */
@@ -203,6 +206,7 @@ struct laws_text {
     char text[256];
 };
 struct laws_text laws_describe(struct laws *w, struct laws_file *f);
+void laws_say_budget(struct laws *w); /* as of the last survey */
 void laws_check_status(struct laws *w);
 bool laws_is_counted(struct laws *w, const struct laws_file *f, const struct laws_machine *m);
 void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m);

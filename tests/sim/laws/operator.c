@@ -1,8 +1,7 @@
 /* operator.c - the operator's commands. None is forced, and the product's own functions decide what they may do. */
 #include "tests/sim/laws/laws.h"
 
-#define CALL_MS     3000u
-#define PATIENCE_MS 60000u
+#define CALL_MS 3000u
 
 /* ---- join, leave, replace and cancel ---- */
 
@@ -47,7 +46,9 @@ static void set_draining(struct laws *w, bool on)
 static void continue_removal(struct laws *w)
 {
     struct laws_machine *m = w->change.leaves;
-    enum drain_step step = removal_judge(&w->view, &(struct forecast_change){.leave = laws_id(m)}).step;
+    if (!w->change.since) w->change.since = status_or(w->view.leader->commit, 0);
+    enum drain_step step =
+        removal_judge(&w->view, &(struct forecast_change){.leave = laws_id(m)}, w->change.since).step;
     if (!laws_serves(m)) m->absent_in_removal = true;
     if (step == DRAIN_DONE)
         administer(w, KV_ADMIN_REMOVE, m);
@@ -92,16 +93,20 @@ static struct laws_machine *unused_machine(struct laws *w)
     return NULL;
 }
 
-static void begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves)
+void laws_begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves, uint64_t patience_ms)
 {
-    if (w->change.phase != CHANGE_NONE) return;
-    uint64_t patience = prng_chance(&w->rng, 20) ? prng_below(&w->rng, CALL_MS) : PATIENCE_MS;
-    w->change = (struct laws_change){CHANGE_ADD, joins, leaves, .cancel_at = laws_now(w) + patience};
+    w->change = (struct laws_change){CHANGE_ADD, joins, leaves, .cancel_at = laws_now(w) + patience_ms};
     if (joins) laws_provision(w, joins, leaves ? leaves->server->witness : prng_chance(&w->rng, 20));
     if (!leaves) return;
     sim_say(w->cluster, "laws: server %u %s", laws_id(leaves), joins ? "is being replaced" : "is leaving");
     leaves->removal_begun_at = laws_now(w);
     leaves->absent_in_removal = false;
+}
+
+static void begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves)
+{
+    if (w->change.phase != CHANGE_NONE) return;
+    laws_begin_change(w, joins, leaves, prng_chance(&w->rng, 20) ? prng_below(&w->rng, CALL_MS) : LAWS_PATIENCE_MS);
 }
 
 static void join(struct laws *w) { begin_change(w, unused_machine(w), NULL); }

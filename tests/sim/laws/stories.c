@@ -58,18 +58,20 @@ static void returning_member_keeps_the_last_copy(uint64_t seed)
     end(w);
 }
 
-/* Member 2 keeps its surplus copy, because member 1 is gone by the time that it learns of the move. */
+/* Member 2 keeps its surplus copy, because the holder is gone by the time that it learns of the move. */
 static void surplus_copy_is_a_source(uint64_t seed)
 {
     struct laws *w = begin(seed, "00000", 5, MIB);
     strike(w, 2, "is cut off");
     set_copies(w, 1);
     laws_sleep(w, 20000);
-    strike(w, 1, "is switched off");
+    REQUIRE(w, laws_intact_copies(w, w->files) == 1);
+    laws_each_machine(m, w)
+    {
+        if (laws_serves(m) && laws_copy_on(w->files, m)->state == COPY_INTACT) strike(w, laws_id(m), "is switched off");
+    }
     set_copies(w, 2);
-    unsigned stranded = 0;
-    laws_each_file(f, w) stranded += !laws_intact_copies(w, f);
-    REQUIRE(w, stranded > 0);
+    REQUIRE(w, laws_intact_copies(w, w->files) == 0);
     w->faults[0].ends_at = 0;
     laws_sleep(w, 90000);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= 2);
@@ -132,12 +134,35 @@ static void repair_leaves_space_for_writes(uint64_t seed)
     end(w);
 }
 
+/* A slow member counts as complete for seconds after a burst. The others form a majority without it. */
+static void removal_waits_for_a_backlog(uint64_t seed, const char *layout)
+{
+    struct laws *w = begin(seed, layout, KV_COPIES_ALL, 0);
+    struct laws_machine *slow = &w->machines[sim_leader(w->cluster) == 0], *leaver = &w->machines[strlen(layout) - 1];
+    if (sim_leader(w->cluster) == (int)leaver->server->at) leaver--;
+    REQUIRE(w, laws_inject_named(w, slow, "has a slow link"));
+    write_bytes(w, MIB / 2);
+    laws_sleep(w, 10);
+    laws_census(w);
+    struct laws_file *newest = &w->files[w->nfiles - 1];
+    REQUIRE(w, laws_copy_on(newest, slow)->state == COPY_ABSENT);
+    laws_begin_change(w, NULL, leaver, LAWS_PATIENCE_MS);
+    while (w->change.phase != CHANGE_NONE) laws_sleep(w, LAWS_TICK_MS);
+    REQUIRE(w, !leaver->member && laws_copy_on(newest, slow)->state == COPY_INTACT);
+    end(w);
+}
+
+static void full_copy_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_backlog(seed, "0000"); }
+
+static void witness_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_backlog(seed, "0000w"); }
+
 void laws_tell_story(uint64_t seed)
 {
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
         returning_member_keeps_the_last_copy, smaller_disk_is_not_counted,      scrub_covers_moving_data,
         corrupt_copy_is_read_elsewhere,       dead_store_is_repaired_elsewhere, member_without_its_store_is_a_witness,
-        repair_leaves_space_for_writes,       surplus_copy_is_a_source,
+        repair_leaves_space_for_writes,       surplus_copy_is_a_source,         full_copy_stays_during_a_backlog,
+        witness_stays_during_a_backlog,
     };
     stories[seed % LAWS_STORIES](seed);
 }

@@ -109,6 +109,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
         int err = write_within(w, bytes, ADAPT_MS);
         if (!err) break;
         if (!is_faulty(m)) continue;
+        laws_say_budget(w);
         sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
         laws_switch_off(w, m);
         bool helps = write_within(w, bytes, ADAPT_MS / 2) == 0;

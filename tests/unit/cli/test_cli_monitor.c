@@ -305,7 +305,7 @@ static enum drain_step step_for(const struct kv_copies_status *s, const struct c
         &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
     const struct safety_view view = copies_view(&f);
     const struct forecast_change change = {.leave = 3, .join.id = succeeded ? REMOVAL_ANY_SUCCESSOR : 0};
-    enum drain_step step = removal_judge(&view, &change).step;
+    enum drain_step step = removal_judge(&view, &change, 0).step;
     facts_free(&f);
     buf_free(&lines);
     buf_free(&encoded);
