@@ -173,13 +173,16 @@ static uint64_t available_on(const struct budget *b, plan_set takers)
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
 }
 
-/* A member that has lost a disk adds what space it has, but never limits the others more than if it were off. */
+/* Returns the members that have lost a disk, or whose rebuild has stopped. */
+static plan_set faulty(const struct budget *b) { return b->degraded | (b->stalled & ~b->complete); }
+
+/* A faulty member adds what space it has, but never limits the others more than if it were off. */
 uint64_t budget_available(const struct budget *b)
 {
-    plan_set takers = budget_takers(b), degraded = takers & b->degraded;
+    plan_set takers = budget_takers(b), optional = takers & faulty(b);
     uint64_t most = available_on(b, takers);
-    for (plan_set off = degraded; off; off = (plan_set)(off - 1) & degraded)
-        if (off != takers) most = max_u64(most, available_on(b, takers & ~off));
+    for (plan_set off = optional; off; off = (plan_set)(off - 1) & optional)
+        if (off != (b->eligible & b->present)) most = max_u64(most, available_on(b, takers & ~off));
     return most;
 }
 
@@ -226,17 +229,17 @@ enum { MARGIN_SEGMENTS = 3 };
  * sets only this fraction aside for the credit, or it would seem full. */
 enum { CREDIT_DIVISOR = 16 };
 
-/* The space of a storage member that is absent, lacks a disk or is draining may come back. */
+/* The space of a storage member that is absent, faulty, undersized or draining may come back. */
 static bool has_all_space(const struct budget *b)
 {
-    return (b->eligible & b->reachable & ~b->degraded) == (b->all & ~b->witnesses);
+    return (budget_takers(b) & b->reachable & ~faulty(b)) == (b->all & ~b->witnesses);
 }
 
 struct budget_balance budget_balance(const struct budget *b)
 {
     return (struct budget_balance){.bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1,
                                    .placing = b->placing,
-                                   .keeps_snapshots = !has_all_space(b) || plan_count(budget_takers(b)) < b->min,
+                                   .keeps_snapshots = !has_all_space(b),
                                    .available = budget_available(b),
                                    .size = budget_size(b),
                                    .segment_bytes = b->segment_bytes};

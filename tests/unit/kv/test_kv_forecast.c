@@ -24,6 +24,7 @@ struct layout {
 };
 struct faults {
     plan_set down, degraded, full, lagging;
+    plan_set stalled, shrunk; /* These lack data. A shrunk one has less capacity than its bands need. */
 };
 
 static const struct layout mirror = {2, {100, 40, 4}, C, {{A | B, 27}}};
@@ -56,6 +57,9 @@ static struct forecast_input input_of(const struct layout *l, struct faults faul
         member->disk_bytes = l->disks[m] * GIB;
         member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
         member->free_bytes = member->capacity - b->assigned[m];
+        member->stalled = faults.stalled & plan_one(m);
+        if ((faults.stalled | faults.shrunk) & plan_one(m)) member->complete = false;
+        if (faults.shrunk & plan_one(m)) member->capacity = b->assigned[m] / 2;
         in.backlog_ms[m] = FORECAST_BACKLOG_MAX_MS + (faults.lagging & plan_one(m));
     }
     budget_derive(b);
@@ -77,6 +81,10 @@ static void budgets_the_members(void **state)
         {&mirror, {.down = B}, 73, true},
         {&mirror, {.degraded = B, .full = B}, 73, true},
         {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
+        {&mirror, {.stalled = B, .full = B}, 73, true},
+        {&mirror, {.shrunk = B}, 73, true},
+        {&mirror, {.shrunk = A, .down = B}, 4, true},
+        {&mirror, {.shrunk = A, .degraded = B, .full = B}, 4, true},
         {&five, {0}, 65, false},
         {&five, {.down = E}, 45, true},
         {&five, {.degraded = E}, 65, true},
