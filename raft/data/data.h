@@ -100,7 +100,7 @@ uint64_t data_own_room(const struct node_data *nd); /* log_room() without the sp
 bool data_waits_only_for(struct node_data *nd, uint64_t id);
 /* Returns whether the bands as of this entry are at least as new as every confirmation that this node has ever sent. */
 bool data_may_drop(const struct node_data *nd, uint64_t as_of);
-/* Returns whether the other members' copies of the band allow this node to delete its own. */
-bool data_can_spare(struct node_data *nd, const struct band *b, bool short_of_space);
+/* Returns whether the other members' copies of the band, as of that entry, allow this node to delete its own. */
+bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space);
 
 #endif

@@ -27,14 +27,22 @@ bool data_may_drop(const struct node_data *nd, uint64_t as_of)
     return as_of >= min_u64(nd->surplus.floor, log_last(nd->log));
 }
 
-bool data_can_spare(struct node_data *nd, const struct band *b, bool short_of_space)
+/* A holder that lacks data has retracted the bands concerned, but a node that is catching up has yet to see that. */
+static bool row_is_reliable(const struct node_data *nd, const struct node_report *holder, uint64_t as_of)
+{
+    if (holder->disowns || holder->retracts) return false;
+    bool is_latest = data__view(nd).leader && as_of >= raft_known_commit(nd->core);
+    return is_latest || (!holder->missing_bytes && !holder->lost_bytes);
+}
+
+bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)
 {
     uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target, copies = 0;
     if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
     for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
         const struct node_report *report = nd->host.report(nd->host.arg, *id);
         if (report && data__peer(nd, *id).is_member)
-            copies += short_of_space ? !report->disowns && !report->retracts : report->complete != 0;
+            copies += short_of_space ? row_is_reliable(nd, report, as_of) : report->complete != 0;
     }
     return copies >= needed;
 }
@@ -71,7 +79,7 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
         nd->surplus.spans.n -= sizeof *span;
     } else if (!band_surplus_on(&b, nd->cfg->id)) {
         span->first = b.last + 1;
-    } else if (!data_can_spare(nd, &b, is_short) || !(nd->surplus.current || is_short)) {
+    } else if (!data_can_spare(nd, &b, data__view(nd).applied, is_short) || !(nd->surplus.current || is_short)) {
         keep(nd, max_u64(span->first, b.first), min_u64(last, b.last));
         span->first = b.last + 1;
     } else if (data_may_drop(nd, data__view(nd).applied)) {

@@ -68,7 +68,7 @@ static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_
     const struct keeping *k = ctx;
     struct node *n = k->node;
     const struct band *b = incoming_band(n, index);
-    if (!b || !data_can_spare(n->data, b, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index))
+    if (!b || !data_can_spare(n->data, b, n->in.index, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index))
         k->emit(k->ctx, index, off, len);
 }
 

@@ -96,6 +96,7 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_laws", 245, 1, run);
     sim_seeds_of("test_laws", 520, 1, run);
     sim_seeds_of("test_laws", 563, 1, run);
+    sim_seeds_of("test_laws", 1768, 1, run);
 }
 
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
