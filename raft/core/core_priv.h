@@ -89,6 +89,7 @@ struct raft_peer {
     uint64_t since;    /* answers to earlier rounds are of its former membership */
     uint64_t heard_at; /* of an answer in this term */
     uint64_t room;     /* on its disk, as that said: 1 + bytes; 0: it has not; UINT64_MAX: much */
+    uint64_t storing_at; /* when it last stored an entry, or had all the committed ones */
     bool applies;      /* much that is committed, as that said */
     uint64_t nonce, witness; /* its PROBE asked under this nonce; the no-op appended for that (standing.c) */
     uint64_t sent_at;  /* last APPEND */
@@ -241,6 +242,7 @@ void raft__flush_ack(struct raft *r);
 void raft__lead(struct raft *r);
 uint64_t raft__append_noop(struct raft *r); /* leader; its index. One a step, with nothing else proposed */
 uint64_t raft__room_decode(uint64_t field);    /* room.c; returns a value for raft_peer.room */
+bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p);    /* room.c */
 uint64_t raft__durable_match(const struct raft *r, const struct raft_peer *p);
 void raft__on_append_resp(struct raft *r, const struct raft_msg *m);
 void raft__on_propose(struct raft *r, const struct raft_event *ev);

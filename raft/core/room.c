@@ -7,6 +7,7 @@
 
 #define FIELD_MUCH (RAFT_ROOM_MAX + 1)
 #define UNIT_BYTES 4096u
+#define STOPPED_NS (5 * NS_PER_S)
 
 uint64_t raft_room_encode(uint64_t bytes)
 {
@@ -22,11 +23,18 @@ uint64_t raft__room_decode(uint64_t field)
     return 1 + RAFT_ROOM_MAX + (field - FIELD_MUCH - 1) * UNIT_BYTES;
 }
 
+/* A follower whose disk hangs still replies and reports its free space. If that space counted, new data would fill the
+ * logs of the members that commit in its place, until they could not even store a deletion. */
+bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p)
+{
+    return p->match < r->commit && r->now >= p->storing_at + STOPPED_NS;
+}
+
 /* Returns the free space of a follower that can help to commit now, and 0 for any other member. */
 static uint64_t follower_room(const struct raft *r, const struct raft_peer *p)
 {
     if (raft__is_self(r, p) || !raft__heir(r, p->id) || p->state == RAFT__SNAPSHOT || p->room == 0) return 0;
-    return p->match + RAFT__ENTRIES_MAX >= r->commit ? p->room - 1 : 0;
+    return p->match + RAFT__ENTRIES_MAX >= r->commit && !raft__stopped_storing(r, p) ? p->room - 1 : 0;
 }
 
 uint64_t raft_heir_with_room(const struct raft *r, uint64_t bytes)

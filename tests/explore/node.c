@@ -266,8 +266,8 @@ static void settle_peer(struct raft_peer *p)
     }
     memcpy(p->inflight, in, sizeof in);
     p->inflight_at = 0;
-    p->heard_at = p->sent_at = NOW;
-    p->snapshot_retry_at = 0;
+    p->heard_at = p->sent_at = p->storing_at = NOW;
+    p->snapshot_retry_at = p->thinning.thin_last = 0;
     p->acked_round = min_u64(p->acked_round, NOW + x.d.stamp);
     p->since = min_u64(p->since, NOW + x.d.stamp);
 }

@@ -185,7 +185,8 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
     laws_survey(w);
     unsigned needed = recent_target(w);
     if (laws_now(w) < m->full_until)
-        needed = (unsigned)min_u64(needed, laws_copies(w) ? laws_copies(w)->settings.min : 1);
+        needed = (unsigned)min_u64(
+            needed, laws_copies(w) && laws_now(w) >= w->min_one_until ? laws_copies(w)->settings.min : 1);
     if (left < needed)
         laws_broken(w, LAW_NO_HARM, "%s %u deletes its intact copy and leaves %u of %u: %s",
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
@@ -203,10 +204,20 @@ static unsigned resting_copies(struct laws *w, struct laws_file *f)
     return count;
 }
 
+void laws_note_surplus(struct laws *w, const struct laws_machine *leaver)
+{
+    laws_each_file(f, w)
+    {
+        const struct band b = band_of(w, f);
+        laws_copy_on(f, leaver)->surplus = b.holders.n && band_surplus_on(&b, laws_id(leaver));
+    }
+}
+
+/* A removal cannot be withdrawn once it is in the log, even if a lost quorum delays it until after further faults. */
 void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 {
     unsigned storage = 0;
-    if (removed->absent_in_removal) return;
+    if (removed->absent_in_removal || laws_now(w) > removed->seated_at + LAWS_NOTICE_MS) return;
     laws_survey(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness;
     unsigned needed = (unsigned)min_u64(recent_target(w), storage);
@@ -214,7 +225,8 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
         unsigned left = laws_excused_copies(w, f);
-        if (left == 1 && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
+        bool becomes_last = left == 1 && !laws_copy_on(f, removed)->surplus;
+        if (becomes_last && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
         if (left) left += resting_copies(w, f);
         if (left < needed)
             laws_broken(w, LAW_NO_HARM, "the removal of %s %u leaves %u of %u copies: %s",

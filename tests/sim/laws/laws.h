@@ -39,6 +39,7 @@ struct laws_copy {
     uint64_t damaged_at;
     bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
     bool counted;   /* by the leader, when the last scrub began */
+    bool surplus;   /* Its band had settled on other members when the removal of its machine began. */
 };
 
 struct laws_file {
@@ -61,6 +62,7 @@ struct laws_machine {
     uint64_t scrubbed_at;     /* the start of its last complete scrub */
     uint64_t scrub_begun_at, scrub_pass;
     uint64_t removal_begun_at;
+    uint64_t seated_at;     /* when a leader last had it as a member that was not leaving */
     bool absent_in_removal; /* so the command could not wait for its data */
 };
 
@@ -116,6 +118,7 @@ struct laws {
     struct cluster_facts facts;
     struct safety_view view;
     unsigned last_target;
+    uint64_t min_one_until;                         /* A node takes up to a second to adopt a higher minimum. */
     uint64_t target_seen_until[RAFT_PEERS_MAX + 1]; /* by number of copies */
     unsigned false_claims;                          /* in consecutive surveys */
 };
@@ -196,7 +199,7 @@ void laws_recover(struct laws *w);
 
 /* ---- stories.c ---- */
 
-#define LAWS_STORIES 10u
+#define LAWS_STORIES 11u
 void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */
@@ -211,6 +214,7 @@ void laws_check_status(struct laws *w);
 bool laws_is_counted(struct laws *w, const struct laws_file *f, const struct laws_machine *m);
 void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m);
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m);
+void laws_note_surplus(struct laws *w, const struct laws_machine *leaver);
 void laws_check_removal(struct laws *w, const struct laws_machine *m);
 void laws_check_repair(struct laws *w);
 

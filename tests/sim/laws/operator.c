@@ -101,6 +101,7 @@ void laws_begin_change(struct laws *w, struct laws_machine *joins, struct laws_m
     sim_say(w->cluster, "laws: server %u %s", laws_id(leaves), joins ? "is being replaced" : "is leaving");
     leaves->removal_begun_at = laws_now(w);
     leaves->absent_in_removal = false;
+    laws_note_surplus(w, leaves);
 }
 
 static void begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves)

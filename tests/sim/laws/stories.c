@@ -156,13 +156,31 @@ static void full_copy_stays_during_a_backlog(uint64_t seed) { removal_waits_for_
 
 static void witness_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_backlog(seed, "0000w"); }
 
+/* The member keeps replying, and reports much free space. The witness must keep the space that deletions need. */
+static void hanging_disk_costs_no_quorum(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
+    struct laws *w = begin(seed, "00w", 2, 0);
+    struct sim_disk *disk = w->machines[sim_leader(w->cluster) == 0].server->disk;
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    sim_disk_hang(disk, true);
+    while (laws_write(w, FILE_BYTES) == 0) REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+    laws_sleep(w, 60000);
+    REQUIRE(w, laws_copies(w));
+    while (w->nfiles) laws_delete(w, w->files);
+    laws_sleep(w, 10000);
+    write_bytes(w, FILE_BYTES);
+    sim_disk_hang(disk, false);
+    end(w);
+}
+
 void laws_tell_story(uint64_t seed)
 {
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
         returning_member_keeps_the_last_copy, smaller_disk_is_not_counted,      scrub_covers_moving_data,
         corrupt_copy_is_read_elsewhere,       dead_store_is_repaired_elsewhere, member_without_its_store_is_a_witness,
         repair_leaves_space_for_writes,       surplus_copy_is_a_source,         full_copy_stays_during_a_backlog,
-        witness_stays_during_a_backlog,
+        witness_stays_during_a_backlog,       hanging_disk_costs_no_quorum,
     };
     stories[seed % LAWS_STORIES](seed);
 }

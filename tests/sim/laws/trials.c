@@ -9,9 +9,11 @@
 
 static void begin_trial(struct laws *w)
 {
+    uint64_t hang_noticed_at = 0;
     w->in_trial = true;
-    laws_each_machine(m, w) w->disturbed_at = max_u64(w->disturbed_at, m->hang_noticed_at);
-    while (w->change.busy || laws_now(w) < w->disturbed_at + LAWS_NOTICE_MS) laws_sleep(w, LAWS_TICK_MS);
+    laws_each_machine(m, w) hang_noticed_at = max_u64(hang_noticed_at, m->hang_noticed_at);
+    while (w->change.busy || laws_now(w) < max_u64(w->disturbed_at, hang_noticed_at) + LAWS_NOTICE_MS)
+        laws_sleep(w, LAWS_TICK_MS);
     laws_survey(w);
 }
 
@@ -108,13 +110,13 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
         begin_trial(w);
         int err = write_within(w, bytes, ADAPT_MS);
         if (!err) break;
-        if (!is_faulty(m)) continue;
+        if (!is_faulty(m) || (err == -ENOSPC && is_merely_full(w, m, bytes))) continue;
         laws_say_budget(w);
         sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
         laws_switch_off(w, m);
         bool helps = write_within(w, bytes, ADAPT_MS / 2) == 0;
         laws_switch_on(w, m);
-        if (helps && !(err == -ENOSPC && is_merely_full(w, m, bytes)))
+        if (helps)
             laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err),
                         laws_id(m));
     }

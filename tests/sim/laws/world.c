@@ -102,6 +102,15 @@ void laws_free(struct laws *w)
     free(w);
 }
 
+static void note_seats(struct laws *w)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    int leader = sim_leader(w->cluster);
+    uint32_t count = leader < 0 ? 0 : node_seats(w->cluster->servers[leader].node, seats);
+    for (uint32_t i = 0; i < count; i++)
+        if (!seats[i].leaving) w->machines[seats[i].id - 1].seated_at = laws_now(w);
+}
+
 /* Follows the committed configuration. A removed machine is switched off for good. */
 static void follow_members(struct laws *w)
 {
@@ -162,12 +171,14 @@ void laws_survey(struct laws *w)
     for (const struct node_facts *n = w->facts.nodes; n < w->facts.nodes + w->facts.n; n++)
         if (n->answered) replies[count++] = &n->status;
     w->view = safety_view_of(replies, count);
-    if (!laws_copies(w)) return;
+    const struct kv_copies_status *shown = w->view.leader ? w->view.leader->copies : NULL;
+    if (!shown) return;
     /* The previous target may have applied until now, however long ago the status last showed it. */
     if (w->last_target)
         w->target_seen_until[w->last_target] =
             max_u64(w->target_seen_until[w->last_target], laws_now(w) + LAWS_NOTICE_MS / 4);
-    w->last_target = laws_copies(w)->effective;
+    if (shown->settings.min == 1) w->min_one_until = laws_now(w) + LAWS_NOTICE_MS / 4;
+    w->last_target = shown->effective;
     w->target_seen_until[w->last_target] = laws_now(w) + LAWS_NOTICE_MS;
 }
 
@@ -177,6 +188,7 @@ static void tick(struct laws *w)
 {
     w->next_tick_at = laws_now(w) + LAWS_TICK_MS;
     laws_census(w);
+    note_seats(w);
     follow_members(w);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
     if (w->in_trial) return;
