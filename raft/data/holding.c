@@ -450,9 +450,11 @@ static void step(struct timer *t)
 
 /* ---- fetching ---- */
 
-static bool precedes(const struct duty *a, const struct duty *b)
+/* Passes that wait for a silent member can outlast their back-off, so they take turns with the untried bands. */
+static bool precedes(const struct holding *h, const struct duty *a, const struct duty *b)
 {
     if (a->state != b->state) return a->state == DUTY_LACKING;
+    if (h->last_failed && !a->backoff_ns != !b->backoff_ns) return !a->backoff_ns;
     return a->owed != b->owed && a->copies == b->copies ? a->owed : a->copies < b->copies;
 }
 
@@ -467,7 +469,7 @@ struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due
         uint64_t at = d->failed_at < h->woken_at || !d->backoff_ns ? 0 : d->failed_at + d->backoff_ns;
         if (urgent && (!d->owed || d->backoff_ns)) continue;
         *due_at = min_u64(*due_at, at);
-        if (at <= now(nd) && (!best || precedes(d, best))) best = d;
+        if (at <= now(nd) && (!best || precedes(h, d, best))) best = d;
     }
     return best;
 }
@@ -487,6 +489,7 @@ void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial,
 {
     struct duty *d = duty_of(&nd->holding, last, serial);
     if (!d) return;
+    nd->holding.last_failed = result == PASS_FAILED;
     d->failed_at = now(nd);
     d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
     if (result == PASS_COMPLETE) {

@@ -47,6 +47,7 @@ struct holding {
     struct list unchecked, incomplete, claims;
     uint64_t serials;
     uint64_t woken_at;   /* passes that failed before then are due again */
+    bool last_failed;    /* the latest pass */
     bool losses_pending; /* an unchecked duty stems from data__holding_lacks() */
     bool recovered;      /* what the log found at its start has been synced */
     bool knows_rows;     /* It is fenced, but has caught up with the bands. */
