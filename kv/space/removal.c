@@ -9,6 +9,7 @@ struct evidence {
     plan_set leaver;
     plan_set others;   /* whose copies count */
     unsigned takers;   /* storage members that can be sent data, including a successor */
+    bool has_part;     /* see may_have_part() */
     bool is_estimated; /* The leader runs release 0.4.0. */
 };
 
@@ -22,14 +23,20 @@ static plan_set trusted_members(const struct safety_view *v, const struct foreca
     return trusted & b->reachable;
 }
 
-/* Returns the member's unsettled data that has fewer than `copies` copies on `others`. The census omits a member from
- * a band of which it got one entry thin, but it may have all the other entries. */
+/* The census omits a member that has just started or lacks some entries, but the cluster may rely on it for the rest.
+ * Data that no member has is another matter: the census then omits them all, and waiting would not change that. */
+static bool may_have_part(const struct safety_member *m)
+{
+    return !m->fenced && !(m->status && status_is(m->status->file_data, "incomplete"));
+}
+
+/* Returns the member's unsettled data that has fewer than `copies` copies on `others`. */
 static uint64_t fresh_relied_on(const struct evidence *e, plan_set others, unsigned copies)
 {
     const struct census *c = &e->in.census;
     uint64_t bytes = 0;
     for (plan_set set = 0; set <= c->budget.all; set++)
-        if ((set | c->budget.complete) & e->leaver && plan_count(set & others) < copies) bytes += c->fresh[set];
+        if ((set & e->leaver || e->has_part) && plan_count(set & others) < copies) bytes += c->fresh[set];
     return bytes;
 }
 
@@ -129,10 +136,6 @@ static struct removal judge_full_copies(const struct evidence *e, const struct s
     if (e->after.copies == 1 && !seen->fenced && !e->is_estimated)
         return verdict(census_total(&e->in.census), obstacle_to(e, 1));
     unsigned copies = e->after.copies;
-    /* A member that has just started does not count as a copy yet, but probably is one. */
-    if (seen->status && status_is(seen->status->file_data, "checking") && !seen->fenced &&
-        plan_count(e->others & e->in.census.budget.complete) < copies)
-        return verdict(census_total(&e->in.census), KV_STUCK_NOT);
     return verdict(relied_on(e, copies), obstacle_to(e, copies));
 }
 
@@ -175,6 +178,7 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     if (!e.member->reachable && !seen->status)
         return (struct removal){.step = e.status->placing && e.member->last_copy_bytes ? DRAIN_STRANDED : DRAIN_DONE};
     e.is_estimated = !v->leader->census;
+    e.has_part = may_have_part(seen);
     e.leaver = budget_find(b, seen->id);
     e.others = trusted_members(v, &e.in) & ~e.leaver;
     e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);

@@ -348,6 +348,7 @@ static void test_a_member_that_is_down_is_no_full_copy(void **state)
     s.nmembers = c.budget.nmembers = 4;
     s.members[3].id = 4;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
+    assert_int_equal(step_for(&s, &c, "missing_bytes 4096\n", false), DRAIN_BLOCKED); /* It has the rest. */
 }
 
 static void test_a_removal_waits_for_confirmed_copies(void **state)
