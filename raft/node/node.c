@@ -296,7 +296,7 @@ static void apply_one(struct node *n, const struct log_entry *e)
 
 /* What the others have committed may be on their disks only. A checkpoint of it waits for the log here, and the log on a tight
  * disk for that checkpoint: there nothing is applied before it is durable. If a witness's log stays blocked although a checkpoint covers
- * all of it, only the waiting entries can free space, by settling bands. A member that has lost a store applies only a few of
+ * all of it, only the waiting entries can free space, by settling bands. A storage member applies only a few of
  * them, because it can write no checkpoint until it has stored them all. */
 static uint64_t may_apply(const struct node *n)
 {

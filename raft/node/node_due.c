@@ -30,7 +30,7 @@ static bool frees_needed_space(struct node *n, uint64_t now, bool sending)
 bool node__ckpt_due(struct node *n, uint64_t now, bool sending)
 {
     uint64_t logged = node__logged_since_ckpt(n), data = min_u64(logged, log_referenced(n->log) - n->ckpt_referenced);
-    if (node__acts_as_witness(n) && log_blocked(n->log) && n->applied > log_durable(n->log))
+    if (log_blocked(n->log) && n->applied > log_durable(n->log) && node__acts_as_witness(n))
         return false; /* It could not finish. */
     if (n->ckpt_wanted || frees_needed_space(n, now, sending)) return true;
     if (n->cfg.checkpoint_eager) return n->since_ckpt >= n->cfg.checkpoint_bytes;

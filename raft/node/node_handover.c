@@ -63,11 +63,13 @@ static void hand_over_from_witness(struct node *n)
     hand_over_to(n, heir->id);
 }
 
-/* A witness qualifies only if it alone connects the storage members. */
+/* A witness qualifies only if it alone connects the storage members. It may be full if that already stops the writes,
+ * because its data can settle only while it leads. */
 static enum links_advantage advantage_of(struct node *n, const struct raft_peer_status *peer)
 {
     const struct node_report *report = node_member_report(n, peer->id);
-    if (peer->seat != RAFT_VOTING || peer->fenced || !report || !report->free_bytes) return LINKS_NO_ADVANTAGE;
+    if (peer->seat != RAFT_VOTING || peer->fenced || !report) return LINKS_NO_ADVANTAGE;
+    if (!report->free_bytes && !(report->witness && node_disk_full(n, 1))) return LINKS_NO_ADVANTAGE;
     enum links_advantage advantage = links_compare(n->links, peer->id, n->cfg.id);
     return report->witness && advantage == LINKS_FASTER ? LINKS_NO_ADVANTAGE : advantage;
 }

@@ -90,6 +90,9 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_failing_disks", 28, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 56, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 58, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 434, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 594, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 2086, 1, run_with_failing_disks);
     sim_seeds_of("test_laws", 97, 1, run);
     sim_seeds_of("test_laws", 154, 1, run);
     sim_seeds_of("test_laws", 182, 1, run);
@@ -97,6 +100,8 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_laws", 520, 1, run);
     sim_seeds_of("test_laws", 563, 1, run);
     sim_seeds_of("test_laws", 1768, 1, run);
+    sim_seeds_of("test_laws", 3716, 1, run);
+    sim_seeds_of("test_laws", 5229, 1, run);
 }
 
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
