@@ -175,9 +175,11 @@ static int await_move(struct admin *j, struct view *v, const struct forecast_cha
 {
     uint64_t id = v->member.id, least = UINT64_MAX, unstuck = now(j), show_at = now(j);
     for (bool seen = false; v->step == DRAIN_MOVE;) {
-        if (v->bytes < least && !j->strict) j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
+        bool is_waiting = v->lagging || only_waits(v); /* Its bytes then only follow the clients' changes. */
+        if (v->bytes < least && !j->strict && !is_waiting)
+            j->deadline = max_u64(j->deadline, now(j) + ADMIN_TIMEOUT_MS * NS_PER_MS);
         least = v->bytes;
-        if (!v->obstacle) unstuck = now(j);
+        if (!v->obstacle && !(j->force && is_waiting)) unstuck = now(j);
         if (now(j) - unstuck >= STUCK_NS) break;
         if (seen && v->member.state != KV_MEMBER_DRAINING) {
             j->started_drain = false;

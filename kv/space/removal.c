@@ -8,8 +8,9 @@ struct evidence {
     const struct kv_member_copies *member;
     plan_set leaver;
     plan_set others;   /* whose copies count */
+    plan_set excused;  /* see excused_members() */
     unsigned takers;   /* storage members that can be sent data, including a successor */
-    bool has_part;     /* see may_have_part() */
+    bool is_fenced;    /* the leaver */
     bool is_estimated; /* The leader runs release 0.4.0. */
 };
 
@@ -23,20 +24,25 @@ static plan_set trusted_members(const struct safety_view *v, const struct foreca
     return trusted & b->reachable;
 }
 
-/* The census omits a member that has just started or lacks some entries, but the cluster may rely on it for the rest.
- * Data that no member has is another matter: the census then omits them all, and waiting would not change that. */
-static bool may_have_part(const struct safety_member *m)
+/* Returns the members that lack only data which no other member has. Without bands, the census omits them. */
+static plan_set excused_members(const struct safety_view *v, const struct budget *b)
 {
-    return !m->fenced && !(m->status && status_is(m->status->file_data, "incomplete"));
+    plan_set excused = 0;
+    for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
+        if (m->status && status_is(m->status->file_data, "incomplete")) excused |= budget_find(b, m->id);
+    return b->placing ? 0 : excused & ~b->degraded;
 }
 
-/* Returns the member's unsettled data that has fewer than `copies` copies on `others`. */
+/* Returns the member's unsettled data that has fewer than `copies` copies on `others`. The census omits a member
+ * that has just started or lacks some entries, but unless it is fenced, the cluster may rely on it for the rest. */
 static uint64_t fresh_relied_on(const struct evidence *e, plan_set others, unsigned copies)
 {
     const struct census *c = &e->in.census;
     uint64_t bytes = 0;
-    for (plan_set set = 0; set <= c->budget.all; set++)
-        if ((set & e->leaver || e->has_part) && plan_count(set & others) < copies) bytes += c->fresh[set];
+    for (plan_set set = 0; set <= c->budget.all && !e->is_fenced; set++) {
+        plan_set holders = set & e->leaver ? set : set | e->excused;
+        if (plan_count(holders & others) < copies) bytes += c->fresh[set];
+    }
     return bytes;
 }
 
@@ -131,9 +137,9 @@ static struct removal judge_bands(const struct evidence *e)
 
 /* Every member keeps everything, but one that is down may lack any of it. If a single copy is to remain, the drain
  * puts the data into bands, which has it verified. */
-static struct removal judge_full_copies(const struct evidence *e, const struct safety_member *seen)
+static struct removal judge_full_copies(const struct evidence *e)
 {
-    if (e->after.copies == 1 && !seen->fenced && !e->is_estimated)
+    if (e->after.copies == 1 && !e->is_fenced && !e->is_estimated)
         return verdict(census_total(&e->in.census), obstacle_to(e, 1));
     unsigned copies = e->after.copies;
     return verdict(relied_on(e, copies), obstacle_to(e, copies));
@@ -178,11 +184,12 @@ struct removal removal_judge(const struct safety_view *v, const struct forecast_
     if (!e.member->reachable && !seen->status)
         return (struct removal){.step = e.status->placing && e.member->last_copy_bytes ? DRAIN_STRANDED : DRAIN_DONE};
     e.is_estimated = !v->leader->census;
-    e.has_part = may_have_part(seen);
+    e.is_fenced = seen->fenced;
+    e.excused = excused_members(v, b);
     e.leaver = budget_find(b, seen->id);
     e.others = trusted_members(v, &e.in) & ~e.leaver;
     e.takers = plan_count(b->eligible & b->reachable & ~e.leaver);
     e.takers += change->join.id && !change->join.witness && !budget_find(b, change->join.id);
-    struct removal r = e.status->placing ? judge_bands(&e) : judge_full_copies(&e, seen);
+    struct removal r = e.status->placing ? judge_bands(&e) : judge_full_copies(&e);
     return r.step == DRAIN_DONE && since ? judge_backlogs(&e, v, since) : r;
 }

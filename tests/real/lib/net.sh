@@ -34,3 +34,17 @@ C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 logged() { until_ok 30 grep -Eq -- "$2" "$D/log/$1"; }
 # issue NAME ROLE [OPTION...]: writes NAME.pem.
 issue() { q cert issue --ca "$WORK/ca" --name "$1" --role "$2" --out "$WORK/$1.pem" "${@:3}" >/dev/null; }
+
+# slow_node N limits the large packets to a node to 1 Mbit/s, until `tc qdisc del dev lo root`.
+slow_node() {
+    local port pid
+    pid=$(ss -Htlnp "sport = :$((7100 + $1))" | grep -Po 'pid=\K[0-9]+')
+    ip link set lo mtu 1500
+    tc qdisc add dev lo root handle 1: htb || skip "this kernel cannot slow a link down"
+    tc class add dev lo parent 1: classid 1:3 htb rate 1mbit
+    tc filter add dev lo parent 1: protocol ip prio 1 u32 match u16 0 0xfc00 at 2 flowid 1:0
+    # Fetched data arrives on the connections that the node has opened.
+    for port in $(ss -Htanp | awk -v pid="pid=$pid," 'index($0, pid) { sub(/.*:/, "", $4); print $4 }' | sort -u); do
+        tc filter add dev lo parent 1: protocol ip prio 2 u32 match ip dport "$port" 0xffff flowid 1:3
+    done
+}

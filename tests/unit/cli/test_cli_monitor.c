@@ -289,6 +289,8 @@ static void test_copies_and_disks_are_served(void **state)
     free(line);
 }
 
+static const char *others_lines = ""; /* in the status of nodes 1 and 2 */
+
 /* Judges the removal of node 3, whose own status has these lines. Without a census, the leader is one of 0.4.0. */
 static enum drain_step step_for(const struct kv_copies_status *s, const struct census *census, const char *own,
                                 bool succeeded)
@@ -297,12 +299,12 @@ static enum drain_step step_for(const struct kv_copies_status *s, const struct c
     struct cluster_facts f;
     char *line = copies_line(s);
     if (s->nmembers == 4) buf_printf(&lines, "member.4 voter sound d:1\npeer.4 probe 0 silent\n"); /* It is down. */
-    buf_printf(&lines, "%s\n%s", line, census ? "census " : "");
+    buf_printf(&lines, "%s%s\n%s", others_lines, line, census ? "census " : "");
     if (census) census_encode(census, &encoded);
     for (size_t i = 0; i < encoded.n; i++) buf_printf(&lines, "%02x", encoded.p[i]);
-    facts_collect(
-        &(struct facts_source){.status = voter_status, .arg = (const char *[]){(char *)lines.p, "", own, NULL}},
-        &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
+    facts_collect(&(struct facts_source){.status = voter_status,
+                                         .arg = (const char *[]){(char *)lines.p, others_lines, own, NULL}},
+                  &(struct cluster){.n = 1, .members = {{.id = 1, .addr = "a:1"}}}, &f);
     const struct safety_view view = copies_view(&f);
     const struct forecast_change change = {.leave = 3, .join.id = succeeded ? REMOVAL_ANY_SUCCESSOR : 0};
     enum drain_step step = removal_judge(&view, &change, 0).step;
@@ -349,6 +351,14 @@ static void test_a_member_that_is_down_is_no_full_copy(void **state)
     s.members[3].id = 4;
     assert_int_equal(step_for(&s, &c, "", false), DRAIN_BLOCKED);
     assert_int_equal(step_for(&s, &c, "missing_bytes 4096\n", false), DRAIN_BLOCKED); /* It has the rest. */
+
+    /* A block that no member has neither permits nor prevents a removal. */
+    others_lines = "file_data incomplete\nmissing_bytes 4096\n";
+    assert_int_equal(step_for(&s, &c, others_lines, false), DRAIN_BLOCKED);
+    s.nmembers = c.budget.nmembers = 3;
+    assert_int_equal(step_for(&s, &c, others_lines, false), DRAIN_DONE);
+    assert_int_equal(step_for(&s, &c, "file_data refilling\n", false), DRAIN_DONE);
+    others_lines = "";
 }
 
 static void test_a_removal_waits_for_confirmed_copies(void **state)
