@@ -134,7 +134,7 @@ static uint64_t room_of(const struct raft *r, const struct raft_peer *p)
     uint64_t lacks = r->terms.last - p->match, bytes = 0;
     if (raft__is_self(r, p)) return UINT64_MAX;
     if (p->fenced || p->down || p->state == RAFT__SNAPSHOT || r->now >= p->heard_at + r->config.election_ns) return 0;
-    if (raft__stopped_storing(r, p)) return 0;
+    if (p->room > 1 && raft__stopped_storing(r, p)) return 0;
     if (p->room == 0 || p->room == UINT64_MAX) return UINT64_MAX;
     /* It helps when it has caught up. (And to add up what it lacks would take long.) */
     if (p->match < r->terms.base || lacks > RAFT__ENTRIES_MAX) return p->room > RAFT_ROOM_MAX ? p->room : 0;

@@ -32,7 +32,7 @@ static bool row_is_reliable(const struct node_data *nd, const struct node_report
 {
     if (holder->disowns || holder->retracts) return false;
     bool is_latest = data__view(nd).leader && as_of >= raft_known_commit(nd->core);
-    return is_latest || (!holder->missing_bytes && !holder->lost_bytes);
+    return is_latest || holder->complete || !holder->missing_bytes;
 }
 
 bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)

@@ -33,6 +33,8 @@ bool node_hand_over(struct node *n)
     /* The margin keeps disks that fill at the same rate from passing the leadership around. */
     uint64_t heir = raft_heir_with_room(n->core, 2 * own + n->cfg.log.segment_bytes / 2);
     if (!heir) return false;
+    /* Of three members, one that is cut from the other would need this log for every commit anyway. */
+    if (status.npeers == 3 && links_compare(n->links, n->cfg.id, heir) == LINKS_REACHES_MORE) return false;
     trace_warn(n->trace, "node %llu: the disk is nearly full; transferring leadership to node %llu",
                (unsigned long long)n->cfg.id, (unsigned long long)heir);
     hand_over_to(n, heir);

@@ -204,8 +204,12 @@ static inline uint32_t node__thin_bytes(const struct node *n) { return (uint32_t
 /* Whether the peer is a witness in a cluster that uses thin entries. */
 static inline bool node__may_spare(const struct peer *p) { return p->report.witness && log_level(p->node->log) >= LEVEL_0_5; }
 
-/* Whether settling bands frees space in this node's log, because it need not hold all of them. */
-static inline bool node__acts_as_witness(const struct node *n) { return n->cfg.witness || n->report.degraded || data_has_bands(n->data); }
+/* Whether settling bands frees space in this node's log, because it holds none or has lost a store. Any other member
+ * can have bands to give up too, but it first lets compaction free what it can. */
+static inline bool node__acts_as_witness(const struct node *n)
+{
+    return n->cfg.witness || n->report.degraded || (!log_reclaiming(n->log) && data_has_bands(n->data));
+}
 
 /* node.c */
 void node__core(struct node *n, const struct raft_event *ev, struct raft_update *up);  /* a step, not carried out */

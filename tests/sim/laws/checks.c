@@ -91,15 +91,17 @@ static bool was_damaged_before(struct laws *w, struct laws_file *f, uint64_t tim
 
 /* ---- law 1 ---- */
 
-/* A copy can begin on one store and end on another, and compaction leaves out a damaged block. */
+/* A copy can begin on one store and end on another, and compaction and moves leave out a damaged block. */
 static bool has_partial_copy(struct laws *w, struct laws_file *f)
 {
     struct laws_block b;
+    bool was_damaged = false;
+    laws_each_machine(m, w) was_damaged |= laws_copy_on(f, m)->damaged_at != 0;
     laws_each_machine(m, w)
     {
         if (!laws_serves(m)) continue;
         unsigned ends = laws_locate(m, f, 0, &b) + laws_locate(m, f, f->range.n - 1, &b);
-        if (ends == 1 || (ends == 2 && laws_copy_on(f, m)->state == COPY_ABSENT)) return true;
+        if (ends == 1 || (ends == 2 && laws_copy_on(f, m)->state == COPY_ABSENT && was_damaged)) return true;
     }
     return false;
 }
@@ -217,7 +219,8 @@ void laws_note_surplus(struct laws *w, const struct laws_machine *leaver)
 void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 {
     unsigned storage = 0;
-    if (removed->absent_in_removal || laws_now(w) > removed->seated_at + LAWS_NOTICE_MS) return;
+    bool was_overtaken = w->fault_at >= removed->seated_at && laws_now(w) > removed->seated_at + LAWS_NOTICE_MS;
+    if (removed->absent_in_removal || was_overtaken) return;
     laws_survey(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness;
     unsigned needed = (unsigned)min_u64(recent_target(w), storage);

@@ -284,6 +284,7 @@ static bool begin(struct laws *w, struct laws_fault f)
 {
     if (!laws_serves(f.machine) || !f.kind->begin(w, &f)) return false;
     account(w, &f, 1);
+    w->fault_at = laws_now(w);
     if (f.kind->end) w->faults[w->nfaults++] = f;
     return true;
 }

@@ -110,6 +110,7 @@ struct laws {
     uint64_t ticks, next_tick_at;
     uint64_t members_index;
     uint64_t disturbed_at; /* the time of the last fault or command */
+    uint64_t fault_at;     /* when the last fault began */
     bool failing_disks;
     bool in_trial;    /* Faults neither begin nor end, and the operator waits. */
     bool may_be_full; /* Some storage member has been small. */
@@ -199,7 +200,7 @@ void laws_recover(struct laws *w);
 
 /* ---- stories.c ---- */
 
-#define LAWS_STORIES 11u
+#define LAWS_STORIES 12u
 void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */

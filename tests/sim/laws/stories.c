@@ -174,13 +174,40 @@ static void hanging_disk_costs_no_quorum(uint64_t seed)
     end(w);
 }
 
+/* Only the witness reaches both storage members. It is full by the time that it leads, and its data moves slowly. */
+static void full_witness_leads_until_its_data_settles(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
+    struct laws *w = begin(seed, "00w", 2, 0);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    sim_limit_machine(w->cluster->net, sim_leader(w->cluster) == 0, 128 * KIB, 128 * KIB);
+    uint64_t term = status_or(w->view.leader->term, 0);
+    sim_cut(w->cluster->net, 0, 1, true);
+    sim_cut(w->cluster->net, 1, 0, true);
+    while (sim_leader(w->cluster) != 2 && laws_write(w, FILE_BYTES) == 0) continue;
+    REQUIRE(w, w->machines[2].full_until);
+    laws_sleep(w, 30000);
+    REQUIRE(w, sim_leader(w->cluster) == 2 && status_equals(w->view.leader->term, term + 1));
+    write_bytes(w, FILE_BYTES);
+    sim_heal(w->cluster->net);
+    end(w);
+}
+
 void laws_tell_story(uint64_t seed)
 {
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
-        returning_member_keeps_the_last_copy, smaller_disk_is_not_counted,      scrub_covers_moving_data,
-        corrupt_copy_is_read_elsewhere,       dead_store_is_repaired_elsewhere, member_without_its_store_is_a_witness,
-        repair_leaves_space_for_writes,       surplus_copy_is_a_source,         full_copy_stays_during_a_backlog,
-        witness_stays_during_a_backlog,       hanging_disk_costs_no_quorum,
+        returning_member_keeps_the_last_copy,
+        smaller_disk_is_not_counted,
+        scrub_covers_moving_data,
+        corrupt_copy_is_read_elsewhere,
+        dead_store_is_repaired_elsewhere,
+        member_without_its_store_is_a_witness,
+        repair_leaves_space_for_writes,
+        surplus_copy_is_a_source,
+        full_copy_stays_during_a_backlog,
+        witness_stays_during_a_backlog,
+        hanging_disk_costs_no_quorum,
+        full_witness_leads_until_its_data_settles,
     };
     stories[seed % LAWS_STORIES](seed);
 }
