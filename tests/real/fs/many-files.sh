@@ -23,5 +23,6 @@ os.rmdir(d)
 P
 sync "$M"
 agree
-[ "$(field "$(leader)" files)" = 0 ] || die "files are left: $(field "$(leader)" files)"
+no_files_left() { [ "$(field "$(leader)" files)" = 0 ]; }
+until_ok 30 no_files_left # The mount releases unlinked files in the background.
 down
