@@ -22,7 +22,11 @@ refute is_low 3
 warned=false
 for _ in {1..200}; do
     runs m3/n3/lock || break
-    if is_low 3; then warned=true; fi
+    if is_low 3; then
+        warned=true
+        # This loop can use up the rest of the memory before the node's next periodic check.
+        grep -q "low on memory" m3/log/n3.log || sleep 2
+    fi
     grow
 done
 refute runs m3/n3/lock
