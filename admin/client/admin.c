@@ -400,3 +400,8 @@ int admin_transfer(struct admin *j, uint64_t id)
     buf_free(&why);
     return code;
 }
+
+uint64_t admin_commit_index(const struct admin *j)
+{
+    return j->f.leader < 0 ? 0 : status_or(j->f.nodes[j->f.leader].status.commit, 0);
+}

@@ -31,6 +31,8 @@ void admin_close(struct admin *j);
 void admin_refresh(struct admin *j);
 /* Does the same, and waits for an election that can succeed. */
 int admin_find_leader(struct admin *j);
+/* Returns the leader's commit index as last seen, or 0 if there was no leader. */
+uint64_t admin_commit_index(const struct admin *j);
 
 /* Lists the members that reply, with the leader first. It needs a successful admin_find_leader(). */
 void admin_leader_first(const struct admin *j, struct cluster *out);

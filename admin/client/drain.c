@@ -213,7 +213,7 @@ int drain_run(struct admin *j, uint64_t id, bool succeeded)
     struct forecast_change change = {.leave = id};
     struct view v = look(j, &change);
     if (j->abandons) return EXIT_OK;
-    if (j->f.leader >= 0) j->drain_since = status_or(j->f.nodes[j->f.leader].status.commit, 0);
+    j->drain_since = admin_commit_index(j);
     /* A successor or --force overrides the minimum, but the data is still saved on the present members. */
     struct kv_copies settings = v.status.settings;
     settings.min = 1;

@@ -48,7 +48,7 @@ static void print_verdict(const struct admin *j, const char *objection)
 static char *find_objection(struct admin *j, const struct forecast_change *change)
 {
     const uint64_t end = clock_now(io_clock(j->loop)) + FORECAST_BACKLOG_MAX_MS * NS_PER_MS;
-    const uint64_t newest = j->f.leader < 0 ? 0 : status_or(j->f.nodes[j->f.leader].status.commit, 0);
+    const uint64_t newest = admin_commit_index(j);
     for (;;) {
         struct safety_view view = copies_view(&j->f);
         char *objection = preview_objection(&j->f, change);

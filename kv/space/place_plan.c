@@ -113,11 +113,6 @@ static plan_set indispensable(const struct plan *p, uint64_t bytes)
     return bound > bytes ? with_room(p, takers, bound - bytes + 1) : 0;
 }
 
-static plan_set prefer(plan_set members, plan_set preferred)
-{
-    return members & preferred ? members & preferred : members;
-}
-
 static plan_set emptiest(const struct plan *p, plan_set members, uint64_t bytes)
 {
     unsigned best = plan_first(members);
@@ -131,7 +126,7 @@ static plan_set emptiest(const struct plan *p, plan_set members, uint64_t bytes)
 
 static plan_set best_taker(const struct plan *p, plan_set members, uint64_t bytes)
 {
-    return emptiest(p, prefer(members, indispensable(p, bytes)), bytes);
+    return emptiest(p, plan_prefer(members, indispensable(p, bytes)), bytes);
 }
 
 /* Returns the members that may be sent another band. One that may never arrive does not delay the others. */
@@ -159,9 +154,9 @@ static plan_set first_holders(const struct plan *p, uint64_t bytes)
 {
     plan_set holders = 0, possible = possible_holders(p, bytes);
     while (plan_count(holders) < p->budget.k && holders != possible) {
-        plan_set members = prefer(possible & ~holders, p->budget.eligible);
-        members = prefer(prefer(members, ~p->budget.out), p->budget.reachable);
-        members = prefer(prefer(members, with_room(p, members, 1)), p->budget.complete);
+        plan_set members = plan_prefer(possible & ~holders, p->budget.eligible);
+        members = plan_prefer(plan_prefer(members, ~p->budget.out), p->budget.reachable);
+        members = plan_prefer(plan_prefer(members, with_room(p, members, 1)), p->budget.complete);
         holders |= best_taker(p, members, bytes);
     }
     return holders;
@@ -271,7 +266,7 @@ static plan_set retain(const struct plan *p, const struct plan_band *b, plan_set
 {
     if (plan_count(holders | members) <= p->budget.k) return holders | members;
     while (plan_count(holders) < p->budget.k) {
-        plan_set best = prefer(prefer(members & ~holders, p->budget.reachable), plan_copies(p, b));
+        plan_set best = plan_prefer(plan_prefer(members & ~holders, p->budget.reachable), plan_copies(p, b));
         holders |= best_taker(p, best, 0);
     }
     return holders;
@@ -311,7 +306,7 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     if (possible < needed) note_stuck(p, leaving, lack_of_holders(p, b, members, needed));
     plan_set open = can_act(p) ? (roomy & copies) | with_window(p, roomy, 1) : 0;
     for (; possible && open & ~holders; possible--)
-        holders |= best_taker(p, prefer(open & ~holders, copies | b->offered), b->bytes);
+        holders |= best_taker(p, plan_prefer(open & ~holders, copies | b->offered), b->bytes);
     p->waiting_bytes += possible * b->bytes;
     return holders;
 }

@@ -19,4 +19,10 @@ static inline unsigned plan_count(plan_set set)
 #define plan_for_each(member, set)                                                                                     \
     for (unsigned rest_ = (set), member; rest_ && ((member) = plan_first((plan_set)rest_), true); rest_ &= rest_ - 1)
 
+/* Returns the preferred ones of the members, or all of them if none is preferred. */
+static inline plan_set plan_prefer(plan_set members, plan_set preferred)
+{
+    return members & preferred ? members & preferred : members;
+}
+
 #endif

@@ -163,8 +163,7 @@ static struct removal judge_backlogs(const struct evidence *e, const struct safe
     for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
         if (!has_stored(m, since)) lagging |= budget_find(b, m->id) & e->others;
     struct removal r = verdict(lagging ? fresh_relied_on(e, e->others & ~lagging, e->after.copies) : 0, KV_STUCK_NOT);
-    if (lagging & ~b->witnesses) lagging &= (plan_set)~b->witnesses;
-    if (r.bytes) r.lagging = b->members[plan_first(lagging)].id;
+    if (r.bytes) r.lagging = b->members[plan_first(plan_prefer(lagging, ~b->witnesses))].id;
     return r;
 }
 
