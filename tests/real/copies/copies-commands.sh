@@ -9,7 +9,10 @@ figure() {
         python3 -c 'import json, sys; c = json.load(sys.stdin); m = {m["id"]: m for m in c["members"]}; print(eval(sys.argv[1]))' "$1"
 }
 holds() { [ "$(figure "$1")" = True ]; }
-settled_with() { holds "c['bytes_by_copies'][$1] == sum(c['bytes_by_copies']) > 0 and not c['moving_bytes']"; }
+# Data that is about to be placed already counts as one copy, although every member still holds it.
+has_single_copies() {
+    holds "sum(x['held_bytes'] for x in m.values()) == c['bytes_by_copies'][1] > 0 and not c['moving_bytes']"
+}
 via="m1"
 make_cluster node node node
 head -c 3M /dev/urandom >data
@@ -51,7 +54,7 @@ expect 2 "does not apply to a witness" q join --dir m4 --store disk
 
 say "a dead member with last copies stays, and the files are listed"
 expect 0 "will survive no failure" q copies -C m1 1
-until_ok 60 settled_with 1
+until_ok 60 has_single_copies
 via="m4"
 largest() { figure "max(m, key=lambda i: m[i]['last_copy_bytes'])"; }
 holder=$(largest)
@@ -70,7 +73,7 @@ expect 3 "is still draining" q member remove -C m4 "$holder" --timeout 1ms
 expect 0 "node $holder is draining" q status -C m4
 expect 0 "stays a member" q member remove -C m4 "$holder" --cancel
 expect 0 "is not being removed" q member remove -C m4 "$holder" --cancel
-until_ok 60 settled_with 1
+until_ok 60 has_single_copies
 holder=$(largest)
 
 say "an interrupted leave keeps the mount"
@@ -89,7 +92,7 @@ expect 0 "node $holder: removed" q leave --dir "m$holder"
 cmp data m4/mnt/big
 
 say "--force gives up the last copies, and the last storage member stays"
-until_ok 60 settled_with 1
+until_ok 60 has_single_copies
 holder=$(largest)
 halt "m$holder"
 until_ok 30 holds "not m[$holder]['reachable']"

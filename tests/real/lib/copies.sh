@@ -17,8 +17,10 @@ await() {
     (until_ok 120 holds "$1") || die "$(q copies -C "$C" 2>&1)"
 }
 # placed COUNT waits until nothing moves and the data has that many copies. Less than a segment may stay on all members.
+# Data that is about to be placed already counts as COUNT copies, so only `held_bytes` shows that the others are gone.
 placed() {
-    await "moving_bytes == sum(bytes_by_copies[:$1]) == 0 < bytes_by_copies[$1] and sum(bytes_by_copies[$1 + 1:]) < 2**18"
+    await "(moving_bytes == sum(bytes_by_copies[:$1]) == 0 < bytes_by_copies[$1] and sum(bytes_by_copies[$1 + 1:]) < 2**18
+        and sum(m['held_bytes'] - 2**18 for m in members) < $1 * bytes_by_copies[$1])"
 }
 
 # stored NODE... prints the bytes of the nodes' segments, without the spare ones.
