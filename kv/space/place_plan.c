@@ -249,10 +249,22 @@ static plan_set stalled_holders(const struct plan *p, const struct plan_band *b)
     return b->holders & p->budget.stalled & ~plan_copies(p, b);
 }
 
+/* Returns the members that can fetch a band whose copies are all cut off from the leader. A member that has only just
+ * fallen silent may be dead, although the others still report a link to it. */
+static plan_set go_betweens(const struct plan *p, const struct plan_band *b)
+{
+    plan_set members = 0;
+    if (!b->proven || (b->copies | b->offered) & p->budget.reachable) return 0;
+    plan_for_each(m, b->copies & ~p->budget.present) members |= p->in->heard_by[m];
+    return members & p->budget.reachable;
+}
+
 /* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */
 static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 {
     plan_set sound = b->holders & p->budget.eligible & ~p->budget.out & (plan_copies(p, b) | p->budget.present);
+    plan_set linked = go_betweens(p, b);
+    if (linked && !(linked & sound)) sound &= b->copies;
     return sound & ~overfull_holders(p, b) & ~stalled_holders(p, b);
 }
 
@@ -299,7 +311,8 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
     if (plan_count(holders) >= p->budget.k) return holders;
     if (!(copies & p->budget.reachable) && (copies || !b->proven)) {
         note_stuck(p, leaving, KV_STUCK_SOURCE);
-        if (!(b->offered & p->budget.reachable)) return holders;
+        if (!(b->offered & p->budget.reachable)) roomy &= go_betweens(p, b);
+        if (!roomy) return holders;
     }
     unsigned needed = p->budget.k - plan_count(holders), possible = (unsigned)min_u64(needed, plan_count(roomy));
     if (possible && copies) p->advancing |= leaving;

@@ -33,7 +33,8 @@ struct plan_input {
     struct kv_copies settings;
     uint32_t nmembers;
     struct plan_member members[RAFT_PEERS_MAX];
-    const struct plan_band *bands; /* ascending */
+    plan_set heard_by[RAFT_PEERS_MAX]; /* the members that are known to have a link to this one */
+    const struct plan_band *bands;     /* ascending */
     size_t nbands;
     uint64_t open_first, open_bytes;
     bool open_idle; /* The open range has not grown for a while. */

@@ -5,6 +5,7 @@
 
 #include "kv/store/copies.h"
 #include "kv/store/store.h"
+#include "raft/links.h"
 
 enum {
     PRESENT_TICKS = 5,
@@ -87,6 +88,13 @@ static void refuse_only_witnesses(struct place_view *v, const struct omap *map)
     for (struct plan_member *m = members; m < end; m++) m->witness = kv__member_flags(map, m->id) & MEMBER_WITNESS;
 }
 
+static plan_set heard_by(const struct place_view *v, const struct links *links, uint64_t id)
+{
+    plan_set set = 0;
+    for (uint32_t m = 0; m < v->input.nmembers; m++) set |= links_hears(links, v->members[m].id, id) ? plan_one(m) : 0;
+    return set;
+}
+
 void place_view_members(struct place_view *v, const struct kv__place_env *env)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
@@ -95,6 +103,7 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
     for (uint32_t m = 0; m < v->input.nmembers; m++) {
         take_report(&v->members[m], env);
         v->input.members[m] = describe(&v->members[m], &seats[m], env);
+        v->input.heard_by[m] = heard_by(v, node_links(*env->node), seats[m].id);
         v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
     }
     refuse_only_witnesses(v, env->store->map);

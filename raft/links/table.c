@@ -207,6 +207,8 @@ static bool is_penalized(const struct links *t, uint64_t member, enum links_use 
 
 enum link_state links_state(const struct links *t, uint64_t from, uint64_t to) { return cell_of(t, from, to).state; }
 
+bool links_hears(const struct links *t, uint64_t member, uint64_t other) { return cell_of(t, member, other).heard; }
+
 uint64_t links_rate(const struct links *t, uint64_t from, uint64_t to) { return cell_of(t, from, to).rate; }
 
 /* The worse of the two directions. */

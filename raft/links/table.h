@@ -48,6 +48,8 @@ uint64_t links_penalize(struct links *t, uint64_t member, enum links_use use, ui
 /* ---- verdicts ---- */
 
 enum link_state links_state(const struct links *t, uint64_t from, uint64_t to);
+/* Whether `member` is known to receive the rows of `other`. This is false for an older release. */
+bool links_hears(const struct links *t, uint64_t member, uint64_t other);
 /* Rates are in bytes per second, and 0 if they are unknown. A majority of the members reach the usual rate. */
 uint64_t links_rate(const struct links *t, uint64_t from, uint64_t to);
 uint64_t links_usual_rate(const struct links *t);

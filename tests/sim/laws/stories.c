@@ -193,6 +193,22 @@ static void full_witness_leads_until_its_data_settles(uint64_t seed)
     end(w);
 }
 
+/* No member reaches all others, so another leader would not help. Only followers can fetch some of the last copies. */
+static void repair_goes_around_a_cut_link(uint64_t seed)
+{
+    struct laws *w = begin(seed, "0000", 1, LAWS_WRITTEN_MAX);
+    const struct laws_machine *beyond = &w->machines[(unsigned)sim_leader(w->cluster) ^ 1];
+    for (unsigned i = 0; i < 4; i++) sim_cut(w->cluster->net, i, i ^ 1, true);
+    laws_sleep(w, LAWS_NOTICE_MS + 4000);
+    const struct kv_member_copies *seen = kv_copies_member(laws_copies(w), laws_id(beyond));
+    REQUIRE(w, !seen->reachable && seen->last_copy_bytes);
+    laws_sleep(w, 90000);
+    strike(w, laws_id(beyond), "is switched off");
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
+    sim_heal(w->cluster->net);
+    end(w);
+}
+
 void laws_tell_story(uint64_t seed)
 {
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
@@ -208,6 +224,7 @@ void laws_tell_story(uint64_t seed)
         witness_stays_during_a_backlog,
         hanging_disk_costs_no_quorum,
         full_witness_leads_until_its_data_settles,
+        repair_goes_around_a_cut_link,
     };
     stories[seed % LAWS_STORIES](seed);
 }

@@ -306,6 +306,25 @@ static void keeps_a_band_whose_copies_are_all_out(void **state)
     assert_true(status.bytes_by_copies[0] > 0);
 }
 
+/* The band is at rest on B, or was already moving to A. Only C has a link to B. */
+static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
+{
+    for (plan_set holder = A; holder <= B; holder++) {
+        BEGIN(1, 8, 8, 4);
+        write_up_to(MIB);
+        bands[0] = (struct plan_band){
+            .first = 1, .last = 1, .bytes = MIB, .holders = holder, .keepers = B, .copies = B, .proven = true};
+        make_out(1);
+        in.heard_by[1] = C;
+        decide();
+        assert_int_equal(plan.nactions, 1);
+        assert_int_equal(plan.actions[0].holders, C);
+        apply(plan.actions);
+        decide();
+        assert_int_equal(plan.nactions, 0);
+    }
+}
+
 static void replaces_a_departed_holder_even_without_space(void **state)
 {
     BEGIN(2, 4, 4, 4);
@@ -575,6 +594,7 @@ int main(void)
         cmocka_unit_test(deletes_empty_bands_and_merges_small_ones),
         cmocka_unit_test(repairs_only_after_the_delay_and_fewest_copies_first),
         cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
+        cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),
         cmocka_unit_test(says_why_a_drain_is_stuck),
