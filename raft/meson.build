@@ -39,6 +39,7 @@ raft_sources = files(
   'links/probe.c',
   'links/table.c',
   'log/grouping.c',
+  'log/lineage.c',
   'log/log.c',
   'log/log_ckpt.c',
   'log/log_damage.c',

@@ -43,13 +43,10 @@ static int ask_fork(const struct admin *j, const struct survivor *s, struct kv_f
     return EXIT_OK;
 }
 
-static int check_rejoin(struct admin *j, const struct survivor *s)
+static int check_rejoin(struct admin *j, const struct survivor *s, const struct kv_fork *fork)
 {
-    struct kv_fork fork = {0};
     const struct node_facts *member = facts_find(&j->f, survivor_id(s));
-    int code = ask_fork(j, s, &fork);
-    if (code) return code;
-    if (!kv_fork_includes(&fork, s->sure, s->sure_term) || s->rec.raft.hard.term >= fork.next_term)
+    if (!kv_fork_includes(fork, s->sure, s->sure_term) || s->rec.raft.hard.term >= fork->next_term)
         return fail(EXIT_FAILED,
                     "%s has committed entries that the recovered cluster lacks, so it cannot rejoin. To get those "
                     "writes, recover it as a cluster of its own and copy the files. " COPY_INSTEAD,
@@ -77,7 +74,9 @@ static int rejoin(struct admin *j, struct survivor *s, const char *address, bool
 {
     uint64_t cluster = status_cluster_id(&j->f.nodes[j->f.leader].status);
     if (cluster == s->rec.cluster_id) return yes ? show_steps(j, s, address) : unchanged();
-    int code = check_rejoin(j, s);
+    struct kv_fork fork = {0};
+    int code = ask_fork(j, s, &fork);
+    if (!code) code = check_rejoin(j, s, &fork);
     if (code) return code;
     printf("node %" PRIu64 " can rejoin at %s. It keeps its file data, and discards the log entries after %" PRIu64
            " that the cluster lacks.\n",
@@ -88,7 +87,7 @@ static int rejoin(struct admin *j, struct survivor *s, const char *address, bool
         code = admin_move(j, survivor_id(s), address);
     struct raft_hard hard = s->rec.raft.hard;
     hard.standing = RAFT_FENCED;
-    if (!code) code = survivor_move_to(s, cluster, &hard);
+    if (!code) code = survivor_move_to(s, cluster, fork.committed, &hard);
     return code ? code : show_steps(j, s, address);
 }
 

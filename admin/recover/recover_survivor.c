@@ -271,10 +271,10 @@ void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, str
     blob_unref(data);
 }
 
-int survivor_move_to(struct survivor *s, uint64_t cluster, const struct raft_hard *hard)
+int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard)
 {
     s->hard_durable = false;
-    log_set_identity(s->log, cluster);
+    log_move_to_cluster(s->log, cluster, shared);
     log_set_hard(s->log, hard);
     while (!s->all->err && !s->hard_durable) io_loop_run(s->all->loop);
     return log_result(s);

@@ -57,8 +57,8 @@ void survivor_print_start(const struct survivor *s, const char *address, const c
 int survivor_replay(struct survivor *s, uint64_t last);
 /* Appends an entry after the last one, and takes the reference to `data`. */
 void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, struct blob *data);
-/* Makes the directory one of another cluster, and waits until that is durable. */
-int survivor_move_to(struct survivor *s, uint64_t cluster, const struct raft_hard *hard);
+/* Makes the directory one of another cluster, and waits until that is durable. See log_move_to_cluster(). */
+int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard);
 /* Waits until the appended entries are durable. */
 int survivor_sync(struct survivor *s);
 

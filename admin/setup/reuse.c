@@ -12,6 +12,7 @@
 #include "admin/setup/host.h"
 #include "admin/setup/replace.h"
 #include "io/authority.h"
+#include "raft/log/log.h"
 #include "raft/log/store_change.h"
 #include "util/file.h"
 
@@ -52,12 +53,22 @@ static int refuse_member(const char *path, uint64_t node)
                 path, node, node);
 }
 
+static bool was_recovered_from(const struct machine *m, uint64_t cluster)
+{
+    struct buf meta = {0};
+    int err = file_read(machine_path(m->data, "meta").text, MIB, &meta);
+    bool found = !err && log_was_in_cluster(buf_slice(&meta), cluster);
+    buf_free(&meta);
+    return found;
+}
+
 static int take(struct admin *a, const struct machine *m, const char *path, uint64_t replaces, struct buf *marker)
 {
     uint64_t cluster = 0, node = 0;
     if (read_owner(path, marker, &cluster, &node)) return EXIT_FAILED;
     const struct node_facts *own = facts_find(&a->f, m->node.id);
     if (node == m->node.id && (!cluster || (own && cluster == status_cluster_id(&own->status)))) return EXIT_OK;
+    if (node == m->node.id && was_recovered_from(m, cluster)) return EXIT_OK;
     int code = admin_find_leader(a);
     if (code) return code;
     if (cluster != status_cluster_id(&a->f.nodes[a->f.leader].status)) return refuse_other_cluster(path);

@@ -19,6 +19,7 @@
 #define COPY_BYTES 512u
 #define SCRUB_OFFSET 88u
 #define STORES_OFFSET 200u          /* with stores: the format number that the level alone would give */
+#define LINEAGE_OFFSET 208u
 #define COPIES META_PAGES           /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
 
 enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
@@ -29,6 +30,7 @@ struct copy {
     bool stores;
     uint64_t seq, cluster, node, dur_seg, dur_seq, committed;
     struct raft_hard hard;
+    struct lineage lineage;
 };
 
 static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t block, uint64_t committed)
@@ -49,6 +51,7 @@ static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t bl
     store_u64(p + 72, committed);
     store_u64(p + 80, m->hard.hold_ns);
     raft__scrub_put(p + SCRUB_OFFSET, &m->scrub);
+    raft__lineage_put(p + LINEAGE_OFFSET, &m->lineage);
     store_u32(p + COPY_BYTES - 4, crc32c(0, p, COPY_BYTES - 4));
 }
 
@@ -70,6 +73,7 @@ static struct copy copy_get(const uint8_t *p, uint32_t block)
     if (load_u32(p + 16) != block || block / 2 != (c.seq & 1) || standing > RAFT_VOTER) return c;
     c.hard = (struct raft_hard){load_u64(p + 40), load_u64(p + 48), (enum raft_standing)standing, load_u64(p + 80)};
     c.cluster = load_u64(p + 24);
+    c.lineage = raft__lineage_get(p + LINEAGE_OFFSET);
     c.node = load_u64(p + 32);
     c.dur_seg = load_u64(p + 56);
     c.dur_seq = load_u64(p + 64);
@@ -85,6 +89,15 @@ bool raft__meta_intact(const uint8_t *file)
     for (uint32_t i = 0; i < COPIES; i++)
         if (copy_get(file + (size_t)i * PAGE_BYTES, i).state != COPY_GOOD) return false;
     return true;
+}
+
+bool log_was_in_cluster(struct slice meta, uint64_t cluster_id)
+{
+    for (uint32_t i = 0; i < meta.n / PAGE_BYTES; i++) {
+        struct copy c = copy_get(meta.p + (size_t)i * PAGE_BYTES, i);
+        if (c.state == COPY_GOOD && raft__lineage_horizon(&c.lineage, cluster_id)) return true;
+    }
+    return false;
 }
 
 int raft__meta_load(struct log *log, bool data_files, bool *lost)
@@ -119,6 +132,7 @@ int raft__meta_load(struct log *log, bool data_files, bool *lost)
     m->stores = m->stores_saved = best->stores;
     m->hard = best->hard;
     m->cluster = best->cluster;
+    m->lineage = best->lineage;
     m->node = best->node;
     m->dur_seg = best->dur_seg;
     m->dur_seq = m->marked_seq = best->dur_seq;
@@ -237,4 +251,11 @@ void log_set_identity(struct log *log, uint64_t cluster_id)
     if (log->cfg.stores.n) raft__stores_wake(log);
     log->meta.want = true;
     raft__log_wake(log);
+}
+
+void log_move_to_cluster(struct log *log, uint64_t cluster_id, uint64_t shared)
+{
+    check(cluster_id != log->meta.cluster);
+    raft__lineage_add(&log->meta.lineage, (struct former_cluster){log->meta.cluster, max_u64(shared, log_sure(log)) + 1});
+    log_set_identity(log, cluster_id);
 }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "raft/log/damage.h"
+#include "raft/log/lineage.h"
 #include "raft/log/log.h"
 #include "raft/log/store_priv.h"
 #include "raft/log/thin.h"
@@ -420,6 +421,7 @@ struct meta {
     bool stores, stores_writing, stores_saved;  /* the directory uses stores; the file says so */
     uint32_t rewrites;                  /* writes still due to repair damaged copies */
     uint64_t cluster, node;
+    struct lineage lineage;
     struct raft_hard hard, writing;
     uint64_t dur_seg, dur_seq;          /* as read at open */
     uint64_t committed;                 /* as read at open: entries up to it were known to be */

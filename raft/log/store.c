@@ -88,7 +88,8 @@ void log_lacks_nothing(struct log *log)
     }
 }
 
-/* `quorumfs recover` gives the cluster a new id, and may reuse the indexes behind the checkpoint. */
+/* `quorumfs recover` gives the cluster a new id, and may reuse the indexes behind the checkpoint. This horizon
+ * applies only if the lineage has none for the store, as after a recovery by release 0.4.0. */
 static void follow_cluster(struct log *log)
 {
     struct stores *all = &log->stores;

@@ -4,6 +4,7 @@
  *   ------------------------------------------|---------------------------------------------------------------
  *   a known store, of the recorded generation | attached; the checkpoint describes it
  *   any other of this node and cluster        | adopted: an older copy, or one of a lost data directory; scanned
+ *   of this node before `quorumfs recover`    | as above, but only the entries that both clusters share count
  *   of another node or cluster                | left alone
  *   none, and its disk may be unmounted       | left alone until it is mounted, or the operator consents
  *   none, and the path is new                 | becomes a new store
@@ -61,6 +62,11 @@ void raft__store_report_absent(struct store_dir *d, int err)
                                err_text(err), raft__store_word(d).text);
 }
 
+static uint64_t former_horizon(const struct store_dir *d)
+{
+    return raft__lineage_horizon(&d->log->meta.lineage, d->marker.cluster);
+}
+
 static void attach(struct store_dir *d, struct store *store)
 {
     struct log *log = d->log;
@@ -69,6 +75,7 @@ static void attach(struct store_dir *d, struct store *store)
         memcpy(displaced->path, store->path, sizeof store->path);
     snprintf(store->path, sizeof store->path, "%s", d->path);
     store->retired = store->swept = store->expendable = false;
+    if (former_horizon(d)) store->horizon = former_horizon(d);
     store->dir = d;
     d->store = store;
     d->valid_from = d->marker.generation;
@@ -110,7 +117,7 @@ static void match_unknown(struct store_dir *d, struct store *store)
     if (m->cluster && !log->meta.cluster && m->node == log->meta.node)
         raft__store_dir_report(d, LOG_DISK_SCANNING, "it will be used if this node joins cluster %016" PRIx64,
                                m->cluster);
-    else if (m->node != log->meta.node || (m->cluster && m->cluster != log->meta.cluster))
+    else if (m->node != log->meta.node || (m->cluster && m->cluster != log->meta.cluster && !former_horizon(d)))
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it belongs to node %" PRIu64 " of cluster %016" PRIx64 NOT_OURS,
                                m->node, m->cluster);
     else if (!store && raft__store_of(log, (uint64_t)m->number << STORE_NUMBER_SHIFT))

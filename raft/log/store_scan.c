@@ -173,7 +173,6 @@ static bool is_wanted(const struct store_dir *d, const struct record *r)
     const struct log *log = d->log;
     bool thin = log_is_thin(log, r->index); /* It may not have been applied yet. */
     if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !thin)) return false;
-    if (d->store->horizon && r->index >= d->store->horizon) return false;
     if (log->gc.ready && !thin && raft__place_live_of(&log->places, r->index) == 0) return false;
     return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);
 }
@@ -185,7 +184,8 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
     uint32_t at;
     struct record r;
     while (raft__walk_next(walk, &r, &at)) {
-        if (d->store->adopted && !d->store->horizon && r.index > raft__trusted(log)) {
+        if (d->store->horizon && r.index >= d->store->horizon) continue;
+        if (d->store->adopted && r.index > raft__trusted(log)) {
             d->scan_after = r.index;
             return false;
         }

@@ -62,14 +62,14 @@ static struct blob *new_configuration(struct laws *w, uint64_t cluster)
     return entry;
 }
 
-static void move_to_cluster(struct laws *w, struct laws_machine *m, uint64_t cluster)
+static void move_to_cluster(struct laws *w, struct laws_machine *m, uint64_t cluster, uint64_t shared)
 {
     struct log_recovered old;
     struct log *log = open_log(m->server, &old);
     struct raft_hard hard = old.raft.hard;
     hard.standing = RAFT_FENCED;
     if (m->voter) hard = (struct raft_hard){.term = hard.term + TERM_GAP, .vote = laws_id(m), .standing = RAFT_VOTER};
-    log_set_identity(log, cluster);
+    log_move_to_cluster(log, cluster, shared);
     log_set_hard(log, &hard);
     sim_sleep(w->cluster, WRITE_MS);
     if (m->voter) {
@@ -110,7 +110,7 @@ void laws_recover(struct laws *w)
 {
     int leader = sim_leader(w->cluster);
     if (leader < 0 || !can_continue_from(w, &w->machines[leader])) return;
-    uint64_t cluster = prng_u64(&w->rng) | 1;
+    uint64_t cluster = prng_u64(&w->rng) | 1, shared = log_sure(w->machines[leader].server->node->log);
     sim_say(w->cluster, "laws: recovering from server %d", leader + 1);
     laws_census(w);
     laws_disconnect(w);
@@ -123,7 +123,7 @@ void laws_recover(struct laws *w)
     }
     laws_each_machine(m, w)
     {
-        if (m->member) move_to_cluster(w, m, cluster);
+        if (m->member) move_to_cluster(w, m, cluster, shared);
     }
     laws_each_machine(m, w)
     {

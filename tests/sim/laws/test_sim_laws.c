@@ -90,9 +90,11 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_failing_disks", 28, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 56, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 58, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 309, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 434, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 594, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 2086, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 2363, 1, run_with_failing_disks);
     sim_seeds_of("test_laws", 97, 1, run);
     sim_seeds_of("test_laws", 154, 1, run);
     sim_seeds_of("test_laws", 182, 1, run);
@@ -101,6 +103,7 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_laws", 563, 1, run);
     sim_seeds_of("test_laws", 1768, 1, run);
     sim_seeds_of("test_laws", 3716, 1, run);
+    sim_seeds_of("test_laws", 4474, 1, run);
     sim_seeds_of("test_laws", 5229, 1, run);
 }
 

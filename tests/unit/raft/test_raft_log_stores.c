@@ -845,21 +845,20 @@ static void test_the_list_and_a_marker_can_be_lost(void **state)
     tear_down(&f);
 }
 
-/* The new data directory gets a snapshot without file data, and the stores have the only copy. */
-static void test_stores_outlive_their_data_directory(void **state)
+static void start_without_entries(struct fixture *f)
 {
-    struct fixture f;
+    struct rig *r = f->r;
     struct log_recovered recovered;
     struct buf why = {0};
-    set_up(&f, 19, "ab");
-    struct rig *r = f.r;
-    fill(&f, 60);
-    stop(&f, false);
-    sim_disk_wipe(r->disk);
     assert_int_equal(log_open(sim_disk_door(r->disk), &r->clock.c, &r->cfg, &r->log, &recovered, &why), 0);
     log_applied(r->log, 0);
-    run_s(&f, 3);
-    assert_state(&f, 0, SCANNING);
+    run_s(f, 3);
+}
+
+/* The snapshot brings no file data, so the stores have the only copy. */
+static void receive_snapshot(struct fixture *f)
+{
+    struct rig *r = f->r;
     r->ckpt_index = 0;
     r->ckpt = log_ckpt_begin(r->log, r->sm.index, r->terms[r->sm.index], true);
     rig_snapshot_blocks(r, &r->sm, r->ckpt);
@@ -867,11 +866,109 @@ static void test_stores_outlive_their_data_directory(void **state)
     while (r->ckpt) assert_true(rig_step(r));
     rig_report_refs(r);
     log_applied(r->log, r->sm.index);
-    run_s(&f, 3);
+    run_s(f, 3);
+}
+
+static void test_stores_outlive_their_data_directory(void **state)
+{
+    struct fixture f;
+    set_up(&f, 19, "ab");
+    fill(&f, 60);
+    stop(&f, false);
+    sim_disk_wipe(f.r->disk);
+    start_without_entries(&f);
+    assert_state(&f, 0, SCANNING);
+    receive_snapshot(&f);
     assert_state(&f, 0, OK);
     assert_in_range(absent(&f, true), 0, 8); /* those of the last log segment */
     assert_whole(&f);
     tear_down(&f);
+}
+
+/* ---- after `quorumfs recover` ---- */
+
+/* Leaves the log closed. */
+static void recover(struct fixture *f, uint64_t shared)
+{
+    log_inspect_stores(f->r->log, true);
+    log_move_to_cluster(f->r->log, ++f->r->cfg.cluster_id, shared);
+    run_s(f, 1);
+    stop(f, false);
+}
+
+static void test_an_unlisted_store_returns_after_recoveries(void **state)
+{
+    struct fixture f;
+    set_up(&f, 60, "a");
+    fill(&f, 60);
+    stop(&f, false);
+    assert_true(sim_disk_delete(f.r->disk, "stores"));
+    for (unsigned i = 0; i < LOG_FORMER_MAX; i++) {
+        start(&f, "");
+        assert_true(absent(&f, false) > 0);
+        recover(&f, 0);
+    }
+    start(&f, "a");
+    run_s(&f, 2);
+    assert_state(&f, 0, OK);
+    assert_whole(&f);
+    recover(&f, 0);
+    start(&f, "a");
+    assert_whole(&f);
+    tear_down(&f);
+}
+
+static void test_a_recovery_keeps_the_data_of_thin_entries(void **state)
+{
+    const struct ref fetched = {.off = 100, .len = ENTRY_BYTES};
+    struct fixture f;
+    set_up(&f, 61, "a");
+    struct rig *r = f.r;
+    fill(&f, 5);
+    rig_append_version(r, r->term, 60, RAFT_THIN);
+    run_s(&f, 1);
+    rig_apply_to(r, r->last);
+    log_live_add(r->log, r->last, fetched.len);
+    uint64_t before = sim_disk_digest(f.disk[0]);
+    store_range(r, r->last, fetched, 0);
+    run_s(&f, 2);
+    assert_int_not_equal(sim_disk_digest(f.disk[0]), before);
+    recover(&f, 0);
+    start(&f, "a");
+    assert_true(log_has(r->log, r->last, fetched.off, fetched.len));
+    tear_down(&f);
+}
+
+/* The node has lost its data directory, and has received nothing when it rejoins. A second recovery shares less. */
+static void test_a_rejoined_store_gives_exactly_the_shared_entries(void **state)
+{
+    enum { SHARED = 30 };
+    for (unsigned variant = 0; variant < 4; variant++) {
+        bool is_listed = variant & 1, recovers_twice = variant & 2;
+        struct fixture f;
+        set_up(&f, 62, "a");
+        struct rig *r = f.r;
+        fill(&f, 2 * SHARED);
+        stop(&f, false);
+        sim_disk_wipe(r->disk);
+        r->cfg.stores.n = is_listed;
+        start_without_entries(&f);
+        if (recovers_twice) {
+            recover(&f, r->sm.index);
+            start_without_entries(&f);
+        }
+        recover(&f, SHARED);
+        r->cfg.stores.n = 1;
+        start_without_entries(&f);
+        receive_snapshot(&f);
+        assert_state(&f, 0, OK);
+        for (uint64_t i = 1; i <= r->sm.index; i++)
+            for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++)
+                if (ref->len) assert_int_equal(log_has(r->log, i, ref->off, ref->len), i <= SHARED);
+        assert_true(absent(&f, true) > 0);
+        assert_whole(&f);
+        tear_down(&f);
+    }
 }
 
 /* ---- retiring ---- */
@@ -1037,6 +1134,9 @@ int main(void)
         cmocka_unit_test(test_a_foreign_store_is_left_alone),
         cmocka_unit_test(test_the_list_and_a_marker_can_be_lost),
         cmocka_unit_test(test_stores_outlive_their_data_directory),
+        cmocka_unit_test(test_an_unlisted_store_returns_after_recoveries),
+        cmocka_unit_test(test_a_recovery_keeps_the_data_of_thin_entries),
+        cmocka_unit_test(test_a_rejoined_store_gives_exactly_the_shared_entries),
         cmocka_unit_test(test_stores_are_exchanged_without_a_restart),
         cmocka_unit_test(test_a_store_that_vanishes_while_it_retires_is_awaited),
         cmocka_unit_test(test_files_are_grouped_on_their_way_to_a_store),
