@@ -12,7 +12,6 @@
 #include "admin/setup/host.h"
 #include "admin/setup/replace.h"
 #include "io/authority.h"
-#include "raft/log/log.h"
 #include "raft/log/store_change.h"
 #include "util/file.h"
 

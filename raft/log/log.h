@@ -96,8 +96,6 @@ void log_set_hard(struct log *log, const struct raft_hard *hard);
 void log_set_identity(struct log *log, uint64_t cluster_id);    /* written at once; nobody is told when it is durable */
 /* Likewise, for `quorumfs recover`. Both clusters have the same entries up to `shared`, and up to log_sure(). */
 void log_move_to_cluster(struct log *log, uint64_t cluster_id, uint64_t shared);
-/* Returns whether the contents of the file `meta` record such a move out of this cluster. */
-bool log_was_in_cluster(struct slice meta, uint64_t cluster_id);
 /* Marks the directory so that releases below this level do not open it. The level can only rise. */
 void log_raise_level(struct log *log, enum format_level level);
 enum format_level log_level(const struct log *log);

@@ -23,6 +23,8 @@ bool log_adopts_store(const struct log *log);
 /* These work on the contents of the file LOG_STORE_MARKER. The first returns 0, -ENOENT or QE_VERSION. */
 int log_marker_owner(struct slice marker, uint64_t *cluster, uint64_t *node);
 void log_marker_assign(uint8_t marker[LOG_STORE_MARKER_BYTES], uint64_t node);
+/* Takes the contents of the file `meta`, and returns whether `quorumfs recover` has moved it out of this cluster. */
+bool log_was_in_cluster(struct slice meta, uint64_t cluster_id);
 
 /* The log of a node, for the functions above. */
 struct node;
