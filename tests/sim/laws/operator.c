@@ -151,7 +151,10 @@ void laws_set_copies(struct laws *w)
     settings.out_after_s = (uint32_t)prng_between(&w->rng, 10, 40);
     sim_say(w->cluster, "laws: copies %u, min %u, repair after %u s", settings.copies, settings.min,
             settings.out_after_s);
-    laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL));
+    int err = laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL));
+    /* An accepted lower number applies even if no status can be fetched afterwards. */
+    if (!err && settings.copies != KV_COPIES_AUTO && settings.copies < w->last_target)
+        w->target_seen_until[settings.copies] = laws_now(w) + LAWS_NOTICE_MS;
     laws_survey(w);
 }
 
