@@ -57,6 +57,13 @@ static uint64_t fullest_id(const struct budget *b)
     return b->members[fullest].id;
 }
 
+/* The first entry of a new leader may begin a segment, and the free space of a log falls by whole segments. */
+static struct budget after_election(struct budget b)
+{
+    plan_for_each(m, b.all) b.members[m].free_bytes = plan_minus(b.members[m].free_bytes, b.segment_bytes);
+    return b;
+}
+
 static struct budget without(struct budget b, plan_set stopped)
 {
     plan_for_each(m, stopped) b.members[m].reachable = b.members[m].present = b.members[m].complete = false;
@@ -74,8 +81,9 @@ static void note_fault(struct forecast *f, enum forecast_fault fault, uint64_t m
 
 static struct forecast assess(const struct forecast_input *in, plan_set stopped)
 {
+    struct budget b = stopped ? after_election(in->census.budget) : in->census.budget;
     stopped |= beyond_reach(in, keeping_up(in) & in->census.budget.voters & ~stopped);
-    const struct budget b = without(in->census.budget, stopped);
+    b = without(b, stopped);
     struct budget_balance balance = budget_balance(&b);
     balance.log_free = log_free(&b);
     balance.promised = in->census.promised;

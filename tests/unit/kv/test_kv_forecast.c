@@ -24,6 +24,7 @@ struct layout {
 };
 struct faults {
     plan_set down, degraded, full, lagging;
+    plan_set one_segment;     /* Their logs have only that much space left. */
     plan_set stalled, shrunk; /* These lack data. A shrunk one has less capacity than its bands need. */
 };
 
@@ -56,7 +57,7 @@ static struct forecast_input input_of(const struct layout *l, struct faults faul
         member->degraded = faults.degraded & plan_one(m);
         member->disk_bytes = l->disks[m] * GIB;
         member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
-        member->free_bytes = member->capacity - b->assigned[m];
+        member->free_bytes = faults.one_segment & plan_one(m) ? b->segment_bytes : member->capacity - b->assigned[m];
         member->stalled = faults.stalled & plan_one(m);
         if ((faults.stalled | faults.shrunk) & plan_one(m)) member->complete = false;
         if (faults.shrunk & plan_one(m)) member->capacity = b->assigned[m] / 2;
@@ -169,6 +170,8 @@ static void foresees_faults(void **state)
         {&mirror, {.lagging = C}, {.stop = {1}}, FORECAST_NO_QUORUM, 3, 0},
         {&mirror, {.full = C}, {.stop = {0}}, FORECAST_OK, 0, 0},
         {&mirror, {.full = C}, {.stop = {2}}, FORECAST_LOGS_FULL, 3, 0},
+        {&mirror, {.one_segment = B | C}, {.stop = {0}}, FORECAST_OK, 0, 0},
+        {&mirror, {.one_segment = C}, {.stop = {2}}, FORECAST_LOGS_FULL, 3, 0},
         {&mirror, {.full = B}, {.stop = {0}}, FORECAST_NO_SPACE, 2, 0},
         {&mirror, {.down = B}, {.disk = {.member = 1, .loses_data = true}}, FORECAST_UNREADABLE, 0, 0},
         {&five, {0}, {.stop = {0}}, FORECAST_OK, 0, 1},
