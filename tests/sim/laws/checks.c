@@ -249,13 +249,23 @@ static unsigned count_healthy_storage(struct laws *w)
     return count;
 }
 
+/* The simulator misses a removal if the leader fails before the next tick. */
+static bool has_left(const struct laws *w, const struct laws_machine *m)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    if (m != w->change.leaves || !m->server->node) return false;
+    for (uint32_t i = node_seats(m->server->node, seats); i-- > 0;)
+        if (seats[i].id == laws_id(m)) return seats[i].leaving;
+    return true;
+}
+
 static bool has_healthy_majority(struct laws *w)
 {
     unsigned voters = 0, healthy = 0;
     laws_each_machine(m, w)
     {
         voters += m->voter;
-        healthy += m->voter && laws_serves(m) && !m->small && !m->half_broken && !m->server->lost;
+        healthy += m->voter && laws_serves(m) && !m->small && !m->half_broken && !m->server->lost && !has_left(w, m);
     }
     return healthy > voters / 2;
 }
