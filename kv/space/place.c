@@ -116,12 +116,15 @@ static void mark_members(struct kv__place *pl, const struct plan *p)
         if (place_view_find(&pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
 }
 
+static bool auto_is_unrecorded(const struct kv__place *pl, const struct budget *b)
+{
+    return pl->env.store->level >= LEVEL_0_5 && budget_auto_copies(b) != b->settings.recorded;
+}
+
 /* A member that has not reported yet may be a witness. */
 static void record_auto_copies(struct kv__place *pl, const struct budget *b)
 {
-    uint32_t copies = budget_auto_copies(b);
-    if (pl->env.store->level < LEVEL_0_5 || pl->view.awaits_reports || copies == b->settings.recorded) return;
-    propose(pl, kv__op_copies_record(copies));
+    if (auto_is_unrecorded(pl, b) && !pl->view.awaits_reports) propose(pl, kv__op_copies_record(budget_auto_copies(b)));
 }
 
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
@@ -203,13 +206,20 @@ static void warn_only_witnesses(struct kv__place *pl)
                 "every member is a witness, so new data is refused; restart one without --witness");
 }
 
-/* Every node needs the target, because it decides by itself when to drop a copy. */
-static void pass_on_target(struct kv__place *pl)
+/* Returns the budget without any data, which needs no survey. */
+static struct budget bare_budget(const struct kv__place *pl)
 {
     const struct plan_input *in = &pl->view.input;
     struct budget b = {.settings = kv__copies_load(pl->env.store->map), .nmembers = in->nmembers};
     memcpy(b.members, in->members, sizeof b.members);
     budget_derive(&b);
+    return b;
+}
+
+/* Every node needs the target, because it decides by itself when to drop a copy. */
+static void pass_on_target(struct kv__place *pl)
+{
+    struct budget b = bare_budget(pl);
     if (pl->env.config->manual_bands) b.k = b.min = 1;
     node_set_copies(node_of(pl), b.k, b.min);
 }
@@ -421,6 +431,11 @@ int kv__place_may_remove(struct kv__place *pl, uint64_t id, bool forced, struct 
     int member = place_view_find(view, id);
     if (!node_formats(node_of(pl)).caught_up) {
         buf_printf(why, "the leader is new and has not committed anything yet");
+        return QE_BUSY;
+    }
+    const struct budget members = bare_budget(pl);
+    if (!forced && auto_is_unrecorded(pl, &members)) { /* It would record too few copies for a replacement. */
+        buf_printf(why, "the leader has yet to record the number of copies; repeat the command");
         return QE_BUSY;
     }
     if (member < 0 || status.nmembers == 1 || !status.placing) return 0;

@@ -200,7 +200,7 @@ void laws_recover(struct laws *w);
 
 /* ---- stories.c ---- */
 
-#define LAWS_STORIES 13u
+#define LAWS_STORIES 14u
 void laws_tell_story(uint64_t seed);
 
 /* ---- checks.c ---- */

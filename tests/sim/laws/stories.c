@@ -209,6 +209,22 @@ static void repair_goes_around_a_cut_link(uint64_t seed)
     end(w);
 }
 
+/* The member dies before its first report, so `auto` has yet to record its number when the removal is requested. */
+static void early_removal_keeps_the_number_of_copies(uint64_t seed)
+{
+    struct laws *w = laws_new(seed, "000w");
+    while (sim_leader(w->cluster) < 0) laws_sleep(w, 10);
+    set_copies(w, KV_COPIES_AUTO);
+    struct laws_machine *dead = &w->machines[sim_leader(w->cluster) == 0];
+    laws_switch_off(w, dead);
+    laws_begin_change(w, NULL, dead, LAWS_PATIENCE_MS);
+    while (w->change.phase != CHANGE_NONE) laws_sleep(w, LAWS_TICK_MS);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    struct forecast_change successor = {.join = {.id = 5, .capacity = LAWS_WRITTEN_MAX}};
+    REQUIRE(w, !dead->member && safety_forecast(&w->view, &successor).copies == 3);
+    end(w);
+}
+
 void laws_tell_story(uint64_t seed)
 {
     static void (*const stories[LAWS_STORIES])(uint64_t) = {
@@ -225,6 +241,7 @@ void laws_tell_story(uint64_t seed)
         hanging_disk_costs_no_quorum,
         full_witness_leads_until_its_data_settles,
         repair_goes_around_a_cut_link,
+        early_removal_keeps_the_number_of_copies,
     };
     stories[seed % LAWS_STORIES](seed);
 }
