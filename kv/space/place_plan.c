@@ -14,6 +14,16 @@ enum {
     MERGE_RATIO = 8, /* Holders verify a merged band again, so a large one does not take tiny ones. */
 };
 
+/* Returns the members that can fetch a band whose copies are all cut off from the leader. A member that has only just
+ * fallen silent may be dead, although the others still report a link to it. */
+static plan_set go_betweens(const struct plan *p, const struct plan_band *b)
+{
+    plan_set members = 0;
+    if (!b->proven || (b->copies | b->offered) & p->budget.reachable) return 0;
+    plan_for_each(m, b->copies & ~p->budget.present) members |= p->in->heard_by[m];
+    return members & p->budget.reachable;
+}
+
 void plan_survey(struct plan *p, const struct plan_input *in)
 {
     *p = (struct plan){.in = in,
@@ -28,9 +38,9 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
         plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
         p->band_total += b->bytes;
-        if (b->proven && b->bytes && b->copies & p->budget.reachable) p->fetching |= b->holders & ~b->copies;
-        if (b->proven && b->copies && !(b->copies & p->budget.reachable))
-            plan_for_each(m, b->holders & ~b->copies) p->stranded[m] += b->bytes;
+        plan_set supplied = b->copies & p->budget.reachable ? p->budget.all : go_betweens(p, b);
+        if (b->proven && b->bytes) p->fetching |= b->holders & ~b->copies & supplied;
+        if (b->proven && b->copies) plan_for_each(m, b->holders & ~b->copies & ~supplied) p->stranded[m] += b->bytes;
         if (b->proven)
             plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
         else
@@ -247,16 +257,6 @@ static plan_set overfull_holders(const struct plan *p, const struct plan_band *b
 static plan_set stalled_holders(const struct plan *p, const struct plan_band *b)
 {
     return b->holders & p->budget.stalled & ~plan_copies(p, b);
-}
-
-/* Returns the members that can fetch a band whose copies are all cut off from the leader. A member that has only just
- * fallen silent may be dead, although the others still report a link to it. */
-static plan_set go_betweens(const struct plan *p, const struct plan_band *b)
-{
-    plan_set members = 0;
-    if (!b->proven || (b->copies | b->offered) & p->budget.reachable) return 0;
-    plan_for_each(m, b->copies & ~p->budget.present) members |= p->in->heard_by[m];
-    return members & p->budget.reachable;
 }
 
 /* Returns the holders that should stay. One that lacks the band is not worth waiting for if it cannot fetch it. */

@@ -322,6 +322,8 @@ static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
         apply(plan.actions);
         decide();
         assert_int_equal(plan.nactions, 0);
+        assert_int_equal(plan.fetching, C);
+        assert_int_equal(plan.stranded[2], 0);
     }
 }
 
