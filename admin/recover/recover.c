@@ -152,13 +152,21 @@ static int show_steps(const struct recovery *r, const struct survivor *c, uint64
     return EXIT_OK;
 }
 
+/* A damaged log is sure only of its checkpoint, but an entry is never stored thin before it is committed. */
+static uint64_t last_committed(const struct survivor *c)
+{
+    uint64_t index = c->last;
+    while (index > c->sure && !log_is_thin(c->log, index)) index--;
+    return index;
+}
+
 static int write_new(struct recovery *r, struct survivor *c)
 {
     struct buf bytes = {0};
     uint64_t cluster = io_random() | 1, term = c->last_term;
     for (unsigned i = 0; i < r->all.n; i++) term = max_u64(term, r->all.v[i].rec.raft.hard.term);
     c->fork.next_term = term += TERM_GAP;
-    if (survivor_move_to(c, cluster, c->sure, &(struct raft_hard){.term = term, .vote = survivor_id(c), .standing = RAFT_VOTER}))
+    if (survivor_move_to(c, cluster, last_committed(c), &(struct raft_hard){.term = term, .vote = survivor_id(c), .standing = RAFT_VOTER}))
         return EXIT_FAILED;
     if (kv_offline_level(c->state) >= LEVEL_0_4)
         survivor_append(c, term, RAFT_COMMAND, kv_fork_entry(&c->fork, clock_wall(io_clock(r->all.loop))));

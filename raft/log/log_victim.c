@@ -58,7 +58,7 @@ static bool belongs_elsewhere(const struct log *log, const struct seg *s)
     if (s->lost || (!store && !log->cfg.stores.n) || !is_settled(s) || is_corrupt(log, s)) return false;
     if (!store) return true;
     if (!store->readable) return store->swept;
-    return !s->unscanned && (!store->trusted || store->dir->has_retire);
+    return !s->unscanned && (!store->trusted || store->dir->has_retire || s->forked);
 }
 
 static void rank_move(struct log *log, struct seg *s)

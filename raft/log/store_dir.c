@@ -71,6 +71,11 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
         raft__store_dir_report(d, LOG_DISK_FAILED,
                                "the node's user may not write to it; to set its owner, run: quorumfs disk add %s",
                                raft__store_word(d).text);
+    else if (err == QE_CLUSTER)
+        raft__store_dir_report(d, LOG_DISK_FAILED,
+                               "it has newer writes than the recovered cluster, so it is only read; to delete those "
+                               "writes and use it again, run: quorumfs disk add %s",
+                               raft__store_word(d).text);
     else
         raft__store_dir_report(
             d, LOG_DISK_FAILED,

@@ -75,7 +75,7 @@ static void attach(struct store_dir *d, struct store *store)
         memcpy(displaced->path, store->path, sizeof store->path);
     snprintf(store->path, sizeof store->path, "%s", d->path);
     store->retired = store->swept = store->expendable = false;
-    if (former_horizon(d)) store->horizon = former_horizon(d);
+    if (former_horizon(d) || d->marker.cluster == log->meta.cluster) store->horizon = former_horizon(d);
     store->dir = d;
     d->store = store;
     d->valid_from = d->marker.generation;

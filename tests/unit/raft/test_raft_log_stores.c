@@ -939,6 +939,14 @@ static void test_a_recovery_keeps_the_data_of_thin_entries(void **state)
     tear_down(&f);
 }
 
+static void assert_has_up_to(struct fixture *f, uint64_t last)
+{
+    const struct rig *r = f->r;
+    for (uint64_t i = 1; i <= r->sm.index; i++)
+        for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++)
+            if (ref->len) assert_int_equal(log_has(r->log, i, ref->off, ref->len), i <= last);
+}
+
 /* The node has lost its data directory, and has received nothing when it rejoins. A second recovery shares less. */
 static void test_a_rejoined_store_gives_exactly_the_shared_entries(void **state)
 {
@@ -959,16 +967,63 @@ static void test_a_rejoined_store_gives_exactly_the_shared_entries(void **state)
         }
         recover(&f, SHARED);
         r->cfg.stores.n = 1;
+        uint64_t digest = sim_disk_digest(f.disk[0]);
         start_without_entries(&f);
         receive_snapshot(&f);
+        assert_state(&f, 0, FAILED);
+        assert_has_up_to(&f, SHARED);
+        assert_int_equal(sim_disk_digest(f.disk[0]), digest); /* The later entries may be last copies. */
+
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        run_s(&f, 5);
         assert_state(&f, 0, OK);
-        for (uint64_t i = 1; i <= r->sm.index; i++)
-            for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++)
-                if (ref->len) assert_int_equal(log_has(r->log, i, ref->off, ref->len), i <= SHARED);
-        assert_true(absent(&f, true) > 0);
-        assert_whole(&f);
+        assert_has_up_to(&f, SHARED);
         tear_down(&f);
     }
+}
+
+/* Once the marker names the new cluster, a scan has no horizon. */
+static void test_discarded_entries_do_not_return(void **state)
+{
+    for (uint64_t shared = 10; shared < 50; shared++) {
+        struct fixture f;
+        set_up(&f, 63, "a");
+        fill(&f, 60);
+        stop(&f, false);
+        sim_disk_wipe(f.r->disk);
+        start_without_entries(&f);
+        recover(&f, shared);
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        for (unsigned scans = 0; scans < 2; scans++) {
+            start_without_entries(&f);
+            receive_snapshot(&f);
+            assert_has_up_to(&f, shared);
+            stop(&f, false);
+            sim_disk_wipe(f.r->disk);
+        }
+        start_without_entries(&f);
+        tear_down(&f);
+    }
+}
+
+/* A copy from before the recovery is mounted by mistake, and its scan does not finish. */
+static void test_the_horizon_of_a_copy_does_not_limit_its_original(void **state)
+{
+    struct fixture f;
+    set_up(&f, 64, "a");
+    fill(&f, 30);
+    struct sim_disk *old = copy_disk(&f, 0, 3);
+    recover(&f, 0);
+    start(&f, "a");
+    fill(&f, 60);
+    f.place[0].mounted = old;
+    for (unsigned i = 0; !f.r->log->stores.known[0]->horizon; i++) assert_true(i < 10000 && rig_step(f.r));
+    raft__store_dir_detach(f.r->log->stores.dirs);
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 5);
+    assert_state(&f, 0, OK);
+    assert_whole(&f);
+    tear_down(&f);
 }
 
 /* ---- retiring ---- */
@@ -1137,6 +1192,8 @@ int main(void)
         cmocka_unit_test(test_an_unlisted_store_returns_after_recoveries),
         cmocka_unit_test(test_a_recovery_keeps_the_data_of_thin_entries),
         cmocka_unit_test(test_a_rejoined_store_gives_exactly_the_shared_entries),
+        cmocka_unit_test(test_discarded_entries_do_not_return),
+        cmocka_unit_test(test_the_horizon_of_a_copy_does_not_limit_its_original),
         cmocka_unit_test(test_stores_are_exchanged_without_a_restart),
         cmocka_unit_test(test_a_store_that_vanishes_while_it_retires_is_awaited),
         cmocka_unit_test(test_files_are_grouped_on_their_way_to_a_store),
