@@ -1,7 +1,7 @@
 /* lineage.c - see lineage.h. */
 #include "raft/log/lineage.h"
 
-#define RECORD_BYTES 16u
+#define RECORD_BYTES (LINEAGE_BYTES / LOG_FORMER_MAX)
 
 void raft__lineage_add(struct lineage *l, struct former_cluster left)
 {
@@ -16,6 +16,13 @@ uint64_t raft__lineage_horizon(const struct lineage *l, uint64_t cluster)
     for (unsigned i = 0; i < LOG_FORMER_MAX; i++)
         if (l->former[i].id == cluster) return l->former[i].horizon;
     return 0;
+}
+
+uint64_t raft__lineage_segment_horizon(const struct lineage *l, uint64_t segment)
+{
+    uint64_t horizon = 0;
+    for (unsigned i = 0; i < LOG_FORMER_MAX && segment < l->former[i].id; i++) horizon = l->former[i].horizon;
+    return horizon;
 }
 
 void raft__lineage_put(uint8_t *to, const struct lineage *l)

@@ -90,7 +90,7 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
 static bool needs_marker(const struct store_dir *d)
 {
     const struct log *log = d->log;
-    if (d->failed || log->stores.opening || d->store->horizon) return false;
+    if (d->failed || log->stores.opening || raft__store_may_be_forked(d->store)) return false;
     return !d->active || d->marker.cluster != log->meta.cluster;
 }
 
@@ -152,11 +152,15 @@ static void prepare_pages(struct store_dir *d, enum disk_op op, const char *name
 static void prepare_marker(struct store_dir *d)
 {
     const struct store *store = d->store;
+    struct lineage lineage = d->marker.lineage;
+    if (store->horizon && d->marker.cluster != d->log->meta.cluster)
+        raft__lineage_add(&lineage, (struct former_cluster){d->log->next_no, store->horizon});
     d->marker = (struct store_marker){.id = store->id,
                                       .generation = store->generation + 1,
                                       .cluster = d->log->meta.cluster,
                                       .node = d->log->meta.node,
-                                      .number = store->number};
+                                      .number = store->number,
+                                      .lineage = lineage};
     prepare_pages(d, DISK_WRITE, LOG_STORE_MARKER, 0, STORE_MARKER_PAGES);
     raft__store_marker_put(d->mem.p, &d->marker);
 }
@@ -343,6 +347,7 @@ static enum store_step marker_written(struct store_dir *d, int64_t result)
     if (d->step == STORE_CREATE_MARKER) return STORE_WRITE_MARKER;
     d->active = true;
     d->marker_err = 0;
+    d->store->horizon = 0;
     d->store->generation = d->valid_from = d->marker.generation;
     raft__store_list_change(d->log, d->store);
     return d->has_new ? STORE_REMOVE_NEW : STORE_IDLE;

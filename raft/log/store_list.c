@@ -12,6 +12,8 @@
 #define FORMAT       1u
 #define COPY_BYTES   (16u * KIB)
 #define MARKER_BYTES 44u
+#define LINEAGE_AT   48u
+#define LINEAGE_END  (LINEAGE_AT + LINEAGE_BYTES)
 
 enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2 };
 
@@ -28,7 +30,18 @@ void raft__store_marker_put(uint8_t *pages, const struct store_marker *m)
     store_u64(pages + 32, m->node);
     store_u32(pages + 40, m->number);
     store_u32(pages + MARKER_BYTES, crc32c(0, pages, MARKER_BYTES));
+    raft__lineage_put(pages + LINEAGE_AT, &m->lineage);
+    store_u32(pages + LINEAGE_END, crc32c(0, pages + LINEAGE_AT, LINEAGE_BYTES));
     memcpy(pages + PAGE_BYTES, pages, PAGE_BYTES);
+}
+
+/* Release 0.4.0 writes zeros in place of the lineage and its CRC. */
+static bool has_intact_lineage(const uint8_t *p)
+{
+    static const uint8_t none[LINEAGE_BYTES + 4];
+    if (memcmp(p + LINEAGE_AT, none, sizeof none) == 0) return true;
+    return load_u32(p + LINEAGE_END) == crc32c(0, p + LINEAGE_AT, LINEAGE_BYTES) &&
+           raft__lineage_get(p + LINEAGE_AT).former[0].id < NUMBER_MAX / 2;
 }
 
 int raft__store_marker_get(const uint8_t *pages, uint64_t bytes, struct store_marker *m)
@@ -36,11 +49,13 @@ int raft__store_marker_get(const uint8_t *pages, uint64_t bytes, struct store_ma
     for (const uint8_t *p = pages; p + PAGE_BYTES <= pages + bytes; p += PAGE_BYTES) {
         if (load_u32(p) != MARKER_MAGIC || load_u32(p + MARKER_BYTES) != crc32c(0, p, MARKER_BYTES)) continue;
         if (load_u32(p + 4) != FORMAT) return QE_VERSION;
+        if (!has_intact_lineage(p)) continue;
         *m = (struct store_marker){.id = load_u64(p + 8),
                                    .generation = load_u64(p + 16),
                                    .cluster = load_u64(p + 24),
                                    .node = load_u64(p + 32),
-                                   .number = load_u32(p + 40)};
+                                   .number = load_u32(p + 40),
+                                   .lineage = raft__lineage_get(p + LINEAGE_AT)};
         if (m->number && m->number <= STORE_NUMBER_MAX && m->generation < NUMBER_MAX) return 0;
     }
     return -ENOENT;

@@ -15,6 +15,7 @@
 #define QFS_RAFT_LOG_STORE_PRIV_H
 
 #include "raft/log/disks.h"
+#include "raft/log/lineage.h"
 #include "raft/log/pages.h"
 #include "raft/log/store_change.h"
 
@@ -33,6 +34,7 @@ struct seg;
 struct store_marker {
     uint64_t id, generation, cluster, node;
     uint32_t number;
+    struct lineage lineage;
 };
 
 struct store {
@@ -40,7 +42,7 @@ struct store {
     uint64_t id;
     uint64_t generation; /* rises before the first write after each attachment, which exposes an older copy */
     uint64_t since;      /* a checkpoint describes the store only if its next_seg is higher */
-    uint64_t horizon;    /* if not 0, unscanned data of entries from this one on may be of another history */
+    uint64_t horizon;    /* if not 0, entries from this one on may be of another history; it moves to the marker */
     uint32_t number;
     bool adopted; /* its unscanned data may belong to entries that this log has yet to receive */
     bool retired;
@@ -55,6 +57,9 @@ struct store {
     uint64_t npieces, bytes;
     uint64_t list_version; /* of the file `stores` that must be durable before data is written */
 };
+
+/* Such a store is not written to, because the scan may find newer writes than the recovered cluster has. */
+static inline bool raft__store_may_be_forked(const struct store *store) { return store->horizon && store->unscanned; }
 
 enum store_step {
     STORE_IDLE,

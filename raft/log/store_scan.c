@@ -116,9 +116,8 @@ static void scan_ended(struct store_dir *d)
     struct store *store = d->store;
     raft__pages_free(&d->mem);
     raft__stores_changed(d->log);
-    if (store->unscanned || (!store->adopted && !store->horizon)) return;
+    if (store->unscanned || !store->adopted) return;
     store->adopted = false;
-    store->horizon = 0;
     raft__store_list_change(d->log, store);
 }
 
@@ -146,6 +145,7 @@ void raft__store_reconcile(struct store_dir *d)
     d->queue = xrealloc(d->queue, (n + 1) * sizeof *d->queue);
     d->synced = false;
     d->scan_after = store->bytes = 0;
+    log->next_no = max_u64(log->next_no, d->marker.lineage.former[0].id);
     for (const struct listed *file = files; file < files + n; file++) {
         struct seg *s = file->seg ? file->seg : add_unscanned(log, file->no, file->pages);
         s->pages = file->pages;
@@ -191,7 +191,12 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
     struct log *log = d->log;
     uint32_t at;
     struct record r;
+    uint64_t discarded = raft__lineage_segment_horizon(&d->marker.lineage, s->no % NUMBER_MAX);
     while (raft__walk_next(walk, &r, &at)) {
+        if (discarded && r.index >= discarded) {
+            s->forked = true;
+            continue;
+        }
         if (d->store->horizon && r.index >= d->store->horizon) {
             note_fork(d, s);
             continue;

@@ -143,7 +143,7 @@ bool raft__stores_starting(const struct log *log)
     if (log->cfg.stores.inspect) return false;
     for (const struct store_dir *d = first_dir(log); d < end_dir(log) && !log->stores.list.warned; d++) {
         if (d->problem != LOG_DISK_OK || d->has_retire) continue;
-        if (!d->store || (!d->store->horizon && !raft__store_writable(log, d->store))) return true;
+        if (!d->store || (!raft__store_may_be_forked(d->store) && !raft__store_writable(log, d->store))) return true;
     }
     return false;
 }

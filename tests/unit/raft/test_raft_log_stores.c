@@ -947,6 +947,14 @@ static void assert_has_up_to(struct fixture *f, uint64_t last)
             if (ref->len) assert_int_equal(log_has(r->log, i, ref->off, ref->len), i <= last);
 }
 
+static void assert_lacks_after(struct fixture *f, uint64_t last)
+{
+    const struct rig *r = f->r;
+    for (uint64_t i = last + 1; i <= r->sm.index; i++)
+        for (const struct ref *ref = r->sm.refs[i]; ref < r->sm.refs[i] + RIG_REFS; ref++)
+            assert_false(ref->len && log_has(r->log, i, ref->off, ref->len));
+}
+
 /* The node has lost its data directory, and has received nothing when it rejoins. A second recovery shares less. */
 static void test_a_rejoined_store_gives_exactly_the_shared_entries(void **state)
 {
@@ -982,7 +990,6 @@ static void test_a_rejoined_store_gives_exactly_the_shared_entries(void **state)
     }
 }
 
-/* Once the marker names the new cluster, a scan has no horizon. */
 static void test_discarded_entries_do_not_return(void **state)
 {
     for (uint64_t shared = 10; shared < 50; shared++) {
@@ -1004,6 +1011,42 @@ static void test_discarded_entries_do_not_return(void **state)
         start_without_entries(&f);
         tear_down(&f);
     }
+}
+
+/* The segments with the discarded entries still exist for a while after the marker has been rewritten. */
+static void test_discarded_entries_do_not_return_after_a_power_cut(void **state)
+{
+    enum { SHARED = 30 };
+    unsigned exposed = 0;
+    for (unsigned variant = 0; variant < 2 * 100; variant++) {
+        bool loses_data_directory = variant & 1;
+        struct fixture f;
+        set_up(&f, 65, "a");
+        struct rig *r = f.r;
+        fill(&f, 2 * SHARED);
+        stop(&f, false);
+        sim_disk_wipe(r->disk);
+        start_without_entries(&f);
+        recover(&f, SHARED);
+        start_without_entries(&f);
+        receive_snapshot(&f);
+        assert_state(&f, 0, FAILED);
+
+        uint64_t used = sim_disk_used(f.disk[0]);
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        while (!r->log->stores.dirs->active) assert_true(rig_step(r));
+        exposed += sim_disk_used(f.disk[0]) >= used;
+        for (unsigned steps = variant / 2; steps; steps--) assert_true(rig_step(r));
+        stop(&f, true);
+        if (loses_data_directory) sim_disk_wipe(r->disk);
+        start_without_entries(&f);
+        if (loses_data_directory) receive_snapshot(&f); /* Some of the shared entries had moved there. */
+        assert_state(&f, 0, OK);
+        assert_lacks_after(&f, SHARED);
+        if (!loses_data_directory) assert_has_up_to(&f, SHARED);
+        tear_down(&f);
+    }
+    assert_true(exposed > 0);
 }
 
 /* A copy from before the recovery is mounted by mistake, and its scan does not finish. */
@@ -1193,6 +1236,7 @@ int main(void)
         cmocka_unit_test(test_a_recovery_keeps_the_data_of_thin_entries),
         cmocka_unit_test(test_a_rejoined_store_gives_exactly_the_shared_entries),
         cmocka_unit_test(test_discarded_entries_do_not_return),
+        cmocka_unit_test(test_discarded_entries_do_not_return_after_a_power_cut),
         cmocka_unit_test(test_the_horizon_of_a_copy_does_not_limit_its_original),
         cmocka_unit_test(test_stores_are_exchanged_without_a_restart),
         cmocka_unit_test(test_a_store_that_vanishes_while_it_retires_is_awaited),
