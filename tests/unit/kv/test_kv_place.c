@@ -309,7 +309,8 @@ static void keeps_a_band_whose_copies_are_all_out(void **state)
 /* The band is at rest on B, or was already moving to A. Only C has a link to B. */
 static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
 {
-    for (plan_set holder = A; holder != C; holder <<= 1) {
+    for (unsigned member = 0; member < 2; member++) {
+        plan_set holder = plan_one(member);
         BEGIN(1, 8, 8, 4);
         write_up_to(MIB);
         bands[0] = (struct plan_band){
