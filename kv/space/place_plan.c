@@ -40,7 +40,7 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         p->band_total += b->bytes;
         plan_set supplied = b->copies & p->budget.reachable ? p->budget.all : go_betweens(p, b);
         if (b->proven && b->bytes) p->fetching |= b->holders & ~b->copies & supplied;
-        if (b->proven && b->copies) plan_for_each(m, b->holders & ~b->copies & ~supplied) p->stranded[m] += b->bytes;
+        if (b->proven) plan_for_each(m, b->holders & ~b->copies & ~supplied) p->stranded[m] += b->bytes;
         if (b->proven)
             plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
         else

@@ -56,7 +56,7 @@ struct plan {
     const struct plan_input *in;
     struct budget budget;
     uint64_t incoming[RAFT_PEERS_MAX]; /* the bands that it has been assigned and still has to fetch */
-    uint64_t stranded[RAFT_PEERS_MAX]; /* the part of that whose counted copies are all out of reach */
+    uint64_t stranded[RAFT_PEERS_MAX]; /* the part of that which has no counted copy within reach */
     uint64_t band_total;               /* the live bytes of all bands */
     plan_set fetching;                 /* members that have a band to fetch of which a copy is reachable */
 

@@ -328,6 +328,28 @@ static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
     }
 }
 
+/* The only holder has lost one of its disks. The others can save a part of each band, but never confirm one. */
+static void assigns_every_band_of_which_only_parts_are_left(void **state)
+{
+    BEGIN(1, 8);
+    add_member(8);
+    write_up_to(4 * GIB);
+    in.settings.copies = 2;
+    for (struct plan_band *b = bands; b < bands + in.nbands; b++) {
+        b->holders = b->keepers = A;
+        b->copies = b->confirmed = 0;
+        b->settled = false;
+    }
+    for (decide(); plan.nactions; decide())
+        for (const struct plan_action *a = plan.actions; a < plan.actions + plan.nactions; a++) {
+            struct plan_band *b = bands;
+            while (b->first != a->first) b++;
+            b->holders = a->holders;
+        }
+    assert_true(in.nbands > 8);
+    for (size_t i = 0; i < in.nbands; i++) assert_int_equal(bands[i].holders, A | B);
+}
+
 static void replaces_a_departed_holder_even_without_space(void **state)
 {
     BEGIN(2, 4, 4, 4);
@@ -598,6 +620,7 @@ int main(void)
         cmocka_unit_test(repairs_only_after_the_delay_and_fewest_copies_first),
         cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
         cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
+        cmocka_unit_test(assigns_every_band_of_which_only_parts_are_left),
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),
         cmocka_unit_test(says_why_a_drain_is_stuck),
