@@ -51,6 +51,7 @@ struct sim_disk {
     } fault;
     bool hangs, exhausted;
     uint64_t occupied;
+    uint64_t peak;                      /* see sim_disk_take_peak() */
     unsigned broken_ops;
     int broken_err;
     char lie[DISK_NAME_MAX];            /* the file of sim_disk_lies(); "": none */
@@ -159,6 +160,13 @@ uint64_t sim_disk_used(const struct sim_disk *d)
         if (!f->removed) n += f->now.n;
     }
     return n * BLOCK;
+}
+
+uint64_t sim_disk_take_peak(struct sim_disk *d)
+{
+    uint64_t peak = max_u64(d->peak, sim_disk_used(d));
+    d->peak = 0;
+    return peak;
 }
 
 static bool fits(const struct sim_disk *d, const struct file *f, uint64_t blocks)
@@ -297,6 +305,7 @@ static int64_t perform(struct sim_disk *d, struct disk_io *io)
     case DISK_ALLOC: return do_alloc(d, io);
     case DISK_RENAME: return do_rename(d, io);
     case DISK_REMOVE:
+        d->peak = max_u64(d->peak, sim_disk_used(d));
         if (f) f->removed = true;
         if (f && !f->known) file_free(f);
         return 0;

@@ -173,8 +173,13 @@ static uint64_t available_on(const struct budget *b, plan_set takers)
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
 }
 
-/* Returns the members that have lost a disk, or whose rebuild has stopped. */
-static plan_set faulty(const struct budget *b) { return b->degraded | (b->stalled & ~b->complete); }
+/* Returns the members that have lost a disk, or whose rebuild has stalled or has run out of space. */
+static plan_set faulty(const struct budget *b)
+{
+    plan_set stopped = b->stalled;
+    plan_for_each(m, b->reachable) stopped |= b->members[m].free_bytes ? 0 : plan_one(m);
+    return b->degraded | (stopped & ~b->complete);
+}
 
 /* A faulty member adds what space it has, but never limits the others more than if it were off. */
 uint64_t budget_available(const struct budget *b)

@@ -99,11 +99,13 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
     copy->location = location;
 }
 
+/* A burst of entries can fill a disk and be trimmed again between two checks, so this takes the lowest point. */
 static uint64_t spare_bytes(struct sim_disk *disk, uint64_t kept_percent)
 {
     uint64_t total, avail;
     check(disk_space(sim_disk_door(disk), &total, &avail) == 0);
-    return avail - min_u64(avail, total * kept_percent / 100);
+    uint64_t freed = sim_disk_take_peak(disk) - sim_disk_used(disk);
+    return avail - min_u64(avail, freed + total * kept_percent / 100);
 }
 
 /* In place of a faulty store, a node uses only half of the data directory's filesystem. */

@@ -95,6 +95,7 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_failing_disks", 594, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 2086, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 2363, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 20535, 1, run_with_failing_disks);
     sim_seeds_of("test_laws", 97, 1, run);
     sim_seeds_of("test_laws", 154, 1, run);
     sim_seeds_of("test_laws", 182, 1, run);
@@ -107,6 +108,8 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_laws", 5229, 1, run);
     sim_seeds_of("test_laws", 5513, 1, run);
     sim_seeds_of("test_laws", 20008, 1, run);
+    sim_seeds_of("test_laws", 20852, 1, run);
+    sim_seeds_of("test_laws", 20949, 1, run);
 }
 
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }

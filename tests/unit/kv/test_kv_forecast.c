@@ -26,6 +26,7 @@ struct faults {
     plan_set down, degraded, full, lagging;
     plan_set one_segment;     /* Their logs have only that much space left. */
     plan_set stalled, shrunk; /* These lack data. A shrunk one has less capacity than its bands need. */
+    plan_set refilling;
 };
 
 static const struct layout mirror = {2, {100, 40, 4}, C, {{A | B, 27}}};
@@ -59,7 +60,7 @@ static struct forecast_input input_of(const struct layout *l, struct faults faul
         member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
         member->free_bytes = faults.one_segment & plan_one(m) ? b->segment_bytes : member->capacity - b->assigned[m];
         member->stalled = faults.stalled & plan_one(m);
-        if ((faults.stalled | faults.shrunk) & plan_one(m)) member->complete = false;
+        if ((faults.stalled | faults.shrunk | faults.refilling) & plan_one(m)) member->complete = false;
         if (faults.shrunk & plan_one(m)) member->capacity = b->assigned[m] / 2;
         in.backlog_ms[m] = FORECAST_BACKLOG_MAX_MS + (faults.lagging & plan_one(m));
     }
@@ -83,6 +84,8 @@ static void budgets_the_members(void **state)
         {&mirror, {.degraded = B, .full = B}, 73, true},
         {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
         {&mirror, {.stalled = B, .full = B}, 73, true},
+        {&mirror, {.refilling = B}, 13, false},
+        {&mirror, {.refilling = B, .full = B}, 73, true},
         {&mirror, {.shrunk = B}, 73, true},
         {&mirror, {.shrunk = A, .down = B}, 4, true},
         {&mirror, {.shrunk = A, .degraded = B, .full = B}, 4, true},
