@@ -24,6 +24,14 @@ static plan_set go_betweens(const struct plan *p, const struct plan_band *b)
     return members & p->budget.reachable;
 }
 
+/* Returns the members that cannot fetch a band, because their links to all its reachable copies are down. */
+static plan_set cut_off(const struct plan *p, const struct plan_band *b)
+{
+    plan_set sources = b->copies & p->budget.reachable, members = p->budget.all & ~b->copies;
+    plan_for_each(m, sources) members &= p->in->cut_from[m];
+    return b->proven && sources ? members : 0;
+}
+
 void plan_survey(struct plan *p, const struct plan_input *in)
 {
     *p = (struct plan){.in = in,
@@ -265,7 +273,7 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
     plan_set sound = b->holders & p->budget.eligible & ~p->budget.out & (plan_copies(p, b) | p->budget.present);
     plan_set linked = go_betweens(p, b);
     if (linked && !(linked & sound)) sound &= b->copies;
-    return sound & ~overfull_holders(p, b) & ~stalled_holders(p, b);
+    return sound & ~cut_off(p, b) & ~overfull_holders(p, b) & ~stalled_holders(p, b);
 }
 
 static bool is_sound(const struct plan *p, const struct plan_band *b)
@@ -304,6 +312,7 @@ static plan_set recruit(struct plan *p, const struct plan_band *b, plan_set hold
 {
     plan_set copies = plan_copies(p, b), leaving = b->holders & ~holders;
     plan_set members = p->budget.eligible & (b->proven ? p->budget.reachable : p->budget.complete) & ~b->holders;
+    members &= (plan_set)~cut_off(p, b);
     plan_set roomy = with_room(p, members & copies, b->bytes);
     roomy |= with_room_for_repair(p, members & ~p->budget.stalled, b->bytes);
     /* The last copy of a member that leaves matters more than space for writes. */
@@ -397,7 +406,7 @@ static void merge(struct plan *p, const struct plan_band *a, const struct plan_b
 {
     const struct plan_band *small = a->bytes < b->bytes ? a : b, *large = small == a ? b : a;
     plan_set takers = large->holders & ~small->holders;
-    if (is_taken(p, a) || is_taken(p, b)) return;
+    if (is_taken(p, a) || is_taken(p, b) || takers & cut_off(p, small)) return;
     if (a->holders == b->holders)
         act(p, a->first, b->last, a->holders);
     else if (!p->waiting_bytes && is_sound(p, large) && with_window(p, with_room(p, takers, small->bytes), 2) == takers)
@@ -451,7 +460,7 @@ static bool relieve(struct plan *p, unsigned source)
     for (const struct plan_band *b = p->in->bands; b < end && targets; b++) {
         if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b) || is_taken(p, b))
             continue;
-        plan_set takers = helped_by(p, source, targets & ~b->holders, b->bytes);
+        plan_set takers = helped_by(p, source, targets & ~b->holders & ~cut_off(p, b), b->bytes);
         plan_set open = can_act(p) ? with_window(p, takers, 2) : 0;
         waits |= takers != open;
         targets &= (plan_set) ~(takers & ~open);

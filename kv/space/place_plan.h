@@ -34,6 +34,7 @@ struct plan_input {
     uint32_t nmembers;
     struct plan_member members[RAFT_PEERS_MAX];
     plan_set heard_by[RAFT_PEERS_MAX]; /* the members that are known to have a link to this one */
+    plan_set cut_from[RAFT_PEERS_MAX]; /* the members that report that link as down */
     const struct plan_band *bands;     /* ascending */
     size_t nbands;
     uint64_t open_first, open_bytes;

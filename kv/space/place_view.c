@@ -88,11 +88,15 @@ static void refuse_only_witnesses(struct place_view *v, const struct omap *map)
     for (struct plan_member *m = members; m < end; m++) m->witness = kv__member_flags(map, m->id) & MEMBER_WITNESS;
 }
 
-static plan_set heard_by(const struct place_view *v, const struct links *links, uint64_t id)
+static void describe_links(struct place_view *v, const struct links *links, unsigned source)
 {
-    plan_set set = 0;
-    for (uint32_t m = 0; m < v->input.nmembers; m++) set |= links_hears(links, v->members[m].id, id) ? plan_one(m) : 0;
-    return set;
+    plan_set heard = 0, cut = 0;
+    for (uint32_t m = 0; m < v->input.nmembers; m++) {
+        if (links_hears(links, v->members[m].id, v->members[source].id)) heard |= plan_one(m);
+        if (links_state(links, v->members[m].id, v->members[source].id) == LINK_DOWN) cut |= plan_one(m);
+    }
+    v->input.heard_by[source] = heard;
+    v->input.cut_from[source] = cut;
 }
 
 void place_view_members(struct place_view *v, const struct kv__place_env *env)
@@ -103,7 +107,7 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
     for (uint32_t m = 0; m < v->input.nmembers; m++) {
         take_report(&v->members[m], env);
         v->input.members[m] = describe(&v->members[m], &seats[m], env);
-        v->input.heard_by[m] = heard_by(v, node_links(*env->node), seats[m].id);
+        describe_links(v, node_links(*env->node), m);
         v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
     }
     refuse_only_witnesses(v, env->store->map);

@@ -376,7 +376,7 @@ static void a_stalled_move_is_reassigned_or_reported(uint64_t seed)
     sim_cut(rig.c->net, rig.subject, taker, true);
     if (seed % 2) REQUIRE(ask(kv_op_member_drain(leading() + 1, true)) == 0);
     REQUIRE(ask(kv_op_member_drain(rig.subject + 1, true)) == 0);
-    sim_sleep(rig.c, 10000);
+    sim_sleep(rig.c, 3000); /* The link is not known to be down yet. */
     REQUIRE(!subject_holds_nothing());
     if (seed % 2) {
         AWAIT(move_is_stalled);

@@ -328,6 +328,26 @@ static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
     }
 }
 
+/* The leader reaches all members, but B has no link to the only copy, which is on A. */
+static void replaces_a_holder_that_is_cut_from_the_copies(void **state)
+{
+    for (unsigned is_holder = 0; is_holder < 2; is_holder++) {
+        BEGIN(2, 8, 64, 4);
+        write_up_to(MIB);
+        bands[0] = (struct plan_band){.first = 1, .last = 1, .bytes = MIB, .keepers = A, .copies = A, .proven = true};
+        bands[0].holders = is_holder ? A | B : A;
+        in.cut_from[0] = B;
+        decide();
+        assert_int_equal(plan.nactions, 1);
+        assert_int_equal(plan.actions[0].holders, A | C);
+    }
+    bands[0].holders = A | B;
+    in.cut_from[0] = B | C;
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    assert_int_equal(plan.obstacle, KV_STUCK_MEMBERS);
+}
+
 /* The only holder has lost one of its disks. The others can save a part of each band, but never confirm one. */
 static void assigns_every_band_of_which_only_parts_are_left(void **state)
 {
@@ -620,6 +640,7 @@ int main(void)
         cmocka_unit_test(repairs_only_after_the_delay_and_fewest_copies_first),
         cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
         cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
+        cmocka_unit_test(replaces_a_holder_that_is_cut_from_the_copies),
         cmocka_unit_test(assigns_every_band_of_which_only_parts_are_left),
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),
