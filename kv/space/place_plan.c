@@ -158,11 +158,13 @@ static plan_set with_window(const struct plan *p, plan_set members, unsigned div
 
 /* ---- cutting ---- */
 
-/* A member that has lost a disk acts as a witness for the data that it has no room for, if the minimum allows that. */
+/* A member that has lost a disk acts as a witness for the data that it has no room for, if the minimum allows that. A
+ * learner that does not report may be a witness. */
 static plan_set possible_holders(const struct plan *p, uint64_t bytes)
 {
     const struct budget *b = &p->budget;
-    plan_set storage = b->all & ~b->witnesses, exhausted = b->degraded & ~with_room(p, b->degraded, bytes);
+    plan_set storage = plan_prefer(b->all & ~b->witnesses, b->voters | b->reachable);
+    plan_set exhausted = b->degraded & ~with_room(p, b->degraded, bytes);
     return plan_count(b->eligible & b->reachable & ~exhausted) >= b->min ? storage & ~exhausted : storage;
 }
 

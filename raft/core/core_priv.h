@@ -243,6 +243,7 @@ void raft__lead(struct raft *r);
 uint64_t raft__append_noop(struct raft *r); /* leader; its index. One a step, with nothing else proposed */
 uint64_t raft__room_decode(uint64_t field);    /* room.c; returns a value for raft_peer.room */
 bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p);    /* room.c */
+bool raft__cannot_store(const struct raft *r, const struct raft_peer *p);       /* room.c */
 uint64_t raft__durable_match(const struct raft *r, const struct raft_peer *p);
 void raft__on_append_resp(struct raft *r, const struct raft_msg *m);
 void raft__on_propose(struct raft *r, const struct raft_event *ev);

@@ -216,7 +216,7 @@ static enum raft_verdict judge_voters(struct raft *r, const struct raft_members 
         *who = want->m[i].id;
         if (!p || p->parting_until || raft_members_find(&r->members, p->id) < 0) return RAFT_CHANGE_STRANGER;
         bool behind = !raft__is_self(r, p) && !caught_up(r, p);
-        if (!p->votes[0] && behind) return RAFT_CHANGE_LAGS;
+        if (!p->votes[0] && (behind || raft__cannot_store(r, p))) return RAFT_CHANGE_LAGS;
         voters++;
         there += answers(r, p) && !behind;
         if (!answers(r, p)) silent = p->id;

@@ -30,6 +30,12 @@ bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p)
     return p->match < r->commit && r->now >= p->storing_at + STOPPED_NS;
 }
 
+/* Returns whether the follower lacks committed entries, and its disk is full or hangs. */
+bool raft__cannot_store(const struct raft *r, const struct raft_peer *p)
+{
+    return !raft__is_self(r, p) && ((p->match < r->commit && p->room == 1) || raft__stopped_storing(r, p));
+}
+
 /* Returns the free space of a follower that can help to commit now, and 0 for any other member. */
 static uint64_t follower_room(const struct raft *r, const struct raft_peer *p)
 {

@@ -324,8 +324,8 @@ static int64_t explain(struct node *n, enum raft_verdict v, uint64_t who, struct
     case RAFT_CHANGE_STRANGER: return refuse(why, -EINVAL, "node %llu is not a learner yet: add it first", id);
     case RAFT_CHANGE_LAGS:
         return refuse(why, -EAGAIN,
-                      "node %llu has not caught up: it has %llu of %llu entries; it may be unreachable or still "
-                      "repairing itself",
+                      "node %llu has not caught up: it has %llu of %llu entries; it may be unreachable, short of "
+                      "disk space or still repairing itself",
                       id, (unsigned long long)match, (unsigned long long)st.last);
     case RAFT_CHANGE_UNFILLED: return refuse_unfilled(n, who, why);
     case RAFT_CHANGE_NO_QUORUM:

@@ -348,6 +348,20 @@ static void replaces_a_holder_that_is_cut_from_the_copies(void **state)
     assert_int_equal(plan.obstacle, KV_STUCK_MEMBERS);
 }
 
+/* Until a new member has reported, it may be a witness, whose disk the bands would fill. */
+static void gives_no_band_to_a_learner_that_is_silent(void **state)
+{
+    BEGIN(1, 8, 8);
+    write_up_to(GIB);
+    in.settings.copies = 3;
+    add_member(0);
+    in.members[2].voter = in.members[2].reachable = in.members[2].complete = false;
+    in.open_bytes = GIB;
+    decide();
+    assert_true(plan.nactions > 0);
+    for (uint32_t i = 0; i < plan.nactions; i++) assert_int_equal(plan.actions[i].holders, A | B);
+}
+
 /* The only holder has lost one of its disks. The others can save a part of each band, but never confirm one. */
 static void assigns_every_band_of_which_only_parts_are_left(void **state)
 {
@@ -641,6 +655,7 @@ int main(void)
         cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
         cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
         cmocka_unit_test(replaces_a_holder_that_is_cut_from_the_copies),
+        cmocka_unit_test(gives_no_band_to_a_learner_that_is_silent),
         cmocka_unit_test(assigns_every_band_of_which_only_parts_are_left),
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),

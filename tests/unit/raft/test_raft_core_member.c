@@ -249,6 +249,34 @@ static void test_promotion_wants_a_learner_that_has_caught_up(void **state)
     rig_free(g);
 }
 
+/* A small backlog is not stored soon if the disk is full or hangs, and the change could then never commit. */
+static void test_promotion_wants_a_learner_that_stores_its_backlog(void **state)
+{
+    for (unsigned hangs = 0; hangs < 2; hangs++) {
+        struct rig *g = leader(3);
+        struct raft_members want = now_of(g);
+        raft_members_add(&want, 4, "", RAFT_LEARNER);
+        assert_int_equal(change(g, &want), RAFT_CHANGE_TAKEN);
+        ack_all(g, 2, 3);
+        struct raft_msg reply = {.type = RAFT_MSG_APPEND_RESP, .from = 4, .term = RIG_TERM(g), .index = g->last, .last = g->last,
+                                 .round = rig_round(g, 4), .commit = raft_room_encode(hangs ? 1000000 : 0)};
+        rig_msg(g, reply);
+        rig_propose(g, 1, 100);
+        ack_all(g, 2, 3);
+        for (unsigned i = 0; hangs && i < 60; i++) {
+            rig_tick(g, 100 * NS_PER_MS);
+            ack_all(g, 2, 3);
+            rig_msg(g, reply);
+        }
+        assert_int_equal(promote(g, 4), RAFT_CHANGE_LAGS);
+        assert_int_equal(g->up.verdict_id, 4);
+        reply.index = reply.last = g->last;
+        rig_msg(g, reply);
+        assert_int_equal(promote(g, 4), RAFT_CHANGE_TAKEN);
+        rig_free(g);
+    }
+}
+
 /* Removed, its directory emptied, added again under its number: what it had said before counts for nothing, also what
  * arrives late. (It was promoted with an empty disk, and nobody could be elected any more: seed 4394 of the swarm.) */
 static void begins_anew(bool forgotten)
@@ -627,6 +655,7 @@ int main(void)
         cmocka_unit_test(test_one_change_at_a_time_after_the_noop),
         cmocka_unit_test(test_what_is_refused),
         cmocka_unit_test(test_promotion_wants_a_learner_that_has_caught_up),
+        cmocka_unit_test(test_promotion_wants_a_learner_that_stores_its_backlog),
         cmocka_unit_test(test_who_comes_back_begins_anew),
         cmocka_unit_test(test_a_change_that_loses_quorum_is_refused),
         cmocka_unit_test(test_rollback),
