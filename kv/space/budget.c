@@ -187,7 +187,7 @@ uint64_t budget_available(const struct budget *b)
     plan_set takers = budget_takers(b), optional = takers & faulty(b);
     uint64_t most = available_on(b, takers);
     for (plan_set off = optional; off; off = (plan_set)(off - 1) & optional)
-        if (off != (b->eligible & b->present)) most = max_u64(most, available_on(b, takers & ~off));
+        if (off != (b->present & ~b->witnesses)) most = max_u64(most, available_on(b, takers & ~off));
     return most;
 }
 

@@ -112,6 +112,7 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_laws", 20008, 1, run);
     sim_seeds_of("test_laws", 20852, 1, run);
     sim_seeds_of("test_laws", 20949, 1, run);
+    sim_seeds_of("test_laws", 21619, 1, run);
 }
 
 static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }

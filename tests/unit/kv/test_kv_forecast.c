@@ -26,7 +26,7 @@ struct faults {
     plan_set down, degraded, full, lagging;
     plan_set one_segment;     /* Their logs have only that much space left. */
     plan_set stalled, shrunk; /* These lack data. A shrunk one has less capacity than its bands need. */
-    plan_set refilling;
+    plan_set refilling, draining;
 };
 
 static const struct layout mirror = {2, {100, 40, 4}, C, {{A | B, 27}}};
@@ -56,6 +56,7 @@ static struct forecast_input input_of(const struct layout *l, struct faults faul
         *member = (struct plan_member){.id = m + 1, .voter = true, .witness = l->witnesses & plan_one(m)};
         member->reachable = member->present = member->complete = !(faults.down & plan_one(m));
         member->degraded = faults.degraded & plan_one(m);
+        member->draining = faults.draining & plan_one(m);
         member->disk_bytes = l->disks[m] * GIB;
         member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
         member->free_bytes = faults.one_segment & plan_one(m) ? b->segment_bytes : member->capacity - b->assigned[m];
@@ -83,6 +84,8 @@ static void budgets_the_members(void **state)
         {&mirror, {.down = B}, 73, true},
         {&mirror, {.degraded = B, .full = B}, 73, true},
         {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
+        {&mirror, {.draining = A, .down = B}, 77, true},
+        {&mirror, {.draining = A, .degraded = B, .full = B}, 77, true},
         {&mirror, {.stalled = B, .full = B}, 73, true},
         {&mirror, {.refilling = B}, 13, false},
         {&mirror, {.refilling = B, .full = B}, 73, true},
