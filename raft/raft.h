@@ -198,6 +198,8 @@ void node_band_changed(struct node *n, const struct band *band);        /* by th
 void node_set_copies(struct node *n, uint32_t target, uint32_t min);
 /* Keeps the range for a few seconds even if it is deleted, because the leader may be about to fetch it. */
 void node_linger(struct node *n, struct node_range range);
+/* Leader: whether entries have waited a second for a commit. Periodic proposals must pause then, or they would fill the logs. */
+bool node_commits_stall(const struct node *n);
 /* Leader: is there, on its disk or on too many of the others', no room for so many bytes of changes? Those count that are
  * under way already: what is proposed beyond takes the room in which deletions are logged. */
 bool node_disk_full(const struct node *n, uint64_t bytes);

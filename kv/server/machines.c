@@ -34,6 +34,7 @@ void kv__machines_notice(struct kv__conn *c)
 void kv__machines_tick(struct kv_server *s)
 {
     struct raft_member members[RAFT_PEERS_MAX];
+    if (node_commits_stall(s->node)) return;
     for (uint32_t i = 0, n = records(s) ? node_members(s->node, members) : 0; i < n; i++) {
         const struct identity *id = node_member_identity(s->node, members[i].id);
         if (id) record(s, id, members[i].id);

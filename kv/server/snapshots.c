@@ -159,6 +159,7 @@ void kv__snapshots_tick(struct kv_server *s)
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
     if (is_short && is_confirmed(&s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
+    if (node_commits_stall(s->node)) return;
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
     if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
     const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);

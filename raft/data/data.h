@@ -75,6 +75,7 @@ void data_update_report(struct node_data *nd, bool lags);         /* once a seco
 
 void data_fetch_requested(struct node_data *nd, uint64_t peer, struct conn *c, struct slice payload);
 void data_fetch_replied(struct node_data *nd, uint64_t peer, struct slice payload);
+bool data_commits_stall(const struct node_data *nd);
 void data_claims_received(struct node_data *nd, uint64_t member, struct slice claims);
 void data_claims_void(struct node_data *nd, uint64_t member); /* on the leader, for a member that disowns them */
 

@@ -350,14 +350,14 @@ static bool may_confirm(struct node_data *nd, const struct duty *d)
     return h->recovered && !nd->report->disowns && log_commit_recorded(nd->log, &h->commit, d->generation);
 }
 
-static bool commits_stall(const struct node_data *nd)
+bool data_commits_stall(const struct node_data *nd)
 {
     return data__view(nd).commit < log_last(nd->log) && now(nd) > data__view(nd).committed_at + STALLED_NS;
 }
 
 void data_claims_received(struct node_data *nd, uint64_t member, struct slice claims)
 {
-    bool stalled = commits_stall(nd); /* Repetitions would pile up. */
+    bool stalled = data_commits_stall(nd); /* Repetitions would pile up. */
     if (!data__view(nd).stopped && data__view(nd).leads && nd->sm->claims)
         nd->sm->claims(nd->sm->arg, member, claims, stalled);
 }
@@ -390,7 +390,7 @@ void data_claims_void(struct node_data *nd, uint64_t member)
 
 void data__holding_doubt(struct node_data *nd)
 {
-    if (commits_stall(nd) && !data__refill_reached_goal(nd) && log_awaits_store(nd->log))
+    if (data_commits_stall(nd) && !data__refill_reached_goal(nd) && log_awaits_store(nd->log))
         data_claims_void(nd, nd->cfg->id);
 }
 

@@ -95,6 +95,8 @@ void node_linger(struct node *n, struct node_range range) { data_linger(n->data,
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }
 
+bool node_commits_stall(const struct node *n) { return data_commits_stall(n->data); }
+
 bool node_installing(const struct node *n) { return data_installing(n->data); }
 
 struct log *node_log(struct node *n) { return n->log; }

@@ -231,6 +231,27 @@ static void a_held_snapshot_outlives_its_schedule(void **state)
     rig_stop(&rig);
 }
 
+/* Entries that cannot commit cannot be trimmed, so they would use up the reserve of a nearly full disk. */
+static void a_due_snapshot_is_not_repeated_while_commits_stall(void **state)
+{
+    struct rig rig;
+    rig_start(&rig, false, 64ULL * MIB);
+    uint32_t id = schedule(&rig, (struct kv_schedule){.every_s = 2, .keep[KV_SNAPSHOT_EVERY] = 2});
+    struct sim_server *servers = rig.cluster->servers, *leader = &servers[sim_leader(rig.cluster)];
+    struct node_status before, after;
+    for (unsigned i = 0; i < 3; i++) sim_disk_hang(servers[i].disk, &servers[i] != leader);
+    node_status(leader->node, &before);
+    sim_sleep(rig.cluster, 20000);
+    node_status(leader->node, &after);
+    assert_true(after.raft.role == RAFT_LEADER && after.raft.commit < after.raft.last);
+    assert_in_range(after.raft.last - before.raft.last, 1, 5);
+
+    for (unsigned i = 0; i < 3; i++) sim_disk_hang(servers[i].disk, false);
+    sim_sleep(rig.cluster, 5000);
+    assert_true(leader_store(&rig)->fs.newest.id >= id + 3);
+    rig_stop(&rig);
+}
+
 /* ---- silent mounts ---- */
 
 static unsigned silent_mounts(struct rig *rig)
@@ -303,6 +324,7 @@ int main(void)
         cmocka_unit_test(a_write_after_a_start_waits_for_the_decision_about_snapshots),
         cmocka_unit_test(nothing_is_deleted_while_a_backup_keeps_its_data),
         cmocka_unit_test(a_held_snapshot_outlives_its_schedule),
+        cmocka_unit_test(a_due_snapshot_is_not_repeated_while_commits_stall),
         cmocka_unit_test(a_snapshot_names_a_silent_writer_until_it_is_back),
         cmocka_unit_test(every_node_gets_the_gaps_of_a_copy),
     };

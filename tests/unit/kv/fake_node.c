@@ -321,6 +321,7 @@ bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_fu
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
 bool node_reclaiming(struct node *n, uint64_t promised) { return false; }
 bool node_hand_over(struct node *n) { return false; }
+bool node_commits_stall(const struct node *n) { return false; }
 struct links *node_links(struct node *n) { return n->links; }
 uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *follower) { return 0; }
 bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count) { return false; }
