@@ -542,12 +542,14 @@ void data__holding_free(struct node_data *nd)
 }
 
 /* The refill's count examines the owed bands that the node has confirmed. */
+/* The refill's count examines the counted copies, but it may begin late. A fenced node cannot wait for it, because it
+ * may have caught up before any leader heard that its confirmations are void. */
 void data__holding_begin(struct node_data *nd)
 {
     end_all(&nd->holding);
     nd->holding.losses_pending = false;
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
-        if (band_involves(&b, nd->cfg->id) && !counted) duty_for(nd, &b);
+        if (band_involves(&b, nd->cfg->id) && (!counted || nd->surplus.fenced)) duty_for(nd, &b);
     }
 }
