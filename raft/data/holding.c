@@ -542,14 +542,30 @@ void data__holding_free(struct node_data *nd)
 }
 
 /* The refill's count examines the owed bands that the node has confirmed. */
+/* Only a duty remembers corrupt ranges, and the leader may not have heard of them. Such a duty is checked again. */
+static void end_all_but_corrupt(struct node_data *nd)
+{
+    struct band b;
+    uint64_t next = 0;
+    for (struct duty *d; (d = duty_from(&nd->holding, next));) {
+        next = d->last + 1;
+        if (d->corrupt.n && data__band_at(nd, d->last, &b) && band_involves(&b, nd->cfg->id))
+            d->generation = 0;
+        else
+            duty_end(&nd->holding, d);
+    }
+}
+
 /* The refill's count examines the counted copies, but it may begin late. A fenced node cannot wait for it, because it
  * may have caught up before any leader heard that its confirmations are void. */
 void data__holding_begin(struct node_data *nd)
 {
-    end_all(&nd->holding);
+    end_all_but_corrupt(nd);
     nd->holding.losses_pending = false;
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
-        if (band_involves(&b, nd->cfg->id) && (!counted || nd->surplus.fenced)) duty_for(nd, &b);
+        const struct duty *d = duty_from(&nd->holding, b.first);
+        bool is_in_doubt = nd->surplus.fenced || (d && d->last <= b.last);
+        if (band_involves(&b, nd->cfg->id) && (!counted || is_in_doubt)) duty_for(nd, &b);
     }
 }

@@ -100,6 +100,7 @@ static void test_earlier_failures(void **state)
     sim_seeds_of("test_failing_disks", 21384, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 21891, 1, run_with_failing_disks);
     sim_seeds_of("test_failing_disks", 31040, 1, run_with_failing_disks);
+    sim_seeds_of("test_failing_disks", 40251, 1, run_with_failing_disks);
     sim_seeds_of("test_laws", 97, 1, run);
     sim_seeds_of("test_laws", 154, 1, run);
     sim_seeds_of("test_laws", 182, 1, run);
