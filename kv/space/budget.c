@@ -160,14 +160,15 @@ plan_set budget_takers(const struct budget *b) { return b->eligible & b->present
 
 /* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
  * that merely keep the data until it settles have to make up the number. */
-static uint64_t available_on(const struct budget *b, plan_set takers)
+static uint64_t available_without(const struct budget *b, plan_set off)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
+    plan_set takers = budget_takers(b) & ~off;
     unsigned k = (unsigned)min_u64(b->k, plan_count(takers));
     plan_for_each(m, b->present) room[m] = budget_room(b, m);
     if (k < b->min) {
         plan_for_each(m, b->present & ~takers) room[m] = plan_minus(room[m], b->transit[m]);
-        takers = b->present;
+        takers = b->present & ~off;
         k = b->min;
     }
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
@@ -184,10 +185,10 @@ static plan_set faulty(const struct budget *b)
 /* A faulty member adds what space it has, but never limits the others more than if it were off. */
 uint64_t budget_available(const struct budget *b)
 {
-    plan_set takers = budget_takers(b), optional = takers & faulty(b);
-    uint64_t most = available_on(b, takers);
+    plan_set optional = budget_takers(b) & faulty(b);
+    uint64_t most = available_without(b, 0);
     for (plan_set off = optional; off; off = (plan_set)(off - 1) & optional)
-        if (off != (b->present & ~b->witnesses)) most = max_u64(most, available_on(b, takers & ~off));
+        if (off != (b->present & ~b->witnesses)) most = max_u64(most, available_without(b, off));
     return most;
 }
 

@@ -86,6 +86,7 @@ static void budgets_the_members(void **state)
         {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
         {&mirror, {.draining = A, .down = B}, 77, true},
         {&mirror, {.draining = A, .degraded = B, .full = B}, 77, true},
+        {&mirror, {.draining = A, .degraded = B}, 77, true},
         {&mirror, {.stalled = B, .full = B}, 73, true},
         {&mirror, {.refilling = B}, 13, false},
         {&mirror, {.refilling = B, .full = B}, 73, true},
